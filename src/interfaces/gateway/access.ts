@@ -27,9 +27,10 @@ export interface Refusal {
 
 const loopbackAddress = /^(127\.|::1$|::ffff:127\.)/
 const loopbackListener = /^(127\.[\d.]+|\[?::1\]?|localhost)$/
+/** A Host header with a loopback name, including subdomains such as `CID.ipfs.localhost`, and an optional port. */
 const loopbackHost = /^(127\.0\.0\.1|([a-z0-9.-]+\.ip[fn]s\.)?localhost|\[::1\])(:\d+)?$/i
 /** Headers that reverse proxies add. */
-const forwarding = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip', 'via']
+const forwardingHeaders = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip', 'via']
 
 /** Whether the gateway serves content by CID, at least to this machine. Otherwise it serves only links. */
 export function showsContent({ network, host }: Pick<Listener, 'network' | 'host'>): boolean {
@@ -49,7 +50,7 @@ export function refusalOf(asker: Requester, { network, host: listener }: Listene
     )
 
   if (!loopbackAddress.test(address)) return refused('accepts requests only from the machine that it runs on')
-  if (forwarding.some((name) => headers[name] !== undefined))
+  if (forwardingHeaders.some((name) => headers[name] !== undefined))
     return refused('serves only shared links through a reverse proxy')
 
   if (!loopbackHost.test(host)) return refused('answers to loopback names only, such as localhost')
@@ -69,12 +70,12 @@ export function refusalOf(asker: Requester, { network, host: listener }: Listene
  * result. Our sandboxed pages have an opaque origin, and are recognized by their Referer.
  */
 function isForeignPage(headers: Requester['headers'], host: string): boolean {
-  const own = `http://${host}`
-  if (headers.origin !== undefined && headers.origin !== own) return true
+  const ownOrigin = `http://${host}`
+  if (headers.origin !== undefined && headers.origin !== ownOrigin) return true
 
   const site = headers['sec-fetch-site']
   if (site === undefined || site === 'same-origin' || site === 'none') return false
 
   const isVisit = headers['sec-fetch-mode'] === 'navigate' && headers['sec-fetch-dest'] === 'document'
-  return !isVisit && !String(headers.referer).startsWith(`${own}/`)
+  return !isVisit && !String(headers.referer).startsWith(`${ownOrigin}/`)
 }

@@ -31,6 +31,7 @@ export interface AnswerDeps {
 
 /** Caches that all requests share. */
 export interface GatewayCaches {
+  /** The CIDs along recently resolved paths. */
   ways: PathCache
 }
 
@@ -51,28 +52,31 @@ export interface PendingRequest {
 export async function answer(
   deps: AnswerDeps & GatewayCaches,
   options: AnswerOptions,
-  asking: PendingRequest,
+  pendingRequest: PendingRequest,
 ): Promise<void> {
-  const { request, send } = asking
+  const { request, send } = pendingRequest
   const { headers } = request
   const address = addressOf(request, options)
-  const asked = parseContentRequest(address.url, headers.accept, originOf(address.host, deps.reading.dnslinks))
+  const contentRequest = parseContentRequest(address.url, headers.accept, originOf(address.host, deps.reading.dnslinks))
 
-  const asker = {
+  const requester = {
     address: request.socket.remoteAddress ?? '',
     host: address.host,
     headers,
-    hasToken: asked?.kind !== 'ipfs' && hasToken(request, options.token),
+    hasToken: contentRequest?.kind !== 'ipfs' && hasToken(request, options.token),
   }
-  const refusal = refusalOf(asker, options, asked?.kind ?? 'ipfs')
+  const refusal = refusalOf(requester, options, contentRequest?.kind ?? 'ipfs')
   if (refusal) throw new Refused(refusal.status, refusal.why)
 
-  if (asked) {
+  if (contentRequest) {
     try {
-      return await serve(deps, options, asked, address, asking)
+      return await serve(deps, options, contentRequest, address, pendingRequest)
     } catch (error) {
       if (codeOf(error) !== 'REF_INVALID') throw error
-      throw new Refused(400, `invalid path "${asked.path.slice(0, pathShown)}": ${sentenceOf(error)}`)
+      throw new Refused(
+        400,
+        `invalid path "${contentRequest.path.slice(0, quotedPathCharactersMax)}": ${sentenceOf(error)}`,
+      )
     }
   }
 
@@ -121,6 +125,7 @@ async function serve(
   }
   if (format === 'ipns-record') throw new Refused(400, 'an IPNS record can be requested only for /ipns/NAME')
 
+  // A name of the cluster is resolved as it is. Other paths keep their `/ipfs/` or `/ipns/`.
   const parts = kind === 'name' ? names : ['', kind, ...names]
   const ref = parts.join('/')
   const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
@@ -133,10 +138,11 @@ async function serve(
 
     const isHere = (cid: CID) => reading.isHere(cid)
     const atMs = clock.nowMs()
-    const reader = { asked, headers: request.headers, content, ways, isHere, freshSeconds, isPublic, atMs, signal }
+    const context = { asked, headers: request.headers, content, ways, isHere, freshSeconds, isPublic, atMs, signal }
 
     const { replyTo } = await contentReplies()
-    const reply = await replyTo(reader, resolved)
+    const reply = await replyTo(context, resolved)
+    // `space` is set for content of a private folder, which browsers must not cache.
     await send(resolved.space ? unstored(reply) : reply)
   })
 }
@@ -153,8 +159,8 @@ async function recordReply(
   isPublic: boolean,
   signal: AbortSignal,
 ): Promise<Reply> {
-  const [name = '', ...below] = asked.names.filter((part) => part !== '')
-  if (below.length > 0)
+  const [name = '', ...pathNames] = asked.names.filter((part) => part !== '')
+  if (pathNames.length > 0)
     throw new Refused(400, 'an IPNS record can be requested only for a name, not for a path below the name')
 
   const record = await routing.ipns(parseIpnsName(name), { signal })
@@ -162,9 +168,13 @@ async function recordReply(
 
   const filename = asked.filename ?? `${name}.ipns-record`
   const etag = `"${name}.${record.sequence}.ipns-record"`
-  const shown = { etag, type: mediaTypes['ipns-record'], filename, disposition: 'attachment' as const }
+  const representation = { etag, type: mediaTypes['ipns-record'], filename, disposition: 'attachment' as const }
   const freshSeconds = Math.floor(record.ttlMs / 1000)
-  const { 'x-ipfs-roots': _none, ...headers } = headersOf(asked, { way: [] }, shown, { freshSeconds, isPublic })
+  // A record has no path of CIDs, so drop that header.
+  const { 'x-ipfs-roots': _none, ...headers } = headersOf(asked, { way: [] }, representation, {
+    freshSeconds,
+    isPublic,
+  })
   return { status: 200, headers: { ...headers, 'content-length': record.bytes.byteLength }, body: record.bytes }
 }
 
@@ -191,7 +201,7 @@ export function errorReplyFor(error: unknown, accept = ''): Pick<Reply, 'status'
 }
 
 /** An error message quotes at most this many characters of a path. */
-const pathShown = 200
+const quotedPathCharactersMax = 200
 
 const titles: Record<number, string> = {
   400: 'This is not a valid content address',

@@ -16,21 +16,23 @@ import { type ContentRequest, mediaTypes } from './request.ts'
 
 const scopes = ['all', 'entity', 'block'] as const
 
-interface Wanted {
+interface CarOptions {
   scope: (typeof scopes)[number]
   /** The requested byte range of a file (`entity-bytes`). */
   bytes: string | undefined
+  /** Whether a block that occurs several times is sent each time (`dups=y`). */
   repeats: boolean
 }
 
 /** Throws REQUEST_INVALID. */
-export function carOptionsOf({ query, parameters }: ContentRequest): Wanted {
+export function carOptionsOf({ query, parameters }: ContentRequest): CarOptions {
   const bytes = query.get('entity-bytes') ?? undefined
   const defaultScope = bytes === undefined ? 'all' : 'entity'
   const scope = oneOf('dag-scope', query.get('dag-scope') ?? defaultScope, scopes)
 
   // These can be given in the query, or as parameters of the media type.
   const option = (name: string): string | undefined => query.get(`car-${name}`) ?? parameters.get(name)
+  // These two calls only validate.
   oneOf('car-version', option('version') ?? '1', ['1'])
   oneOf('car-order', option('order') ?? 'dfs', ['dfs', 'unk'])
   const repeats = oneOf('car-dups', option('dups') ?? 'n', ['y', 'n']) === 'y'
@@ -44,11 +46,11 @@ function oneOf<T extends string>(what: string, given: string, allowed: readonly 
   throw new NodeError('REQUEST_INVALID', `${what} can be ${allowed.join(' or ')}, and not '${given.slice(0, 40)}'`)
 }
 
-export function carRepresentation(asked: ContentRequest, { cid }: Resolved, wanted: Wanted): Representation {
+export function carRepresentation(asked: ContentRequest, { cid }: Resolved, carOptions: CarOptions): Representation {
   const digest = createHash('sha256')
-    .update(JSON.stringify([asked.path, wanted]))
+    .update(JSON.stringify([asked.path, carOptions]))
     .digest('hex')
-  const dups = wanted.repeats ? 'y' : 'n'
+  const dups = carOptions.repeats ? 'y' : 'n'
 
   return {
     etag: `W/"${cid}.car.${digest.slice(0, 16)}"`,
@@ -58,25 +60,25 @@ export function carRepresentation(asked: ContentRequest, { cid }: Resolved, want
   }
 }
 
-/** `passed` holds the blocks that were read to resolve the path, in order, ending with the target's block. */
+/** `pathBlocks` holds the blocks that were read to resolve the path, in order, ending with the target's block. */
 export function carBody(
   reader: BlockReader,
   resolved: Resolved,
-  passed: Block[],
-  wanted: Wanted,
+  pathBlocks: Block[],
+  carOptions: CarOptions,
   options: Abortable,
 ): AsyncGenerator<Uint8Array> {
-  return carOf([resolved.cid], blocksOf(reader, resolved, passed, wanted, options))
+  return carOf([resolved.cid], blocksOf(reader, resolved, pathBlocks, carOptions, options))
 }
 
 async function* blocksOf(
   reader: BlockReader,
   resolved: Resolved,
-  passed: Block[],
-  { scope, bytes, repeats }: Wanted,
+  pathBlocks: Block[],
+  { scope, bytes, repeats }: CarOptions,
   options: Abortable,
 ): AsyncGenerator<Block> {
-  yield* passed.slice(0, -1)
+  yield* pathBlocks.slice(0, -1)
 
   const { cid, block, type } = resolved
   if (scope === 'all') {

@@ -31,74 +31,76 @@ import { mediaTypes } from './request.ts'
 import { siteReply } from './site.ts'
 
 /** Throws Refused, and passes on errors from resolving the path and reading blocks. */
-export async function replyTo(given: RequestContext, ref: Ref): Promise<Reply> {
-  const reader = onlyCached(given) ? { ...given, content: localOnlyReader(given) } : given
-  const passed: Block[] = []
+export async function replyTo(originalContext: RequestContext, ref: Ref): Promise<Reply> {
+  const context = onlyCached(originalContext)
+    ? { ...originalContext, content: localOnlyReader(originalContext) }
+    : originalContext
+  const pathBlocks: Block[] = []
 
   try {
     // A CAR must include every block along the path as proof, so it bypasses the path cache.
-    const found =
-      reader.asked.format === 'car'
-        ? await resolvePath(recordingReader(reader.content, passed), ref, { signal: reader.signal })
-        : await reader.ways.resolve(reader, ref)
-    return await replyWith(reader, found, passed, ref.path.at(-1))
+    const target =
+      context.asked.format === 'car'
+        ? await resolvePath(recordingReader(context.content, pathBlocks), ref, { signal: context.signal })
+        : await context.ways.resolve(context, ref)
+    return await replyWith(context, target, pathBlocks, ref.path.at(-1))
   } catch (error) {
-    const { origin, format } = reader.asked
+    const { origin, format } = context.asked
     // A site with its own origin can handle missing paths in its `_redirects` file.
     const isMissing = codeOf(error) === 'PATH_NOT_FOUND' && origin !== undefined && format === undefined
-    const instead = isMissing && (await siteReply(reader, ref, fileAt))
-    if (instead) return instead
+    const redirectsReply = isMissing && (await siteReply(context, ref, fileAt))
+    if (redirectsReply) return redirectsReply
     throw error
   }
 }
 
 async function replyWith(
-  reader: RequestContext,
-  found: Resolved,
-  passed: Block[],
+  context: RequestContext,
+  target: Resolved,
+  pathBlocks: Block[],
   name: string | undefined,
 ): Promise<Reply> {
-  const { asked, content, signal } = reader
+  const { asked, content, signal } = context
   const { format } = asked
 
-  if (format === 'raw') return rawReply(reader, found)
+  if (format === 'raw') return rawReply(context, target)
   if (format === 'car') {
     const wanted = carOptionsOf(asked)
-    const shown = carRepresentation(asked, found, wanted)
-    return streamed(reader, found, shown, () => carBody(content, found, passed, wanted, { signal }))
+    const representation = carRepresentation(asked, target, wanted)
+    return streamed(context, target, representation, () => carBody(content, target, pathBlocks, wanted, { signal }))
   }
-  if (format === 'tar') return tarReply(reader, found, name ?? String(found.cid))
-  if (format === 'zip' && found.type === 'directory') return zipReply(reader, found, name ?? String(found.cid))
+  if (format === 'tar') return tarReply(context, target, name ?? String(target.cid))
+  if (format === 'zip' && target.type === 'directory') return zipReply(context, target, name ?? String(target.cid))
 
-  const data = dataFormat(found)
-  if (data) return dataReply(reader, found, data)
+  const data = dataFormat(target)
+  if (data) return dataReply(context, target, data)
 
-  if (found.type === 'directory') {
-    if (format && !asked.isLenient) throw otherFormat(asked, `${found.cid} is a directory`)
-    return await folderReply(reader, found)
+  if (target.type === 'directory') {
+    if (format && !asked.isLenient) throw otherFormat(asked, `${target.cid} is a directory`)
+    return await folderReply(context, target)
   }
 
-  return await fileReply(reader, found, found, name ?? '')
+  return await fileReply(context, target, target, name ?? '')
 }
 
-function tarReply(reader: RequestContext, found: Resolved, name: string): Reply {
-  const { asked, content, signal } = reader
+function tarReply(context: RequestContext, target: Resolved, name: string): Reply {
+  const { asked, content, signal } = context
   const filename = asked.filename ?? `${name}.tar`
-  const shown: Representation = {
-    etag: `W/"${found.cid}.x-tar"`,
+  const representation: Representation = {
+    etag: `W/"${target.cid}.x-tar"`,
     type: mediaTypes.tar,
     filename,
     disposition: 'attachment',
   }
 
-  return streamed(reader, found, shown, () => tarOf(content, found, name, { signal }))
+  return streamed(context, target, representation, () => tarOf(content, target, name, { signal }))
 }
 
-function zipReply(reader: RequestContext, found: Resolved, name: string): Reply {
-  const { asked, content, atMs, signal } = reader
+function zipReply(context: RequestContext, target: Resolved, name: string): Reply {
+  const { asked, content, atMs, signal } = context
   const filename = asked.filename ?? `${name}.zip`
-  const shown: Representation = {
-    etag: `W/"${found.cid}.zip"`,
+  const representation: Representation = {
+    etag: `W/"${target.cid}.zip"`,
     type: mediaTypes.zip,
     filename,
     disposition: 'attachment',
@@ -106,15 +108,15 @@ function zipReply(reader: RequestContext, found: Resolved, name: string): Reply 
 
   // The top directory in the archive is named after the downloaded file.
   const top = filename.replace(/\.zip$/i, '')
-  return streamed(reader, found, shown, () => zipOf(content, found, { name: top, atMs, signal }))
+  return streamed(context, target, representation, () => zipOf(content, target, { name: top, atMs, signal }))
 }
 
 /** Remembers every block that was read, in order. */
-function recordingReader(content: BlockReader, passed: Block[]): BlockReader {
+function recordingReader(content: BlockReader, pathBlocks: Block[]): BlockReader {
   return {
     get: async (cid, options) => {
       const block = await content.get(cid, options)
-      passed.push(block)
+      pathBlocks.push(block)
       return block
     },
   }
@@ -137,34 +139,39 @@ function localOnlyReader({ content, isHere }: RequestContext): BlockReader {
 
 /** A reply whose body is generated while it is sent, so it has no Content-Length and supports no ranges. */
 function streamed(
-  reader: RequestContext,
-  found: Resolved,
-  shown: Representation,
+  context: RequestContext,
+  target: Resolved,
+  representation: Representation,
   body: () => NonNullable<Reply['body']>,
 ): Reply {
-  return conditionalReply(reader, found, shown, (headers) => ({
+  return conditionalReply(context, target, representation, (headers) => ({
     status: 200,
     headers: { ...headers, 'accept-ranges': 'none' },
     body: body(),
   }))
 }
 
-function rawReply(reader: RequestContext, found: Resolved): Reply {
-  const { cid } = found
-  const filename = reader.asked.filename ?? `${cid}.bin`
-  const shown: Representation = { etag: `"${cid}.raw"`, type: mediaTypes.raw, filename, disposition: 'attachment' }
-  return blockReply(reader, found, shown)
+function rawReply(context: RequestContext, target: Resolved): Reply {
+  const { cid } = target
+  const filename = context.asked.filename ?? `${cid}.bin`
+  const representation: Representation = {
+    etag: `"${cid}.raw"`,
+    type: mediaTypes.raw,
+    filename,
+    disposition: 'attachment',
+  }
+  return blockReply(context, target, representation)
 }
 
 /** Serves the file that a `_redirects` rule substitutes for a missing path. */
-async function fileAt(reader: RequestContext, ref: Ref): Promise<Reply> {
-  const found = await resolvePath(reader.content, ref, { signal: reader.signal })
-  return await fileReply(reader, found, found, ref.path.at(-1) ?? '')
+async function fileAt(context: RequestContext, ref: Ref): Promise<Reply> {
+  const target = await resolvePath(context.content, ref, { signal: context.signal })
+  return await fileReply(context, target, target, ref.path.at(-1) ?? '')
 }
 
-/** `found` is the target of the path: `file` itself, or the directory that has `file` as its index.html. */
-async function fileReply(reader: RequestContext, found: Resolved, file: Resolved, name: string): Promise<Reply> {
-  const { signal, asked } = reader
+/** `target` is what the path leads to: `file` itself, or the directory that has `file` as its index.html. */
+async function fileReply(context: RequestContext, target: Resolved, file: Resolved, name: string): Promise<Reply> {
+  const { signal, asked } = context
   const node = unixfsOf(file.block)
   if (node.type === 'directory' || node.type === 'shard') throw new Refused(404, `${file.cid} is a directory`)
   if (node.type === 'node')
@@ -173,25 +180,26 @@ async function fileReply(reader: RequestContext, found: Resolved, file: Resolved
       `${file.cid} is structured data, not a file: '?format=raw' gives its block, and '?format=car' the whole DAG`,
     )
 
-  const whole = inlineContentOf(node)
-  const firstBlocks = new FirstBlocksCache(reader.content, file.block)
+  const inlineContent = inlineContentOf(node)
+  const firstBlocks = new FirstBlocksCache(context.content, file.block)
   const type =
     node.type === 'symlink'
       ? 'inode/symlink'
-      : await typeOf(reader, file, { whole, firstBlocks }, asked.filename ?? name)
+      : await typeOf(context, file, { whole: inlineContent, firstBlocks }, asked.filename ?? name)
   const wantsOtherFormat = asked.format && !asked.isLenient && type !== mediaTypes[asked.format]
   if (wantsOtherFormat) throw otherFormat(asked, `${file.cid} is a file (${type})`)
 
-  return conditionalReply(reader, found, { etag: `"${found.cid}"`, type }, (headers) => {
+  return conditionalReply(context, target, { etag: `"${target.cid}"`, type }, (headers) => {
     // Content that can run scripts is sandboxed unless it has its own origin. Otherwise it could read other pages.
     const needsSandbox = isActive(type) && !asked.origin
     const replyHeaders = { ...headers, ...(needsSandbox && sandboxPolicy) }
 
-    const reply = ranged(reader.headers, replyHeaders, file.sizeBytes!, (bytes) => {
-      if (whole) return whole.subarray(bytes.offset, bytes.offset + bytes.length)
+    const reply = ranged(context.headers, replyHeaders, file.sizeBytes!, (bytes) => {
+      if (inlineContent) return inlineContent.subarray(bytes.offset, bytes.offset + bytes.length)
+      // `isPassing` lets the reader reuse its buffers, so the reply must say so too.
       return readFile(firstBlocks.rest, file.cid, { ...bytes, signal, isPassing: true })
     })
-    return { ...reply, isPassing: !whole }
+    return { ...reply, isPassing: !inlineContent }
   })
 }
 
@@ -210,14 +218,14 @@ function inlineContentOf(
  * file does not fetch those bytes: unless they are stored here, the type is `application/octet-stream`.
  */
 async function typeOf(
-  reader: RequestContext,
+  context: RequestContext,
   { cid, sizeBytes = 0 }: Resolved,
   { whole, firstBlocks }: { whole: Uint8Array | undefined; firstBlocks: FirstBlocksCache },
   name: string,
 ): Promise<string> {
-  const { headers, signal } = reader
-  const named = typeByName(name)
-  if (named) return named
+  const { headers, signal } = context
+  const typeFromName = typeByName(name)
+  if (typeFromName) return typeFromName
 
   const isComplete = sizeBytes <= gatewayLimits.mediaTypeBytes
   const detect = (beginning: Uint8Array): string => refineType(typeByBytes(beginning, isComplete), name)
@@ -227,7 +235,7 @@ async function typeOf(
   const beginning: Uint8Array[] = []
   try {
     const range = { offset: 0, length: gatewayLimits.mediaTypeBytes, signal }
-    const content = isFromStart ? firstBlocks : localOnlyReader({ ...reader, content: firstBlocks })
+    const content = isFromStart ? firstBlocks : localOnlyReader({ ...context, content: firstBlocks })
     for await (const bytes of readFile(content, cid, range)) beginning.push(bytes)
   } catch (error) {
     if (!(error instanceof Refused) || isFromStart) throw error
@@ -237,8 +245,8 @@ async function typeOf(
   return detect(Buffer.concat(beginning))
 }
 
-async function folderReply(reader: RequestContext, found: Resolved): Promise<Reply> {
-  const { asked } = reader
+async function folderReply(context: RequestContext, target: Resolved): Promise<Reply> {
+  const { asked } = context
   if (!asked.path.endsWith('/')) {
     const search = asked.query.size > 0 ? `?${asked.query}` : ''
     const path = asked.path.slice(asked.origin?.path.length ?? 0)
@@ -246,11 +254,11 @@ async function folderReply(reader: RequestContext, found: Resolved): Promise<Rep
     return { status: 301, headers: { location: `${path.replace(/^\/+/, '/')}/${search}` } }
   }
 
-  const index = await indexOf(reader, found)
-  if (index) return await fileReply(reader, found, index, 'index.html')
+  const index = await indexOf(context, target)
+  if (index) return await fileReply(context, target, index, 'index.html')
 
-  const page = () => folderPage({ ...listingUrlsOf(asked), entries: entriesOf(reader, found.block) })
-  return htmlReply(reader, found, `"DirIndex-3_CID-${found.cid}"`, page)
+  const page = () => folderPage({ ...listingUrlsOf(asked), entries: entriesOf(context, target.block) })
+  return htmlReply(context, target, `"DirIndex-3_CID-${target.cid}"`, page)
 }
 
 async function indexOf({ content, signal }: RequestContext, { cid }: Resolved): Promise<Resolved | undefined> {
@@ -272,10 +280,10 @@ export async function* entriesOf(
   folder: Block,
 ): AsyncGenerator<PageEntry> {
   for await (const { name, cid, tsize } of linksIn(content, folder, { signal })) {
-    const isKnown = cid.code !== codecs.raw && isHere(cid)
-    const known = isKnown ? contentOf(unixfsOf(await content.get(cid, { signal }))) : undefined
-    const isFolder = known?.type === 'directory'
-    const sizeBytes = isFolder ? undefined : (known?.sizeBytes ?? tsize)
+    const canInspect = cid.code !== codecs.raw && isHere(cid)
+    const details = canInspect ? contentOf(unixfsOf(await content.get(cid, { signal }))) : undefined
+    const isFolder = details?.type === 'directory'
+    const sizeBytes = isFolder ? undefined : (details?.sizeBytes ?? tsize)
 
     yield { name, cid: cid.toString(), isFolder, sizeBytes }
   }

@@ -21,25 +21,25 @@ export function dataFormat({ cid }: Resolved): Format | undefined {
 }
 
 /** Throws Refused if the requested format is neither the block's own nor its plain form (JSON for DAG-JSON). */
-export function dataReply(reader: RequestContext, found: Resolved, own: Format): Reply {
-  const { asked } = reader
+export function dataReply(context: RequestContext, found: Resolved, blockFormat: Format): Reply {
+  const { asked } = context
   const { cid } = found
-  const plain = own.replace('dag-', '') as Format
+  const plainFormat = blockFormat.replace('dag-', '') as Format
 
   // Plain JSON needs no HTML page, because a browser can display it directly.
-  if (asked.forPeople && own !== 'json')
-    return htmlReply(reader, found, `"DagIndex-1_CID-${cid}"`, () => dataPage(found, own, asked.origin))
+  if (asked.forPeople && blockFormat !== 'json')
+    return htmlReply(context, found, `"DagIndex-1_CID-${cid}"`, () => dataPage(found, blockFormat, asked.origin))
 
-  const format = asked.format ?? own
-  if (format !== own && format !== plain) throw otherFormat(asked, `${cid} is ${own}`)
+  const format = asked.format ?? blockFormat
+  if (format !== blockFormat && format !== plainFormat) throw otherFormat(asked, `${cid} is ${blockFormat}`)
 
-  const shown: Representation = {
+  const representation: Representation = {
     etag: `"${cid}.${format}"`,
     type: mediaTypes[format],
-    filename: asked.filename ?? `${cid}.${plain}`,
-    disposition: plain === 'json' ? 'inline' : 'attachment',
+    filename: asked.filename ?? `${cid}.${plainFormat}`,
+    disposition: plainFormat === 'json' ? 'inline' : 'attachment',
   }
-  return blockReply(reader, found, shown)
+  return blockReply(context, found, representation)
 }
 
 export function otherFormat({ format }: ContentRequest, what: string): Refused {

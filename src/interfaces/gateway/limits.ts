@@ -13,7 +13,7 @@ export const gatewayLimits = {
   headerBytesMax: 16 * KiB,
   /** Entries in the cache of resolved paths: enough for a few web sites and albums, in a few megabytes. */
   waysMax: 10_000,
-  /** Longer paths are not stored in the cache of resolved paths. */
+  /** Paths with more characters than this are not stored in the cache of resolved paths. */
   wayCharactersMax: 300,
   /** Bytes read from the start of a file to detect its media type, if its name does not determine it. */
   mediaTypeBytes: 4 * KiB,

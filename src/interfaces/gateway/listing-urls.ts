@@ -4,20 +4,21 @@
 import type { FolderPage, PageEntry } from './folder-page.ts'
 import type { ContentRequest } from './request.ts'
 
-export function listingUrlsOf({ kind, names: asked, origin }: ContentRequest): Omit<FolderPage, 'entries'> {
-  const names = asked.filter((name) => name !== '')
-  const encoded = names.map((name) => `/${encodeURIComponent(name.toWellFormed())}`)
-  const below = encoded.slice(1).join('')
+export function listingUrlsOf({ kind, names: requestedNames, origin }: ContentRequest): Omit<FolderPage, 'entries'> {
+  const names = requestedNames.filter((name) => name !== '')
+  const encodedSegments = names.map((name) => `/${encodeURIComponent(name.toWellFormed())}`)
+  const pathBelowRoot = encodedSegments.slice(1).join('')
 
   // A DNSLink host serves only its own site, so it has no `/ipfs/` paths to link to.
-  const isSite = origin !== undefined && origin.site === undefined
+  const isDnslinkSite = origin !== undefined && origin.site === undefined
   // From a subdomain, other content is reached through the gateway's own host.
   const gateway = origin?.site === undefined ? '' : `//${origin.site}`
 
+  // The URL of the directory at this depth. The root, `names[0]`, has depth 0.
   const hrefOf = (depth: number): string => {
-    if (!isSite) return `${gateway}/${kind}${encoded.slice(0, depth + 1).join('')}`
+    if (!isDnslinkSite) return `${gateway}/${kind}${encodedSegments.slice(0, depth + 1).join('')}`
 
-    const path = encoded.slice(1, depth + 1).join('') || '/'
+    const path = encodedSegments.slice(1, depth + 1).join('') || '/'
     return `//${names[0]}${path}`
   }
 
@@ -25,8 +26,8 @@ export function listingUrlsOf({ kind, names: asked, origin }: ContentRequest): O
     title: names.length > 1 ? names.at(-1)! : 'Folder',
     above: `/${kind}/`,
     way: names.map((name, depth) => ({ name, href: hrefOf(depth) })),
-    base: origin ? below : hrefOf(names.length - 1),
-    contentLink: isSite ? siteLink : (entry) => contentLink(gateway, entry),
+    base: origin ? pathBelowRoot : hrefOf(names.length - 1),
+    contentLink: isDnslinkSite ? siteLink : (entry) => contentLink(gateway, entry),
   }
 }
 

@@ -18,6 +18,7 @@ const labelMax = 63
 const libp2pKeyCodec = 0x72
 
 export function originOf(host: string, dnslinks: ReadonlyMap<string, string>): Origin | undefined {
+  // A subdomain has the form `LABEL.ipfs.localhost:PORT` or `LABEL.ipns.localhost:PORT`.
   const [, label, kind, site] = /^([a-z0-9.-]+)\.(ipfs|ipns)\.(localhost(?::\d+)?)$/.exec(host.toLowerCase()) ?? []
   if (label !== undefined) {
     const name = kind === 'ipns' ? nameInLabel(label) : label
@@ -54,6 +55,7 @@ export function subdomainRedirectOf(asked: ContentRequest, { protocol, host, url
   const isLocalhost = /^localhost(:\d+)?$/i.test(host)
   if (origin || isVerifiable || !isLocalhost) return undefined
 
+  // Drop `/ipfs/CID` from the path, since the subdomain now says that.
   const rest = url.replace(/^\/ip[fn]s\/[^/?]*\/*/, '/')
   return `${protocol}://${labelOf(asked)}.${kind}.${host}${rest}`
 }
@@ -74,6 +76,7 @@ function labelOfName(name: string): string {
   return name.includes('.') ? name.replaceAll('-', '--').replaceAll('.', '-') : canonicalIpnsName(name)
 }
 
+/** The inverse of `labelOfName`. */
 function nameInLabel(label: string): string {
   if (label.includes('.') || !label.includes('-')) return label
   return label.replace(/--?/g, (dashes) => (dashes === '--' ? '-' : '.'))

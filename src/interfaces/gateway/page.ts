@@ -21,7 +21,8 @@ ${more}</style></head><body>`
 
 /** Escapes a name for HTML. Bidirectional control characters are made visible, because they can disguise a name. */
 export function escaped(text: string): string {
-  return escapedContent(text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (one) => `\\u${one.charCodeAt(0).toString(16)}`))
+  const visible = text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (control) => `\\u${control.charCodeAt(0).toString(16)}`)
+  return escapedContent(visible)
 }
 
 /** Escapes a file's content for HTML, leaving bidirectional control characters in effect. */

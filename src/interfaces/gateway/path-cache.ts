@@ -11,18 +11,19 @@ import { formatRef, type Ref } from '../../core/ref.ts'
 import { gatewayLimits } from './limits.ts'
 
 export class PathCache {
-  readonly #known = new Lru<string, CID[]>(gatewayLimits.waysMax)
+  /** For each path its `way`: the CIDs from the root down to the target. */
+  readonly #cidsByPath = new Lru<string, CID[]>(gatewayLimits.waysMax)
 
   /** Throws as `resolvePath` does. */
   async resolve({ content, signal }: Abortable & { content: BlockReader }, ref: Ref): Promise<Resolved> {
     const name = formatRef(ref)
-    const isKept = ref.path.length > 0 && name.length <= gatewayLimits.wayCharactersMax
+    const isCacheable = ref.path.length > 0 && name.length <= gatewayLimits.wayCharactersMax
 
-    const way = isKept ? this.#known.get(name) : undefined
+    const way = isCacheable ? this.#cidsByPath.get(name) : undefined
     const cid = way?.at(-1)
     if (!way || !cid) {
       const found = await resolvePath(content, ref, { signal })
-      if (isKept) this.#known.set(name, found.way)
+      if (isCacheable) this.#cidsByPath.set(name, found.way)
       return found
     }
 

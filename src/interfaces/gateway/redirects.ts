@@ -36,10 +36,12 @@ function ruleOf(line: string, lineNumber: number): Rule {
   const isRedirect = redirectStatuses.includes(status)
   if (!isRedirect && !pageStatuses.includes(status)) throw wrong(`'${code}' is not a supported status code`)
 
+  // A path starts with exactly one slash. With two it would name another host.
   const isPath = /^\/(?!\/)/.test(to)
   const isTarget = isPath || (isRedirect && /^https?:\/\//.test(to))
   if (!isTarget || decodedOnce(to) === undefined) throw wrong(`'${to}' is not a valid target for this rule`)
 
+  // Percent-encode what is not printable ASCII, so that the target fits in a header.
   return { from: namesOf(from), to: to.replace(/[^\x21-\x7e]+/g, encodeURIComponent), status }
 }
 

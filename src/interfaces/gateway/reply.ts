@@ -55,9 +55,12 @@ export interface Representation {
   disposition?: 'inline' | 'attachment'
 }
 
-const yearOfSeconds = 29_030_400
+const immutableMaxAgeSeconds = 29_030_400
 
-/** `freshSeconds` is the max-age for a mutable name. Without it the response is immutable. */
+/**
+ * `way` has the CIDs along the path. `freshSeconds` is the max-age for a mutable name. Without it the response is
+ * immutable.
+ */
 export function headersOf(
   asked: ContentRequest,
   { way }: Pick<Resolved, 'way'>,
@@ -66,7 +69,7 @@ export function headersOf(
 ): Reply['headers'] {
   const actualDisposition = asked.query.get('download') === 'true' ? 'attachment' : disposition
   const hasDisposition = filename !== undefined || actualDisposition === 'attachment'
-  const maxAge = freshSeconds ?? `${yearOfSeconds}, immutable`
+  const maxAge = freshSeconds ?? `${immutableMaxAgeSeconds}, immutable`
 
   return {
     'content-type': type,
@@ -83,17 +86,17 @@ function cacheControl(isPublic: boolean, maxAge: number | string): string {
   return `${visibility}, max-age=${maxAge}`
 }
 
-/** Replies with 304 if If-None-Match has the ETag, and otherwise with the result of `give`. */
+/** Replies with 304 if If-None-Match has the ETag, and otherwise with the result of `buildReply`. */
 export function conditionalReply(
-  reader: RequestContext,
+  context: RequestContext,
   found: Pick<Resolved, 'way'>,
-  shown: Representation,
-  give: (headers: Reply['headers']) => Reply,
+  representation: Representation,
+  buildReply: (headers: Reply['headers']) => Reply,
 ): Reply {
-  const headers = headersOf(reader.asked, found, shown, reader)
-  if (matchesIfNoneMatch(reader.headers['if-none-match'] as string | undefined, shown.etag))
+  const headers = headersOf(context.asked, found, representation, context)
+  if (matchesIfNoneMatch(context.headers['if-none-match'] as string | undefined, representation.etag))
     return { status: 304, headers }
-  return give(headers)
+  return buildReply(headers)
 }
 
 /** Adds `Cache-Control: no-store`, for content of a private folder, which must stay out of caches on disk. */
@@ -102,11 +105,11 @@ export function unstored(reply: Reply): Reply {
 }
 
 /** A generated HTML page. It is never immutable, because it may look different after an update of this program. */
-export function htmlReply(reader: RequestContext, found: Resolved, etag: string, body: () => Body): Reply {
-  const maxAge = reader.freshSeconds ?? '604800, stale-while-revalidate=2678400'
-  const caching = cacheControl(reader.isPublic, maxAge)
+export function htmlReply(context: RequestContext, found: Resolved, etag: string, body: () => Body): Reply {
+  const maxAge = context.freshSeconds ?? '604800, stale-while-revalidate=2678400'
+  const caching = cacheControl(context.isPublic, maxAge)
 
-  return conditionalReply(reader, found, { etag, type: 'text/html; charset=utf-8' }, (headers) => ({
+  return conditionalReply(context, found, { etag, type: 'text/html; charset=utf-8' }, (headers) => ({
     status: 200,
     headers: { ...headers, 'cache-control': caching, 'content-security-policy': pagePolicy },
     body: body(),
@@ -114,10 +117,10 @@ export function htmlReply(reader: RequestContext, found: Resolved, etag: string,
 }
 
 /** The bytes of the block that was found, or the requested range of them. */
-export function blockReply(reader: RequestContext, found: Resolved, shown: Representation): Reply {
+export function blockReply(context: RequestContext, found: Resolved, representation: Representation): Reply {
   const { bytes } = found.block
-  return conditionalReply(reader, found, shown, (headers) =>
-    ranged(reader.headers, headers, bytes.byteLength, ({ offset, length }) => bytes.subarray(offset, offset + length)),
+  return conditionalReply(context, found, representation, (headers) =>
+    ranged(context.headers, headers, bytes.byteLength, ({ offset, length }) => bytes.subarray(offset, offset + length)),
   )
 }
 
@@ -128,8 +131,8 @@ export function ranged(
   sizeBytes: number,
   read: (bytes: Bytes) => Body,
 ): Reply {
-  const isSame = request['if-range'] === undefined || request['if-range'] === headers.etag
-  const range = isSame ? rangeOf(request.range as string | undefined, sizeBytes) : undefined
+  const isUnchanged = request['if-range'] === undefined || request['if-range'] === headers.etag
+  const range = isUnchanged ? rangeOf(request.range as string | undefined, sizeBytes) : undefined
   if (range === 'none') return { status: 416, headers: { 'content-range': `bytes */${sizeBytes}` } }
 
   const bytes = range ?? { offset: 0, length: sizeBytes }

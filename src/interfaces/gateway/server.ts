@@ -40,11 +40,11 @@ export interface GatewayOptions extends AnswerOptions {
 }
 
 /** Stops browsers from sniffing, which could make them treat a file as active content. */
-const always = { 'x-content-type-options': 'nosniff' }
+const securityHeaders = { 'x-content-type-options': 'nosniff' }
 
 /** The CORS headers of a gateway in an open network. */
-const shared = {
-  ...always,
+const openNetworkHeaders = {
+  ...securityHeaders,
   'access-control-allow-origin': '*',
   'access-control-allow-methods': 'GET, HEAD, OPTIONS',
   'access-control-allow-headers': 'Content-Type, Range, User-Agent, X-Requested-With',
@@ -55,8 +55,8 @@ const shared = {
 /** Throws NodeError API_FAILED. */
 export async function openGateway(deps: GatewayDeps, options: GatewayOptions): Promise<Gateway> {
   const { host, port, network } = options
-  const server = limitedServer(network === 'open' ? shared : always)
-  const underWay = new ConcurrencyLimiter({
+  const server = limitedServer(network === 'open' ? openNetworkHeaders : securityHeaders)
+  const requestLimiter = new ConcurrencyLimiter({
     perClient: gatewayLimits.requestsPerClient,
     total: gatewayLimits.requestsMax,
   })
@@ -68,7 +68,7 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
 
   const serve = (request: IncomingMessage, response: ServerResponse) => {
     const liftLimit = limitBody(deps.clock, request, response)
-    const freeSlot = admit(underWay, request, response)
+    const freeSlot = admit(requestLimiter, request, response)
     if (!freeSlot) return
 
     response.once('close', freeSlot)
@@ -76,7 +76,7 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
   }
 
   const answerLink: Gateway['answerLink'] = (request, response) => {
-    response.setHeaders(new Map(Object.entries(always)))
+    response.setHeaders(new Map(Object.entries(securityHeaders)))
     if (isLink(request.url ?? '')) return serve(request, response)
 
     limitBody(deps.clock, request, response)
@@ -100,8 +100,9 @@ function listenAtHome(
   admits: (ip: string) => boolean,
   answerLink: Gateway['answerLink'],
 ): Promise<Listening> {
+  // Split at the colon before the port, since an IPv6 host has colons too.
   const [host = '', port] = hostPort.split(/:(?=\d+$)/)
-  const server = limitedServer(always).on('request', answerLink)
+  const server = limitedServer(securityHeaders).on('request', answerLink)
   server.on('connection', (socket) => {
     const ip = (socket.remoteAddress ?? '').replace(/^::ffff:/, '')
     if (!admits(ip)) socket.destroy()
@@ -127,7 +128,7 @@ function limitedServer(common: Record<string, string>): Server {
 }
 
 async function listenOn(server: Server, where: Parameters<typeof listen>[1]): Promise<Listening> {
-  const port = await listen(listening(server), where)
+  const port = await listen(asListenable(server), where)
   const close = () => new Promise<void>((resolve) => server.close(() => resolve()).closeAllConnections())
   return { address: `http://${where.host}:${port}`, [Symbol.asyncDispose]: close }
 }
@@ -148,7 +149,7 @@ function isLink(url: string): boolean {
   return /^\/link(\/|\?|$)/.test(url)
 }
 
-function listening(server: Server): Parameters<typeof listen>[0] {
+function asListenable(server: Server): Parameters<typeof listen>[0] {
   const open = (where: { host: string; port: number }) =>
     new Promise<void>((resolve, reject) => {
       server.once('error', reject).listen(where, () => resolve())
@@ -161,7 +162,7 @@ function listening(server: Server): Parameters<typeof listen>[0] {
  * answered the request: for OPTIONS, for a method that is not allowed, or when no slot is free.
  */
 function admit(
-  underWay: ConcurrencyLimiter,
+  requestLimiter: ConcurrencyLimiter,
   request: IncomingMessage,
   response: ServerResponse,
 ): (() => void) | undefined {
@@ -183,7 +184,7 @@ function admit(
     return undefined
   }
 
-  const freeSlot = underWay.begin(request.socket.remoteAddress ?? '')
+  const freeSlot = requestLimiter.begin(request.socket.remoteAddress ?? '')
   if (!freeSlot) refuse(429, { 'retry-after': '1' }, 'the gateway is busy; try again later')
   return freeSlot
 }
@@ -205,9 +206,9 @@ async function respond(
 ): Promise<void> {
   const gone = abortOnDisconnect(response, 'the reader went away')
   const { signal } = gone
-  const late = () =>
+  const timeoutError = () =>
     new BaseError('TIMED_OUT', `the content was not found within ${gatewayTimes.gatewayMs / 1000} seconds`)
-  const liftDeadline = deps.clock.timer(gatewayTimes.gatewayMs, () => gone.abort(late()))
+  const liftDeadline = deps.clock.timer(gatewayTimes.gatewayMs, () => gone.abort(timeoutError()))
   const isHead = request.method === 'HEAD'
   const send = (reply: Reply) => sendReply(response, reply, { isHead, signal, liftDeadline })
 

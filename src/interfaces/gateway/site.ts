@@ -10,29 +10,30 @@ import type { Reply, RequestContext } from './reply.ts'
 
 /** Undefined if there is no `_redirects` file or no rule matches. Throws Refused, and read errors. */
 export async function siteReply(
-  reader: RequestContext,
+  context: RequestContext,
   { root, path }: Ref,
-  fileAt: (reader: RequestContext, ref: Ref) => Promise<Reply>,
+  fileAt: (context: RequestContext, ref: Ref) => Promise<Reply>,
 ): Promise<Reply | undefined> {
-  const { asked, headers } = reader
-  const below = asked.names.slice(1).filter((name) => name !== '')
-  const site = { root, path: path.slice(0, path.length - below.length) }
-  const text = await redirectsOf(reader, site)
+  const { asked, headers } = context
+  // The site's root may itself be a path below a CID. To get it, drop the names that the request has added.
+  const namesInSite = asked.names.slice(1).filter((name) => name !== '')
+  const site = { root, path: path.slice(0, path.length - namesInSite.length) }
+  const text = await redirectsOf(context, site)
   if (text === undefined) return undefined
 
-  const asSent = asked.path.slice(asked.origin!.path.length)
-  const found = redirected(rulesIn(text), asSent)
-  if (!found) return undefined
-  if (found.isMoved) return { status: found.status, headers: { location: found.to } }
+  const requestedPath = asked.path.slice(asked.origin!.path.length)
+  const rule = redirected(rulesIn(text), requestedPath)
+  if (!rule) return undefined
+  if (rule.isMoved) return { status: rule.status, headers: { location: rule.to } }
 
-  const names = found.to.split('/').map(decodeURIComponent)
+  const names = rule.to.split('/').map(decodeURIComponent)
   const file = { ...site, path: [...site.path, ...names.filter((name) => name !== '')] }
-  if (found.status === 200) return await fileAt(reader, file)
+  if (rule.status === 200) return await fileAt(context, file)
 
   // The requested range does not apply to the error page.
-  const { range: _, ...others } = headers
-  const reply = await fileAt({ ...reader, headers: others }, file)
-  return reply.status === 200 ? { ...reply, status: found.status } : reply
+  const { range: _, ...headersWithoutRange } = headers
+  const reply = await fileAt({ ...context, headers: headersWithoutRange }, file)
+  return reply.status === 200 ? { ...reply, status: rule.status } : reply
 }
 
 async function redirectsOf({ content, signal }: RequestContext, { root, path }: Ref): Promise<string | undefined> {

@@ -1,16 +1,17 @@
-// Brings a burst of new connections to where it can be answered. Node.js accepts one socket in each turn of its event
-// loop, so the clients of a busy peer would wait in the kernel's queue, where backlog.ts cannot refuse them and probes
-// time out. While sockets keep arriving, requests are therefore held back briefly, which keeps the turns short.
-// If the queue does not drain even so, new connections are refused until it has.
+// Keeps a burst of new connections from getting stuck in the kernel's queue. Node.js accepts one socket in each turn of
+// its event loop. On a busy peer the turns are long, so clients would wait in that queue, where backlog.ts cannot
+// refuse them and health probes time out. While sockets keep arriving, requests are therefore held back briefly, which
+// keeps the turns short. If the queue does not drain even so, new connections are refused until it has.
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { httpLimits, httpTimes } from './limits.ts'
 
-/** After a socket in so many successive turns, more are probably queued. */
+/** If this many successive turns have each accepted a socket, more are probably queued. */
 const queuedFromTurns = 4
+/** The longest time for which a request is held back. */
 const heldMostMs = 250
-/** A client whose connection finds the kernel's queue full tries again after a second. */
+/** How long the queue may last. A client whose connection finds it full tries again after a second. */
 const queuedMostMs = 1_000
 /** Connections beyond the server's limit that are accepted only to be refused with a status. */
 const refusedAtOnceMax = 128
@@ -19,11 +20,11 @@ export class Admission {
   readonly #clock: Clock
   readonly #connectionsMax: number
   readonly #admitted = new WeakSet<Socket>()
-  #open = 0
-  /** The sockets that were accepted since the last turn without one. */
+  #openCount = 0
+  /** The number of sockets that were accepted since the last turn without one. */
   #streak = 0
   #streakSinceMs = 0
-  readonly #held: { begin: () => void; sinceMs: number }[] = []
+  readonly #heldRequests: { begin: () => void; sinceMs: number }[] = []
 
   /** `server` must have its `maxConnections` already. */
   constructor(server: Server, clock: Clock) {
@@ -49,19 +50,19 @@ export class Admission {
       if (!socket.destroyed) handle()
     }
     if (this.#streak < queuedFromTurns) handle()
-    else this.#held.push({ begin, sinceMs: this.#clock.monotonicMs() })
+    else this.#heldRequests.push({ begin, sinceMs: this.#clock.monotonicMs() })
   }
 
   get #isOverrun(): boolean {
-    if (this.#open > this.#connectionsMax) return true
+    if (this.#openCount > this.#connectionsMax) return true
 
     const queuedForMs = this.#clock.monotonicMs() - this.#streakSinceMs
     return this.#streak >= httpLimits.overdueMax && queuedForMs >= queuedMostMs
   }
 
   #accept(socket: Socket): void {
-    this.#open++
-    socket.once('close', () => this.#open--)
+    this.#openCount++
+    socket.once('close', () => this.#openCount--)
 
     this.#streak++
     if (this.#streak > 1) return
@@ -70,16 +71,17 @@ export class Admission {
     setImmediate(() => this.#afterTurn(0))
   }
 
+  /** Runs after each turn of a streak. Starts the held requests once a turn has no new socket, or they are overdue. */
   #afterTurn(streakBefore: number): void {
     const streak = this.#streak
     const isDrained = streak === streakBefore
     if (isDrained) this.#streak = 0
     else setImmediate(() => this.#afterTurn(streak))
 
-    const [oldest] = this.#held
+    const [oldest] = this.#heldRequests
     const isOverdue = oldest !== undefined && this.#clock.monotonicMs() - oldest.sinceMs >= heldMostMs
     if (!isDrained && !isOverdue) return
 
-    for (const { begin } of this.#held.splice(0)) begin()
+    for (const { begin } of this.#heldRequests.splice(0)) begin()
   }
 }

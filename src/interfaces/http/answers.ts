@@ -58,18 +58,18 @@ export function serveOperations(
   restrict?: (request: FastifyRequest, operation: Operation, args: Args) => Args,
 ): void {
   // Each operation has its own backlog, so that a flood of writes does not lock out `status` or `stop`.
-  const served = all.map((named) => ({
+  const routes = all.map((named) => ({
     named,
     read: argumentReader(named.operation),
     backlog: new Backlog(systemClock),
   }))
-  const byPath = new Map(served.map((route) => [route.named.operation.path, route]))
+  const byPath = new Map(routes.map((route) => [route.named.operation.path, route]))
 
   app.post('/api/v1/*', async (request, reply) => {
-    const asked = byPath.get((request.params as { '*': string })['*'])
-    if (!asked) return reply.callNotFound()
+    const route = byPath.get((request.params as { '*': string })['*'])
+    if (!route) return reply.callNotFound()
 
-    const { named, read, backlog } = asked
+    const { named, read, backlog } = route
     const { operation } = named
     const gone = abortOnDisconnect(reply.raw, 'the caller went away')
     try {
@@ -82,8 +82,8 @@ export function serveOperations(
       const warn: Warn = (warning) => {
         if (warning) reply.raw.appendHeader('x-potluck-warning', headerText(warning))
       }
-      const given = read(request, warn)
-      const args = restrict ? restrict(request, operation, given) : given
+      const requestArgs = read(request, warn)
+      const args = restrict ? restrict(request, operation, requestArgs) : requestArgs
 
       if (operation.path === 'config') {
         warn(settingWarning(String(args.key), args.value))
@@ -127,23 +127,23 @@ function perform(peer: Peer, { name, operation }: NamedOperation, args: Args, co
  */
 function argumentReader(operation: Operation): (request: FastifyRequest, warn: Warn) => Args {
   const { body } = operation
-  const whole = argumentsOf(operation)
+  const fullSchema = argumentsOf(operation)
   const withoutBody = argumentsOf(operation, { except: body })
   const properties = withoutBody.properties as Record<string, Schema>
 
   return (request, warn) => {
-    if (!(request.body instanceof Readable)) return checked(whole, request.body ?? {}, warn)
+    if (!(request.body instanceof Readable)) return validatedArgs(fullSchema, request.body ?? {}, warn)
     if (body === undefined)
       throw new NodeError('REQUEST_INVALID', `'${operation.path}' takes its arguments as JSON, and no content`)
 
     const query = Object.entries(request.query as Args)
     const args = Object.fromEntries(query.map(([name, value]) => [name, fromText(value, properties[name])]))
     // An operation that stops reading the body must not close the connection, which still has to carry the error.
-    return { ...checked(withoutBody, args, warn), [body]: request.body.iterator({ destroyOnReturn: false }) }
+    return { ...validatedArgs(withoutBody, args, warn), [body]: request.body.iterator({ destroyOnReturn: false }) }
   }
 }
 
-function checked(schema: Schema, given: unknown, warn: Warn): Args {
+function validatedArgs(schema: Schema, given: unknown, warn: Warn): Args {
   const args = readQuantities(schema, given, systemClock.nowMs(), warn)
   const fault = faultOf(schema, args)
   if (fault !== undefined) throw new NodeError('REQUEST_INVALID', fault)
@@ -155,6 +155,7 @@ function fromText(value: unknown, schema: Schema | undefined): unknown {
   if (schema?.type === 'array') return [value].flat()
   if (schema?.type === 'boolean' && (value === 'true' || value === 'false')) return value === 'true'
 
+  // An integer with a minimum is never negative here.
   const digits = schema?.minimum === undefined ? /^-?\d{1,15}$/ : /^\d{1,15}$/
   if (schema?.type === 'integer' && digits.test(String(value))) return Number(value)
   return value
@@ -164,15 +165,16 @@ function fromText(value: unknown, schema: Schema | undefined): unknown {
 function senderFor(
   { gives, nullIfUnknown }: Operation,
   request: FastifyRequest,
-): (asked: OperationCall) => Promise<void> {
-  if (gives === 'bytes') return (asked) => sendBytes(asked, octets, asked.run({ signal: asked.signal }))
+): (call: OperationCall) => Promise<void> {
+  if (gives === 'bytes') return (call) => sendBytes(call, octets, call.run({ signal: call.signal }))
   if (gives === 'watch' || !accepts(request, 'application/json')) return sendLines
 
-  return async (asked) => {
-    const answer = asked.run({ signal: asked.signal })
+  return async (call) => {
+    const answer = call.run({ signal: call.signal })
+    // Some operations answer an unknown name with null in one field. As a JSON document, that becomes an error.
     const isUnknown = nullIfUnknown !== undefined && ((await answer) as Args)[nullIfUnknown] === null
     if (isUnknown) throw new NodeError('REF_NOT_FOUND', 'this name was not found')
-    await sendBytes(asked, 'application/json', documentOf(answer))
+    await sendBytes(call, 'application/json', documentOf(answer))
   }
 }
 
@@ -197,9 +199,9 @@ async function* documentOf(answer: ReturnType<Run>): AsyncGenerator<string> {
 }
 
 /** Sets status 200 before the operation runs, so that any failure of the operation becomes an NDJSON line. */
-function sendLinesAtOnce(asked: OperationCall): Promise<void> {
-  beginLines(asked.reply)
-  return sendLines(asked)
+function sendLinesAtOnce(call: OperationCall): Promise<void> {
+  beginLines(call.reply)
+  return sendLines(call)
 }
 
 function beginLines(reply: FastifyReply): void {
@@ -239,8 +241,8 @@ async function sendLines({ reply, signal, run }: OperationCall): Promise<void> {
     }
   } catch (error) {
     if (!raw.headersSent) throw error
-    const { http: _http, ...shown } = describeError(error)
-    write({ error: shown })
+    const { http: _http, ...shownError } = describeError(error)
+    write({ error: shownError })
   }
 
   // An operation with no results still gets an empty 200 response.
@@ -275,8 +277,8 @@ async function sendBytes(
       return
     }
 
-    const { http: _http, ...shown } = describeError(error)
-    raw.addTrailers({ 'x-potluck-error': encodeURIComponent(JSON.stringify(shown)) })
+    const { http: _http, ...shownError } = describeError(error)
+    raw.addTrailers({ 'x-potluck-error': encodeURIComponent(JSON.stringify(shownError)) })
     raw.end()
   } finally {
     await pieces.return?.()

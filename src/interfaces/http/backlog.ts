@@ -1,5 +1,6 @@
-// Refuses requests before any work is done for them, while many earlier ones wait long for their answers. Accepting more
-// would only make all of them time out. A burst that the peer answers promptly is never refused, however large it is.
+// Refuses requests before any work is done for them, while many earlier ones have waited long for their answers.
+// Accepting more would only make all of them time out. A burst that the peer answers promptly is never refused, however
+// large it is.
 import type { ServerResponse } from 'node:http'
 import type { Clock } from '../../base/clock.ts'
 import { CoreError } from '../../core/block.ts'
@@ -32,14 +33,15 @@ export class Backlog {
     if (this.#arrivedMs.size < httpLimits.overdueMax) return false
 
     const nowMs = this.#clock.monotonicMs()
-    let overdue = 0
+    let overdueCount = 0
     for (const [response, arrivedMs] of this.#arrivedMs) {
       if (nowMs - arrivedMs < httpTimes.overdueMs) break
 
-      // A pipelined response does not close with its socket. A body that is still arriving waits for its client.
+      // Drop requests that have been answered or abandoned: a pipelined response gets no 'close' event from its socket.
+      // Do not count a request whose body is still arriving, because it waits for its client and not for this peer.
       if (response.headersSent || response.req.socket?.destroyed) this.#arrivedMs.delete(response)
-      else if (response.req.complete) overdue++
+      else if (response.req.complete) overdueCount++
     }
-    return overdue >= httpLimits.overdueMax
+    return overdueCount >= httpLimits.overdueMax
   }
 }

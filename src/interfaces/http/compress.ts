@@ -6,6 +6,7 @@ import type { FastifyReply } from 'fastify'
 
 export const gzipHeaders = { 'content-encoding': 'gzip', vary: 'accept-encoding' }
 
+/** Whether Accept-Encoding lists gzip, and not with the weight `q=0`, which refuses it. */
 export function acceptsGzip(headers: Record<string, string | string[] | undefined>): boolean {
   return /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/.test(String(headers['accept-encoding']))
 }

@@ -9,13 +9,13 @@ import { drained } from './replies.ts'
 export const eventsPath = '/api/v1/events'
 
 export function serveEvents(app: FastifyInstance, peerFor: (request: FastifyRequest) => Peer): void {
-  let streams = 0
+  let openStreamCount = 0
 
   app.get(eventsPath, async (request, reply) => {
-    if (streams >= httpLimits.eventStreamsMax)
+    if (openStreamCount >= httpLimits.eventStreamsMax)
       throw new NodeError(
         'API_FAILED',
-        `${streams} pages or other event streams are open already, which is the limit; close some`,
+        `${openStreamCount} pages or other event streams are open already, which is the limit; close some`,
         { retryable: true },
       )
 
@@ -25,7 +25,7 @@ export function serveEvents(app: FastifyInstance, peerFor: (request: FastifyRequ
     const { raw } = reply.hijack()
     raw.on('close', () => gone.abort(new NodeError('CLIENT_GONE', 'the page was closed')))
 
-    streams++
+    openStreamCount++
     try {
       raw.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' }).flushHeaders()
 
@@ -36,7 +36,7 @@ export function serveEvents(app: FastifyInstance, peerFor: (request: FastifyRequ
     } catch {
       // The page reconnects, and learns of the error then.
     } finally {
-      streams--
+      openStreamCount--
       raw.end()
     }
   })

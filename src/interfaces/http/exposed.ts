@@ -58,6 +58,7 @@ export type Handler = (request: IncomingMessage, response: ServerResponse) => vo
 /** Throws CONFIG_INVALID and API_FAILED. */
 export async function openExposed(handler: Handler, options: ExposedOptions): Promise<Exposed> {
   const { address, what, flag, settings, clock, log } = options
+  // Split at the colon before the port, since an IPv6 host has colons too.
   const [host = '', port = ''] = address.split(/:(?=\d+$)/)
   const tls = await readCertificate(settings)
   const isLoopback = /^(127(\.\d{1,3}){3}|localhost|\[::1\])$/.test(host)
@@ -67,8 +68,8 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
       `${what} on ${address} would be unencrypted; set tls.cert and tls.key with '${commands.config()}', or start with --insecure`,
     )
 
-  const secure = tls && (await import('node:https')).createServer(tls.pem)
-  const server = secure ?? createServer()
+  const secureServer = tls && (await import('node:https')).createServer(tls.pem)
+  const server = secureServer ?? createServer()
   limitServer(server)
 
   const admission = new Admission(server, clock)
@@ -77,9 +78,9 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
 
   const listening = (where: { host: string; port: number }): Promise<void> =>
     new Promise((resolve, reject) => server.once('error', reject).listen(where, resolve))
-  const bound = await listen({ server, listen: listening }, { host, port: Number(port), what, flag })
+  const boundPort = await listen({ server, listen: listening }, { host, port: Number(port), what, flag })
 
-  const renewing = secure && new WorkerLoop({ worker: renewal(secure, tls, options), clock, log })
+  const renewing = secureServer && new WorkerLoop({ worker: renewal(secureServer, tls, options), clock, log })
   renewing?.start()
 
   const close = async (): Promise<void> => {
@@ -87,7 +88,7 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
     await new Promise((resolve) => server.close(resolve).closeAllConnections())
   }
   const scheme = tls ? 'https' : 'http'
-  return { address: `${scheme}://${host}:${bound}`, [Symbol.asyncDispose]: close }
+  return { address: `${scheme}://${host}:${boundPort}`, [Symbol.asyncDispose]: close }
 }
 
 /** Bounds the number of connections, and how long each may stall. */
@@ -123,7 +124,7 @@ export class FailedLogins {
   readonly #clock: Clock
   /** For each client, the monotonic time by which all its failed logins will have been forgiven. */
   readonly #clearAtMs = new Lru<string, number>(exposedLimits.clientsMax)
-  readonly #admitted = new Lru<string, true>(exposedLimits.clientsMax)
+  readonly #successfulLogins = new Lru<string, true>(exposedLimits.clientsMax)
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -139,7 +140,7 @@ export class FailedLogins {
 
   note(request: IncomingMessage, id: string, isAccepted: boolean): void {
     if (isAccepted) {
-      this.#admitted.set(`${addressOf(request)} ${id}`, true)
+      this.#successfulLogins.set(`${addressOf(request)} ${id}`, true)
       return
     }
 
@@ -149,8 +150,8 @@ export class FailedLogins {
   }
 
   #bucketOf(request: IncomingMessage, id: string): string {
-    const own = `${addressOf(request)} ${id}`
-    return this.#admitted.get(own) ? own : addressOf(request)
+    const clientAndKey = `${addressOf(request)} ${id}`
+    return this.#successfulLogins.get(clientAndKey) ? clientAndKey : addressOf(request)
   }
 }
 

@@ -16,7 +16,7 @@ export interface FilePeer {
   readonly folders: Pick<PeerFolders, 'stat' | 'read' | 'thumbnail' | 'zip'>
 }
 
-interface Asked {
+interface FileRequest {
   folders: FilePeer['folders']
   folder: string
   path: string
@@ -49,38 +49,46 @@ export function serveFiles(
     handler: async (request, reply) => {
       const { signal } = abortOnDisconnect(reply.raw, 'the reader went away')
       const { folders } = await peerFor(request)
-      const asked = { ...parseAddress(request.url), folders, headers: request.headers, signal }
+      const fileRequest = { ...parseAddress(request.url), folders, headers: request.headers, signal }
 
-      await send(reply, await answerTo(asked), signal)
+      await send(reply, await answerTo(fileRequest), signal)
       return reply
     },
   })
 }
 
-function answerTo(asked: Asked): Promise<Answer> {
-  if (asked.query.has('format')) return archiveAnswer(asked)
-  return asked.query.has('size') ? thumbnailAnswer(asked) : fileAnswer(asked)
+function answerTo(fileRequest: FileRequest): Promise<Answer> {
+  if (fileRequest.query.has('format')) return archiveAnswer(fileRequest)
+  return fileRequest.query.has('size') ? thumbnailAnswer(fileRequest) : fileAnswer(fileRequest)
 }
 
 /**
  * Parses `/file/FOLDER/PATH?QUERY`, where a slash within FOLDER is percent-encoded. Decoding cannot fail, because the
  * router has already refused invalid encodings.
  */
-function parseAddress(url: string): Pick<Asked, 'folder' | 'path' | 'query'> {
+function parseAddress(url: string): Pick<FileRequest, 'folder' | 'path' | 'query'> {
   const [, pathname = '', search] = /^([^?#]*)\??([^#]*)/.exec(url)!
   const [folder = '', ...names] = pathname.split('/').slice(2).map(decodeURIComponent)
   if (folder === '') throw new NodeError('REQUEST_INVALID', 'the address of a file is /file/FOLDER/PATH')
   return { folder, path: names.join('/'), query: new URLSearchParams(search) }
 }
 
-async function fileAnswer({ folders, folder, path, query, headers: given, signal }: Asked): Promise<Answer> {
+async function fileAnswer({
+  folders,
+  folder,
+  path,
+  query,
+  headers: requestHeaders,
+  signal,
+}: FileRequest): Promise<Answer> {
   const version = query.get('cid') || undefined
   const { name, type, cid, size, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
   if (type !== 'file') throw notAFile(path, type)
 
   const mediaType = typeOf(name)
-  const asksToDownload = !['false', '0', null].includes(query.get('download'))
-  const isDownload = leaksAddress(mediaType, given['user-agent']) || asksToDownload
+  const download = query.get('download')
+  const asksToDownload = download !== null && download !== 'false' && download !== '0'
+  const isDownload = leaksAddress(mediaType, requestHeaders['user-agent']) || asksToDownload
   const disposition = isDownload ? 'attachment' : 'inline'
   const etag = `"${cid}"`
   const headers = {
@@ -90,10 +98,10 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
     'content-disposition': disposition + filenameParameters(name),
     'accept-ranges': 'bytes',
   }
-  if (matchesIfNoneMatch(given['if-none-match'], etag)) return { status: 304, headers }
+  if (matchesIfNoneMatch(requestHeaders['if-none-match'], etag)) return { status: 304, headers }
 
-  const isUnchanged = (given['if-range'] ?? etag) === etag
-  const range = size > 0 && isUnchanged ? rangeOf(given.range, size) : undefined
+  const isUnchanged = (requestHeaders['if-range'] ?? etag) === etag
+  const range = size > 0 && isUnchanged ? rangeOf(requestHeaders.range, size) : undefined
   if (range === 'none') return { status: 416, headers: { 'content-range': `bytes */${size}`, 'content-length': 0 } }
 
   const { offset, length } = range ?? { offset: 0, length: size }
@@ -105,7 +113,14 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
   }
 }
 
-async function thumbnailAnswer({ folders, folder, path, query, headers: given, signal }: Asked): Promise<Answer> {
+async function thumbnailAnswer({
+  folders,
+  folder,
+  path,
+  query,
+  headers: requestHeaders,
+  signal,
+}: FileRequest): Promise<Answer> {
   const version = query.get('cid') || undefined
   const size = thumbnailSizeOf(query.get('size'))
   const { type, cid, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
@@ -116,7 +131,7 @@ async function thumbnailAnswer({ folders, folder, path, query, headers: given, s
     etag: `W/"${cid}.${size}"`,
     'cache-control': cacheControlOf(version, isPrivate),
   }
-  if (matchesIfNoneMatch(given['if-none-match'], headers.etag)) return { status: 304, headers }
+  if (matchesIfNoneMatch(requestHeaders['if-none-match'], headers.etag)) return { status: 304, headers }
 
   return { status: 200, headers, body: () => folders.thumbnail(folder, path, { cid: cid!, size, signal }) }
 }
@@ -128,7 +143,7 @@ function cacheControlOf(version: string | undefined, isPrivate = false): string 
 }
 
 /** A ZIP of a directory's current state. `?cid=` is ignored, because only files have versions. */
-async function archiveAnswer({ folders, folder, path, query, signal }: Asked): Promise<Answer> {
+async function archiveAnswer({ folders, folder, path, query, signal }: FileRequest): Promise<Answer> {
   if (query.get('format') !== 'zip') throw new NodeError('REQUEST_INVALID', 'the only format is zip')
 
   const { name } = await folders.stat(folder, path, { signal })
@@ -162,7 +177,7 @@ function typeHeaders(type: string): OutgoingHttpHeaders {
   return { 'content-type': type, 'content-security-policy': `${allowed}; frame-ancestors 'self'` }
 }
 
-const always = {
+const securityHeaders = {
   'x-content-type-options': 'nosniff',
   'referrer-policy': 'no-referrer',
   'cross-origin-resource-policy': 'same-origin',
@@ -179,7 +194,7 @@ async function send(reply: FastifyReply, { status, headers, body }: Answer, sign
   const { raw } = reply.hijack()
   try {
     raw.strictContentLength = pieces !== undefined
-    raw.writeHead(status, { ...always, ...headers })
+    raw.writeHead(status, { ...securityHeaders, ...headers })
 
     while (next && !next.done) {
       if (!raw.write(next.value)) await drained(raw, signal)

@@ -1,5 +1,5 @@
-// The protocols of other programs on the API listener: Kubo's RPC and the Pinning Service API. They have their own logins and
-// error forms, so their requests bypass Fastify's routes. Each is loaded on its first request.
+// The protocols of other programs on the API listener: Kubo's RPC and the Pinning Service API. They have their own
+// logins and error forms, so their requests bypass Fastify's routes. Each is loaded on its first request.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { systemClock } from '../../base/clock.ts'
@@ -52,6 +52,7 @@ export class ForeignProtocols {
       const { keyId } = caller
       using _revocation = keyId ? this.#rpc.deps.peer.keys.onRevoked(keyId, () => response.destroy()) : undefined
 
+      // Split at the first `?` only.
       const [path = '', query = ''] = url.slice(root.length).split(/\?(.*)/s)
       const rpc = this.#rpc
       const call = { request, response, path, query: new URLSearchParams(query), rpc }

@@ -1,4 +1,5 @@
-// The limits and durations that only the HTTP servers use. Shared ones are in src/core.
+// The limits and durations that only the HTTP servers use. Shared ones are in src/core. A *hub* is a reachable peer
+// that others use to connect and to find content.
 
 import { KiB, MiB } from '../../base/quantities.ts'
 
@@ -29,7 +30,10 @@ export const httpLimits = {
   apiPieceCharacters: 64 * KiB,
   /** Concurrent event streams, one per open page: enough for several browsers with several tabs each. */
   eventStreamsMax: 64,
-  /** Overdue requests at which further ones are refused. Common clients send fewer at a time, and are never refused. */
+  /**
+   * Further requests are refused once this many are overdue (see `overdueMs`). Common clients send fewer at a time, so
+   * they are never refused.
+   */
   overdueMax: 128,
 } as const
 
@@ -41,7 +45,10 @@ export const httpTimes = {
   /** How long caches may serve a stale routing response: the lifetime of a provider record. */
   routingStaleMs: 48 * 3_600_000,
 
-  /** A request is overdue if its response has not begun by then. Less than the timeout of a request to a member. */
+  /**
+   * A request is overdue if its response has not begun after this long. It is shorter than the timeout of a request to
+   * a member.
+   */
   overdueMs: 2_000,
   /** The minimum interval between progress messages of the API. Ten per second look smooth. */
   progressMs: 100,

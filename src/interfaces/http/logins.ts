@@ -12,12 +12,12 @@ import { hasToken } from './listen.ts'
 export class Logins {
   readonly #deps: RpcDeps
   readonly #token: string | undefined
-  readonly #failed: FailedLogins
+  readonly #failedLogins: FailedLogins
 
   constructor(deps: RpcDeps, token: string | undefined) {
     this.#deps = deps
     this.#token = token
-    this.#failed = new FailedLogins(deps.clock)
+    this.#failedLogins = new FailedLogins(deps.clock)
   }
 
   /** Throws TOKEN_INVALID, LOGINS_LIMITED and ACCESS_DENIED. */
@@ -34,7 +34,7 @@ export class Logins {
       return { keyId: undefined, isReadOnly: false }
 
     const id = idOf(secret)
-    const waitSeconds = Math.ceil(this.#failed.waitMs(request, id) / 1_000)
+    const waitSeconds = Math.ceil(this.#failedLogins.waitMs(request, id) / 1_000)
     if (waitSeconds > 0) {
       response.setHeader('retry-after', waitSeconds)
       throw new NodeError('LOGINS_LIMITED', `too many failed logins; try again in ${waitSeconds} s`)
@@ -44,7 +44,7 @@ export class Logins {
       // A peer outside a cluster has no access keys, so treat the secret as wrong.
       if (codeOf(error) !== 'NO_MEMBER') throw error
     })
-    this.#failed.note(request, id, Boolean(grant))
+    this.#failedLogins.note(request, id, Boolean(grant))
 
     if (!grant)
       throw new NodeError('TOKEN_INVALID', 'the token is wrong, or its access key does not work on this machine')

@@ -1,14 +1,14 @@
-// Chooses a file's media type from its extension or its first bytes. Browsers are told not to sniff, and types that can run scripts
-// are sandboxed.
+// Chooses a file's media type from its extension or its first bytes. Browsers are told not to sniff, and types that can
+// run scripts are sandboxed.
 import mime from 'mime'
 
-const text = 'text/plain; charset=utf-8'
+const plainTextType = 'text/plain; charset=utf-8'
 
 /**
  * Extensions that decide the type regardless of the content. Other extensions are left out because they are ambiguous
  * (`.ts` is video or TypeScript), would turn readable text into a download, or would let more files run scripts.
  */
-const trusted = new Set(
+const trustedExtensions = new Set(
   `aac apng avif bmp css csv epub gif gz heic htm html jpeg jpg js json log m4a map mjs mkv mov mp3 mp4 oga ogg ogv opus otf
    pdf png svg tar tif tiff ttf txt wasm wav webm webp woff woff2 xhtml xml zip`.split(/\s+/),
 )
@@ -18,7 +18,7 @@ const overrides = new Map([
   ['flac', 'audio/flac'],
   ['ico', 'image/x-icon'],
   ['m4v', 'video/mp4'],
-  ['md', text],
+  ['md', plainTextType],
 ])
 
 /** File signatures, matched against the first bytes decoded as Latin-1. */
@@ -43,10 +43,10 @@ const signatures: [RegExp, string][] = [
   [/^\s*(<\?xml[^>]*>\s*)?<svg/i, 'image/svg+xml'],
 ]
 
-/** The media type of a file name; undefined unless its extension is in `trusted` or `overrides`. */
+/** The media type of a file name; undefined unless its extension is in `trustedExtensions` or `overrides`. */
 export function typeByName(name: string): string | undefined {
   const extension = extensionOf(name)
-  const type = trusted.has(extension) ? mime.getType(extension) : null
+  const type = trustedExtensions.has(extension) ? mime.getType(extension) : null
   if (type === null) return overrides.get(extension)
   return type.startsWith('text/') ? `${type}; charset=utf-8` : type
 }
@@ -81,7 +81,7 @@ export function typeByBytes(bytes: Uint8Array, isWhole: boolean): string {
   if (signatureType) return signatureType
 
   if (!isText(bytes)) return 'application/octet-stream'
-  return isJson(buffer, characters, isWhole) ? 'application/json' : text
+  return isJson(buffer, characters, isWhole) ? 'application/json' : plainTextType
 }
 
 /** Whether content of this type can run scripts in a browser. */
@@ -91,8 +91,11 @@ export function isActive(type: string): boolean {
 
 /** Parses a complete file. For a partial one, checks only that it begins like JSON. */
 function isJson(buffer: Buffer, characters: string, isWhole: boolean): boolean {
-  if (!isWhole) return /^\s*(\{\s*"|\[\s*[{"])/.test(characters)
-  if (!/^\s*[[{]/.test(characters)) return false
+  const jsonObjectOrListStart = /^\s*(\{\s*"|\[\s*[{"])/
+  if (!isWhole) return jsonObjectOrListStart.test(characters)
+
+  const startsWithBracket = /^\s*[[{]/.test(characters)
+  if (!startsWithBracket) return false
 
   try {
     return Boolean(JSON.parse(buffer.toString()))

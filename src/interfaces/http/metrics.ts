@@ -100,7 +100,7 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
 }
 
 function backlogMetrics({ peerId, short, receiving, replicas }: Status): Metric[] {
-  const own = receiving?.find((member) => member.peerId === peerId)
+  const ownBacklog = receiving?.find((member) => member.peerId === peerId)
 
   return [
     single(
@@ -115,12 +115,12 @@ function backlogMetrics({ peerId, short, receiving, replicas }: Status): Metric[
     ),
     single(
       'potluck_to_receive_bytes',
-      receiving && (own?.bytes ?? 0),
+      receiving && (ownBacklog?.bytes ?? 0),
       'size of the copies that this peer has accepted and not completed',
     ),
     single(
       'potluck_members_to_compare',
-      receiving && (own?.membersToCompare ?? 0),
+      receiving && (ownBacklog?.membersToCompare ?? 0),
       'members from which this peer has yet to receive records',
     ),
     single(
@@ -136,12 +136,12 @@ export function metricsText(metrics: readonly Metric[]): string {
   const lines: string[] = []
 
   for (const { name, help, samples } of metrics) {
-    const known = samples.filter(([value]) => value !== undefined)
-    if (known.length === 0) continue
+    const knownSamples = samples.filter(([value]) => value !== undefined)
+    if (knownSamples.length === 0) continue
 
     const type = name.endsWith('_total') ? 'counter' : 'gauge'
     lines.push(`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`)
-    for (const [value, labels = {}] of known) lines.push(`${name}${labelsText(labels)} ${Number(value)}`)
+    for (const [value, labels = {}] of knownSamples) lines.push(`${name}${labelsText(labels)} ${Number(value)}`)
   }
 
   return `${lines.join('\n')}\n`

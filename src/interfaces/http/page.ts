@@ -17,7 +17,7 @@ export interface PageDeps {
 }
 
 /** The directory of the page's files. The path resolves both from a checkout and from an installed `dist`. */
-const folder = new URL('../../../src/interfaces/page/', import.meta.url)
+const pageDirectory = new URL('../../../src/interfaces/page/', import.meta.url)
 
 /**
  * The page's libraries by import name. `script` selects a plain script next to the package's entry point, and `end` is
@@ -44,10 +44,10 @@ const importMap = JSON.stringify({
 
 /** The Content-Security-Policy header, which lets the page load nothing from other origins. */
 function policy(): string {
-  const map = createHash('sha256').update(importMap).digest('base64')
+  const importMapHash = createHash('sha256').update(importMap).digest('base64')
   return [
     "default-src 'none'",
-    `script-src 'self' 'sha256-${map}'`,
+    `script-src 'self' 'sha256-${importMapHash}'`,
     "style-src 'self'",
     "connect-src 'self'",
     "img-src 'self' blob:",
@@ -77,18 +77,18 @@ export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): 
       )
 
     const { cookie, pass } = sessions.begin(request.headers)
-    return reply.headers({ ...always, 'set-cookie': cookie }).send({ pass })
+    return reply.headers({ ...commonHeaders, 'set-cookie': cookie }).send({ pass })
   })
 }
 
 /** Adds the routes of the page's files. `isForDevices` sets `data-device`, which selects the paired-device mode. */
 export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDevices: boolean }): void {
   app.get('/', async (_request, reply) => {
-    const file = await readFile(new URL('index.html', folder), 'utf8')
+    const file = await readFile(new URL('index.html', pageDirectory), 'utf8')
     const text = isForDevices ? file.replace('<html', '<html data-device') : file
     return reply
       .headers({
-        ...always,
+        ...commonHeaders,
         'content-security-policy': policy(),
         'content-type': 'text/html; charset=utf-8',
       })
@@ -102,7 +102,7 @@ export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDe
 
     const { script = '', end = '' } = library
     const text = await readFile(new URL(script, import.meta.resolve(name)), 'utf8')
-    return await sendText(reply.headers({ ...always, 'content-type': types['.js'] }), text + end)
+    return await sendText(reply.headers({ ...commonHeaders, 'content-type': types['.js'] }), text + end)
   })
 
   app.get('/page/*', async (request, reply) => {
@@ -113,8 +113,8 @@ export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDe
     if (!type) return reply.callNotFound()
 
     try {
-      const bytes = await readFile(new URL(path, folder))
-      return await sendText(reply.headers({ ...always, 'content-type': type }), bytes)
+      const bytes = await readFile(new URL(path, pageDirectory))
+      return await sendText(reply.headers({ ...commonHeaders, 'content-type': type }), bytes)
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return reply.callNotFound()
       throw error
@@ -124,7 +124,7 @@ export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDe
   app.get('/favicon.ico', (_request, reply) => reply.redirect('/page/icon.svg'))
 }
 
-const always = {
+const commonHeaders = {
   // After an upgrade, browsers must not use cached files of the previous release.
   'cache-control': 'no-cache',
   'x-content-type-options': 'nosniff',

@@ -9,6 +9,7 @@ export interface Bytes {
 
 /** Returns undefined (send everything) for a missing or malformed header, and `none` for an unsatisfiable range. */
 export function rangeOf(header: string | undefined, sizeBytes: number): Bytes | 'none' | undefined {
+  // The first range is `FROM-TO`, `FROM-` or `-LENGTH`. Any further ones are ignored.
   const [, from = '', to = ''] = /^bytes=\s*(\d{0,30})-(\d{0,30})\s*(,[\d\s,-]*)?$/.exec(header ?? '') ?? []
   if (from === '' && to === '') return undefined
   if (from === '') return suffix(Number(to), sizeBytes)

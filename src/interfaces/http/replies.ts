@@ -65,8 +65,8 @@ export function dropBody(request: IncomingMessage): IncomingMessage {
 
 /** An error handler that answers in the API's format. */
 export function sendError(error: unknown, _request: FastifyRequest, reply: FastifyReply): void {
-  const { http, ...shown } = describeError(asRequestError(error))
-  void reply.status(http).send({ error: shown })
+  const { http, ...shownError } = describeError(asRequestError(error))
+  void reply.status(http).send({ error: shownError })
 }
 
 /** Converts Fastify's own client errors, such as malformed JSON, to REQUEST_INVALID. Other errors are unchanged. */

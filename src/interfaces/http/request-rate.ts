@@ -45,9 +45,9 @@ export class ConcurrencyLimiter {
 
     return () => {
       this.#openInTotal--
-      const left = this.#openByClient.get(client)! - 1
-      if (left === 0) this.#openByClient.delete(client)
-      else this.#openByClient.set(client, left)
+      const remainingCount = this.#openByClient.get(client)! - 1
+      if (remainingCount === 0) this.#openByClient.delete(client)
+      else this.#openByClient.set(client, remainingCount)
     }
   }
 }
@@ -55,7 +55,7 @@ export class ConcurrencyLimiter {
 /** Closes each new connection from a client that already has too many. Loopback clients and proxies are exempt. */
 export function shareConnections(server: Pick<Server, 'on'>, isProxy?: (ip: string) => boolean): void {
   // The server limits the total itself.
-  const open = new ConcurrencyLimiter({
+  const connectionLimiter = new ConcurrencyLimiter({
     perClient: httpLimits.routingConnectionsPerClient,
     total: Number.POSITIVE_INFINITY,
   })
@@ -64,7 +64,7 @@ export function shareConnections(server: Pick<Server, 'on'>, isProxy?: (ip: stri
     const { remoteAddress = '' } = socket
     if (isLoopbackClient(remoteAddress) || isProxy?.(remoteAddress)) return
 
-    const end = open.begin(remoteAddress)
+    const end = connectionLimiter.begin(remoteAddress)
     if (end) socket.once('close', end)
     else socket.destroy()
   })

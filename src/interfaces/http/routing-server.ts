@@ -1,7 +1,8 @@
-// A hub's HTTP server, which offers the routing API (routing.ts) on a separate port. It is publicly reachable, so it
-// never serves the peer's API, and it limits connections, requests per address, concurrent searches, request size and
-// time. In a private network it requires a network token and refuses requests from web pages. In the open network it
-// accepts all clients. Requests below `/at/` are for web links, which need no token and have limits of their own.
+// The HTTP server of a *hub*, a reachable peer that others use to find each other and content. It offers the routing
+// API (routing.ts) on a separate port. It is publicly reachable, so it never serves the peer's API, and it limits
+// connections, requests per address, concurrent searches, request size and time. In a private network it requires a
+// network token and refuses requests from web pages. In the open network it accepts all clients. Requests below `/at/`
+// are for the links that it serves for other peers. They need no token and have limits of their own.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import Fastify, { type FastifyInstance } from 'fastify'
@@ -86,8 +87,8 @@ export async function openRoutingServer(
   )
 
   routeRouting(app, deps, { hubs: false })
-  const bound = await listen(app, { host, port, what: 'the index of this hub', flag: '--routing' })
-  return { address: `http://${host}:${bound}`, port: bound, [Symbol.asyncDispose]: async () => app.close() }
+  const boundPort = await listen(app, { host, port, what: 'the index of this hub', flag: '--routing' })
+  return { address: `http://${host}:${boundPort}`, port: boundPort, [Symbol.asyncDispose]: async () => app.close() }
 }
 
 function addressOf(request: IncomingMessage, proxies: Proxies): string {
@@ -122,16 +123,20 @@ function divertVisits(app: FastifyInstance, { clock, forwardVisit }: RoutingServ
 
 function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; clock: Clock }, proxies: Proxies): void {
   const rate = new RequestRate(clock)
-  const open = new ConcurrencyLimiter({ perClient: httpLimits.routingSearchesMax / 4, total: Number.POSITIVE_INFINITY })
-  let searches = 0
+  // One client may use a quarter of the searches.
+  const requestLimiter = new ConcurrencyLimiter({
+    perClient: httpLimits.routingSearchesMax / 4,
+    total: Number.POSITIVE_INFINITY,
+  })
+  let searchCount = 0
 
   app.addHook('onRequest', async (request, reply) => {
     const client = addressOf(request.raw, proxies)
     const waitMs = rate.waitMs(client)
-    const freeSlot = open.begin(client)
+    const freeSlot = requestLimiter.begin(client)
     if (freeSlot) reply.raw.once('close', freeSlot)
 
-    const isBusy = !freeSlot || searches >= httpLimits.routingSearchesMax
+    const isBusy = !freeSlot || searchCount >= httpLimits.routingSearchesMax
     if (waitMs > 0 || isBusy) {
       reply.header('retry-after', Math.max(1, Math.ceil(waitMs / 1000)))
       return refuse(reply, 429, isBusy ? 'this hub is busy; try again later' : 'too many requests; try again later')
@@ -154,7 +159,7 @@ function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; cl
   })
 
   app.addHook('preHandler', async (_request, reply) => {
-    searches++
-    reply.raw.once('close', () => searches--)
+    searchCount++
+    reply.raw.once('close', () => searchCount--)
   })
 }

@@ -88,7 +88,7 @@ async function sendRecords(
 ): Promise<void> {
   const gone = new AbortController()
   reply.raw.on('close', () => gone.abort(new Error('the caller went away')))
-  const records = wanted(find(gone.signal), filters)
+  const records = distinctFiltered(find(gone.signal), filters)
   const first = await records.next()
 
   const isStream = accepts(request, ndjson)
@@ -119,7 +119,7 @@ async function sendRecords(
 }
 
 /** Filters the records and removes duplicates, yielding at most `limits.hubRecordsMax` peers. */
-async function* wanted(records: AsyncGenerator<PeerRecord>, filters: Filters): AsyncGenerator<PeerRecord> {
+async function* distinctFiltered(records: AsyncGenerator<PeerRecord>, filters: Filters): AsyncGenerator<PeerRecord> {
   const addressCounts = new Map<string, number>()
 
   for await (const record of records) {
@@ -128,11 +128,11 @@ async function* wanted(records: AsyncGenerator<PeerRecord>, filters: Filters): A
     const addsAddresses = earlierCount === 0 && record.Addrs.length > 0
     if (earlierCount !== undefined && !addsAddresses) continue
 
-    const passed = filtered(record, filters)
-    if (!passed) continue
+    const filteredRecord = filtered(record, filters)
+    if (!filteredRecord) continue
 
-    addressCounts.set(record.ID, passed.Addrs.length)
-    yield passed
+    addressCounts.set(record.ID, filteredRecord.Addrs.length)
+    yield filteredRecord
     if (addressCounts.size === limits.hubRecordsMax) return
   }
 }
@@ -206,8 +206,8 @@ function providerRecord({ peer, addresses, via }: Provider): PeerRecord {
 }
 
 function peerRecord({ peer, addresses, protocols }: RoutedPeer): PeerRecord {
-  const speaks = protocols.some((protocol) => protocol.startsWith('/ipfs/bitswap/'))
-  return { Schema: 'peer', ID: peer, Addrs: addresses, Protocols: speaks ? [bitswap] : [] }
+  const speaksBitswap = protocols.some((protocol) => protocol.startsWith('/ipfs/bitswap/'))
+  return { Schema: 'peer', ID: peer, Addrs: addresses, Protocols: speaksBitswap ? [bitswap] : [] }
 }
 
 function cidOf(text: string): CID | undefined {

@@ -27,12 +27,12 @@ export class Sessions {
   readonly #secret: Uint8Array
   readonly #clock: Clock
   /** The cookie's name. It is unique to this peer, because another peer may run on another port of the host. */
-  readonly #cookie: string
+  readonly #cookieName: string
 
   constructor(secret: Uint8Array, clock: Clock) {
     this.#secret = secret
     this.#clock = clock
-    this.#cookie = `potluck-${this.#mac('cookie name', '').slice(0, 8)}`
+    this.#cookieName = `potluck-${this.#mac('cookie name', '').slice(0, 8)}`
   }
 
   /**
@@ -48,7 +48,7 @@ export class Sessions {
     const value = `${session}.${this.#mac('cookie', session)}`
     const secure = origin?.startsWith('https:') ? '; Secure' : ''
     const rules = `Path=/; HttpOnly; SameSite=Strict; Max-Age=${httpTimes.pageSessionMs / 1000}${secure}`
-    return { cookie: `${this.#cookie}=${value}; ${rules}`, pass: this.#mac('page', session) }
+    return { cookie: `${this.#cookieName}=${value}; ${rules}`, pass: this.#mac('page', session) }
   }
 
   /**
@@ -79,7 +79,7 @@ export class Sessions {
 
   /** The session in the Cookie header, if its MAC is correct and it has not expired by `atMs`. */
   #sessionIn(header: string | undefined, atMs: number): string | undefined {
-    const prefix = `${this.#cookie}=`
+    const prefix = `${this.#cookieName}=`
     const cookie = header?.split(/; */).find((pair) => pair.startsWith(prefix))
     const value = cookie?.slice(prefix.length) ?? ''
     const [until = '', nonce = '', mac = ''] = value.split('.')

@@ -13,23 +13,24 @@ export function readQuantities(
   nowMs: number,
   warn: (text: string | undefined) => void,
 ): unknown {
-  let read = args as Record<string, unknown>
+  let converted = args as Record<string, unknown>
 
   for (const [name, field] of Object.entries(schema.properties as Record<string, Schema>)) {
+    // The schema marks such a field with `x-text`, which says what kind of quantity it is.
     const kind = field['x-text']
-    const text = read[name]
+    const text = converted[name]
     if (kind === undefined || typeof text !== 'string') continue
 
     try {
       const value = kind === 'size' ? parseSize(text) : readTime(text, kind as Direction | 'duration', nowMs)
-      read = { ...read, [name]: value }
+      converted = { ...converted, [name]: value }
     } catch (cause) {
       throw new NodeError('REQUEST_INVALID', (cause as Error).message, { cause })
     }
     if (kind !== 'size') warn(durationWarning(text))
   }
 
-  return read
+  return converted
 }
 
 function readTime(text: string, kind: Direction | 'duration', nowMs: number): number {

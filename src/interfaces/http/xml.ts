@@ -29,6 +29,7 @@ const xmlNamespace = 'http://www.w3.org/XML/1998/namespace'
 const xmlnsNamespace = 'http://www.w3.org/2000/xmlns/'
 /** Characters that XML 1.0 cannot carry, not even as references. */
 const forbidden = /[^\t\n\r\x20-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/gu
+/** An optional prefix, and a local name that does not start with a digit, dash, dot or combining character. */
 const qualifiedName = /^([^:]+:)?[^-.\d:\p{M}\u00B7\u203F\u2040][^:]*$/u
 
 /** Reads and parses a body of at most `bytesMax`. Undefined if it is empty. Throws XmlError, or the error of `body`. */
@@ -44,7 +45,10 @@ export async function readXml(body: AsyncIterable<Uint8Array>, limits: XmlLimits
   return sizeBytes === 0 ? undefined : parseXml(Buffer.concat(chunks), limits)
 }
 
-/** Accepts UTF-8, and UTF-16 with a byte order mark. Refuses a DOCTYPE and all but the predefined entities. Throws XmlError. */
+/**
+ * Accepts UTF-8, and UTF-16 with a byte order mark. Refuses a DOCTYPE and all but the predefined entities. Throws
+ * XmlError.
+ */
 export function parseXml(bytes: Uint8Array, limits: XmlLimits): XmlElement {
   if (bytes.length > limits.bytesMax) throw tooLarge(`${limits.bytesMax} bytes`)
 
@@ -191,35 +195,35 @@ export const xmlDeclaration = '<?xml version="1.0" encoding="UTF-8"?>\n'
 export function element(tag: string, content?: Content, attributes: Readonly<Record<string, string>> = {}): Markup {
   let start = tag
   for (const [name, value] of Object.entries(attributes)) start += ` ${name}="${escapeXml(value)}"`
-  const inner = written(content)
+  const inner = contentToXml(content)
   return { xml: inner === '' ? `<${start}/>` : `<${start}>${inner}</${tag}>` }
 }
 
 /** Writes a parsed element with its own namespace declarations, so that it means the same in any document. */
 export function serialize({ namespace, name, attributes, children }: XmlElement): Markup {
   const isReserved = namespace === xmlNamespace
-  const declared: Record<string, string> = Object.create(null)
-  if (!isReserved) declared.xmlns = namespace
+  const writtenAttributes: Record<string, string> = Object.create(null)
+  if (!isReserved) writtenAttributes.xmlns = namespace
 
   for (const [index, attribute] of attributes.entries()) {
     if (attribute.namespace === '') {
-      declared[attribute.name] = attribute.value
+      writtenAttributes[attribute.name] = attribute.value
     } else if (attribute.namespace === xmlNamespace) {
-      declared[`xml:${attribute.name}`] = attribute.value
+      writtenAttributes[`xml:${attribute.name}`] = attribute.value
     } else {
-      declared[`xmlns:a${index}`] = attribute.namespace
-      declared[`a${index}:${attribute.name}`] = attribute.value
+      writtenAttributes[`xmlns:a${index}`] = attribute.namespace
+      writtenAttributes[`a${index}:${attribute.name}`] = attribute.value
     }
   }
 
   const content = children.map((child) => (typeof child === 'string' ? child : serialize(child)))
-  return element(isReserved ? `xml:${name}` : name, content, declared)
+  return element(isReserved ? `xml:${name}` : name, content, writtenAttributes)
 }
 
-function written(content: Content): string {
+function contentToXml(content: Content): string {
   if (content === undefined || content === false) return ''
   if (typeof content !== 'object') return escapeXml(String(content))
-  return 'xml' in content ? content.xml : content.map(written).join('')
+  return 'xml' in content ? content.xml : content.map(contentToXml).join('')
 }
 
 const entities: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' }

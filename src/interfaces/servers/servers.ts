@@ -1,6 +1,6 @@
-// Opens the HTTP listeners of a peer: the API with its page, a hub's routing API, the gateway and links. `potluck
-// start` opens all that apply to the peer, and the library only those that the application asks for. Each is loaded
-// when it is opened.
+// Opens the HTTP listeners of a peer: the API with its page, the routing API of a *hub* (a reachable peer through which
+// others connect), the gateway and links. `potluck start` opens all that apply to the peer, and the library only those
+// that the application asks for. Each is loaded when it is opened.
 
 import { hkdfSync } from 'node:crypto'
 import { systemClock } from '../../base/clock.ts'
@@ -43,8 +43,11 @@ export async function openServers(
   const gateway = wanted.gateway ? await openGateway(deps, wanted.gateway, token) : undefined
   if (gateway) {
     api?.serveLinks(gateway.answerLink)
-    const atHome = scope.use(peer.opening.home)
-    await atHome.start(gateway.listenAtHome, wanted['links.home'] ?? '').catch((error) => log.warn(sentenceOf(error)))
+    // The listener that serves links to the local network.
+    const homeListener = scope.use(peer.opening.home)
+    await homeListener
+      .start(gateway.listenAtHome, wanted['links.home'] ?? '')
+      .catch((error) => log.warn(sentenceOf(error)))
   }
 
   scope.defer(answerVisits(peer))
@@ -58,7 +61,10 @@ export async function openServers(
   return { api, gateway }
 }
 
-/** Serves a hub's routing API and web links, announces its port to connected peers, and returns its URL. Throws API_FAILED. */
+/**
+ * Serves a hub's routing API and web links, announces its port to connected peers, and returns its URL. Throws
+ * API_FAILED.
+ */
 export async function openHubIndex({ peer, log, scope }: ServersDeps): Promise<string> {
   const { openRoutingServer } = await import('../http/routing-server.ts')
   const index = peer.routing
@@ -129,6 +135,7 @@ async function openGateway(
     }
     const gateway = scope.use(await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, options))
 
+    // Tell the links at which address they open.
     peer.opening.servedAt(gateway.address)
     // If the gateway listens on all addresses, give the page its loopback address.
     peer.page.gateway = gateway.address.replace('//0.0.0.0:', '//127.0.0.1:')
@@ -140,6 +147,7 @@ async function openGateway(
 }
 
 function hostPort(text: string): { host: string; port: number } {
+  // Split at the colon before the port, since an IPv6 host has colons too.
   const [host = '', port = ''] = text.split(/:(?=\d+$)/)
   return { host, port: Number(port) }
 }

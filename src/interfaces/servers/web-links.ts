@@ -1,5 +1,6 @@
-// Connects both ends of web links to a peer, also after it has joined another cluster. The code that answers or forwards
-// a request is loaded for the first visitor.
+// Connects both ends of web links to a peer, also after it has joined another cluster. A *hub*, a reachable peer,
+// forwards a visitor's request to the link's *owner*. The code that answers or forwards a request is loaded for the
+// first visitor.
 import { systemClock as clock } from '../../base/clock.ts'
 import { abandoned, logged } from '../../base/failures.ts'
 import { lazy } from '../../base/lazy.ts'
@@ -26,22 +27,27 @@ export function answerVisits(peer: LocalPeer): () => void {
     return new WebLinkOwner({ links, reading, thumbnails, clock })
   })
 
-  // Streams that the hub has dropped stay open on this side a little longer.
-  return handle(peer, visitProtocol, { streamsMax: 2 * webLimits.requestsPerOwner }, async (channel, online) => {
-    // Anybody else could invent visitors' addresses, and so evade their limits.
-    if (!isOwnHub(online, channel.peer))
-      throw new CoreError('NOT_ADMITTED', `${channel.peer} is not a hub of this peer`)
+  // Allow twice the hub's limit, because streams that it has dropped stay open on this side a little longer.
+  return handleWhileOnline(
+    peer,
+    visitProtocol,
+    { streamsMax: 2 * webLimits.requestsPerOwner },
+    async (channel, online) => {
+      // Anybody else could invent visitors' addresses, and so evade their limits.
+      if (!isOwnHub(online, channel.peer))
+        throw new CoreError('NOT_ADMITTED', `${channel.peer} is not a hub of this peer`)
 
-    channel.resetUnlessClosed?.()
-    channel.followReader?.()
-    const webOwner = await owner()
-    await webOwner.answer(channel)
-  })
+      channel.resetUnlessClosed?.()
+      channel.followReader?.()
+      const webOwner = await owner()
+      await webOwner.answer(channel)
+    },
+  )
 }
 
 /** Tells peers whether and where this hub serves their links. Returns a function that stops it. */
 export function offerLinks(hub: LocalPeer, port: number): () => void {
-  return handle(hub, offerProtocol, { streamsMax: webLimits.requestsPerOwner }, async (channel) => {
+  return handleWhileOnline(hub, offerProtocol, { streamsMax: webLimits.requestsPerOwner }, async (channel) => {
     const state = offerState(hub.settings, channel.peer)
     const url = state === 'on' ? hub.settings['links.url'] : ''
 
@@ -63,7 +69,7 @@ export function forwardVisits(hub: LocalPeer): ForwardVisit {
   return async (visit) => (await forwarder()).forward(visit)
 }
 
-function handle(
+function handleWhileOnline(
   peer: LocalPeer,
   protocol: string,
   options: HandlerOptions,

@@ -8,8 +8,8 @@ import { sameText } from '../../http/listen.ts'
 const cookieName = 'potluck-link'
 
 /**
- * Checks a request's cookie or Basic credentials. `closed`: the link has a password, and the request has neither a valid
- * cookie nor credentials.
+ * Checks a request's cookie or Basic credentials. `closed`: the link has a password, and the request has neither a
+ * valid cookie nor credentials.
  */
 export async function checkCredentials(
   gate: PasswordGate,
@@ -21,10 +21,11 @@ export async function checkCredentials(
   const [, basic] = /^Basic ([\w+/=]{1,2000})$/i.exec(String(headers.authorization ?? '')) ?? []
   if (basic === undefined) return 'closed'
 
-  const given = Buffer.from(basic, 'base64')
+  // The credentials are `USER:PASSWORD`, and the user is ignored.
+  const givenPassword = Buffer.from(basic, 'base64')
     .toString()
     .replace(/^[^:]*:/, '')
-  return await gate.enter(link, given, client)
+  return await gate.enter(link, givenPassword, client)
 }
 
 /**

@@ -19,16 +19,17 @@ export interface FolderPage {
   note: string
 }
 
-const shownPictures = /^image\/(apng|avif|bmp|gif|hei[cf]|jpeg|png|svg\+xml|tiff|webp)/
+const browserPictureTypes = /^image\/(apng|avif|bmp|gif|hei[cf]|jpeg|png|svg\+xml|tiff|webp)/
 
 export function mayHaveThumbnail(type: string): boolean {
   return /^image\/(apng|avif|gif|hei[cf]|jpeg|png|tiff|webp)/.test(type)
 }
 
+/** How a file is previewed. `page` is HTML, and `book` is a PDF. */
 export type Kind = 'picture' | 'film' | 'sound' | 'text' | 'page' | 'book' | 'other'
 
 export function kindOf(type: string): Kind {
-  if (shownPictures.test(type)) return 'picture'
+  if (browserPictureTypes.test(type)) return 'picture'
   if (type.startsWith('video/')) return 'film'
   if (type.startsWith('audio/')) return 'sound'
   if (type.startsWith('text/html')) return 'page'
@@ -36,7 +37,7 @@ export function kindOf(type: string): Kind {
   return /^text\/|^application\/(json|xml)/.test(type) ? 'text' : 'other'
 }
 
-const signOf: Record<Kind, Icon> = {
+const iconByKind: Record<Kind, Icon> = {
   picture: 'picture',
   film: 'film',
   sound: 'sound',
@@ -148,7 +149,7 @@ function counted(count: number, noun: string): string {
 function rowOf({ name, type, sizeBytes }: Entry): string {
   const isFolder = type === 'directory'
   const href = isFolder ? `${hrefOf(name)}/` : hrefOf(name)
-  const icon = isFolder ? icons.folder : icons[signOf[kindByName(name)]]
+  const icon = isFolder ? icons.folder : icons[iconByKind[kindByName(name)]]
   const size = sizeBytes === undefined ? '' : shortSize(sizeBytes)
 
   return `<li><a href="${href}">${icon}<b>${escaped(name)}</b><small>${size}</small></a></li>\n`

@@ -20,25 +20,25 @@ export const pagePolicy = [
   "frame-ancestors 'none'",
 ].join('; ')
 
-const sign = (drawing: string) => `<svg viewBox="0 0 24 24" aria-hidden="true">${drawing}</svg>`
+const svgIcon = (drawing: string) => `<svg viewBox="0 0 24 24" aria-hidden="true">${drawing}</svg>`
 
 export const icons = {
-  archive: sign('<path d="M4 8v11h16V8M3 4h18v4H3zM10 12h4"/>'),
-  back: sign('<path d="m14.5 5-7 7 7 7"/>'),
-  download: sign('<path d="M12 4v11m-5-5 5 5 5-5M5 20h14"/>'),
-  ended: sign('<circle cx="12" cy="12" r="9"/><path d="M12 7v5l3.5 2"/>'),
-  file: sign('<path d="M6 3h8l5 5v13H6zM14 3v5h5"/>'),
-  film: sign(film),
-  folder: sign(
+  archive: svgIcon('<path d="M4 8v11h16V8M3 4h18v4H3zM10 12h4"/>'),
+  back: svgIcon('<path d="m14.5 5-7 7 7 7"/>'),
+  download: svgIcon('<path d="M12 4v11m-5-5 5 5 5-5M5 20h14"/>'),
+  ended: svgIcon('<circle cx="12" cy="12" r="9"/><path d="M12 7v5l3.5 2"/>'),
+  file: svgIcon('<path d="M6 3h8l5 5v13H6zM14 3v5h5"/>'),
+  film: svgIcon(film),
+  folder: svgIcon(
     '<path d="M3 6.5A1.5 1.5 0 0 1 4.5 5H9l2.5 2.5h8A1.5 1.5 0 0 1 21 9v9a1.5 1.5 0 0 1-1.5 1.5h-15A1.5 1.5 0 0 1 3 18z"/>',
   ),
-  locked: sign('<rect x="5" y="11" width="14" height="9.5" rx="2.5"/><path d="M8 11V7.5a4 4 0 0 1 8 0V11"/>'),
-  next: sign('<path d="m9.5 5 7 7-7 7"/>'),
-  open: sign('<path d="M14 4h6v6m0-6-9 9M18 14v6H4V6h6"/>'),
-  picture: sign(picture),
-  sound: sign('<path d="M9 18V6l10-2v12"/><circle cx="6.5" cy="18" r="2.5"/><circle cx="16.5" cy="16" r="2.5"/>'),
-  text: sign('<path d="M6 3h8l5 5v13H6zM14 3v5h5M9 13h7M9 16.5h5"/>'),
-  upload: sign('<path d="M12 16V5m-5 5 5-5 5 5M5 20h14"/>'),
+  locked: svgIcon('<rect x="5" y="11" width="14" height="9.5" rx="2.5"/><path d="M8 11V7.5a4 4 0 0 1 8 0V11"/>'),
+  next: svgIcon('<path d="m9.5 5 7 7-7 7"/>'),
+  open: svgIcon('<path d="M14 4h6v6m0-6-9 9M18 14v6H4V6h6"/>'),
+  picture: svgIcon(picture),
+  sound: svgIcon('<path d="M9 18V6l10-2v12"/><circle cx="6.5" cy="18" r="2.5"/><circle cx="16.5" cy="16" r="2.5"/>'),
+  text: svgIcon('<path d="M6 3h8l5 5v13H6zM14 3v5h5M9 13h7M9 16.5h5"/>'),
+  upload: svgIcon('<path d="M12 16V5m-5 5 5-5 5 5M5 20h14"/>'),
 } as const
 
 export type Icon = keyof typeof icons

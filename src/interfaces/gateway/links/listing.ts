@@ -1,4 +1,4 @@
-// The sorted entries of the directories that links show. Each picture's page needs its neighbours, so listings are
+// The sorted entries of the directories that links show. Each picture's page needs its neighbors, so listings are
 // cached by CID.
 import type { CID } from 'multiformats/cid'
 import { Lru } from '../../../base/lru.ts'
@@ -10,7 +10,8 @@ import { gatewayLimits } from '../limits.ts'
 export type Listed = Pick<Entry, 'name' | 'type' | 'sizeBytes'>
 
 export class LinkListingCache {
-  readonly #known = new Lru<string, Listed[] | 'too many'>(
+  /** By CID. A listing weighs as much as it has entries. */
+  readonly #listings = new Lru<string, Listed[] | 'too many'>(
     2 * gatewayLimits.linkEntriesSorted,
     ({ length }) => length + 1,
   )
@@ -23,8 +24,8 @@ export class LinkListingCache {
   async sorted(content: BlockReader, cid: CID, signal: AbortSignal): Promise<Listed[] | undefined> {
     const key = String(cid)
     const found = await this.#turns.run(key, async () => {
-      const listing = this.#known.get(key) ?? (await sortedEntries(entriesIn(content, cid, signal)))
-      this.#known.set(key, listing)
+      const listing = this.#listings.get(key) ?? (await sortedEntries(entriesIn(content, cid, signal)))
+      this.#listings.set(key, listing)
       return listing
     })
     return found === 'too many' ? undefined : found

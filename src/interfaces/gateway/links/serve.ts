@@ -68,21 +68,26 @@ export class LinkPages {
 
   async answer(request: LinkRequest): Promise<void> {
     const { url, headers, signal, send } = request
-    const [, secret = '', below, search = ''] = /^\/link\/([^/?]*)(\/[^?]*)?(?:\?(.*))?$/s.exec(url) ?? []
-    if (secret === 'try') return await send(plain(200, this.#deps.links.answer(String(below).slice(1))))
+    // The URL is `/link/SECRET`, optionally followed by a path and a query.
+    const [, secret = '', subPath, search = ''] = /^\/link\/([^/?]*)(\/[^?]*)?(?:\?(.*))?$/s.exec(url) ?? []
+    // `/link/try/QUESTION` is a test of whether this machine can be reached.
+    if (secret === 'try') return await send(plain(200, this.#deps.links.answer(String(subPath).slice(1))))
 
     const isBrowser = /\btext\/html\b/.test(String(headers.accept))
     const link = this.#find(secret)
-    const names = namesIn(below ?? '')
+    const names = namesIn(subPath ?? '')
+    // A link with an `inbox` receives uploads. `names` is undefined for an invalid path.
     if (link?.inbox && !names && request.body) return await send(plain(400, 'this file name is not allowed'))
-    if (!link || !names) return await send(ended(isBrowser))
+    if (!link || !names) return await send(endedReply(isBrowser))
     if (request.body && !link.inbox)
       return await send(plain(405, 'this link does not accept uploads', { allow: 'GET, HEAD' }))
-    if (below === undefined && isBrowser) return await send(addingSlash(request, secret, search))
+    if (subPath === undefined && isBrowser) return await send(addingSlash(request, secret, search))
 
-    const opened = await this.#open(link, request)
-    if (opened !== 'open') {
-      const reply = isBrowser ? passwordPage(below ?? '/', request.form, opened) : refused(opened)
+    const passwordResult = await this.#checkPassword(link, request)
+    if (passwordResult !== 'open') {
+      const reply = isBrowser
+        ? passwordPage(subPath ?? '/', request.form, passwordResult)
+        : passwordRefusal(passwordResult)
       return await send(reply)
     }
     if (request.form) return await send(formReply(link, request.form, headers))
@@ -98,7 +103,7 @@ export class LinkPages {
       await this.#deps.links.whileOpen(link, { signal }, (signal) => this.#sendContent(wanted, { ...request, signal }))
     } catch (error) {
       if (request.hasBegun() || signal.aborted) throw error
-      await send(failed(error, isBrowser))
+      await send(failureReply(error, isBrowser))
     }
   }
 
@@ -107,7 +112,7 @@ export class LinkPages {
     return link && this.#shows(link) ? link : undefined
   }
 
-  async #open(link: Link, { headers, address, form }: LinkRequest): Promise<PasswordResult> {
+  async #checkPassword(link: Link, { headers, address, form }: LinkRequest): Promise<PasswordResult> {
     const client = clientBehind(address, headers)
     if (form) return await this.#deps.links.passwords.enter(link, form.get('password') ?? '', client)
     return await checkCredentials(this.#deps.links.passwords, link, { headers, client })
@@ -119,6 +124,7 @@ export class LinkPages {
     const root = await links.shownBy(wanted.link, { signal })
 
     await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, { space }, signal) => {
+      // `space` is the private folder that the content is in, if any.
       if (space?.access === 'none') throw new NodeError('LINK_ENDED', 'this link has ended')
 
       const found = await resolvePath(content, { root, path: wanted.names }, { signal })
@@ -150,7 +156,7 @@ function addingSlash({ form, body }: LinkRequest, secret: string, search: string
   const query = search && `?${search}`
   // Status 307 makes the browser resend the body, such as a submitted password.
   const status = form || body ? 307 : 303
-  return { ...moved(`${secret}/${query}`), status }
+  return { ...redirectTo(`${secret}/${query}`), status }
 }
 
 /** The reply to a form that was posted to a link that is open to the visitor. */
@@ -158,7 +164,7 @@ function formReply(link: Link, form: URLSearchParams, headers: LinkRequest['head
   if (link.inbox && !form.has('password'))
     return plain(400, 'send files with PUT to URL/NAME, or as multipart/form-data')
 
-  return moved(safeRedirectTarget(form), { 'set-cookie': cookieHeader(link, isSecure(headers)) })
+  return redirectTo(safeRedirectTarget(form), { 'set-cookie': cookieHeader(link, isSecure(headers)) })
 }
 
 interface ReplyContext extends Wanted {
@@ -198,7 +204,7 @@ async function folderReply(context: ReplyContext): Promise<Reply> {
   if (view === 'download') return await archiveReply(context, name)
 
   const endsInSlash = /\/(\?|$)/.test(request.url)
-  if (!endsInSlash) return moved(`./${encodeURIComponent(name)}/`)
+  if (!endsInSlash) return redirectTo(`./${encodeURIComponent(name)}/`)
 
   const entries = (await listings.sorted(content, found.cid, signal)) ?? entriesIn(content, found.cid, signal)
   const { links } = unixfsOf(found.block) as { links: { tsize: number }[] }
@@ -285,6 +291,7 @@ async function previewFailure({ thumbnail }: ReplyContext): Promise<string | und
  * a picture nor a video, or if the directory is too large to sort.
  */
 async function neighborsOf({ content, found, listings, signal }: ReplyContext, name: string): Promise<Neighbors> {
+  // `way` has the CIDs along the path, so the one before the last is the file's directory.
   const folder = isTile({ name, type: 'file' }) ? found.way.at(-2) : undefined
   const entries = folder && (await listings.sorted(content, folder, signal))
   const tiles = (entries ?? []).filter(isTile).map((entry) => entry.name)
@@ -311,11 +318,11 @@ function titleOf({ name, isFolder }: Link): string {
   return name || (isFolder ? 'Shared folder' : 'Shared file')
 }
 
-function moved(location: string, more: Reply['headers'] = {}): Reply {
+function redirectTo(location: string, more: Reply['headers'] = {}): Reply {
   return { status: 303, headers: { ...common, ...more, location } }
 }
 
-function ended(isBrowser: boolean): Reply {
+function endedReply(isBrowser: boolean): Reply {
   const text = 'The link has expired, was revoked, or is incomplete. Ask the sender for a new one.'
   if (!isBrowser) return plain(404, `there is no such link: ${text}`)
   return page(404, cardPage({ sign: 'ended', title: 'This link does not work', text }))
@@ -334,9 +341,9 @@ const failures = {
   },
 }
 
-function failed(error: unknown, isBrowser: boolean): Reply {
+function failureReply(error: unknown, isBrowser: boolean): Reply {
   const code = codeOf(error)
-  if (code === 'LINK_ENDED') return ended(isBrowser)
+  if (code === 'LINK_ENDED') return endedReply(isBrowser)
 
   const isMissing = code === 'PATH_NOT_FOUND' || code === 'REF_NOT_FOUND'
   const { status, title, text } = isMissing ? failures.missing : failures.unavailable
@@ -344,26 +351,31 @@ function failed(error: unknown, isBrowser: boolean): Reply {
   return page(status, cardPage({ sign: 'ended', title, text }))
 }
 
-function refused(opened: PasswordResult): Reply {
-  if (opened === 'busy') return plain(429, 'too many passwords were tried; wait a few minutes', { 'retry-after': 300 })
+function passwordRefusal(passwordResult: PasswordResult): Reply {
+  if (passwordResult === 'busy')
+    return plain(429, 'too many passwords were tried; wait a few minutes', { 'retry-after': 300 })
   return plain(401, 'this link requires a password', { 'www-authenticate': 'Basic realm="link", charset="UTF-8"' })
 }
 
 /** The password page. Its form posts to the link's root, so that the cookie is valid for all paths below it. */
-function passwordPage(below: string, form: URLSearchParams | undefined, opened: PasswordResult): Reply {
-  const place = form?.get('to') ?? below
-  const top = '../'.repeat(below.split('/').length - 2) || './'
+function passwordPage(subPath: string, form: URLSearchParams | undefined, passwordResult: PasswordResult): Reply {
+  const returnPath = form?.get('to') ?? subPath
+  // One `../` for each directory between the link's root and this page.
+  const linkRoot = '../'.repeat(subPath.split('/').length - 2) || './'
   const warnings = { wrong: 'Wrong password.', busy: 'Too many passwords were tried. Wait a few minutes.' }
-  const warning = opened === 'wrong' || opened === 'busy' ? `<p class="wrong" role="alert">${warnings[opened]}</p>` : ''
+  const warning =
+    passwordResult === 'wrong' || passwordResult === 'busy'
+      ? `<p class="wrong" role="alert">${warnings[passwordResult]}</p>`
+      : ''
   const more = [
     warning,
-    `<form method="post" action="${top}">`,
-    `<input type="hidden" name="to" value="${escaped(place)}">`,
+    `<form method="post" action="${linkRoot}">`,
+    `<input type="hidden" name="to" value="${escaped(returnPath)}">`,
     '<input type="password" name="password" aria-label="Password" placeholder="Password" required autofocus autocomplete="current-password">',
     '<button>Open</button></form>',
   ].join('')
 
-  const status = opened === 'busy' ? 429 : 403
+  const status = passwordResult === 'busy' ? 429 : 403
   const title = 'This link has a password'
   const text = 'Ask the person who sent you the link for the password.'
   return page(status, cardPage({ sign: 'locked', title, text, more }))
@@ -371,9 +383,9 @@ function passwordPage(below: string, form: URLSearchParams | undefined, opened: 
 
 /** The redirect target after login: the form's `to` path, restricted to paths within the link. */
 function safeRedirectTarget(form: URLSearchParams): string {
-  const place = form.get('to') ?? ''
-  const names = namesIn(place) ?? []
-  const slash = names.length > 0 && place.endsWith('/') ? '/' : ''
+  const returnPath = form.get('to') ?? ''
+  const names = namesIn(returnPath) ?? []
+  const slash = names.length > 0 && returnPath.endsWith('/') ? '/' : ''
   return `./${names.map(encodeURIComponent).join('/')}${slash}`
 }
 

@@ -42,22 +42,22 @@ export async function answerUpload(
   const { method, body, signal } = request
   if (!body) return instructions(visit)
 
-  let received = 0
+  let receivedCount = 0
   try {
     const files = method === 'PUT' ? [putFile(names, request)] : formFiles(visit, request)
     for await (const file of files) {
       await links.receive(link, file, { signal })
-      received++
+      receivedCount++
     }
-    if (received === 0) throw new NodeError('REQUEST_INVALID', 'the form has no file')
+    if (receivedCount === 0) throw new NodeError('REQUEST_INVALID', 'the form has no file')
 
-    const text = receivedText(received)
+    const text = receivedText(receivedCount)
     return isBrowser ? formPage(201, visit, `Thank you: ${text}.`) : plain(201, text)
   } catch (error) {
     signal.throwIfAborted()
 
     const { status, why } = refusalOf(error)
-    const text = received > 0 ? `${receivedText(received)}, but not the rest: ${why}` : why
+    const text = receivedCount > 0 ? `${receivedText(receivedCount)}, but not the rest: ${why}` : why
     return isBrowser ? formPage(status, visit, `Not sent: ${text}.`) : plain(status, text)
   }
 }
@@ -88,9 +88,10 @@ async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): A
   if (names.length > 0) throw new NodeError('REQUEST_INVALID', 'send the form to the link itself')
 
   // Only the bytes of files count against the link's limit, so the form's other bytes have a limit of their own.
+  // Every byte of the body is taken from this allowance, and those that turn out to be file content are given back.
   let spareBytes = formOverheadBytes
 
-  async function* limited(): AsyncGenerator<Uint8Array> {
+  async function* bodyWithinLimit(): AsyncGenerator<Uint8Array> {
     for await (const piece of body!()) {
       if (spareBytes < 0) throw new NodeError('REQUEST_INVALID', 'the form contains too much data other than files')
       spareBytes -= piece.byteLength
@@ -98,7 +99,7 @@ async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): A
     }
   }
 
-  async function* refunded(content: SentFile['content']): AsyncGenerator<Uint8Array> {
+  async function* fileContentWithRefund(content: SentFile['content']): AsyncGenerator<Uint8Array> {
     spareBytes += formOverheadBytes
     for await (const piece of content) {
       spareBytes += piece.byteLength
@@ -106,9 +107,9 @@ async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): A
     }
   }
 
-  for await (const { filename, content } of partsOf(String(headers['content-type']), limited())) {
+  for await (const { filename, content } of partsOf(String(headers['content-type']), bodyWithinLimit())) {
     if (filename === '') continue
-    yield { name: Buffer.from(filename, 'latin1').toString(), content: refunded(content) }
+    yield { name: Buffer.from(filename, 'latin1').toString(), content: fileContentWithRefund(content) }
   }
 }
 

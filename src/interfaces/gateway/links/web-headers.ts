@@ -1,5 +1,6 @@
-// Decides which headers a hub passes between a visitor and a link's owner. All owners share the hub's origin, so none
-// may get credentials that are meant for another, or send a header that has an effect beyond its own path. Pure.
+// Decides which headers a *hub*, the reachable peer that serves others' links, passes between a visitor and a link's
+// owner. All owners share the hub's origin, so none may get credentials that are meant for another, or send a header
+// that has an effect beyond its own path. Pure.
 import type { IncomingHttpHeaders } from 'node:http'
 import { type HeaderList, headerList } from '../../../peer/links/web-protocol.ts'
 import { common } from './replies.ts'
@@ -17,29 +18,29 @@ const requestNames = [
   'x-forwarded-proto',
 ]
 
-const any = /^[ -~]*$/
+const printableAscii = /^[ -~]*$/
 
 /** The headers that an owner may send, and their permitted values. */
 const replyValues = new Map([
-  ['accept-ranges', any],
-  ['allow', any],
+  ['accept-ranges', printableAscii],
+  ['allow', printableAscii],
   ['cache-control', /^no-store$/],
-  ['content-disposition', any],
-  ['content-encoding', any],
+  ['content-disposition', printableAscii],
+  ['content-encoding', printableAscii],
   ['content-length', /^\d{1,15}$/],
-  ['content-range', any],
-  ['content-security-policy', any],
-  ['content-type', any],
-  ['etag', any],
+  ['content-range', printableAscii],
+  ['content-security-policy', printableAscii],
+  ['content-type', printableAscii],
+  ['etag', printableAscii],
   // Only relative paths, so that the hub does not redirect to other sites.
   ['location', /^(\.|\w+)\/[!-~]*$/],
-  ['retry-after', any],
+  ['retry-after', printableAscii],
   // Without Path and Domain, a cookie applies only below the URL that set it.
   ['set-cookie', /^potluck-link=\w{1,128}; HttpOnly; SameSite=Lax(; Secure)?$/],
-  ['vary', any],
+  ['vary', printableAscii],
 ])
 
-/** Browsers enforce this as well as the owner's policy. It has no hash of the script, which differs between releases. */
+/** Browsers enforce this besides the owner's policy. It has no hash of the script, which differs between releases. */
 const hubPolicy =
   "default-src 'self' data: 'unsafe-inline'; worker-src 'none'; form-action 'self'; frame-ancestors 'self'"
 
@@ -58,12 +59,12 @@ export function headersForVisitor(
   owner: string,
 ): Record<string, string> {
   const permitted = headers.filter(({ name, value }) => replyValues.get(name)?.test(value))
-  const given = Object.fromEntries(permitted.map(({ name, value }) => [name, value]))
+  const ownerHeaders = Object.fromEntries(permitted.map(({ name, value }) => [name, value]))
 
   return {
     ...common,
-    ...given,
-    'content-security-policy': `${hubPolicy}, ${given['content-security-policy'] ?? 'sandbox'}`,
+    ...ownerHeaders,
+    'content-security-policy': `${hubPolicy}, ${ownerHeaders['content-security-policy'] ?? 'sandbox'}`,
     'x-content-type-options': 'nosniff',
     // A browser repeats a password to every URL of the origin that names the same realm.
     ...(status === 401 && { 'www-authenticate': `Basic realm="link at ${owner}", charset="UTF-8"` }),

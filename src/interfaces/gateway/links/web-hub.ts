@@ -1,5 +1,6 @@
-// The hub's end of a web link: passes a request for `/at/PEER/link/…` to that peer if it is connected, and streams the
-// reply back. Nothing is stored or logged, because the URL is the link's secret.
+// The hub's end of a web link. A *hub* is a reachable peer that serves the links of others, their *owners*. It passes a
+// request for `/at/PEER/link/…` to that peer if it is connected, and streams the reply back. Nothing is stored or
+// logged, because the URL is the link's secret.
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { BaseError } from '../../../base/errors.ts'
 import { Scope } from '../../../base/scope.ts'
@@ -77,6 +78,7 @@ export class WebLinkHub {
 
   async forward(visit: Visit): Promise<void> {
     const { request, response, address } = visit
+    // `request` returns how long the client would have to wait.
     if (!isLoopbackClient(address) && this.#rate.request(clientOf(address)) > 0) return refuse(visit, 'busy')
     if (!methods.includes(request.method!)) return refuse(visit, 'method')
 
@@ -90,7 +92,7 @@ export class WebLinkHub {
 
     let freeOwnerSlot: (() => void) | undefined
     try {
-      freeOwnerSlot = await this.#slotAt(owner)
+      freeOwnerSlot = await this.#awaitOwnerSlot(owner)
       if (!freeOwnerSlot) return refuse(visit, 'busy')
 
       await this.#pass(visit, owner, url)
@@ -105,7 +107,7 @@ export class WebLinkHub {
   }
 
   /** Waits a little, because most requests are short, and a page does not ask again for a refused picture. */
-  async #slotAt(owner: PeerId): Promise<(() => void) | undefined> {
+  async #awaitOwnerSlot(owner: PeerId): Promise<(() => void) | undefined> {
     for (let waitedMs = 0; ; waitedMs += webLimits.slotPollMs) {
       const release = this.#owners.begin(owner)
       if (release || waitedMs >= webLimits.slotWaitMs) return release
@@ -199,12 +201,15 @@ async function passReply({ response }: Visit, { channel, signal, pace }: Passage
 
 function refuse({ request, response }: Visit, why: keyof typeof refusals): void {
   const { status, title, text } = refusals[why]
-  const more = { ...(status >= 429 && { 'retry-after': 10 }), ...(why === 'method' && { allow: methods.join(', ') }) }
+  const extraHeaders = {
+    ...(status >= 429 && { 'retry-after': 10 }),
+    ...(why === 'method' && { allow: methods.join(', ') }),
+  }
 
   const isBrowser = /\btext\/html\b/.test(request.headers.accept ?? '')
   const { headers, body } = isBrowser
-    ? page(status, cardPage({ sign: 'ended', title, text }), more)
-    : plain(status, `${title}. ${text}`, more)
+    ? page(status, cardPage({ sign: 'ended', title, text }), extraHeaders)
+    : plain(status, `${title}. ${text}`, extraHeaders)
 
   response.writeHead(status, headers).end(body)
 }

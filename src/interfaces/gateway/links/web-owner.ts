@@ -1,5 +1,5 @@
-// The owner's end of a web link: answers the requests that a hub passes on. They reach only the link pages, and there
-// only the links that were made for the web.
+// The owner's end of a web link: answers the requests that a *hub*, a reachable peer, passes on from visitors. They
+// reach only the link pages, and there only the links that were made for the web.
 import { linkedController } from '../../../base/abort.ts'
 import { BaseError } from '../../../base/errors.ts'
 import { abandoned } from '../../../base/failures.ts'
@@ -25,8 +25,8 @@ export class WebLinkOwner {
   /** If this throws, the caller must drop the stream, so that the visitor does not take a part for the whole. */
   async answer(channel: Channel): Promise<void> {
     const { controller, detach } = linkedController(channel.gone)
-    const late = (): void => controller.abort(new BaseError('TIMED_OUT', 'the reply did not begin in time'))
-    const liftDeadline = this.#clock.timer(gatewayTimes.gatewayMs, late)
+    const onTimeout = (): void => controller.abort(new BaseError('TIMED_OUT', 'the reply did not begin in time'))
+    const liftDeadline = this.#clock.timer(gatewayTimes.gatewayMs, onTimeout)
 
     try {
       await this.#answer(channel, controller.signal, liftDeadline)
@@ -68,10 +68,11 @@ export class WebLinkOwner {
 
     try {
       const body = hasFiles(method, headers['content-type']) ? files : undefined
-      // Without the secret, an unfinished form must not occupy one of the hub's slots.
+      // Read a password form only if the URL (`/link/SECRET/…`) has a valid secret. Otherwise anybody could occupy one
+      // of the hub's slots with an unfinished form.
       const secret = url.split(/[/?]/)[2] ?? ''
-      const isKnown = this.#links.find(secret)?.web !== undefined
-      const form = method === 'POST' && !body && isKnown ? await formIn(content()) : undefined
+      const isWebLink = this.#links.find(secret)?.web !== undefined
+      const form = method === 'POST' && !body && isWebLink ? await formIn(content()) : undefined
 
       await this.#pages.answer({ method, url, headers, address, form, body, signal, send, hasBegun: () => hasBegun })
     } catch (error) {

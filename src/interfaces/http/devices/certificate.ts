@@ -42,15 +42,16 @@ export async function certificateFor(
   const names = [...new Set([...hosts, 'localhost'])].filter((host) => isIPv4(host) || /^[a-z0-9.-]+$/.test(host))
   const nowMs = clock.nowMs()
 
-  const kept = (await home.readDeviceCertificate()) ?? ''
-  const x509 = await parseCertificate({ cert: kept, key: kept })
+  // One PEM text has both the certificate and its key. `parseCertificate` returns a string if it is unusable.
+  const storedPem = (await home.readDeviceCertificate()) ?? ''
+  const x509 = await parseCertificate({ cert: storedPem, key: storedPem })
   const isUsable = typeof x509 !== 'string' && nowMs < x509.validToDate.getTime() - renewBeforeMs
   if (isUsable && (!mayReplace || isCertified(x509, names[0]!)))
-    return { pem: { cert: kept, key: kept }, x509, isSelfSigned: true }
+    return { pem: { cert: storedPem, key: storedPem }, x509, isSelfSigned: true }
 
-  const made = selfSigned({ hosts: names.slice(0, hostsMax), serial: random.bytes(16), nowMs })
-  await home.writeDeviceCertificate(made)
-  return { pem: { cert: made, key: made }, x509: new X509Certificate(made), isSelfSigned: true }
+  const newPem = selfSigned({ hosts: names.slice(0, hostsMax), serial: random.bytes(16), nowMs })
+  await home.writeDeviceCertificate(newPem)
+  return { pem: { cert: newPem, key: newPem }, x509: new X509Certificate(newPem), isSelfSigned: true }
 }
 
 /** Whether the certificate covers `host`, a DNS name or an IP address without brackets. */

@@ -48,11 +48,12 @@ export class Credentials {
     const kind = proof === 'resume' ? 'resume' : 'session'
     const prefix = `${this.#names[kind]}=`
     const cookie = (headers.cookie ?? '').split(/; */).find((pair) => pair.startsWith(prefix))
+    // The cookie's value is `KEY_ID.TOKEN`.
     const [, id, value = ''] = /^(PK\w{18})\.(.*)$/.exec(cookie?.slice(prefix.length) ?? '') ?? []
     if (id === undefined) return undefined
 
     const { key, pass: passInQuery } = (query ?? {}) as Record<string, unknown>
-    const holds = (secret: Uint8Array): boolean => {
+    const isValidFor = (secret: Uint8Array): boolean => {
       const hasCookie = sameText(value, derive(secret, kind))
       if (proof === 'resume') return hasCookie
 
@@ -62,7 +63,7 @@ export class Credentials {
       return hasCookie && (hasPass || hasFileKey)
     }
 
-    return { id, holds }
+    return { id, holds: isValidFor }
   }
 }
 

@@ -24,8 +24,9 @@ const freePorts = { first: 20_000, count: 12_000, tries: 20 }
 /** Throws API_FAILED, CONFIG_INVALID and HOME_INVALID. */
 export async function openDeviceListener(peer: LocalPeer, request: ListenerRequest): Promise<DeviceListener> {
   const { home, log } = request
-  const [bracketed = '', configuredPort] = peer.settings.devices.split(/:(?=\d+$)/)
-  const bound = unbracketed(bracketed)
+  // Split at the colon before the port, since an IPv6 host has colons too.
+  const [configuredHost = '', configuredPort] = peer.settings.devices.split(/:(?=\d+$)/)
+  const bound = unbracketed(configuredHost)
 
   const load = (mayReplace: boolean): Promise<DeviceCertificate> => {
     const { settings } = peer
@@ -81,8 +82,8 @@ function portsToTry(configured: number, { port, mayMove }: ListenerRequest): num
   if (configured !== 0) return [configured]
   if (port !== undefined && !mayMove) return [port]
 
-  const others = Array.from({ length: freePorts.tries }, () => freePorts.first + randomInt(freePorts.count))
-  return port === undefined ? others : [port, ...others]
+  const randomPorts = Array.from({ length: freePorts.tries }, () => freePorts.first + randomInt(freePorts.count))
+  return port === undefined ? randomPorts : [port, ...randomPorts]
 }
 
 async function listenOnOne(app: FastifyInstance, host: string, ports: readonly number[]): Promise<number> {
@@ -114,15 +115,17 @@ function reachOf(
   { x509, isSelfSigned }: DeviceCertificate,
   { bound, port, settings }: { bound: string; port: number; settings: Config },
 ): Reach {
-  const own = hostsFor(bound)
-  const opens = opensFor([...own, ...publicHost(settings)])
+  const ownHosts = hostsFor(bound)
+  const opens = opensFor([...ownHosts, ...publicHost(settings)])
 
   const isForMachine = opens === 'machine'
-  const certified = isSelfSigned ? [] : own.filter((host) => isCertified(x509, host))
+  const certifiedHosts = isSelfSigned ? [] : ownHosts.filter((host) => isCertified(x509, host))
   const names = isSelfSigned ? [] : namesIn(x509).filter((name) => isLoopback(name) === isForMachine)
-  const found = [...certified, ...names, ...own].map((host) => `https://${bracketedIfIpv6(host)}:${port}`)
+  const candidateOrigins = [...certifiedHosts, ...names, ...ownHosts].map(
+    (host) => `https://${bracketedIfIpv6(host)}:${port}`,
+  )
 
-  const origins = [...new Set([settings['devices.url'], ...found].filter(Boolean))]
+  const origins = [...new Set([settings['devices.url'], ...candidateOrigins].filter(Boolean))]
   return { origins, opens, fingerprint: x509.fingerprint256, selfSigned: isSelfSigned }
 }
 

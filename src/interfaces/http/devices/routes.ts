@@ -1,5 +1,6 @@
-// The routes of the listener for paired devices: the page, pairing, and the operations and files that a device's key
-// allows. This listener accepts neither the API token nor the browser sessions of ../sessions.ts.
+// The routes of the listener for paired devices: the page, pairing, and the operations and files that a device's
+// access key allows (its *grant*). This listener accepts neither the API token nor the browser sessions of
+// ../sessions.ts.
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { listOperations } from '../../../api/operation.ts'
 import { operations, type Peer } from '../../../api/operations.ts'
@@ -67,7 +68,9 @@ export function routeDevices(app: FastifyInstance, deps: RouteDeps): void {
 /** Throws ACCESS_DENIED for a request from another web site, or for a foreign host name (DNS rebinding). */
 function requireOwnOrigin(request: FastifyRequest, { isOwnHost }: RouteDeps): void {
   const { host = '', origin } = request.headers
-  const [, ipv6, name = ipv6] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/.exec(host.toLowerCase()) ?? []
+  // The header is `[IPV6]` or `NAME`, with an optional port.
+  const [, ipv6, hostName] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/.exec(host.toLowerCase()) ?? []
+  const name = hostName ?? ipv6
   if (name === undefined || !isOwnHost(name, request))
     throw new NodeError(
       'ACCESS_DENIED',
@@ -82,7 +85,7 @@ function requireOwnOrigin(request: FastifyRequest, { isOwnHost }: RouteDeps): vo
 class Gate {
   readonly #devices: LocalPeer['devices']
   readonly #credentials: Credentials
-  readonly #failed = new FailedLogins(systemClock)
+  readonly #failedLogins = new FailedLogins(systemClock)
 
   constructor(peer: LocalPeer) {
     this.#devices = peer.devices
@@ -91,15 +94,15 @@ class Gate {
 
   async pair(request: FastifyRequest, reply: FastifyReply): Promise<object> {
     const { code } = (request.body ?? {}) as { code?: unknown }
-    this.#requireAttempt(request, reply, '')
+    this.#requireNotThrottled(request, reply, '')
 
     const { id } = await this.#devices.redeem(typeof code === 'string' ? code : '').catch((error: unknown) => {
-      this.#failed.note(request.raw, '', false)
+      this.#failedLogins.note(request.raw, '', false)
       throw error
     })
-    this.#failed.note(request.raw, id, true)
+    this.#failedLogins.note(request.raw, id, true)
 
-    return this.#issueCredentials(reply, await this.#open(id, request, reply))
+    return this.#issueCredentials(reply, await this.#admitDevice(id, request, reply))
   }
 
   async resume(request: FastifyRequest, reply: FastifyReply): Promise<object> {
@@ -120,15 +123,15 @@ class Gate {
     const secret = this.#devices.secretOf(claim.id)
     if (!secret) throw notPaired()
 
-    this.#requireAttempt(request, reply, claim.id)
-    const holds = claim.holds(secret)
-    this.#failed.note(request.raw, claim.id, holds)
-    if (!holds) throw new NodeError('TOKEN_INVALID', 'the credentials of this device are wrong; load the page again')
+    this.#requireNotThrottled(request, reply, claim.id)
+    const isValid = claim.holds(secret)
+    this.#failedLogins.note(request.raw, claim.id, isValid)
+    if (!isValid) throw new NodeError('TOKEN_INVALID', 'the credentials of this device are wrong; load the page again')
 
-    return await this.#open(claim.id, request, reply)
+    return await this.#admitDevice(claim.id, request, reply)
   }
 
-  async #open(
+  async #admitDevice(
     id: string,
     request: FastifyRequest,
     { raw }: FastifyReply,
@@ -157,8 +160,8 @@ class Gate {
     return { pass, device: { name, isReadOnly } }
   }
 
-  #requireAttempt(request: FastifyRequest, reply: FastifyReply, id: string): void {
-    const waitSeconds = Math.ceil(this.#failed.waitMs(request.raw, id) / 1_000)
+  #requireNotThrottled(request: FastifyRequest, reply: FastifyReply, id: string): void {
+    const waitSeconds = Math.ceil(this.#failedLogins.waitMs(request.raw, id) / 1_000)
     if (waitSeconds === 0) return
 
     void reply.header('retry-after', waitSeconds)

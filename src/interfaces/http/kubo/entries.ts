@@ -50,6 +50,7 @@ function urlDecoded(text: string): string {
   })
 }
 
+/** A part's name carries its mode and time as a query, such as `file?mode=644&mtime=1700000000`. */
 function attributesIn(name: string, { fixed, preservesMode, preservesMtime }: AttributeRules): Attributes {
   const [, query] = name.split(/\?(.*)/s)
   if (query === undefined) return fixed
@@ -61,15 +62,15 @@ function attributesIn(name: string, { fixed, preservesMode, preservesMtime }: At
     return text
   }
 
-  const own: Attributes = { mode: undefined, mtimeNs: undefined }
-  if (preservesMode) own.mode = permissionsOf(Number.parseInt(field('mode', /^[0-7]{1,12}$/), 8))
+  const entryAttributes: Attributes = { mode: undefined, mtimeNs: undefined }
+  if (preservesMode) entryAttributes.mode = permissionsOf(Number.parseInt(field('mode', /^[0-7]{1,12}$/), 8))
   if (preservesMtime) {
     const seconds = BigInt(field('mtime', /^-?\d{1,18}$/))
     const nanoseconds = BigInt(field('mtime-nsecs', /^\d{1,9}$/))
-    own.mtimeNs = seconds * 1_000_000_000n + nanoseconds
+    entryAttributes.mtimeNs = seconds * 1_000_000_000n + nanoseconds
   }
 
-  return { mode: fixed.mode ?? own.mode, mtimeNs: fixed.mtimeNs ?? own.mtimeNs }
+  return { mode: fixed.mode ?? entryAttributes.mode, mtimeNs: fixed.mtimeNs ?? entryAttributes.mtimeNs }
 }
 
 /**

@@ -1,5 +1,5 @@
-// The parts of a multipart request, one at a time and only as fast as they are read. It uses busboy's splitter and not its form
-// parser, which silently skips parts that it does not understand.
+// The parts of a multipart request, one at a time and only as fast as they are read. It uses busboy's splitter and not
+// its form parser, which silently skips parts that it does not understand.
 
 import type { Readable } from 'node:stream'
 import { Dicer } from '@fastify/busboy'
@@ -28,6 +28,8 @@ export async function* partsOf(contentType: string | undefined, body: AsyncItera
   const boundary = /^multipart\//i.test(contentType ?? '') ? parametersOf(contentType!).get('boundary') : undefined
   if (!boundary || boundary.length > boundaryMax) throw invalid('the files must be sent as multipart/form-data')
 
+  // The loop below and `nextBytes` read from the same iterator. The loop sees only the start of each part, because
+  // `nextBytes` takes all other events up to the part's end.
   const events = eventsOf(boundary, body)
   let isInPart = false
 
@@ -105,7 +107,7 @@ async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): Asy
 
 /** The parameters of a header such as `form-data; name="file"`. Throws REQUEST_INVALID. */
 function parametersOf(header: string): Map<string, string> {
-  // The pattern is sticky, so it stops at the first text that is not a parameter.
+  // The pattern matches `; name="quoted"` or `; name=bare`. It is sticky, so it stops at the first other text.
   const parameter = /;\s*([\w-]+)=(?:"((?:[^"\\]|\\.)*)"|([^;"\s]*))\s*/gy
   const text = header.replace(/^[^;]*/, '')
 

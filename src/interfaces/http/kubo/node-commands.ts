@@ -14,7 +14,7 @@ import { type Call, type Command, several } from './command.ts'
 
 /** The version of Kubo that this API imitates and reports. Clients choose encodings by it. */
 const kuboVersion = '0.40.1'
-const providerEvent = 4
+const providerEventType = 4
 
 const keyList: Command = {
   options: 'l ipns-base',
@@ -58,14 +58,14 @@ export const nodeCommands: Record<string, Command> = {
     args: [1, 1],
     options: 'num-providers|n verbose|v',
     async *many(call) {
-      let left = call.options.integer('num-providers', 1) ?? 20
+      let remainingCount = call.options.integer('num-providers', 1) ?? 20
       const { root } = await resolveIpfsPath(call, call.args[0]!)
       const providers = call.deps.peer.routing.providers(root, { signal: call.signal, hubs: true })
 
       for await (const { peer, addresses } of providers) {
-        yield { Extra: '', ID: '', Responses: [{ ID: peer, Addrs: addresses }], Type: providerEvent }
-        left--
-        if (left === 0) return
+        yield { Extra: '', ID: '', Responses: [{ ID: peer, Addrs: addresses }], Type: providerEventType }
+        remainingCount--
+        if (remainingCount === 0) return
       }
     },
   },
@@ -76,6 +76,7 @@ export const nodeCommands: Record<string, Command> = {
     async *many(call) {
       call.options.onlyFlag('recursive', false)
       for (const path of call.args) await provide(call, path)
+      // The answer is an empty stream.
       yield* []
     },
   },
@@ -97,6 +98,7 @@ export const nodeCommands: Record<string, Command> = {
     options: 'quiet|q silent stream-errors',
     async *many({ deps, signal }) {
       await deps.peer.gc({ signal })
+      // The answer is an empty stream.
       yield* []
     },
   },
@@ -131,15 +133,15 @@ async function id({ deps, args, options, signal }: Call): Promise<object> {
   const { self } = deps.needOnline().host.network
   const peer = args[0] === undefined ? self : parseIpnsName(args[0])
 
-  const known = await deps.peer.routing.peer(peer, { signal })
-  if (!known) throw new NodeError('REF_NOT_FOUND', `peer ${peer} was not found`)
+  const peerInfo = await deps.peer.routing.peer(peer, { signal })
+  if (!peerInfo) throw new NodeError('REF_NOT_FOUND', `peer ${peer} was not found`)
 
   return {
     ID: peer,
     PublicKey: publicKeyOf(peer),
-    Addresses: known.addresses.map((address) => `${address}/p2p/${peer}`),
+    Addresses: peerInfo.addresses.map((address) => `${address}/p2p/${peer}`),
     AgentVersion: peer === self ? `potluck/${version}` : '',
-    Protocols: known.protocols,
+    Protocols: peerInfo.protocols,
   }
 }
 
@@ -167,6 +169,7 @@ async function publish(call: Call): Promise<object> {
   if (ttlMs !== times.ipnsTtlMs) throw invalid('option "ttl" supports only 5m')
   const lifetimeMs = options.durationMs('lifetime')
 
+  // `parseIpnsRef` also validates the name.
   const isName = path.startsWith('/ipns/') && parseIpnsRef(path)
   const ref = isName ? path : formatRef(await resolveIpfsPath(call, path))
   const mustResolve = options.flag('resolve') ?? true

@@ -11,9 +11,9 @@ export class Options {
   constructor(query: URLSearchParams, known: string) {
     const knownOptions = `${common} ${known}`.split(/\s+/).map((option) => option.split('|'))
 
-    for (const [given, value] of query) {
-      const [name] = knownOptions.find((spellings) => spellings.includes(given)) ?? []
-      if (!name) throw unsupported(given)
+    for (const [spelling, value] of query) {
+      const [name] = knownOptions.find((spellings) => spellings.includes(spelling)) ?? []
+      if (!name) throw unsupported(spelling)
       if (name !== 'arg' && this.#values.has(name)) throw invalid(`option "${name}" is given more than once`)
       this.#values.set(name, value)
     }
@@ -30,8 +30,10 @@ export class Options {
     const text = this.text(name)
     if (text === undefined) return undefined
 
-    if (!/^(|1|t|true|0|f|false)$/i.test(text)) throw invalid(`option "${name}" must be true or false`)
-    return !/^[0f]/i.test(text)
+    if (/^(|1|t|true)$/i.test(text)) return true
+    if (/^(0|f|false)$/i.test(text)) return false
+
+    throw invalid(`option "${name}" must be true or false`)
   }
 
   /** As in Go, a leading zero means octal. */
@@ -39,8 +41,10 @@ export class Options {
     const text = this.text(name)
     if (text === undefined) return undefined
 
+    // The digits are hexadecimal, octal or decimal. Any other text gives NaN, which is in no range.
     const [, sign, digits] = /^([+-]?)(0x[\da-f]+|0o?[0-7]*|[1-9]\d*)$/i.exec(text) ?? []
-    const value = Number(digits?.replace(/^0(?=\d)/, '0o')) * (sign === '-' ? -1 : 1)
+    const magnitude = Number(digits?.replace(/^0(?=\d)/, '0o'))
+    const value = sign === '-' ? -magnitude : magnitude
     const isInRange = value >= least && value <= most
     if (!isInRange) throw invalid(`option "${name}" must be an integer from ${least} to ${most}`)
 
@@ -54,6 +58,7 @@ export class Options {
     if (text === undefined) return undefined
     if (text === '0') return 0
 
+    // Add up and remove each `NUMBER UNIT` from the start. A valid duration leaves no rest.
     let totalMs = 0
     const rest = text.replace(/(\d{1,15}(?:\.\d{1,15})?)(ns|us|µs|ms|s|m|h)/gy, (_all, count: string, unit: string) => {
       totalMs += Number(count) * unitsMs[unit]!

@@ -31,7 +31,7 @@ export const pinCommands: Record<string, Command> = {
       const pins = []
       for (const path of call.args) pins.push(await needPin(call, path, 'not pinned or pinned indirectly'))
 
-      // Remove each CID once: a second removal would take the pin of its other version.
+      // Remove each CID once. A second removal would take the pin of the same content under its other CID version.
       const distinct = new Map(pins.map(({ cid }) => [cid.toString(), cid]))
       for (const cid of distinct.values()) await unpin(call, cid)
 
@@ -62,7 +62,7 @@ export const pinCommands: Record<string, Command> = {
       const showsNames = options.flag('names') || wantedText !== ''
 
       const keys: Record<string, object> = {}
-      for await (const { cid, label = '' } of listed(call)) {
+      for await (const { cid, label = '' } of listedPins(call)) {
         if (!label.includes(wantedText)) continue
 
         const name = showsNames ? label : ''
@@ -85,7 +85,7 @@ export const pinCommands: Record<string, Command> = {
   },
 }
 
-async function* listed(call: Call): AsyncGenerator<{ cid: unknown; label?: string | undefined }> {
+async function* listedPins(call: Call): AsyncGenerator<{ cid: unknown; label?: string | undefined }> {
   const isDirect = call.options.only('type', 'all', 'recursive', 'direct') === 'direct'
   for (const path of call.args) {
     if (isDirect) throw new NodeError('NOT_PINNED', `path '${path}' is not pinned`)

@@ -17,7 +17,7 @@ import {
 import { invalid } from '../foreign-call.ts'
 import { type Bytes, type Call, type Command, several } from './command.ts'
 
-const types = { node: 0, directory: 1, file: 2, symlink: 4 }
+const kuboTypeCodes = { node: 0, directory: 1, file: 2, symlink: 4 }
 const goDirectoryBit = 2 ** 31
 const noTime = '0001-01-01T00:00:00Z'
 
@@ -68,7 +68,7 @@ export const readCommands: Record<string, Command> = {
         UniqueBlocks: distinct.blocks,
         TotalSize: distinct.bytes,
         SharedSize: sumBytes - distinct.bytes,
-        Ratio: distinct.bytes && sumBytes / distinct.bytes,
+        Ratio: distinct.bytes === 0 ? 0 : sumBytes / distinct.bytes,
         DagStats: each.map(({ cid, bytes, blocks }) => ({ Cid: cid.toString(), Size: bytes, NumBlocks: blocks })),
       }
     },
@@ -120,21 +120,21 @@ async function cat(call: Call): Promise<Bytes> {
 
 async function* ls(call: Call): AsyncGenerator<object> {
   const { options, args } = call
-  const inspects = (options.flag('resolve-type') ?? true) || (options.flag('size') ?? true)
+  const readsEntries = (options.flag('resolve-type') ?? true) || (options.flag('size') ?? true)
   const isStream = options.flag('stream')
 
   const objects: object[] = []
-  let count = 0
+  let entryCount = 0
   for (const path of args) {
     const entries: Listed[] = []
-    for await (const entry of entriesAt(call, path, inspects)) {
+    for await (const entry of entriesAt(call, path, readsEntries)) {
       if (isStream) {
         yield { Objects: [{ Hash: path, Links: [linkOf(entry)] }] }
         continue
       }
 
-      count++
-      if (count > rpcLimits.entriesMax) throw invalid('there are too many entries; use the option "stream"')
+      entryCount++
+      if (entryCount > rpcLimits.entriesMax) throw invalid('there are too many entries; use the option "stream"')
       entries.push(entry)
     }
 
@@ -146,13 +146,14 @@ async function* ls(call: Call): AsyncGenerator<object> {
 }
 
 function linkOf({ name, cid, type = 'node', sizeBytes = 0, target = '', mode = 0, mtimeMs }: Listed): object {
+  // Go accepts only the years 1 to 9999. A missing time gives NaN, which is outside that range too.
   const time = new Date(mtimeMs ?? Number.NaN)
   const year = time.getUTCFullYear()
   return {
     Name: name,
     Hash: cid.toString(),
     Size: sizeBytes,
-    Type: types[type],
+    Type: kuboTypeCodes[type],
     Target: target,
     Mode: mode && type === 'directory' ? goDirectoryBit + mode : mode,
     ModTime: year >= 1 && year <= 9_999 ? time.toISOString() : noTime,

@@ -33,12 +33,12 @@ const jsonLines = { 'content-type': 'application/json', 'x-chunked-output': '1' 
 
 export const kuboRpc: Protocol = { answer, fail }
 
-async function answer(given: ForeignCall): Promise<void> {
-  const { request, response, query, deps } = given
-  const command = commands.get(given.path.replace(/^\/|\/$/g, ''))
+async function answer(foreignCall: ForeignCall): Promise<void> {
+  const { request, response, query, deps } = foreignCall
+  const command = commands.get(foreignCall.path.replace(/^\/|\/$/g, ''))
   if (!command) return sendError(response, 404, 'potluck does not implement this command')
   if (request.method !== 'POST') return sendError(response.setHeader('allow', 'POST'), 405, 'the RPC takes only POST')
-  if (command.writes) requireWriter(given)
+  if (command.writes) requireWriter(foreignCall)
 
   const options = new Options(query, command.options ?? '')
   const args = query.getAll('arg')
@@ -50,17 +50,17 @@ async function answer(given: ForeignCall): Promise<void> {
   if (args.length > Math.min(most, rpcLimits.argumentsMax)) throw invalid('there are too many arguments')
 
   const timeoutMs = options.durationMs('timeout')
-  const { controller, detach } = linkedController(given.signal)
+  const { controller, detach } = linkedController(foreignCall.signal)
   // kubo-rpc-client recognizes a timeout by these words.
   const expire = (): void => controller.abort(new BaseError('TIMED_OUT', 'context deadline exceeded'))
   const cancel = timeoutMs ? deps.clock.timer(timeoutMs, expire) : undefined
 
   const progress = (line: object): void => {
-    if (!response.writableNeedDrain && !response.writableEnded) begin(response, jsonLines).write(lineOf(line))
+    if (!response.writableNeedDrain && !response.writableEnded) withHeadSent(response, jsonLines).write(lineOf(line))
   }
 
   try {
-    await run(command, { ...given, args, options, progress, signal: controller.signal })
+    await run(command, { ...foreignCall, args, options, progress, signal: controller.signal })
   } finally {
     cancel?.()
     detach()
@@ -89,13 +89,14 @@ async function send(
   pieces: AsyncIterable<Uint8Array | string> | Iterable<Uint8Array>,
 ): Promise<void> {
   for await (const piece of pieces) {
-    if (!begin(response, headers).write(piece)) await drained(response, signal)
+    if (!withHeadSent(response, headers).write(piece)) await drained(response, signal)
     signal.throwIfAborted()
   }
-  begin(response, headers).end()
+  withHeadSent(response, headers).end()
 }
 
-function begin(response: ServerResponse, headers: Record<string, string>): ServerResponse {
+/** Sends the status and headers unless that has been done, and returns the response. */
+function withHeadSent(response: ServerResponse, headers: Record<string, string>): ServerResponse {
   if (response.headersSent) return response
   const trailer = response.useChunkedEncodingByDefault ? { trailer: 'X-Stream-Error' } : {}
   return response.writeHead(200, { ...headers, ...trailer, 'x-content-type-options': 'nosniff' })

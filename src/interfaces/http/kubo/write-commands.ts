@@ -1,5 +1,6 @@
 // The commands of Kubo's RPC that store content. Results are sent only once everything is stored and, if requested,
-// pinned.
+// pinned. `options.only` returns an option's value, and throws unless it is one of those listed. It is often called
+// just for that check.
 import { codecs, sha256Code } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import {
@@ -98,18 +99,18 @@ function codecOf(options: Options): number {
     return codecsByName[options.only('cid-codec', ...Object.keys(codecsByName))]!
 
   options.only('cid-codec', 'raw')
-  const table = { ...codecsByName, ...formats }
-  return table[options.only('format', ...Object.keys(table))]!
+  const codecsByFormat = { ...codecsByName, ...formats }
+  return codecsByFormat[options.only('format', ...Object.keys(codecsByFormat))]!
 }
 
 async function* importDag(call: Call): AsyncGenerator<object> {
   const { options } = call
   options.onlyFlag('fast-provide-wait', false)
-  const pins = options.flag('pin-roots') ?? true
+  const pinsRoots = options.flag('pin-roots') ?? true
   const showsStats = options.flag('stats')
 
   const cars = mapParts(call, async ({ content }) => content)
-  const { roots, blocks, sizeBytes } = await importCars(call, cars, pins)
+  const { roots, blocks, sizeBytes } = await importCars(call, cars, pinsRoots)
 
   for (const { cid, error } of roots) yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: error } }
   if (showsStats) yield { Stats: { BlockCount: blocks, BlockBytesCount: sizeBytes } }
@@ -202,13 +203,14 @@ function shapeOf(options: Options, { fixed, preservesMode, preservesMtime }: Att
   if (rawLeaves && hasAttributes) throw invalid('raw-leaves cannot be used with a mode or a modification time')
 
   const chunker = options.text('chunker') || 'default'
+  // NaN unless the chunker is `size-N`.
   const chunkBytes = Number(/^size-(\d+)$/.exec(chunker)?.[1])
   const isSupportedSize = chunkBytes >= 1 && chunkBytes <= chunkBytesMax
   if (chunker !== 'default' && !isSupportedSize)
     throw invalid(`option "chunker" supports only size-1 to size-${chunkBytesMax}`)
 
   options.only('max-hamt-fanout', '256')
-  const links = options.integer('max-file-links', 2, linksMax)
+  const fileLinksMax = options.integer('max-file-links', 2, linksMax)
   const isInline = options.flag('inline')
 
   return {
@@ -218,7 +220,7 @@ function shapeOf(options: Options, { fixed, preservesMode, preservesMtime }: Att
     isTrickle: options.flag('trickle') ?? false,
     inlineBytes: isInline ? (options.integer('inline-limit', 1, limits.identityBytesMax) ?? 32) : undefined,
     ...(chunkBytes && { chunkBytes }),
-    ...(links && { linksMax: links }),
+    ...(fileLinksMax && { linksMax: fileLinksMax }),
   }
 }
 

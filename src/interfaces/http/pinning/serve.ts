@@ -38,27 +38,31 @@ async function answer(call: ForeignCall): Promise<void> {
   const requests = await call.rpc.requests()
   const { network } = call.deps.needOnline().host
   const addresses = [...new Set(network.addresses())].filter((address) => !isRendezvous(address))
+  // Delegates are the addresses to which a client should connect to deliver the content.
   const delegates = addresses.length > 0 ? addresses.slice(0, delegatesMax) : [`/p2p/${network.self}`]
-  const shown = (status: RequestStatus): object => show(status, delegates)
+  const toJson = (status: RequestStatus): object => pinStatusJson(status, delegates)
 
   if (request.method === 'POST') {
     const body = await readAll(bodyOf(request), requestLimits.bodyBytesMax, 'a pin object')
     const added = await requests.add(call, pinIn(body.toString()), id)
-    sendJson(response, 202, shown(added))
+    sendJson(response, 202, toJson(added))
   } else if (id === undefined) {
     const { matches, states, limit } = filterIn(call.query)
     const matching = await requests.list(call, matches)
     const found = matching.filter(({ status }) => states.includes(status))
-    sendJson(response, 200, { count: found.length, results: found.slice(0, limit).map(shown) })
+    sendJson(response, 200, { count: found.length, results: found.slice(0, limit).map(toJson) })
   } else if (request.method === 'GET') {
-    sendJson(response, 200, shown(await requests.get(call, id)))
+    sendJson(response, 200, toJson(await requests.get(call, id)))
   } else {
     await requests.remove(call, id)
     response.writeHead(202, { 'content-length': 0 }).end()
   }
 }
 
-function show({ request: { id, createdMs, pin }, status, details }: RequestStatus, delegates: string[]): object {
+function pinStatusJson(
+  { request: { id, createdMs, pin }, status, details }: RequestStatus,
+  delegates: string[],
+): object {
   const info = details === undefined ? {} : { status_details: details }
   return { requestid: id, status, created: new Date(createdMs).toISOString(), pin, delegates, info }
 }

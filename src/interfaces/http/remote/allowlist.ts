@@ -6,29 +6,32 @@ import { bytes, type Fields } from '../../../api/schema.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import type { KeyOptions } from '../../../peer/operations/reading.ts'
 
-const keeping = ['copies', 'wait', 'expiresMs', 'replaces']
-const writing = ['w', 'strict', 'ifVersion']
+const pinOptions = ['copies', 'wait', 'expiresMs', 'replaces']
+const nameWriteOptions = ['w', 'strict', 'ifVersion']
 
-/** The allowed arguments of each route. An argument that can be the request body is allowed only as that. */
+/**
+ * The allowed arguments of each route. The argument that carries content is not listed: it is allowed as the request
+ * body, but not as a string, which could be a path on this machine.
+ */
 const allowed: Readonly<Record<string, readonly string[]>> = {
-  add: [...keeping, 'offload', 'profile', 'pin', 'label', 'onlyHash'],
+  add: [...pinOptions, 'offload', 'profile', 'pin', 'label', 'onlyHash'],
   cat: ['ref', 'offset', 'length'],
   ls: ['ref', 'recursive'],
   stat: ['ref'],
   find: ['ref'],
   export: ['ref'],
   import: ['pin'],
-  'dag/put': [...keeping, 'offload', 'label', 'pin', 'maxSize'],
+  'dag/put': [...pinOptions, 'offload', 'label', 'pin', 'maxSize'],
   'dag/get': ['ref'],
-  'pin/add': ['ref', ...keeping, 'maxSize'],
+  'pin/add': ['ref', ...pinOptions, 'maxSize'],
   'pin/set': ['ref', 'copies', 'all'],
   'pin/rm': ['ref', 'force'],
   'pin/restore': ['ref'],
   'pin/ls': ['partial', 'removed'],
   status: ['ref'],
   'name/get': ['name', 'r', 'strict'],
-  'name/set': ['name', 'value', ...writing, 'merge'],
-  'name/rm': ['name', ...writing],
+  'name/set': ['name', 'value', ...nameWriteOptions, 'merge'],
+  'name/rm': ['name', ...nameWriteOptions],
   'name/ls': ['prefix', 'r', 'partial', 'after', 'limit'],
   'name/watch': ['prefix', 'initial'],
   'name/history': ['name', 'r'],
@@ -44,9 +47,9 @@ export const remoteRoutes: readonly NamedOperation[] = listOperations(operations
 export function narrowed({ name, operation }: NamedOperation): NamedOperation {
   const { path, body } = operation
   const options = Object.entries(operation.options as Fields).filter(([option]) => allowed[path]!.includes(option))
-  const first = body === undefined ? operation.positional : positional({ [body]: bytes('the request body') })
+  const positionalArgs = body === undefined ? operation.positional : positional({ [body]: bytes('the request body') })
 
-  return { name, operation: { ...operation, positional: first, options: Object.fromEntries(options) } }
+  return { name, operation: { ...operation, positional: positionalArgs, options: Object.fromEntries(options) } }
 }
 
 /** The arguments with which an operation runs for an access key. Throws ACCESS_DENIED. */
