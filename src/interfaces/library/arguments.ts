@@ -42,10 +42,10 @@ const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) 
  */
 export function splitOptions({ positional }: Operation, given: unknown[]): { first: unknown[]; options: Options } {
   const fields = Object.values(positional.fields)
-  const last = given.length - 1
-  const lastField = fields[last]
-  const replacesOmitted = lastField && mayBeOmitted(lastField) && isOptions(given[last])
-  const optionsIndex = replacesOmitted ? last : fields.length
+  const lastIndex = given.length - 1
+  const lastField = fields[lastIndex]
+  const replacesOmitted = lastField && mayBeOmitted(lastField) && isOptions(given[lastIndex])
+  const optionsIndex = replacesOmitted ? lastIndex : fields.length
 
   const options = given[optionsIndex] ?? {}
   if (!isOptions(options)) throw wrongArgument('the options', 'an object', options)
@@ -56,32 +56,34 @@ export function splitOptions({ positional }: Operation, given: unknown[]): { fir
 export function readPositional({ positional, body }: Operation, given: unknown[], signal: AbortSignal): unknown[] {
   return Object.entries(positional.fields).map(([name, schema], at) => {
     const value = given[at]
+    // The `body` argument carries content. A string there is a path, unless the operation accepts only content.
     const isPath = typeof value === 'string' && schema.format !== 'binary'
     if (name === body && !isPath) return contentFrom(value, 'the content', signal)
 
     const reader = readers[schema['x-kind'] as Kind]
-    return reader ? reader(value, name, signal) : read(schema, value, name)
+    return reader ? reader(value, name, signal) : readValue(schema, value, name)
   })
 }
 
 export function readFields(fields: Fields, given: Options): Options {
   const copy: Options = {}
   for (const [name, schema] of Object.entries(fields)) {
-    const value = read(schema, given[name], name)
+    const value = readValue(schema, given[name], name)
     if (value !== undefined) copy[name] = value
   }
   return copy
 }
 
-function read(schema: Schema, value: unknown, name: string): unknown {
+function readValue(schema: Schema, value: unknown, name: string): unknown {
   // Null counts as omitted, except for an enum: a choice such as a role is too important to default by accident.
   const isOmitted = value === undefined || (value === null && !schema.enum)
   if (isOmitted && mayBeOmitted(schema)) return undefined
 
+  // Copy a list or an object item by item, with the alternative of the schema that fits it.
   const choices = (schema.anyOf as Schema[] | undefined) ?? [schema]
   const containerType = Array.isArray(value) ? 'array' : 'object'
   const { items, properties } = choices.find(({ type }) => type === containerType) ?? {}
-  if (items) return Array.from(value as unknown[], (item) => read(items as Schema, item, `each of ${name}`))
+  if (items) return Array.from(value as unknown[], (item) => readValue(items as Schema, item, `each of ${name}`))
   if (properties && isOptions(value)) return readFields(properties as Fields, value)
 
   const takesCid = name === 'ref' || name === 'replaces'
@@ -95,14 +97,15 @@ function readScalar(schema: Schema, value: unknown, name: string): unknown {
   if (value === '' && schema.format) throw new ArgumentError('REQUEST_INVALID', `${name} must not be empty`)
 
   // Times are rounded down, because file times such as `mtimeMs` have fractions of a millisecond.
-  const plain = isTime(schema, value, name) ? Math.floor(Number(value)) : value
+  const normalized = isTime(schema, value, name) ? Math.floor(Number(value)) : value
 
   // Unlike an HTTP request, a library call may give a relative path, Infinity for no limit, and any number of results.
   const lenient = { ...schema, format: undefined, ...(name === 'most' && { minimum: 0, maximum: undefined }) }
-  const checked = plain === Infinity ? Number.MAX_SAFE_INTEGER : plain
-  const fault = faultOf(lenient, checked, name)
-  if (fault === undefined) return plain
+  const finiteValue = normalized === Infinity ? Number.MAX_SAFE_INTEGER : normalized
+  const fault = faultOf(lenient, finiteValue, name)
+  if (fault === undefined) return normalized
 
+  // An invalid `wait` has the same code as an invalid `copies`, since it is a number of copies too.
   const code = schema === keeping.wait ? codes.copies : codes[name]
   throw new ArgumentError(code ?? 'REQUEST_INVALID', fault)
 }
@@ -126,12 +129,12 @@ const globFields = ['path', 'content', 'mode', 'mtime']
 
 function entriesFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<MemoryEntry> {
   // An array is validated and copied immediately; other iterables as they are read.
-  const listed = Array.isArray(value) ? Array.from(value, (entry) => entryFrom(entry, signal)) : undefined
+  const copiedEntries = Array.isArray(value) ? Array.from(value, (entry) => entryFrom(entry, signal)) : undefined
   const items = itemsFrom(value, what, signal)
 
   async function* entries(): AsyncGenerator<MemoryEntry> {
-    if (listed) {
-      yield* listed
+    if (copiedEntries) {
+      yield* copiedEntries
       return
     }
 

@@ -1,5 +1,5 @@
 // Adapts the store to the blockstore interface of IPFS libraries. `put` verifies a block and stores it durably, without
-// a pin, as a loose block (src/content/store/loose-blocks.ts). `get` fetches a missing block as `cat` would.
+// a pin, as a *loose* block (src/content/store/loose-blocks.ts). `get` fetches a missing block as `cat` would.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -60,7 +60,7 @@ export class Blocks {
     const isHere = await this.has(cid, options)
     const offline = options.offline || (!isHere && this.#isAlone())
 
-    // A read would find a deleted block that a lease still keeps.
+    // A deleted block stays on disk while another operation still uses it, so a read would find it.
     if (!isHere && offline && this.#deps.store.loose.isDeleted(cid.multihash.bytes))
       throw new NotFoundError('NOT_FOUND', `${cid} has been deleted`)
 
@@ -153,6 +153,7 @@ async function* inOrder<T>(items: AsyncIterable<unknown>, work: (item: unknown) 
       if (running[0]) events.push(running[0].then(() => undefined))
       if (running.length < writesAtOnce) events.push(next)
 
+      // `undefined` means that the oldest result came first.
       const item = await Promise.race(events)
       if (item === undefined) {
         yield await running.shift()!

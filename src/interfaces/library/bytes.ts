@@ -40,27 +40,27 @@ export function hasMethod(value: unknown, name: PropertyKey): boolean {
 
 /** The bytes of text, bytes, a Blob or a stream. Throws REQUEST_INVALID, now or at the first wrong chunk. */
 export function contentFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
-  if (isChunk(value)) return only(bytesFrom(value, what))
+  if (isChunk(value)) return singleChunk(bytesFrom(value, what))
 
   const isBlob = hasMethod(value, 'stream') && hasMethod(value, 'arrayBuffer')
   const source = isBlob ? (value as Blob).stream() : value
   if (!hasMethod(source, Symbol.asyncIterator)) throw wrongArgument(what, 'bytes, a string, a Blob or a stream', value)
 
-  return encoded(itemsFrom(source, what, signal), what)
+  return encodeChunks(itemsFrom(source, what, signal), what)
 }
 
 /** Like `contentFrom`, for a block, which may also be a list of chunks. */
 export function blockFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
-  return isChunk(value) ? contentFrom(value, what, signal) : encoded(itemsFrom(value, what, signal), what)
+  return isChunk(value) ? contentFrom(value, what, signal) : encodeChunks(itemsFrom(value, what, signal), what)
 }
 
-async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   if (bytes.byteLength > 0) yield bytes
 }
 
 const highSurrogate = /[\ud800-\udbff]/
 
-async function* encoded(chunks: AsyncIterable<unknown>, what: string): AsyncGenerator<Uint8Array> {
+async function* encodeChunks(chunks: AsyncIterable<unknown>, what: string): AsyncGenerator<Uint8Array> {
   // If a chunk of text ends in the middle of a surrogate pair, carry the first half over to the next chunk.
   let carried = ''
 
@@ -107,6 +107,7 @@ export function itemsFrom(value: unknown, what: string, signal: AbortSignal): As
     requireUnread(source, what)
 
     const iterator = hasMethod(source, 'getReader') ? readerOf(value as ReadableStream) : source[protocol]!()
+    // Only a stream, or an iterator that is its own iterable (a generator), cannot be read again.
     if (stream || iterator === value) consumed.add(source)
 
     const next = (): Promise<IteratorResult<unknown>> => abortable(Promise.resolve(iterator.next()), signal)

@@ -1,5 +1,6 @@
 // Tracks an application's running library calls. A call is aborted when its caller's signal aborts or the peer closes,
 // even if its iterator is no longer being read. An aborted iterator throws at its next read.
+// A call has three steps: `prepare` copies its arguments, `answer` or `iterate` runs it, and `#release` cleans up.
 
 import type { LongOptions, Operation } from '../../api/operation.ts'
 import type { Fields } from '../../api/schema.ts'
@@ -14,13 +15,13 @@ type Method = (...given: unknown[]) => unknown
 type Copy = (result: unknown) => unknown
 
 /** The abort reason when the caller closes or drops an iterator. It is not reported as an error. */
-const returned = new DOMException('the iterator was closed', 'AbortError')
+const closedByCaller = new DOMException('the iterator was closed', 'AbortError')
 
-const collected = new FinalizationRegistry<LibraryCall>((call) => call.abort(returned))
+const droppedIterators = new FinalizationRegistry<LibraryCall>((call) => call.abort(closedByCaller))
 
 export class Calls {
   readonly #running = new Set<LibraryCall>()
-  #closed: Error | undefined
+  #closeReason: Error | undefined
 
   /**
    * Wraps `method` as a validated, abortable call. `copy` clones each result, so that it shares no state with the peer.
@@ -36,11 +37,11 @@ export class Calls {
   }
 
   get isClosed(): boolean {
-    return this.#closed !== undefined
+    return this.#closeReason !== undefined
   }
 
   requireOpen(): void {
-    if (this.#closed) throw this.#closed
+    if (this.#closeReason) throw this.#closeReason
   }
 
   /** Registers a running call, and returns the function that unregisters it. */
@@ -51,8 +52,8 @@ export class Calls {
   }
 
   close(why: Error): void {
-    this.#closed ??= why
-    for (const call of this.#running) call.abort(this.#closed)
+    this.#closeReason ??= why
+    for (const call of this.#running) call.abort(this.#closeReason)
   }
 }
 
@@ -63,10 +64,10 @@ export class Calls {
 function abortOnReturn(call: LibraryCall, generator: AsyncGenerator<unknown>): AsyncGenerator<unknown> {
   const finish = generator.return.bind(generator)
   generator.return = (value) => {
-    call.abort(returned)
+    call.abort(closedByCaller)
     return finish(value)
   }
-  collected.register(generator, call)
+  droppedIterators.register(generator, call)
   return generator
 }
 
@@ -75,7 +76,8 @@ class LibraryCall {
   readonly #controller = new AbortController()
   #detachers: (() => void)[] = []
   #iterator: AsyncIterator<unknown> | undefined
-  #released: Promise<unknown> | undefined
+  /** Set once the call has ended. Resolves when its iterator has closed. */
+  #cleanup: Promise<unknown> | undefined
 
   constructor(calls: Calls) {
     this.#calls = calls
@@ -141,7 +143,7 @@ class LibraryCall {
   }
 
   abort(reason: unknown): void {
-    if (this.#released) return
+    if (this.#cleanup) return
     this.#controller.abort(reason)
     this.#release()
   }
@@ -162,17 +164,17 @@ class LibraryCall {
       }
       signal.throwIfAborted()
     } catch (error) {
-      if (signal.reason === returned) return
+      if (signal.reason === closedByCaller) return
       throw signal.aborted ? signal.reason : error
     } finally {
       this.#release()
-      await this.#released
+      await this.#cleanup
     }
   }
 
   #release(): void {
     for (const detach of this.#detachers.splice(0)) detach()
-    this.#released ??= Promise.try(() => this.#iterator?.return?.()).catch(abandoned)
+    this.#cleanup ??= Promise.try(() => this.#iterator?.return?.()).catch(abandoned)
   }
 
   /**

@@ -32,11 +32,11 @@ interface Opened {
 }
 
 /** Keyed by the peer's `identity` function, so that a proxy or a shallow copy of the peer is found too. */
-const opened = new WeakMap<Peer['identity'], Opened>()
+const openedPeers = new WeakMap<Peer['identity'], Opened>()
 
 export async function open(options: Options): Promise<Peer> {
   const log = logFrom(options.log)
-  const given = settingsFrom(options, log)
+  const givenSettings = settingsFrom(options, log)
   const callerSignal = signalFrom(options.signal)
 
   // The caller's signal applies only while the peer opens.
@@ -47,24 +47,27 @@ export async function open(options: Options): Promise<Peer> {
   if (callerSignal) opening.defer(onAbort(callerSignal, (error) => controller.abort(error)))
   signal.throwIfAborted()
 
+  // What is opened in `parts` closes again if opening fails. On success, `move` hands it to the peer.
   await using parts = new Scope()
   const home = await homeFrom(options, parts)
-  const flags = options.temporary ? { ...temporarySettings, ...given } : given
+  const flags = options.temporary ? { ...temporarySettings, ...givenSettings } : givenSettings
   // A program that embeds a peer gets desktop notifications only if it passes `alerts.desktop`.
   const hasDesktop = flags['alerts.desktop'] === true
 
   const local = parts.use(await openPeer({ home, online: true, doing: 'start', flags, hasDesktop, log, signal }))
-  await openListeners({ peer: local, home, log, scope: parts }, given)
+  await openListeners({ peer: local, home, log, scope: parts }, givenSettings)
   signal.throwIfAborted()
 
   return handOver({ local, calls: new Calls(), scope: parts.move() }, log)
 }
 
+/** Builds the application's peer object, and connects every way in which the peer can end to `close`. */
 function handOver(parts: Opened, log: Log): Peer {
   const { local, calls, scope } = parts
 
   const close = (): Promise<void> => {
     calls.close(new NodeError('STOPPING', 'the peer is closed', { retryable: true }))
+    // `stayAwake` keeps the process running from now until its result is called.
     return scope.close().finally(stayAwake())
   }
 
@@ -78,13 +81,13 @@ function handOver(parts: Opened, log: Log): Peer {
   void local.rpc.deps.store.homeGone.then((why) => calls.close(why))
   local.ended.then(close).catch(warn)
 
-  opened.set(peer.identity, parts)
+  openedPeers.set(peer.identity, parts)
   return peer
 }
 
 /** Throws REQUEST_INVALID. */
 export function partsOf(peer: unknown): Opened {
-  const parts = opened.get((peer as Peer | undefined)?.identity as Peer['identity'])
+  const parts = openedPeers.get((peer as Peer | undefined)?.identity as Peer['identity'])
   if (!parts) throw wrongArgument('peer', 'the result of createPeer', peer)
   return parts
 }
@@ -106,25 +109,25 @@ export async function serve(protocol: 's3' | 'webdav', peer: unknown, options: O
   const listener = opening.use(await openProtocol(protocol, local, { address, log: logFrom(options.log) }))
   calls.requireOpen()
 
-  const own = scope.use(opening.move())
-  return { address: listener.address, [Symbol.asyncDispose]: () => own.close() }
+  const listenerScope = scope.use(opening.move())
+  return { address: listener.address, [Symbol.asyncDispose]: () => listenerScope.close() }
 }
 
-async function openListeners(deps: ServersDeps, given: Partial<Config>): Promise<void> {
-  await openProtocols(deps, given, given)
+async function openListeners(deps: ServersDeps, givenSettings: Partial<Config>): Promise<void> {
+  await openProtocols(deps, givenSettings, givenSettings)
 
-  const wantsHubIndex = deps.peer.settings.hub && (given.hub || given.routing)
+  const wantsHubIndex = deps.peer.settings.hub && (givenSettings.hub || givenSettings.routing)
   if (wantsHubIndex) {
     await openHubIndex(deps).catch((error: unknown) => {
       // If no address was given, only warn: another hub on this machine may have the default port, and this one can
       // still relay without the routing API.
-      if (given.routing) throw error
+      if (givenSettings.routing) throw error
       deps.log.warn(sentenceOf(error))
     })
   }
 
   // The gateway serves links, so `links.home` needs one.
-  await openServers(deps, { ...(given['links.home'] && { gateway: freePort }), ...given })
+  await openServers(deps, { ...(givenSettings['links.home'] && { gateway: freePort }), ...givenSettings })
 }
 
 async function homeFrom({ home, temporary }: Options, scope: Scope): Promise<Home> {
@@ -170,10 +173,13 @@ function settingsFrom(options: Options, log: Log): Partial<Config> {
 function logFrom(log: unknown): AdjustableLog {
   if (log && Object(log) !== log) throw wrongArgument('log', 'an object such as console', log)
 
-  const at = (level: LogLevel) => (sentence: string) => {
+  const logAt = (level: LogLevel) => (sentence: string) => {
     // There is nowhere left to report a failure of the log.
     if (log) Promise.try(() => (log as Partial<Log>)[level]?.(sentence)).catch(() => {})
   }
 
-  return adjustableLog({ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }, 'debug')
+  return adjustableLog(
+    { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') },
+    'debug',
+  )
 }

@@ -61,18 +61,18 @@ export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<
 }
 
 /**
- * Wraps every operation as a library call. Methods in `own` replace those of `local`; their results share no state with
- * the peer, and so are not cloned.
+ * Wraps every operation as a library call. Methods in `overrides` replace those of `local`; their results share no
+ * state with the peer, and so are not cloned.
  */
-function exposeAll(local: LocalPeer, calls: Calls, own: Group): Peer {
+function exposeAll(local: LocalPeer, calls: Calls, overrides: Group): Peer {
   const peer: Group = {}
 
   for (const { name, operation } of listOperations(libraryOperations)) {
-    const isOwn = Object.hasOwn(own, name[0]!)
+    const isOverridden = Object.hasOwn(overrides, name[0]!)
 
     // Descend to the operation's group, such as `folders`, in the new peer and in the implementation.
     let group = peer
-    let owner = isOwn ? own : (local as unknown as Group)
+    let owner = isOverridden ? overrides : (local as unknown as Group)
     for (const key of name.slice(0, -1)) {
       group[key] ??= {}
       group = group[key] as Group
@@ -81,13 +81,14 @@ function exposeAll(local: LocalPeer, calls: Calls, own: Group): Peer {
 
     const key = name.at(-1)!
     const method: Method = (...given) => (owner[key] as Method)(...given)
-    const copy = isOwn ? (result: unknown) => result : structuredClone
+    const copy = isOverridden ? (result: unknown) => result : structuredClone
     group[key] = calls.expose(operation, method, copy)
   }
 
   return peer as unknown as Peer
 }
 
+/** The wrapped `getMany` and `getAll` yield only CIDs. This makes them yield each with its bytes. */
 function addBytesToPairs(blockstore: Peer['blockstore']): void {
   const { get, getMany, getAll } = blockstore
 

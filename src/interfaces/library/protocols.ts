@@ -33,6 +33,7 @@ type Handler = (stream: ProtocolStream) => unknown
 
 interface ProtocolsDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   needOnline: () => Online
+  /** Calls back whenever the peer goes online, and calls the callback's result when it goes offline. */
   follow: OnlineLifecycle['follow']
 }
 
@@ -90,9 +91,9 @@ export class Protocols {
   }
 
   #requireFreeStream({ host }: Online, peer: PeerId, id: string): void {
-    const dialing = [...this.#dialing].filter((dial) => dial.peer === peer && dial.id === id).length
-    const open = host.network.openStreams?.(peer, id) ?? 0
-    if (dialing + open < protocolLimits.streamsMax) return
+    const dialingCount = [...this.#dialing].filter((dial) => dial.peer === peer && dial.id === id).length
+    const openCount = host.network.openStreams?.(peer, id) ?? 0
+    if (dialingCount + openCount < protocolLimits.streamsMax) return
 
     const why = `${protocolLimits.streamsMax} streams of ${id} to this peer are open, which is the limit; a stream ends when both sides have closed their writable`
     throw new NodeError('REQUESTS_FULL', why, { retryable: true })
@@ -102,7 +103,7 @@ export class Protocols {
     const { clock, log } = this.#deps
     const { network, admission } = online.host
     const { membership } = online.components.circles.readable
-    const admitting = isPrivate(online) ? membersOnly(network, { membership, admission, clock }) : network
+    const guardedNetwork = isPrivate(online) ? membersOnly(network, { membership, admission, clock }) : network
 
     const serve = async (channel: Channel): Promise<void> => {
       requireMayTalkTo(online, channel.peer)
@@ -119,7 +120,7 @@ export class Protocols {
     // The dialer enforces the limit itself, with a clearer error. Accept twice as many streams here, because streams
     // that it has already closed stay open on this side a little longer.
     const streamsMax = 2 * protocolLimits.streamsMax
-    const handling = this.#turns.run(id, () => admitting.handle(id, { streamsMax }, serve))
+    const handling = this.#turns.run(id, () => guardedNetwork.handle(id, { streamsMax }, serve))
     handling.catch((error) => log.warn(`the handler of ${id} could not be registered: ${sentenceOf(error)}`))
 
     return () => {
@@ -166,14 +167,14 @@ interface OpenStream {
 
 function readableOf({ online, channel, drop }: OpenStream): ProtocolStream['readable'] {
   let isCancelled = false
-  let pending: ReturnType<Channel['read']> | undefined
+  let pendingRead: ReturnType<Channel['read']> | undefined
 
   const source: UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> = {
     async pull(controller) {
       try {
-        pending = channel.read()
-        const pieces = await pending
-        pending = undefined
+        pendingRead = channel.read()
+        const pieces = await pendingRead
+        pendingRead = undefined
         if (isCancelled) return
 
         requireMayTalkTo(online, channel.peer)
@@ -189,7 +190,7 @@ function readableOf({ online, channel, drop }: OpenStream): ProtocolStream['read
     cancel() {
       isCancelled = true
 
-      const next = pending ?? channel.read()
+      const next = pendingRead ?? channel.read()
       next.then((pieces) => {
         if (pieces) drop()
       }, drop)

@@ -8,8 +8,8 @@ if (Number.parseInt(running, 10) < 24) {
   throw error
 }
 
-// libp2p's locks open a BroadcastChannel, and unref it if they can. Deno's global class lacks that method, so the process
-// would never end. The subclass in its worker_threads has it.
+// libp2p's locks open a BroadcastChannel, and unref it if they can. Deno's global class lacks that method, so the
+// process would never end. The subclass in its worker_threads has it.
 if (!('unref' in BroadcastChannel.prototype))
   Object.assign(globalThis, { BroadcastChannel: process.getBuiltinModule('node:worker_threads').BroadcastChannel })
 

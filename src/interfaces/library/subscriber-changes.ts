@@ -12,9 +12,10 @@ export class SubscriberChanges {
   update(subscribers: readonly string[]): void {
     const present = new Set(subscribers)
 
+    // For a peer that has left, an unread change can only end with its arrival. Cancel that instead of adding one.
     for (const peerId of this.#present.difference(present)) {
-      const arrival = this.#unread.findLastIndex((change) => change.peerId === peerId)
-      if (arrival >= 0) this.#unread.splice(arrival, 1)
+      const unreadArrivalIndex = this.#unread.findLastIndex((change) => change.peerId === peerId)
+      if (unreadArrivalIndex >= 0) this.#unread.splice(unreadArrivalIndex, 1)
       else this.#unread.push({ peerId, subscribed: false })
     }
     for (const peerId of present.difference(this.#present)) this.#unread.push({ peerId, subscribed: true })

@@ -1,5 +1,5 @@
-// An application's own topics, over the peer's gossipsub. Messages are signed, and in a private network encrypted for its members.
-// Delivery is best effort.
+// An application's own topics, over the peer's gossipsub. Messages are signed, and in a private network encrypted for
+// its members. Delivery is best effort.
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { Lru } from '../../base/lru.ts'
 import { sha256Text } from '../../core/block.ts'
@@ -28,12 +28,13 @@ const topicLimits = {
 
 interface TopicsDeps {
   needOnline: () => Online
+  /** Calls back whenever the peer goes online, and calls the callback's result when it goes offline. */
   follow: OnlineLifecycle['follow']
 }
 
 export class Topics {
   readonly #deps: TopicsDeps
-  readonly #subscribers = new Map<string, number>()
+  readonly #subscriptionCounts = new Map<string, number>()
 
   constructor(deps: TopicsDeps) {
     this.#deps = deps
@@ -57,23 +58,24 @@ export class Topics {
     requireParticipant(this.#deps.needOnline())
 
     const { unreadBytesMax, overheadBytes, messageBytesMax, topicsMax } = topicLimits
-    if (!this.#subscribers.has(topic) && this.#subscribers.size >= topicsMax)
+    if (!this.#subscriptionCounts.has(topic) && this.#subscriptionCounts.size >= topicsMax)
       throw new NodeError('REQUESTS_FULL', `a peer can subscribe to at most ${topicsMax} topics`)
 
+    // The LRU cache serves as a bounded queue: it iterates from the oldest message, and drops that one when it is full.
     const unread = new Lru<number, TopicMessage>(unreadBytesMax, ({ data }) => data.byteLength + overheadBytes)
-    let count = 0
+    let nextNumber = 0
     let arrived = Promise.withResolvers<void>()
 
     const unsubscribe = this.#deps.follow((online) =>
       gossipOf(online).subscribe(wireName(online, topic), ({ from, bytes }) => {
         if (bytes.byteLength > messageBytesMax || !mayTalkTo(online, from)) return
 
-        unread.set(count++, { from, data: new Uint8Array(bytes) })
+        unread.set(nextNumber++, { from, data: new Uint8Array(bytes) })
         arrived.resolve()
       }),
     )
 
-    this.#count(topic, 1)
+    this.#changeSubscriptionCount(topic, 1)
     try {
       for (;;) {
         await abortable(arrived.promise, signal)
@@ -87,7 +89,7 @@ export class Topics {
         }
       }
     } finally {
-      this.#count(topic, -1)
+      this.#changeSubscriptionCount(topic, -1)
       unsubscribe()
     }
   }
@@ -122,10 +124,10 @@ export class Topics {
     }
   }
 
-  #count(topic: string, change: number): void {
-    const count = (this.#subscribers.get(topic) ?? 0) + change
-    if (count > 0) this.#subscribers.set(topic, count)
-    else this.#subscribers.delete(topic)
+  #changeSubscriptionCount(topic: string, change: number): void {
+    const count = (this.#subscriptionCounts.get(topic) ?? 0) + change
+    if (count > 0) this.#subscriptionCounts.set(topic, count)
+    else this.#subscriptionCounts.delete(topic)
   }
 }
 

@@ -109,7 +109,10 @@ export interface Peer extends Inherited {
   /** The settings in force. */
   readonly settings: Config
   identity(): { peerId: PeerId; addresses: string[] }
-  /** Adds files from memory as one directory with one pin. An entry without content whose path begins or ends with `/` is a directory. */
+  /**
+   * Adds files from memory as one directory with one pin. An entry without content whose path begins or ends with `/`
+   * is a directory.
+   */
   addAll(entries: Items<{ path: string; content?: Content }>, options?: AddAllOptions): Promise<Added>
   readonly dag: {
     /** Stores a value as DAG-CBOR, and pins it with everything that its `CID` objects link to. */
@@ -119,7 +122,10 @@ export interface Peer extends Inherited {
   }
   readonly blockstore: Blockstore
   readonly topics: {
-    /** Waits while the subscribers are behind. `recipients` counts the connected subscribers that the message was sent to. */
+    /**
+     * Waits while the subscribers are behind. `recipients` counts the connected subscribers that the message was sent
+     * to.
+     */
     publish(topic: string, data: Chunk, options?: Abortable): Promise<{ recipients: number }>
     /** The messages of other peers, from this call on. */
     subscribe(topic: string, options?: Abortable): AsyncGenerator<TopicMessage>
