@@ -1,5 +1,5 @@
-// Decides whether the host of a request names its bucket (virtual-hosted style) or the path does. Nothing else in a request tells the
-// two apart, so only subdomains of `localhost` and of the setting `s3.domain` name buckets.
+// Decides whether the host of a request names its bucket (virtual-hosted style) or the path does. Nothing else in a
+// request tells the two apart, so only subdomains of `localhost` and of the setting `s3.domain` name buckets.
 import { hostname } from 'node:os'
 import * as commands from '../../advice/commands.ts'
 import { Lru } from '../../base/lru.ts'
@@ -22,10 +22,10 @@ export class Addressing {
   bucketOf(header: string): string | undefined {
     const host = hostOf(header)
     const domain = this.#settings()['s3.domain']
-    const local = [...this.#ownLabels(), 's3', 'potluck'].map((label) => `${label}.localhost`)
+    const localDomains = [...this.#ownLabels(), 's3', 'potluck'].map((label) => `${label}.localhost`)
 
     // Use the longest matching domain, so that `photos.s3.localhost` names the bucket `photos`, not `photos.s3`.
-    const domains = [domain, ...local, 'localhost'].filter(Boolean).sort((a, b) => b.length - a.length)
+    const domains = [domain, ...localDomains, 'localhost'].filter(Boolean).sort((a, b) => b.length - a.length)
     const base = domains.find((candidate) => host === candidate || host.endsWith(`.${candidate}`))
     if (base === undefined || base === host) return undefined
 
@@ -42,20 +42,22 @@ export class Addressing {
     const host = hostOf(request.sentHeaders.get('host') ?? '')
     if (request.hostBucket !== undefined || host === this.#settings()['s3.domain']) return
 
-    const suspects = this.#possibleBuckets(host)
-    const mayBeAmbiguous = request.bucket !== '' && suspects.length > 0
+    const possibleBuckets = this.#possibleBuckets(host)
+    const mayBeAmbiguous = request.bucket !== '' && possibleBuckets.length > 0
     const existing = mayBeAmbiguous ? await buckets() : []
-    const meant = existing.find((name) => name !== request.bucket && suspects.includes(name.toLowerCase()))
-    if (meant === undefined) {
+    const bucketInHost = existing.find(
+      (name) => name !== request.bucket && possibleBuckets.includes(name.toLowerCase()),
+    )
+    if (bucketInHost === undefined) {
       this.#endpoints.set(host, true)
       return
     }
 
-    const forVirtualHosts = commands.configS3Domain(host.slice(meant.length + 1))
+    const forVirtualHosts = commands.configS3Domain(host.slice(bucketInHost.length + 1))
     const forPaths = commands.configS3Domain(host)
     throw new S3Error(
       'InvalidRequest',
-      `the host names the bucket '${meant}' and the path '${request.bucket}'; run '${forVirtualHosts}' for virtual-hosted URLs, or '${forPaths}' for path-style URLs`,
+      `the host names the bucket '${bucketInHost}' and the path '${request.bucket}'; run '${forVirtualHosts}' for virtual-hosted URLs, or '${forPaths}' for path-style URLs`,
     )
   }
 

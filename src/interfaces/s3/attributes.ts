@@ -40,13 +40,16 @@ const attributesShape = row('attributes', {
       count: count('number of parts', partsMax),
       /** True if `checksum` was computed over the parts' checksums, and not over the content. */
       isComposite: flag,
-      /** The part sizes, run-length encoded. If the attributes are too large, `digests` is dropped, and then `runs`. */
+      /**
+       * The part sizes, run-length encoded. `digests` has the parts' checksums, concatenated. If the attributes are too
+       * large, `digests` is dropped, and then `runs`.
+       */
       runs: maybe(flat('part sizes', { sizeBytes: count('size'), count: count('run', partsMax) }, partsMax)),
       digests: maybe(bytes('part checksums', bytesMax)),
     }),
   ),
 })
-const stored = message(attributesShape, { bytesMax, refuse })
+const storedAttributes = message(attributesShape, { bytesMax, refuse })
 
 export type Attributes = Omit<TypeOf<typeof attributesShape>, 'format'>
 export type StoredHeaders = Attributes['headers']
@@ -54,8 +57,9 @@ export type StoredHeaders = Attributes['headers']
 export function encodeAttributes(attributes: Attributes): Uint8Array {
   const value = { format: 's3', ...attributes } as const
   const { multipart } = attributes
-  if (!multipart?.runs || encodedSize(attributesShape, value) <= bytesMax) return stored.encode(value)
+  if (!multipart?.runs || encodedSize(attributesShape, value) <= bytesMax) return storedAttributes.encode(value)
 
+  // Too large. The first pass drops only `digests`, and a second one drops `runs` too.
   const runs = multipart.digests ? multipart.runs : undefined
   return encodeAttributes({ ...attributes, multipart: { ...multipart, runs, digests: undefined } })
 }
@@ -66,7 +70,7 @@ export function attributesOf({
   mtimeMs,
 }: Pick<ObjectInfo, 'extension' | 'cid' | 'mtimeMs'>): Attributes {
   try {
-    const attributes = extension && stored.decode(extension)
+    const attributes = extension && storedAttributes.decode(extension)
     if (attributes?.headers.every(isValidHeader))
       return { ...attributes, headers: withTime(attributes.headers, mtimeMs) }
   } catch {
@@ -154,6 +158,8 @@ function partChecksum(whole: Checksum, multipart: Attributes['multipart'], index
 
 const mtimeHeader = 'x-amz-meta-mtime'
 const userPrefix = 'x-amz-meta-'
+/** The bytes that are allowed for encoding the lengths of a header's name and value. */
+const headerOverheadBytes = 6
 export const standardHeaders = [
   'cache-control',
   'content-disposition',
@@ -168,7 +174,7 @@ const isStoredHeader = (name: string): boolean =>
 
 /** Selects the request headers that are stored with the object. Throws MetadataTooLarge. */
 export function headersToStore(headers: ReadonlyMap<string, string>): StoredHeaders {
-  const kept: { name: string; value: string }[] = []
+  const storedHeaders: { name: string; value: string }[] = []
   let userBytes = 0
   let encodedBytes = 0
 
@@ -177,10 +183,10 @@ export function headersToStore(headers: ReadonlyMap<string, string>): StoredHead
     const value = name === 'content-encoding' ? withoutChunking(sent) : sent
     if (name === 'content-encoding' && value === '') continue
 
-    kept.push({ name, value })
+    storedHeaders.push({ name, value })
 
     if (name.startsWith(userPrefix)) userBytes += name.length - userPrefix.length + value.length
-    encodedBytes += name.length + Buffer.byteLength(value) + 6
+    encodedBytes += name.length + Buffer.byteLength(value) + headerOverheadBytes
   }
 
   if (userBytes > s3Limits.userMetadataBytesMax || encodedBytes > s3Limits.headerBytesMax)
@@ -188,7 +194,7 @@ export function headersToStore(headers: ReadonlyMap<string, string>): StoredHead
       'MetadataTooLarge',
       'an object can have at most 2 KiB of metadata, and 3.5 KiB with its other headers',
     )
-  return kept
+  return storedHeaders
 }
 
 function withoutChunking(encodings: string): string {
@@ -205,6 +211,7 @@ export function mtimeOf(headers: StoredHeaders): number | undefined {
   const [, seconds, fraction = ''] = /^(-?\d{1,12})(?:\.(\d+))?$/.exec(value) ?? []
   if (seconds === undefined) return undefined
 
+  // Join the digits as text, which avoids rounding errors.
   const milliseconds = fraction.padEnd(3, '0').slice(0, 3)
   return Number(seconds + milliseconds)
 }

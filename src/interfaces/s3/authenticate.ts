@@ -16,6 +16,7 @@ export interface Caller {
   signatures: ChunkSignatures | undefined
 }
 
+/** What a request claims: its key ID and signature, which `authenticate` then verifies. */
 export function claimOf(request: S3Request): Claim {
   const authorization = request.sentHeaders.get('authorization')
   const isV4 = request.query.has('X-Amz-Algorithm')

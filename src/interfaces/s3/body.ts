@@ -76,26 +76,32 @@ export function openBody(
   if (md5 !== undefined && !/^[A-Za-z0-9+/]{22}==$/.test(md5))
     throw new S3Error('InvalidDigest', 'Content-MD5 must be 16 bytes in base64')
 
-  const declared = options.ignoresChecksum ? undefined : headerChecksum(request)
-  const trailing = trailingAlgorithm(request)
-  const [algorithm, another] = new Set([declared?.algorithm, trailing, options.algorithm].filter(Boolean))
-  if (another) throw new S3Error('InvalidRequest', `the request mixes the checksums ${algorithm} and ${another}`)
+  const headerSum = options.ignoresChecksum ? undefined : headerChecksum(request)
+  const trailerAlgorithm = trailingAlgorithm(request)
+  // The header, the trailer and the caller may each name an algorithm. They must all name the same.
+  const [algorithm, secondAlgorithm] = new Set(
+    [headerSum?.algorithm, trailerAlgorithm, options.algorithm].filter(Boolean),
+  )
+  if (secondAlgorithm)
+    throw new S3Error('InvalidRequest', `the request mixes the checksums ${algorithm} and ${secondAlgorithm}`)
 
   const decoder = decoderOf(request, signatures)
-  if (trailing && !decoder) throw new S3Error('InvalidRequest', 'only a body in the aws-chunked encoding has trailers')
+  if (trailerAlgorithm && !decoder)
+    throw new S3Error('InvalidRequest', 'only a body in the aws-chunked encoding has trailers')
 
-  const pieces = decoder ? decoded(wire, decoder, declaredLength(request)) : hashed(wire, request)
+  const pieces = decoder ? decodeChunked(wire, decoder, declaredLength(request)) : verifySha256(wire, request)
+  // The callback runs after the last byte, and compares the computed digests with the declared ones.
   return new DigestedContent(pieces, algorithm, (content) => {
     const trailers = decoder?.end()
-    const trailer = trailing && trailers?.get(checksumHeader(trailing))
+    const trailer = trailerAlgorithm && trailers?.get(checksumHeader(trailerAlgorithm))
     const trailerCount = trailers?.size ?? 0
-    const isAsAnnounced = trailing ? trailerCount === 1 && Boolean(trailer) : trailerCount === 0
+    const isAsAnnounced = trailerAlgorithm ? trailerCount === 1 && Boolean(trailer) : trailerCount === 0
     if (!isAsAnnounced)
       throw new S3Error('MalformedTrailerError', 'the trailers are not those that x-amz-trailer announces')
 
     if (md5 !== undefined && md5 !== base64(content.md5))
       throw new S3Error('BadDigest', 'the body does not match its Content-MD5')
-    for (const value of [declared?.value, trailer]) {
+    for (const value of [headerSum?.value, trailer]) {
       if (value !== undefined && value !== base64(content.checksum!.digest))
         throw new S3Error('BadDigest', `the body does not match its ${algorithm} checksum`)
     }
@@ -125,7 +131,7 @@ function decoderOf({ headers }: S3Request, signatures: ChunkSignatures | undefin
   throw new S3Error('InvalidArgument', 'x-amz-content-sha256 is neither a SHA-256 hash nor a supported encoding')
 }
 
-async function* decoded(
+async function* decodeChunked(
   wire: AsyncIterable<Buffer>,
   decoder: ChunkDecoder,
   expectedBytes: number | undefined,
@@ -144,7 +150,7 @@ async function* decoded(
   if (expectedBytes !== undefined && sizeBytes !== expectedBytes) throw wrongLength()
 }
 
-async function* hashed(wire: AsyncIterable<Buffer>, { headers }: S3Request): AsyncGenerator<Uint8Array> {
+async function* verifySha256(wire: AsyncIterable<Buffer>, { headers }: S3Request): AsyncGenerator<Uint8Array> {
   const expected = headers.get('x-amz-content-sha256')?.toLowerCase()
   const hash = expected?.length === 64 ? createHash('sha256') : undefined
 

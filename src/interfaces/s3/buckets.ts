@@ -21,8 +21,8 @@ export async function listBuckets({ served, grant, signal, request: { query } }:
   const names = all.slice(0, wholeNumber(query.get('max-buckets'), 'max-buckets'))
 
   // Report 1970 as the creation date: clients require one, but folders do not record it.
-  const created = dateOf(0).toISOString()
-  const buckets = names.map((name) => element('Bucket', fields({ Name: name, CreationDate: created })))
+  const creationDate = dateOf(0).toISOString()
+  const buckets = names.map((name) => element('Bucket', fields({ Name: name, CreationDate: creationDate })))
   const next = names.length < all.length ? names.at(-1) : undefined
   const result = fields({ Owner: owner, Buckets: buckets, ContinuationToken: next, Prefix: prefix })
   return { xml: resultDocument('ListAllMyBucketsResult', result) }
@@ -38,7 +38,7 @@ export async function createBucket(call: S3Call): Promise<Reply> {
   const hasLock = isSet(request.headers, 'x-amz-bucket-object-lock-enabled')
   if (hasLock && grant.isAppendOnly) throw new S3Error('AccessDenied', 'an append-only key cannot enable Object Lock')
 
-  const created = { headers: { location: request.hostBucket ? `/${request.hostBucket}` : request.rawPath } }
+  const successReply = { headers: { location: request.hostBucket ? `/${request.hostBucket}` : request.rawPath } }
   try {
     // Look for an existing folder before validating the name. rclone sends CreateBucket before it uploads, and that
     // must work even for a folder whose name is not a valid bucket name.
@@ -49,7 +49,7 @@ export async function createBucket(call: S3Call): Promise<Reply> {
     requireBucketName(request.bucket)
     await served.create(grant, request.bucket, { signal })
     if (hasLock) await lockNewBucket(call)
-    return created
+    return successReply
   }
 
   if (hasLock) {
@@ -63,7 +63,7 @@ export async function createBucket(call: S3Call): Promise<Reply> {
   }
 
   // For an existing bucket, Amazon returns success in us-east-1 and an error in all other regions.
-  if ((call.region ?? defaultRegion) === defaultRegion) return created
+  if ((call.region ?? defaultRegion) === defaultRegion) return successReply
   throw new S3Error('BucketAlreadyOwnedByYou', 'the bucket exists already')
 }
 
@@ -94,13 +94,13 @@ export async function deleteBucket(call: S3Call): Promise<Reply> {
   const { served, grant, signal, request } = call
   const bucket = await call.bucket('write')
 
-  const first = { prefix: '', delimiter: '', after: '', limit: 1 }
-  const objects = await bucket.list(first)
+  const firstItemQuery = { prefix: '', delimiter: '', after: '', limit: 1 }
+  const objects = await bucket.list(firstItemQuery)
   if (objects.items.length > 0) throw new S3Error('BucketNotEmpty', 'the bucket is not empty')
 
   const { versioning } = await bucket.settings()
   if (versioning) {
-    const versions = await bucket.versions(first)
+    const versions = await bucket.versions(firstItemQuery)
     if (versions.items.length > 0)
       throw new S3Error('BucketNotEmpty', 'the bucket still has versions or delete markers')
   }

@@ -1,5 +1,5 @@
-// One authenticated request as its operation sees it, and how the reply is sent. A client that waits for `100 Continue` gets it
-// only when the operation begins to read the body.
+// One authenticated request as its operation sees it, and how the reply is sent. A client that waits for `100 Continue`
+// gets it only when the operation begins to read the body.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Clock } from '../../base/clock.ts'
 import type { Grant } from '../../peer/access-keys/record.ts'

@@ -1,6 +1,9 @@
-// Decodes the `aws-chunked` body encoding: chunks with or without signatures, then optional trailers. Data is passed on before its
-// chunk's signature is checked, so memory does not depend on the chunk size. The caller must not trust the data until
-// `end` has returned.
+// Decodes the `aws-chunked` body encoding: chunks with or without signatures, then optional trailers. Data is passed on
+// before its chunk's signature is checked, so memory does not depend on the chunk size. The caller must not trust the
+// data until `end` has returned.
+//
+// A chunk is a line `HEX_SIZE[;chunk-signature=…]` (the state `header`), its bytes (`data`) and an empty line
+// (`data end`). After a chunk of size 0 come lines `NAME:VALUE` (`trailers`).
 import { createHash, type Hash } from 'node:crypto'
 import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
@@ -62,7 +65,7 @@ export class ChunkDecoder {
     if (this.#leftBytes === 0) this.#endChunk('data end')
   }
 
-  /** Continues the current line, which may span pieces. Returns the offset of the first byte that it has not consumed. */
+  /** Continues the current line, which may span pieces. Returns the offset of the first byte that is not consumed. */
   #readLine(piece: Buffer, offset: number): number {
     const newline = piece.indexOf(lineFeed, offset)
     const end = newline < 0 ? piece.byteLength : newline

@@ -1,4 +1,5 @@
-// What S3 stores with an unfinished upload and its parts, and how a list of parts becomes the attributes of an object.
+// What S3 stores with an unfinished upload and its parts (their *notes*), and how a list of parts becomes the
+// attributes of an object. A *composite* checksum is computed over the parts' checksums, and not over the content.
 
 import { hash } from 'node:crypto'
 import { count, exactBytes, flag, maybe, message, row, type TypeOf, text, word } from '../../core/shapes.ts'
@@ -146,6 +147,7 @@ export async function completedAttributes(
   const declared = declaredChecksum(headers)
   if (declared && declared.algorithm !== checksum?.algorithm)
     throw new S3Error('InvalidRequest', `the upload was not created with the checksum algorithm ${declared.algorithm}`)
+  // A client may give a composite checksum with or without the suffix that counts the parts.
   if (declared && ![checksumText(attributes), base64(checksum!.digest)].includes(declared.value))
     throw new S3Error('BadDigest', `the parts do not match the ${declared.algorithm} checksum of the object`)
 

@@ -1,4 +1,5 @@
-// Conditional requests and byte ranges. The conditions of a write become a check that the bucket runs at the moment of the commit.
+// Conditional requests and byte ranges. The conditions of a write become a check that the bucket runs at the moment of
+// the commit.
 
 import type { ObjectInfo } from '../../peer/buckets/objects.ts'
 import { type Bytes, rangeOf } from '../http/ranges.ts'

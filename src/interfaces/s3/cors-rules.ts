@@ -32,20 +32,25 @@ export function corsRulesIn(document: XmlElement): readonly CorsRule[] {
   return corsRules.decode(corsRules.encode(rules))
 }
 
-function ruleOf(given: Children): CorsRule {
-  const all = (name: string): string[] => given.texts(name).map((value) => value.trim())
-  const origins = all('AllowedOrigin')
-  const headers = all('AllowedHeader')
-  const exposed = all('ExposeHeader')
+function ruleOf(ruleXml: Children): CorsRule {
+  const trimmedTexts = (name: string): string[] => ruleXml.texts(name).map((value) => value.trim())
+  const origins = trimmedTexts('AllowedOrigin')
+  const headers = trimmedTexts('AllowedHeader')
+  const exposed = trimmedTexts('ExposeHeader')
 
-  if (origins.length === 0 || !given.has('AllowedMethod'))
+  if (origins.length === 0 || !ruleXml.has('AllowedMethod'))
     throw malformedXml('every CORSRule needs an AllowedOrigin and an AllowedMethod')
-  if ([...origins, ...headers].some((pattern) => pattern === '' || pattern.split('*').length > 2))
+  const isInvalidPattern = (pattern: string): boolean => {
+    const wildcardCount = pattern.split('*').length - 1
+    return pattern === '' || wildcardCount > 1
+  }
+  if ([...origins, ...headers].some(isInvalidPattern))
     throw invalid('an origin or header cannot be empty, and has at most one wildcard')
+
   if (![...headers, ...exposed].every(isName)) throw invalid('the name of a header is not valid')
 
-  const maxAgeSeconds = given.integer('MaxAgeSeconds')
-  return { id: given.text('ID'), origins, methods: all('AllowedMethod'), headers, exposed, maxAgeSeconds }
+  const maxAgeSeconds = ruleXml.integer('MaxAgeSeconds')
+  return { id: ruleXml.text('ID'), origins, methods: trimmedTexts('AllowedMethod'), headers, exposed, maxAgeSeconds }
 }
 
 export function corsDocument(rules: readonly CorsRule[]): Markup {
@@ -93,6 +98,7 @@ export function corsHeaders(
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ''))
 }
 
+/** Like `isHeaderName`, but also accepts capitals. `toLowerCase` would turn some other characters into valid ones. */
 const isName = (name: string): boolean => isHeaderName(name.replace(/[A-Z]/g, 'a'))
 
 function matches(pattern: string, value: string): boolean {

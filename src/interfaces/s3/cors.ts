@@ -33,11 +33,11 @@ export async function putCors(call: S3Call): Promise<Reply> {
 export class Cors {
   readonly #peer: Pick<LocalPeer, 'keys' | 'served'>
   /** Limits failed key lookups. Separate from the login limiter, so that preflights cannot lock out logins. */
-  readonly #lookups: FailedLogins
+  readonly #failedLookups: FailedLogins
 
   constructor(peer: Pick<LocalPeer, 'keys' | 'served'>, clock: Clock) {
     this.#peer = peer
-    this.#lookups = new FailedLogins(clock)
+    this.#failedLookups = new FailedLogins(clock)
   }
 
   async preflight(incoming: IncomingMessage, request: S3Request, signal: AbortSignal): Promise<Reply> {
@@ -59,7 +59,7 @@ export class Cors {
 
   /**
    * If a rule allows the request, sets the CORS headers that let a web page read the reply, even if it is an error.
-   * `grant` is undefined until the request is authenticated.
+   * `grant`, the rights of the access key, is undefined until the request is authenticated.
    */
   async allow(
     response: ServerResponse,
@@ -93,14 +93,15 @@ export class Cors {
     if (publicFolder) return publicFolder
 
     const id = query.get('X-Amz-Credential')?.split('/')[0] ?? query.get('AWSAccessKeyId')
-    if (!id || this.#lookups.waitMs(incoming, id) > 0) return undefined
+    if (!id || this.#failedLookups.waitMs(incoming, id) > 0) return undefined
 
     const grant = await keys.byId(id)
-    const open = grant && served.ifOpen(grant, bucket)
-    if (!open && this.#lookups.waitMs(incoming, id) > 0) return undefined
-    this.#lookups.note(incoming, id, open !== undefined)
+    const openFolder = grant && served.ifOpen(grant, bucket)
+    // Check the limit again: other lookups may have failed meanwhile.
+    if (!openFolder && this.#failedLookups.waitMs(incoming, id) > 0) return undefined
+    this.#failedLookups.note(incoming, id, openFolder !== undefined)
 
-    if (open) return open
+    if (openFolder) return openFolder
     return grant && (await served.open(grant, bucket, 'read', { signal }))
   }
 }

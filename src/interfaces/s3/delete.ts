@@ -39,22 +39,22 @@ export async function deleteObjects(call: S3Call): Promise<Reply> {
     throw malformedXml(`a request must list between 1 and ${s3Limits.deletesMax} objects`)
 
   const isQuiet = childrenOf(document, 'Quiet').some((quiet) => textOf(quiet).trim() === 'true')
-  const bypasses = asksToBypass(call)
+  const bypassesGovernance = asksToBypass(call)
 
   const resultOf = async (deletion: Deletion): Promise<Markup | undefined> => {
-    const named = fields({ Key: exactText(deletion.key), VersionId: deletion.version })
+    const keyFields = fields({ Key: exactText(deletion.key), VersionId: deletion.version })
     try {
-      const version = await remove(bucket, bypasses, deletion)
+      const version = await remove(bucket, bypassesGovernance, deletion)
       if (isQuiet) return undefined
 
       const isMarker = version !== undefined && 'isDeleteMarker' in version
       const marker = isMarker && fields({ DeleteMarker: true, DeleteMarkerVersionId: version.versionId })
-      return element('Deleted', [named, marker])
+      return element('Deleted', [keyFields, marker])
     } catch (error) {
       const { code, message, status } = s3ErrorOf(error)
       // Fail the whole request on a server error: clients retry requests, but not single keys. A retry is harmless.
       if (status === 500 || status === 503) throw error
-      return element('Error', [named, fields({ Code: code, Message: message })])
+      return element('Error', [keyFields, fields({ Code: code, Message: message })])
     }
   }
 

@@ -38,7 +38,10 @@ export async function readSettings(body: AsyncIterable<Uint8Array>, root: string
   return document
 }
 
-/** The children of an element of a configuration. Anything unexpected is refused: a misspelled filter must not select every object. */
+/**
+ * The children of an element of a configuration. Anything unexpected is refused: a misspelled filter must not select
+ * every object.
+ */
 export class Children {
   readonly size: number
   readonly #parent: XmlElement
@@ -59,6 +62,7 @@ export class Children {
     return childrenOf(this.#parent, name).length > 0
   }
 
+  /** The children called `name`, each of which may contain the elements in `names`. */
   groups(name: string, names: string): Children[] {
     return childrenOf(this.#parent, name).map((child) => new Children(child, names))
   }
@@ -81,6 +85,7 @@ export class Children {
   integer(name: string): number | undefined {
     const text = this.text(name)?.trim()
     if (text === undefined) return undefined
+    // The lookahead refuses `-0`.
     if (!/^(?!-0)-?\d{1,15}$/.test(text)) throw malformedXml(`${name} must be an integer`)
     return Number(text)
   }

@@ -31,7 +31,7 @@ const denied = (why: string): S3Error => new S3Error('AccessDenied', why)
 const unconditioned = /^(policy|signature|awsaccesskeyid|x-amz-signature|x-amz-checksum-.*|x-ignore-.*)$/
 
 export function policyOf(encoded: string): Policy {
-  const { expiration, conditions } = parsed(encoded) ?? {}
+  const { expiration, conditions } = parsePolicyJson(encoded) ?? {}
   const expiresMs = typeof expiration === 'string' ? timeOf(expiration) : undefined
   if (expiresMs === undefined || !Array.isArray(conditions))
     throw invalid('a policy needs an expiration in ISO 8601 and a list of conditions')
@@ -59,7 +59,7 @@ function fieldCondition(kind: string, field: unknown, value: unknown): FieldCond
   return { name: field.slice(1).toLowerCase(), value, isPrefix: kind !== 'eq' }
 }
 
-function parsed(encoded: string): { expiration?: unknown; conditions?: unknown } | null {
+function parsePolicyJson(encoded: string): { expiration?: unknown; conditions?: unknown } | null {
   try {
     const bytes = Buffer.from(atob(encoded), 'latin1')
     // Unescape `\$` first: policies may contain it, but it is not valid JSON.
@@ -117,9 +117,10 @@ export function formClaim(fields: FormFields, { expiresMs }: Policy): Claim {
   const signature = requiredField(fields, isV4 ? 'x-amz-signature' : 'signature')
   const credential = requiredField(fields, isV4 ? 'x-amz-credential' : 'awsaccesskeyid')
 
-  // In version 2, the credential is the key ID itself.
+  // In version 2, the credential is the key ID itself. In version 4 it is `KEY_ID/DAY/REGION/s3/aws4_request`, and
+  // the scope is all that follows the key ID.
   const parts = isV4 ? credentialPattern.exec(credential) : null
-  const [, keyId = credential, scope, , region] = parts ?? []
+  const [, keyId = credential, scope, _day, region] = parts ?? []
   if (isV4 && (!scope || fields.get('x-amz-algorithm') !== algorithmV4))
     throw new S3Error('InvalidArgument', `the form needs the algorithm ${algorithmV4} and a credential for s3`)
 

@@ -38,6 +38,8 @@ export class Form {
     const { bucket } = this.#request
     if (!fields.has('policy')) throw new S3Error('AccessDenied', 'a form must have a signed policy')
 
+    // `${filename}` in the key stands for the file's name without its directories. Cutting the name just beyond the
+    // limit bounds the key's size, and still makes `checkedKey` refuse it.
     const filename = Buffer.from(file.filename, 'latin1').toString().split(/[/\\]/).at(-1)!
     const key = requiredField(fields, 'key').replace(/\$\{filename\}/g, () =>
       filename.slice(0, s3Limits.keyBytesMax + 1),
@@ -83,8 +85,8 @@ export class Form {
   }
 
   #successStatus(): number {
-    const asked = this.#fields.get('success_action_status')
-    return asked === '200' || asked === '201' ? Number(asked) : 204
+    const requestedStatus = this.#fields.get('success_action_status')
+    return requestedStatus === '200' || requestedStatus === '201' ? Number(requestedStatus) : 204
   }
 
   async #readFields(): Promise<Part> {
@@ -103,6 +105,7 @@ export class Form {
   /** Ends only after the whole form has arrived, so that a file that is cut off is not stored. */
   async *#content(file: Part, { bytesMin, bytesMax }: Policy): AsyncGenerator<Buffer> {
     let sizeBytes = 0
+    // The file has only the policy's limit. The allowance applies again to whatever follows it.
     this.#leftBytes = Infinity
 
     for await (const piece of file.content) {
@@ -118,6 +121,7 @@ export class Form {
     if (sizeBytes < bytesMin) throw new S3Error('EntityTooSmall', `the policy requires at least ${bytesMin} bytes`)
   }
 
+  /** Passes the body on, and throws once `#leftBytes` is used up. */
   async *#bounded(wire: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     for await (const piece of wire) {
       let offset = 0

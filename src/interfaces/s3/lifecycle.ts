@@ -43,31 +43,31 @@ export async function expiryHeader(bucket: Bucket, object: ObjectInfo): Promise<
 }
 
 export function lifecycleRulesIn(document: XmlElement): LifecycleRule[] {
-  const given = new Children(document, 'Rule').groups('Rule', ruleNames)
-  if (given.length < 1 || given.length > bucketLimits.rulesMax)
+  const ruleElements = new Children(document, 'Rule').groups('Rule', ruleNames)
+  if (ruleElements.length < 1 || ruleElements.length > bucketLimits.rulesMax)
     throw malformedXml(`a configuration must have between 1 and ${bucketLimits.rulesMax} lifecycle rules`)
 
-  const rules = given.map(ruleOf)
+  const rules = ruleElements.map(ruleOf)
   if (new Set(rules.map(({ id }) => id)).size < rules.length) throw invalid('two rules have the same ID')
   return rules
 }
 
-function ruleOf(given: Children, position: number): LifecycleRule {
-  const isEnabled = given.word('Status', ['Enabled', 'Disabled']) === 'Enabled'
-  if (transitionNames.some((name) => given.has(name))) throw notImplemented('a transition to another storage class')
-  if (!actionNames.some((name) => given.has(name))) throw new S3Error('InvalidRequest', 'a rule needs an action')
+function ruleOf(ruleXml: Children, position: number): LifecycleRule {
+  const isEnabled = ruleXml.word('Status', ['Enabled', 'Disabled']) === 'Enabled'
+  if (transitionNames.some((name) => ruleXml.has(name))) throw notImplemented('a transition to another storage class')
+  if (!actionNames.some((name) => ruleXml.has(name))) throw new S3Error('InvalidRequest', 'a rule needs an action')
 
-  const noncurrent = given.group('NoncurrentVersionExpiration', 'NoncurrentDays NewerNoncurrentVersions')
-  const abort = given.group('AbortIncompleteMultipartUpload', 'DaysAfterInitiation')
+  const noncurrent = ruleXml.group('NoncurrentVersionExpiration', 'NoncurrentDays NewerNoncurrentVersions')
+  const abort = ruleXml.group('AbortIncompleteMultipartUpload', 'DaysAfterInitiation')
   const rule = {
     isEnabled,
-    ...filterOf(given),
-    ...expirationOf(given.group('Expiration', 'Days Date ExpiredObjectDeleteMarker')),
-    noncurrentDays: noncurrent && positive(noncurrent, 'NoncurrentDays'),
+    ...filterOf(ruleXml),
+    ...expirationOf(ruleXml.group('Expiration', 'Days Date ExpiredObjectDeleteMarker')),
+    noncurrentDays: noncurrent && positiveInteger(noncurrent, 'NoncurrentDays'),
     noncurrentKept: noncurrent?.has('NewerNoncurrentVersions')
-      ? positive(noncurrent, 'NewerNoncurrentVersions')
+      ? positiveInteger(noncurrent, 'NewerNoncurrentVersions')
       : undefined,
-    abortUploadDays: abort && positive(abort, 'DaysAfterInitiation'),
+    abortUploadDays: abort && positiveInteger(abort, 'DaysAfterInitiation'),
   }
 
   const hasSizeFilter = rule.sizeAbove !== undefined || rule.sizeBelow !== undefined
@@ -75,7 +75,8 @@ function ruleOf(given: Children, position: number): LifecycleRule {
   if (needsObject && (abort || rule.expiresLoneMarkers))
     throw new S3Error('InvalidRequest', 'uploads and delete markers cannot be selected by tags or size')
 
-  const id = given.text('ID') || hash('sha256', JSON.stringify([position, rule])).slice(0, 20)
+  // A rule without an ID gets one that is derived from its position and content.
+  const id = ruleXml.text('ID') || hash('sha256', JSON.stringify([position, rule])).slice(0, 20)
   if (id.length > s3Limits.ruleIdCharactersMax)
     throw invalid(`the ID of a rule can have at most ${s3Limits.ruleIdCharactersMax} characters`)
   return { id, ...rule }
@@ -100,25 +101,26 @@ function filterOf(rule: Children): Pick<LifecycleRule, 'isUnfiltered' | 'prefix'
 }
 
 function expirationOf(
-  given: Children | undefined,
+  expirationXml: Children | undefined,
 ): Pick<LifecycleRule, 'expireDays' | 'expireAtMs' | 'expiresLoneMarkers'> {
   const none = { expireDays: undefined, expireAtMs: undefined, expiresLoneMarkers: false }
-  if (!given) return none
+  if (!expirationXml) return none
 
   const marker = 'ExpiredObjectDeleteMarker'
-  const expiresLoneMarkers = given.has(marker) && given.word(marker, ['true', 'false']) === 'true'
-  const triggerCount = [given.has('Days'), given.has('Date'), expiresLoneMarkers].filter(Boolean).length
-  if (given.size === 0 || triggerCount > 1) throw malformedXml(`Expiration needs one of Days, Date and ${marker}`)
+  const expiresLoneMarkers = expirationXml.has(marker) && expirationXml.word(marker, ['true', 'false']) === 'true'
+  const triggerCount = [expirationXml.has('Days'), expirationXml.has('Date'), expiresLoneMarkers].filter(Boolean).length
+  if (expirationXml.size === 0 || triggerCount > 1)
+    throw malformedXml(`Expiration needs one of Days, Date and ${marker}`)
 
-  if (given.has('Days')) return { ...none, expireDays: positive(given, 'Days') }
-  if (!given.has('Date')) return { ...none, expiresLoneMarkers }
+  if (expirationXml.has('Days')) return { ...none, expireDays: positiveInteger(expirationXml, 'Days') }
+  if (!expirationXml.has('Date')) return { ...none, expiresLoneMarkers }
 
-  const expireAtMs = timeOf(given.text('Date')!)
+  const expireAtMs = timeOf(expirationXml.text('Date')!)
   if (expireAtMs === undefined || expireAtMs % dayMs !== 0) throw invalid('Date must be midnight UTC, in ISO 8601')
   return { ...none, expireAtMs }
 }
 
-function positive(parent: Children, name: string): number {
+function positiveInteger(parent: Children, name: string): number {
   const number = parent.integer(name)
   if (number === undefined) throw malformedXml(`${name} is missing`)
   if (number < 1 || number >= 2 ** 31) throw invalid(`${name} must be a positive 32-bit integer`)
@@ -132,6 +134,8 @@ export function lifecycleDocument(rules: readonly LifecycleRule[]): Markup {
 function describeRule(rule: LifecycleRule): Markup {
   const { expireDays, expireAtMs, noncurrentDays, noncurrentKept, abortUploadDays } = rule
   const hasAction = (expireDays ?? expireAtMs ?? noncurrentDays ?? abortUploadDays) !== undefined
+  // `ExpiredObjectDeleteMarker` is written as false only for a rule that has no other action, since every rule needs
+  // one.
   const expiration = fields({
     Days: expireDays,
     Date: expireAtMs === undefined ? undefined : dateOf(expireAtMs).toISOString(),

@@ -45,8 +45,9 @@ export const s3Limits = {
   /** How many of this server's host names are remembered, in order to recognize `BUCKET.HOST`. */
   endpointsKept: 64,
   /**
-   * Requests that are relayed to an upload's host. A frame holds a listing of 1,000 parts. `silenceMs` is less than
-   * `keepAliveMs`, so that a silent host results in status 503.
+   * For requests that are relayed to the member that stores an upload. A frame is large enough for a listing of 1,000
+   * parts. `silenceMs` is less than `keepAliveMs`, so that a member that does not answer results in status 503 before
+   * status 200 has been sent.
    */
   relay: { frameBytesMax: 1024 * 1024, heartbeatMs: 1_000, silenceMs: 8_000 },
 } as const

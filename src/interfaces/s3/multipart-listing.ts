@@ -1,4 +1,5 @@
-// ListMultipartUploads, which asks all members that store uploads, and ListParts, which runs on the upload's host.
+// ListMultipartUploads, which asks all members that store uploads, and ListParts, which runs on the member that stores
+// the upload.
 
 import type { Page } from '../../peer/buckets/objects.ts'
 import type { ListedUpload } from '../../peer/buckets/upload-hosts.ts'
@@ -12,7 +13,7 @@ import { emptyPage, Listing } from './listing.ts'
 import { requestedUpload } from './multipart.ts'
 import { wholeNumber } from './request.ts'
 
-const constant = fields({ Initiator: owner, Owner: owner, StorageClass: 'STANDARD' })
+const ownerFields = fields({ Initiator: owner, Owner: owner, StorageClass: 'STANDARD' })
 
 export async function listUploads(call: S3Call): Promise<Reply> {
   const { query, bucket } = call.request
@@ -33,8 +34,8 @@ export async function listUploads(call: S3Call): Promise<Reply> {
     NextUploadIdMarker: page.next?.afterVersion,
   })
   const uploads = page.items.map(({ key, id, createdMs }) => {
-    const own = fields({ Key: listing.text(key), UploadId: id, Initiated: dateOf(createdMs).toISOString() })
-    return element('Upload', [own, constant])
+    const uploadFields = fields({ Key: listing.text(key), UploadId: id, Initiated: dateOf(createdMs).toISOString() })
+    return element('Upload', [uploadFields, ownerFields])
   })
   return { xml: resultDocument('ListMultipartUploadsResult', head, listing.describe(page), uploads) }
 }
@@ -50,7 +51,7 @@ function pageOf(
 ): Page<ListedUpload> {
   const matching = all.filter(({ key }) => key.startsWith(prefix)).sort((a, b) => compareKeys(a.key, b.key))
   const page: Page<ListedUpload> = { items: [], prefixes: [], next: undefined }
-  let last: Page<ListedUpload>['next']
+  let nextPage: Page<ListedUpload>['next']
 
   for (const upload of matching) {
     const commonPrefix = commonPrefixOf(upload.key, prefix, delimiter)
@@ -60,14 +61,14 @@ function pageOf(
     // At the key marker itself, only uploads after the ID marker remain.
     const isAfterId = !isPrefix && afterId !== '' && upload.id > afterId
     const isAfterMarker = name === after ? isAfterId : compareKeys(name, after) > 0
-    const isListedAlready = isPrefix && name === last?.after
+    const isListedAlready = isPrefix && name === nextPage?.after
     if (!isAfterMarker || isListedAlready) continue
 
-    if (page.items.length + page.prefixes.length === limit) return { ...page, next: last }
+    if (page.items.length + page.prefixes.length === limit) return { ...page, next: nextPage }
 
     if (isPrefix) page.prefixes.push(name)
     else page.items.push(upload)
-    last = { after: name, afterVersion: isPrefix ? '' : upload.id }
+    nextPage = { after: name, afterVersion: isPrefix ? '' : upload.id }
   }
 
   return page
@@ -87,8 +88,8 @@ export async function listParts(call: S3Call): Promise<Reply> {
   const after = wholeNumber(query.get('part-number-marker'), 'part-number-marker') ?? 0
 
   const upload = requestedUpload(call, await call.bucket('read'))
-  const rest = call.uploads.parts(upload).filter(({ number }) => number > after)
-  const page = rest.slice(0, listing.limit)
+  const remainingParts = call.uploads.parts(upload).filter(({ number }) => number > after)
+  const page = remainingParts.slice(0, listing.limit)
 
   const head = fields({
     Bucket: bucket,
@@ -97,13 +98,13 @@ export async function listParts(call: S3Call): Promise<Reply> {
     PartNumberMarker: after,
     NextPartNumberMarker: page.at(-1)?.number ?? after,
     MaxParts: listing.limit,
-    IsTruncated: page.length > 0 && page.length < rest.length,
+    IsTruncated: page.length > 0 && page.length < remainingParts.length,
     ChecksumAlgorithm: uploadNotes.decode(upload.note).algorithm,
   })
   const parts = page.map(({ number, writtenMs, sizeBytes, note }) => {
     const { md5, checksum } = partNotes.decode(note)
-    const own = { PartNumber: number, LastModified: dateOf(writtenMs).toISOString(), ETag: etagOf({ md5 }) }
-    return element('Part', fields({ ...own, Size: sizeBytes, ...checksumFieldOf(checksum) }))
+    const partFields = { PartNumber: number, LastModified: dateOf(writtenMs).toISOString(), ETag: etagOf({ md5 }) }
+    return element('Part', fields({ ...partFields, Size: sizeBytes, ...checksumFieldOf(checksum) }))
   })
-  return { xml: resultDocument('ListPartsResult', head, constant, parts) }
+  return { xml: resultDocument('ListPartsResult', head, ownerFields, parts) }
 }

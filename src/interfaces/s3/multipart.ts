@@ -1,5 +1,6 @@
 // Creating, filling, completing and aborting a multipart upload. An unfinished upload exists only on the member that
-// created it, to which the others relay these requests (relay.ts).
+// created it, to which the others relay these requests (relay.ts). S3's metadata is stored with an upload and with each
+// of its parts as a *note*.
 import { codeOf } from '../../base/errors.ts'
 import type { Bucket, ObjectInfo } from '../../peer/buckets/objects.ts'
 import { type Upload, type UploadPart, unknownUpload } from '../../peer/buckets/uploads.ts'
@@ -60,7 +61,7 @@ export async function uploadPart(call: S3Call): Promise<Reply> {
   using _active = uploads.keepActive(upload)
   const { algorithm } = uploadNotes.decode(upload.note)
 
-  const store = async (pieces: DigestedContent, expectedBytes: number): Promise<UploadPart> => {
+  const storePart = async (pieces: DigestedContent, expectedBytes: number): Promise<UploadPart> => {
     await uploads.requireRoom(expectedBytes)
     await using content = await served.ingest(bucket.folder, pieces, { signal })
     // Check the space again: the size may have been unknown, and other parts arrive concurrently.
@@ -70,21 +71,23 @@ export async function uploadPart(call: S3Call): Promise<Reply> {
     return await uploads.putPart(bucket.folder, upload, part)
   }
 
+  // UploadPart: the content is the request's body.
   if (!request.headers.has('x-amz-copy-source')) {
     requireLength(request)
     const body = call.body({ algorithm })
-    await store(body, declaredLength(request) ?? 0)
+    await storePart(body, declaredLength(request) ?? 0)
 
     const { md5, checksum } = body
     const echoed = checksum && { [checksumHeader(checksum.algorithm)]: base64(checksum.digest) }
     return { headers: { etag: etagOf({ md5 }), ...echoed } }
   }
 
+  // UploadPartCopy: the content is a range of another object.
   const { bucket: source, object } = await copySource(call)
   const range = copiedRange(request.headers.get('x-amz-copy-source-range'), object.sizeBytes)
   const copy = new DigestedContent(served.read(source.folder, object.cid, { signal, ...range }), algorithm)
   using _ = call.keepAlive()
-  const { writtenMs } = await store(copy, range.length)
+  const { writtenMs } = await storePart(copy, range.length)
 
   const result = {
     LastModified: dateOf(writtenMs).toISOString(),

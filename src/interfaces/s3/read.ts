@@ -1,4 +1,5 @@
-// Operations that read one object or one of its versions. Content is streamed, and only the blocks of the requested range are fetched.
+// Operations that read one object or one of its versions. Content is streamed, and only the blocks of the requested
+// range are fetched.
 
 import mime from 'mime'
 import type { ObjectInfo } from '../../peer/buckets/objects.ts'
@@ -33,14 +34,15 @@ export async function getObject(call: S3Call): Promise<Reply> {
 
   const attributes = attributesOf(object)
   const validators = { etag: etagOf(attributes), ...versionHeaders(object) }
-  const described = describedBy(request, attributes)
+  const contentHeaders = contentHeadersOf(request, attributes)
   // A Cache-Control value that the client stored or requested takes precedence.
-  if (folder.isPrivate) described['cache-control'] ??= 'no-store'
+  if (folder.isPrivate) contentHeaders['cache-control'] ??= 'no-store'
   if (!isModified(request.headers, '', validators.etag, object.writtenMs))
-    return { status: 304, headers: { ...validators, 'cache-control': described['cache-control'] } }
+    return { status: 304, headers: { ...validators, 'cache-control': contentHeaders['cache-control'] } }
 
   const part = requestedPart(request, attributes, object.sizeBytes)
-  const isCurrent = [undefined, validators.etag, validators['last-modified']].includes(request.headers.get('if-range'))
+  const ifRange = request.headers.get('if-range')
+  const isCurrent = ifRange === undefined || ifRange === validators.etag || ifRange === validators['last-modified']
   const rangeHeader = isCurrent ? request.headers.get('range') : undefined
   const range = part ?? requestedRange(rangeHeader, object.sizeBytes)
   const { offset, length } = range ?? { offset: 0, length: object.sizeBytes }
@@ -49,7 +51,7 @@ export async function getObject(call: S3Call): Promise<Reply> {
   const wantsChecksum = request.headers.get('x-amz-checksum-mode') === 'ENABLED'
   const isLatest = !request.query.has('versionId')
   const headers = {
-    ...described,
+    ...contentHeaders,
     ...validators,
     ...(wantsChecksum && checksumHeaders(attributes, range, part)),
     ...lockHeaders(object),
@@ -75,7 +77,7 @@ function versionHeaders({ writtenMs, versionId }: ObjectInfo): { 'last-modified'
 }
 
 /** The object's stored headers, overridden by the request's `response-*` query parameters. */
-function describedBy({ key, query }: S3Request, attributes: Attributes): Record<string, string> {
+function contentHeadersOf({ key, query }: S3Request, attributes: Attributes): Record<string, string> {
   const headers: Record<string, string> = Object.fromEntries(attributes.headers.map(({ name, value }) => [name, value]))
   headers['content-type'] ??= mime.getType(key) ?? 'application/octet-stream'
 
@@ -119,7 +121,7 @@ export async function getAttributes(call: S3Call): Promise<Reply> {
   const [object] = await requestedObject(call)
   const attributes = attributesOf(object)
 
-  const all = {
+  const allAttributes = {
     ETag: etagOf(attributes).slice(1, -1),
     Checksum: attributes.checksum && fields(checksumFields(attributes)),
     ObjectParts: attributes.multipart && describeParts(headers, attributes, object.sizeBytes),
@@ -128,10 +130,13 @@ export async function getAttributes(call: S3Call): Promise<Reply> {
   }
 
   const names = (headers.get('x-amz-object-attributes') ?? '').split(',').map((name) => name.trim())
-  if (!names.every((name) => Object.hasOwn(all, name)))
-    throw new S3Error('InvalidArgument', `x-amz-object-attributes must list some of ${Object.keys(all).join(', ')}`)
+  if (!names.every((name) => Object.hasOwn(allAttributes, name)))
+    throw new S3Error(
+      'InvalidArgument',
+      `x-amz-object-attributes must list some of ${Object.keys(allAttributes).join(', ')}`,
+    )
 
-  const chosen = Object.fromEntries(Object.entries(all).filter(([name]) => names.includes(name)))
+  const chosen = Object.fromEntries(Object.entries(allAttributes).filter(([name]) => names.includes(name)))
   return { headers: versionHeaders(object), xml: resultDocument('GetObjectAttributesResponse', fields(chosen)) }
 }
 

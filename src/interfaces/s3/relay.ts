@@ -1,6 +1,7 @@
-// Relays a request about a multipart upload to the upload's host, which checks the signature again and answers it as
-// its own. A stream carries one request: a frame with its head, frames of its body, and an empty frame. The host sends
-// empty frames while it works, so that a long completion differs from a frozen member, and then a frame with the reply.
+// Relays a request about a multipart upload to its *host*, the member that stores it. The host checks the signature
+// again and answers the request as its own. A stream carries one request: a frame with its head, frames of its body,
+// and an empty frame. The host sends empty frames while it works, so that a long completion differs from a frozen
+// member, and then a frame with the reply.
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { abandoned, handledElsewhere } from '../../base/failures.ts'
@@ -68,7 +69,7 @@ async function hostFor(call: S3Call): Promise<PeerId | undefined> {
   const host = await served.uploadHosts.hostOf(folder, id, { signal })
   if (!host || !request.headers.has('x-amz-copy-source')) return host
 
-  // Even the name of a private object is a secret.
+  // The host must be allowed to read the source of a copy, because even the name of a private object is a secret.
   const source = await copySource(call)
   if (served.uploadHosts.mayRead(source.bucket.folder.options.id, host)) return host
   throw new S3Error('AccessDenied', 'the member that stores this upload may not read the source')
@@ -113,8 +114,9 @@ export async function answerRelayed(
   const reply = await answer(request, bodyOf(reader)).finally(() => cancelBeat())
   await channel.write([frameOf([encodeReply(reply)])])
 
-  // The other member drops the stream once it has the reply. Dropping it here could lose the reply.
-  while (await channel.read().catch(abandoned));
+  while (await channel.read().catch(abandoned)) {
+    // Wait for the other member to drop the stream once it has the reply. Dropping it here could lose the reply.
+  }
 }
 
 function encodeReply({ status = 200, headers = {}, xml }: Reply): Uint8Array {

@@ -12,7 +12,10 @@ export interface S3Request {
   readonly hostBucket?: string | undefined
   readonly key: string
   readonly query: ReadonlyMap<string, string>
-  /** By lowercase name, with one character for each byte of the value. Includes the `x-amz-` parameters of a presigned URL. */
+  /**
+   * By lowercase name, with one character for each byte of the value. Includes the `x-amz-` parameters of a presigned
+   * URL.
+   */
   readonly headers: ReadonlyMap<string, string>
   /** Like `headers`, without the parameters of a presigned URL. */
   readonly sentHeaders: ReadonlyMap<string, string>

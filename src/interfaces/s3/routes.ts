@@ -1,5 +1,5 @@
-// Chooses the operation of a request. Query parameters and `x-amz-` headers that are not known to be honored are refused, so that a
-// request for encryption or a public ACL never seems to succeed.
+// Chooses the operation of a request. Query parameters and `x-amz-` headers that are not known to be honored are
+// refused, so that a request for encryption or a public ACL never seems to succeed.
 
 import { standardHeaders } from './attributes.ts'
 import * as buckets from './buckets.ts'
@@ -22,10 +22,13 @@ import { putObject } from './write.ts'
 export type Operation = (call: S3Call) => Promise<Reply>
 type Route = readonly [subresource: string | undefined, operation: Operation, parameters?: string]
 
-const listing = 'prefix delimiter encoding-type'
-const reading = `versionId partNumber ${standardHeaders.map((name) => `response-${name}`).join(' ')}`
+const listingParameters = 'prefix delimiter encoding-type'
+const readParameters = `versionId partNumber ${standardHeaders.map((name) => `response-${name}`).join(' ')}`
 
-/** The first route whose subresource is in the query applies. */
+/**
+ * The first route whose subresource is in the query applies, and one without a subresource always does. A route's third
+ * entry lists the further query parameters that it accepts.
+ */
 const routes: Record<string, readonly Route[]> = {
   'GET service': [[undefined, buckets.listBuckets, 'prefix max-buckets continuation-token']],
   'HEAD bucket': [[undefined, buckets.headBucket]],
@@ -37,10 +40,10 @@ const routes: Record<string, readonly Route[]> = {
     ['cors', getCors],
     ['tagging', tags.getBucketTagging],
     ['acl', buckets.getBucketAcl],
-    ['versions', listVersions, `${listing} max-keys key-marker version-id-marker`],
-    ['uploads', listUploads, `${listing} max-uploads key-marker upload-id-marker`],
-    ['list-type', listObjects, `${listing} max-keys continuation-token start-after fetch-owner`],
-    [undefined, listObjects, `${listing} max-keys marker`],
+    ['versions', listVersions, `${listingParameters} max-keys key-marker version-id-marker`],
+    ['uploads', listUploads, `${listingParameters} max-uploads key-marker upload-id-marker`],
+    ['list-type', listObjects, `${listingParameters} max-keys continuation-token start-after fetch-owner`],
+    [undefined, listObjects, `${listingParameters} max-keys marker`],
   ],
   'PUT bucket': [
     ['acl', buckets.putBucketAcl],
@@ -58,7 +61,7 @@ const routes: Record<string, readonly Route[]> = {
     ['tagging', buckets.deleteDocument('tagging')],
     [undefined, buckets.deleteBucket],
   ],
-  'HEAD object': [[undefined, getObject, reading]],
+  'HEAD object': [[undefined, getObject, readParameters]],
   'GET object': [
     ['uploadId', listParts, 'max-parts part-number-marker encoding-type'],
     ['attributes', getAttributes, 'versionId'],
@@ -66,7 +69,7 @@ const routes: Record<string, readonly Route[]> = {
     ['retention', locks.getRetention, 'versionId'],
     ['legal-hold', locks.getLegalHold, 'versionId'],
     ['acl', getObjectAcl, 'versionId'],
-    [undefined, getObject, reading],
+    [undefined, getObject, readParameters],
   ],
   'PUT object': [
     ['uploadId', uploadPart, 'partNumber'],

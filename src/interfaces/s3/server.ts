@@ -61,6 +61,7 @@ export async function openS3(
   }
   const exposed = await openExposed(handler, { address, what: 'S3', flag: '--s3', settings, clock, log })
 
+  // An unfinished upload exists on one member only, to which the others relay the requests about it.
   const serveRelayed = (channel: Channel): Promise<void> =>
     answerRelayed(channel, clock, (request, wire) =>
       answerAsHost(deps, request, wire, channel).catch((error: unknown) => {
@@ -112,25 +113,29 @@ async function answer(
   gone: AbortController,
 ): Promise<void> {
   const { served, uploads, addressing, cors, clock } = deps
-  const sent = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders, (host) =>
+  const sentRequest = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders, (host) =>
     addressing.bucketOf(host),
   )
 
-  if (sent.method === 'OPTIONS')
+  if (sentRequest.method === 'OPTIONS')
     return await served.run(gone, async (signal) =>
-      sendReply(response, await cors.preflight(incoming, sent, signal), signal),
+      sendReply(response, await cors.preflight(incoming, sentRequest, signal), signal),
     )
-  if (sent.headers.has('origin')) await served.run(gone, (signal) => cors.allow(response, sent, undefined, signal))
+  if (sentRequest.headers.has('origin'))
+    await served.run(gone, (signal) => cors.allow(response, sentRequest, undefined, signal))
 
-  const form = isForm(sent) ? new Form(sent, wire) : undefined
-  const { claim, request, content } = form ? await form.read() : { claim: claimOf(sent), request: sent, content: wire }
+  // A POST form becomes the equivalent PUT. `claim` is the key ID and signature, not yet verified.
+  const form = isForm(sentRequest) ? new Form(sentRequest, wire) : undefined
+  const { claim, request, content } = form
+    ? await form.read()
+    : { claim: claimOf(sentRequest), request: sentRequest, content: wire }
   const caller = await authenticate(deps, incoming, claim)
   deps.backlog.admit(response)
 
   using _revocation = deps.keys.onRevoked(caller.grant.id, () => response.destroy())
   await served.run(gone, async (signal) => {
-    await addressing.requireUnambiguous(sent, () => served.names(caller.grant, { signal }))
-    await cors.allow(response, sent, caller.grant, signal)
+    await addressing.requireUnambiguous(sentRequest, () => served.names(caller.grant, { signal }))
+    await cors.allow(response, sentRequest, caller.grant, signal)
     const call = new S3Call({ served, uploads, clock, wire: content, response, request, caller, signal })
     if (form) return await sendReply(response, await form.store(call, originOf(incoming)), signal)
 

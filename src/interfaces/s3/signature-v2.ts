@@ -1,4 +1,5 @@
-// AWS Signature Version 2, with which boto3 presigns URLs by default. It covers neither the body nor most query parameters.
+// AWS Signature Version 2, with which boto3 presigns URLs by default. It covers neither the body nor most query
+// parameters.
 import { createHmac } from 'node:crypto'
 import { sameText } from '../http/listen.ts'
 import { S3Error } from './errors.ts'
@@ -25,6 +26,7 @@ export function headerClaimV2(request: S3Request, authorization: string): Claim 
     keyId,
     region: undefined,
     checkTime: (nowMs) => requireRecent(signedMs, nowMs),
+    // With x-amz-date the time is signed among the `x-amz-` headers, and the line for the date stays empty.
     verify: (secret) => verify(request, amzDate === undefined ? date! : '', secret, signature),
   }
 }

@@ -1,4 +1,5 @@
-// AWS Signature Version 4, in the Authorization header or in a presigned URL, and the chain of signatures of a chunked body.
+// AWS Signature Version 4, in the Authorization header or in a presigned URL, and the chain of signatures of a chunked
+// body.
 import { createHmac, hash } from 'node:crypto'
 import { Lru } from '../../base/lru.ts'
 import { sameText } from '../http/listen.ts'
@@ -66,19 +67,20 @@ export function queryClaim(request: S3Request): Claim {
 
 function claimOf(
   request: S3Request,
-  malformed: 'AuthorizationHeaderMalformed' | 'AuthorizationQueryParametersError',
+  malformedCode: 'AuthorizationHeaderMalformed' | 'AuthorizationQueryParametersError',
   { credential = '', signedHeaders, signature, date = '', lifetimeMs }: Fields,
 ): Claim {
   const [, keyId, scope, day, region] = credentialPattern.exec(credential) ?? []
   const isComplete = keyId && scope && signedHeaders && signature
-  if (!isComplete) throw new S3Error(malformed, 'a credential for s3, the signed headers and a signature are required')
+  if (!isComplete)
+    throw new S3Error(malformedCode, 'a credential for s3, the signed headers and a signature are required')
 
   const signedMs = parseBasicDate(date)
   if (Number.isNaN(signedMs)) throw new S3Error('AccessDenied', 'a valid Date or x-amz-date is required')
-  if (day !== date.slice(0, 8)) throw new S3Error(malformed, 'the credential is for another day than the request')
+  if (day !== date.slice(0, 8)) throw new S3Error(malformedCode, 'the credential is for another day than the request')
 
-  const names = signedHeaders.split(';')
-  requireSigned(request, names)
+  const signedNames = signedHeaders.split(';')
+  requireSigned(request, signedNames)
 
   return {
     keyId,
@@ -90,7 +92,7 @@ function claimOf(
     },
     verify(secret) {
       const signer = new Signer(secret, date, scope)
-      const matches = (path: string): boolean => sameText(signer.signRequest(request, path, names), signature)
+      const matches = (path: string): boolean => sameText(signer.signRequest(request, path, signedNames), signature)
 
       // Clients differ in whether they sign the path as sent or in its canonical encoding. Both name the same key.
       const isValid = matches(request.rawPath) || matches(encodePath(decodeURIComponent(request.rawPath)))
@@ -104,10 +106,11 @@ function claimOf(
  * Throws unless `host` and the `x-amz-` headers, except the payload hash, are signed. Otherwise anyone with a presigned
  * upload URL could add `x-amz-copy-source` and read other objects.
  */
-function requireSigned({ sentHeaders }: S3Request, names: readonly string[]): void {
+function requireSigned({ sentHeaders }: S3Request, signedNames: readonly string[]): void {
   for (const name of ['host', ...sentHeaders.keys()]) {
     const mustBeSigned = name === 'host' || (name.startsWith('x-amz-') && name !== 'x-amz-content-sha256')
-    if (mustBeSigned && !names.includes(name)) throw new S3Error('AccessDenied', `the header ${name} must be signed`)
+    if (mustBeSigned && !signedNames.includes(name))
+      throw new S3Error('AccessDenied', `the header ${name} must be signed`)
   }
 }
 
@@ -122,6 +125,7 @@ export const basicDate = (atMs: number): string => new Date(atMs).toISOString().
 /** The inverse of `basicDate`. NaN if the text is not such a date. */
 function parseBasicDate(text: string): number {
   if (!/^\d{8}T\d{6}Z$/.test(text)) return Number.NaN
+  // Insert the separators: `20130524T000000Z` becomes `2013-05-24T00:00:00Z`.
   return Date.parse(text.replace(/(....)(..)(..T..)(..)/, '$1-$2-$3:$4:'))
 }
 
@@ -153,7 +157,11 @@ export class Signer {
     return createHmac('sha256', this.#key).update(text).digest('hex')
   }
 
-  signRequest({ method, query, headers, sentHeaders }: S3Request, path: string, names: readonly string[]): string {
+  signRequest(
+    { method, query, headers, sentHeaders }: S3Request,
+    path: string,
+    signedNames: readonly string[],
+  ): string {
     const parameters = [...query]
       .filter(([name]) => name !== 'X-Amz-Signature')
       .map((pair) => pair.map(encodeComponent))
@@ -163,9 +171,9 @@ export class Signer {
       method,
       path,
       parameters.map((pair) => pair.join('=')).join('&'),
-      ...names.map((name) => `${name}:${(sentHeaders.get(name) ?? '').replace(/[ \t]+/g, ' ')}`),
+      ...signedNames.map((name) => `${name}:${(sentHeaders.get(name) ?? '').replace(/[ \t]+/g, ' ')}`),
       '',
-      names.join(';'),
+      signedNames.join(';'),
       headers.get('x-amz-content-sha256') ?? 'UNSIGNED-PAYLOAD',
     ]
 

@@ -65,7 +65,7 @@ export function tagsIn(parent: Children, countMax?: number): Tags {
     if (name === undefined || value === undefined) throw malformedXml('every Tag needs a Key and a Value')
     return { name, value }
   })
-  return checked(tags, countMax)
+  return validatedAndSorted(tags, countMax)
 }
 
 export function requestedTags(headers: ReadonlyMap<string, string>): Tags | undefined {
@@ -73,10 +73,10 @@ export function requestedTags(headers: ReadonlyMap<string, string>): Tags | unde
   if (!header) return undefined
 
   const pairs = parseQuery(Buffer.from(header, 'latin1').toString())
-  return checked(Array.from(pairs, ([name, value]) => ({ name, value })))
+  return validatedAndSorted(Array.from(pairs, ([name, value]) => ({ name, value })))
 }
 
-function checked(tags: Tags, countMax: number = bucketLimits.tagsMax): Tags {
+function validatedAndSorted(tags: Tags, countMax: number = bucketLimits.tagsMax): Tags {
   if (tags.length > countMax) throw invalidTag(`at most ${countMax} tags are allowed`)
   if (new Set(tags.map(({ name }) => name)).size < tags.length) throw invalidTag('two tags have the same key')
 

@@ -63,8 +63,8 @@ export function requireLength({ headers }: S3Request): void {
 
 async function copyObject(call: S3Call): Promise<Reply> {
   const { request, served, signal } = call
-  const copiesMetadata = copies(request, 'metadata')
-  const copiesTags = copies(request, 'tagging')
+  const copiesMetadata = asksToCopy(request, 'metadata')
+  const copiesTags = asksToCopy(request, 'tagging')
   if (request.headers.has('x-amz-copy-source-range'))
     throw new S3Error('InvalidArgument', 'only the copy of a part can have a range')
   const algorithm = algorithmNamed(request.headers.get('x-amz-checksum-algorithm'))
@@ -75,14 +75,14 @@ async function copyObject(call: S3Call): Promise<Reply> {
   if (source.isTarget && changesNothing)
     throw new S3Error('InvalidRequest', 'an object can be copied onto itself only to replace its metadata')
 
-  const before = attributesOf(source.object)
-  const headers = copiesMetadata ? before.headers : headersToStore(request.headers)
+  const sourceAttributes = attributesOf(source.object)
+  const headers = copiesMetadata ? sourceAttributes.headers : headersToStore(request.headers)
   const tags = copiesTags ? source.object.tags : requestedTags(request.headers)
   const annotations = { tags, ...requestedLock(request.headers) }
 
   const pieces = served.read(source.bucket.folder, source.object.cid, { signal })
   using _ = call.keepAlive()
-  const content = new DigestedContent(pieces, algorithm ?? before.checksum?.algorithm)
+  const content = new DigestedContent(pieces, algorithm ?? sourceAttributes.checksum?.algorithm)
   const { object, attributes } = await storeObject(call, bucket, content, { headers, annotations })
 
   const result = { LastModified: dateOf(object.writtenMs).toISOString(), ETag: etagOf(attributes) }
@@ -92,7 +92,7 @@ async function copyObject(call: S3Call): Promise<Reply> {
   }
 }
 
-function copies({ headers }: S3Request, what: 'metadata' | 'tagging'): boolean {
+function asksToCopy({ headers }: S3Request, what: 'metadata' | 'tagging'): boolean {
   const directive = headers.get(`x-amz-${what}-directive`) ?? 'COPY'
   if (directive !== 'COPY' && directive !== 'REPLACE')
     throw new S3Error('InvalidArgument', `x-amz-${what}-directive must be COPY or REPLACE`)

@@ -1,4 +1,5 @@
-// One authenticated request: its path and body, the resources that it names, and the writing of its answer.
+// One authenticated request: its path and body, the resources that it names, and the writing of its answer. The first
+// name of a path is the folder, so `path.slice(1)` is the path within it.
 
 import { once } from 'node:events'
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
@@ -70,13 +71,17 @@ export class DavCall {
     const folder = await this.services.served.open(this.grant, folderOf(path), use, { signal: this.signal })
     if (folder.isPrivate) this.response.setHeader('cache-control', 'no-store')
 
+    // A write must not touch the ignore rules. A read must wait until the folder lists everything at this path.
     if (use === 'write') requireOutsideRules(path.slice(1))
     else await folder.completeness.require(this.signal, path.slice(1))
 
     return await resourceIn(folder, path.slice(1))
   }
 
-  /** Locates what a request deletes or moves. During a first scan, that would miss a part of a directory. */
+  /**
+   * Locates what a request deletes or moves. It also requires the path to be completely listed: during the folder's
+   * first scan, the request would otherwise miss a part of a directory.
+   */
   async locateToRemove(): Promise<Resource> {
     const { folder, names } = await this.locate('write')
     await folder.completeness.require(this.signal, names)

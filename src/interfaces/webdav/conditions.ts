@@ -52,6 +52,7 @@ function stateSince(
   const dateMs = Date.parse(date ?? '')
   if (!current || Number.isNaN(dateMs)) return undefined
 
+  // `modified` is the Last-Modified header, `fileTime` the file's own time, and `written` when it entered the folder.
   if (dateMs === Number(current.modified)) return 'same'
   // For a write, also accept `fileTime`: the client may have taken its date from a listing, which shows that time.
   if (!isRead && dateMs === Number(current.fileTime)) return 'same'
@@ -91,7 +92,7 @@ export function requireUnlocked(call: DavCall, resource: Resource, change: Chang
 
 async function ifHolds(call: DavCall, target: Resource): Promise<boolean> {
   for (const list of call.lists) {
-    const resource = list.url === undefined ? target : await tagged(call, list.url)
+    const resource = list.url === undefined ? target : await resourceAtUrl(call, list.url)
     const locks = resource ? call.services.locks.covering(placeOf(resource)) : []
     const tokens = locks.map(({ token }) => token)
     const etag = resource?.entry && etagOf(resource.entry)
@@ -106,7 +107,7 @@ async function ifHolds(call: DavCall, target: Resource): Promise<boolean> {
  * The resource that a URL in the If header names. Undefined if it is on another server, if its folder does not exist,
  * or if the access key may not read it. These cases look alike, so that nothing is revealed.
  */
-async function tagged(call: DavCall, url: string): Promise<Resource | undefined> {
+async function resourceAtUrl(call: DavCall, url: string): Promise<Resource | undefined> {
   const path = call.pathOf(url)
   try {
     return path && (await call.locate('read', path))

@@ -1,6 +1,6 @@
-// Stores the properties that clients set ("dead" in RFC 4918) in a table on this member only. A key has a fixed-size
-// hash of the folder's ID and of each path segment, so a subtree is one key range. A value is a JSON list of
-// `DeadProperty`. Callers must not change one folder's properties concurrently.
+// Stores the properties that clients set ("dead" in RFC 4918) in a table on this member only. A *place* is a folder's
+// ID followed by a path in it. Its key has a fixed-size hash of each of those segments, so a subtree is one key range.
+// A value is a JSON list of `DeadProperty`. Callers must not change one folder's properties concurrently.
 import { createHash } from 'node:crypto'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import type { XmlName } from '../http/xml.ts'
@@ -54,7 +54,7 @@ export class DeadProperties {
 
   /** Deletes the properties of a resource and of all below it. */
   async remove(place: Path): Promise<void> {
-    const write = this.#prepare(this.#deleting(place))
+    const write = this.#prepare(this.#deletionsBelow(place))
     await write()
   }
 
@@ -66,9 +66,9 @@ export class DeadProperties {
     const source = keyOf(from)
     const target = keyOf(to)
 
-    const rows = this.#deleting(to)
+    const rows = this.#deletionsBelow(to)
     if (how.removesSource) {
-      for (const key of this.#deleting(from).keys()) rows.set(key, undefined)
+      for (const key of this.#deletionsBelow(from).keys()) rows.set(key, undefined)
     }
     for (const [key, value] of this.#range(source)) {
       if (how.isDeep || key === source) rows.set(target + key.slice(source.length), value)
@@ -77,21 +77,22 @@ export class DeadProperties {
     return this.#prepare(rows)
   }
 
-  #deleting(place: Path): Rows {
+  #deletionsBelow(place: Path): Rows {
     return new Map(Array.from(this.#range(keyOf(place)), ([key]) => [key, undefined]))
   }
 
   #range(prefix: string, limit?: number): Iterable<[string, Uint8Array]> {
     if (prefix.length > keyCharactersMax) return []
+    // `~` sorts after every character of a key.
     return this.#table.range({ from: prefix, to: `${prefix}~`, ...(limit && { limit }) })
   }
 
   /** Checks the limits, and returns the function that writes the rows. All rows must belong to one folder. */
   #prepare(rows: Rows): () => Promise<void> {
-    const folder = rows.keys().next().value?.slice(0, levelCharacters)
-    if (folder === undefined) return async () => {}
+    const folderPrefix = rows.keys().next().value?.slice(0, levelCharacters)
+    if (folderPrefix === undefined) return async () => {}
 
-    const usedBytes = this.#usedBytesOf(folder)
+    const usedBytes = this.#usedBytesOf(folderPrefix)
     let addedBytes = 0
     const operations: TableOperation[] = []
     for (const [key, value] of rows) {
@@ -105,17 +106,17 @@ export class DeadProperties {
 
     return async () => {
       await this.#table.write(operations)
-      this.#usedBytes.set(folder, usedBytes + addedBytes)
+      this.#usedBytes.set(folderPrefix, usedBytes + addedBytes)
     }
   }
 
-  #usedBytesOf(folder: string): number {
-    const known = this.#usedBytes.get(folder)
-    if (known !== undefined) return known
+  #usedBytesOf(folderPrefix: string): number {
+    const cachedBytes = this.#usedBytes.get(folderPrefix)
+    if (cachedBytes !== undefined) return cachedBytes
 
     let usedBytes = 0
-    for (const [key, value] of this.#range(folder)) usedBytes += sizeOf(key, value)
-    this.#usedBytes.set(folder, usedBytes)
+    for (const [key, value] of this.#range(folderPrefix)) usedBytes += sizeOf(key, value)
+    this.#usedBytes.set(folderPrefix, usedBytes)
     return usedBytes
   }
 }

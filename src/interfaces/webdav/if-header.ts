@@ -1,4 +1,5 @@
-// Parses and evaluates the If header of RFC 4918, section 10.4. Pure.
+// Parses and evaluates the If header of RFC 4918, section 10.4. It is a series of lists such as
+// `<URL> (<LOCK_TOKEN> Not ["ETAG"])`, where the URL is optional. Pure.
 import { davLimits } from './limits.ts'
 import { Refusal } from './refusal.ts'
 

@@ -16,7 +16,11 @@ export async function lock(call: DavCall): Promise<void> {
   const info = await call.xml('lockinfo')
   if (!info) return await refresh(call)
 
-  const asked = { ...parseLockInfo(info), keyId: call.grant.id, isDeep: call.depth('0', 'infinity') === 'infinity' }
+  const lockRequest = {
+    ...parseLockInfo(info),
+    keyId: call.grant.id,
+    isDeep: call.depth('0', 'infinity') === 'infinity',
+  }
 
   // `change` waits for writes that have already passed their lock check, so none completes after the lock is granted.
   const { granted, isNew } = await call.change(async (resource) => {
@@ -26,7 +30,7 @@ export async function lock(call: DavCall): Promise<void> {
     if (!entry) requireUnlocked(call, resource, 'name')
 
     const href = hrefOf(call.path, entry?.item.type === 'folder')
-    const granted = locks.acquire({ ...asked, place: placeOf(resource), href }, secondsOf(call))
+    const granted = locks.acquire({ ...lockRequest, place: placeOf(resource), href }, secondsOf(call))
     try {
       if (!entry) await createEmpty(call, resource)
     } catch (error) {
@@ -50,12 +54,12 @@ export async function unlock(call: DavCall): Promise<void> {
   if (!token) throw new Refusal(400, 'the Lock-Token header is missing')
 
   const resource = await call.locate('write')
-  const held = locks.covering(placeOf(resource)).find((candidate) => candidate.token === token)
-  if (!held)
+  const heldLock = locks.covering(placeOf(resource)).find((candidate) => candidate.token === token)
+  if (!heldLock)
     throw new Refusal(409, 'there is no such lock here', { condition: element('D:lock-token-matches-request-uri') })
-  if (held.keyId !== call.grant.id) throw new Refusal(403, 'the lock was made with another access key')
+  if (heldLock.keyId !== call.grant.id) throw new Refusal(403, 'the lock was made with another access key')
 
-  locks.release(held)
+  locks.release(heldLock)
   call.end(204)
 }
 
@@ -66,14 +70,14 @@ async function refresh(call: DavCall): Promise<void> {
 
   const resource = await call.locate('write')
   await requireConditions(call, resource)
-  const held = locks
+  const heldLock = locks
     .covering(placeOf(resource))
     .find(({ token, keyId }) => tokens.has(token) && keyId === call.grant.id)
-  if (!held)
+  if (!heldLock)
     throw new Refusal(412, 'there is no such lock here', { condition: element('D:lock-token-matches-request-uri') })
 
-  locks.refresh(held, secondsOf(call))
-  sendLock(call, 200, held)
+  locks.refresh(heldLock, secondsOf(call))
+  sendLock(call, 200, heldLock)
 }
 
 function parseLockInfo(info: XmlElement): Pick<LockRequest, 'isExclusive' | 'owner'> {
@@ -100,6 +104,6 @@ async function createEmpty(call: DavCall, resource: Resource): Promise<void> {
   await store(call, resource, fileItem(call, resource, content))
 }
 
-function sendLock(call: DavCall, status: number, held: Lock): void {
-  sendXml(call.response, status, 'D:prop', element('D:lockdiscovery', call.services.locks.describe(held)))
+function sendLock(call: DavCall, status: number, heldLock: Lock): void {
+  sendXml(call.response, status, 'D:prop', element('D:lockdiscovery', call.services.locks.describe(heldLock)))
 }

@@ -1,5 +1,5 @@
 // WebDAV's write locks. They are held in memory, so they bind only the WebDAV clients of this member, and end when it
-// stops.
+// stops. A *place* is a folder's ID followed by a path in it. A *deep* lock also covers everything below its place.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { element, type Markup } from '../http/xml.ts'
@@ -23,7 +23,9 @@ export interface Lock extends LockRequest {
   untilMs: number
 }
 
-/** `content` changes a resource itself. `name` creates or removes it, which also changes its parent and all below it. */
+/**
+ * `content` changes a resource itself. `name` creates or removes it, which also changes its parent and all below it.
+ */
 export type Change = 'content' | 'name'
 
 export class DavLocks {
@@ -57,7 +59,7 @@ export class DavLocks {
 
     for (const affected of affectedPlaces) {
       const locks = this.covering(affected)
-      if (locks[0] && !locks.some(isHeld)) throw locked('lock-token-submitted', locks[0])
+      if (locks[0] && !locks.some(isHeld)) throw lockedRefusal('lock-token-submitted', locks[0])
     }
   }
 
@@ -67,7 +69,7 @@ export class DavLocks {
     const overlapping = this.covering(place)
     if (isDeep) overlapping.push(...this.#within(place))
     const conflicting = overlapping.find((lock) => isExclusive || lock.isExclusive)
-    if (conflicting) throw locked('no-conflicting-lock', conflicting)
+    if (conflicting) throw lockedRefusal('no-conflicting-lock', conflicting)
 
     const all = this.#within([])
     const ofPath = this.#byPlace.get(place.join('/')) ?? []
@@ -90,8 +92,8 @@ export class DavLocks {
 
   release(lock: Lock): void {
     const key = lock.place.join('/')
-    const left = this.#byPlace.get(key)?.filter((other) => other !== lock) ?? []
-    if (left.length > 0) this.#byPlace.set(key, left)
+    const remainingLocks = this.#byPlace.get(key)?.filter((other) => other !== lock) ?? []
+    if (remainingLocks.length > 0) this.#byPlace.set(key, remainingLocks)
     else this.#byPlace.delete(key)
   }
 
@@ -134,6 +136,7 @@ export class DavLocks {
 
   #uuid(): string {
     const hex = Buffer.from(this.#random.bytes(15)).toString('hex')
+    // Insert the dashes, and the digits for the version (4) and the variant (8).
     return hex.replace(/^(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-8$4-')
   }
 }
@@ -143,6 +146,6 @@ export function lockKind(isExclusive: boolean): Markup[] {
   return [element('D:lockscope', scope), element('D:locktype', element('D:write'))]
 }
 
-function locked(condition: string, { href }: Lock): Refusal {
+function lockedRefusal(condition: string, { href }: Lock): Refusal {
   return new Refusal(423, `${href} is locked`, { condition: element(`D:${condition}`, element('D:href', href)) })
 }

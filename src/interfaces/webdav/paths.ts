@@ -42,6 +42,7 @@ export function isOnServer(url: string, hosts: readonly (string | undefined)[]):
   return hosts.some((own) => own !== undefined && plainHost(own) === plainHost(host))
 }
 
+/** Drops the user information and the ports 80 and 443. */
 function plainHost(host: string): string {
   return host.toLowerCase().replace(/^.*@|:(80|443)$/g, '')
 }

@@ -1,4 +1,5 @@
-// The properties that the server computes, and the `response` element of a multi-status answer.
+// The properties that the server computes, and the `response` element of a multi-status answer. RFC 4918 calls these
+// properties *live*, and those that clients store *dead*.
 import { STATUS_CODES } from 'node:http'
 import { type Content, element, type Markup, serialize, type XmlName } from '../http/xml.ts'
 import { dav } from './call.ts'
@@ -26,7 +27,7 @@ export type Query = { kind: 'propname' } | { kind: 'allprop' | 'prop'; names: re
 const supportedLock = [true, false].map((isExclusive) => element('D:lockentry', lockKind(isExclusive)))
 
 /** The computed properties, by name in the DAV: namespace. Each returns undefined for a resource that lacks it. */
-const live = new Map<string, (resource: Described) => Content>([
+const liveProperties = new Map<string, (resource: Described) => Content>([
   ['resourcetype', ({ isCollection }) => (isCollection ? element('D:collection') : '')],
   ['displayname', ({ path }) => path.at(-1) ?? ''],
   ['getcontentlength', contentLengthOf],
@@ -52,7 +53,7 @@ export function isQuota({ namespace, name }: XmlName): boolean {
 }
 
 export function isProtected({ namespace, name }: XmlName): boolean {
-  return namespace === dav && live.has(name) && name !== 'displayname'
+  return namespace === dav && liveProperties.has(name) && name !== 'displayname'
 }
 
 /** Windows and rclone set a file's modification time through these properties. */
@@ -65,22 +66,24 @@ export function isSameName(a: XmlName, b: XmlName): boolean {
   return a.name === b.name && a.namespace === b.namespace
 }
 
-const usualNames = Array.from(live.keys(), (name) => ({ namespace: dav, name })).filter((name) => !isQuota(name))
+const usualNames = Array.from(liveProperties.keys(), (name) => ({ namespace: dav, name })).filter(
+  (name) => !isQuota(name),
+)
 
 export function responseTo(query: Query, resource: Described): Markup {
-  const asked = query.kind === 'propname' ? [] : query.names
-  const implied = query.kind === 'prop' ? [] : allNamesOf(resource)
+  const askedNames = query.kind === 'propname' ? [] : query.names
+  const impliedNames = query.kind === 'prop' ? [] : allNamesOf(resource)
   const found: Markup[] = []
   const missing: Markup[] = []
 
   // A property is reported as missing only if it was asked for by name.
-  for (const name of implied) {
-    if (hasName(asked, name)) continue
+  for (const name of impliedNames) {
+    if (hasName(askedNames, name)) continue
     const value = propertyOf(resource, name)
     if (value) found.push(query.kind === 'propname' ? emptyElement(name) : value)
   }
 
-  for (const name of asked) {
+  for (const name of askedNames) {
     const value = propertyOf(resource, name)
     if (value) found.push(value)
     else missing.push(emptyElement(name))
@@ -109,7 +112,7 @@ function propertyOf(resource: Described, { namespace, name }: XmlName): Markup |
   if (resource.entry && isModificationTime({ namespace, name }))
     return serialize({ namespace, name, attributes: [], children: [modifiedOf(resource.entry).toUTCString()] })
 
-  const value = namespace === dav ? live.get(name)?.(resource) : undefined
+  const value = namespace === dav ? liveProperties.get(name)?.(resource) : undefined
   return value === undefined ? undefined : element(`D:${name}`, value)
 }
 

@@ -82,12 +82,12 @@ async function* inRoot(call: DavCall, wantsQuota: boolean): AsyncGenerator<Descr
 async function* inFolder(call: DavCall, wantsQuota: boolean): AsyncGenerator<Described> {
   const { locks, properties, space } = call.services
   const resource = await call.locate('read')
-  const own = requireEntry(resource)
-  const isListed = listsEntries(call, own.item.type === 'folder')
+  const ownEntry = requireEntry(resource)
+  const isListed = listsEntries(call, ownEntry.item.type === 'folder')
   await requireConditions(call, resource)
 
   const availableBytes = wantsQuota ? await space.availableBytes(resource.folder) : undefined
-  const hasDead = properties.hasAny(placeOf(resource))
+  const hasStoredProperties = properties.hasAny(placeOf(resource))
   const describe = (below: Path, entry: Entry): Described => {
     const place = [...placeOf(resource), ...below]
     const isCollection = entry.item.type === 'folder'
@@ -97,15 +97,16 @@ async function* inFolder(call: DavCall, wantsQuota: boolean): AsyncGenerator<Des
       isCollection,
       entry,
       activeLocks: locks.covering(place).map((lock) => locks.describe(lock)),
-      dead: hasDead ? properties.get(place) : [],
+      dead: hasStoredProperties ? properties.get(place) : [],
       quota: hasQuota ? { availableBytes, usedBytes: entry.below?.bytes ?? 0 } : undefined,
     }
   }
 
-  yield describe([], own)
+  yield describe([], ownEntry)
   if (!isListed) return
 
-  for await (const child of entriesIn(resource.folder, own.below)) {
+  for await (const child of entriesIn(resource.folder, ownEntry.below)) {
+    // Hide symbolic links, and the marker objects with which S3 represents directories.
     const isHidden = child.item.type === 'link' || isMarkerIn(resource.names, child)
     if (!isHidden) yield describe([child.name], child)
   }

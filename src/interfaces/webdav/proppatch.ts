@@ -23,6 +23,7 @@ export async function proppatch(call: DavCall): Promise<void> {
     requireUnlocked(call, resource, 'content')
 
     const isRefused = instructions.some(problemOf)
+    // If one instruction is refused, the others get 424 (Failed Dependency).
     const status = isRefused ? 424 : await apply(call, resource, instructions)
 
     return [element('D:href', hrefOf(call.path, item.type === 'folder')), propstatsOf(instructions, status)]
@@ -69,18 +70,18 @@ async function apply(call: DavCall, resource: Resource, instructions: readonly I
   const { properties } = call.services
   const { item } = requireEntry(resource)
 
-  let dead = properties.get(placeOf(resource))
+  let storedProperties = properties.get(placeOf(resource))
   let mtimeMs: number | undefined
   for (const { property, isSet } of instructions) {
-    dead = dead.filter((stored) => !isSameName(stored, property))
+    storedProperties = storedProperties.filter((stored) => !isSameName(stored, property))
     if (!isSet) continue
 
     if (isModificationTime(property)) mtimeMs = timeOf(property)
-    else dead.push({ namespace: property.namespace, name: property.name, xml: serialize(property).xml })
+    else storedProperties.push({ namespace: property.namespace, name: property.name, xml: serialize(property).xml })
   }
 
   try {
-    await properties.set(placeOf(resource), dead)
+    await properties.set(placeOf(resource), storedProperties)
   } catch (error) {
     if (!(error instanceof Refusal)) throw error
     // If the request has only Windows properties, drop them and report success. Windows sets them on every file that it

@@ -1,4 +1,6 @@
-// The entries of a folder as WebDAV resources. Symbolic links are left out.
+// The entries of a folder as WebDAV resources. Symbolic links are left out. An entry has its `item` (a file or a
+// directory), the contents `below` it, and the writes (`entries`) that made it. A *row* is one stored name of a
+// directory; concurrent writes can make it show as several entries.
 
 import * as commands from '../../advice/commands.ts'
 import { platform } from '../../base/platform.ts'
@@ -25,7 +27,7 @@ export interface Resource {
 
 export const directoryItem = { type: 'folder', mode: 0o755 } as const
 /** The last moment that HTTP's dates can express. */
-const lastMs = Date.UTC(9999, 11, 31, 23, 59, 59)
+const lastHttpDateMs = Date.UTC(9999, 11, 31, 23, 59, 59)
 
 /** Resolves a path. Finder sends names in NFD, so both Unicode forms match an entry. New names use NFC. */
 export async function resourceIn(folder: OpenFolder, path: Path): Promise<Resource> {
@@ -53,13 +55,13 @@ export function placeOf({ folder, names }: Pick<Resource, 'folder' | 'names'>): 
 
 /** The entries of a directory in no particular order. Only those in a conflict are held in memory. */
 export async function* entriesIn(folder: OpenFolder, directory: Directory | undefined): AsyncGenerator<Shown> {
-  const entangled: NamedRow[] = []
+  const conflictRows: NamedRow[] = []
   for await (const rows of folder.state.nodes.groups(directory?.names)) {
-    entangled.push(...rows.filter((row) => isEntangled(...row)))
+    conflictRows.push(...rows.filter((row) => isEntangled(...row)))
     yield* shownIn(rows.filter((row) => !isEntangled(...row)))
   }
 
-  yield* shownIn(entangled.sort(([a], [b]) => (a < b ? -1 : 1)))
+  yield* shownIn(conflictRows.sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
 /** The ETag is a CID, so it is the same on every member. A directory's ETag changes whenever anything below it does. */
@@ -73,16 +75,16 @@ export function modifiedOf({ item, below, entries }: Entry): Date {
   return httpDate(Math.max(below?.latestMs ?? 0, ...entries.map(({ atMs }) => atMs)))
 }
 
-/** Rounds a time down to whole seconds, and caps it at `lastMs`. */
+/** Rounds a time down to whole seconds, and caps it at `lastHttpDateMs`. */
 export function httpDate(atMs: number): Date {
-  return new Date(Math.min(Math.floor(atMs / 1000) * 1000, lastMs))
+  return new Date(Math.min(Math.floor(atMs / 1000) * 1000, lastHttpDateMs))
 }
 
-/** Parses seconds since 1970, or an HTTP date, into milliseconds. Undefined if invalid or after `lastMs`. */
+/** Parses seconds since 1970, or an HTTP date, into milliseconds. Undefined if invalid or after `lastHttpDateMs`. */
 export function parseTime(text: string): number | undefined {
   const isSeconds = /^-?\d+(\.\d+)?$/.test(text)
   const atMs = isSeconds ? Math.round(Number(text) * 1000) : Date.parse(text)
-  return atMs <= lastMs ? fileTimeOf(atMs) : undefined
+  return atMs <= lastHttpDateMs ? fileTimeOf(atMs) : undefined
 }
 
 export function requireEntry({ entry }: Resource): Entry {
@@ -119,5 +121,6 @@ export async function remove(resource: Resource, signal: AbortSignal): Promise<v
   if (!isDirectory) puts.push({ names, item: undefined })
   if (puts.length > 0) await folder.state.put(puts, { signal })
 
+  // Restoring the path to nothing deletes the directory with all that is below it.
   if (isDirectory) await folder.state.restore(names, undefined, { signal })
 }

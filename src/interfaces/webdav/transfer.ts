@@ -1,5 +1,6 @@
-// COPY and MOVE. Within a folder only the map changes. Between folders the content is read and stored again, because the folders
-// may be encrypted differently, and a move deletes its source only after all of it has been copied.
+// COPY and MOVE. Within a folder only its tree of names changes. Between folders the content is read and stored again,
+// because the folders may be encrypted differently, and a move deletes its source only after all of it has been copied.
+// A `Put` changes one path of a folder, and one without an `item` deletes it. A *tag* identifies a version of an entry.
 import { Scope } from '../../base/scope.ts'
 import { limits } from '../../core/limits.ts'
 import type { Put } from '../../folders/map/put.ts'
@@ -33,7 +34,7 @@ interface Transfer {
 }
 
 /** An entry to transfer. */
-interface Found {
+interface TransferEntry {
   /** Relative to the source. */
   readonly path: Path
   readonly entry: Entry
@@ -57,9 +58,9 @@ export async function transfer(call: DavCall): Promise<void> {
     throw refusalOf(error).status === 404 ? new Refusal(409, 'the folder of the destination does not exist') : error
   })
 
-  const asked = { call, to, isMove, isDeep, overwrites: overwrite === 'T' }
+  const request = { call, to, isMove, isDeep, overwrites: overwrite === 'T' }
   const isSameFolder = source.folder.options.id === target.folder.options.id
-  const hasReplaced = isSameFolder ? await withinFolder(asked) : await betweenFolders(asked, source, target)
+  const hasReplaced = isSameFolder ? await withinFolder(request) : await betweenFolders(request, source, target)
   call.end(hasReplaced ? 204 : 201)
 }
 
@@ -68,8 +69,9 @@ function directoryDepth(call: DavCall, isMove: boolean): '0' | 'infinity' {
   return isMove ? call.depth('infinity') : call.depth('0', 'infinity')
 }
 
-function withinFolder(asked: Transfer): Promise<boolean> {
-  const { call, to, isMove, isDeep } = asked
+/** Returns whether an existing destination was replaced. */
+function withinFolder(request: Transfer): Promise<boolean> {
+  const { call, to, isMove, isDeep } = request
   const { locks, properties } = call.services
 
   return call.change(async (source) => {
@@ -78,12 +80,12 @@ function withinFolder(asked: Transfer): Promise<boolean> {
     if (isWithin(target.names, source.names) || isWithin(source.names, target.names))
       throw new Refusal(403, 'source and destination must not be the same, or contain each other')
 
-    const found = await plan(asked, source, target)
+    const entries = await checkAndList(request, source, target)
     const writeProperties = properties.prepareTransfer(placeOf(source), placeOf(target), {
       isDeep,
       removesSource: isMove,
     })
-    await clear(call, requireEntry(source), target)
+    await clearDestination(call, requireEntry(source), target)
 
     const paths = { from: source.names, to: target.names }
     let puts: Put[]
@@ -91,13 +93,14 @@ function withinFolder(asked: Transfer): Promise<boolean> {
       const move = await planMove(state.nodes, state.state.top, paths)
       puts = [...keepingParent(source), ...move.puts]
     } else if (isMove) {
+      // `from` marks the change as a rename, by naming the old path and version.
       const shown = await state.nodes.shownAt(state.state.top, source.names)
       const from = shown && { path: source.names.join('/'), tag: tagOf(shown) }
       const removal = { names: source.names, item: undefined }
       const arrival = { names: target.names, item: requireEntry(source).item, from }
       puts = [...keepingParent(source), removal, arrival]
     } else {
-      puts = found.map(({ path, entry }) => ({ names: [...target.names, ...path], item: entry.item }))
+      puts = entries.map(({ path, entry }) => ({ names: [...target.names, ...path], item: entry.item }))
     }
     await state.put(puts, { signal: call.signal })
 
@@ -107,21 +110,25 @@ function withinFolder(asked: Transfer): Promise<boolean> {
   })
 }
 
-async function betweenFolders(asked: Transfer, source: Resource, destination: Resource): Promise<boolean> {
-  const { call, to, isMove, isDeep } = asked
+/**
+ * Returns whether an existing destination was replaced. It works in batches: each stores its files' content, and then
+ * adds their entries in one change. Only the first batch replaces the destination.
+ */
+async function betweenFolders(request: Transfer, source: Resource, destination: Resource): Promise<boolean> {
+  const { call, to, isMove, isDeep } = request
   const { served, properties, space } = call.services
   const { signal } = call
 
-  const found = await plan(asked, source, destination)
-  if (isMove && found.some(({ entry }) => entry.item.type === 'link'))
+  const entries = await checkAndList(request, source, destination)
+  if (isMove && entries.some(({ entry }) => entry.item.type === 'link'))
     throw new Refusal(403, 'a directory with symbolic links cannot be moved to another folder')
-  requireRoom(totalBytes(found), await space.availableBytes(destination.folder))
+  requireRoom(totalBytes(entries), await space.availableBytes(destination.folder))
 
   let hasReplaced = false
-  for (let start = 0; start < found.length; start += davLimits.transferBatchItems) {
+  for (let start = 0; start < entries.length; start += davLimits.transferBatchItems) {
     await using leases = new Scope()
     const batch: { path: Path; item: Entry['item'] }[] = []
-    for (const { path, entry } of found.slice(start, start + davLimits.transferBatchItems)) {
+    for (const { path, entry } of entries.slice(start, start + davLimits.transferBatchItems)) {
       const { item } = entry
       if (item.type === 'folder') batch.push({ path, item })
       if (item.type !== 'file') continue
@@ -142,39 +149,39 @@ async function betweenFolders(asked: Transfer, source: Resource, destination: Re
         return await target.folder.state.put(creations, { signal })
       }
 
-      requireTarget(asked, target)
+      requireTarget(request, target)
       hasReplaced = target.entry !== undefined
       const writeProperties = properties.prepareTransfer(placeOf(source), placeOf(target), {
         isDeep,
         removesSource: false,
       })
 
-      await clear(call, requireEntry(source), target)
+      await clearDestination(call, requireEntry(source), target)
       await target.folder.state.put(puts, { signal })
       await writeProperties()
     }, to)
   }
 
-  if (isMove) await removeCopied(call, found)
+  if (isMove) await removeCopied(call, entries)
   return hasReplaced
 }
 
-function totalBytes(found: readonly Found[]): number {
+function totalBytes(entries: readonly TransferEntry[]): number {
   let sizeBytes = 0
-  for (const { entry } of found) {
+  for (const { entry } of entries) {
     if (entry.item.type === 'file') sizeBytes += entry.item.sizeBytes
   }
   return sizeBytes
 }
 
 /** Deletes the source of a move, except for entries that were changed or added during the copy. */
-function removeCopied(call: DavCall, found: readonly Found[]): Promise<void> {
+function removeCopied(call: DavCall, entries: readonly TransferEntry[]): Promise<void> {
   const { locks, properties } = call.services
   return call.change(async (source) => {
     requireUnlocked(call, source, 'name')
 
     const { state } = source.folder
-    const copiedTags = new Map(found.map(({ path, entry }) => [[...source.names, ...path].join('/'), tagOf(entry)]))
+    const copiedTags = new Map(entries.map(({ path, entry }) => [[...source.names, ...path].join('/'), tagOf(entry)]))
     const current = await state.nodes.shownAtAll(state.state.top, [...copiedTags.keys()])
     const unchanged = [...current].filter(([path, shown]) => tagOf(shown) === copiedTags.get(path))
 
@@ -189,31 +196,31 @@ function removeCopied(call: DavCall, found: readonly Found[]): Promise<void> {
 }
 
 /** Makes all checks, and lists what is transferred, with each directory before its entries. */
-async function plan(asked: Transfer, source: Resource, target: Resource): Promise<Found[]> {
-  const { call, isMove, isDeep } = asked
+async function checkAndList(request: Transfer, source: Resource, target: Resource): Promise<TransferEntry[]> {
+  const { call, isMove, isDeep } = request
   const top = requireEntry(source)
   if (isMove) requireBelowTop(source)
   await requireConditions(call, source)
   if (isMove) requireUnlocked(call, source, 'name')
-  requireTarget(asked, target)
+  requireTarget(request, target)
 
-  const found: Found[] = [{ path: [], entry: top }]
-  if (!isDeep) return found
+  const entries: TransferEntry[] = [{ path: [], entry: top }]
+  if (!isDeep) return entries
   if ((top.below?.items ?? 0) > davLimits.transferItemsMax)
     throw new Refusal(507, `at most ${davLimits.transferItemsMax} entries can be copied or moved in one request`)
 
   // The loop also visits the entries that it adds.
-  for (const { path, entry } of found) {
+  for (const { path, entry } of entries) {
     if (target.names.length + path.length >= limits.pathDepthMax)
       throw new Refusal(403, `a path has at most ${limits.pathDepthMax} levels`)
     if (!entry.below) continue
 
     for await (const child of entriesIn(source.folder, entry.below)) {
-      found.push({ path: [...path, child.name], entry: child })
+      entries.push({ path: [...path, child.name], entry: child })
     }
   }
 
-  return found
+  return entries
 }
 
 function requireTarget({ call, overwrites }: Transfer, target: Resource): void {
@@ -227,7 +234,7 @@ function requireTarget({ call, overwrites }: Transfer, target: Resource): void {
  * Deletes an existing destination. Does nothing if both the source and the destination are files: the caller then
  * overwrites the destination in one change, so that readers never find it missing.
  */
-async function clear(call: DavCall, source: Entry, target: Resource): Promise<void> {
+async function clearDestination(call: DavCall, source: Entry, target: Resource): Promise<void> {
   const replacesFile = source.item.type === 'file' && target.entry?.item.type === 'file'
   if (!target.entry || replacesFile) return
 

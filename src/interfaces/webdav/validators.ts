@@ -27,12 +27,12 @@ export function lastModifiedAfter(writes: readonly Write[]): Date {
   let dateMs = 0
   let latestMs = Number.NEGATIVE_INFINITY
   // The latest date that earlier, different content has had.
-  let takenMs = Number.NEGATIVE_INFINITY
+  let earlierContentMs = Number.NEGATIVE_INFINITY
 
   for (const [index, { content, mtimeMs, atMs }] of writes.entries()) {
-    if (content !== writes[index - 1]?.content) takenMs = latestMs
+    if (content !== writes[index - 1]?.content) earlierContentMs = latestMs
     dateMs = Number(httpDate(mtimeMs))
-    if (dateMs <= takenMs) dateMs = Number(httpDate(Math.max(atMs, takenMs + 1_000)))
+    if (dateMs <= earlierContentMs) dateMs = Number(httpDate(Math.max(atMs, earlierContentMs + 1_000)))
     latestMs = Math.max(latestMs, dateMs)
   }
 

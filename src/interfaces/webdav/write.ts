@@ -30,17 +30,19 @@ export async function put(call: DavCall): Promise<void> {
   const mtimeMs = givenTime === undefined ? undefined : parseTime(givenTime)
   if (givenTime !== undefined && mtimeMs === undefined) throw new Refusal(400, 'X-OC-Mtime must be seconds since 1970')
 
-  const before = await call.locate('write')
-  await requireWritable(call, before)
-  const availableBytes = await space.availableBytes(before.folder)
+  const resourceAtStart = await call.locate('write')
+  await requireWritable(call, resourceAtStart)
+  const availableBytes = await space.availableBytes(resourceAtStart.folder)
   const announcedBytes = Number(call.header('content-length') ?? call.header('x-expected-entity-length') ?? 0)
   requireRoom(announcedBytes, availableBytes)
 
-  await using content = await served.ingest(before.folder, checkedBody(call, availableBytes), { signal: call.signal })
+  await using content = await served.ingest(resourceAtStart.folder, checkedBody(call, availableBytes), {
+    signal: call.signal,
+  })
   const isNew = await call.change(async (resource) => {
     // Check again, because conditions and locks may have changed during the upload.
     await requireWritable(call, resource)
-    if (resource.folder.options.id !== before.folder.options.id)
+    if (resource.folder.options.id !== resourceAtStart.folder.options.id)
       throw new Refusal(409, 'another folder took this name during the upload; the file was not saved')
 
     await store(call, resource, fileItem(call, resource, content, mtimeMs))
@@ -101,11 +103,11 @@ function checksumOf(call: DavCall): { algorithm: string; digest: Buffer } | unde
 export async function mkcol(call: DavCall): Promise<void> {
   for await (const _ of call.body()) throw new Refusal(415, 'MKCOL takes no body')
 
-  const exists = new Refusal(405, 'the file or directory exists already', { headers: { allow } })
-  if (call.path.length === 0) throw exists
+  const existsRefusal = new Refusal(405, 'the file or directory exists already', { headers: { allow } })
+  if (call.path.length === 0) throw existsRefusal
 
   await call.change(async (resource) => {
-    if (resource.entry) throw exists
+    if (resource.entry) throw existsRefusal
     requireCreatable(resource)
     await requireConditions(call, resource)
     requireUnlocked(call, resource, 'name')
@@ -122,6 +124,7 @@ export async function erase(call: DavCall): Promise<void> {
   await call.change(async (resource) => {
     requireBelowTop(resource)
     const isDirectory = requireEntry(resource).item.type === 'folder'
+    // This throws for any other depth.
     if (isDirectory) call.depth('infinity')
     await requireConditions(call, resource)
     requireUnlocked(call, resource, 'name')
