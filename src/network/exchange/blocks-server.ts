@@ -1,6 +1,9 @@
 // Serves the block protocol on one stream, answering requests in order. Blocks are read ahead of the socket as far as
 // the memory budget allows, and small answers are combined into one write. If a peer does not read its answers, its
 // requests are no longer read, and the stream eventually times out.
+//
+// When several peers fetch the same blocks (a "crowd"), the server may answer with a "referral" instead of the block.
+// It names a "helper": another peer that has asked for that block earlier.
 
 import type { CID } from 'multiformats/cid'
 import { abortable } from '../../base/abort.ts'
@@ -47,9 +50,10 @@ export interface ServingDeps {
   prepare?: (cids: readonly CID[]) => Promise<void>
   /** Returns undefined while this client takes no part in crowds. */
   referrer?: () => Referrer | undefined
-  /** Given on a stream of the crowd protocol. */
+  /** Blocks that this peer is receiving or has just received. Given only on a stream of the crowd protocol. */
   recent?: PassingBlocks
   clock: Clock
+  /** Limits the memory that each peer's requests and answers may hold. */
   held: MemoryBudgets
   upload: Pick<Throttle, 'bytesPerSecond'>
   /** Called with the size of every block that is sent. */
@@ -83,7 +87,7 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
 
     for (const cid of cids) {
       await answers.reserve()
-      await answers.add(0, head(sizeFor(deps, cid)))
+      await answers.add(0, sizePrefix(sizeFor(deps, cid)))
     }
   }
 
@@ -107,9 +111,10 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
 
 interface Stream {
   readonly answers: Answers
+  /** Reads blocks into buffers that are given back once they are sent. */
   readonly loans: Loans
   readonly gone: AbortSignal
-  /** Whether any shared request has been large. */
+  /** Whether any `share` request on this stream has been large. */
   isBulk: boolean
   /** The earliest time for the next `waitingSign`. */
   signDueMs: number
@@ -136,37 +141,42 @@ function isBulkRequest(cids: CID[], deps: ServingDeps): boolean {
   return sizeBytes >= crowdLimits.bulk.bytes
 }
 
+/**
+ * Answers each CID in order, with a referral, the block, or the news that it is missing. Up to `concurrentReads` blocks
+ * are read ahead. To keep the order, they are all sent before any answer that bypasses that queue.
+ */
 async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream, referrer?: Referrer): Promise<void> {
   const { upload, onSent } = deps
   const { answers, loans } = stream
-  const ahead: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
-  let checks = 0
+  const readsAhead: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
+  let checkedCount = 0
 
-  const read = (cid: CID, size: number | undefined) => {
+  const startRead = (cid: CID, size: number | undefined) => {
     // A block that cannot be read, for any reason, is reported as missing.
     const bytes = size === undefined ? Promise.resolve(undefined) : loans.read(cid, size).catch(missingBlock)
-    ahead.push({ size, bytes })
+    readsAhead.push({ size, bytes })
 
-    const isChecked = size !== undefined && size <= limits.inlineBytesMax && checks < exchangeLimits.checkedBlocksMax
+    const isChecked =
+      size !== undefined && size <= limits.inlineBytesMax && checkedCount < exchangeLimits.checkedBlocksMax
     if (!isChecked) return
 
-    checks++
+    checkedCount++
     // The store itself records and reports the damage that this read finds.
     void detectCorruption(deps, cid, bytes).catch(() => {})
   }
 
   const sendFirst = async () => {
-    const { size, bytes: reading } = ahead.shift()!
+    const { size, bytes: reading } = readsAhead.shift()!
     const bytes = await reading
 
     // Read the length first: a copy is freed once it is sent, which leaves it empty.
     const sentBytes = bytes?.byteLength
-    await answers.add(size, head(sentBytes), bytes)
+    await answers.add(size, sizePrefix(sentBytes), bytes)
     if (sentBytes !== undefined) onSent(sentBytes)
   }
 
   const sendAll = async (): Promise<void> => {
-    while (ahead.length > 0) await sendFirst()
+    while (readsAhead.length > 0) await sendFirst()
   }
 
   for (const cid of cids) {
@@ -177,8 +187,8 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream
       await waitFor(arrival, stream, deps)
     }
 
-    const received = recent?.get(cid)
-    const size = received?.byteLength ?? sizeFor(deps, cid)
+    const recentBytes = recent?.get(cid)
+    const size = recentBytes?.byteLength ?? sizeFor(deps, cid)
     const referral = size && size >= crowdLimits.blockBytesMin ? referrer?.refer(cid, size) : undefined
     if (referral) {
       await sendAll()
@@ -187,21 +197,24 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream
       continue
     }
 
-    // The waits below may outlast the block's time in memory.
-    const copy = received && loans.copy(received)
+    // Copy a recent block now, because it may be evicted from memory during the waits below.
+    const copy = recentBytes && loans.copy(recentBytes)
+    recent?.passedOn(cid)
 
-    if (ahead.length === concurrentReads) await sendFirst()
+    if (readsAhead.length === concurrentReads) await sendFirst()
 
+    // Reserve memory for the block. If there is none, send earlier blocks to free some.
     let hasRoom = answers.tryReserve(size)
-    while (!hasRoom && ahead.length > 0) {
+    while (!hasRoom && readsAhead.length > 0) {
       await sendFirst()
       hasRoom = answers.tryReserve(size)
     }
     if (!hasRoom) await answers.reserve(size)
 
-    if (copy) ahead.push({ size, bytes: Promise.resolve(copy) })
-    else read(cid, size)
+    if (copy) readsAhead.push({ size, bytes: Promise.resolve(copy) })
+    else startRead(cid, size)
 
+    // Under a low upload limit, do not read ahead: the blocks would hold memory for too long.
     if (upload.bytesPerSecond >= exchangeLimits.readAheadBytesPerSecondMin) continue
     await sendAll()
     await answers.taken()
@@ -247,7 +260,7 @@ function sizeFor({ store, mayGet }: ServingDeps, cid: CID): number | undefined {
   return mayGet?.(cid) === false ? undefined : store.sizeOf(cid)
 }
 
-function head(sizeBytes: number | undefined): Uint8Array {
+function sizePrefix(sizeBytes: number | undefined): Uint8Array {
   return varintBytes(sizeBytes === undefined ? 0 : sizeBytes + 1)
 }
 
@@ -258,7 +271,7 @@ class Answers {
   readonly #loans: Loans
   #pieces: Uint8Array[] = []
   #bytes = 0
-  #reserved = 0
+  #reservedBytes = 0
   /** The last write. It resolves when the client has accepted the data. */
   #writing = Promise.resolve()
 
@@ -294,7 +307,7 @@ class Answers {
 
   /** Buffers an answer. Memory for `blockBytes` must have been reserved. */
   async add(blockBytes: number | undefined, ...pieces: (Uint8Array | undefined)[]): Promise<void> {
-    this.#reserved += (blockBytes ?? 0) + answerBytes
+    this.#reservedBytes += (blockBytes ?? 0) + answerBytes
     for (const piece of pieces) {
       if (!piece) continue
       this.#pieces.push(piece)
@@ -307,25 +320,25 @@ class Answers {
   async flush(): Promise<void> {
     if (this.#pieces.length === 0) return
 
-    const pieces = gathered(this.#pieces)
-    const reserved = this.#reserved
+    const pieces = joinSmallPieces(this.#pieces)
+    const reservedBytes = this.#reservedBytes
     this.#pieces = []
     this.#bytes = 0
-    this.#reserved = 0
+    this.#reservedBytes = 0
 
-    const before = this.#writing
+    const previousWrite = this.#writing
     this.#writing = this.#channel.write(pieces).then(() => {
-      this.#share.giveBack(reserved)
+      this.#share.giveBack(reservedBytes)
       this.#loans.sent(pieces)
     })
     // Avoids an unhandled rejection. The next `flush`, `end` or `taken` reports the failure.
     this.#writing.catch(handledElsewhere)
-    await before
+    await previousWrite
   }
 }
 
 /** Concatenates consecutive small pieces, because a stream has an overhead per piece. */
-function gathered(pieces: Uint8Array[]): Uint8Array[] {
+function joinSmallPieces(pieces: Uint8Array[]): Uint8Array[] {
   const result: Uint8Array[] = []
   let run: Uint8Array[] = []
 

@@ -4,9 +4,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { crowdProtocol, encodeQuestion, tagOf } from '../../../src/network/exchange/blocks-protocol.ts'
+import { serveBlocks } from '../../../src/network/exchange/blocks-server.ts'
 import { crowdLimits, crowdTimes } from '../../../src/network/exchange/crowd/limits.ts'
 import { PassingBlocks } from '../../../src/network/exchange/crowd/passing-blocks.ts'
 import { Referrals } from '../../../src/network/exchange/crowd/referrals.ts'
+import { newMemoryBudgets } from '../../../src/network/exchange/memory-budgets.ts'
 import { dagOf } from './dags.ts'
 import { assertHas, World } from './world.ts'
 
@@ -44,11 +46,52 @@ test('a received block is passed on only for a while', () => {
   let nowMs = 0
   const passing = new PassingBlocks({ monotonicMs: () => nowMs })
   const [{ cid, bytes }] = dagOf({ leaves: 1 }).leaves
-  passing.settle(cid, bytes)
+  passing.settle(cid, bytes, 1)
   assert.deepEqual(passing.get(cid), new Uint8Array(bytes))
 
   nowMs += crowdTimes.lingerMs
   assert.equal(passing.get(cid), undefined)
+})
+
+test('a received block is kept only while another fetcher may ask for it', () => {
+  const passing = new PassingBlocks({ monotonicMs: () => 0 })
+  const [wanted, unwanted] = dagOf({ leaves: 2, leafBytes: 64 * 1024 }).leaves
+  passing.settle(wanted.cid, wanted.bytes, 2)
+  passing.settle(unwanted.cid, unwanted.bytes, 0)
+  assert.equal(passing.get(unwanted.cid), undefined)
+
+  passing.passedOn(wanted.cid)
+  const kept = passing.get(wanted.cid)
+  assert.deepEqual(kept, new Uint8Array(wanted.bytes))
+
+  passing.passedOn(wanted.cid)
+  assert.equal(passing.get(wanted.cid), undefined)
+  assert.equal(kept.byteLength, 0, 'its memory is freed')
+})
+
+test('a block from memory is sent whole and counted, although its copy is freed as soon as it is written', async () => {
+  const clock = { monotonicMs: () => 0, timer: () => () => {} }
+  const [{ cid, bytes }] = dagOf({ leaves: 1, leafBytes: 512 * 1024 }).leaves
+  const recent = new PassingBlocks(clock)
+  recent.settle(cid, bytes, 1)
+
+  const questions = [[encodeQuestion('want', [cid])]]
+  const written = []
+  const channel = {
+    peer: 'fetcher',
+    copies: true,
+    gone: new AbortController().signal,
+    read: async () => questions.shift(),
+    write: async (pieces) => void written.push(Buffer.concat(pieces)),
+    close: async () => {},
+  }
+
+  const counted = []
+  const onSent = (sizeBytes) => counted.push(sizeBytes)
+  await serveBlocks(channel, { recent, clock, held: newMemoryBudgets(), upload: { bytesPerSecond: 1e9 }, onSent })
+
+  assert.deepEqual(counted, [bytes.byteLength])
+  assert.deepEqual(Buffer.concat(written).subarray(-bytes.byteLength), Buffer.from(bytes))
 })
 
 async function twoFetchers(world, { areConnected = true, options = {} } = {}) {

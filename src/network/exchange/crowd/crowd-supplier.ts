@@ -1,5 +1,9 @@
-// The fetcher's part in a crowd. To the fetch, a seeder and the helpers that it names are one supplier, so its windows,
-// rate limits and timeouts cover them all. What a helper does not deliver is requested from the seeder again.
+// The fetcher's part in a crowd, which is the peers that fetch the same blocks from one peer, the "seeder". The seeder
+// may answer a `share` request with a "referral" to another fetcher, the "helper", which it names by a short "tag".
+// A `want` request is always answered by the seeder itself.
+//
+// To the fetch, a seeder and its helpers are one supplier, so its windows, rate limits and timeouts cover them all.
+// What a helper does not deliver is requested from the seeder again.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -32,6 +36,9 @@ interface Request {
   readonly cid: CID
   /** Whether other fetchers may be referred to this peer for the block. */
   readonly isShared: boolean
+  /** How many other fetchers might ask this peer for the block. */
+  readonly otherFetchers: number
+  /** How often this request has been referred. */
   referrals: number
 }
 
@@ -44,18 +51,21 @@ export class CrowdSupplier implements Supplier {
   readonly #events: SupplierEvents
   readonly #seeder: Seeder
   readonly #speed: Speed
+  /** Decides when helpers are too slow compared with the seeder. */
   readonly #patience: Patience
   /** The requests that the seeder has not answered, in order. */
-  readonly #direct: Request[] = []
+  readonly #seederRequests: Request[] = []
   /** The requests that helpers owe, oldest first. */
-  readonly #referred = new Map<Request, Referral>()
+  readonly #helperRequests = new Map<Request, Referral>()
+  /** The open streams to helpers, by tag. */
   readonly #helpers = new Map<number, ReferredStream<Request>>()
   /** Ends the running measurement of the seeder. */
   #measuring: AbortController | undefined
   /** When the seeder could begin with its next block. */
   #busySinceMs = 0
-  #company = { hasAny: false, untilMs: Number.NEGATIVE_INFINITY }
-  #askedBlocks = 0
+  /** The number of peers to which the seeder could refer, and until when that number is reused. */
+  #helperAvailability = { count: 0, untilMs: Number.NEGATIVE_INFINITY }
+  #askedBlockCount = 0
   #isClosed = false
   #cancelCheck: (() => void) | undefined
 
@@ -77,11 +87,12 @@ export class CrowdSupplier implements Supplier {
     if (this.#isClosed) return
 
     // Most fetches are for one small block, and need no crowd.
-    this.#askedBlocks += cids.length
-    const isShared = this.#askedBlocks > 1 && this.#acceptsReferrals()
+    this.#askedBlockCount += cids.length
+    const isShared = this.#askedBlockCount > 1 && this.#acceptsReferrals()
     if (isShared) for (const cid of cids) this.#deps.crowd.recent.expect(cid)
 
-    const requests = cids.map((cid) => ({ cid, isShared, referrals: 0 }))
+    const otherFetchers = this.#helperAvailability.count
+    const requests = cids.map((cid) => ({ cid, isShared, otherFetchers, referrals: 0 }))
     this.#askSeeder(requests, isShared ? 'share' : 'want')
   }
 
@@ -93,7 +104,8 @@ export class CrowdSupplier implements Supplier {
     this.#isClosed = true
     this.#cancelCheck?.()
     this.#measuring?.abort()
-    for (const request of [...this.#direct, ...this.#referred.keys()]) this.#settle(request, undefined)
+    for (const request of [...this.#seederRequests, ...this.#helperRequests.keys()])
+      this.#finishRequest(request, undefined)
 
     for (const helper of this.#helpers.values()) helper.close()
     this.#seeder.close()
@@ -103,16 +115,16 @@ export class CrowdSupplier implements Supplier {
     if (this.#speed.bytesPerSecond >= crowdLimits.fastBytesPerSecond) return false
 
     const nowMs = this.#deps.clock.monotonicMs()
-    if (nowMs >= this.#company.untilMs)
-      this.#company = { hasAny: this.#deps.helpersFor(this.peer).length > 0, untilMs: nowMs + reviewMs }
-    return this.#company.hasAny
+    if (nowMs >= this.#helperAvailability.untilMs)
+      this.#helperAvailability = { count: this.#deps.helpersFor(this.peer).length, untilMs: nowMs + reviewMs }
+    return this.#helperAvailability.count > 0
   }
 
   #askSeeder(requests: Request[], question: 'want' | 'share'): void {
-    if (this.#direct.length === 0) this.#busySinceMs = this.#deps.clock.monotonicMs()
+    if (this.#seederRequests.length === 0) this.#busySinceMs = this.#deps.clock.monotonicMs()
 
-    for (const request of requests) this.#referred.delete(request)
-    this.#direct.push(...requests)
+    for (const request of requests) this.#helperRequests.delete(request)
+    this.#seederRequests.push(...requests)
     this.#seeder.ask(
       requests.map(({ cid }) => cid),
       question,
@@ -129,10 +141,10 @@ export class CrowdSupplier implements Supplier {
   }
 
   #onAnswer(bytes: Uint8Array | undefined, memory: LentMemory | undefined): Promise<void> | void {
-    const request = this.#direct.shift()!
+    const request = this.#seederRequests.shift()!
 
-    // A lone small block shows the latency instead of the speed.
-    const isSample = bytes && (this.#direct.length > 0 || bytes.byteLength >= crowdLimits.sampleBytes.least)
+    // A lone small block would measure the latency instead of the speed.
+    const isSample = bytes && (this.#seederRequests.length > 0 || bytes.byteLength >= crowdLimits.sampleBytes.least)
     const nowMs = this.#deps.clock.monotonicMs()
     if (isSample) this.#speed.add(bytes.byteLength, nowMs - this.#busySinceMs)
     this.#busySinceMs = nowMs
@@ -148,43 +160,47 @@ export class CrowdSupplier implements Supplier {
   ): Promise<void> | void {
     if (bytes) this.#patience.received(bytes.byteLength, { isFromSeeder: !helped })
 
-    this.#settle(request, bytes)
+    this.#finishRequest(request, bytes, helped)
     return this.#events.onAnswer(request.cid, bytes, memory, helped)
   }
 
-  #settle(request: Request, bytes: Uint8Array | undefined): void {
+  /** Wakes the peers that wait for this one to pass the block on, and keeps the block in memory for them. */
+  #finishRequest(request: Request, bytes: Uint8Array | undefined, helped?: Helped): void {
     if (!request.isShared) return
 
-    this.#referred.delete(request)
-    this.#deps.crowd.recent.settle(request.cid, bytes)
+    // The helper that sent the block will not ask for it.
+    const takers = helped ? request.otherFetchers - 1 : request.otherFetchers
+
+    this.#helperRequests.delete(request)
+    this.#deps.crowd.recent.settle(request.cid, bytes, takers)
     if (bytes) this.#deps.crowd.noteUse(bytes.byteLength)
   }
 
   #onReferrals(referrals: Referral[]): void {
-    const unusable = new Set<number>()
-    const again: Request[] = []
+    const unusableTags = new Set<number>()
+    const requestsToRepeat: Request[] = []
     for (const referral of referrals) {
-      const request = this.#direct.shift()!
+      const request = this.#seederRequests.shift()!
       request.referrals++
 
-      const helper = unusable.has(referral.tag) ? undefined : this.#helper(referral.tag)
+      const helper = unusableTags.has(referral.tag) ? undefined : this.#streamToHelper(referral.tag)
       if (helper) {
         helper.add(request, referral.sizeBytes)
-        this.#referred.set(request, referral)
+        this.#helperRequests.set(request, referral)
       } else {
-        unusable.add(referral.tag)
-        again.push(request)
+        unusableTags.add(referral.tag)
+        requestsToRepeat.push(request)
       }
     }
 
     for (const helper of this.#helpers.values()) helper.send()
-    for (const tag of unusable) this.#seeder.refuse(this.#deps.crowd.refuse(tag, { isSlow: false }))
-    this.#askAgain(again)
+    for (const tag of unusableTags) this.#seeder.refuse(this.#deps.crowd.refuse(tag, { isSlow: false }))
+    this.#askAgain(requestsToRepeat)
     this.#checkSoon()
   }
 
   /** Undefined if the helper is refused, or is none of the peers that this one may ask. */
-  #helper(tag: number): ReferredStream<Request> | undefined {
+  #streamToHelper(tag: number): ReferredStream<Request> | undefined {
     const { crowd, helpersFor, open } = this.#deps
     if (crowd.refusalOf(tag)) return undefined
     if (this.#helpers.has(tag)) return this.#helpers.get(tag)
@@ -197,13 +213,13 @@ export class CrowdSupplier implements Supplier {
       onMissing: (request) => this.#askSeeder([request], 'want'),
       onBytes: (bytes) => this.#events.onBytes?.(bytes),
       lend: (cid, sizeBytes) => this.#events.lend?.(cid, sizeBytes),
-      onGone: (reason) => this.#refuse(tag, sentenceOf(reason)),
+      onGone: (reason) => this.#refuseHelper(tag, sentenceOf(reason)),
     })
     this.#helpers.set(tag, helper)
     return helper
   }
 
-  #refuse(tag: number, reason: string): void {
+  #refuseHelper(tag: number, reason: string): void {
     const helper = this.#helpers.get(tag)!
     this.#helpers.delete(tag)
     helper.close()
@@ -215,7 +231,7 @@ export class CrowdSupplier implements Supplier {
   }
 
   #checkSoon(): void {
-    if (this.#referred.size === 0 || this.#isClosed) return
+    if (this.#helperRequests.size === 0 || this.#isClosed) return
 
     this.#cancelCheck ??= this.#deps.clock.timer(crowdTimes.checkMs, () => {
       this.#cancelCheck = undefined
@@ -224,25 +240,29 @@ export class CrowdSupplier implements Supplier {
     })
   }
 
+  /**
+   * Checks whether the helpers keep up. If not, measures the seeder or refuses the helper that owes the oldest block.
+   */
   #check(): void {
     for (const helper of this.#helpers.values()) helper.check()
 
-    const [oldest] = this.#referred.values()
+    const [oldestReferral] = this.#helperRequests.values()
     // While the seeder is sending to this peer, asking it for more would gain nothing.
     const isSeederBusy =
-      this.#direct.length > 0 && this.#deps.clock.monotonicMs() - this.#busySinceMs > crowdTimes.checkMs
-    if (!oldest || this.#measuring || isSeederBusy) return
+      this.#seederRequests.length > 0 && this.#deps.clock.monotonicMs() - this.#busySinceMs > crowdTimes.checkMs
+    if (!oldestReferral || this.#measuring || isSeederBusy) return
 
-    const { isWaiting } = this.#helpers.get(oldest.tag)!
-    const owedBytes = this.#referred.values().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-    const verdict = this.#patience.check(oldest, { isWaiting, owedBytes })
+    const { isWaiting } = this.#helpers.get(oldestReferral.tag)!
+    const owedBytes = this.#helperRequests.values().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    const verdict = this.#patience.check(oldestReferral, { isWaiting, owedBytes })
     if (verdict === 'measure') void this.#measure()
     if (verdict !== 'refuse') return
 
-    // If the seeder sends a whole window faster than another helper could be judged, none is tried for the moment.
-    if (this.#speed.msFor(exchangeLimits.fetchWindowBytes) < crowdTimes.slackMs)
-      this.#company = { hasAny: false, untilMs: this.#deps.clock.monotonicMs() + crowdTimes.silentMs }
-    this.#refuse(oldest.tag, 'it is slower than the seeder')
+    // If the seeder can send a whole window in less time than it takes to judge another helper, pause the referrals.
+    const isSeederFast = this.#speed.msFor(exchangeLimits.fetchWindowBytes) < crowdTimes.slackMs
+    if (isSeederFast)
+      this.#helperAvailability = { count: 0, untilMs: this.#deps.clock.monotonicMs() + crowdTimes.silentMs }
+    this.#refuseHelper(oldestReferral.tag, 'it is slower than the seeder')
   }
 
   async #measure(): Promise<void> {

@@ -1,6 +1,7 @@
-// What a helper can pass on besides its stored blocks: the blocks that it is receiving, and those that it has just
-// received. These reach the store late or never, for example in a lean or private folder. Like stored blocks, they are
-// verified by the peer that receives them.
+// A "helper" is a peer that passes blocks on to others that fetch the same content. Besides its stored blocks, it can
+// pass on those tracked here: the blocks that it is receiving, and those that it has just received. These reach the
+// store late or never, for example in a lean or private folder. Like stored blocks, they are verified by their
+// receiver.
 
 import type { CID } from 'multiformats/cid'
 import { free } from '../../../base/bytes.ts'
@@ -12,9 +13,16 @@ import { crowdLimits, crowdTimes } from './limits.ts'
 /** Memory charged for each block in addition to its bytes. */
 const entryBytes = 256
 
+interface Received {
+  readonly bytes: Uint8Array
+  readonly atMs: number
+  /** How many other fetchers may still ask for the block. */
+  takersLeft: number
+}
+
 export class PassingBlocks {
   readonly #clock: Clock
-  readonly #received = new Lru<string, { bytes: Uint8Array; atMs: number }>(
+  readonly #received = new Lru<string, Received>(
     crowdLimits.recentBytesMax,
     ({ bytes }) => bytes.byteLength + entryBytes,
   )
@@ -28,13 +36,13 @@ export class PassingBlocks {
   /** Records a request. `settle` must follow. */
   expect(cid: CID): void {
     const key = keyOfBlock(cid)
-    this.#coming.set(key, this.#coming.get(key))
+    if (!this.#coming.has(key)) this.#coming.set(key, undefined)
   }
 
-  /** Ends a request, and keeps a copy of the block if it has arrived. */
-  settle(cid: CID, bytes: Uint8Array | undefined): void {
+  /** Ends a request, and keeps a copy of the block if it has arrived and other fetchers (`takers`) may ask for it. */
+  settle(cid: CID, bytes: Uint8Array | undefined, takers: number): void {
     const key = keyOfBlock(cid)
-    if (bytes) this.#keep(key, bytes)
+    if (bytes && takers > 0) this.#keep(key, bytes, takers)
 
     this.#coming.get(key)?.resolve()
     this.#coming.delete(key)
@@ -50,18 +58,35 @@ export class PassingBlocks {
     return arrival.promise
   }
 
-  /** The bytes are valid only until the next block arrives. A block expires, because its user may have deleted it. */
+  /** Valid until the next `settle` or `passedOn`. A block expires, because its user may have deleted it. */
   get(cid: CID): Uint8Array | undefined {
     const received = this.#received.peek(keyOfBlock(cid))
-    return received && this.#clock.monotonicMs() - received.atMs < crowdTimes.lingerMs ? received.bytes : undefined
+    if (!received) return undefined
+
+    const ageMs = this.#clock.monotonicMs() - received.atMs
+    return ageMs < crowdTimes.lingerMs ? received.bytes : undefined
+  }
+
+  /** Counts a fetcher that has taken the block, and frees the block after the last one. */
+  passedOn(cid: CID): void {
+    const key = keyOfBlock(cid)
+    const received = this.#received.peek(key)
+    if (!received) return
+
+    received.takersLeft--
+    if (received.takersLeft > 0) return
+
+    this.#received.delete(key)
+    free(received.bytes)
   }
 
   clear(): void {
     for (const [key] of this.#received) this.#received.delete(key)
   }
 
-  #keep(key: string, bytes: Uint8Array): void {
-    const evicted = this.#received.set(key, { bytes: new Uint8Array(bytes), atMs: this.#clock.monotonicMs() })
+  #keep(key: string, bytes: Uint8Array, takersLeft: number): void {
+    const received = { bytes: new Uint8Array(bytes), atMs: this.#clock.monotonicMs(), takersLeft }
+    const evicted = this.#received.set(key, received)
     for (const [, block] of evicted) free(block.bytes)
   }
 }
