@@ -5,6 +5,7 @@ import { Block, keyOfBlock } from '../../core/block.ts'
 export type Listener = (block: Block) => void
 
 export interface Awaiting {
+  /** Whether the block must be written to the store. True by default. */
   isKept?: boolean | undefined
   /** Called once if none of the current suppliers has the block. */
   onLacking?: (() => void) | undefined
@@ -21,18 +22,19 @@ export class Arrivals {
   readonly #waiting = new Map<string, Waiting>()
 
   add(cid: CID, listener: Listener, { isKept = true, onLacking }: Awaiting): void {
-    const name = keyOfBlock(cid)
-    const waiting = this.#waiting.get(name) ?? { onLacking: [], listeners: [], isKept: false }
+    const key = keyOfBlock(cid)
+    const waiting = this.#waiting.get(key) ?? { onLacking: [], listeners: [], isKept: false }
     waiting.listeners.push({ cid, listener })
     if (onLacking) waiting.onLacking.push(onLacking)
     waiting.isKept ||= isKept
-    this.#waiting.set(name, waiting)
+    this.#waiting.set(key, waiting)
   }
 
   isKept(cid: CID): boolean {
     return this.#waiting.get(keyOfBlock(cid))?.isKept ?? false
   }
 
+  /** Tells those who wait for a block that no current supplier has it. They remain listeners. */
   lacking(cid: CID): void {
     const waiting = this.#waiting.get(keyOfBlock(cid))
     if (!waiting) return
@@ -44,10 +46,10 @@ export class Arrivals {
    * fetched CID may name another codec, with which a listener would decode the bytes wrongly.
    */
   deliver(block: Block): void {
-    const name = keyOfBlock(block.cid)
-    const waiting = this.#waiting.get(name)
+    const key = keyOfBlock(block.cid)
+    const waiting = this.#waiting.get(key)
     if (!waiting) return
-    this.#waiting.delete(name)
+    this.#waiting.delete(key)
 
     for (const { cid, listener } of waiting.listeners) {
       const asRequested = cid === block.cid ? block : Block.known(cid, block.bytes, block.memory)

@@ -1,7 +1,9 @@
 // The Bitswap state for one remote peer: its wants, our fetches' wants, and the outgoing messages, which are sent one
-// at a time over one stream. Blocks are read from the store only when a message is built. While many answers are
-// queued, no more wants are read, and a peer that does not read its answers is dropped. Wants for blocks that we lack
-// are kept, up to a limit, and answered when the block arrives.
+// at a time over one stream. A "want" is a request for a block, or a question whether the other side has it.
+//
+// Blocks are read from the store only when a message is built. While many answers are queued, no more wants are read,
+// and a peer that does not read its answers is dropped. The peer's wants for blocks that we lack are "unmet". They are
+// kept, up to a limit, and answered when the block arrives.
 
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
@@ -37,6 +39,7 @@ export interface BitswapDeps {
   /** False for a block that is reported as missing. */
   mayServe?: ((cid: CID) => boolean) | undefined
   clock: Clock
+  /** Limits the memory that messages from and to each peer may hold. */
   held: MemoryBudgets
   upload: Pick<Throttle, 'bytesPerSecond'>
   /** Limits how many wants are remembered for blocks that we do not have, per peer and in total. */
@@ -63,16 +66,17 @@ export class BitswapPeer {
   readonly #unmet = new Map<string, WantEntry>()
   /** Answers queued for the peer. They hold only CIDs, not block bytes. */
   readonly #answers = new Map<string, Answer>()
+  /** Our own wants at this peer. */
   #wantlist = new Wantlist()
   /** Whether bytes have arrived since the timer for repeating the wants was set. */
-  #hasHeard = false
+  #hasReceivedBytes = false
   #cancelRepeat: (() => void) | undefined
-  #pumping = false
+  #isSending = false
   #channel: Channel | undefined
   /** Aborted and replaced each time the peer is dropped. */
   #dropped = new AbortController()
   /** Wakes `receive` calls that wait for the answer queue to shrink. */
-  #room = Promise.withResolvers<void>()
+  #answersSent = Promise.withResolvers<void>()
   /** One supplier for each open fetch that has sent wants to this peer. */
   readonly #suppliers = new Set<BitswapSupplier>()
   /** For each block, the suppliers that wait for an answer. */
@@ -99,54 +103,54 @@ export class BitswapPeer {
       if (count % itemsPerTurn === 0) await sleep(this.#deps.clock, 0, signal)
 
       while (this.#answers.size >= exchangeLimits.bitswapWantsMax) {
-        this.#pump()
-        await abortable(this.#room.promise, signal)
+        this.#startSending()
+        await abortable(this.#answersSent.promise, signal)
       }
       await this.#handleItem(item)
     }
 
-    this.#pump()
+    this.#startSending()
   }
 
   /** Reports to the suppliers that part of a message has arrived. */
   receiving(bytes: number): void {
-    this.#hasHeard = true
+    this.#hasReceivedBytes = true
     for (const supplier of this.#suppliers) supplier.reportBytes(bytes)
   }
 
   /** Answers the unmet wants whose blocks are now in the store. */
   meetWants(): void {
-    for (const [name, want] of this.#unmet) {
+    for (const [key, want] of this.#unmet) {
       if (this.#answers.size >= exchangeLimits.bitswapWantsMax) break
-      if (!this.#offers(want.cid)) continue
-      this.#removeUnmet(name)
-      this.#answer(want)
+      if (!this.#canServe(want.cid)) continue
+      this.#removeUnmet(key)
+      this.#queueAnswer(want)
     }
-    this.#pump()
+    this.#startSending()
   }
 
   want(supplier: BitswapSupplier, cids: CID[], type: 'block' | 'have'): void {
     this.#suppliers.add(supplier)
     for (const cid of cids) {
-      const name = keyOfBlock(cid)
-      const waiting = this.#waiting.get(name) ?? { cid, suppliers: new Set() }
+      const key = keyOfBlock(cid)
+      const waiting = this.#waiting.get(key) ?? { cid, suppliers: new Set() }
       waiting.suppliers.add(supplier)
-      this.#waiting.set(name, waiting)
+      this.#waiting.set(key, waiting)
       this.#wantlist.add(cid, type)
     }
-    this.#pump()
+    this.#startSending()
   }
 
   /** Cancels this supplier's outstanding wants, except those that another supplier shares. */
   withdraw(supplier: BitswapSupplier): void {
     this.#suppliers.delete(supplier)
-    for (const [name, { cid, suppliers }] of this.#waiting) {
+    for (const [key, { cid, suppliers }] of this.#waiting) {
       const wasWaiting = suppliers.delete(supplier)
       if (!wasWaiting || suppliers.size > 0) continue
-      this.#waiting.delete(name)
+      this.#waiting.delete(key)
       this.#wantlist.remove(cid, { isReceived: false })
     }
-    this.#pump()
+    this.#startSending()
   }
 
   /** Discards the queues and notifies waiting suppliers, after a disconnect or an error. */
@@ -171,56 +175,56 @@ export class BitswapPeer {
 
   async #handleItem(item: MessageItem): Promise<void> {
     if ('want' in item) return this.#handleWant(item.want)
-    if ('block' in item) return await this.#answered(item.block.cid, item.block.bytes)
+    if ('block' in item) return await this.#deliverAnswer(item.block.cid, item.block.bytes)
 
     const { cid, have } = item.presence
-    const name = keyOfBlock(cid)
+    const key = keyOfBlock(cid)
     if (have) {
-      const suppliers = this.#waiting.get(name)?.suppliers ?? []
+      const suppliers = this.#waiting.get(key)?.suppliers ?? []
       for (const supplier of suppliers) supplier.reportHave(cid)
-    } else if (this.#waiting.has(name)) {
-      await this.#answered(cid, undefined)
+    } else if (this.#waiting.has(key)) {
+      await this.#deliverAnswer(cid, undefined)
     }
   }
 
   #handleWant(want: WantEntry): void {
-    const name = keyOfBlock(want.cid)
-    this.#removeUnmet(name)
+    const key = keyOfBlock(want.cid)
+    this.#removeUnmet(key)
 
     if (want.cancel) {
-      this.#answers.delete(name)
-    } else if (this.#offers(want.cid)) {
-      this.#answer(want)
+      this.#answers.delete(key)
+    } else if (this.#canServe(want.cid)) {
+      this.#queueAnswer(want)
     } else {
-      if (want.sendDontHave) this.#answers.set(name, { cid: want.cid, kind: 'lack' })
-      if (this.#deps.unmet.tryTake(this.peer, 1)) this.#unmet.set(name, want)
+      if (want.sendDontHave) this.#answers.set(key, { cid: want.cid, kind: 'lack' })
+      if (this.#deps.unmet.tryTake(this.peer, 1)) this.#unmet.set(key, want)
     }
   }
 
-  #offers(cid: CID): boolean {
+  #canServe(cid: CID): boolean {
     return this.#deps.mayServe?.(cid) !== false && this.#deps.store.has(cid)
   }
 
-  #answer({ cid, type }: WantEntry): void {
-    const name = keyOfBlock(cid)
+  #queueAnswer({ cid, type }: WantEntry): void {
+    const key = keyOfBlock(cid)
     const isSmall = (this.#deps.store.sizeOf(cid) ?? 0) <= inlineAnswerBytes
-    const sendsBlock = type === 'block' || isSmall || this.#answers.get(name)?.kind === 'block'
-    this.#answers.set(name, { cid, kind: sendsBlock ? 'block' : 'have' })
+    const sendsBlock = type === 'block' || isSmall || this.#answers.get(key)?.kind === 'block'
+    this.#answers.set(key, { cid, kind: sendsBlock ? 'block' : 'have' })
   }
 
-  #removeUnmet(name: string): void {
-    if (this.#unmet.delete(name)) this.#deps.unmet.giveBack(this.peer, 1)
+  #removeUnmet(key: string): void {
+    if (this.#unmet.delete(key)) this.#deps.unmet.giveBack(this.peer, 1)
   }
 
   #clearUnmet(): void {
-    for (const name of [...this.#unmet.keys()]) this.#removeUnmet(name)
+    for (const key of [...this.#unmet.keys()]) this.#removeUnmet(key)
   }
 
   get #hasUnsent(): boolean {
     return this.#wantlist.unsent.size > 0 || this.#answers.size > 0
   }
 
-  /** Keeps a timer while any want is listed. */
+  /** While we have wants at the peer, keeps a timer that sends them all again if no bytes have arrived meanwhile. */
   #repeatWhenSilent(): void {
     if (this.#wantlist.isEmpty) {
       this.#cancelRepeat?.()
@@ -229,43 +233,45 @@ export class BitswapPeer {
     }
 
     this.#cancelRepeat ??= this.#deps.clock.timer(exchangeLimits.bitswapRepeatMs, () => {
-      if (!this.#hasHeard) this.#wantlist.repeat()
-      this.#hasHeard = false
+      if (!this.#hasReceivedBytes) this.#wantlist.repeat()
+      this.#hasReceivedBytes = false
       this.#cancelRepeat = undefined
-      this.#pump()
+      this.#startSending()
     })
   }
 
-  async #answered(cid: CID, bytes: Uint8Array | undefined): Promise<void> {
-    const name = keyOfBlock(cid)
-    const waiting = this.#waiting.get(name)
+  /** Passes the peer's answer to the suppliers that wait for it. `bytes` is undefined if the peer lacks the block. */
+  async #deliverAnswer(cid: CID, bytes: Uint8Array | undefined): Promise<void> {
+    const key = keyOfBlock(cid)
+    const waiting = this.#waiting.get(key)
     if (!waiting) {
       for (const supplier of this.#suppliers) supplier.reportNoise()
       return
     }
 
-    this.#waiting.delete(name)
+    this.#waiting.delete(key)
     this.#wantlist.remove(waiting.cid, { isReceived: bytes !== undefined })
     for (const supplier of waiting.suppliers) await supplier.reportAnswer(waiting.cid, bytes)
   }
 
   /** Starts sending the queued wants and answers, unless that is already in progress. */
-  #pump(): void {
+  #startSending(): void {
     this.#wantlist.refill()
     this.#repeatWhenSilent()
 
-    if (this.#pumping || !this.#hasUnsent) return
-    this.#pumping = true
+    if (this.#isSending || !this.#hasUnsent) return
+    this.#isSending = true
 
     const { signal } = this.#dropped
     this.#sendAll(signal)
       .catch((error) => {
+        // The peer has stopped reading, so fail everything that still waits for memory to send to it.
         if (codeOf(error) === 'NOT_TAKEN') this.#deps.held.outbound.refuse(this.peer, error)
         if (!signal.aborted) this.drop(error)
       })
       .finally(() => {
-        this.#pumping = false
-        this.#pump()
+        this.#isSending = false
+        this.#startSending()
       })
   }
 
@@ -275,8 +281,8 @@ export class BitswapPeer {
       using share = held.outbound.share(this.peer)
       const parts = await this.#nextParts(share, signal)
 
-      this.#room.resolve()
-      this.#room = Promise.withResolvers()
+      this.#answersSent.resolve()
+      this.#answersSent = Promise.withResolvers()
       if (parts.length === 0) continue
 
       this.#channel ??= await withDeadline(
@@ -305,13 +311,13 @@ export class BitswapPeer {
       sizeBytes += part.sizeBytes
     }
 
-    for (const [name, want] of this.#wantlist.unsent) {
+    for (const [key, want] of this.#wantlist.unsent) {
       if (sizeBytes >= messageBytes) break
-      this.#wantlist.unsent.delete(name)
+      this.#wantlist.unsent.delete(key)
       add(wantPart(want))
     }
 
-    for (const [name, answer] of this.#answers) {
+    for (const [key, answer] of this.#answers) {
       if (sizeBytes >= messageBytes) break
       const blockBytes = answer.kind === 'block' ? (this.#deps.store.sizeOf(answer.cid) ?? 0) : 0
       if (!share.tryTake(blockBytes)) {
@@ -320,8 +326,8 @@ export class BitswapPeer {
       }
 
       // The peer may have canceled the want in the meantime.
-      if (this.#answers.get(name) !== answer) continue
-      this.#answers.delete(name)
+      if (this.#answers.get(key) !== answer) continue
+      this.#answers.delete(key)
       if (answer.kind === 'block') add(await this.#blockPart(answer.cid))
       else add(presencePart(answer.cid, answer.kind === 'have'))
     }

@@ -15,7 +15,7 @@ import { Incoming } from './incoming.ts'
 import { exchangeLimits } from './limits.ts'
 import type { SupplierEvents } from './supplier.ts'
 
-/** How often unmet wants are checked against the store. */
+/** How often the store is checked for blocks that peers have requested and that we lacked ("unmet wants"). */
 const meetWantsEveryMs = 1_000
 
 export class Bitswap implements AsyncDisposable {
@@ -47,7 +47,7 @@ export class Bitswap implements AsyncDisposable {
   }
 
   supplier(peer: PeerId, events: SupplierEvents): BitswapSupplier {
-    return new BitswapSupplier(this.#peer(peer), events)
+    return new BitswapSupplier(this.#ensurePeer(peer), events)
   }
 
   /** Asks whether a peer has a block. */
@@ -59,7 +59,7 @@ export class Bitswap implements AsyncDisposable {
       onGone: reject,
     }
 
-    const supplier = new BitswapSupplier(this.#peer(peer), events)
+    const supplier = new BitswapSupplier(this.#ensurePeer(peer), events)
     supplier.ask([cid], 'have')
     try {
       return await abortable(promise, signal)
@@ -80,9 +80,10 @@ export class Bitswap implements AsyncDisposable {
     const { peer } = channel
     const onBytes = (bytes: number) => this.#peers.get(peer)?.receiving(bytes)
     const incoming = new Incoming(channel, { clock, budget: held.inbound, onBytes })
-    const receive = (message: Uint8Array) => this.#peer(peer).receive(message)
+    const receive = (message: Uint8Array) => this.#ensurePeer(peer).receive(message)
 
     try {
+      // `next` handles one message, and returns false at the end of the stream.
       while (await incoming.next(exchangeLimits.bitswapMessageBytesMax, receive)) this.#watchWants()
       await channel.close()
     } catch (error) {
@@ -91,10 +92,10 @@ export class Bitswap implements AsyncDisposable {
     }
   }
 
-  #peer(peer: PeerId): BitswapPeer {
-    const known = this.#peers.get(peer) ?? new BitswapPeer(this.#deps, peer)
-    this.#peers.set(peer, known)
-    return known
+  #ensurePeer(peer: PeerId): BitswapPeer {
+    const bitswapPeer = this.#peers.get(peer) ?? new BitswapPeer(this.#deps, peer)
+    this.#peers.set(peer, bitswapPeer)
+    return bitswapPeer
   }
 
   #drop(peer: PeerId, reason: Error): void {
@@ -102,6 +103,7 @@ export class Bitswap implements AsyncDisposable {
     this.#peers.delete(peer)
   }
 
+  /** While any peer has unmet wants, keeps a timer that answers those whose blocks have arrived. */
   #watchWants(): void {
     if (this.#cancelTimer) return
     const hasUnmetWants = this.#peers.values().some((peer) => peer.hasUnmetWants)

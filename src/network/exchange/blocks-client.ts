@@ -1,4 +1,6 @@
 // The client side of the block protocol: a supplier for fetches, and a one-off query whether a peer has a block.
+// The server answers requests in order. It may answer a `share` request with a "referral", which names another peer,
+// the "helper", from which to get the block. blocks-protocol.ts describes the format.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -32,9 +34,10 @@ const answeredKeptMax = 1_024
 export class BlocksSupplier implements Supplier {
   readonly #channel: Channel
   readonly #events: SupplierEvents
-  /** Requests in the order sent. The first `#answered` of them have been answered. */
+  /** Requests in the order sent. The first `#answeredCount` of them have been answered. */
   #requests: Asked[] = []
-  #answered = 0
+  #answeredCount = 0
+  /** Answers of these two kinds are collected here, and reported in batches. */
   #presences: Presence[] = []
   #referrals: Referral[] = []
   #closed = false
@@ -76,6 +79,7 @@ export class BlocksSupplier implements Supplier {
 
     try {
       while (!(await reader.atEnd())) {
+        // An answer begins with a varint: a sign that the server is still waiting, a referral, or the block's size.
         const head = await reader.varint()
         if (head === waitingSign && this.#events.onWaiting) {
           this.#events.onWaiting()
@@ -112,7 +116,7 @@ export class BlocksSupplier implements Supplier {
   /** Buffers the answer to a `have` query, so that answers that arrive together are reported in one call. */
   #receivePresence(reader: ByteReader, presence: Presence): void {
     this.#presences.push(presence)
-    const isMoreBuffered = reader.buffered > 0 && this.#requests[this.#answered]?.question === 'have'
+    const isMoreBuffered = reader.buffered > 0 && this.#requests[this.#answeredCount]?.question === 'have'
     if (isMoreBuffered) return
     this.#events.onPresence?.(this.#presences.splice(0))
   }
@@ -129,13 +133,13 @@ export class BlocksSupplier implements Supplier {
 
   /** Takes the request that the next answer belongs to. Throws PEER_BROKEN if there is none. */
   #nextRequest(): Asked {
-    const asked = this.#requests[this.#answered]
+    const asked = this.#requests[this.#answeredCount]
     if (!asked) throw new ExchangeError('PEER_BROKEN', 'the peer sent data that was not requested')
 
-    this.#answered++
-    if (this.#answered > answeredKeptMax) {
-      this.#requests = this.#requests.slice(this.#answered)
-      this.#answered = 0
+    this.#answeredCount++
+    if (this.#answeredCount > answeredKeptMax) {
+      this.#requests = this.#requests.slice(this.#answeredCount)
+      this.#answeredCount = 0
     }
     return asked
   }

@@ -45,7 +45,7 @@ export const searchAgainMostMs = 5_000
 export class Discovery {
   readonly #deps: DiscoveryDeps
   /** Peers that a hint or a search named, as opposed to members that are asked on the off chance. */
-  readonly #named = new Set<PeerId>()
+  readonly #providers = new Set<PeerId>()
   /**
    * The searches for single blocks. One that ends without locating its block stays here until the next search for the
    * root. It still counts toward `blockLookupsMax`, which limits the rate of lookups.
@@ -54,35 +54,37 @@ export class Discovery {
   #lookupCount = 0
   /** The providers whose addresses have been looked up. */
   readonly #relocated = new Set<PeerId>()
-  #relocating = 0
-  readonly #hurry = new AbortController()
+  #addressLookupCount = 0
+  readonly #endHeadStart = new AbortController()
 
   constructor(deps: DiscoveryDeps) {
     this.#deps = deps
   }
 
   isProvider(peer: PeerId): boolean {
-    return this.#named.has(peer)
+    return this.#providers.has(peer)
   }
 
   /** Searches for the root's providers, and again with backoff whenever more are needed, until the signal aborts. */
   async run(hints: readonly PeerInfo[]): Promise<void> {
     const { clock, signal, onSearch, onSearched, needsMore, onRepeat } = this.#deps
-    for (const hint of hints) this.#found(hint)
+    for (const hint of hints) this.#addProvider(hint)
     if (hints.some(({ peer }) => peer !== this.#deps.self)) await this.#waitForHints()
 
-    let pauseMs = 0
-    for (let againMs = searchAgainFirstMs; !signal.aborted; againMs = Math.min(againMs * 2, searchAgainMostMs)) {
+    let requestedPauseMs = 0
+    let backoffMs = searchAgainFirstMs
+    while (!signal.aborted) {
       onSearch()
       await this.#searchRoot()
       onSearched()
 
       do {
-        await sleep(clock, Math.max(againMs, pauseMs), signal).catch(waitCancelled)
+        await sleep(clock, Math.max(backoffMs, requestedPauseMs), signal).catch(waitCancelled)
       } while (!signal.aborted && !needsMore())
 
       for (const [want, { isOver }] of this.#lookups) if (isOver) this.#lookups.delete(want)
-      pauseMs = onRepeat()
+      requestedPauseMs = onRepeat()
+      backoffMs = Math.min(backoffMs * 2, searchAgainMostMs)
     }
   }
 
@@ -92,11 +94,14 @@ export class Discovery {
    */
   async #searchRoot(): Promise<void> {
     const { root, findAddresses, signal } = this.#deps
-    const known = new Set(this.#named)
+    const earlierProviders = new Set(this.#providers)
 
-    const mayBeMore = known.size >= limits.providersMax && known.size < exchangeLimits.providersTriedMax
-    if (findAddresses && mayBeMore) await this.#search(root, signal, (peer) => known.has(peer))
-    if (this.#named.size === known.size) await this.#search(root, signal)
+    const mayBeMore =
+      earlierProviders.size >= limits.providersMax && earlierProviders.size < exchangeLimits.providersTriedMax
+    if (findAddresses && mayBeMore) await this.#search(root, signal, (peer) => earlierProviders.has(peer))
+
+    const foundNoNewProvider = this.#providers.size === earlierProviders.size
+    if (foundNoNewProvider) await this.#search(root, signal)
   }
 
   /** Looks up the current addresses of providers that could not be reached, once for each. */
@@ -105,32 +110,32 @@ export class Discovery {
     if (!findAddresses) return
 
     const lookUp = async (peer: PeerId): Promise<void> => {
-      for await (const provider of findAddresses(peer, { signal })) this.#found(provider)
+      for await (const provider of findAddresses(peer, { signal })) this.#addProvider(provider)
     }
 
     for (const peer of unreached) {
-      if (this.#relocating === exchangeLimits.addressLookupsMax) return
+      if (this.#addressLookupCount === exchangeLimits.addressLookupsMax) return
       if (this.#relocated.has(peer)) continue
 
       this.#relocated.add(peer)
-      this.#relocating++
+      this.#addressLookupCount++
       void lookUp(peer)
         .catch(logged(log, 'look up the addresses of a provider', signal))
-        .finally(() => this.#relocating--)
+        .finally(() => this.#addressLookupCount--)
     }
   }
 
   /** Gives the hinted peers a head start, and postpones the search further for as long as no block is wanted. */
   async #waitForHints(): Promise<void> {
     const { clock, wants, signal } = this.#deps
-    const ended = AbortSignal.any([signal, this.#hurry.signal])
+    const ended = AbortSignal.any([signal, this.#endHeadStart.signal])
     await sleep(clock, exchangeLimits.hintHeadStartMs, ended).catch(waitCancelled)
     while (!ended.aborted && wants.size === 0) await sleep(clock, searchAgainFirstMs, ended).catch(waitCancelled)
   }
 
   /** Ends the hinted peers' head start. Called when a peer fails or all suppliers lack a block. */
   hurry(): void {
-    this.#hurry.abort()
+    this.#endHeadStart.abort()
   }
 
   /**
@@ -146,12 +151,12 @@ export class Discovery {
     }
 
     if (lacked.length === 0) return
-    const lacksAll = wants.lacksAll(lacked)
+    const isKnownToLackAll = wants.lacksAll(lacked)
     for (const member of members()) {
-      if (member.peer !== self && !lacksAll(member.peer)) onFound(member)
+      if (member.peer !== self && !isKnownToLackAll(member.peer)) onFound(member)
     }
 
-    for (let free = exchangeLimits.blockLookupsMax - this.#lookups.size; free > 0; free--) {
+    for (let freeLookups = exchangeLimits.blockLookupsMax - this.#lookups.size; freeLookups > 0; freeLookups--) {
       const index = Math.floor(spreadFraction(this.#lookupCount) * lacked.length)
       this.#lookupCount++
       const want = lacked[index]!
@@ -171,15 +176,15 @@ export class Discovery {
 
   async #search(cid: CID, signal: AbortSignal, skips?: Searching['skips']): Promise<void> {
     try {
-      for await (const provider of this.#deps.findProviders(cid, { signal, skips })) this.#found(provider)
+      for await (const provider of this.#deps.findProviders(cid, { signal, skips })) this.#addProvider(provider)
     } catch (error) {
       if (!signal.aborted) this.#deps.log.debug(`the search for providers of ${cid} failed: ${sentenceOf(error)}`)
     }
   }
 
-  #found(provider: PeerInfo): void {
+  #addProvider(provider: PeerInfo): void {
     if (provider.peer === this.#deps.self) return
-    this.#named.add(provider.peer)
+    this.#providers.add(provider.peer)
     this.#deps.onFound(provider)
   }
 }

@@ -1,5 +1,9 @@
 // The block exchange. It serves both potluck's block protocol and Bitswap, and fetches over whichever a peer supports,
 // preferring potluck's own.
+//
+// A "session" is one fetch, and a "supplier" is its stream to one peer. Peers that fetch the same blocks at the same
+// time form a "crowd": the peer that has the content, the "seeder", refers them to each other as "helpers".
+// A "sealed" block is an encrypted one.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -86,10 +90,10 @@ export interface ExchangeStatus {
 }
 
 /** Starts serving both protocols, and returns the exchange through which this peer fetches. */
-export async function openExchange(given: ExchangeDeps, options: ExchangeOptions = {}): Promise<Exchange> {
-  const throttles = newThrottles(given.clock, { upload: options.uploadRate, download: options.downloadRate })
-  const network = throttledNetwork(given.network, throttles)
-  const deps = { ...given, ...throttles, network }
+export async function openExchange(givenDeps: ExchangeDeps, options: ExchangeOptions = {}): Promise<Exchange> {
+  const throttles = newThrottles(givenDeps.clock, { upload: options.uploadRate, download: options.downloadRate })
+  const network = throttledNetwork(givenDeps.network, throttles)
+  const deps = { ...givenDeps, ...throttles, network }
 
   const held = newMemoryBudgets()
   await using scope = new Scope()
@@ -105,47 +109,55 @@ export async function openExchange(given: ExchangeDeps, options: ExchangeOptions
     status.bytesSent += bytes
   }
 
-  const { isBlind = () => false, mayServe = () => true } = given
-  const withoutBlind = restricted(network, (peer) => !isBlind(peer))
-  const crowd = scope.use(new Crowd(given.clock))
+  const { isBlind = () => false, mayServe = () => true } = givenDeps
+  const networkWithoutStorageMachines = restricted(network, (peer) => !isBlind(peer))
+  const crowd = scope.use(new Crowd(givenDeps.clock))
   const bitswap = scope.use(
     await Bitswap.open({
       ...deps,
-      network: withoutBlind,
+      network: networkWithoutStorageMachines,
       held,
       onSent: (_peer, bytes) => onSent(bytes),
     }),
   )
 
-  const serving = (peer: PeerId) => {
+  const servingDepsFor = (peer: PeerId) => {
     const mayGet = (cid: CID): boolean => mayServe(cid) && (!isBlind(peer) || isSealed(cid))
     const referrer = () => (isBlind(peer) || isBlind(network.self) ? undefined : crowd.referrerFor(peer))
     return { ...deps, held, onSent, mayGet, referrer }
   }
 
-  const handling = { streamsMax: exchangeLimits.blocksStreamsMax }
-  scope.defer(await network.handle(blocksProtocol, handling, (channel) => serveBlocks(channel, serving(channel.peer))))
+  const handlerOptions = { streamsMax: exchangeLimits.blocksStreamsMax }
+  scope.defer(
+    await network.handle(blocksProtocol, handlerOptions, (channel) =>
+      serveBlocks(channel, servingDepsFor(channel.peer)),
+    ),
+  )
 
-  const help = (channel: Channel) => serveBlocks(channel, { ...serving(channel.peer), recent: crowd.recent })
-  scope.defer(await withoutBlind.handle(crowdProtocol, handling, help))
+  const serveAsHelper = (channel: Channel) =>
+    serveBlocks(channel, { ...servingDepsFor(channel.peer), recent: crowd.recent })
+  scope.defer(await networkWithoutStorageMachines.handle(crowdProtocol, handlerOptions, serveAsHelper))
 
   const pacing = new Pacing(deps, { bytesPerSecond: options.backgroundRate })
   return new Exchange({ ...deps, pacing, crowd }, bitswap, status, scope.move())
 }
 
-type Parts = ExchangeDeps & Throttles & { pacing: Pacing; crowd: Crowd }
+type ExchangeParts = ExchangeDeps & Throttles & { pacing: Pacing; crowd: Crowd }
 
 export class Exchange implements Fetcher, AsyncDisposable {
+  /** A shortcut for a series of small reads, which asks the peer that supplied the previous ones. */
   readonly lastSupplier: LastSupplier
-  readonly #deps: Parts
+  readonly #deps: ExchangeParts
   readonly #bitswap: Bitswap
   readonly #status: ExchangeStatus
   readonly #scope: Scope
+  /** The running fetches, which share the blocks that they receive. */
   readonly #siblings = new Siblings()
+  /** The streams of finished fetches, kept for reuse. */
   readonly #idle: IdleSuppliers
   readonly #gateways: Gateways | undefined
 
-  constructor(deps: Parts, bitswap: Bitswap, status: ExchangeStatus, scope: Scope) {
+  constructor(deps: ExchangeParts, bitswap: Bitswap, status: ExchangeStatus, scope: Scope) {
     const network = withStreamSlots(deps.network, (peer) => this.#idle.closeOne(peer))
     this.#deps = { ...deps, network }
     this.#bitswap = bitswap
@@ -163,9 +175,11 @@ export class Exchange implements Fetcher, AsyncDisposable {
         connect: (peer, events) => {
           // Use only peers that `askConnected` would ask. One check is enough: the oldest connections are listed first,
           // so a peer stays within the first `askedPeersMax` while its stream is open.
-          const asked = askedOf(deps.network.connected())
-          const found = asked.find((one) => one.peer === peer && one.protocols.includes(blocksProtocol))
-          return found && this.#connect(found, this.#counting(events), {})
+          const asked = peersToAsk(deps.network.connected())
+          const found = asked.find(
+            (connected) => connected.peer === peer && connected.protocols.includes(blocksProtocol),
+          )
+          return found && this.#connect(found, this.#countingReceivedBytes(events), {})
         },
       }),
     )
@@ -200,10 +214,10 @@ export class Exchange implements Fetcher, AsyncDisposable {
       findProviders: isSealed(root) ? async function* () {} : findProviders,
       findAddresses: this.#deps.findAddresses,
       members: () => members().filter(({ peer }) => this.#mayAsk(peer, root)),
-      connect: async (provider: PeerInfo, events: SupplierEvents, more: Abortable) => {
+      connect: async (provider: PeerInfo, events: SupplierEvents, connectOptions: Abortable) => {
         if (!this.#mayAsk(provider.peer, root))
           throw new ExchangeError('CLOSED', 'a storage machine exchanges only encrypted blocks')
-        return await this.#connectAnyWay(provider, this.#counting(events), more)
+        return await this.#connectAnyWay(provider, this.#countingReceivedBytes(events), connectOptions)
       },
       pacing,
       siblings: this.#siblings,
@@ -219,12 +233,12 @@ export class Exchange implements Fetcher, AsyncDisposable {
    */
   async *askConnected(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
     const { network, clock } = this.#deps
-    const able = network.connected().filter(({ peer }) => this.#mayAskConnected(peer, cid))
-    const asked = askedOf(able)
+    const askable = network.connected().filter(({ peer }) => this.#mayAskConnected(peer, cid))
+    const asked = peersToAsk(askable)
 
     const answers = new Map<PeerId, Promise<{ peer: Connected; has: boolean }>>()
     for (const peer of asked) {
-      const ask = (each: AbortSignal) => this.#ask(peer, cid, each)
+      const ask = (deadline: AbortSignal) => this.#askHave(peer, cid, deadline)
       const question = withDeadline(clock, times.askMs, `asking ${peer.peer}`, ask, { signal })
       const answer = question.then(
         (has) => ({ peer, has }),
@@ -262,7 +276,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
     return this.#deps.asksConnected?.() !== false && this.#mayAsk(peer, cid)
   }
 
-  async #ask(peer: Connected, cid: CID, signal: AbortSignal): Promise<boolean> {
+  async #askHave(peer: Connected, cid: CID, signal: AbortSignal): Promise<boolean> {
     const { network } = this.#deps
     // Just after connecting, a peer's protocols are not known yet, so try the block protocol.
     if (peer.protocols.includes(blocksProtocol) || peer.protocols.length === 0)
@@ -280,9 +294,12 @@ export class Exchange implements Fetcher, AsyncDisposable {
     const takesPart = ({ peer, protocols }: Connected): boolean => protocols.includes(crowdProtocol) && !isBlind?.(peer)
 
     const connected = network.connected()
-    if (isBlind?.(network.self) || !connected.some((one) => one.peer === seeder && takesPart(one))) return []
+    if (isBlind?.(network.self) || !connected.some((candidate) => candidate.peer === seeder && takesPart(candidate)))
+      return []
 
-    const helpers = askedOf(connected).filter((one) => one.peer !== seeder && !one.relayed && takesPart(one))
+    const helpers = peersToAsk(connected).filter(
+      (candidate) => candidate.peer !== seeder && !candidate.relayed && takesPart(candidate),
+    )
     return helpers.map(({ peer }) => peer)
   }
 
@@ -294,7 +311,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
     return new CrowdSupplier({ crowd, helpersFor, open, clock, log }, attach, events)
   }
 
-  #counting(events: SupplierEvents): SupplierEvents {
+  #countingReceivedBytes(events: SupplierEvents): SupplierEvents {
     return {
       ...events,
       onAnswer: (cid, bytes, memory, helped) => {
@@ -318,6 +335,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
     return new GatewaySupplier(this.#gateways, { peer, urls: reached }, events)
   }
 
+  /** Returns a supplier over libp2p: on an idle stream if there is one, or else on a new one of either protocol. */
   async #connect(
     provider: PeerInfo,
     events: SupplierEvents,
@@ -326,19 +344,19 @@ export class Exchange implements Fetcher, AsyncDisposable {
     const use = (attach: (events: SupplierEvents) => Seeder): Supplier =>
       joinsCrowds ? this.#inCrowd(attach, events) : attach(events)
 
-    const kept = this.#idle.take(provider.peer)
-    if (kept) return use(kept)
+    const attachIdleStream = this.#idle.take(provider.peer)
+    if (attachIdleStream) return use(attachIdleStream)
 
     const { network, clock } = this.#deps
-    const open = (protocols: string[], more: Abortable) => {
-      const dial = (each: AbortSignal) => network.open(provider, protocols, { signal: each })
-      return withDeadline(clock, times.dialMs, `connecting to ${provider.peer}`, dial, more)
+    const open = (protocols: string[], connectOptions: Abortable) => {
+      const dial = (deadline: AbortSignal) => network.open(provider, protocols, { signal: deadline })
+      return withDeadline(clock, times.dialMs, `connecting to ${provider.peer}`, dial, connectOptions)
     }
 
     const channel = await open([blocksProtocol, bitswapProtocol], { signal })
-    const reopen = (more: Abortable) => open([blocksProtocol], more)
+    const reopen = (connectOptions: Abortable) => open([blocksProtocol], connectOptions)
     if (channel.protocol === blocksProtocol)
-      return use((each) => this.#idle.lend(new MovingSupplier({ network, reopen }, channel, each)))
+      return use((streamEvents) => this.#idle.lend(new MovingSupplier({ network, reopen }, channel, streamEvents)))
 
     // This stream only served to negotiate the protocol. Bitswap uses one shared stream for all fetches.
     channel.abort(new ExchangeError('CLOSED', 'this stream was needed only to negotiate the protocol'))
@@ -350,7 +368,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
  * The connected peers that may learn what this one wants. potluck peers come first, because in the open network most
  * connections lead to DHT servers.
  */
-function askedOf(connected: readonly Connected[]): readonly Connected[] {
+function peersToAsk(connected: readonly Connected[]): readonly Connected[] {
   if (connected.length <= exchangeLimits.askedPeersMax) return connected
 
   const { own = [], other = [] } = Object.groupBy(connected, ({ protocols }) =>

@@ -35,27 +35,28 @@ export function noProvidersError(failure: FetchFailure): ExchangeError {
 const namedMax = 3
 
 /** For example, "of 3 providers 2 lack it and 1 sent nothing (…)". */
-function providerOutcomes({ want, lines, lackers, failed, unreached, lost }: FetchFailure): string {
+function providerOutcomes({ want, lines: suppliers, lackers, failed, unreached, lost }: FetchFailure): string {
   const corrupt: string[] = []
-  for (const peer of lines) {
+  for (const peer of suppliers) {
     if (want?.wrongAt.has(peer)) corrupt.push(`${peer}: ${want.wrongAt.get(peer)}`)
   }
-  const lacking = lackers.length - corrupt.length
-  const silent = lines.filter((peer) => !lackers.includes(peer))
-  const useless = [...failed, ...corrupt]
+  const lackingCount = lackers.length - corrupt.length
+  const silent = suppliers.filter((peer) => !lackers.includes(peer))
+  const failures = [...failed, ...corrupt]
 
-  const found = lacking + silent.length + useless.length
-  if (found === 0) return lost ? `the last provider was lost (${lost}) and no other was found` : 'no provider was found'
+  const providerCount = lackingCount + silent.length + failures.length
+  if (providerCount === 0)
+    return lost ? `the last provider was lost (${lost}) and no other was found` : 'no provider was found'
 
   const outcomes: string[] = []
-  if (lacking > 0) outcomes.push(counted(lacking, 'lacks it', 'lack it'))
+  if (lackingCount > 0) outcomes.push(counted(lackingCount, 'lacks it', 'lack it'))
   if (silent.length > 0) outcomes.push(`${silent.length} sent nothing (${silent.slice(0, namedMax).join(', ')})`)
-  if (useless.length > 0) {
-    const verb = unreached === useless.length ? 'could not be reached' : 'failed'
-    outcomes.push(`${useless.length} ${verb} (${useless.slice(0, namedMax).join('; ')})`)
+  if (failures.length > 0) {
+    const verb = unreached === failures.length ? 'could not be reached' : 'failed'
+    outcomes.push(`${failures.length} ${verb} (${failures.slice(0, namedMax).join('; ')})`)
   }
 
-  return `of ${counted(found, 'provider')} ${outcomes.join(' and ')}`
+  return `of ${counted(providerCount, 'provider')} ${outcomes.join(' and ')}`
 }
 
 /** A sentence with a leading space, or nothing if no block has been fetched. */

@@ -24,7 +24,7 @@ export interface DagsDeps {
 export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: DagOptions): Promise<void> {
   const { store, writer, tally } = deps
   const { signal, rereads = false, isKept = true, onLeaf, shortcuts } = options
-  // A single block is not worth remembering.
+  // `shortcuts` remembers DAGs that are complete. A root that is a single raw block is not worth looking up there.
   const rawRoots = new Set(shortcuts && roots.filter(({ code }) => code === codecs.raw))
   const walk = new FetchWalk(deps, roots, options)
 
@@ -36,13 +36,15 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       requireKnownHash(cid)
       if (!rawRoots.has(cid) && shortcuts?.skips(cid)) continue
 
-      const isListed = isKept && !walk.isCopied(cid) && writer.touch(cid)
+      // `touch` returns true if the block is stored, and protects it from garbage collection.
+      const isStoredAndLeased = isKept && !walk.isCopied(cid) && writer.touch(cid)
       const needsBytes = cid.code !== codecs.raw || rereads || onLeaf !== undefined
-      const mayDerive = isListed && rereads && !onLeaf && isSealed(cid)
+      // An encrypted block that the store can derive again needs no reread.
+      const mayDerive = isStoredAndLeased && rereads && !onLeaf && isSealed(cid)
       const isDerived = mayDerive && (await store.canDerive?.(cid)) === true
 
-      let isLocal = (isListed && !needsBytes) || isDerived
-      if (!isLocal && (isListed || store.has(cid))) isLocal = await walk.readLocal(cid)
+      let isLocal = (isStoredAndLeased && !needsBytes) || isDerived
+      if (!isLocal && (isStoredAndLeased || store.has(cid))) isLocal = await walk.readLocal(cid)
 
       if (isLocal) tally.foundLocally(store.sizeOf(cid) ?? 0)
       else walk.request(cid)
@@ -70,9 +72,9 @@ class FetchWalk {
   readonly #options: DagOptions
   readonly #isKept: boolean
   /** The requests that have not ended. */
-  #open = 0
+  #openCount = 0
   /** The open requests, except those that are set aside as unavailable. */
-  #active = 0
+  #activeCount = 0
 
   constructor(deps: DagsDeps, roots: readonly CID[], options: DagOptions) {
     this.#deps = deps
@@ -83,11 +85,11 @@ class FetchWalk {
   }
 
   get hasRoom(): boolean {
-    return this.#active < limits.fetchFrontierMax
+    return this.#activeCount < limits.fetchFrontierMax
   }
 
   get isIdle(): boolean {
-    return this.#open === 0
+    return this.#openCount === 0
   }
 
   /** True if the block is stored as a reference to a user's file, and this fetch must copy it into the store. */
@@ -106,33 +108,36 @@ class FetchWalk {
     return true
   }
 
+  /**
+   * Requests a block. The request is `active` at first, may be set aside as `unavailable`, and is `over` in the end.
+   */
   request(cid: CID): void {
     let state: 'active' | 'unavailable' | 'over' = 'active'
 
     const end = (block?: Block) => {
       if (state === 'over') return
-      if (state === 'active') this.#active--
+      if (state === 'active') this.#activeCount--
       state = 'over'
-      this.#open--
+      this.#openCount--
 
       if (block) this.#visit(cid, block)
       const mayHaveLinks = cid.code !== codecs.raw
-      if (this.isIdle || mayHaveLinks || this.#active === refillAt) this.moved.resolve()
+      if (this.isIdle || mayHaveLinks || this.#activeCount === refillAt) this.moved.resolve()
     }
 
     // Keep waiting for an unavailable block, but stop counting it as active, so that the rest of the DAG can be
     // fetched. At most `unavailableMax` blocks are treated this way.
     const setAside = () => {
-      const unavailable = this.#open - this.#active
-      if (state !== 'active' || unavailable >= exchangeLimits.unavailableMax) return
+      const unavailableCount = this.#openCount - this.#activeCount
+      if (state !== 'active' || unavailableCount >= exchangeLimits.unavailableMax) return
 
       state = 'unavailable'
-      this.#active--
-      if (this.#active === refillAt) this.moved.resolve()
+      this.#activeCount--
+      if (this.#activeCount === refillAt) this.moved.resolve()
     }
 
-    this.#open++
-    this.#active++
+    this.#openCount++
+    this.#activeCount++
     this.#deps.want(cid, end, { isKept: this.#isKept, onLacking: this.#options.skipsLacking ? end : setAside })
   }
 

@@ -3,6 +3,9 @@
 // one does not delay the others. Every block is verified before it is stored or returned, and a supplier that sends a
 // corrupt one is dropped. The search for providers begins with the first missing block, and is repeated while any is
 // unavailable.
+//
+// A "want" is a block that the fetch still needs. "Siblings" are the other fetches that run on this machine, with which
+// blocks are shared. The "pace" applies the rate limits.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable, linkedController } from '../../base/abort.ts'
@@ -66,21 +69,24 @@ export class Session implements FetchSession {
   readonly #stop: AbortController
   readonly #detach: () => void
   #failure: { reason: unknown } | undefined
-  readonly #waiting = new Set<(reason: unknown) => void>()
+  /** The `reject` functions of the running `until` calls. */
+  readonly #rejectOnFailure = new Set<(reason: unknown) => void>()
+  /** The search for providers. Undefined until the first block has to be requested. */
   #searching: Promise<void> | undefined
   #cancelCheck: (() => void) | undefined
-  #dispatching = false
+  #isDispatchScheduled = false
   readonly #stalls: StallTracker
   readonly #pace: Pace
   readonly #tally = new FetchTally()
   /** Serializes `#takeOver`, so that only one block from another fetch is in memory at a time. */
   readonly #takingOver = new Turns()
-  readonly #sibling: Sibling = {
+  /** This fetch as the other fetches see it. */
+  readonly #asSibling: Sibling = {
     wants: this.#wants,
     unflushed: new Unflushed({ flush: () => this.#deps.writer.flush() }),
     isMoving: () => this.#stalls.withoutProgressMs <= quietMs,
     take: async (block, from) => {
-      if (this.#wants.received(block.cid)) await this.#take(block, from)
+      if (this.#wants.received(block.cid)) await this.#acceptBlock(block, from)
       this.#dispatch()
     },
     wake: () => this.#dispatch(),
@@ -103,7 +109,7 @@ export class Session implements FetchSession {
         silence: this.#stalls,
         signal: controller.signal,
         connect: (provider) => this.#connect(provider),
-        onClosed: (window) => this.#close(window),
+        onClosed: (window) => this.#closeSupplier(window),
         onChange: () => this.#dispatch(),
         onUnavailable: (cid) => this.#arrivals.lacking(cid),
       },
@@ -124,6 +130,7 @@ export class Session implements FetchSession {
     return local ?? (await this.#fetch(cid, { signal, isPassing }))
   }
 
+  /** Runs `work` with a block, whose buffer stays valid until `work` ends. */
   async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
     const { signal, isKept, skipsLacking } = options
     requireKnownHash(cid)
@@ -194,20 +201,20 @@ export class Session implements FetchSession {
     awaited.then(resolve, reject)
     if (this.#failure) reject(this.#failure.reason)
 
-    this.#waiting.add(reject)
+    this.#rejectOnFailure.add(reject)
     try {
       return await abortable(promise, signal)
     } finally {
-      this.#waiting.delete(reject)
+      this.#rejectOnFailure.delete(reject)
     }
   }
 
   /** Requests a block that is not stored locally. */
   want(cid: CID, onArrival: Listener, how: Awaiting & { urgent?: boolean }): void {
     this.#arrivals.add(cid, onArrival, how)
-    const kept = this.#deps.siblings.keeperOf(cid, this.#sibling)
+    const kept = this.#deps.siblings.keeperOf(cid, this.#asSibling)
     if (kept) void this.#takingOver.run(() => this.#takeOver(cid, kept, how))
-    else this.#ask(cid, how)
+    else this.#requestFromSuppliers(cid, how)
   }
 
   /** Reads a block that another fetch has just stored, or requests it if that fails. */
@@ -221,14 +228,14 @@ export class Session implements FetchSession {
 
     const block = await read().catch(missingBlock)
     if (signal.aborted) return
-    await (block ? this.#take(block, from) : this.#ask(cid, how))
+    await (block ? this.#acceptBlock(block, from) : this.#requestFromSuppliers(cid, how))
   }
 
-  #ask(cid: CID, how: { urgent?: boolean }): void {
+  #requestFromSuppliers(cid: CID, how: { urgent?: boolean }): void {
     this.#wants.add(cid, how)
     if (!this.#searching) {
       this.#stalls.reset()
-      if (!this.#stop.signal.aborted) this.#deps.siblings.join(this.#sibling)
+      if (!this.#stop.signal.aborted) this.#deps.siblings.join(this.#asSibling)
       this.#searching = this.#suppliers.search()
       this.#watch()
     }
@@ -239,10 +246,10 @@ export class Session implements FetchSession {
   // Schedules requests for the queued wants. Wants are added in bursts, so sending is deferred to a microtask, which
   // combines a burst into one request per supplier.
   #dispatch(): void {
-    if (this.#dispatching) return
-    this.#dispatching = true
+    if (this.#isDispatchScheduled) return
+    this.#isDispatchScheduled = true
     queueMicrotask(() => {
-      this.#dispatching = false
+      this.#isDispatchScheduled = false
       this.#sendAllRequests()
     })
   }
@@ -276,9 +283,9 @@ export class Session implements FetchSession {
     const { peer } = window.supplier
     const outstanding = this.#wants.outWith(peer)
     const isIdle = outstanding === 0
-    const sharers = this.#wants.busySuppliers + (isIdle ? 1 : 0)
+    const busySupplierCount = this.#wants.busySuppliers + (isIdle ? 1 : 0)
 
-    const room = window.room(outstanding, sharers)
+    const room = window.room(outstanding, busySupplierCount)
     if (room === 0) return
     const most = this.#pace.most(room, window.guessBytes)
     if (most === 0) return
@@ -287,10 +294,10 @@ export class Session implements FetchSession {
     const assigned = knowsSizes
       ? this.#wants.assign(peer, room, most * window.guessBytes)
       : this.#wants.assign(peer, most)
-    const own = this.#leaveToSiblings(peer, assigned)
+    const notRequestedElsewhere = this.#leaveToSiblings(peer, assigned)
 
     const maySteal = assigned.length === 0 && isIdle && !window.isDoubtful
-    const cids = maySteal ? this.#steal(window, most) : own
+    const cids = maySteal ? this.#steal(window, most) : notRequestedElsewhere
     if (cids.length === 0) return
 
     const sizeOf = isDownloadLimited ? (cid: CID) => this.#wants.get(cid)?.sizeBytes : undefined
@@ -300,7 +307,7 @@ export class Session implements FetchSession {
   /** Waits for the blocks that another fetch has already requested. Returns the rest. */
   #leaveToSiblings(peer: PeerId, assigned: CID[]): CID[] {
     const { coming = [], own = [] } = Object.groupBy(assigned, (cid) =>
-      this.#deps.siblings.isComing(cid, this.#sibling) ? 'coming' : 'own',
+      this.#deps.siblings.isComing(cid, this.#asSibling) ? 'coming' : 'own',
     )
 
     for (const cid of coming) this.#wants.await(peer, cid)
@@ -329,14 +336,14 @@ export class Session implements FetchSession {
     return this.#wants.steal(idle.supplier.peer, { most, few, moreAskers, silent })
   }
 
-  #progressed(window: SupplierWindow, bytes: number): void {
+  #onBytes(window: SupplierWindow, bytes: number): void {
     if (this.#wants.outWith(window.supplier.peer) > 0) this.#pace.received(bytes)
 
-    const isGood = this.#stalls.countBytes(bytes, this.#suppliers.size)
-    if (isGood && bytes > 0) this.#options.onMoving?.()
+    const isPlausible = this.#stalls.countBytes(bytes, this.#suppliers.size)
+    if (isPlausible && bytes > 0) this.#options.onMoving?.()
 
     const hasProgressed = window.progressed(bytes)
-    if (!hasProgressed || !isGood) return
+    if (!hasProgressed || !isPlausible) return
     this.#stalls.notePartialBlock(window.supplier.peer)
     window.lastAnswerMs = this.#deps.clock.monotonicMs()
   }
@@ -376,9 +383,10 @@ export class Session implements FetchSession {
     }
 
     const from = helped?.from ?? peer
+    // A block may have been requested from several suppliers. Only its first copy is used.
     const isFirst = this.#wants.received(cid)
     window.received(bytes.byteLength, { isFirst })
-    if (isFirst) await Promise.all([...this.#deps.siblings.share(block, from), this.#take(block, from)])
+    if (isFirst) await Promise.all([...this.#deps.siblings.share(block, from), this.#acceptBlock(block, from)])
     this.#sendRequests(window)
   }
 
@@ -394,7 +402,8 @@ export class Session implements FetchSession {
     this.#dispatch()
   }
 
-  async #take(block: Block, from: PeerId): Promise<void> {
+  /** Stores a verified block if anybody needs it stored, and passes it to its listeners. */
+  async #acceptBlock(block: Block, from: PeerId): Promise<void> {
     this.#stalls.reset()
     this.#options.onMoving?.()
 
@@ -402,7 +411,7 @@ export class Session implements FetchSession {
 
     try {
       if (this.#arrivals.isKept(block.cid)) {
-        this.#sibling.unflushed.add(block.cid, from)
+        this.#asSibling.unflushed.add(block.cid, from)
         await this.#deps.writer.put(block, { signal: this.#stop.signal })
       }
       this.#arrivals.deliver(block)
@@ -415,13 +424,14 @@ export class Session implements FetchSession {
 
   async #connect(provider: PeerInfo): Promise<void> {
     const { signal } = this.#stop
+    // The window exists only once the dial has succeeded. Earlier events are ignored.
     let window: SupplierWindow | undefined
     const events: SupplierEvents = {
       onAnswer: (...answer) => window && this.#onAnswer(window, ...answer),
       onPresence: (answers) => window && this.#onPresence(window, answers),
       // Only raw blocks use reusable buffers, because the links decoded from other blocks point into their bytes.
       lend: (cid, sizeBytes) => (cid.code === codecs.raw ? this.#deps.writer.lend?.(sizeBytes) : undefined),
-      onBytes: (bytes) => window && this.#progressed(window, bytes),
+      onBytes: (bytes) => window && this.#onBytes(window, bytes),
       onNoise: () => this.#stalls.discardPartialBlock(provider.peer),
       onGone: (reason) => window && this.#suppliers.drop(window, sentenceOf(reason)),
     }
@@ -438,24 +448,24 @@ export class Session implements FetchSession {
   #watch(): void {
     this.#cancelCheck = this.#deps.clock.timer(checkEveryMs, () => {
       this.#suppliers.tick()
-      this.#deps.siblings.review(this.#sibling)
+      this.#deps.siblings.review(this.#asSibling)
 
-      const isExcused = this.#wants.size === 0 || this.#isHeld() || this.#suppliers.hasUntriedMembers
+      const isExcused = this.#wants.size === 0 || this.#isHeldBack() || this.#suppliers.hasUntriedMembers
       if (isExcused) this.#stalls.reset()
-      if (this.#isHeld()) this.#options.onMoving?.()
+      if (this.#isHeldBack()) this.#options.onMoving?.()
 
       const silentMs = this.#stalls.withoutProgressMs
       if (silentMs > this.#options.patienceMs) this.#fail(this.#suppliers.failure(this.#tally.report()))
       else if (silentMs > quietMs) this.#reportWaiting(silentMs)
 
       // Flush on every tick, so that a crash loses only about a second of transfer, however slow the link.
-      void this.#sibling.unflushed.advance()
+      void this.#asSibling.unflushed.advance()
       if (!this.#stop.signal.aborted) this.#watch()
     })
   }
 
   /** True while no block is requested because the fetch waits for its rate limit or for another fetch. */
-  #isHeld(): boolean {
+  #isHeldBack(): boolean {
     const isWaiting = this.#pace.isHeld || this.#wants.awaited().length > 0
     return isWaiting && this.#wants.busySuppliers === 0
   }
@@ -467,9 +477,9 @@ export class Session implements FetchSession {
 
   #fail(reason: unknown): void {
     this.#failure ??= { reason }
-    for (const reject of this.#waiting) reject(reason)
+    for (const reject of this.#rejectOnFailure) reject(reason)
 
-    this.#deps.siblings.leave(this.#sibling)
+    this.#deps.siblings.leave(this.#asSibling)
     this.#pace.close()
     this.#detach()
 
@@ -478,7 +488,7 @@ export class Session implements FetchSession {
     this.#suppliers.close()
   }
 
-  #close(window: SupplierWindow): void {
+  #closeSupplier(window: SupplierWindow): void {
     this.#pace.withdraw(window.askedBytes)
     window.supplier.close()
   }

@@ -13,18 +13,18 @@ export class Frontier {
    * The remaining links of each expanded node, the latest node last. Each list is reversed, so `pop` gives the next.
    */
   readonly #levels: CID[][]
-  #waiting: number
+  #linkCount: number
 
   constructor(roots: readonly CID[], { linksOf }: { linksOf: LinksOf }) {
     this.#linksOf = linksOf
     this.#levels = [roots.toReversed()]
-    this.#waiting = roots.length
+    this.#linkCount = roots.length
   }
 
   /** Adds a node's links, to be followed next. */
   expand(node: Block): void {
     const links = this.#linksOf(node)
-    this.#waiting += links.length
+    this.#linkCount += links.length
     this.#levels.push(links.reverse())
   }
 
@@ -34,11 +34,11 @@ export class Frontier {
       while (this.#levels.at(-1)?.length === 0) this.#levels.pop()
       const cid = this.#levels.at(-1)?.pop()
       if (!cid) return undefined
-      this.#waiting--
+      this.#linkCount--
       if (cid.code === codecs.raw) return cid
 
       // Nodes that are fetched concurrently each add a level too, so the number of levels alone is not an error.
-      if (this.#levels.length > limits.dagDepthMax && this.#waiting > limits.walkItemsMax)
+      if (this.#levels.length > limits.dagDepthMax && this.#linkCount > limits.walkItemsMax)
         throw new ExchangeError(
           'PEER_BROKEN',
           `the DAG above ${cid} has more than ${limits.walkItemsMax} links to follow at one time`,

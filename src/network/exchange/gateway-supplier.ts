@@ -15,7 +15,7 @@ export class GatewaySupplier implements Supplier {
   readonly #urls: string[]
   readonly #queue: CID[] = []
   readonly #stop = new AbortController()
-  #running = 0
+  #workerCount = 0
 
   constructor(gateways: Gateways, { peer, urls }: { peer: PeerId; urls: string[] }, events: SupplierEvents) {
     this.peer = peer
@@ -26,7 +26,8 @@ export class GatewaySupplier implements Supplier {
 
   ask(cids: CID[]): void {
     this.#queue.push(...cids)
-    while (this.#hasWork && this.#running < exchangeLimits.gatewayRequestsMax) void this.#work()
+    // Each worker increments the count before its first `await`, which ends this loop.
+    while (this.#hasWork && this.#workerCount < exchangeLimits.gatewayRequestsMax) void this.#runWorker()
   }
 
   close(): void {
@@ -37,9 +38,9 @@ export class GatewaySupplier implements Supplier {
     return this.#queue.length > 0 && !this.#stop.signal.aborted
   }
 
-  async #work(): Promise<void> {
-    this.#running++
-    // A signal for each lane, because Node.js warns of many listeners on one.
+  async #runWorker(): Promise<void> {
+    this.#workerCount++
+    // Each worker has its own signal, because Node.js warns of many listeners on one.
     const signal = AbortSignal.any([this.#stop.signal])
 
     while (this.#hasWork) {
@@ -53,7 +54,7 @@ export class GatewaySupplier implements Supplier {
         this.#onFailure(url, error)
       }
     }
-    this.#running--
+    this.#workerCount--
   }
 
   #onFailure(url: string, error: unknown): void {

@@ -47,7 +47,7 @@ export class Gateways {
         await withDeadline(this.#deps.clock, exchangeLimits.gatewayProbeMs, 'connecting', probe, options)
         return urls.slice(at)
       } catch (error) {
-        failure = failed(url, error)
+        failure = requestFailed(url, error)
       }
     }
     throw failure
@@ -62,7 +62,7 @@ export class Gateways {
         if (lackingStatuses.has(status)) return undefined
         throw new Error(`it answers with HTTP status ${status}`)
       } catch (error) {
-        if (options.signal.aborted || attempt === exchangeLimits.gatewayAttempts) throw failed(url, error)
+        if (options.signal.aborted || attempt === exchangeLimits.gatewayAttempts) throw requestFailed(url, error)
       }
     }
   }
@@ -78,6 +78,7 @@ export class Gateways {
     const { status, retryAfter, body } = await https(`${url}/ipfs/${cid}?format=raw`, { accept, signal })
     if (busyStatuses.has(status)) {
       const { firstMs, mostMs } = exchangeLimits.gatewayRetry
+      // A missing or non-numeric Retry-After header counts as 0.
       const askedMs = Number(retryAfter) * 1_000 || 0
       const busyMs = Math.min(Math.max(askedMs, firstMs), mostMs)
       this.#busyUntilMs.set(url, clock.monotonicMs() + busyMs)
@@ -106,6 +107,6 @@ export class Gateways {
   }
 }
 
-function failed(url: string, cause: unknown): ExchangeError {
+function requestFailed(url: string, cause: unknown): ExchangeError {
   return new ExchangeError('PEER_BROKEN', `the request to ${url} failed: ${sentenceOf(cause)}`, { cause })
 }

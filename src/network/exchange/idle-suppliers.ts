@@ -1,6 +1,6 @@
 // Keeps the streams of finished fetches open for a while, for the next fetch from the same peer. When many small DAGs
 // are fetched one by one, opening, negotiating and resetting a stream costs both sides more than the transfer. A stream
-// is kept only after a series of fetches from that peer in quick succession.
+// is kept only after a series of fetches from that peer in quick succession. A "supplier" is one such stream.
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -45,6 +45,7 @@ export class IdleSuppliers implements Disposable {
 
   /** Wraps a supplier for one fetch. Its `close` detaches that fetch and may keep the stream for reuse. */
   lend(supplier: MovingSupplier): Seeder {
+    // Cleared on close, so that a finished fetch cannot use a stream that now belongs to another.
     let lent: MovingSupplier | undefined = supplier
     return {
       peer: supplier.peer,
@@ -52,7 +53,7 @@ export class IdleSuppliers implements Disposable {
       refuse: (refusal) => lent?.refuse(refusal),
       query: (cids) => lent?.query(cids),
       close: () => {
-        if (lent) this.#keep(lent)
+        if (lent) this.#keepOrClose(lent)
         lent = undefined
       },
     }
@@ -63,7 +64,7 @@ export class IdleSuppliers implements Disposable {
     for (const supplier of this.#idle.keys()) this.#close(supplier)
   }
 
-  #keep(supplier: MovingSupplier): void {
+  #keepOrClose(supplier: MovingSupplier): void {
     const close = (): void => this.#close(supplier)
     const isWorthIt = supplier.isIdle && this.#extendSeries(supplier.peer) >= exchangeLimits.seriesFetchesMin
     const hasRoom = this.#idle.size < exchangeLimits.idleStreamsMax && !this.#isAwaited(supplier.peer)
@@ -72,10 +73,12 @@ export class IdleSuppliers implements Disposable {
       return
     }
 
+    // An idle stream expects no answer, so any event closes it.
     supplier.handTo({ onAnswer: close, onGone: close })
     this.#idle.set(supplier, this.#clock.timer(exchangeLimits.idleStreamMs, close))
   }
 
+  /** Counts a finished fetch, and returns the length of the series that it belongs to. */
   #extendSeries(peer: PeerId): number {
     const last = this.#series.get(peer)
     const atMs = this.#clock.monotonicMs()

@@ -64,8 +64,8 @@ export class LastSupplier implements AsyncDisposable {
   async get(cid: CID, { signal }: Abortable): Promise<Block | undefined> {
     const key = keyOfBlock(cid)
     const stream = this.#stream
-    const known = this.#uncached.get(key)
-    if (known) return Block.known(cid, known.bytes)
+    const uncachedBlock = this.#uncached.get(key)
+    if (uncachedBlock) return Block.known(cid, uncachedBlock.bytes)
 
     if (!stream || !this.#deps.mayAsk(stream.peer, cid)) return undefined
     const block = await abortable(stream.get(cid), signal)
@@ -112,6 +112,7 @@ class SharedStream {
   readonly peer: PeerId
   readonly #clock: Clock
   readonly #onEnd: () => void
+  /** The `resolve` functions of the unanswered reads, in order. */
   readonly #waiting: ((block: Block | undefined) => void)[] = []
   #supplier: Supplier | undefined
   #unsent: CID[] = []
@@ -143,6 +144,7 @@ class SharedStream {
     if (this.#waiting.length === 1) this.#setTimer()
 
     this.#unsent.push(cid)
+    // The first request of a burst schedules one send for all of them.
     if (this.#unsent.length === 1) queueMicrotask(() => this.#send())
     return promise
   }
@@ -170,6 +172,7 @@ class SharedStream {
     else this.end()
   }
 
+  /** Restarts the timer that ends the stream: soon if an answer is due, and otherwise after the idle period. */
   #setTimer(): void {
     this.#cancelTimer()
     const delayMs = this.#waiting.length > 0 ? exchangeLimits.hintHeadStartMs : exchangeLimits.idleStreamMs

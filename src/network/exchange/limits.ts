@@ -1,5 +1,6 @@
 // The limits and durations that only the block exchange uses. Shared ones are in src/core/limits.ts and
 // src/core/times.ts. A "supplier" is a peer from which a fetch gets blocks, and a "want" is a request for one block.
+// A want is "unmet" if we lack the block. A "background" fetch is one for which no user waits.
 
 import { KiB, MiB } from '../../base/quantities.ts'
 
@@ -18,6 +19,7 @@ export const exchangeLimits = {
   seriesFetchesMin: 8,
   /** Consecutive small reads from one peer after which it is asked directly, without a search. */
   guessAfterReads: 4,
+  /** The largest read that counts as small. */
   smallReadBytesMax: 64 * 1024,
   /** Bytes of small reads that may be waiting to be committed to the cache. Beyond this, reads wait for the commit. */
   uncachedBytesMax: 8 * 1024 * 1024,
@@ -27,8 +29,8 @@ export const exchangeLimits = {
    */
   runBlocks: 32,
   /**
-   * Unanswered "do you have this block" queries to one supplier. That is 36 KiB, and at one query per run it covers
-   * half of `limits.fetchFrontierMax`.
+   * The most unanswered "do you have this block" queries to one supplier, which take 36 KiB. With one query per run,
+   * they cover half of the blocks that a fetch may want at a time (`limits.fetchFrontierMax`).
    */
   queriesMax: 1_024,
   /** Blocks that one fetch looks up at a time, in addition to its root. */
@@ -52,11 +54,11 @@ export const exchangeLimits = {
   sliceMs: 50,
   /** The most bytes that a throttled stream passes per turn, so that streams interleave at high rates too. */
   sliceBytesMax: 256 * 1024,
-  /** Unused link time that a throttle saves up. It makes up for late timers and for the gaps between blocks. */
+  /** A throttle may catch up on this much unused time. That makes up for late timers and for gaps between blocks. */
   burstMs: 100,
   /** The minimum rate of one upload. Receivers drop a supplier below `stallBytes` per `stallMs`, or 1,093 bytes/s. */
   shareBytesPerSecondMin: 1_500,
-  /** Under a download limit, requests run ahead of the throttle by at most this much link time plus one block. */
+  /** Under a download limit, a fetch requests at most the bytes that the limit allows in this time, plus one block. */
   requestAheadMs: 250,
   /** While a foreground fetch runs, the rate guaranteed to background fetches is at most 1/n of the download limit. */
   backgroundPartOfLimit: 5,
@@ -77,19 +79,24 @@ export const exchangeLimits = {
   bitswapMessageBytesMax: 4 * MiB,
   /** Queued answers per Bitswap peer, and also its unmet wants. The same limit as in go-bitswap and Helia. */
   bitswapWantsMax: 1_024,
-  /** Our wants at one Bitswap peer. The margin covers the answered wants that it has not removed yet. */
+  /**
+   * The most wants that we list at one Bitswap peer. It is below the peer's limit, because the peer may still count
+   * wants that it has already answered.
+   */
   bitswapListedMax: 768,
   /** Wants are sent again after this long without a byte from the peer. */
   bitswapRepeatMs: 4_000,
   /** Concurrent requests of one fetch to a provider that speaks HTTPS. Kubo's figure. */
   gatewayRequestsMax: 16,
-  /** The addresses of an HTTPS provider that are tried, the time for each, and the attempts for one block. */
+  /** How many addresses of an HTTPS provider are tried. */
   gatewayUrlsMax: 3,
+  /** How long each of those addresses has to answer. */
   gatewayProbeMs: 8_000,
+  /** How often one block is requested from one address. */
   gatewayAttempts: 4,
   /** Bounds the pause that a busy HTTPS provider asks for. */
   gatewayRetry: { firstMs: 1_000, mostMs: 60_000 },
-  /** Providers that a fetch tries before it may give up. The DHT names those that have left for two more days. */
+  /** How many providers a fetch tries before it may give up. The DHT still names a provider two days after it left. */
   providersTriedMax: 100,
   /** Unreachable providers whose current addresses one fetch looks up at a time. */
   addressLookupsMax: 2,

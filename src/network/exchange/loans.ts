@@ -11,6 +11,7 @@ export type ServedStore = Pick<BlockStore, 'has' | 'sizeOf' | 'get' | 'unverifie
 export class Loans implements Disposable {
   readonly #store: ServedStore
   readonly #lent = new Map<Uint8Array, Pick<LentMemory, 'release'>>()
+  /** Buffers are borrowed only if the channel copies what it is given, and only until this object is disposed of. */
   #mayBorrow: boolean
 
   constructor(store: ServedStore, { copies = false }: Pick<Channel, 'copies'>) {

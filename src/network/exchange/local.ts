@@ -13,6 +13,7 @@ export async function readLocalBlock(
   signal: AbortSignal | undefined,
   { isPassing, isKept = true, isCopied = false }: Passing & Using & { isCopied?: boolean } = {},
 ): Promise<Block | undefined> {
+  // `touch` returns true if the block is stored, and protects it from garbage collection.
   if (isCopied || !writer.touch(cid)) {
     // The block may exist only in a user's file, which can change at any time, so keeping it means copying it.
     const block = store.has(cid) ? await store.get(cid, { signal }).catch(missingBlock) : undefined

@@ -7,7 +7,7 @@
 import type { CID } from 'multiformats/cid'
 import { exchangeLimits } from './limits.ts'
 
-/** A set of the peers of one fetch, one bit per peer. */
+/** A set of the peers of one fetch, one bit per peer. A parameter named `peer` has exactly one bit set. */
 export type PeerSet = bigint
 
 export interface Locatable {
@@ -17,6 +17,7 @@ export interface Locatable {
   missingAt: PeerSet
   /** Suppliers that reported having the block. */
   heldAt: PeerSet
+  /** Suppliers that have been queried about the block. */
   queriedAt: PeerSet
   /** The block's size, once a supplier has reported it. */
   sizeBytes: number | undefined
@@ -25,6 +26,7 @@ export interface Locatable {
 export class Run<W> {
   /** The run's wants that have not been received. */
   readonly wants = new Set<W>()
+  /** How many wants have ever been added. */
   added = 0
   isUrgent = false
   isMixed = false
@@ -32,6 +34,7 @@ export class Run<W> {
   likely: PeerSet = 0n
   /** Suppliers that lack at least one block of the run. */
   unlikely: PeerSet = 0n
+  /** Suppliers that have been queried about a block of the run. */
   sampled: PeerSet = 0n
 }
 
@@ -71,7 +74,9 @@ class RunQueue<W extends Locatable> {
 
 /** A supplier that is asked only for blocks that it is likely to have. */
 interface Tracked<W extends Locatable> {
+  /** Runs about which the supplier may have to be queried. */
   toQuery: RunQueue<W>
+  /** Runs from which the supplier may be asked for blocks. */
   offered: RunQueue<W>
   /** Runs of which the supplier has a block. Finished ones are removed lazily. */
   holding: Set<Run<W>>
@@ -102,12 +107,12 @@ export class SupplierLocations<W extends Locatable> {
 
   /** True if a tracked supplier is likely to have a wanted block. */
   mayHaveAny(peer: PeerSet): boolean {
-    const holding = this.#tracked.get(peer)?.holding
-    if (!holding) return false
+    const heldRuns = this.#tracked.get(peer)?.holding
+    if (!heldRuns) return false
 
-    for (const run of holding) {
+    for (const run of heldRuns) {
       if (run.wants.values().some((want) => holders(want, peer) !== 0n)) return true
-      holding.delete(run)
+      heldRuns.delete(run)
     }
     return false
   }
@@ -188,6 +193,7 @@ export class SupplierLocations<W extends Locatable> {
     return this.#tracked.get(peer)?.offered.take(most, isOffered, mostBytes) ?? []
   }
 
+  /** Records that `peer` has a block. If it has lacked another block of the same run, the run becomes mixed. */
   held(peer: PeerSet, want: W): void {
     const { run } = want
     want.heldAt |= peer

@@ -24,7 +24,7 @@ export class MovingSupplier implements Supplier {
   #current: BlocksSupplier
   /** The outstanding requests, in order. */
   #outstanding: Asked[] = []
-  #moving = false
+  #isMoving = false
 
   constructor(deps: MovingDeps, channel: Channel, events: SupplierEvents) {
     this.peer = channel.peer
@@ -66,26 +66,26 @@ export class MovingSupplier implements Supplier {
   }
 
   async #move(): Promise<void> {
-    if (this.#moving) return
-    this.#moving = true
+    if (this.#isMoving) return
+    this.#isMoving = true
 
     try {
       const channel = await this.#deps.reopen({ signal: this.#stop.signal })
       if (this.#stop.signal.aborted) return channel.abort(this.#stop.signal.reason)
 
-      const before = this.#current
+      const previous = this.#current
       this.#current = this.#supplierOn(channel)
-      before.close()
+      previous.close()
 
       this.#repeatOutstanding()
     } catch {
       // Keep using the current stream.
     } finally {
-      this.#moving = false
+      this.#isMoving = false
     }
   }
 
-  /** Shared requests are repeated as plain ones, which keeps all requests for blocks in their order. */
+  /** `share` requests are repeated as plain `want` requests, which keeps all requests for blocks in their order. */
   #repeatOutstanding(): void {
     const queries: CID[] = []
     const wants: CID[] = []
@@ -98,6 +98,7 @@ export class MovingSupplier implements Supplier {
     this.ask(wants, 'want')
   }
 
+  /** Creates the supplier for one stream. Its events are ignored once another stream has replaced it. */
   #supplierOn(channel: Channel): BlocksSupplier {
     const isCurrent = () => supplier === this.#current
 

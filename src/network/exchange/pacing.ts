@@ -1,8 +1,12 @@
-// Paces the requests of background fetches, which share one token bucket. A block is charged at its estimated size when
-// it is requested, and the charge is corrected when it arrives. The last request may overdraw the bucket, so that any
-// rate allows blocks of any size. A fetch that finds the bucket empty queues before requesting. Answers are never
-// delayed, so no supplier appears slow because of our pacing. While foreground fetches make progress, the background
-// gets a small fraction of their rate. Foreground fetches are only measured, unless there is a download limit.
+// Paces the requests of background fetches, those for which no user waits. A fetch is also called a session.
+//
+// All background fetches share one token bucket. A block is charged at its estimated size when it is requested, and the
+// charge is corrected when it arrives. The last request may overdraw the bucket, so that any rate allows blocks of any
+// size. A fetch that finds the bucket empty queues before requesting. Answers are never delayed, so no supplier appears
+// slow because of our pacing.
+//
+// While foreground fetches make progress, the background gets a small fraction of their rate. Foreground fetches are
+// only measured, unless there is a download limit.
 //
 // A download limit adds a second bucket for all fetches, which keeps them from sending requests at the same moment. The
 // throttle enforces the rate itself, so no fetch sends requests while the throttle's backlog exceeds `requestAheadMs`
@@ -41,14 +45,14 @@ type Download = Pick<Throttle, 'bytesPerSecond' | 'backlogBytes' | 'isLimited'>
 export class Pacing {
   readonly #clock: Clock
   #backgroundRate: number
-  #bucket: Bucket
+  #backgroundBucket: Bucket
   readonly #download: Download
   #downloadBucket: Bucket = { bytes: 0, atMs: Number.NEGATIVE_INFINITY }
   /** Bytes received by foreground sessions, with exponential decay. */
   #foreground: Bucket
-  readonly #waiting = new Set<Pace>()
+  readonly #queue = new Set<Pace>()
   /** The session that is being woken. It may send requests although others are queued. */
-  #turn: Pace | undefined
+  #sessionBeingWoken: Pace | undefined
   #timer: { dueMs: number; cancel: () => void } | undefined
 
   constructor(
@@ -58,14 +62,14 @@ export class Pacing {
     this.#clock = clock
     this.#download = download
     this.#backgroundRate = bytesPerSecond ?? Number.POSITIVE_INFINITY
-    this.#bucket = { bytes: 0, atMs: clock.monotonicMs() }
+    this.#backgroundBucket = { bytes: 0, atMs: clock.monotonicMs() }
     this.#foreground = { bytes: 0, atMs: Number.NEGATIVE_INFINITY }
   }
 
   /** Bytes per second for all background fetches together; undefined is no limit. */
   set bytesPerSecond(bytesPerSecond: number | undefined) {
     this.#backgroundRate = bytesPerSecond ?? Number.POSITIVE_INFINITY
-    if (this.#waiting.size > 0) this.#scheduleWake()
+    if (this.#queue.size > 0) this.#scheduleWake()
   }
 
   /** Creates a session's handle. `wake` is called when the session may send requests again after a wait. */
@@ -79,7 +83,7 @@ export class Pacing {
 
   foregroundReceived(bytes: number): void {
     const atMs = this.#clock.monotonicMs()
-    this.#foreground = { bytes: this.#recentBytes(atMs) + bytes, atMs }
+    this.#foreground = { bytes: this.#recentForegroundBytes(atMs) + bytes, atMs }
   }
 
   /** How many of these blocks a session may request now. If none, the session is queued. */
@@ -87,23 +91,25 @@ export class Pacing {
     const bytes = this.#allowance(pace)
     if (bytes === Number.POSITIVE_INFINITY) return blocks
 
-    const isTurn = this.#waiting.size === 0 || this.#turn === pace
+    const isTurn = this.#queue.size === 0 || this.#sessionBeingWoken === pace
     if (isTurn && bytes > 0) return Math.min(blocks, Math.ceil(bytes / guessBytes))
 
-    this.#waiting.add(pace)
+    this.#queue.add(pace)
     this.#scheduleWake()
     return 0
   }
 
   isWaiting(pace: Pace): boolean {
-    return this.#waiting.has(pace)
+    return this.#queue.has(pace)
   }
 
   /** Charges the background bucket. A negative amount is a refund. */
   spendBackground(bytes: number): void {
-    if (this.#fillBackground() === Number.POSITIVE_INFINITY) return
-    this.#bucket.bytes -= bytes
-    if (bytes < 0 && this.#waiting.size > 0) this.#scheduleWake()
+    const bytesPerSecond = this.#fillBackground()
+    if (bytesPerSecond === Number.POSITIVE_INFINITY) return
+
+    this.#backgroundBucket.bytes -= bytes
+    if (bytes < 0 && this.#queue.size > 0) this.#scheduleWake()
   }
 
   /** Charges the bucket of the download limit. A negative amount is a refund. */
@@ -112,14 +118,14 @@ export class Pacing {
   }
 
   leave(pace: Pace): void {
-    this.#waiting.delete(pace)
-    if (this.#waiting.size === 0) this.#stopTimer()
+    this.#queue.delete(pace)
+    if (this.#queue.size === 0) this.#stopTimer()
   }
 
   /** The bytes that a session may ask for now; Infinity if no limit applies to it. */
   #allowance({ isBackground }: Pace): number {
     const isBudgeted = isBackground && this.#fillBackground() !== Number.POSITIVE_INFINITY
-    const budgetBytes = isBudgeted ? this.#bucket.bytes : Number.POSITIVE_INFINITY
+    const budgetBytes = isBudgeted ? this.#backgroundBucket.bytes : Number.POSITIVE_INFINITY
 
     const { isLimited, bytesPerSecond, backlogBytes } = this.#download
     if (!isLimited) return budgetBytes
@@ -139,20 +145,20 @@ export class Pacing {
   #fillBackground(): number {
     const nowMs = this.#clock.monotonicMs()
     const bytesPerSecond = Math.min(this.#backgroundRate, this.#rateBesideForeground(nowMs))
-    this.#bucket = filled(this.#bucket, nowMs, bytesPerSecond)
+    this.#backgroundBucket = filled(this.#backgroundBucket, nowMs, bytesPerSecond)
     return bytesPerSecond
   }
 
   #rateBesideForeground(nowMs: number): number {
     if (nowMs - this.#foreground.atMs > exchangeLimits.foregroundQuietMs) return Number.POSITIVE_INFINITY
 
-    const foregroundBytesPerSecond = (this.#recentBytes(nowMs) * 1_000) / meterMs
-    const ofLimit = this.#download.bytesPerSecond / exchangeLimits.backgroundPartOfLimit
-    const leastBytesPerSecond = Math.min(exchangeLimits.backgroundBytesPerSecond, ofLimit)
+    const foregroundBytesPerSecond = (this.#recentForegroundBytes(nowMs) * 1_000) / meterMs
+    const partOfDownloadLimit = this.#download.bytesPerSecond / exchangeLimits.backgroundPartOfLimit
+    const leastBytesPerSecond = Math.min(exchangeLimits.backgroundBytesPerSecond, partOfDownloadLimit)
     return Math.max(leastBytesPerSecond, foregroundBytesPerSecond / exchangeLimits.backgroundPart)
   }
 
-  #recentBytes(nowMs: number): number {
+  #recentForegroundBytes(nowMs: number): number {
     const { bytes, atMs } = this.#foreground
     return bytes * Math.exp((atMs - nowMs) / meterMs)
   }
@@ -160,7 +166,7 @@ export class Pacing {
   #scheduleWake(): void {
     const bytesPerSecond = this.#fillBackground()
     const nowMs = this.#clock.monotonicMs()
-    const untilPaidMs = Math.max(0, (-this.#bucket.bytes / bytesPerSecond) * 1_000) + paceEveryMs
+    const untilPaidMs = Math.max(0, (-this.#backgroundBucket.bytes / bytesPerSecond) * 1_000) + paceEveryMs
 
     // A rate that is derived from foreground fetches can change at any moment, so check again within `reviewMs`. At the
     // configured rate, wait until the bucket is no longer overdrawn.
@@ -179,18 +185,18 @@ export class Pacing {
 
   // Wakes the queued sessions in order. A session that wants more after its turn rejoins at the end of the queue.
   #giveTurns(): void {
-    for (const pace of [...this.#waiting]) {
+    for (const pace of [...this.#queue]) {
       // A foreground fetch that waits for the download limit still counts as active.
       if (!pace.isBackground) this.foregroundReceived(0)
       if (this.#allowance(pace) <= 0) continue
 
-      this.#waiting.delete(pace)
-      this.#turn = pace
+      this.#queue.delete(pace)
+      this.#sessionBeingWoken = pace
       pace.wake()
-      this.#turn = undefined
+      this.#sessionBeingWoken = undefined
     }
 
-    if (this.#waiting.size > 0) this.#scheduleWake()
+    if (this.#queue.size > 0) this.#scheduleWake()
   }
 
   #stopTimer(): void {

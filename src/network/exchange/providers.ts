@@ -1,6 +1,7 @@
-// Decides which providers a fetch dials next. Untried providers queue in the order in which they were found, and are
-// dialed as soon as too few suppliers are delivering. After `clearFailures`, a failed provider that is found again
-// joins the end of the queue, so useless providers cannot keep a good one from being tried.
+// Decides which providers (peers that may have the content) a fetch dials next. A connected provider is a "supplier".
+// Untried providers queue in the order in which they were found, and are dialed as soon as too few suppliers are
+// delivering. After `clearFailures`, a failed provider that is found again joins the end of the queue, so useless
+// providers cannot keep a good one from being tried.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -47,14 +48,14 @@ export class Providers {
 
   /** True when no provider waits to be dialed, and no dial is expected to succeed soon. */
   get isSettled(): boolean {
-    return this.#waiting.size === 0 && this.#recentDials() === 0
+    return this.#waiting.size === 0 && this.#recentDialCount() === 0
   }
 
   /** How many suppliers must be dropped before the waiting providers can be dialed. */
   get excess(): number {
-    const wanted = Math.min(this.#waiting.size, limits.fetchPeersMax)
-    const needed = this.#deps.suppliers().length + this.#dialing.size + wanted
-    return Math.max(0, needed - exchangeLimits.suppliersMax)
+    const dialCount = Math.min(this.#waiting.size, limits.fetchPeersMax)
+    const placesNeeded = this.#deps.suppliers().length + this.#dialing.size + dialCount
+    return Math.max(0, placesNeeded - exchangeLimits.suppliersMax)
   }
 
   /** The providers that have failed, each with the reason. */
@@ -71,12 +72,14 @@ export class Providers {
   }
 
   /** A provider that could not be reached is dialed again as soon as another address is named for it. */
-  found({ peer, addresses: named }: PeerInfo): void {
-    const known = this.#addresses.get(peer) ?? []
-    const further = named.filter((address) => !known.includes(address)).slice(0, addressesMax - known.length)
-    const addresses = [...further, ...known]
+  found({ peer, addresses: namedAddresses }: PeerInfo): void {
+    const knownAddresses = this.#addresses.get(peer) ?? []
+    const newAddresses = namedAddresses
+      .filter((address) => !knownAddresses.includes(address))
+      .slice(0, addressesMax - knownAddresses.length)
+    const addresses = [...newAddresses, ...knownAddresses]
     this.#addresses.set(peer, addresses)
-    if (further.length > 0 && this.#unreached.has(peer)) this.#failed.delete(peer)
+    if (newAddresses.length > 0 && this.#unreached.has(peer)) this.#failed.delete(peer)
 
     if (this.#dialing.has(peer) || this.#failed.has(peer)) return
     if (this.#waiting.size < limits.membersMax) this.#waiting.set(peer, { peer, addresses })
@@ -101,13 +104,13 @@ export class Providers {
     if (this.#waiting.size === 0) return
 
     const suppliers = this.#deps.suppliers()
-    const complete = suppliers.filter(({ lacks }) => !lacks)
-    const useful = complete.filter(({ isSilent }) => !isSilent).length
+    const withoutMisses = suppliers.filter(({ lacks }) => !lacks)
+    const usefulCount = withoutMisses.filter(({ isSilent }) => !isSilent).length
 
     for (const provider of this.#waiting.values()) {
       const isEnough =
-        useful + this.#recentDials() >= limits.fetchPeersMax ||
-        complete.length + this.#dialing.size >= exchangeLimits.fetchPeersTriedMax ||
+        usefulCount + this.#recentDialCount() >= limits.fetchPeersMax ||
+        withoutMisses.length + this.#dialing.size >= exchangeLimits.fetchPeersTriedMax ||
         suppliers.length + this.#dialing.size >= exchangeLimits.suppliersMax
       if (isEnough || this.#isClosed) return
 
@@ -136,15 +139,15 @@ export class Providers {
       this.#deps.log.debug(`cannot fetch blocks from ${peer}: ${sentenceOf(error)}`)
       this.#unreached.set(peer, sentenceOf(error))
 
-      const hasMoved = (this.#addresses.peek(peer)?.length ?? 0) > provider.addresses.length
-      if (hasMoved) this.found(provider)
+      const hasNewAddresses = (this.#addresses.peek(peer)?.length ?? 0) > provider.addresses.length
+      if (hasNewAddresses) this.found(provider)
       else this.refuse(peer, sentenceOf(error))
     }
 
     this.#deps.onDialed()
   }
 
-  #recentDials(): number {
+  #recentDialCount(): number {
     const nowMs = this.#deps.clock.monotonicMs()
     const recent = [...this.#dialing.values()].filter((sinceMs) => nowMs - sinceMs < exchangeLimits.firstAnswerMs)
     return recent.length

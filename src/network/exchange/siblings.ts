@@ -23,6 +23,7 @@ export interface Sibling {
 /** The blocks that a fetch has recently written, with their senders. They may not be visible in the store yet. */
 export class Unflushed {
   readonly #writer: Pick<BlockWriter, 'flush'>
+  /** Written since the last `advance`, and between the two last calls of it. */
   #recent = new Map<string, PeerId>()
   #older = new Map<string, PeerId>()
   #isFlushing = false
@@ -71,29 +72,30 @@ export class Siblings {
   }
 
   leave(sibling: Sibling): void {
-    if (!this.#all.delete(sibling)) return
+    const wasRegistered = this.#all.delete(sibling)
+    if (!wasRegistered) return
     for (const other of this.#all) this.review(other)
   }
 
   /** True if another fetch has asked for the block, and is expected to get it. */
-  isComing(cid: CID, to: Sibling): boolean {
-    if (this.#all.size < 2 || !this.#all.has(to)) return false
+  isComing(cid: CID, asker: Sibling): boolean {
+    if (this.#all.size < 2 || !this.#all.has(asker)) return false
 
     const key = keyOfBlock(cid)
     for (const other of this.#all) {
-      if (other !== to && other.wants.isOut(key) && other.isMoving()) return true
+      if (other !== asker && other.wants.isOut(key) && other.isMoving()) return true
     }
     return false
   }
 
-  /** Finds a fetch other than `to` that has just stored the block. Returns its `Unflushed` and the block's sender. */
-  keeperOf(cid: CID, to: Sibling): Kept | undefined {
-    const others = this.#all.has(to) ? this.#all.size - 1 : this.#all.size
-    if (others === 0) return undefined
+  /** Finds another fetch that has just stored the block. Returns its `Unflushed` and the block's sender. */
+  keeperOf(cid: CID, asker: Sibling): Kept | undefined {
+    const otherCount = this.#all.has(asker) ? this.#all.size - 1 : this.#all.size
+    if (otherCount === 0) return undefined
 
     const key = keyOfBlock(cid)
     for (const { unflushed } of this.#all) {
-      if (unflushed === to.unflushed) continue
+      if (unflushed === asker.unflushed) continue
       const from = unflushed.senderOf(key)
       if (from) return { keeper: unflushed, from }
     }

@@ -17,6 +17,7 @@ export interface SlottedNetwork extends Network {
  * aborted. `onWait` is called when a stream has to wait, so that the caller can close an idle one.
  */
 export function withStreamSlots(network: Network, onWait: (peer: PeerId) => void): SlottedNetwork {
+  // `users` counts the streams to a peer that hold a slot or wait for one.
   const byPeer = new Map<PeerId, { slots: Slots; users: number }>()
   const isAwaited = (peer: PeerId): boolean => (byPeer.get(peer)?.users ?? 0) > exchangeLimits.blocksStreamsMax
 
@@ -30,18 +31,19 @@ export function withStreamSlots(network: Network, onWait: (peer: PeerId) => void
       byPeer.set(peer, entry)
       entry.users++
 
-      const taking = entry.slots.take(1)
+      const slotTaken = entry.slots.take(1)
       if (isAwaited(peer)) onWait(peer)
 
+      // A request for a slot cannot be withdrawn, so this waits for the slot and then gives it back.
       const release = async (): Promise<void> => {
-        const giveBack = await taking
+        const giveBack = await slotTaken
         giveBack()
         entry.users--
         if (entry.users === 0) byPeer.delete(peer)
       }
 
       try {
-        await abortable(taking, options?.signal)
+        await abortable(slotTaken, options?.signal)
         const channel = await network.open(target, protocols, options)
         if (channel.gone.aborted) void release()
         else channel.gone.addEventListener('abort', release, { once: true })

@@ -20,13 +20,16 @@ export class SupplierWindow {
   lastAnswerMs: number
   /** True once the supplier has lacked a block. It then no longer counts toward `fetchPeersMax`, so more are dialed. */
   lacks = false
+  /** Bytes received since `progressed` last returned true. */
   #partBytes = 0
   /** True once the supplier has delivered a block or a substantial part of one. */
   #hasDelivered = false
   #windowBytes = firstWindowBytes
+  /** The estimated size of the next block. */
   #guessBytes = firstGuessBytes
+  /** Bytes received since the window last grew. */
   #receivedBytes = 0
-  #unanswered = 0
+  #unansweredCount = 0
   #askedBytes = 0
   #lateBlocks = 0
 
@@ -35,15 +38,15 @@ export class SupplierWindow {
     this.lastAnswerMs = nowMs
   }
 
-  /** How many more blocks to request when `out` are outstanding; 0 until a quarter of the window is free. */
-  room(out: number, suppliers: number): number {
-    const windowBytes = Math.min(this.#windowBytes, exchangeLimits.fetchBytesMax / suppliers)
-    const fitting = Math.floor(windowBytes / this.#guessBytes)
-    const most = Math.max(1, Math.min(exchangeLimits.fetchWindowBlocks, fitting))
-    const free = most - out
+  /** How many more blocks to request; 0 until a quarter of the window is free. */
+  room(outstandingCount: number, supplierCount: number): number {
+    const windowBytes = Math.min(this.#windowBytes, exchangeLimits.fetchBytesMax / supplierCount)
+    const fittingBlocks = Math.floor(windowBytes / this.#guessBytes)
+    const blocksMax = Math.max(1, Math.min(exchangeLimits.fetchWindowBlocks, fittingBlocks))
+    const freeBlocks = blocksMax - outstandingCount
 
     // Request in batches, instead of one block per answer.
-    return free >= Math.ceil(most / 4) ? free : 0
+    return freeBlocks >= Math.ceil(blocksMax / 4) ? freeBlocks : 0
   }
 
   get hasDelivered(): boolean {
@@ -52,7 +55,7 @@ export class SupplierWindow {
 
   /** True if the supplier has delivered nothing and has unanswered requests, even for blocks that others have sent. */
   get isDoubtful(): boolean {
-    return !this.#hasDelivered && this.#unanswered > 0
+    return !this.#hasDelivered && this.#unansweredCount > 0
   }
 
   /** True if other suppliers have often been faster with a block. Asking this one as well then only wastes traffic. */
@@ -64,10 +67,10 @@ export class SupplierWindow {
     return this.#guessBytes
   }
 
-  /** True if the supplier has outstanding requests (`out`) and its next answer is overdue. */
-  isSilent(out: number, nowMs: number): boolean {
+  /** True if the supplier has outstanding requests and its next answer is overdue. */
+  isSilent(outstandingCount: number, nowMs: number): boolean {
     const patienceMs = this.#hasDelivered ? exchangeLimits.nextAnswerMs : exchangeLimits.firstAnswerMs
-    return out > 0 && nowMs - this.lastAnswerMs >= patienceMs
+    return outstandingCount > 0 && nowMs - this.lastAnswerMs >= patienceMs
   }
 
   /** The size of the outstanding requests, as estimated when they were sent. */
@@ -78,7 +81,7 @@ export class SupplierWindow {
   /** Requests blocks, and returns their estimated size. */
   ask(cids: CID[], sizeOf?: (cid: CID) => number | undefined): number {
     const guessedBytes = cids.reduce((sum, cid) => sum + (sizeOf?.(cid) ?? this.#guessBytes), 0)
-    this.#unanswered += cids.length
+    this.#unansweredCount += cids.length
     this.#askedBytes += guessedBytes
     this.supplier.ask(cids)
     return guessedBytes
@@ -86,8 +89,8 @@ export class SupplierWindow {
 
   /** Records one answer, and returns its estimated size: the mean of the outstanding requests. */
   answered(): number {
-    const guessedBytes = this.#askedBytes / Math.max(1, this.#unanswered)
-    this.#unanswered--
+    const guessedBytes = this.#askedBytes / Math.max(1, this.#unansweredCount)
+    this.#unansweredCount--
     this.#askedBytes -= guessedBytes
     return guessedBytes
   }

@@ -1,4 +1,5 @@
 // A supplier is one peer from which a fetch gets blocks, over either protocol. It does not verify the bytes.
+// It may answer a `share` request with a "referral" to a "helper": another peer that fetches the same blocks.
 
 import type { CID } from 'multiformats/cid'
 import type { Block, LentMemory } from '../../core/block.ts'
@@ -20,7 +21,7 @@ export interface Helped {
 /** The events of a supplier. In `onAnswer`, `bytes` is undefined if the peer lacks the block. */
 export interface SupplierEvents {
   onAnswer(cid: CID, bytes: Uint8Array | undefined, memory?: LentMemory, helped?: Helped): Promise<void> | void
-  /** Takes the place of `onAnswer` for as many of the oldest requests. Only `share` requests are referred. */
+  /** Answers the oldest requests, one for each referral, instead of `onAnswer`. Only `share` requests are referred. */
   onReferrals?(referrals: Referral[]): void
   /** A helper is still waiting for the next block itself. */
   onWaiting?(): void

@@ -1,6 +1,7 @@
 // Manages the suppliers of one fetch, the peers that it gets blocks from. Dials the peers that discovery.ts finds,
 // replaces suppliers that have no more wanted blocks, and widens the search when a block is unavailable. The session
-// sends the requests and handles the answers.
+// sends the requests and handles the answers. A supplier is represented by its request window, a "want" is a block that
+// the fetch still needs, and a "provider" is a peer that a hint or a search has named.
 import type { CID } from 'multiformats/cid'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { FetchOptions, FetchReport } from '../../core/ports.ts'
@@ -32,7 +33,7 @@ export class Suppliers {
   readonly #providers: Providers
   readonly #discovery: Discovery
   /** The supplier that was dropped last, with the reason. */
-  #lost: string | undefined
+  #lastLoss: string | undefined
   /** Some supplier has lacked a block, so the content may be spread over several peers. */
   #hasMissed = false
   /**
@@ -41,7 +42,7 @@ export class Suppliers {
    */
   #hasSearched = false
   #isSearching = false
-  readonly #tried = new Set<PeerId>()
+  readonly #dialedPeers = new Set<PeerId>()
   #cancelReview: (() => void) | undefined
 
   constructor(deps: SuppliersDeps, options: FetchOptions) {
@@ -80,13 +81,14 @@ export class Suppliers {
     return this.#windows.size
   }
 
+  /** The windows of all current suppliers. */
   get lines(): SupplierWindow[] {
     return [...this.#windows.values()]
   }
 
   /** True while a member waits for its first dial. The fetch does not give up before it has asked them all. */
   get hasUntriedMembers(): boolean {
-    const isUntried = ({ peer }: PeerInfo) => this.#providers.isWaiting(peer) && !this.#tried.has(peer)
+    const isUntried = ({ peer }: PeerInfo) => this.#providers.isWaiting(peer) && !this.#dialedPeers.has(peer)
     return !this.#providers.isSettled && this.#deps.members().some(isUntried)
   }
 
@@ -139,7 +141,7 @@ export class Suppliers {
     if (!this.has(window)) return
 
     this.#deps.log.debug(`stopped fetching blocks from ${peer}: ${reason}`)
-    if (this.#isProvider(window)) this.#lost = `${peer}: ${reason}`
+    if (this.#isProvider(window)) this.#lastLoss = `${peer}: ${reason}`
 
     this.#remove(window)
     this.#providers.refuse(peer, reason)
@@ -165,7 +167,7 @@ export class Suppliers {
 
   waitingNote(leftMs: number): string {
     const found = this.lines.filter((window) => this.#isProvider(window)).length
-    return waiting({ found, lost: this.#lost, leftMs })
+    return waiting({ found, lost: this.#lastLoss, leftMs })
   }
 
   failure(report: FetchReport): ExchangeError {
@@ -186,7 +188,7 @@ export class Suppliers {
       if (this.#providers.unreached.has(peer)) unreached++
     }
 
-    return noProvidersError({ cid, want, lines, lackers, failed, unreached, lost: this.#lost, report })
+    return noProvidersError({ cid, want, lines, lackers, failed, unreached, lost: this.#lastLoss, report })
   }
 
   close(): void {
@@ -198,11 +200,12 @@ export class Suppliers {
 
   async #connect(provider: PeerInfo): Promise<void> {
     const { peer } = provider
-    // The open network names providers that have left. Their dials must not use up the time for the others.
-    const isFurther = !this.#tried.has(peer) && this.#tried.size < exchangeLimits.providersTriedMax
-    if (isFurther && this.size === 0 && this.#deps.findAddresses) this.#deps.silence.reset()
+    // The open network names providers that have left. Restart the fetch's timeout for each new provider, so that
+    // their dials do not use up the time for the others.
+    const isFreshAttempt = !this.#dialedPeers.has(peer) && this.#dialedPeers.size < exchangeLimits.providersTriedMax
+    if (isFreshAttempt && this.size === 0 && this.#deps.findAddresses) this.#deps.silence.reset()
 
-    this.#tried.add(peer)
+    this.#dialedPeers.add(peer)
     if (this.#discovery.isProvider(peer))
       this.#options.onProgress?.({ phase: 'dialing', done: this.size, unit: 'peers', note: peer })
     await this.#deps.connect(provider)
@@ -226,33 +229,39 @@ export class Suppliers {
     })
   }
 
+  /**
+   * Reacts to the wants that all responsive suppliers lack: makes room for more providers, dials them, widens the
+   * search, and reports the blocks as unavailable once there is nobody left to dial.
+   */
   #review(): void {
     const { wants, onUnavailable, onChange } = this.#deps
     if (wants.size === 0) return
 
-    const responsive = this.lines.filter((window) => !this.isSilent(window))
-    wants.relyOn(peersOf(responsive))
+    const responsiveWindows = this.lines.filter((window) => !this.isSilent(window))
+    wants.relyOn(peersOf(responsiveWindows))
 
     // A busy supplier answers queries only after it has sent the requested blocks. If it is known to have only part of
     // the content, widen the search without waiting for its answers.
-    const prompt = responsive.filter((window) => !window.lacks || wants.outWith(window.supplier.peer) === 0)
-    const isHeldBySome = wants.heldBy(peersOf(responsive))
-    const lacked = wants.lackedBy(peersOf(prompt)).filter((want) => !isHeldBySome(want))
+    const promptWindows = responsiveWindows.filter(
+      (window) => !window.lacks || wants.outWith(window.supplier.peer) === 0,
+    )
+    const isHeldBySome = wants.heldBy(peersOf(responsiveWindows))
+    const lackedWants = wants.lackedBy(peersOf(promptWindows)).filter((want) => !isHeldBySome(want))
 
-    if (lacked.length > 0) {
+    if (lackedWants.length > 0) {
       const { failed, unreached } = this.#providers
       this.#discovery.relocate(failed.keys().filter((peer) => unreached.has(peer)))
       this.#retireIdle()
     }
 
     this.#providers.dialMore()
-    if (lacked.length > 0 && this.#providers.isSettled) this.#discovery.hurry()
+    if (lackedWants.length > 0 && this.#providers.isSettled) this.#discovery.hurry()
 
     if (this.#hasSearched && this.#providers.isSettled) {
-      this.#discovery.widen(lacked)
+      this.#discovery.widen(lackedWants)
       // Widening may have started new dials.
       if (this.#providers.isSettled && this.size > 0) {
-        for (const { cid } of lacked) if (wants.isLacked(cid)) onUnavailable(cid)
+        for (const { cid } of lackedWants) if (wants.isLacked(cid)) onUnavailable(cid)
       }
     }
 
@@ -283,11 +292,11 @@ export class Suppliers {
   // Retries all peers: a supplier may have received a block since, and an unreachable provider may be back. Returns the
   // minimum delay before the next retry.
   #askAgain(): number {
-    const queries = this.#deps.wants.askAgain() * this.size
+    const queryCount = this.#deps.wants.askAgain() * this.size
     this.#providers.clearFailures()
     this.#deps.onChange()
 
-    const delayMs = (queries / exchangeLimits.repeatedQueriesPerSecond) * 1_000
+    const delayMs = (queryCount / exchangeLimits.repeatedQueriesPerSecond) * 1_000
     return Math.min(delayMs, times.lookUpMs / 2)
   }
 }

@@ -46,7 +46,7 @@ export class Throttle {
   limit(bytesPerSecond: number | undefined): void {
     this.#bytesPerSecond = bytesPerSecond || Number.POSITIVE_INFINITY
     this.#startTransfers()
-    this.#serve()
+    this.#grantDueRequests()
   }
 
   /** Resolves when the bytes may pass. */
@@ -54,15 +54,17 @@ export class Throttle {
     const { promise, resolve } = Promise.withResolvers<void>()
     const request = { bytes, grant: resolve }
 
-    if (this.#requests.size === 0)
-      this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#clock.monotonicMs() - exchangeLimits.burstMs)
+    // After an idle period, credit at most `burstMs` of the unused time.
+    const wasIdle = this.#requests.size === 0
+    if (wasIdle) this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#clock.monotonicMs() - exchangeLimits.burstMs)
     this.#requests.add(request)
-    if (this.#requests.size === 1) this.#serve()
+    if (wasIdle) this.#grantDueRequests()
 
     try {
       await abortable(promise, signal)
     } finally {
-      if (this.#requests.delete(request)) this.#serve()
+      const wasNeverGranted = this.#requests.delete(request)
+      if (wasNeverGranted) this.#grantDueRequests()
     }
   }
 
@@ -85,11 +87,12 @@ export class Throttle {
   }
 
   #startTransfers(): void {
-    const most = Math.max(1, Math.floor(this.bytesPerSecond / exchangeLimits.shareBytesPerSecondMin))
-    for (const start of this.#transfers.values().take(most)) start()
+    const runningMax = Math.max(1, Math.floor(this.bytesPerSecond / exchangeLimits.shareBytesPerSecondMin))
+    // Starting a transfer that is already running has no effect.
+    for (const start of this.#transfers.values().take(runningMax)) start()
   }
 
-  #serve(): void {
+  #grantDueRequests(): void {
     this.#cancelTimer?.()
     this.#cancelTimer = undefined
 
@@ -99,7 +102,7 @@ export class Throttle {
       // If the timer fires late, as after a suspend, credit at most `burstMs` of the unused time.
       const dueMs = Math.max(this.#busyUntilMs + costMs, nowMs - exchangeLimits.burstMs)
       if (dueMs > nowMs) {
-        this.#cancelTimer = this.#clock.timer(Math.ceil(dueMs - nowMs), () => this.#serve())
+        this.#cancelTimer = this.#clock.timer(Math.ceil(dueMs - nowMs), () => this.#grantDueRequests())
         return
       }
 

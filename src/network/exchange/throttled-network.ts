@@ -58,6 +58,7 @@ export class ThrottledChannel implements Channel {
     const previous = this.#writing ?? Promise.resolve()
     const written = previous.then(() => this.#writeSlices(pieces, options))
 
+    // `writing` never rejects, so that a failed write does not fail those queued behind it.
     const finish = () => {
       if (this.#writing === writing) this.#writing = undefined
     }
@@ -66,6 +67,7 @@ export class ThrottledChannel implements Channel {
     return written
   }
 
+  /** Under a download limit, keeps what the channel returns as a backlog, and returns one slice of it per call. */
   async read(options: Abortable = {}): Promise<Uint8Array[] | undefined> {
     const { download } = this.#throttles
 
@@ -75,8 +77,8 @@ export class ThrottledChannel implements Channel {
 
       const slices = inParts(pieces, () => download.sliceBytes)
       this.#backlog = { slices, bytes: sizeOf(pieces), aborted: new AbortController() }
-      this.gone.addEventListener('abort', this.#report)
-      this.#report()
+      this.gone.addEventListener('abort', this.#reportBacklog)
+      this.#reportBacklog()
     }
 
     const backlog = this.#backlog
@@ -92,7 +94,7 @@ export class ThrottledChannel implements Channel {
 
     backlog.bytes -= sizeOf(slice)
     if (backlog.bytes === 0) this.#backlog = undefined
-    this.#report()
+    this.#reportBacklog()
     return slice
   }
 
@@ -104,7 +106,7 @@ export class ThrottledChannel implements Channel {
   abort(reason: Error): void {
     this.#backlog?.aborted.abort(reason)
     this.#backlog = undefined
-    this.#report()
+    this.#reportBacklog()
     this.#channel.abort(reason)
   }
 
@@ -132,7 +134,7 @@ export class ThrottledChannel implements Channel {
 
   // Updates this stream's part of the throttle's backlog. A broken stream counts as zero: it may never be read to its
   // end, and its bytes would hold back requests forever.
-  readonly #report = (): void => {
+  readonly #reportBacklog = (): void => {
     const bytes = this.gone.aborted ? 0 : (this.#backlog?.bytes ?? 0)
     this.#throttles.download.backlogBytes += bytes - this.#reportedBytes
     this.#reportedBytes = bytes

@@ -1,9 +1,13 @@
-// Decides which block of a fetch to request from which peer ("supplier"). It does no I/O. A want is queued until a
-// supplier has room for it. An idle supplier may also be assigned ("steal") a want that is outstanding at another, so
-// that the slowest supplier does not determine when the fetch ends. While blocks arrive, a want is outstanding at two
-// suppliers at most, not counting silent ones, which bounds duplicate traffic; more are asked only when none delivers.
+// Decides which block of a fetch to request from which peer ("supplier"). A "want" is a block that the fetch still
+// needs. This file does no I/O.
+//
+// A want is queued until a supplier has room for it. An idle supplier may also be assigned ("steal") a want that is
+// outstanding at another, so that the slowest supplier does not determine when the fetch ends. While blocks arrive, a
+// want is outstanding at two suppliers at most, not counting silent ones, which bounds duplicate traffic. More are
+// asked only when none delivers.
+//
 // A supplier that may have only part of the content is "tracked": it is asked only for the blocks that locations.ts
-// expects it to have.
+// expects it to have. That file groups consecutive wants into "runs", which are probably stored on the same peers.
 
 import type { CID } from 'multiformats/cid'
 import { keyOfBlock } from '../../core/block.ts'
@@ -39,8 +43,9 @@ export class Wants {
   readonly #urgent = new Set<Want>()
   readonly #outstanding = new Map<PeerId, Set<Want>>()
   /** Wants that another fetch of this machine has asked for. */
-  readonly #awaited = new Set<Want>()
+  readonly #awaitedFromOtherFetch = new Set<Want>()
   readonly #locations = new SupplierLocations<Want>()
+  /** Each peer's bit in a `PeerSet`, which is a bit mask. */
   readonly #bits = new Map<PeerId, PeerSet>()
   #suppliers: PeerSet = 0n
   /** Peers that have failed to supply a requested block. */
@@ -74,24 +79,27 @@ export class Wants {
   /** True if a supplier has been asked for the block with this `keyOfBlock`. */
   isOut(key: string): boolean {
     const want = this.#wants.get(key)
-    return want !== undefined && want.askedOf.length > 0 && !this.#awaited.has(want)
+    return want !== undefined && want.askedOf.length > 0 && !this.#awaitedFromOtherFetch.has(want)
   }
 
   /** Suspends a want that was just assigned, because another fetch has requested it. `resume` queues it again. */
   await(peer: PeerId, cid: CID): void {
     const want = this.get(cid)!
     this.#outstanding.get(peer)?.delete(want)
-    this.#awaited.add(want)
+    this.#awaitedFromOtherFetch.add(want)
   }
 
   awaited(): CID[] {
-    return Array.from(this.#awaited, ({ cid }) => cid)
+    return Array.from(this.#awaitedFromOtherFetch, ({ cid }) => cid)
   }
 
   /** Requeues a want that `await` has suspended. Returns false if it was not suspended. */
   resume(cid: CID): boolean {
-    const want = this.#awaited.size > 0 ? this.get(cid) : undefined
-    if (!want || !this.#awaited.delete(want)) return false
+    const want = this.#awaitedFromOtherFetch.size > 0 ? this.get(cid) : undefined
+    if (!want || !this.#awaitedFromOtherFetch.has(want)) return false
+
+    this.#awaitedFromOtherFetch.delete(want)
+    // Undo the assignment that `await` suspended. That supplier was never asked for the block.
     this.#requeue(want, want.askedOf[0]!)
     return true
   }
@@ -103,38 +111,43 @@ export class Wants {
 
   /** The number of outstanding block requests and presence queries to a supplier. */
   owedBy(peer: PeerId): number {
-    return this.outWith(peer) + this.#locations.pendingWith(this.#bit(peer))
+    return this.outWith(peer) + this.#locations.pendingWith(this.#bitOf(peer))
   }
 
   /** False if there is nothing to assign to this supplier and nothing for it to steal. */
   mayHaveAny(peer: PeerId): boolean {
-    const bit = this.#bit(peer)
+    const bit = this.#bitOf(peer)
     if (this.#locations.isTracked(bit)) return this.#locations.mayHaveAny(bit)
-    if (!(this.#lackers & bit)) return true
+
+    const hasLackedAny = (this.#lackers & bit) !== 0n
+    if (!hasLackedAny) return true
     return this.#wants.values().some(({ missingAt }) => !(missingAt & bit))
   }
 
   /** Adds a supplier. Until `track` is called, it is assumed to have everything. */
   join(peer: PeerId): void {
-    this.#suppliers |= this.#bit(peer)
+    this.#suppliers |= this.#bitOf(peer)
   }
 
   /** From now on, the supplier is asked which blocks it has before any are requested from it. */
   track(peer: PeerId): void {
-    this.#locations.track(this.#bit(peer))
+    this.#locations.track(this.#bitOf(peer))
   }
 
   /** Adds a want. Returns false if it already exists; `urgent` then still moves it to the urgent queue. */
   add(cid: CID, { urgent = false }: { urgent?: boolean } = {}): boolean {
-    const name = keyOfBlock(cid)
-    const known = this.#wants.get(name)
-    const want = known ?? this.#create(cid, urgent)
-    this.#wants.set(name, want)
+    const key = keyOfBlock(cid)
+    const existingWant = this.#wants.get(key)
+    const want = existingWant ?? this.#create(cid, urgent)
+    this.#wants.set(key, want)
 
-    if (urgent && this.#queue.delete(want)) this.#urgent.add(want)
+    if (urgent && this.#queue.has(want)) {
+      this.#queue.delete(want)
+      this.#urgent.add(want)
+    }
     want.run.isUrgent ||= urgent
     this.#locations.publish(want.run)
-    return !known
+    return !existingWant
   }
 
   /**
@@ -142,7 +155,7 @@ export class Wants {
    * also stops once the known sizes of the assigned blocks reach `mostBytes`.
    */
   assign(peer: PeerId, most: number, mostBytes = Number.POSITIVE_INFINITY): CID[] {
-    const bit = this.#bit(peer)
+    const bit = this.#bitOf(peer)
     if (this.#locations.isTracked(bit)) {
       const offered = this.#locations.offers(bit, most, mostBytes, isWaiting)
       return offered.map((want) => this.#assignTo(want, peer))
@@ -160,11 +173,12 @@ export class Wants {
 
   /** Blocks to query a tracked supplier about. Its answers go to `presence`, in the same order. */
   queries(peer: PeerId): CID[] {
-    return this.#locations.queries(this.#bit(peer)).map(({ cid }) => cid)
+    return this.#locations.queries(this.#bitOf(peer)).map(({ cid }) => cid)
   }
 
+  /** Records the answer to a supplier's oldest query. `sizeBytes` is undefined if it lacks the block. */
   presence(peer: PeerId, sizeBytes: number | undefined): void {
-    const bit = this.#bit(peer)
+    const bit = this.#bitOf(peer)
     const want = this.#locations.answered(bit)
     if (!want) return
 
@@ -180,7 +194,7 @@ export class Wants {
    */
   steal(peer: PeerId, { most, few = most, moreAskers = 0, silent = nobody }: StealOptions): CID[] {
     const stolen: CID[] = []
-    const bit = this.#bit(peer)
+    const bit = this.#bitOf(peer)
     const isTracked = this.#locations.isTracked(bit)
 
     for (const [other, wants] of this.#outstanding) {
@@ -191,9 +205,9 @@ export class Wants {
         const mayHave = isTracked ? holders(want, bit) !== 0n : (want.missingAt & bit) === 0n
         if (!mayHave || want.askedOf.includes(peer)) continue
 
-        const askers = want.askedOf.filter((asked) => !silent.has(asked)).length
-        if (askers >= askersMax + moreAskers) continue
-        if (askers > 0 && stolen.length >= few) continue
+        const askerCount = want.askedOf.filter((asked) => !silent.has(asked)).length
+        if (askerCount >= askersMax + moreAskers) continue
+        if (askerCount > 0 && stolen.length >= few) continue
 
         stolen.push(this.#assignTo(want, peer))
       }
@@ -204,13 +218,13 @@ export class Wants {
 
   /** Removes the want for a verified block. Returns false if there was none. */
   received(cid: CID): boolean {
-    const name = keyOfBlock(cid)
-    const want = this.#wants.get(name)
+    const key = keyOfBlock(cid)
+    const want = this.#wants.get(key)
     if (!want) return false
 
-    this.#wants.delete(name)
+    this.#wants.delete(key)
     this.#dequeue(want)
-    this.#awaited.delete(want)
+    this.#awaitedFromOtherFetch.delete(want)
     this.#locations.remove(want)
     for (const peer of want.askedOf) this.#outstanding.get(peer)?.delete(want)
     return true
@@ -224,8 +238,8 @@ export class Wants {
     this.resume(cid)
     this.#outstanding.get(peer)?.delete(want)
 
-    this.#lackers |= this.#bit(peer)
-    this.#locations.missing(this.#bit(peer), want, this.#suppliers)
+    this.#lackers |= this.#bitOf(peer)
+    this.#locations.missing(this.#bitOf(peer), want, this.#suppliers)
     this.#requeue(want, peer)
   }
 
@@ -243,8 +257,8 @@ export class Wants {
   drop(peer: PeerId): void {
     const wants = this.#outstanding.get(peer) ?? []
     this.#outstanding.delete(peer)
-    this.#suppliers &= ~this.#bit(peer)
-    this.#locations.untrack(this.#bit(peer))
+    this.#suppliers &= ~this.#bitOf(peer)
+    this.#locations.untrack(this.#bitOf(peer))
     for (const want of wants) this.#requeue(want, peer)
   }
 
@@ -268,8 +282,8 @@ export class Wants {
 
   /** The wants that every one of these suppliers lacks. */
   lackedBy(peers: Iterable<PeerId>): Want[] {
-    const all = this.#setOf(peers)
-    return [...this.#wants.values().filter(({ missingAt }) => (missingAt & all) === all)]
+    const peerSet = this.#setOf(peers)
+    return [...this.#wants.values().filter(({ missingAt }) => (missingAt & peerSet) === peerSet)]
   }
 
   /**
@@ -294,8 +308,8 @@ export class Wants {
   /** Returns a predicate: whether a given peer is known to lack the blocks of all these wants. */
   lacksAll(wants: readonly Want[]): (peer: PeerId) => boolean {
     const everyPeer: PeerSet = -1n
-    const common = wants.reduce((peers, { missingAt }) => peers & missingAt, everyPeer)
-    return (peer) => (common & (this.#bits.get(peer) ?? 0n)) !== 0n
+    const lackingAll = wants.reduce((peers, { missingAt }) => peers & missingAt, everyPeer)
+    return (peer) => (lackingAll & (this.#bits.get(peer) ?? 0n)) !== 0n
   }
 
   #create(cid: CID, isUrgent: boolean): Want {
@@ -328,7 +342,8 @@ export class Wants {
   }
 
   #dequeue(want: Want): void {
-    if (!this.#queue.delete(want)) this.#urgent.delete(want)
+    const wasInQueue = this.#queue.delete(want)
+    if (!wasInQueue) this.#urgent.delete(want)
   }
 
   #requeue(want: Want, askedInVain: PeerId): void {
@@ -338,13 +353,13 @@ export class Wants {
     this.#locations.publish(want.run)
   }
 
-  #bit(peer: PeerId): PeerSet {
+  #bitOf(peer: PeerId): PeerSet {
     if (!this.#bits.has(peer)) this.#bits.set(peer, 1n << BigInt(this.#bits.size))
     return this.#bits.get(peer)!
   }
 
   #setOf(peers: Iterable<PeerId>): PeerSet {
-    return [...peers].reduce((set, peer) => set | this.#bit(peer), 0n)
+    return [...peers].reduce((set, peer) => set | this.#bitOf(peer), 0n)
   }
 }
 

@@ -23,15 +23,18 @@ export interface Referrer {
 }
 
 export class Crowd implements Disposable {
+  /** The blocks that this peer is receiving or has just received, which it can pass on as a helper. */
   readonly recent: PassingBlocks
   readonly #clock: Clock
   #referrals = new Referrals()
   readonly #speeds = new Lru<PeerId, { speed: Speed; usedMs: number }>(crowdLimits.peersRemembered)
-  /** The helpers that have failed this peer, by tag. */
-  readonly #failed = new Lru<number, { failures: number; untilMs: number; isSlow: boolean }>(
+  /** The helpers that have failed this peer, by tag (a short hash of the peer ID). */
+  readonly #failedHelpers = new Lru<number, { failures: number; untilMs: number; isSlow: boolean }>(
     crowdLimits.peersRemembered,
   )
+  /** The bytes counted by `noteUse` since memory was last released. */
   #usedBytes = 0
+  /** Whether `noteUse` was called since the release timer was set. */
   #wasUsed = false
   #cancelRelease: (() => void) | undefined
 
@@ -54,8 +57,9 @@ export class Crowd implements Disposable {
   /** The speed of a seeder, so that a series of short fetches need not measure it again. */
   speedOf(seeder: PeerId): Speed {
     const usedMs = this.#clock.monotonicMs()
-    const known = this.#speeds.peek(seeder)
-    const speed = known && usedMs - known.usedMs < crowdTimes.speedMs ? known.speed : new Speed()
+    const remembered = this.#speeds.peek(seeder)
+    const isFresh = remembered && usedMs - remembered.usedMs < crowdTimes.speedMs
+    const speed = isFresh ? remembered.speed : new Speed()
 
     this.#speeds.set(seeder, { speed, usedMs })
     return speed
@@ -63,7 +67,7 @@ export class Crowd implements Disposable {
 
   /** Undefined unless this peer refuses the helper now. */
   refusalOf(tag: number): Refusal | undefined {
-    const failed = this.#failed.peek(tag)
+    const failed = this.#failedHelpers.peek(tag)
     if (!failed) return undefined
 
     const forMs = Math.ceil(failed.untilMs - this.#clock.monotonicMs())
@@ -72,15 +76,16 @@ export class Crowd implements Disposable {
 
   /** Refuses a helper, for longer if it has failed recently. */
   refuse(tag: number, { isSlow }: { isSlow: boolean }): Refusal {
-    const current = this.refusalOf(tag)
-    if (current) return current
+    const currentRefusal = this.refusalOf(tag)
+    if (currentRefusal) return currentRefusal
 
     const nowMs = this.#clock.monotonicMs()
-    const before = this.#failed.peek(tag)
-    const failures = before && nowMs - before.untilMs < crowdTimes.refusal.mostMs ? before.failures + 1 : 1
+    const previous = this.#failedHelpers.peek(tag)
+    const hasFailedRecently = previous && nowMs - previous.untilMs < crowdTimes.refusal.mostMs
+    const failures = hasFailedRecently ? previous.failures + 1 : 1
     const forMs = backOffMs(failures, crowdTimes.refusal)
 
-    this.#failed.set(tag, { failures, untilMs: nowMs + forMs, isSlow })
+    this.#failedHelpers.set(tag, { failures, untilMs: nowMs + forMs, isSlow })
     return { tag, forMs, isSlow }
   }
 

@@ -1,4 +1,6 @@
-// The limits and durations of crowds. crowd.ts defines the terms.
+// The limits and durations of crowds. A "crowd" is the peers ("fetchers") that fetch the same blocks from one peer, the
+// "seeder", at about the same time. Instead of sending a block again, the seeder may answer with a "referral" to a
+// fetcher that has asked for it earlier, the "helper". A fetcher "refuses" a helper that has served it badly.
 
 import { KiB, MiB } from '../../../base/quantities.ts'
 
@@ -11,9 +13,9 @@ export const crowdLimits = {
   fastBytesPerSecond: 40_000_000,
   /** The speed that is assumed for a seeder until it has been measured. */
   assumedBytesPerSecond: 5_000_000,
-  /** Blocks whose takers a seeder remembers, at about 300 bytes each. */
+  /** For how many blocks a seeder remembers the peers that have asked ("takers"). Each costs about 300 bytes. */
   blocksRemembered: 16_384,
-  /** Takers that a seeder remembers for one block. */
+  /** How many takers a seeder remembers for one block. */
   takersMax: 32,
   /** Peers for which speeds, failures or refusals are remembered. */
   peersRemembered: 256,
@@ -21,15 +23,15 @@ export const crowdLimits = {
   depthMax: 8,
   /** Referrals that a fetcher follows for one block before it insists on the seeder. */
   referralsMax: 3,
-  /** What is requested from a helper before it has delivered, rounded up to whole blocks. */
+  /** How many bytes are requested from a helper that has not delivered yet, rounded up to whole blocks. */
   firstRequestBytes: 32 * KiB,
   /** Consecutive blocks that a helper may lack before it is refused. */
   missesMax: 8,
   /** Received blocks that are kept in memory for other fetchers. */
   recentBytesMax: 32 * MiB,
-  /** Less memory than this is not worth waking up for. */
+  /** A timer for releasing a crowd's memory is set only once this much is in use. Less is not worth waking up for. */
   releasedBytesMin: 256 * KiB,
-  /** How much of a seeder's data measures its speed. */
+  /** The size of a "sample": the data that a fetcher receives from a seeder to measure its speed. */
   sampleBytes: { least: 48 * KiB, most: 1 * MiB },
 } as const
 
@@ -44,20 +46,28 @@ export const crowdTimes = {
   checkMs: 250,
   /** A helper is asked for as much as it delivers in this time. */
   queueMs: 1_000,
-  /** The delay that helpers may always cause. */
+  /** A fetcher always tolerates this much delay from its helpers, compared with the seeder's speed. */
   slackMs: 750,
   /** How often a helper says that it is waiting for a block itself. */
   signEveryMs: 1_000,
   /** A helper that owes a block and sends nothing for this long is refused. */
   silentMs: 3_000,
-  /** How long a waiting helper is excused, so that the fetcher right behind the cause of the delay reacts first. */
+  /**
+   * The extra delay that is tolerated from a helper that waits for a block itself. It grows with the number of helpers
+   * that the block passes, so that the fetcher closest to the cause of the delay reacts first.
+   */
   waitingSlack: { firstMs: 3_500, perDepthMs: 750 },
-  /** After this long without a block, the seeder is measured again. Its sample keeps the fetch from dropping it. */
+  /**
+   * After this long without a block, the seeder is measured again. The sample also shows the fetch that it is alive.
+   */
   quietMs: 8_000,
   /** A sample has as many bytes as the fetcher has lately received in this time. */
   sampleMs: 200,
   /** A fetcher that has received only referrals for this long measures the seeder. The interval then triples. */
   measureFirstMs: 10_000,
-  /** The longest that a fetcher waits for others to overtake it, and the least time between two such waits. */
+  /**
+   * A fetcher that is ahead of the others but cannot help them is made to wait, so that they overtake it. These are the
+   * longest wait and the least time between two waits.
+   */
   giveWay: { mostMs: 5_000, everyMs: 60_000 },
 } as const

@@ -1,5 +1,5 @@
-// Decides when a fetcher stops waiting for its helpers: when the seeder alone would have been clearly faster. It does
-// no I/O.
+// A peer that has some content, the "seeder", may refer a fetcher to other fetchers, the "helpers". This file decides
+// when the fetcher stops waiting for its helpers: when the seeder alone would have been clearly faster. It does no I/O.
 import type { Referral } from '../blocks-protocol.ts'
 import { crowdLimits, crowdTimes } from './limits.ts'
 
@@ -39,11 +39,15 @@ export type Verdict = 'wait' | 'measure' | 'refuse'
 
 export class Patience {
   readonly #speed: Speed
-  /** The time waited and the bytes received since the fetch last kept up with the seeder's speed. */
-  #behind = { ms: 0, bytes: 0, excusedMs: 0, isMeasured: false }
-  /** The same since the seeder was last measured. */
-  #unmeasured = { ms: 0, bytes: 0 }
-  #quietMs = 0
+  /**
+   * The time waited and the bytes received since the fetch last kept up with the seeder's speed. `excusedMs` is the
+   * part of that time in which the helper was waiting itself. `isMeasured` is set once a delay has led to a
+   * measurement.
+   */
+  #sinceCaughtUp = { ms: 0, bytes: 0, excusedMs: 0, isMeasured: false }
+  /** The time waited and the bytes received since the seeder last sent a block or a sample. */
+  #sinceMeasured = { ms: 0, bytes: 0 }
+  #withoutBlockMs = 0
   #measureAfterMs: number = crowdTimes.measureFirstMs
 
   constructor(speed: Speed) {
@@ -51,19 +55,19 @@ export class Patience {
   }
 
   received(bytes: number, { isFromSeeder }: { isFromSeeder: boolean }): void {
-    this.#behind.bytes += bytes
-    this.#unmeasured.bytes += bytes
-    this.#quietMs = 0
-    if (isFromSeeder) this.#unmeasured = { ms: 0, bytes: 0 }
+    this.#sinceCaughtUp.bytes += bytes
+    this.#sinceMeasured.bytes += bytes
+    this.#withoutBlockMs = 0
+    if (isFromSeeder) this.#sinceMeasured = { ms: 0, bytes: 0 }
   }
 
   /** Begins a measurement, and returns the size of its sample. */
   beginSample(): number {
     const { least, most } = crowdLimits.sampleBytes
-    const bytes = Math.round((this.#unmeasured.bytes * crowdTimes.sampleMs) / this.#unmeasured.ms)
+    const bytes = Math.round((this.#sinceMeasured.bytes * crowdTimes.sampleMs) / this.#sinceMeasured.ms)
 
-    this.#unmeasured = { ms: 0, bytes: 0 }
-    this.#quietMs = 0
+    this.#sinceMeasured = { ms: 0, bytes: 0 }
+    this.#withoutBlockMs = 0
     return Math.min(Math.max(bytes, least), most)
   }
 
@@ -72,38 +76,43 @@ export class Patience {
    * of this process is not blamed on a helper.
    */
   check({ depth, sizeBytes }: Referral, { isWaiting, owedBytes }: { isWaiting: boolean; owedBytes: number }): Verdict {
-    if (isWaiting) this.#behind.excusedMs += crowdTimes.checkMs
-    this.#behind.ms += crowdTimes.checkMs
-    this.#unmeasured.ms += crowdTimes.checkMs
-    this.#quietMs += crowdTimes.checkMs
+    if (isWaiting) this.#sinceCaughtUp.excusedMs += crowdTimes.checkMs
+    this.#sinceCaughtUp.ms += crowdTimes.checkMs
+    this.#sinceMeasured.ms += crowdTimes.checkMs
+    this.#withoutBlockMs += crowdTimes.checkMs
 
-    const lostMs = this.#behind.ms - tolerance * this.#speed.msFor(this.#behind.bytes)
+    // How much longer the helpers have taken than the seeder would have.
+    const lostMs = this.#sinceCaughtUp.ms - tolerance * this.#speed.msFor(this.#sinceCaughtUp.bytes)
+
+    // How much of that is tolerated. A helper that waits for a block itself gets extra time, but only a little if the
+    // seeder could send the outstanding bytes quickly.
     const { firstMs, perDepthMs } = crowdTimes.waitingSlack
-    // A fast seeder is not worth sparing for long.
     const excusableMs = Math.min(firstMs + depth * perDepthMs, 3 * this.#speed.msFor(owedBytes))
-    const excusedMs = Math.min(this.#behind.excusedMs, excusableMs)
+    const excusedMs = Math.min(this.#sinceCaughtUp.excusedMs, excusableMs)
     const slackMs = crowdTimes.slackMs + excusedMs + 2 * this.#speed.msFor(sizeBytes)
+
     if (lostMs > slackMs) return this.#onOverdue()
     if (lostMs <= 0) this.#startOver()
 
-    if (this.#quietMs >= crowdTimes.quietMs) return 'measure'
-    if (this.#unmeasured.ms < this.#measureAfterMs) return 'wait'
+    // The helpers are not overdue. Still measure the seeder now and then, since its speed may have changed.
+    if (this.#withoutBlockMs >= crowdTimes.quietMs) return 'measure'
+    if (this.#sinceMeasured.ms < this.#measureAfterMs) return 'wait'
     this.#measureAfterMs *= 3
     return 'measure'
   }
 
   /** The seeder may be the slow one, so it is measured before a helper is blamed. */
   #onOverdue(): Verdict {
-    if (this.#behind.isMeasured) {
+    if (this.#sinceCaughtUp.isMeasured) {
       this.#startOver()
       return 'refuse'
     }
 
-    this.#behind.isMeasured = true
+    this.#sinceCaughtUp.isMeasured = true
     return 'measure'
   }
 
   #startOver(): void {
-    this.#behind = { ms: 0, bytes: 0, excusedMs: 0, isMeasured: false }
+    this.#sinceCaughtUp = { ms: 0, bytes: 0, excusedMs: 0, isMeasured: false }
   }
 }

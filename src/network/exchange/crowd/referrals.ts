@@ -1,12 +1,15 @@
-// The seeder's part in a crowd: remembers who has asked for each block, and decides to whom the next asker is referred.
-// It does no I/O.
+// The seeder's part in a crowd. The "seeder" is the peer from which several others fetch the same blocks. It remembers
+// who has asked for each block, and "refers" the next asker to one of them, the "helper", instead of sending the block
+// again. An asker may "refuse" a helper, and report it as slow. This file does no I/O.
 import { backOffMs } from '../../../base/backoff.ts'
 import { Lru } from '../../../base/lru.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { type Referral, type Refusal, tagOf } from '../blocks-protocol.ts'
 import { crowdLimits, crowdTimes } from './limits.ts'
 
+/** A peer that requests blocks from this seeder. */
 interface Asker {
+  /** The short hash of its peer ID, by which referrals and refusals name it. */
   readonly tag: number
   askedMs: number
   /** By tag, the time until which this peer refuses a helper. */
@@ -36,28 +39,33 @@ export class Referrals {
 
   /** Records that `peer` asks for a block. Returns undefined if the seeder has to send it. */
   refer(peer: PeerId, { key, sizeBytes }: { key: string; sizeBytes: number }, nowMs: number): Referral | undefined {
-    const asker = this.#asker(peer)
+    const asker = this.#ensureAsker(peer)
     asker.askedMs = nowMs
 
-    const takers = this.#takers.peek(key)?.filter((one) => nowMs - one.asker.askedMs < crowdTimes.lingerMs) ?? []
-    const own = takers.find((one) => one.asker === asker)
-    const helper = chooseHelper(takers, { asker, own, nowMs })
+    const isActive = (taker: Taker): boolean => nowMs - taker.asker.askedMs < crowdTimes.lingerMs
+    const takers = this.#takers.peek(key)?.filter(isActive) ?? []
+    const ownEntry = takers.find((taker) => taker.asker === asker)
+    const helper = chooseHelper(takers, { asker, own: ownEntry, nowMs })
     const depth = helper ? helper.depth + 1 : 0
 
-    if (own) Object.assign(own, { depth, helper })
+    if (ownEntry) Object.assign(ownEntry, { depth, helper })
     else takers.push({ asker, atMs: nowMs, depth, helper, followers: 0 })
     this.#takers.set(key, takers.slice(-crowdLimits.takersMax))
 
-    if (!helper) return void letOvertake(takers[0]!, asker, nowMs)
+    if (!helper) {
+      letOvertake(takers[0]!, asker, nowMs)
+      return undefined
+    }
+
     helper.followers++
     return { tag: helper.asker.tag, depth, sizeBytes }
   }
 
   refuse(peer: PeerId, { tag, forMs, isSlow }: Refusal, nowMs: number): void {
-    const asker = this.#asker(peer)
+    const asker = this.#ensureAsker(peer)
     asker.refused.set(tag, nowMs + Math.min(forMs, crowdTimes.refusal.mostMs))
 
-    const helper = [...this.#askers.values()].find((one) => one.tag === tag)
+    const helper = [...this.#askers.values()].find((candidate) => candidate.tag === tag)
     if (!helper || !isSlow || hasFailed(helper, nowMs)) return
 
     const count = (helper.report?.count ?? 0) + 1
@@ -67,12 +75,12 @@ export class Referrals {
 
   /** How long the next request of `peer` should wait. */
   delayMs(peer: PeerId, nowMs: number): number {
-    return Math.max(0, this.#asker(peer).givesWayUntilMs - nowMs)
+    return Math.max(0, this.#ensureAsker(peer).givesWayUntilMs - nowMs)
   }
 
-  #asker(peer: PeerId): Asker {
-    const known = this.#askers.get(peer)
-    if (known) return known
+  #ensureAsker(peer: PeerId): Asker {
+    const existingAsker = this.#askers.get(peer)
+    if (existingAsker) return existingAsker
 
     const never = Number.NEGATIVE_INFINITY
     const refused = new Lru<number, number>(crowdLimits.takersMax)
@@ -95,23 +103,31 @@ function chooseHelper(
   { asker, own, nowMs }: { asker: Asker; own: Taker | undefined; nowMs: number },
 ): Taker | undefined {
   const usable = takers.filter(
-    (one) => one !== own && one.depth < crowdLimits.depthMax && !refuses(asker, one.asker, nowMs),
+    (taker) => taker !== own && taker.depth < crowdLimits.depthMax && !refuses(asker, taker.asker, nowMs),
   )
 
   // Helpers answer in order. That cannot deadlock as long as each referral waits only for earlier ones, so a peer for
   // which others already wait must not get a new helper.
-  if (own && own.followers > 0) return usable.find((one) => one === own.helper)
+  if (own && own.followers > 0) return usable.find((taker) => taker === own.helper)
 
   return usable.sort((a, b) => a.followers - b.followers || a.depth - b.depth)[0]
 }
 
 function refuses({ refused }: Asker, helper: Asker, nowMs: number): boolean {
-  return hasFailed(helper, nowMs) || (refused.peek(helper.tag) ?? nowMs) > nowMs
+  if (hasFailed(helper, nowMs)) return true
+
+  const refusedUntilMs = refused.peek(helper.tag)
+  return refusedUntilMs !== undefined && refusedUntilMs > nowMs
 }
 
-/** A report spares everybody the same delay. Only each peer's latest counts, or one peer could dissolve the crowd. */
+/**
+ * Whether a helper is currently reported as slow. Nobody is then referred to it, which spares the others the same
+ * delay. Only each peer's latest report counts, or one peer could dissolve the crowd by reporting everybody.
+ */
 function hasFailed(helper: Asker, nowMs: number): boolean {
-  return helper.report?.by.reported === helper && helper.report.untilMs > nowMs
+  const { report } = helper
+  const isReportersLatest = report?.by.reported === helper
+  return isReportersLatest && report!.untilMs > nowMs
 }
 
 /**

@@ -1,4 +1,5 @@
-// The stream to one helper. Its blocks are verified here, so that the seeder is not blamed for a helper's lies.
+// The stream to one "helper": another fetcher to which the peer that has the content, the "seeder", has referred this
+// one. The helper's blocks are verified here, so that the seeder is not blamed for a helper's corrupt blocks.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -24,12 +25,12 @@ export class ReferredStream<R extends { cid: CID }> {
   #stream: BlocksSupplier | undefined
   readonly #unsent: { cid: CID; sizeBytes: number }[] = []
   /** The sizes of the requests that were sent and are not answered, in order, and their sum. */
-  readonly #asked = { sizes: [] as number[], bytes: 0 }
+  readonly #inFlight = { sizes: [] as number[], bytes: 0 }
   /** What the helper has delivered in about the last `queueMs`. Asking for much more would clog a weak uplink. */
   #recentBytes = 0
-  #misses = 0
+  #missesInRow = 0
   #silentMs = 0
-  #sinceSignMs = Number.POSITIVE_INFINITY
+  #sinceWaitingSignMs = Number.POSITIVE_INFINITY
 
   constructor(peer: PeerId, open: (peer: PeerId, options: Abortable) => Promise<Channel>, events: HelperEvents<R>) {
     this.peer = peer
@@ -37,19 +38,22 @@ export class ReferredStream<R extends { cid: CID }> {
     const { signal } = this.#stop
     open(peer, { signal }).then(
       (channel) => this.#onOpen(channel),
-      (error: unknown) => signal.aborted || events.onGone(error),
+      (error: unknown) => {
+        if (!signal.aborted) events.onGone(error)
+      },
     )
   }
 
   /** Whether the helper has just said that it waits for a block itself. */
   get isWaiting(): boolean {
-    return this.#sinceSignMs <= 1.5 * crowdTimes.signEveryMs
+    return this.#sinceWaitingSignMs <= 1.5 * crowdTimes.signEveryMs
   }
 
   /** Call this every `checkMs`. Reports a silent helper as gone. */
   check(): void {
+    // Decay the count, so that it covers about the last `queueMs`.
     this.#recentBytes *= 1 - crowdTimes.checkMs / crowdTimes.queueMs
-    this.#sinceSignMs += crowdTimes.checkMs
+    this.#sinceWaitingSignMs += crowdTimes.checkMs
     this.#silentMs = this.owed.length > 0 ? this.#silentMs + crowdTimes.checkMs : 0
     if (this.#silentMs > crowdTimes.silentMs) this.#events.onGone(new ExchangeError('PEER_BROKEN', 'it sends nothing'))
   }
@@ -64,10 +68,10 @@ export class ReferredStream<R extends { cid: CID }> {
     if (!this.#stream) return
 
     const cids: CID[] = []
-    while (this.#unsent.length > 0 && this.#asked.bytes < crowdLimits.firstRequestBytes + this.#recentBytes) {
+    while (this.#unsent.length > 0 && this.#inFlight.bytes < crowdLimits.firstRequestBytes + this.#recentBytes) {
       const { cid, sizeBytes } = this.#unsent.shift()!
-      this.#asked.sizes.push(sizeBytes)
-      this.#asked.bytes += sizeBytes
+      this.#inFlight.sizes.push(sizeBytes)
+      this.#inFlight.bytes += sizeBytes
       cids.push(cid)
     }
     this.#stream.ask(cids)
@@ -79,7 +83,10 @@ export class ReferredStream<R extends { cid: CID }> {
   }
 
   #onOpen(channel: Channel): void {
-    if (this.#stop.signal.aborted) return void channel.abort(this.#stop.signal.reason)
+    if (this.#stop.signal.aborted) {
+      channel.abort(this.#stop.signal.reason)
+      return
+    }
 
     this.#stream = new BlocksSupplier(channel, {
       ...this.#events,
@@ -89,7 +96,7 @@ export class ReferredStream<R extends { cid: CID }> {
         this.#events.onBytes(bytes)
       },
       onWaiting: () => {
-        this.#sinceSignMs = 0
+        this.#sinceWaitingSignMs = 0
       },
     })
     this.send()
@@ -97,12 +104,12 @@ export class ReferredStream<R extends { cid: CID }> {
 
   /** An error ends the stream, and leaves the request in `owed`. */
   async #onAnswer(cid: CID, bytes: Uint8Array | undefined, memory: LentMemory | undefined): Promise<void> {
-    this.#misses = bytes ? 0 : this.#misses + 1
-    if (this.#misses > crowdLimits.missesMax) throw new ExchangeError('PEER_BROKEN', 'it lacks the blocks')
+    this.#missesInRow = bytes ? 0 : this.#missesInRow + 1
+    if (this.#missesInRow > crowdLimits.missesMax) throw new ExchangeError('PEER_BROKEN', 'it lacks the blocks')
 
     const block = bytes && Block.verify(cid, bytes, memory)
     const request = this.owed.shift()!
-    this.#asked.bytes -= this.#asked.sizes.shift()!
+    this.#inFlight.bytes -= this.#inFlight.sizes.shift()!
     this.#recentBytes += bytes?.byteLength ?? 0
     this.send()
 
