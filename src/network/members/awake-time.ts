@@ -7,8 +7,8 @@ import { LagEstimate } from './lag.ts'
 import { memberTimes } from './limits.ts'
 
 /**
- * `behind` is a late tick at which no deadline may expire, because answers may have arrived during the delay and must
- * be read first. If the next tick is late too, it is `late` instead, or a busy peer would never detect a failure.
+ * `behind` is the first late tick. No deadline may expire at it, because answers may have arrived during the delay and
+ * must be read first. A late tick right after it is `late` instead, or a busy peer would never detect a failure.
  */
 export type Punctuality = 'punctual' | 'late' | 'behind' | 'slept'
 
@@ -16,10 +16,11 @@ export class AwakeTime {
   /** How late the timers of this process fire, by the monotonic clock. */
   readonly lag = new LagEstimate(memberTimes.timerLateMs)
   #nowMs: number
-  #missedMs = 0
+  /** The total time in which the process was paused: the monotonic clock minus awake time. */
+  #pausedMs = 0
   #dueMs: number
   #isBehind = false
-  #last: Reading | undefined
+  #lastReading: Reading | undefined
 
   /** Throughout this class `clockMs` is a monotonic clock reading, and `nowMs` is awake time. */
   constructor(clockMs: number) {
@@ -37,14 +38,15 @@ export class AwakeTime {
   }
 
   advance(clockMs: number): void {
-    this.#nowMs = Math.max(this.#nowMs, clockMs - this.#missedMs)
+    this.#nowMs = Math.max(this.#nowMs, clockMs - this.#pausedMs)
   }
 
   /** Classifies a tick, and deducts a pause from awake time. Call this when the timer fires, even before `dueMs`. */
   tick(clockMs: number, wallMs: number): Punctuality {
     const now = { nowMs: wallMs, monotonicMs: clockMs }
-    const { jumpMs, lateMs } = gapBetween(this.#last, now, this.#dueMs)
-    this.#last = now
+    // `lateMs` is how late the timer fired. `jumpMs` is how far the wall clock has jumped since the last tick.
+    const { jumpMs, lateMs } = gapBetween(this.#lastReading, now, this.#dueMs)
+    this.#lastReading = now
 
     const isLate = lateMs > memberTimes.timerLateMs
     const slept = Math.max(lateMs, jumpMs) >= times.sleptMs
@@ -52,7 +54,7 @@ export class AwakeTime {
     this.#isBehind = isBehind
 
     if (isLate && (slept || isBehind)) {
-      this.#missedMs += lateMs
+      this.#pausedMs += lateMs
       this.#nowMs -= lateMs
     }
     if (isBehind) this.#dueMs = clockMs + memberTimes.timerLateMs
@@ -68,8 +70,8 @@ export class AwakeTime {
   schedule(dueMs: number): void {
     if (this.#isBehind) return
 
-    // A shortened suspicion may have ended in the past. That must not look like a late timer.
-    const earliestMs = Math.min(this.#dueMs, this.#nowMs + this.#missedMs)
-    this.#dueMs = Math.max(dueMs + this.#missedMs, earliestMs)
+    // The caller may have shortened a deadline so that it lies in the past. That must not look like a late timer.
+    const earliestMs = Math.min(this.#dueMs, this.#nowMs + this.#pausedMs)
+    this.#dueMs = Math.max(dueMs + this.#pausedMs, earliestMs)
   }
 }

@@ -72,11 +72,11 @@ const signedEntries = message(
 const presenceMark = '/unix/potluck-presence-'
 const presences: readonly Presence[] = ['always', 'sometimes']
 
-function markedAddresses({ addresses, presence, knowsPresence }: Claim): string[] {
+function addressesWithPresence({ addresses, presence, knowsPresence }: Claim): string[] {
   return knowsPresence ? [...addresses, presenceMark + (presence ?? 'unset')] : addresses
 }
 
-function unmarked(addresses: readonly string[]): Pick<Claim, 'addresses' | 'presence' | 'knowsPresence'> {
+function splitOffPresence(addresses: readonly string[]): Pick<Claim, 'addresses' | 'presence' | 'knowsPresence'> {
   const mark = addresses.at(-1)
   if (!mark?.startsWith(presenceMark)) return { addresses: [...addresses] }
 
@@ -88,7 +88,7 @@ function unmarked(addresses: readonly string[]): Pick<Claim, 'addresses' | 'pres
 export function signClaim(signer: Signer, claim: Claim): ClaimEntry {
   if (!isZone(claim.zone)) throw refuse('a bad zone')
 
-  const bytes = signBody(signer, bodies.encode({ kind: 'claim', ...claim, addresses: markedAddresses(claim) }))
+  const bytes = signBody(signer, bodies.encode({ kind: 'claim', ...claim, addresses: addressesWithPresence(claim) }))
   return { kind: 'claim', peer: claim.peer, author: claim.peer, claim, bytes, id: idOf(bytes) }
 }
 
@@ -101,11 +101,11 @@ export function signNotice(signer: Signer, peer: PeerId): NoticeEntry {
 
 /** Decodes an entry and validates its fields, but not its signature. Throws CLAIM_INVALID. */
 export function decodeEntry(encoded: Uint8Array): Entry {
-  const [signed] = signedEntries.decode(encoded)
-  const body = bodies.decode(signed)
+  const [signedBody] = signedEntries.decode(encoded)
+  const body = bodies.decode(signedBody)
 
   // Require the canonical encoding, so that the same content cannot appear as many different genuine entries.
-  if (!isCanonical(signed, bodies.encode(body), { mayGrow: body.kind === 'claim' })) throw refuse('a bad form')
+  if (!isCanonical(signedBody, bodies.encode(body), { mayGrow: body.kind === 'claim' })) throw refuse('a bad form')
 
   // Copy the bytes, since a view would keep the whole message in memory.
   const bytes = new Uint8Array(encoded)
@@ -113,24 +113,24 @@ export function decodeEntry(encoded: Uint8Array): Entry {
   if (body.kind === 'forgotten') return { ...body, bytes, id }
 
   const { kind, ...fields } = body
-  const claim = { ...fields, ...unmarked(fields.addresses) }
+  const claim = { ...fields, ...splitOffPresence(fields.addresses) }
   if (!isZone(claim.zone)) throw refuse('a bad zone')
 
   return { kind, peer: claim.peer, author: claim.peer, claim, bytes, id }
 }
 
 /**
- * True if `signed` is in canonical form. `known` is the re-encoding of the fields that this code reads. With `mayGrow`,
- * further fields that a newer potluck has appended are allowed.
+ * True if `signedBody` is in canonical form. `knownEncoding` is the re-encoding of the fields that this code reads.
+ * With `mayGrow`, further fields that a newer potluck has appended are allowed.
  */
-function isCanonical(signed: Uint8Array, known: Uint8Array, { mayGrow }: { mayGrow: boolean }): boolean {
-  if (sameBytes(known, signed)) return true
+function isCanonical(signedBody: Uint8Array, knownEncoding: Uint8Array, { mayGrow }: { mayGrow: boolean }): boolean {
+  if (sameBytes(knownEncoding, signedBody)) return true
   if (!mayGrow) return false
 
-  const fields = decodeCbor(signed) as unknown[]
-  const knownFields = decodeCbor(known) as unknown[]
+  const fields = decodeCbor(signedBody) as unknown[]
+  const knownFields = decodeCbor(knownEncoding) as unknown[]
   const appended = fields.slice(knownFields.length)
-  return sameBytes(encodeCbor([...knownFields, ...appended]), signed)
+  return sameBytes(encodeCbor([...knownFields, ...appended]), signedBody)
 }
 
 /** True if a decoded entry has its author's valid signature. */
@@ -144,6 +144,7 @@ export function isZone(zone: string): boolean {
   const bytes = Buffer.byteLength(zone)
   if (bytes === 0 || bytes > limits.zoneBytesMax) return false
 
+  // Excludes control, format and unassigned characters, and line and paragraph separators.
   const isPrintable = /^[^\p{C}\p{Zl}\p{Zp}]+$/u.test(zone)
   return isPrintable && zone === zone.trim()
 }

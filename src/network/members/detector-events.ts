@@ -1,5 +1,7 @@
 // The inputs (events) and outputs (actions) of the failure detector, which does no I/O. probing.ts executes the actions
-// and reports their results as events.
+// and reports their results as events. A "probe" checks whether a member answers, directly or through "helpers". An
+// "opinion" is what a peer believes about a member's liveness, and a "claim" is a member's signed description of
+// itself.
 import type { Liveness } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Opinion } from './messages.ts'

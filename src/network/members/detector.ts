@@ -1,10 +1,14 @@
 // The failure detector: a state machine that takes events and returns actions. It has no clock or I/O, so tests can
-// simulate any schedule. It follows SWIM (Das, Gupta, Motivala 2002): each period a few members are probed, in a
-// shuffled order. A silent member is probed through other members (helpers), then suspected, then declared dead unless
-// it refutes that in time. Lifeguard's extensions apply: a peer that appears unhealthy itself (late timers, failed
-// probes, silent helpers) probes more slowly, a suspicion lasts longer if few members confirm it, and the suspect is
-// notified first. Probes and suspicions also last longer while this peer or the member lags (see lag.ts): each false
-// alarm makes work for all members, which would keep an overload going.
+// simulate any schedule.
+//
+// It follows SWIM (Das, Gupta, Motivala 2002): each period a few members are probed, in a shuffled order. A silent
+// member is probed through other members (helpers), then suspected, then declared dead. It can refute that by raising
+// its "incarnation", a counter in its signed description of itself.
+//
+// Lifeguard's extensions apply: a peer that appears unhealthy itself (late timers, failed probes, silent helpers)
+// probes more slowly, a suspicion lasts longer if few members confirm it, and the suspect is notified first. Probes and
+// suspicions also last longer while this peer or the member lags, that is, keeps answering late (see lag.ts). Each
+// false alarm makes work for all members, which would keep an overload going.
 //
 // A peer probes only its neighbours, which in a small cluster are all members (see mesh.ts). The relation is symmetric,
 // so every member is probed. The state of other members arrives by gossip.
@@ -31,6 +35,7 @@ interface Watched {
    * `incarnation` is greater than this.
    */
   doubted: number
+  /** The peers that have accused the `doubted` incarnation. */
   accusers: Set<PeerId>
   suspicion: Suspicion | undefined
   heardMs: number
@@ -60,7 +65,7 @@ interface Probe {
 
 export class Detector {
   readonly #self: PeerId
-  readonly #rounds: ProbeOrder
+  readonly #probeOrder: ProbeOrder
   readonly #time: AwakeTime
   readonly #watched = new Map<PeerId, Watched>()
   readonly #joinLag = new JoinLag()
@@ -73,19 +78,21 @@ export class Detector {
   #clockMs = 0
   #incarnation = 0
   /** The highest incarnation of this peer that was suspected. */
-  #doubted = -1
-  #nextProbe = 1
+  #suspectedIncarnation = -1
+  #nextProbeNumber = 1
   /** Lifeguard's local health multiplier: 0 is healthy. */
-  #health = 0
+  #healthPenalty = 0
   #nextRoundMs: number
   #isIdle = false
+  /** After a sleep, nobody is probed or suspected until this time, while this peer reconnects. */
   #graceUntilMs = Number.NEGATIVE_INFINITY
+  /** The actions that the current event has produced. */
   #actions: DetectorAction[] = []
 
   /** Every `nowMs` argument is a monotonic clock reading. */
   constructor(deps: { random: Random }, { self, nowMs }: { self: PeerId; nowMs: number }) {
     this.#self = self
-    this.#rounds = new ProbeOrder(deps.random)
+    this.#probeOrder = new ProbeOrder(deps.random)
     this.#time = new AwakeTime(nowMs)
     // A random offset keeps members that start together from probing in step.
     this.#nextRoundMs = nowMs + deps.random.unit() * memberTimes.probeEveryMs
@@ -134,18 +141,18 @@ export class Detector {
     this.#time.advance(nowMs)
 
     if (event.kind === 'tick') this.#onTick(nowMs, event)
-    else this.#take(event)
-    this.#time.schedule(this.#soonestMs())
+    else this.#onEvent(event)
+    this.#time.schedule(this.#nextDeadlineMs())
 
     const actions = this.#actions
     this.#actions = []
     return actions
   }
 
-  #take(event: Exclude<DetectorEvent, { kind: 'tick' }>): void {
+  #onEvent(event: Exclude<DetectorEvent, { kind: 'tick' }>): void {
     if ('probe' in event) {
       const probe = this.#probes.get(event.probe)
-      if (probe) this.#takeResult(event, probe)
+      if (probe) this.#onProbeResult(event, probe)
       return
     }
 
@@ -157,7 +164,7 @@ export class Detector {
     else this.#endGrace()
   }
 
-  #takeResult(event: Extract<DetectorEvent, { probe: number }>, probe: Probe): void {
+  #onProbeResult(event: Extract<DetectorEvent, { probe: number }>, probe: Probe): void {
     if (event.kind === 'dialing') this.#onDialing(probe)
     else if (event.kind === 'answered') this.#succeed(probe)
     else if (event.kind === 'unreachable') this.#onUnreachable(probe)
@@ -200,11 +207,11 @@ export class Detector {
     this.#isIdle = isIdle
 
     if (punctuality === 'slept') {
-      this.#wake()
+      this.#beginGraceAfterSleep()
       return
     }
 
-    if (punctuality !== 'punctual') this.#worsen(1)
+    if (punctuality !== 'punctual') this.#adjustHealthPenalty(1)
     if (punctuality === 'behind' || this.#isInGrace) return
 
     const hasGraceRunOut = this.#graceUntilMs > Number.NEGATIVE_INFINITY
@@ -212,10 +219,10 @@ export class Detector {
 
     this.#expireProbes()
     this.#expireSuspicions()
-    if (this.#nowMs >= this.#nextRoundMs) this.#round()
+    if (this.#nowMs >= this.#nextRoundMs) this.#startProbeRound()
   }
 
-  #soonestMs(): number {
+  #nextDeadlineMs(): number {
     if (this.#isInGrace) return this.#graceUntilMs
 
     let soonestMs = this.#nextRoundMs
@@ -231,7 +238,7 @@ export class Detector {
     return this.#nowMs < this.#graceUntilMs
   }
 
-  #wake(): void {
+  #beginGraceAfterSleep(): void {
     this.#probes.clear()
     this.#graceUntilMs = this.#nowMs + memberTimes.suspicionAfterSleepMs
     this.#actions.push({ kind: 'redial' })
@@ -247,8 +254,8 @@ export class Detector {
     }
   }
 
-  #worsen(by: number): void {
-    this.#health = Math.min(Math.max(this.#health + by, 0), memberLimits.healthWorst)
+  #adjustHealthPenalty(by: number): void {
+    this.#healthPenalty = Math.min(Math.max(this.#healthPenalty + by, 0), memberLimits.healthWorst)
   }
 
   /** The lag that may explain a member's silence: this peer's, the member's, or that of a mass join. */
@@ -264,24 +271,24 @@ export class Detector {
   /** How long a phase of a probe lasts, given its length between healthy members. */
   #phaseMs(peer: PeerId, healthyMs: number): number {
     const allowanceMs = memberLimits.lagsPerProbe * this.#lagOf(this.#watched.get(peer))
-    return healthyMs * (this.#health + 1) + allowanceMs
+    return healthyMs * (this.#healthPenalty + 1) + allowanceMs
   }
 
   // --- Probes.
 
-  #round(): void {
-    const periodMs = this.#isIdle ? memberTimes.idleProbeMs : memberTimes.probeEveryMs * (this.#health + 1)
+  #startProbeRound(): void {
+    const periodMs = this.#isIdle ? memberTimes.idleProbeMs : memberTimes.probeEveryMs * (this.#healthPenalty + 1)
     this.#nextRoundMs = this.#nowMs + periodMs
 
-    const busy = new Set([...this.#probes.values()].map(({ peer }) => peer))
-    const isDue = (peer: PeerId) => this.neighbours.has(peer) && !busy.has(peer) && !this.#dead.has(peer)
-    for (const peer of this.#rounds.next(memberLimits.probesPerPeriod, isDue)) this.#probe(peer)
+    const beingProbed = new Set([...this.#probes.values()].map(({ peer }) => peer))
+    const isDue = (peer: PeerId) => this.neighbours.has(peer) && !beingProbed.has(peer) && !this.#dead.has(peer)
+    for (const peer of this.#probeOrder.next(memberLimits.probesPerPeriod, isDue)) this.#startProbe(peer)
   }
 
-  #probe(peer: PeerId): void {
+  #startProbe(peer: PeerId): void {
     if (this.#probes.size >= memberLimits.probesInFlightMax) return
 
-    const number = this.#nextProbe++
+    const number = this.#nextProbeNumber++
     const withinMs = this.#phaseMs(peer, memberTimes.probeDirectMs)
 
     this.#probes.set(number, {
@@ -303,7 +310,7 @@ export class Detector {
   #askHelpers(probe: Probe): void {
     const isFit = (peer: PeerId) =>
       peer !== probe.peer && this.neighbours.has(peer) && this.#watched.get(peer)?.liveness === 'alive'
-    const helpers = this.#rounds.sample(memberLimits.probeHelpers, isFit)
+    const helpers = this.#probeOrder.sample(memberLimits.probeHelpers, isFit)
 
     const withinMs = this.#phaseMs(probe.peer, memberTimes.probeIndirectMs)
     probe.phase = 'indirect'
@@ -314,6 +321,7 @@ export class Detector {
     else this.#actions.push({ kind: 'ask', probe: probe.number, peer: probe.peer, helpers, withinMs })
   }
 
+  /** Fails a probe before its deadline, if the direct ping has failed and no helper can still succeed. */
   #failIfAllReported(probe: Probe): void {
     const haveAllReported = probe.nacks + probe.silences >= probe.helpers
     if (probe.phase === 'indirect' && probe.isUnreachable && haveAllReported) this.#fail(probe)
@@ -321,7 +329,7 @@ export class Detector {
 
   #succeed({ number, peer }: Probe): void {
     this.#probes.delete(number)
-    this.#worsen(-1)
+    this.#adjustHealthPenalty(-1)
     this.#onHeard(peer)
   }
 
@@ -329,7 +337,7 @@ export class Detector {
     this.#probes.delete(number)
 
     // If the helpers did not answer either, the fault is probably with this peer.
-    this.#worsen(helpers === 0 ? 1 : helpers - nacks)
+    this.#adjustHealthPenalty(helpers === 0 ? 1 : helpers - nacks)
 
     const incarnation = this.#watched.get(peer)?.incarnation ?? 0
     this.#suspect({ peer, incarnation, liveness: 'suspect', from: this.#self })
@@ -373,7 +381,7 @@ export class Detector {
     for (const peer of this.#watched.keys()) {
       if (!peers.has(peer)) this.#onMember(peer, undefined)
     }
-    for (const [peer, known] of peers) this.#onMember(peer, known)
+    for (const [peer, memberIncarnation] of peers) this.#onMember(peer, memberIncarnation)
   }
 
   #onClaim(peer: PeerId, incarnation: number | undefined): void {
@@ -396,7 +404,7 @@ export class Detector {
     this.#neighbours = undefined
     this.#suspects.delete(peer)
     this.#dead.delete(peer)
-    this.#rounds.remove(peer)
+    this.#probeOrder.remove(peer)
 
     for (const [number, probe] of this.#probes) {
       if (probe.peer === peer) this.#probes.delete(number)
@@ -404,7 +412,7 @@ export class Detector {
   }
 
   #watch(peer: PeerId, incarnation: number): void {
-    this.#rounds.add(peer)
+    this.#probeOrder.add(peer)
     this.#neighbours = undefined
 
     this.#watched.set(peer, {
@@ -441,7 +449,7 @@ export class Detector {
     if (!this.neighbours.has(peer) || this.#dead.has(peer) || this.#isInGrace) return
 
     const isBeingProbed = this.#probes.values().some((probe) => probe.peer === peer)
-    if (!isBeingProbed) this.#probe(peer)
+    if (!isBeingProbed) this.#startProbe(peer)
   }
 
   #onOpinion(opinion: Opinion): void {
@@ -464,7 +472,7 @@ export class Detector {
       return
     }
 
-    this.#doubt(watched, incarnation, from)
+    this.#recordAccusation(watched, incarnation, from)
     this.#setLiveness(peer, watched, 'dead')
     this.#actions.push({ kind: 'spread', opinion, urgent: false })
   }
@@ -476,8 +484,8 @@ export class Detector {
     if (incarnation !== this.#incarnation) return
 
     // We may really have been slow, so raise the local health multiplier, but only once per incarnation.
-    if (incarnation > this.#doubted) this.#worsen(1)
-    this.#doubted = Math.max(this.#doubted, incarnation)
+    if (incarnation > this.#suspectedIncarnation) this.#adjustHealthPenalty(1)
+    this.#suspectedIncarnation = Math.max(this.#suspectedIncarnation, incarnation)
 
     this.#actions.push({ kind: 'refute', incarnation })
   }
@@ -487,7 +495,7 @@ export class Detector {
     const watched = this.#watched.get(peer)
     if (!watched || watched.liveness === 'dead') return
 
-    const isNew = this.#doubt(watched, incarnation, from)
+    const isNew = this.#recordAccusation(watched, incarnation, from)
     if (watched.liveness === 'alive') {
       // Ignore a repeated accusation that direct contact has since disproved, unless our own probe failed.
       if (!isNew && from !== this.#self) return
@@ -508,7 +516,7 @@ export class Detector {
   }
 
   /** Records an accusation. True if it is this accuser's first about this incarnation. */
-  #doubt(watched: Watched, incarnation: number, from: PeerId): boolean {
+  #recordAccusation(watched: Watched, incarnation: number, from: PeerId): boolean {
     if (incarnation > watched.doubted) {
       watched.doubted = incarnation
       watched.accusers.clear()

@@ -1,7 +1,8 @@
-// Detects that two machines run with this peer's identity. The symptom is a claim signed with our key that we have no
-// record of. That happens once after a disk is lost or restored. We then "outbid" the claim: we sign one with a much
-// higher incarnation, the counter that orders a member's claims. If it keeps happening, a copy of this home directory
-// runs elsewhere: both peers warn the user, and outbid at most `outbidsMax` times per `outbidWithinMs`.
+// Detects that two machines run with this peer's identity. The symptom is a claim (a member's signed description of
+// itself) that is signed with our key but unknown to us. That happens once after a disk is lost or restored. We then
+// "outbid" the claim: we sign one with a much higher incarnation, the counter that orders a member's claims. If it
+// keeps happening, a copy of this home directory runs elsewhere: both peers warn the user, and outbid at most
+// `outbidsMax` times per `outbidWithinMs`.
 
 import type { Claim } from '../../core/member.ts'
 import { times } from '../../core/times.ts'
@@ -11,7 +12,7 @@ import { memberLimits, memberTimes } from './limits.ts'
 export const outbidBy = 2 ** 23
 
 export class Duplicates {
-  #outbidAtMs: number[] = []
+  #recentOutbidsMs: number[] = []
   #duplicate: { place: string; untilMs: number } | undefined
 
   /**
@@ -19,11 +20,11 @@ export class Duplicates {
    * `isNews` is true if a duplicate has just been detected.
    */
   noteUnknownClaim(claim: Claim, nowMs: number): { claims: boolean; isNews: boolean } {
-    this.#outbidAtMs = this.#outbidAtMs.filter((ms) => nowMs - ms < memberTimes.outbidWithinMs)
-    if (this.#outbidAtMs.length >= memberLimits.outbidsMax) return { claims: false, isNews: false }
+    this.#recentOutbidsMs = this.#recentOutbidsMs.filter((ms) => nowMs - ms < memberTimes.outbidWithinMs)
+    if (this.#recentOutbidsMs.length >= memberLimits.outbidsMax) return { claims: false, isNews: false }
 
-    this.#outbidAtMs.push(nowMs)
-    if (this.#outbidAtMs.length < memberLimits.outbidsMax) return { claims: true, isNews: false }
+    this.#recentOutbidsMs.push(nowMs)
+    if (this.#recentOutbidsMs.length < memberLimits.outbidsMax) return { claims: true, isNews: false }
 
     const isNews = this.duplicate(nowMs) === undefined
     const place = `zone '${claim.zone}', ${claim.addresses[0] ?? 'no address'}`

@@ -1,7 +1,8 @@
 // The handshake between members: after connecting, both sides prove their membership, normally with the cluster secret,
-// and then compare member lists. Disconnected neighbours (see mesh.ts) are dialed, each with its own backoff. A peer
-// without a valid proof is not a member, and is retried with backoff too. A forgotten peer is sent the signed notice of
-// its removal.
+// and then compare member lists. This peer dials those of its "neighbours" (the members that it stays connected to, see
+// mesh.ts) that are disconnected, each with its own backoff. A peer without a valid proof is not a member, and is
+// retried with backoff too. A "forgotten" peer, one that was removed for good, is sent the signed notice of its
+// removal.
 
 import { type Abortable, SharedWork, withDeadline } from '../../base/abort.ts'
 import { backOffMs, withJitter } from '../../base/backoff.ts'
@@ -47,11 +48,13 @@ export interface HandshakeDeps {
 export class Handshakes extends WakeableWorker {
   readonly name = 'connecting to members'
   readonly #deps: HandshakeDeps
+  /** The connected peers that have proven their membership. `isOlder` marks those that send the older form of proof. */
   readonly #proven = new Map<PeerId, { isOlder: boolean }>()
+  /** The handshakes under way. All callers that want the same peer share one. */
   readonly #running = new Map<PeerId, SharedWork<void>>()
   /** The backoff state of peers whose last handshake failed. */
-  readonly #tries = new Map<PeerId, { failures: number; dueMs: number }>()
-  readonly #otherSecret = new Set<PeerId>()
+  readonly #backoffs = new Map<PeerId, { failures: number; dueMs: number }>()
+  readonly #withOtherSecret = new Set<PeerId>()
   /** How many dials in a row each peer has hung up on. */
   readonly #hangUps = new Map<PeerId, number>()
 
@@ -75,16 +78,16 @@ export class Handshakes extends WakeableWorker {
 
   status(): string {
     const connected = new Set(this.#deps.network.connected().map(({ peer }) => peer))
-    const missing = this.#missing(connected).length
+    const missingCount = this.#missingNeighbours(connected).length
 
-    const met = `connected to ${counted(this.#proven.size, 'member')}`
-    if (missing === 0) return met
-    return `${met}; ${counted(missing, 'is', 'are')} not connected`
+    const connectedText = `connected to ${counted(this.#proven.size, 'member')}`
+    if (missingCount === 0) return connectedText
+    return `${connectedText}; ${counted(missingCount, 'is', 'are')} not connected`
   }
 
   /** True for a member that was last seen to have another secret. */
   hasOtherSecret(peer: PeerId): boolean {
-    return this.#otherSecret.has(peer)
+    return this.#withOtherSecret.has(peer)
   }
 
   /** True after repeated hang-ups. A single one may be a shutdown. */
@@ -93,9 +96,9 @@ export class Handshakes extends WakeableWorker {
   }
 
   connected(peer: PeerId): void {
-    this.#otherSecret.delete(peer)
+    this.#withOtherSecret.delete(peer)
     this.#hangUps.delete(peer)
-    this.#tries.delete(peer)
+    this.#backoffs.delete(peer)
     this.wake()
   }
 
@@ -105,15 +108,15 @@ export class Handshakes extends WakeableWorker {
   }
 
   /**
-   * Applies a change of the ledger. Clears all backoffs, since refused peers may have been admitted, and discards the
-   * proofs of peers that are no longer admitted.
+   * Applies a change of the ledger, the signed history of roles. Clears all backoffs, since refused peers may have been
+   * admitted, and discards the proofs of peers that are no longer admitted.
    */
   retryAll(): void {
     for (const peer of this.#proven.keys()) {
       if (!this.#deps.memberList.isAdmitted(peer)) this.#proven.delete(peer)
     }
 
-    this.#tries.clear()
+    this.#backoffs.clear()
     this.wake()
   }
 
@@ -131,21 +134,21 @@ export class Handshakes extends WakeableWorker {
     const connections = network.connected()
     const connected = new Set(connections.map(({ peer }) => peer))
     const unproven = connections.filter(({ peer, protocols }) => this.#needsHandshake(peer, protocols))
-    const wanted = [...unproven.map(({ peer }) => peer), ...this.#missing(connected)]
+    const peersToGreet = [...unproven.map(({ peer }) => peer), ...this.#missingNeighbours(connected)]
 
-    for (const peer of this.#tries.keys()) {
-      if (!wanted.includes(peer)) this.#tries.delete(peer)
+    for (const peer of this.#backoffs.keys()) {
+      if (!peersToGreet.includes(peer)) this.#backoffs.delete(peer)
     }
 
     const nowMs = clock.monotonicMs()
     let soonestMs = nowMs + times.redialMostMs
-    for (const peer of wanted) {
+    for (const peer of peersToGreet) {
       if (this.#running.has(peer)) continue
 
-      const dueMs = this.#tries.get(peer)?.dueMs ?? nowMs
+      const dueMs = this.#backoffs.get(peer)?.dueMs ?? nowMs
       const hasDialSlot = this.#running.size < limits.dialsInBackgroundMax
       if (dueMs > nowMs) soonestMs = Math.min(soonestMs, dueMs)
-      else if (connected.has(peer) || hasDialSlot) void this.#try(peer, signal)
+      else if (connected.has(peer) || hasDialSlot) void this.#attemptHandshake(peer, signal)
     }
 
     return { next: 'later', delayMs: soonestMs - nowMs }
@@ -177,17 +180,22 @@ export class Handshakes extends WakeableWorker {
    */
   async reconnect(options: Abortable): Promise<void> {
     const { clock } = this.#deps
-    const all = async (signal: AbortSignal) => {
-      let missed = this.#missing(new Set())
+    const reconnectAll = async (signal: AbortSignal) => {
+      // No neighbour counts as connected at first.
+      let missed = this.#missingNeighbours(new Set())
       while (missed.length > 0) {
         missed = await this.#connectEach(missed, signal)
         if (missed.length > 0) await sleep(clock, times.redialFirstMs, signal)
       }
     }
 
-    await withDeadline(clock, memberTimes.suspicionAfterSleepMs, 'connecting to members again', all, options).catch(
-      logged(this.#deps.log, 'reconnect to members', options.signal),
-    )
+    await withDeadline(
+      clock,
+      memberTimes.suspicionAfterSleepMs,
+      'connecting to members again',
+      reconnectAll,
+      options,
+    ).catch(logged(this.#deps.log, 'reconnect to members', options.signal))
   }
 
   /** Connects to a few peers at a time, and returns those that did not answer. */
@@ -210,15 +218,15 @@ export class Handshakes extends WakeableWorker {
    */
   answer(proof: Proof, from: PeerId): Uint8Array {
     const { admission, memberList } = this.#deps
-    const own = admission.proof(from)
-    if (!own || !memberList.own) throw notJoined()
+    const ownProof = admission.proof(from)
+    if (!ownProof || !memberList.own) throw notJoined()
     if (!admission.proves(from, joinedProof(proof))) throw notProven(from)
 
     const entry = memberList.entries.get(from)
     const notice = entry?.kind === 'forgotten' ? entry.bytes : undefined
     if (!notice) this.#markProven(from, proof)
 
-    return answers.hello.encode({ ...splitProof(own), digest: memberList.digest, notice })
+    return answers.hello.encode({ ...splitProof(ownProof), digest: memberList.digest, notice })
   }
 
   async #shakeHands(peer: PeerId, options: Abortable): Promise<void> {
@@ -250,8 +258,8 @@ export class Handshakes extends WakeableWorker {
       if (codeOf(error) === 'HUNG_UP') this.#hangUps.set(peer, (this.#hangUps.get(peer) ?? 0) + 1)
       else if (!options.signal?.aborted) this.#hangUps.delete(peer)
 
-      if (codeOf(error) === 'OTHER_NETWORK' && !this.#otherSecret.has(peer)) {
-        this.#otherSecret.add(peer)
+      if (codeOf(error) === 'OTHER_NETWORK' && !this.#withOtherSecret.has(peer)) {
+        this.#withOtherSecret.add(peer)
         onOtherSecret(peer)
       }
       throw error
@@ -263,7 +271,7 @@ export class Handshakes extends WakeableWorker {
     if (!this.#isConnected(peer)) return
 
     this.#proven.set(peer, { isOlder: more === undefined })
-    this.#tries.delete(peer)
+    this.#backoffs.delete(peer)
     this.#deps.onProven(peer)
   }
 
@@ -271,15 +279,15 @@ export class Handshakes extends WakeableWorker {
     return this.#deps.network.connected().some((connection) => connection.peer === peer)
   }
 
-  async #try(peer: PeerId, signal: AbortSignal): Promise<void> {
+  async #attemptHandshake(peer: PeerId, signal: AbortSignal): Promise<void> {
     const { clock, random, log } = this.#deps
     try {
       await this.connect(peer, { signal })
     } catch (error) {
-      const failures = (this.#tries.get(peer)?.failures ?? 0) + 1
+      const failures = (this.#backoffs.get(peer)?.failures ?? 0) + 1
       const redial = { firstMs: times.redialFirstMs, mostMs: times.redialMostMs }
       const dueMs = clock.monotonicMs() + withJitter(backOffMs(failures, redial), random)
-      this.#tries.set(peer, { failures, dueMs })
+      this.#backoffs.set(peer, { failures, dueMs })
 
       if (!signal.aborted) log.debug(`could not connect to ${peer} as a member: ${sentenceOf(error)}`)
     }
@@ -288,10 +296,10 @@ export class Handshakes extends WakeableWorker {
   }
 
   /**
-   * The neighbours that are not in `connected`, by PeerId and starting behind this peer. Members that start together
-   * then dial different members first, and rarely each other at the same time.
+   * The neighbours that are not in `connected`, sorted by PeerId and rotated to start after this peer's own. Members
+   * that start together then dial different members first, and rarely each other at the same time.
    */
-  #missing(connected: ReadonlySet<PeerId>): PeerId[] {
+  #missingNeighbours(connected: ReadonlySet<PeerId>): PeerId[] {
     const { neighbours, network } = this.#deps
     const missing = [...neighbours()].filter((peer) => !connected.has(peer)).sort()
     return [...missing.filter((peer) => peer > network.self), ...missing.filter((peer) => peer < network.self)]

@@ -1,15 +1,19 @@
-// Estimates how far a process is behind, from delays of its timers or answers. A single incident, such as a pause or a
-// cut link, says nothing about what follows and is ignored. Repeated delays raise the estimate at once, and it then
-// decays. The caller supplies all clock readings.
+// Estimates the "lag" of a process: how far it is behind with its work, judging by delays of its timers or answers.
+// A single incident, such as a pause or a cut link, says nothing about what follows and is ignored. Repeated delays
+// raise the estimate at once, and it then decays. The caller supplies all clock readings.
 import { memberLimits, memberTimes } from './limits.ts'
 
-/** A delay counts as at most this many times the one before it, so that one long pause among short ones weighs little. */
+/**
+ * A delay counts as at most this many times the one before it, so that one long pause among short ones weighs little.
+ */
 const growthMax = 4
 
 export class LagEstimate {
   readonly #normalMs: number
-  #last = { delayMs: 0, endMs: Number.NEGATIVE_INFINITY }
+  #lastDelay = { delayMs: 0, endMs: Number.NEGATIVE_INFINITY }
+  /** The estimate at the end of the last delay. */
   #peakMs = 0
+  /** The last value given to `assume`. It decays separately. */
   #assumed = { delayMs: 0, atMs: Number.NEGATIVE_INFINITY }
 
   /** Delays of up to `normalMs` are no sign of overload. */
@@ -19,14 +23,16 @@ export class LagEstimate {
 
   /** Records a delay that has just ended. */
   note(delayMs: number, nowMs: number): void {
-    const sinceLastMs = nowMs - delayMs - this.#last.endMs
+    // The gap between the end of the last delay and the start of this one. It is negative if they overlap.
+    const startMs = nowMs - delayMs
+    const sinceLastMs = startMs - this.#lastDelay.endMs
     const isSameIncident = sinceLastMs < 0
     if (delayMs <= this.#normalMs || isSameIncident) return
 
     const isRepeated = sinceLastMs < memberTimes.lagRepeatsWithinMs
-    const countedMs = isRepeated ? Math.min(delayMs, growthMax * this.#last.delayMs, memberTimes.lagMostMs) : 0
-    this.#peakMs = Math.max(this.#decayedMs(nowMs), countedMs)
-    this.#last = { delayMs, endMs: nowMs }
+    const countedMs = isRepeated ? Math.min(delayMs, growthMax * this.#lastDelay.delayMs, memberTimes.lagMostMs) : 0
+    this.#peakMs = Math.max(this.#decayedPeakMs(nowMs), countedMs)
+    this.#lastDelay = { delayMs, endMs: nowMs }
   }
 
   /** Raises the estimate on other evidence than a delay. */
@@ -38,11 +44,11 @@ export class LagEstimate {
   excessMs(nowMs: number): number {
     const assumedMs = decayed(this.#assumed.delayMs, nowMs - this.#assumed.atMs)
 
-    return Math.max(this.#normalMs, this.#decayedMs(nowMs), assumedMs) - this.#normalMs
+    return Math.max(this.#normalMs, this.#decayedPeakMs(nowMs), assumedMs) - this.#normalMs
   }
 
-  #decayedMs(nowMs: number): number {
-    return decayed(this.#peakMs, nowMs - this.#last.endMs)
+  #decayedPeakMs(nowMs: number): number {
+    return decayed(this.#peakMs, nowMs - this.#lastDelay.endMs)
   }
 }
 
@@ -50,7 +56,7 @@ function decayed(delayMs: number, ageMs: number): number {
   return delayMs / 2 ** (ageMs / memberTimes.lagHalfLifeMs)
 }
 
-/** The lag to expect of any member right after many have joined, before a late answer can show it. */
+/** The lag to expect of every member right after many have joined, even before any of them has answered late. */
 export class JoinLag {
   readonly #estimate = new LagEstimate(memberTimes.probeDirectMs)
   #joinsMs: number[] = []

@@ -1,12 +1,17 @@
 // The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+//
+// A "claim" is a member's signed description of itself. A "probe" checks whether a member answers. One that does not
+// is under "suspicion", and is declared dead unless it refutes that in time. The "lag" of a process is how late its
+// timers or answers have recently been. SWIM and Lifeguard are the published algorithms that the failure detector
+// follows.
 
 import { KiB, MiB } from '../../base/quantities.ts'
 import { limits } from '../../core/limits.ts'
 
 export const memberLimits = {
   /**
-   * How many unknown claims signed with its own key a peer outbids (see duplicates.ts) before it concludes that another
-   * machine runs with its identity.
+   * A peer that finds an unknown claim signed with its own key replaces ("outbids") it with a newer one. After this
+   * many, it concludes that another machine runs with its identity.
    */
   outbidsMax: 3,
   /** The most addresses in a member's claim: enough for a few on each of its networks. */
@@ -18,23 +23,26 @@ export const memberLimits = {
   /** Member list entries sent in one exchange, well below the size limit of a call. The rest follow in the next one. */
   exchangeBytesMax: 1 * MiB,
   /**
-   * Claims attached to a request about records when the two peers' rings differ. This leaves room for the request
-   * itself within the size limit of a call.
+   * The most bytes of claims attached to a request about records when the two peers disagree about the members. This
+   * leaves room for the request itself within the size limit of a call.
    */
   claimBytesPerRequest: 512 * KiB,
   /**
-   * With up to this many other members, each member connects to all. A connection costs memory and pings, and a peer
-   * accepts 300; gossip needs a dozen, and a DHT a few tens.
+   * With up to this many other members, each member connects to all of them. More would be wasteful: every connection
+   * costs memory and pings, a peer accepts only 300, gossip needs only a dozen, and a DHT only a few tens.
    */
   meshFullMax: 32,
-  /** Circles in a larger cluster (see mesh.ts). Two neighbours in each give as many connections as `meshFullMax`. */
+  /**
+   * In a larger cluster, the members are arranged in this many differently ordered circles (see mesh.ts). Each member
+   * connects to its two neighbours in every circle, which gives as many connections as `meshFullMax`.
+   */
   meshCircles: 16,
   /**
    * Members probed per period. In a cluster of five, each member is usually probed every second. The load on a peer
    * does not grow with the cluster.
    */
   probesPerPeriod: 3,
-  /** Unfinished probes, including those delayed by a slow network and those triggered by lost connections. */
+  /** The most probes under way, including those delayed by a slow network and those triggered by lost connections. */
   probesInFlightMax: 32,
   /** Members asked to probe a silent member indirectly: SWIM's k. */
   probeHelpers: 3,
@@ -44,20 +52,29 @@ export const memberLimits = {
   confirmationsMax: 3,
   /** The maximum of the health multiplier, by which an unhealthy peer lengthens its probe periods: Lifeguard's S. */
   healthWorst: 8,
-  /** Each phase of a probe lasts longer by this many times the lag (see lag.ts): both ends queue several messages. */
+  /** Each phase of a probe is extended by this many times the lag, because several messages queue at both ends. */
   lagsPerProbe: 4,
-  /** The same for a suspicion. Its refutation takes two broadcasts, a durable write, and perhaps a new connection. */
+  /**
+   * A suspicion is extended by this many times the lag, because refuting it takes two broadcasts, a durable write, and
+   * perhaps a new connection.
+   */
   lagsPerSuspicion: 16,
-  /** So many joins within `massJoinWithinMs` can overload a weak machine. A household's first machines do not. */
+  /**
+   * This many joins within `massJoinWithinMs` count as a mass join, which can overload a weak machine. The first
+   * machines of a household are fewer.
+   */
   massJoinMin: 5,
-  /** An overloaded peer's workers pause for this many times the lag. One lag passes between their steps anyway. */
+  /**
+   * The background workers of an overloaded peer pause for this many times the lag between two steps. Even without a
+   * pause, the overload delays each step by one lag.
+   */
   lagsPerRest: 2,
   /**
-   * With more live neighbours than this unconnected, an overloaded peer does little else than connect. Node.js accepts
-   * one socket in each turn of its event loop, so long turns let handshakes time out before they begin.
+   * If more live neighbours than this are unconnected, an overloaded peer postpones other work to connect to them.
+   * Node.js accepts only one socket in each turn of its event loop, so with long turns handshakes time out unanswered.
    */
   unconnectedMax: 3,
-  /** Updates piggybacked on one probe, so that the framed message fits in one packet. */
+  /** The most bytes of updates ("rumours") attached to one probe, so that the framed message fits in one packet. */
   rumourBytesMax: 1_200,
   /**
    * Updates queued for piggybacking; the most often sent are evicted first. Probes can spread this many in a minute or
@@ -86,20 +103,27 @@ export const memberTimes = {
   probeDialMs: 2_000,
   /** A timer that fires this late means that this process is busy, and answers may be queued unread. */
   timerLateMs: 100,
-  /** Two delays within this time are a sign of overload. A peer among 32 probes each member every 11 s. */
+  /**
+   * Two delays within this time are a sign of overload. It spans several probes: in a cluster of 32, a peer probes each
+   * member every 11 s.
+   */
   lagRepeatsWithinMs: 30_000,
-  /** The estimate of a lag halves in this time, so it is gone about a minute after an overload. */
+  /** The estimate of a lag halves in this time, so it is gone about a minute after an overload has ended. */
   lagHalfLifeMs: 15_000,
   /** The highest estimate of a lag. However slow a peer is, it notices a dead member within a few minutes. */
   lagMostMs: 5_000,
+  /** The window in which `massJoinMin` applies. */
   massJoinWithinMs: 10_000,
   /** A member that answers this soon after it was declared dead, and has refused no connection, was only slow. */
   falseAlarmWithinMs: 10_000,
-  /** The lag that is assumed after a mass join or such a false alarm. It has no effect after 24 s. */
+  /** The lag that is assumed after a mass join or such a false alarm. It decays, and has no effect after 24 s. */
   assumedLagMs: 1_800,
-  /** With a greater lag, background work pauses between its steps. One busy worker alone causes less. */
+  /**
+   * A peer with a greater lag counts as overloaded, and its background work pauses between steps. A single busy worker
+   * causes less lag than this.
+   */
   overloadedFromMs: 400,
-  /** The longest such pause. Less than `times.sleptMs`, or workers would take it for a sleep. */
+  /** The longest such pause. It must be less than `times.sleptMs`, or workers would conclude that the machine slept. */
   restMostMs: 20_000,
   /** Time to refute a fully confirmed suspicion. Including the probes before it, detection takes less than 5 s. */
   suspicionMinMs: 2_400,

@@ -1,7 +1,10 @@
-// The durable list of members, including this peer's own claim. An own claim is stored before it is sent, so that a
-// crash cannot make this peer reuse an incarnation (the counter that orders a member's claims). Received entries are
-// stored later, since they can be fetched again. The list sends nothing itself, and only notifies its listener of new
-// entries.
+// The durable list of members. It has one entry per peer: a "claim", which is the member's signed description of
+// itself, or a notice that the peer was removed for good ("forgotten"). An "incarnation" is the counter that orders a
+// member's claims, and the "ledger" is the signed history of roles.
+//
+// This peer's own claim is stored before it is sent, so that a crash cannot make it reuse an incarnation. Received
+// entries are stored later, since they can be fetched again. The list sends nothing itself, and only notifies its
+// listener of new entries.
 import * as memberAdvice from '../../advice/members.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -62,11 +65,12 @@ export class MemberList {
   readonly #unsaved = new Map<PeerId, Entry>()
   #saving: Promise<void> | undefined
 
+  /** Serializes this peer's own claims, so that each gets a new incarnation. */
   readonly #claimTurns = new Turns()
   #refutedMs = Number.NEGATIVE_INFINITY
   readonly #duplicates = new Duplicates()
   /** The incarnation above which this peer last claimed, to outbid an unknown claim of its own. */
-  #outbidding = 0
+  #outbidIncarnation = 0
 
   #onNews: OnNews = () => {}
   #onDuplicate = () => {}
@@ -83,7 +87,7 @@ export class MemberList {
 
     for (const [key, bytes] of table.range({ from: prefix, to: `${prefix}~` })) {
       try {
-        entries.push(this.#verified(decodeEntry(bytes)))
+        entries.push(this.#requireGenuine(decodeEntry(bytes)))
       } catch (error) {
         log.warn(`the stored entry of member ${key.slice(prefix.length)} is damaged: ${sentenceOf(error)}`)
       }
@@ -110,7 +114,7 @@ export class MemberList {
 
   /** The joined members from which the ring is computed. Returns the same object until they change. */
   get view(): View {
-    this.#view ??= viewOf(this.#admitted())
+    this.#view ??= viewOf(this.#admittedEntries())
     return this.#view
   }
 
@@ -161,11 +165,12 @@ export class MemberList {
   readmit(): boolean {
     const before = this.view
     this.#setEntries(this.#entries, { view: true })
+    // Keep the old object if the members are the same, because callers compare views by identity.
     if (viewKey(this.view) === viewKey(before)) this.#view = before
     return this.view !== before
   }
 
-  #admitted(): EntryMap {
+  #admittedEntries(): EntryMap {
     if (!this.#deps.admissions?.hasRoles) return this.#entries
     return new Map([...this.#entries].filter(([peer]) => this.isAdmitted(peer)))
   }
@@ -184,7 +189,7 @@ export class MemberList {
 
   /** The claims of admitted members, sorted by PeerId. Returns the same array until the list changes. */
   claims(): readonly ClaimEntry[] {
-    this.#claims ??= claimsOf(this.#admitted())
+    this.#claims ??= claimsOf(this.#admittedEntries())
     return this.#claims
   }
 
@@ -221,7 +226,7 @@ export class MemberList {
     }
 
     if (!this.#isAllowed(entry)) return false
-    this.#verified(entry)
+    this.#requireGenuine(entry)
 
     if (entry.kind === 'claim' && entry.peer === this.#deps.signer.self) {
       this.#onUnknownOwnClaim(entry.claim)
@@ -237,7 +242,7 @@ export class MemberList {
 
   /** Claims a higher incarnation than the given one, which was suspected or dates from before our disk was lost. */
   refute(incarnation: number): void {
-    this.#claimTurns.run(() => this.#refuteNow(incarnation)).catch((error) => this.#failed(error))
+    this.#claimTurns.run(() => this.#refuteNow(incarnation)).catch((error) => this.#logWriteFailure(error))
   }
 
   /**
@@ -275,6 +280,7 @@ export class MemberList {
 
   async close(): Promise<void> {
     this.#stop.abort(new Error('this peer is stopping'))
+    // Wait for the claims that are still queued.
     await this.#claimTurns.run(async () => {})
     await this.save()
   }
@@ -292,7 +298,7 @@ export class MemberList {
         for (const entry of batch) {
           if (!this.#unsaved.has(entry.peer)) this.#unsaved.set(entry.peer, entry)
         }
-        this.#failed(error)
+        this.#logWriteFailure(error)
         return
       }
     }
@@ -310,13 +316,13 @@ export class MemberList {
     this.#refutedMs = clock.monotonicMs()
   }
 
-  async #claimNow(change: Partial<ClaimFields>, above: number): Promise<void> {
+  async #claimNow(change: Partial<ClaimFields>, aboveIncarnation: number): Promise<void> {
     const { signer, table } = this.#deps
     const { self } = signer
     if (this.isForgotten(self)) throw new MembersError('NOT_JOINED', 'this peer was forgotten by its cluster')
 
     const fields = { ...this.#fields, ...change }
-    const incarnation = Math.max(this.own?.incarnation ?? 0, above) + 1
+    const incarnation = Math.max(this.own?.incarnation ?? 0, aboveIncarnation) + 1
     const entry = signClaim(signer, { peer: self, incarnation, ...fields, knowsPresence: true })
 
     await table.write([{ put: prefix + self, value: entry.bytes }])
@@ -328,26 +334,26 @@ export class MemberList {
     const { map, news } = merge(this.#entries, entries)
     if (news.length === 0) return news
 
-    const view = news.some((entry) => changesView(this.#entries.get(entry.peer), entry))
+    const hasViewChanged = news.some((entry) => changesView(this.#entries.get(entry.peer), entry))
     for (const { id, peer } of news) {
       const replaced = this.#entries.get(peer)
       if (replaced) this.#ids?.delete(replaced.id)
       this.#ids?.add(id)
     }
 
-    this.#setEntries(map, { view })
-    this.#onNews({ entries: news, by, view })
+    this.#setEntries(map, { view: hasViewChanged })
+    this.#onNews({ entries: news, by, view: hasViewChanged })
     return news
   }
 
-  #setEntries(map: EntryMap, { view }: { view: boolean }): void {
+  #setEntries(map: EntryMap, { view: hasViewChanged }: { view: boolean }): void {
     this.#entries = map
     this.#claims = undefined
     this.#digest = undefined
-    if (view) this.#view = undefined
+    if (hasViewChanged) this.#view = undefined
   }
 
-  #verified(entry: Entry): Entry {
+  #requireGenuine(entry: Entry): Entry {
     if (isGenuine(this.#deps.signer, entry)) return entry
     throw new MembersError('CLAIM_INVALID', `a membership entry for ${entry.peer} was not signed by ${entry.author}`)
   }
@@ -356,7 +362,7 @@ export class MemberList {
   #onUnknownOwnClaim(claim: Claim): void {
     const { clock, log } = this.#deps
     // Ignore a claim that is already being outbid, since it may arrive more than once.
-    if (claim.incarnation <= this.#outbidding) return
+    if (claim.incarnation <= this.#outbidIncarnation) return
 
     const { claims: mustOutbid, isNews } = this.#duplicates.noteUnknownClaim(claim, clock.monotonicMs())
     if (isNews) this.#reportDuplicate()
@@ -365,8 +371,8 @@ export class MemberList {
     log.info(
       `this peer has been a member before: the cluster has a membership entry for it (number ${claim.incarnation}) that its home directory lacks; replacing the entry with a newer one`,
     )
-    this.#outbidding = claim.incarnation + outbidBy
-    this.refute(this.#outbidding)
+    this.#outbidIncarnation = claim.incarnation + outbidBy
+    this.refute(this.#outbidIncarnation)
   }
 
   /** Records that a machine with this peer's identity has answered at `place`. */
@@ -389,18 +395,19 @@ export class MemberList {
     )
   }
 
-  #failed(error: unknown): void {
+  #logWriteFailure(error: unknown): void {
     if (!this.#stop.signal.aborted) this.#deps.log.warn(`the list of members was not written: ${sentenceOf(error)}`)
   }
 }
 
 /** Normalizes addresses for a claim: no `/p2p/…` suffix, a stable order, and loopback after routable addresses. */
 export function claimedAddresses(addresses: string[]): string[] {
-  const bare = addresses.map(withoutPeerId)
-  const fit = [...new Set(bare)].filter((address) => address.length <= limits.addressCharactersMax).sort()
+  const withoutPeerIds = addresses.map(withoutPeerId)
+  const usable = [...new Set(withoutPeerIds)].filter((address) => address.length <= limits.addressCharactersMax).sort()
 
   // potluck before 0.5.0 cannot dial WebSocket, so all WebSocket addresses but the first are ranked last.
-  const webSockets = bare.filter((address) => /\/wss?(\/|$)/.test(address))
+  // The pattern matches a `/ws` or `/wss` component.
+  const webSockets = withoutPeerIds.filter((address) => /\/wss?(\/|$)/.test(address))
   const spareWebSockets = new Set(webSockets.slice(1))
 
   const rank = (address: string): number => {
@@ -410,7 +417,7 @@ export function claimedAddresses(addresses: string[]): string[] {
   }
 
   // The last slot is reserved for the address that encodes presence (see claim.ts).
-  return fit.sort((a, b) => rank(a) - rank(b)).slice(0, memberLimits.claimAddressesMax - 1)
+  return usable.sort((a, b) => rank(a) - rank(b)).slice(0, memberLimits.claimAddressesMax - 1)
 }
 
 /** The claims in a table, for use while no peer runs. Their signatures are not checked again. */

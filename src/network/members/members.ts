@@ -1,6 +1,7 @@
-// The entry point of the members component, which tracks a cluster's members, their liveness and the ring's view. Each
-// member signs a claim about itself. Claims spread by gossip and piggybacked on probes, and lists are compared on
-// connecting and periodically, so all members converge on one view. Liveness is local and never changes the view.
+// The entry point of the members component, which tracks a cluster's members and their liveness. Each member signs a
+// "claim", a description of itself. Claims spread by gossip and piggybacked on probes, and lists are compared on
+// connecting and periodically. So all members converge on one "view": the joined members, among which keys are divided
+// (the "ring"). Liveness is local and never changes the view. A "forgotten" peer has been removed for good.
 //
 // Apart from the handshake, requests are accepted only from peers that have proven their membership. A hub without the
 // secret also opens this component, which then has no members and stays inactive.
@@ -84,12 +85,13 @@ export class Members implements Membership, AsyncDisposable {
   readonly #scope = new Scope()
   #calls: Calls | undefined
   /** The last warning logged. Several members often cause the same one, which is not repeated. */
-  #warned: string | undefined
+  #lastWarning: string | undefined
+  /** Whether the claim stored by the previous run was `leaving`. */
   #wasLeaving = false
-  /** The duplicate that was known when `#listed` was built. */
-  #listedDuplicate: string | undefined
-  /** A cache of `#listing`. */
-  #listed: ReadonlyMap<PeerId, Member> | undefined
+  /** The other machine with this peer's identity, if any, that was known when the cache was built. */
+  #duplicateInCache: string | undefined
+  /** A cache of `#membersByPeer`. */
+  #cachedMembers: ReadonlyMap<PeerId, Member> | undefined
 
   constructor(deps: MembersDeps, memberList: MemberList) {
     this.self = deps.signer.self
@@ -133,9 +135,9 @@ export class Members implements Membership, AsyncDisposable {
         clock,
         random,
         log,
-        onLiveness: () => this.#changed({ view: false }),
+        onLiveness: () => this.#emitChange({ view: false }),
         onLatency: () => {
-          this.#listed = undefined
+          this.#cachedMembers = undefined
         },
       },
       { self: this.self },
@@ -148,9 +150,10 @@ export class Members implements Membership, AsyncDisposable {
     const { admission, broadcast, network, openCalls } = this.#deps
     await using scope = new Scope()
 
-    this.#memberList.listen(this.#onNews, () => this.#changed({ view: false }))
+    this.#memberList.listen(this.#onNews, () => this.#emitChange({ view: false }))
     scope.defer(() => this.#memberList.close())
 
+    // Only a peer that has the cluster secret can make a proof. A hub has none.
     if (admission.proof()) {
       this.#memberList.load()
       this.#wasLeaving = this.#memberList.own?.state === 'leaving'
@@ -164,7 +167,7 @@ export class Members implements Membership, AsyncDisposable {
     this.#calls = scope.use(await openCalls({ protocol, answer }))
     scope.defer(() => this.#probing.close())
     scope.defer(network.onPeer((event) => this.#onPeer(event)))
-    if (this.#deps.admissions) scope.defer(this.#deps.admissions.onChange(() => this.#readmit()))
+    if (this.#deps.admissions) scope.defer(this.#deps.admissions.onChange(() => this.#onLedgerChange()))
     // A hub must not read this topic, so it does not subscribe, and therefore does not forward it either.
     if (admission.proof()) scope.defer(broadcast.subscribe(topic, ({ from, bytes }) => this.#onGossip(from, bytes)))
 
@@ -174,7 +177,7 @@ export class Members implements Membership, AsyncDisposable {
   }
 
   members(): readonly Member[] {
-    return [...this.#listing().values()]
+    return [...this.#membersByPeer().values()]
   }
 
   /** Waits for the write of what was just learned. Call it before reading the stored list. */
@@ -226,7 +229,7 @@ export class Members implements Membership, AsyncDisposable {
     return this.#probing.pendingUpdates
   }
 
-  /** By how much this process is behind, if it is overloaded; otherwise 0. */
+  /** How late the timers of this process fire, if it is overloaded; otherwise 0. */
   get overloadMs(): number {
     const { lagMs } = this.#probing
     return lagMs > memberTimes.overloadedFromMs ? lagMs : 0
@@ -281,6 +284,7 @@ export class Members implements Membership, AsyncDisposable {
     return this.#handshakes.provenPeers().filter((peer) => this.#handshakes.isOlder(peer))
   }
 
+  /** The explanation for a peer that has been forgotten. */
   forgetting(): Trouble {
     return forgotten(this.#memberList.forgottenBy)
   }
@@ -289,7 +293,7 @@ export class Members implements Membership, AsyncDisposable {
   status(): string {
     if (this.standing === 'none') return 'this peer is a hub: it relays for a cluster and is not a member of it'
     if (this.standing === 'forgotten') return sentenceOfTrouble(this.forgetting())
-    return membershipText(this.self, [...this.#listing().values()])
+    return membershipText(this.self, [...this.#membersByPeer().values()])
   }
 
   /** Exchanges member lists with a proven member now. */
@@ -353,10 +357,10 @@ export class Members implements Membership, AsyncDisposable {
 
     // A peer that has left no longer monitors members, so it assumes that all are alive.
     const isAlive = (peer: PeerId) => (this.#probing.livenessOf(peer) ?? 'alive') === 'alive'
-    const chosen = this.#handshakes.provenPeers().filter(isAlive).slice(0, memberLimits.probeHelpers)
+    const recipients = this.#handshakes.provenPeers().filter(isAlive).slice(0, memberLimits.probeHelpers)
 
     const reconcile = (signal: AbortSignal) =>
-      Promise.allSettled(chosen.map((peer) => this.#reconciling.with(peer, { signal })))
+      Promise.allSettled(recipients.map((peer) => this.#reconciling.with(peer, { signal })))
     await withDeadline(
       clock,
       memberTimes.leaveNoticeMs,
@@ -396,8 +400,8 @@ export class Members implements Membership, AsyncDisposable {
     }
   }
 
-  readonly #onNews: OnNews = ({ entries, by, view }) => {
-    this.#listed = undefined
+  readonly #onNews: OnNews = ({ entries, by: exchangedWith, view: hasViewChanged }) => {
+    this.#cachedMembers = undefined
     for (const { kind, peer } of entries) {
       if (kind !== 'forgotten') continue
       this.#handshakes.requireProof(peer)
@@ -405,30 +409,30 @@ export class Members implements Membership, AsyncDisposable {
     }
 
     // Do not spread entries learned by comparing lists, which others already know, except the sender's own claim.
-    this.#probing.listChanged(entries, { isTold: ({ peer }) => by === undefined || peer === by })
+    this.#probing.listChanged(entries, { isTold: ({ peer }) => exchangedWith === undefined || peer === exchangedWith })
 
     // Broadcast entries that we signed or received from their subject. Other members only piggyback them on probes.
-    const firstHand = entries.filter(({ author, peer }) => author === this.self || peer === by)
+    const firstHand = entries.filter(({ author, peer }) => author === this.self || peer === exchangedWith)
     if (this.#calls && firstHand.length > 0) this.#probing.publish(firstHand)
 
-    this.#changed({ view })
+    this.#emitChange({ view: hasViewChanged })
   }
 
   #onOtherSecret(peer: PeerId): void {
     const sentence = sentenceOfTrouble(this.#troubleOf(peer)!)
-    if (sentence !== this.#warned) this.#deps.log.warn(sentence)
+    if (sentence !== this.#lastWarning) this.#deps.log.warn(sentence)
 
-    this.#warned = sentence
-    this.#listed = undefined
+    this.#lastWarning = sentence
+    this.#cachedMembers = undefined
   }
 
-  #readmit(): void {
+  #onLedgerChange(): void {
     if (!this.#deps.admissions?.hasRoles) return
 
-    const view = this.#memberList.readmit()
+    const hasViewChanged = this.#memberList.readmit()
     this.#probing.feedRoster()
     this.#handshakes.retryAll()
-    this.#changed({ view })
+    this.#emitChange({ view: hasViewChanged })
   }
 
   #publishOwn(): void {
@@ -436,19 +440,19 @@ export class Members implements Membership, AsyncDisposable {
     if (own) this.#probing.publish([own])
   }
 
-  #changed(change: { view: boolean }): void {
-    this.#listed = undefined
+  #emitChange(change: { view: boolean }): void {
+    this.#cachedMembers = undefined
     this.#listeners.emit(change)
   }
 
-  #listing(): ReadonlyMap<PeerId, Member> {
+  #membersByPeer(): ReadonlyMap<PeerId, Member> {
     // The record of a duplicate expires without any event, so check here whether the cache is stale.
     const { duplicate } = this.#memberList
-    if (duplicate !== this.#listedDuplicate) this.#listed = undefined
-    this.#listedDuplicate = duplicate
+    if (duplicate !== this.#duplicateInCache) this.#cachedMembers = undefined
+    this.#duplicateInCache = duplicate
 
-    this.#listed ??= new Map(this.#memberList.claims().map((entry) => [entry.peer, this.#memberOf(entry)]))
-    return this.#listed
+    this.#cachedMembers ??= new Map(this.#memberList.claims().map((entry) => [entry.peer, this.#memberOf(entry)]))
+    return this.#cachedMembers
   }
 
   #memberOf({ peer, claim }: ClaimEntry): Member {
@@ -469,21 +473,21 @@ export class Members implements Membership, AsyncDisposable {
     if (this.isForgotten(this.self) || this.#handshakes.provenPeers().length > 0) return undefined
 
     const claims = this.#memberList.claims()
-    const refusing = claims.find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
-    if (refusing) return this.#otherSecret(refusing.peer, { isMet: false })
+    const withOtherSecret = claims.find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
+    if (withOtherSecret) return this.#otherSecretTrouble(withOtherSecret.peer, { isMet: false })
 
-    const closing = claims.find(({ peer }) => this.#handshakes.keepsHangingUp(peer))
-    return closing && hangsUp(closing.peer, this.#roleToRestore(this.self))
+    const hangingUp = claims.find(({ peer }) => this.#handshakes.keepsHangingUp(peer))
+    return hangingUp && hangsUp(hangingUp.peer, this.#roleToRestore(this.self))
   }
 
   #troubleOf(peer: PeerId): Trouble | undefined {
     if (peer === this.self) return this.#duplicateTrouble()
     if (!this.#handshakes.hasOtherSecret(peer)) return undefined
-    return this.#otherSecret(peer, { isMet: this.#handshakes.provenPeers().length > 0 })
+    return this.#otherSecretTrouble(peer, { isMet: this.#handshakes.provenPeers().length > 0 })
   }
 
   /** `isMet` is true if some member accepts this peer. Then it is the other peer that has to join again. */
-  #otherSecret(peer: PeerId, { isMet }: { isMet: boolean }): Trouble {
+  #otherSecretTrouble(peer: PeerId, { isMet }: { isMet: boolean }): Trouble {
     const outsider = isMet ? peer : this.self
     return otherSecret(peer, { isMet, role: this.#roleToRestore(outsider) })
   }

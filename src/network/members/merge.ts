@@ -1,6 +1,7 @@
-// Merges member lists. A list has one entry per peer, and the entries about a peer are totally ordered. Merging is
-// therefore commutative, associative and idempotent: members that receive the same entries, in any order and any number
-// of times, end with the same list, unless it reaches its size limit. Pure.
+// Merges member lists. A list has one entry per peer: either the peer's signed description of itself (a "claim"), or a
+// notice that it was removed for good ("forgotten"). The entries about a peer are totally ordered. Merging is therefore
+// commutative, associative and idempotent: members that receive the same entries, in any order and any number of times,
+// end with the same list, unless it reaches its size limit. Pure.
 import { compare as compareBytes } from 'uint8arrays/compare'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -25,15 +26,15 @@ export function compareEntries(a: Entry, b: Entry): number {
 
 /** True if the list would take this entry: it is new, and there is room. */
 export function isNews(map: EntryMap, entry: Entry): boolean {
-  const known = map.get(entry.peer)
-  if (known) return compareEntries(entry, known) > 0
+  const existingEntry = map.get(entry.peer)
+  if (existingEntry) return compareEntries(entry, existingEntry) > 0
 
   const kindMax = entry.kind === 'claim' ? limits.membersMax : limits.forgottenMax
   // Counting by kind is slow, and unnecessary in the usual case of a short list.
   if (map.size < kindMax) return true
 
-  const sameKind = [...map.values()].filter(({ kind }) => kind === entry.kind)
-  return sameKind.length < kindMax
+  const entriesOfKind = [...map.values()].filter(({ kind }) => kind === entry.kind)
+  return entriesOfKind.length < kindMax
 }
 
 /** Returns the merged list and the entries that changed it. If none did, the list is the same object. */
@@ -48,6 +49,7 @@ export function merge(map: EntryMap, entries: Iterable<Entry>): { map: EntryMap;
   }
   if (news.size === 0) return { map, news: [] }
 
+  // Replacing an entry keeps its position, so the list needs sorting only if peers were added.
   const isInOrder = merged.size === map.size
   return { map: isInOrder ? merged : inOrder(map, merged), news: [...news.values()] }
 }
@@ -57,12 +59,12 @@ export function claimsOf(map: EntryMap): ClaimEntry[] {
   return [...map.values()].filter((entry) => entry.kind === 'claim')
 }
 
-/** The view from which the ring is computed: all members in the state `joined`. */
+/** The view: all members in the state `joined`. The assignment of keys to members is computed from it. */
 export function viewOf(map: EntryMap): View {
   const joined = claimsOf(map).filter(({ claim }) => claim.state === 'joined')
 
-  // Mark sleepers only if all members know the `presence` setting. A member that runs an older potluck would otherwise
-  // choose different voters and holders than the rest.
+  // Mark the machines that are often off (`sleeps`) only if all members know the `presence` setting. A member that runs
+  // an older potluck would otherwise choose different voters and holders than the rest.
   const isUnderstood = joined.every(({ claim }) => claim.knowsPresence)
   const members = joined.map(({ claim: { peer, zone, capacity, presence } }): RingMember => {
     const sleeps = isUnderstood && presence === 'sometimes'
@@ -72,9 +74,9 @@ export function viewOf(map: EntryMap): View {
   return Object.freeze({ epoch: epochOf(members), members: Object.freeze(members) })
 }
 
-/** True if replacing `known` with `entry` changes the view. */
-export function changesView(known: Entry | undefined, entry: Entry): boolean {
-  const before = joinedClaimOf(known)
+/** True if replacing `existingEntry` with `entry` changes the view. */
+export function changesView(existingEntry: Entry | undefined, entry: Entry): boolean {
+  const before = joinedClaimOf(existingEntry)
   const after = joinedClaimOf(entry)
 
   const fields = ['peer', 'zone', 'capacity', 'presence', 'knowsPresence'] as const
@@ -97,15 +99,15 @@ function inOrder(map: EntryMap, merged: EntryMap): EntryMap {
   const ordered = new Map<PeerId, Entry>()
   const append = (peer: PeerId) => ordered.set(peer, merged.get(peer)!)
 
-  let next = 0
+  let addedIndex = 0
   for (const peer of map.keys()) {
-    while (next < added.length && added[next]! < peer) {
-      append(added[next]!)
-      next++
+    while (addedIndex < added.length && added[addedIndex]! < peer) {
+      append(added[addedIndex]!)
+      addedIndex++
     }
     append(peer)
   }
-  for (const peer of added.slice(next)) append(peer)
+  for (const peer of added.slice(addedIndex)) append(peer)
 
   return ordered
 }

@@ -15,9 +15,10 @@ const fullCircle = 2 ** 32
  * among all members, so that the return of a dead member is noticed.
  */
 export function neighboursOf(self: PeerId, others: readonly PeerId[], dead: ReadonlySet<PeerId>): Set<PeerId> {
-  const near = neighboursAmong(self, others)
+  const amongAll = neighboursAmong(self, others)
+  // Without dead members both sets are equal, so the second need not be computed.
   const living = dead.size > 0 ? others.filter((peer) => !dead.has(peer)) : []
-  return near.union(neighboursAmong(self, living))
+  return amongAll.union(neighboursAmong(self, living))
 }
 
 /** The neighbours of `self` among `others`, which must contain neither `self` nor duplicates. */
@@ -37,6 +38,7 @@ export function neighboursAmong(self: PeerId, others: readonly PeerId[]): Set<Pe
 
     for (let at = 0; at < others.length; at++) {
       const peer = others[at]!
+      // `>>> 0` takes the difference modulo 2^32, which is the distance going forward around the circle.
       let distance = (placeOf(seeds[at]!, circle) - start) >>> 0
       // Members with the same position are ordered by ID.
       if (distance === 0 && peer < self) distance = fullCircle

@@ -6,29 +6,29 @@ import type { PeerId } from '../../core/peer.ts'
 export class ProbeOrder {
   readonly #random: Random
   readonly #order: PeerId[] = []
-  #at = 0
+  #nextIndex = 0
 
   constructor(random: Random) {
     this.#random = random
   }
 
   add(peer: PeerId): void {
-    this.#order.splice(this.#below(this.#order.length + 1), 0, peer)
+    this.#order.splice(this.#randomIndexBelow(this.#order.length + 1), 0, peer)
   }
 
   remove(peer: PeerId): void {
     const index = this.#order.indexOf(peer)
     if (index < 0) return
     this.#order.splice(index, 1)
-    if (index < this.#at) this.#at--
+    if (index < this.#nextIndex) this.#nextIndex--
   }
 
   /** The next members that satisfy `isFit`: at most `count`, without duplicates. */
   next(count: number, isFit: (peer: PeerId) => boolean): PeerId[] {
     const chosen: PeerId[] = []
     for (let seen = 0; seen < this.#order.length && chosen.length < count; seen++) {
-      if (this.#at >= this.#order.length) this.#shuffle()
-      const peer = this.#order[this.#at++]!
+      if (this.#nextIndex >= this.#order.length) this.#shuffle()
+      const peer = this.#order[this.#nextIndex++]!
       if (isFit(peer) && !chosen.includes(peer)) chosen.push(peer)
     }
     return chosen
@@ -37,7 +37,7 @@ export class ProbeOrder {
   /** Up to `count` members that satisfy `isFit`, from a random position. Does not advance the pass. */
   sample(count: number, isFit: (peer: PeerId) => boolean): PeerId[] {
     const chosen: PeerId[] = []
-    const start = this.#below(this.#order.length)
+    const start = this.#randomIndexBelow(this.#order.length)
     for (let step = 0; step < this.#order.length && chosen.length < count; step++) {
       const peer = this.#order[(start + step) % this.#order.length]!
       if (isFit(peer)) chosen.push(peer)
@@ -48,15 +48,15 @@ export class ProbeOrder {
   // The Fisher-Yates shuffle.
   #shuffle(): void {
     for (let last = this.#order.length - 1; last > 0; last--) {
-      const other = this.#below(last + 1)
+      const other = this.#randomIndexBelow(last + 1)
       const peer = this.#order[last]!
       this.#order[last] = this.#order[other]!
       this.#order[other] = peer
     }
-    this.#at = 0
+    this.#nextIndex = 0
   }
 
-  #below(end: number): number {
+  #randomIndexBelow(end: number): number {
     return Math.floor(this.#random.unit() * end)
   }
 }

@@ -1,6 +1,7 @@
 // Executes the failure detector's actions and reports the results to it: pings members, asks other members (helpers) to
 // ping on this peer's behalf, and spreads updates. The detector alone decides liveness, and limits how many probes run
-// concurrently.
+// concurrently. A "rumour" is an update that travels with pings: an entry of the member list, or a report that a member
+// is suspect or dead.
 
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -42,11 +43,11 @@ export class Probing implements Worker {
   readonly #detector: Detector
   readonly #rumours = new Rumours()
   readonly #latencies = new Map<PeerId, number>()
-  readonly #loggedAway = new Set<PeerId>()
+  readonly #loggedAsDead = new Set<PeerId>()
   readonly #stop = new AbortController()
-  readonly #until = { signal: this.#stop.signal }
+  readonly #untilStopped = { signal: this.#stop.signal }
   /** The number of pings under way on behalf of other members. */
-  #forOthers = 0
+  #pingsForOthers = 0
   #stopListening: (() => void) | undefined
   #wake = () => {}
 
@@ -68,10 +69,10 @@ export class Probing implements Worker {
     const watched = memberList
       .claims()
       .filter(({ peer, claim }) => claim !== memberList.own && this.#detector.livenessOf(peer))
-    const alive = watched.filter(({ peer }) => this.#detector.livenessOf(peer) === 'alive').length
+    const aliveCount = watched.filter(({ peer }) => this.#detector.livenessOf(peer) === 'alive').length
 
     const others = counted(watched.length, 'other member is', 'other members are')
-    return `${alive} of ${others} online; ${counted(this.pendingUpdates, 'update')} to pass on`
+    return `${aliveCount} of ${others} online; ${counted(this.pendingUpdates, 'update')} to pass on`
   }
 
   async step(): Promise<StepResult> {
@@ -105,9 +106,9 @@ export class Probing implements Worker {
   }
 
   /** Updates the monitored members, and queues the new entries that `isTold` selects for piggybacking. */
-  listChanged(news: Entry[], { isTold }: { isTold: (entry: Entry) => boolean }): void {
+  listChanged(news: Entry[], { isTold: shouldSpread }: { isTold: (entry: Entry) => boolean }): void {
     for (const entry of news) {
-      if (isTold(entry)) this.#rumours.addEntry(entry)
+      if (shouldSpread(entry)) this.#rumours.addEntry(entry)
     }
 
     if (news.some(({ peer }) => peer === this.#self)) {
@@ -145,7 +146,7 @@ export class Probing implements Worker {
 
   answerPing(rumours: readonly Rumour[], from: PeerId): Uint8Array {
     // The answer includes any unrefuted suspicion about the sender, so that the sender can refute it.
-    const updates = this.#newsFor(from)
+    const updates = this.#rumoursFor(from)
     this.heard(from)
     this.receiveRumours(rumours)
     return messages.encode(updates)
@@ -154,21 +155,21 @@ export class Probing implements Worker {
   async answerAsk({ peer, withinMs }: Request & { kind: 'ask' }): Promise<Uint8Array> {
     const { clock } = this.#deps
     const isWatched = this.#detector.livenessOf(peer) !== undefined
-    const isBusy = this.#forOthers >= memberLimits.probesForOthersMax
+    const isBusy = this.#pingsForOthers >= memberLimits.probesForOthersMax
     if (!isWatched || isBusy) return answers.ask.encode({ isReached: false })
 
-    this.#forOthers++
+    this.#pingsForOthers++
     try {
       // Leave time for our answer to reach the requester before its deadline.
       const limitMs = Math.min(withinMs, times.callMs) * 0.8
       const ping = () => this.#ping(peer, { limitMs })
-      await withDeadline(clock, limitMs, 'a ping on behalf of another member', ping, this.#until)
+      await withDeadline(clock, limitMs, 'a ping on behalf of another member', ping, this.#untilStopped)
 
       return answers.ask.encode({ isReached: true })
     } catch (error) {
-      return answers.ask.encode({ isReached: isAnswer(error) })
+      return answers.ask.encode({ isReached: isRefusal(error) })
     } finally {
-      this.#forOthers--
+      this.#pingsForOthers--
     }
   }
 
@@ -180,7 +181,7 @@ export class Probing implements Worker {
   #feed(event: DetectorEvent): void {
     const dueMs = this.#detector.dueMs
     const actions = this.#detector.on(event, this.#deps.clock.monotonicMs())
-    for (const action of actions) this.#do(action)
+    for (const action of actions) this.#execute(action)
 
     // Wake the worker if the next tick is now due sooner. A tick needs no wake-up: it comes from `step`, which returns
     // the new due time itself.
@@ -208,13 +209,13 @@ export class Probing implements Worker {
     this.#feed({ kind: 'member', peer, incarnation })
   }
 
-  #do(action: DetectorAction): void {
+  #execute(action: DetectorAction): void {
     switch (action.kind) {
       case 'ping':
         void this.#probe(action)
         break
       case 'ask':
-        for (const helper of action.helpers) void this.#ask(helper, action)
+        for (const helper of action.helpers) void this.#askHelper(helper, action)
         break
       case 'refute':
         this.#deps.memberList.refute(action.incarnation)
@@ -235,11 +236,14 @@ export class Probing implements Worker {
   #logLiveness({ peer, liveness }: Extract<DetectorAction, { liveness: string }>): void {
     const { log } = this.#deps
     if (liveness === 'dead') {
-      this.#loggedAway.add(peer)
+      this.#loggedAsDead.add(peer)
       log.info(`member ${peer} does not answer any more`)
     }
 
-    if (liveness === 'alive' && this.#loggedAway.delete(peer)) log.info(`member ${peer} answers again`)
+    if (liveness === 'alive' && this.#loggedAsDead.has(peer)) {
+      this.#loggedAsDead.delete(peer)
+      log.info(`member ${peer} answers again`)
+    }
   }
 
   async #probe({ probe, peer, withinMs }: DetectorAction & { kind: 'ping' }): Promise<void> {
@@ -251,7 +255,7 @@ export class Probing implements Worker {
     } catch (error) {
       if (this.#stop.signal.aborted || codeOf(error) === 'TIMED_OUT') return
 
-      if (isAnswer(error)) {
+      if (isRefusal(error)) {
         // The member is alive but no longer accepts us as proven. Repeat the handshake before the next probe.
         this.#feed({ kind: 'answered', probe })
         this.#deps.handshakes.requireProof(peer)
@@ -270,8 +274,8 @@ export class Probing implements Worker {
     }
 
     const startMs = clock.monotonicMs()
-    const request = requests.encode({ kind: 'ping', rumours: this.#newsFor(peer) })
-    const answer = await calls().call(peer, request, { ...this.#until, timeoutMs: limitMs })
+    const request = requests.encode({ kind: 'ping', rumours: this.#rumoursFor(peer) })
+    const answer = await calls().call(peer, request, { ...this.#untilStopped, timeoutMs: limitMs })
 
     const tookMs = clock.monotonicMs() - startMs
     this.#latencies.set(peer, tookMs)
@@ -280,14 +284,14 @@ export class Probing implements Worker {
     this.receiveRumours(messages.decode(answer))
   }
 
-  async #ask(helper: PeerId, { probe, peer, withinMs }: DetectorAction & { kind: 'ask' }): Promise<void> {
+  async #askHelper(helper: PeerId, { probe, peer, withinMs }: DetectorAction & { kind: 'ask' }): Promise<void> {
     const { handshakes, calls } = this.#deps
     let reached: boolean | undefined
 
     try {
       if (!handshakes.proven(helper)) await this.#shakeHands(helper, withinMs)
       const request = requests.encode({ kind: 'ask', peer, withinMs: Math.round(withinMs) })
-      const answer = await calls().call(helper, request, { ...this.#until, timeoutMs: withinMs })
+      const answer = await calls().call(helper, request, { ...this.#untilStopped, timeoutMs: withinMs })
       reached = answers.ask.decode(answer).isReached
       this.heard(helper)
     } catch {
@@ -300,16 +304,16 @@ export class Probing implements Worker {
   async #shakeHands(peer: PeerId, limitMs: number): Promise<void> {
     const { handshakes, clock } = this.#deps
     const connect = (signal: AbortSignal) => handshakes.connect(peer, { signal })
-    await withDeadline(clock, limitMs, `connecting to ${peer}`, connect, this.#until)
+    await withDeadline(clock, limitMs, `connecting to ${peer}`, connect, this.#untilStopped)
   }
 
   async #redial(): Promise<void> {
     this.#deps.log.info('this machine was asleep: connecting to members again')
-    await this.#deps.handshakes.reconnect(this.#until)
+    await this.#deps.handshakes.reconnect(this.#untilStopped)
     if (!this.#stop.signal.aborted) this.#feed({ kind: 'redialed' })
   }
 
-  #newsFor(peer: PeerId): Rumour[] {
+  #rumoursFor(peer: PeerId): Rumour[] {
     const doubt = this.#detector.doubtAbout(peer)
     const news = this.#rumours.pick(this.#detector.living)
     return doubt ? [doubt, ...news] : news
@@ -329,6 +333,6 @@ function isActive(claim: Claim | undefined): claim is Claim {
 }
 
 /** True if the peer refused the call, which proves that it is alive. */
-function isAnswer(error: unknown): boolean {
+function isRefusal(error: unknown): boolean {
   return codeOf(error) === 'CALL_REFUSED'
 }

@@ -1,4 +1,5 @@
 // Describes membership problems that the user must fix, each with the advice on how to fix it.
+// In a `Trouble`, `what` is the problem and `mend` is that advice.
 import * as inviteAdvice from '../../advice/invites.ts'
 import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'

@@ -1,6 +1,6 @@
 // Reconciles the member lists of two peers, which makes up for lost gossip. They compare digests, then entry IDs if the
 // digests differ, and send each other the missing entries. The worker does this periodically with a random connected
-// member, and also keeps the addresses in this peer's claim up to date.
+// member, and also keeps the addresses in this peer's claim (its signed description of itself) up to date.
 
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -32,7 +32,7 @@ export class Reconciling implements Worker {
   readonly name = 'comparing what members know'
   readonly #deps: ReconcilingDeps
   #waitedMs = 0
-  #compared = 0
+  #comparisonCount = 0
 
   constructor(deps: ReconcilingDeps) {
     this.#deps = deps
@@ -40,7 +40,7 @@ export class Reconciling implements Worker {
 
   status(): string {
     const peers = counted(this.#deps.memberList.entries.size, 'peer')
-    return `knows ${peers}; compared member lists ${counted(this.#compared, 'time')} since the start`
+    return `knows ${peers}; compared member lists ${counted(this.#comparisonCount, 'time')} since the start`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -58,7 +58,7 @@ export class Reconciling implements Worker {
 
       const peers = proven()
       const peer = peers[Math.floor(random.unit() * peers.length)]
-      if (peer !== undefined) await this.with(peer, { signal }).catch((error: unknown) => this.#failed(peer, error))
+      if (peer !== undefined) await this.with(peer, { signal }).catch((error: unknown) => this.#logFailure(peer, error))
     }
 
     // Jitter of 25%, so that members which started together do not all compare at once.
@@ -67,7 +67,7 @@ export class Reconciling implements Worker {
   }
 
   // No retry is needed, since the next round picks a member again.
-  #failed(peer: PeerId, error: unknown): void {
+  #logFailure(peer: PeerId, error: unknown): void {
     this.#deps.log.debug(`could not compare member lists with ${peer}: ${sentenceOf(error)}`)
   }
 
@@ -78,12 +78,13 @@ export class Reconciling implements Worker {
 
     const compare = requests.encode({ kind: 'compare', digest: memberList.digest })
     const comparison = answers.compare.decode(await calls.call(peer, compare, options))
-    this.#compared++
+    this.#comparisonCount++
 
     const theirIds = new Set(comparison.ids)
+    // An answer without IDs means that the lists are equal.
     if (theirIds.size === 0) return
 
-    const entries = this.#entriesBut(theirIds)
+    const entries = this.#entriesExcept(theirIds)
     const wanted = [...theirIds].filter((id) => !memberList.ids.has(id))
     if (entries.length === 0 && wanted.length === 0) return
 
@@ -101,13 +102,13 @@ export class Reconciling implements Worker {
   answerExchange({ entries, wanted }: Request & { kind: 'exchange' }, from: PeerId): Uint8Array {
     const { memberList } = this.#deps
     const ids = new Set(wanted)
-    const given = [...memberList.entries.values()].filter(({ id }) => ids.has(id))
+    const requestedEntries = [...memberList.entries.values()].filter(({ id }) => ids.has(id))
 
     memberList.learn(entries, from)
-    return answers.exchange.encode({ entries: fitting(given) })
+    return answers.exchange.encode({ entries: fitting(requestedEntries) })
   }
 
-  #entriesBut(ids: ReadonlySet<string>): Uint8Array[] {
+  #entriesExcept(ids: ReadonlySet<string>): Uint8Array[] {
     const entries = [...this.#deps.memberList.entries.values()].filter(({ id }) => !ids.has(id))
     return fitting(entries)
   }

@@ -1,6 +1,7 @@
-// The queue of updates that are piggybacked on probes: liveness opinions and member list entries. Each is sent O(log n)
-// times for n members, which reaches all of them with high probability (SWIM). A probe carries a limited number of
-// bytes, so a member's traffic does not depend on the size of the cluster.
+// The queue of updates ("rumours") that are piggybacked on probes. An update is either an "opinion", which reports a
+// member as suspect or dead, or an entry of the member list. Each is sent O(log n) times for n members, which reaches
+// all of them with high probability (SWIM). A probe carries a limited number of bytes, so a member's traffic does not
+// depend on the size of the cluster.
 //
 // Delivery is best-effort. Lost entries are recovered when members compare their lists.
 
@@ -9,22 +10,23 @@ import type { Entry } from './claim.ts'
 import { memberLimits } from './limits.ts'
 import { type Opinion, type Rumour, sizeOf } from './messages.ts'
 
-interface Carried {
+interface QueuedUpdate {
   about: PeerId
-  /** The incarnation that an opinion refers to; undefined for an entry. */
+  /** For an opinion, the version of the member's entry that it refers to. Undefined for an entry. */
   incarnation: number | undefined
   rumour: Rumour
   sizeBytes: number
+  /** How often it has been sent. */
   sent: number
 }
 
 export class Rumours {
-  readonly #carried = new Map<string, Carried>()
+  readonly #updates = new Map<string, QueuedUpdate>()
   /** The same updates, grouped by how often they have been sent. */
-  readonly #bySendCount: Map<string, Carried>[] = []
+  readonly #bySendCount: Map<string, QueuedUpdate>[] = []
 
   get size(): number {
-    return this.#carried.size
+    return this.#updates.size
   }
 
   addOpinion(opinion: Opinion): void {
@@ -36,12 +38,13 @@ export class Rumours {
 
   addEntry(entry: Entry): void {
     // The entry supersedes opinions about earlier incarnations of its peer.
-    for (const [key, { about, incarnation }] of this.#carried) {
+    for (const [key, { about, incarnation }] of this.#updates) {
       if (about !== entry.peer || incarnation === undefined) continue
       if (entry.kind === 'forgotten' || incarnation < entry.claim.incarnation) this.#delete(key)
     }
 
-    const sizeBytes = entry.bytes.byteLength + 3
+    const cborHeaderBytes = 3
+    const sizeBytes = entry.bytes.byteLength + cborHeaderBytes
     if (sizeBytes > memberLimits.rumourBytesMax) return
     this.#add(entry.peer, { about: entry.peer, incarnation: undefined, rumour: entry.bytes, sizeBytes, sent: 0 })
   }
@@ -51,39 +54,39 @@ export class Rumours {
     const sendsMax = memberLimits.rumourRounds * Math.ceil(Math.log2(living + 1))
     const picked = this.#leastSent()
 
-    for (const [key, carried] of picked) {
+    for (const [key, update] of picked) {
       this.#delete(key)
-      const sent = carried.sent + 1
-      if (sent < sendsMax) this.#add(key, { ...carried, sent })
+      const sendCount = update.sent + 1
+      if (sendCount < sendsMax) this.#add(key, { ...update, sent: sendCount })
     }
 
     return picked.map(([, { rumour }]) => rumour)
   }
 
-  #leastSent(): [string, Carried][] {
-    const picked: [string, Carried][] = []
-    let room = memberLimits.rumourBytesMax
+  #leastSent(): [string, QueuedUpdate][] {
+    const picked: [string, QueuedUpdate][] = []
+    let roomBytes = memberLimits.rumourBytesMax
 
-    for (const level of this.#bySendCount) {
-      for (const [key, carried] of level) {
+    for (const group of this.#bySendCount) {
+      for (const [key, update] of group) {
         // An update that does not fit keeps its place for the next message.
-        if (carried.sizeBytes > room) return picked
+        if (update.sizeBytes > roomBytes) return picked
 
-        room -= carried.sizeBytes
-        picked.push([key, carried])
+        roomBytes -= update.sizeBytes
+        picked.push([key, update])
       }
     }
     return picked
   }
 
-  #add(key: string, carried: Carried): void {
+  #add(key: string, update: QueuedUpdate): void {
     this.#delete(key)
 
-    this.#carried.set(key, carried)
-    this.#bySendCount[carried.sent] ??= new Map()
-    this.#bySendCount[carried.sent]!.set(key, carried)
+    this.#updates.set(key, update)
+    this.#bySendCount[update.sent] ??= new Map()
+    this.#bySendCount[update.sent]!.set(key, update)
 
-    if (this.#carried.size > memberLimits.rumoursMax) this.#dropMostSent()
+    if (this.#updates.size > memberLimits.rumoursMax) this.#dropMostSent()
   }
 
   #dropMostSent(): void {
@@ -93,10 +96,10 @@ export class Rumours {
   }
 
   #delete(key: string): void {
-    const carried = this.#carried.get(key)
-    if (!carried) return
+    const update = this.#updates.get(key)
+    if (!update) return
 
-    this.#carried.delete(key)
-    this.#bySendCount[carried.sent]!.delete(key)
+    this.#updates.delete(key)
+    this.#bySendCount[update.sent]!.delete(key)
   }
 }

@@ -20,10 +20,12 @@ export function confirmationsWanted(members: number): number {
 
 /** The timeout of a suspicion. It grows with the number of live members, since updates take longer to reach them. */
 export function suspicionMs({ accusers, wanted }: Suspicion, members: number): number {
-  const stretch = Math.max(1, Math.log10(members))
-  const least = memberTimes.suspicionMinMs * stretch
-  const most = memberTimes.suspicionMostMs * stretch
-  if (wanted === 0) return least
-  const shared = Math.log(accusers.size) / Math.log(wanted + 1)
-  return Math.max(least, most - (most - least) * shared)
+  const sizeFactor = Math.max(1, Math.log10(members))
+  const leastMs = memberTimes.suspicionMinMs * sizeFactor
+  const mostMs = memberTimes.suspicionMostMs * sizeFactor
+  if (wanted === 0) return leastMs
+
+  // From 0 with only the first accuser, to 1 with all wanted confirmations.
+  const confirmedPart = Math.log(accusers.size) / Math.log(wanted + 1)
+  return Math.max(leastMs, mostMs - (mostMs - leastMs) * confirmedPart)
 }
