@@ -12,13 +12,13 @@ const example = '/ip4/192.168.1.20/tcp/4101/p2p/12D3KooW…'
 
 /** Parses a multiaddr that a person typed. Throws ADDRESS_INVALID. */
 export function parseAddress(text: string): Multiaddr {
-  const shown = text.length > 120 ? `${text.slice(0, 120)}…` : text
+  const quotedText = text.length > 120 ? `${text.slice(0, 120)}…` : text
 
   let address: Multiaddr
   try {
     address = multiaddr(text.trim())
   } catch {
-    throw new NetError('ADDRESS_INVALID', `'${shown}' is not a multiaddr; one looks like ${example}`)
+    throw new NetError('ADDRESS_INVALID', `'${quotedText}' is not a multiaddr; one looks like ${example}`)
   }
 
   if (isRendezvous(address.toString())) return address
@@ -26,7 +26,7 @@ export function parseAddress(text: string): Multiaddr {
   // A dnsaddr name stands for addresses that are looked up when it is dialed.
   const isDialable = address.getComponents().some(({ name }) => name === 'tcp' || name === 'dnsaddr')
   if (!isDialable)
-    throw new NetError('ADDRESS_INVALID', `'${shown}' has no TCP port, and potluck speaks TCP; write ${example}`)
+    throw new NetError('ADDRESS_INVALID', `'${quotedText}' has no TCP port, and potluck speaks TCP; write ${example}`)
 
   return address
 }
@@ -54,14 +54,17 @@ export function peerOfAddress(address: Multiaddr): PeerId | undefined {
  */
 export function relayOfAddress(address: Multiaddr): PeerId | undefined {
   const components = address.getComponents()
-  const at = components.findIndex(({ name }) => name === 'p2p-circuit')
-  const before = components[at - 1]
+  const circuitIndex = components.findIndex(({ name }) => name === 'p2p-circuit')
+  if (circuitIndex === -1) return undefined
+
+  const before = components[circuitIndex - 1]
   return before?.name === 'p2p' ? (before.value as PeerId) : undefined
 }
 
 /** Splits a relayed address into the relay's address and the destination peer. Throws ADDRESS_INVALID. */
 export function splitCircuit(address: Multiaddr): { relay: Multiaddr; peer: PeerId } {
   const [relay = '', tail = '', ...more] = address.toString().split('/p2p-circuit')
+  // The tail must be exactly `/p2p/PEER`.
   const peer = /^\/p2p\/([^/]+)$/.exec(tail)?.[1]
   if (peer === undefined || more.length > 0 || relayOfAddress(address) === undefined)
     throw new NetError('ADDRESS_INVALID', `'${address}' does not lead through one relay to a peer`)
@@ -97,8 +100,8 @@ export function reachableFrom(remote: Multiaddr, announced: readonly Multiaddr[]
  * another machine a loopback address leads to the wrong peer.
  */
 export function withoutLoopback(announced: readonly Multiaddr[]): Multiaddr[] {
-  const outer = announced.filter((address) => !isLoopbackAddress(address))
-  return outer.some((address) => relayOfAddress(address) === undefined) ? outer : [...announced]
+  const nonLoopback = announced.filter((address) => !isLoopbackAddress(address))
+  return nonLoopback.some((address) => relayOfAddress(address) === undefined) ? nonLoopback : [...announced]
 }
 
 /** The IP address that an address begins with; undefined for a name. */
@@ -154,11 +157,11 @@ export function dialableAddresses(peer: PeerId, texts: Iterable<string>): Multia
 
     try {
       const address = parseAddress(text)
-      const named = peerOfAddress(address)
-      if (named !== undefined && named !== peer) continue
+      const namedPeer = peerOfAddress(address)
+      if (namedPeer !== undefined && namedPeer !== peer) continue
 
-      const whole = named === undefined ? address.encapsulate(`/p2p/${peer}`) : address
-      found.set(whole.toString(), whole)
+      const withPeerId = namedPeer === undefined ? address.encapsulate(`/p2p/${peer}`) : address
+      found.set(withPeerId.toString(), withPeerId)
     } catch {
       // Skip an invalid address: it came from another peer, so the caller cannot correct it.
     }

@@ -29,6 +29,7 @@ const partBytes = { first: 64 * 1024, least: limits.stallBytes, most: 2 * 1024 *
 const quicklyMs = 1_000
 
 const channels = new WeakMap<Stream, StreamChannel>()
+/** For each connection, its channels on which `followReader` was called. */
 const followersOf = new WeakMap<Connection | Stream, Set<StreamChannel>>()
 
 interface ChannelOptions {
@@ -49,14 +50,14 @@ export class StreamChannel implements Channel {
   readonly #stream: Stream
   readonly #connection: Connection | undefined
   readonly #clock: Clock
-  readonly #unreadMost: number
+  readonly #unreadBytesMax: number
   readonly #gone = new AbortController()
   #unread: Uint8Array[] = []
   #unreadBytes = 0
   #partBytes = partBytes.first
   /** The other side has said that it will send no more. */
-  #ended: boolean
-  #broken: Error | undefined
+  #hasRemoteEnded: boolean
+  #failure: Error | undefined
   /** Wakes the pending read, if any, when data, the end or an error arrives. */
   #onArrival: (() => void) | undefined
   /** Writes are serialized so that their bytes do not interleave. */
@@ -76,18 +77,18 @@ export class StreamChannel implements Channel {
     this.peer = peer
     this.#stream = stream
     this.#clock = clock
-    this.#unreadMost = unreadMost
+    this.#unreadBytesMax = unreadMost
     this.#connection = connection
 
     channels.set(stream, this)
-    this.#ended = stream.remoteWriteStatus === 'closed' && stream.status === 'open'
+    this.#hasRemoteEnded = stream.remoteWriteStatus === 'closed' && stream.status === 'open'
 
     stream.addEventListener('message', this.#onMessage)
     stream.addEventListener('remoteCloseWrite', this.#onEnd)
     stream.addEventListener('close', this.#onClose)
 
-    if (stream.status === 'reset') this.#break(broken({ name: 'StreamResetError' }))
-    else if (stream.status !== 'open') this.#break(connectionLost())
+    if (stream.status === 'reset') this.#fail(brokenStreamError({ name: 'StreamResetError' }))
+    else if (stream.status !== 'open') this.#fail(connectionLost())
   }
 
   get protocol(): string {
@@ -108,9 +109,11 @@ export class StreamChannel implements Channel {
     const isFirst = this.#writesWaiting === 0
     this.#writesWaiting++
 
-    const turn = isFirst ? this.#sendAll(pieces, signal) : this.#lastWrite.then(() => this.#sendAll(pieces, signal))
-    this.#lastWrite = turn.catch(handledElsewhere)
-    await turn
+    const thisWrite = isFirst
+      ? this.#sendAll(pieces, signal)
+      : this.#lastWrite.then(() => this.#sendAll(pieces, signal))
+    this.#lastWrite = thisWrite.catch(handledElsewhere)
+    await thisWrite
   }
 
   async read({ signal }: Abortable = {}): Promise<Uint8Array[] | undefined> {
@@ -119,22 +122,22 @@ export class StreamChannel implements Channel {
     for (;;) {
       if (this.#unread.length === 0) this.#resume()
       if (this.#unread.length > 0) return this.#takeUnread()
-      if (this.#broken) throw this.#broken
-      if (this.#ended) return undefined
+      if (this.#failure) throw this.#failure
+      if (this.#hasRemoteEnded) return undefined
       await this.#arrival(signal)
     }
   }
 
   async close({ signal }: Abortable = {}): Promise<void> {
     await abortable(this.#lastWrite, signal)
-    if (this.#broken) throw this.#broken
+    if (this.#failure) throw this.#failure
 
     this.#isClosing = true
     try {
       await this.#stream.close(signal ? { signal } : {})
     } catch (error) {
       signal?.throwIfAborted()
-      throw this.#broken ?? broken(error)
+      throw this.#failure ?? brokenStreamError(error)
     }
   }
 
@@ -148,6 +151,7 @@ export class StreamChannel implements Channel {
     }
   }
 
+  /** Lifts the deadline for a stalled reader, and sizes the receive window by how much this side has read. */
   followReader(): void {
     const owner = this.#connection ?? this.#stream
     this.#followers = followersOf.get(owner) ?? new Set()
@@ -159,22 +163,23 @@ export class StreamChannel implements Channel {
   abort(reason: Error): void {
     this.#unread = []
     this.#unreadBytes = 0
-    this.#break(reason)
+    this.#fail(reason)
     this.#stream.abort(reason)
   }
 
   async #sendAll(pieces: Uint8Array[], signal: AbortSignal | undefined): Promise<void> {
-    let begun = false
+    let hasSentAny = false
     try {
       for (const part of inParts(pieces, () => this.#partBytes)) {
         if (this.#stream.writableNeedsDrain) await this.#waitForReader(signal)
         this.#send(part)
-        begun = true
+        hasSentAny = true
       }
 
       if (this.#stream.writableNeedsDrain) await this.#waitForReader(signal)
     } catch (error) {
-      if (begun && signal?.aborted) this.abort(signal.reason)
+      // A write that is aborted halfway would leave a truncated message on the stream.
+      if (hasSentAny && signal?.aborted) this.abort(signal.reason)
       throw error
     } finally {
       this.#writesWaiting--
@@ -218,13 +223,13 @@ export class StreamChannel implements Channel {
   }
 
   #send(pieces: Uint8Array[]): void {
-    if (this.#broken) throw this.#broken
+    if (this.#failure) throw this.#failure
 
     try {
       // Send the pieces as one list, so that a small header travels in the same frame as the data after it.
       this.#stream.send(new Uint8ArrayList(...pieces))
     } catch (error) {
-      throw this.#broken ?? broken(error)
+      throw this.#failure ?? brokenStreamError(error)
     }
   }
 
@@ -241,15 +246,15 @@ export class StreamChannel implements Channel {
       }
       const onClose = () => {
         stop()
-        reject(this.#broken ?? connectionLost())
+        reject(this.#failure ?? connectionLost())
       }
       const onAbort = () => {
         stop()
         reject(signal?.reason)
       }
 
-      if (this.#broken) {
-        reject(this.#broken)
+      if (this.#failure) {
+        reject(this.#failure)
         return
       }
 
@@ -292,7 +297,7 @@ export class StreamChannel implements Channel {
   }
 
   #grantWindow(): void {
-    if (!this.#followers || this.#ended) return
+    if (!this.#followers || this.#hasRemoteEnded) return
 
     const waitingBytes = (channel: StreamChannel): number => channel.#unreadBytes + channel.#stream.readBufferLength
     const windowBytes = windowOf({
@@ -309,7 +314,7 @@ export class StreamChannel implements Channel {
   }
 
   #pauseIfFull = () => {
-    if (this.#unreadBytes <= this.#unreadMost || this.#stream.readStatus !== 'readable') return
+    if (this.#unreadBytes <= this.#unreadBytesMax || this.#stream.readStatus !== 'readable') return
     this.#stream.pause()
   }
 
@@ -331,32 +336,33 @@ export class StreamChannel implements Channel {
     this.#receivedBytes += data.byteLength
 
     this.#grantWindow()
-    if (this.#unreadBytes > this.#unreadMost) queueMicrotask(this.#pauseIfFull)
+    if (this.#unreadBytes > this.#unreadBytesMax) queueMicrotask(this.#pauseIfFull)
     this.#onArrival?.()
   }
 
   #onEnd = () => {
-    this.#ended = true
+    this.#hasRemoteEnded = true
     this.#onArrival?.()
   }
 
   #onClose = ({ error }: StreamCloseEvent) => {
     this.#followers?.delete(this)
-    if (error) this.#break(error instanceof NetError ? error : broken(error))
-    else if (!this.#ended) this.#break(connectionLost())
+    if (error) this.#fail(error instanceof NetError ? error : brokenStreamError(error))
+    else if (!this.#hasRemoteEnded) this.#fail(connectionLost())
     else this.#onArrival?.()
   }
 
-  #break(reason: Error): void {
-    this.#broken ??= reason
-    this.#gone.abort(this.#broken)
+  #fail(reason: Error): void {
+    this.#failure ??= reason
+    this.#gone.abort(this.#failure)
     this.#onArrival?.()
   }
 }
 
 /**
- * The window of an application's stream. Those of one connection share a budget for unread data, because a connection
- * with too much of it is no longer read at all (libp2p/backpressure.ts). Each always gets enough to make progress.
+ * The receive window of an application's stream. The streams of one connection share a budget for unread data, because
+ * a connection with too much of it is no longer read at all (libp2p/backpressure.ts). Each stream always gets enough to
+ * make progress.
  */
 function windowOf(load: Record<'streams' | 'allUnreadBytes' | 'unreadBytes' | 'receivedBytes', number>): number {
   const { applicationUnreadBytesMax, applicationWindowBytesMin, streamWindowBytes } = networkLimits
@@ -364,7 +370,8 @@ function windowOf(load: Record<'streams' | 'allUnreadBytes' | 'unreadBytes' | 'r
   // A window cannot be taken back, so a stream gets a large one only once it has carried that much.
   const wantedBytes = Math.min(streamWindowBytes, 2 * load.receivedBytes)
 
-  return Math.max(0, applicationWindowBytesMin - load.unreadBytes, Math.min(shareBytes, wantedBytes))
+  const leastBytes = Math.max(0, applicationWindowBytesMin - load.unreadBytes)
+  return Math.max(leastBytes, Math.min(shareBytes, wantedBytes))
 }
 
 function notTaken(): CoreError {
@@ -376,7 +383,7 @@ function connectionLost(): NetError {
   return new NetError('STREAM_BROKEN', 'the connection closed during the transfer', { retryable: true })
 }
 
-function broken(cause: unknown): NetError {
+function brokenStreamError(cause: unknown): NetError {
   const reset = (cause as Error | undefined)?.name === 'StreamResetError'
   const why = reset ? 'the other side dropped it' : sentenceOf(cause)
   return new NetError('STREAM_BROKEN', `the stream broke: ${why}`, { retryable: true, cause })

@@ -4,7 +4,7 @@ import { NetError } from './errors.ts'
 
 const untrusted = 'its TLS certificate is from an unknown authority; NODE_EXTRA_CA_CERTS can name one of your own'
 
-const plainReasons: Record<string, string> = {
+const reasonsByCode: Record<string, string> = {
   DEPTH_ZERO_SELF_SIGNED_CERT: untrusted,
   SELF_SIGNED_CERT_IN_CHAIN: untrusted,
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: untrusted,
@@ -21,7 +21,7 @@ const plainReasons: Record<string, string> = {
   EADDRNOTAVAIL: 'this machine does not have such an address',
 }
 
-const namedReasons: Record<string, string> = {
+const reasonsByErrorName: Record<string, string> = {
   TimeoutError: 'no answer in time',
   AbortError: 'no answer in time',
   NoValidAddressesError: 'no usable address is known for that peer',
@@ -38,8 +38,9 @@ const namedReasons: Record<string, string> = {
 export function dialFailure(error: unknown, target: string): NetError {
   const reasons = flatten(error).map(dialReason)
 
-  const answers = reasons.filter((reason) => !notAboutPeer.has(reason))
-  const isOtherNetwork = answers.length > 0 && answers.every((reason) => reason === otherNetworkReason)
+  const reasonsAboutPeer = reasons.filter((reason) => !notAboutPeer.has(reason))
+  const isOtherNetwork =
+    reasonsAboutPeer.length > 0 && reasonsAboutPeer.every((reason) => reason === otherNetworkReason)
   if (isOtherNetwork)
     return new NetError(
       'OTHER_NETWORK',
@@ -47,8 +48,11 @@ export function dialFailure(error: unknown, target: string): NetError {
       { cause: error },
     )
 
-  const shown = [...new Set(reasons)].slice(0, 3).join('; ') || 'no usable address is known for that peer'
-  return new NetError('DIAL_FAILED', `could not connect to ${target}: ${shown}`, { retryable: true, cause: error })
+  const listedReasons = [...new Set(reasons)].slice(0, 3).join('; ') || 'no usable address is known for that peer'
+  return new NetError('DIAL_FAILED', `could not connect to ${target}: ${listedReasons}`, {
+    retryable: true,
+    cause: error,
+  })
 }
 
 /** True for the error of `dialFailure` if the dial reached this peer itself. */
@@ -62,7 +66,7 @@ const otherNetworkReason = 'that peer belongs to another private network, or to 
 const anotherPeer = 'another peer answers there (its PeerId is different)'
 const itself = 'that is this peer itself'
 /** Reasons that say nothing about the dialed peer: the address gave no answer, or a different peer answered. */
-const notAboutPeer = new Set([...Object.values(plainReasons), 'no answer in time', anotherPeer, itself])
+const notAboutPeer = new Set([...Object.values(reasonsByCode), 'no answer in time', anotherPeer, itself])
 
 // libp2p's upgrader keeps only the message of a handshake error, so this has to match on the text.
 function dialReason(error: unknown): string {
@@ -70,14 +74,14 @@ function dialReason(error: unknown): string {
 
   // Report a failed DNS query as a failed lookup. Its error code describes the DNS server, not the peer.
   const isFailedQuery = (error as NodeJS.ErrnoException).syscall === 'queryTxt' && codeOf(error) !== 'ENOTFOUND'
-  if (isFailedQuery) return plainReasons.EAI_AGAIN!
+  if (isFailedQuery) return reasonsByCode.EAI_AGAIN!
 
   if (/could not negotiate|not admitted/.test(message)) return otherNetworkReason
   if (/does not match expected remote identity key/.test(message)) return anotherPeer
   if (/dial self/i.test(message)) return itself
   if (name === 'EncryptionFailedError' || name === 'MuxerUnavailableError') return handshakeReason(message)
 
-  return plainReasons[codeOf(error) ?? ''] ?? namedReasons[name] ?? sentenceOf(error)
+  return reasonsByCode[codeOf(error) ?? ''] ?? reasonsByErrorName[name] ?? sentenceOf(error)
 }
 
 function handshakeReason(message: string): string {
@@ -99,6 +103,7 @@ function flatten(error: unknown): unknown[] {
 export function listenFailure(error: unknown, listen: string[]): NetError {
   const { message } = error as Error
 
+  // Node's message ends with the address and the port, as in `EADDRINUSE: address already in use 0.0.0.0:4101`.
   const port = /EADDRINUSE[^\n]*:(\d+)/.exec(message)?.[1]
   if (port !== undefined)
     return new NetError(
@@ -107,14 +112,16 @@ export function listenFailure(error: unknown, listen: string[]): NetError {
       { retryable: true, cause: error },
     )
 
-  const code = Object.keys(plainReasons).find((known) => message.includes(known))
-  const why = code ? plainReasons[code] : lastLineOf(sentenceOf(error))
+  const code = Object.keys(reasonsByCode).find((known) => message.includes(known))
+  const why = code ? reasonsByCode[code] : lastLineOf(sentenceOf(error))
   const advice = code === 'EACCES' ? '; ports below 1024 need privileges, so use a higher one or a reverse proxy' : ''
 
   // libp2p lists each address that failed on a line of its own.
-  const failed = listen.filter((address) => message.includes(`\n  ${address}: `))
-  const named = failed.length > 0 ? failed : listen
-  return new NetError('LISTEN_FAILED', `could not listen on ${named.join(', ')}: ${why}${advice}`, { cause: error })
+  const failedAddresses = listen.filter((address) => message.includes(`\n  ${address}: `))
+  const listedAddresses = failedAddresses.length > 0 ? failedAddresses : listen
+  return new NetError('LISTEN_FAILED', `could not listen on ${listedAddresses.join(', ')}: ${why}${advice}`, {
+    cause: error,
+  })
 }
 
 function lastLineOf(text: string): string | undefined {

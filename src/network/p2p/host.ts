@@ -1,6 +1,10 @@
 // The host is this peer's network stack: a libp2p node behind the ports of core, so that no libp2p type is exposed.
 // Every handshake checks identity and network. On closing, connections that do not end within a few seconds are
 // aborted.
+//
+// A private network admits only peers with the cluster's secrets, which the "keyring" holds. The "door" is the listener
+// for machines without them. A "hub" is a reachable peer through which others connect, and the "rendezvous" is an
+// optional network through which they connect without an open port.
 
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -100,6 +104,7 @@ export interface HostStatus {
   unreached: string[]
   /** The addresses in `unreached` whose peers refuse us because they have a different secret. */
   refusing: string[]
+  /** For each peer that has reported its time, how far its clock is ahead of ours. */
   clocksAheadMs: number[]
   rendezvous: RendezvousStatus
 }
@@ -190,8 +195,8 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   scope.defer(() => datastore.close())
 
   const signer = new Ed25519Signer(options.identity)
-  const created = await createNode({ datastore, signer, clock, random, log }, { ...options, keyring })
-  const stack = buildStack(deps, options, { created, keyring, datastore })
+  const createdNode = await createNode({ datastore, signer, clock, random, log }, { ...options, keyring })
+  const stack = buildStack(deps, options, { created: createdNode, keyring, datastore })
   const { node, network, gossip, identify, door, tcp, rendezvous, ownCopy } = stack
   scope.defer(() => rendezvous.change('off'))
   scope.defer(() => stopNode(node, clock, log))
@@ -203,6 +208,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   }
 
   await startPunching({ node, tcp, clock, log }, scope)
+  // Another machine may run with a copy of this identity. Look for it where this identity has been before.
   ownCopy.suspect(await formerAddresses(node, options))
   await deps.beforeStart?.(network)
 
@@ -227,10 +233,14 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
 function buildStack(
   deps: HostDeps,
   options: HostOptions,
-  { created, keyring, datastore }: { created: Node; keyring: Keyring | undefined; datastore: TableDatastore },
+  {
+    created: createdNode,
+    keyring,
+    datastore,
+  }: { created: Node; keyring: Keyring | undefined; datastore: TableDatastore },
 ): Stack {
   const { clock, log } = deps
-  const { node, components, neighborhood, ownCopy, dhts } = created
+  const { node, components, neighborhood, ownCopy, dhts } = createdNode
 
   const listening = (): Multiaddr[] => components.transportManager.getAddrs()
   const network = new Libp2pNetwork({
@@ -245,7 +255,7 @@ function buildStack(
   const autoDialer = autoDialerOf(deps, options, { node, network })
   const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log, autoDialer })
 
-  return { ...created, keyring, network, autoDialer, dht, listening }
+  return { ...createdNode, keyring, network, autoDialer, dht, listening }
 }
 
 function hostOf({ stack, signer, envelopes, broadcast, reachable, scope }: StartedHost, log: Log): Host {
@@ -301,9 +311,9 @@ async function startNode({ node, components, webSocket }: Node, listen: string[]
       `could not listen on ${unserved}: potluck listens only on IP addresses with TCP ports, optionally with /ws or /tls/ws`,
     )
 
-  const shared = sharedPortIn(listen)
-  if (shared)
-    throw new NetError('LISTEN_FAILED', `could not listen twice on ${shared}: give WebSocket a port of its own`)
+  const sharedPort = sharedPortIn(listen)
+  if (sharedPort)
+    throw new NetError('LISTEN_FAILED', `could not listen twice on ${sharedPort}: give WebSocket a port of its own`)
 
   try {
     await node.start()
@@ -319,6 +329,7 @@ function sharedPortIn(addresses: readonly string[]): string | undefined {
   const addressByPort = new Map<string, string>()
 
   for (const address of addresses) {
+    // Everything up to and including the TCP port, unless that is 0, which takes any free port.
     const port = /^.*\/tcp\/[1-9]\d*/.exec(address)?.[0]
     if (!port) continue
 
@@ -332,8 +343,8 @@ function sharedPortIn(addresses: readonly string[]): string | undefined {
 function keyringOf(deps: HostDeps, { network, identity, bootstrap }: HostOptions): Keyring | undefined {
   if (network.kind === 'open') return undefined
 
-  const known = bootstrap.flatMap((address) => peerOfAddress(parseAddress(address)) ?? [])
-  return new Keyring(deps, { self: peerIdOf(identity), secrets: network.secrets, bootstrap: known })
+  const bootstrapPeers = bootstrap.flatMap((address) => peerOfAddress(parseAddress(address)) ?? [])
+  return new Keyring(deps, { self: peerIdOf(identity), secrets: network.secrets, bootstrap: bootstrapPeers })
 }
 
 function changeSecrets(
@@ -374,9 +385,9 @@ function statusOf({ keyring, network, dht, autoDialer, rendezvous }: Stack, reac
  */
 async function formerAddresses(node: Libp2p, { bootstrap }: HostOptions): Promise<Multiaddr[]> {
   // The peer store throws for a peer that it does not know.
-  const former = await node.peerStore.get(node.peerId).catch(() => undefined)
+  const ownEntry = await node.peerStore.get(node.peerId).catch(() => undefined)
 
-  const stored = former?.addresses.map(({ multiaddr }) => multiaddr) ?? []
+  const stored = ownEntry?.addresses.map(({ multiaddr }) => multiaddr) ?? []
 
   const self = plainPeerId(node.peerId)
   const configured = bootstrap.map(parseAddress).filter((address) => peerOfAddress(address) === self)
@@ -391,8 +402,8 @@ async function findPeer(node: Libp2p, peer: PeerId, { signal }: Abortable = {}):
   const stored = await node.peerStore.get(id).catch(() => undefined)
   const storedAddresses = stored?.addresses.map(({ multiaddr }) => multiaddr) ?? []
 
-  const known = withoutLoopback(storedAddresses)
-  const found = known.length > 0 ? known : await addressesInDht(node, id, { signal })
+  const knownAddresses = withoutLoopback(storedAddresses)
+  const found = knownAddresses.length > 0 ? knownAddresses : await addressesInDht(node, id, { signal })
   if (found.length === 0 && !stored) return undefined
 
   const addresses = [...new Set(found.slice(0, limits.addressesPerPeerMax).map(bareAddress))]
@@ -539,8 +550,8 @@ async function stopNode(node: Libp2p, clock: Clock, log: Log): Promise<void> {
   const limit = new AbortController()
   const stopping = node.stop()
 
-  const givenUp = sleep(clock, times.stopMs * 0.6, limit.signal).catch(waitCancelled)
-  await Promise.race([stopping, givenUp]).catch((error) =>
+  const timeout = sleep(clock, times.stopMs * 0.6, limit.signal).catch(waitCancelled)
+  await Promise.race([stopping, timeout]).catch((error) =>
     log.debug(`could not stop the network cleanly: ${sentenceOf(error)}`),
   )
 

@@ -22,8 +22,8 @@ export function identityFromSeed(seed: Uint8Array): Uint8Array {
 }
 
 function identityOf(key: KeyObject): Uint8Array {
-  const { d = '', x = '' } = key.export({ format: 'jwk' })
-  const raw = Buffer.concat([Buffer.from(d, 'base64url'), Buffer.from(x, 'base64url')])
+  const { d: seed = '', x: publicKey = '' } = key.export({ format: 'jwk' })
+  const raw = Buffer.concat([Buffer.from(seed, 'base64url'), Buffer.from(publicKey, 'base64url')])
   return privateKeyToProtobuf(privateKeyFromRaw(new Uint8Array(raw)))
 }
 

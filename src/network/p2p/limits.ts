@@ -1,4 +1,8 @@
 // The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+//
+// A "hole punch" connects two peers behind NATs by having both dial at once. A "relay" passes on connections
+// ("circuits") to peers that hold a "reservation" at it. In a "dial-back", a peer asks another to dial it, to learn
+// whether it is reachable. A "stranger" is an untrusted peer of the open IPFS network.
 import { openAtMost } from '../../base/open-files.ts'
 import { KiB, MiB } from '../../base/quantities.ts'
 
@@ -12,9 +16,12 @@ export const networkLimits = {
   streamWindowBytes: 4 * MiB,
   /** The smallest window update that is sent. A stream's window is at least 256 KiB. */
   streamUpdateBytesMin: 16 * KiB,
-  /** What applications' streams on one connection may have unread together: well below where the connection pauses. */
+  /**
+   * The unread bytes that applications' streams on one connection may have together. It is well below the backlog at
+   * which the whole connection pauses.
+   */
   applicationUnreadBytesMax: 16 * MiB,
-  /** What each of them may have unread beyond that. It is the initial window of yamux. */
+  /** The unread bytes that each such stream may have even when that budget is used up: the initial window of yamux. */
   applicationWindowBytesMin: 256 * KiB,
   /** Bytes that a stream may have unread before it is paused. */
   channelReadBytesMax: 2 * MiB,
@@ -35,11 +42,10 @@ export const networkLimits = {
   /** Pings under way over one connection, each way: ours, the other side's, and those of the DHT. */
   pingStreamsMax: 8,
   /**
-   * At the connection limit, connections are closed first in networks (`siteOf`) that have more unprotected connections
-   * than this.
+   * At the connection limit, a remote network that has more unprotected connections than this is the first to lose one.
    */
   connectionsPerSite: 32,
-  /** Connections past which discovered peers are not dialed: the DHT opens the connections that it needs by itself. */
+  /** With this many connections, discovered peers are no longer dialed. The DHT opens those that it needs by itself. */
   connectionsWanted: 32,
   /** `connectionsWanted` for a private network, where membership also dials. Enough to find the other members. */
   connectionsWantedPrivate: 8,
@@ -58,7 +64,10 @@ export const networkLimits = {
   punchAddressesMax: 8,
   /** Attempts per hole punch, from the specification. */
   punchTries: 3,
-  /** Refused hole-punch dials after which one side listens instead. On slower links, both dials overlap before that. */
+  /**
+   * After this many refused hole-punch dials, one side listens instead. On slower links this is not reached, because
+   * the dials of both sides overlap earlier.
+   */
   punchRefusalsMax: 3,
   /** Concurrent hole punches that this peer starts. */
   punchesInFlight: 8,
@@ -82,7 +91,7 @@ export const networkLimits = {
   strangerCircuitBytes: 128 * KiB,
   /** Relays at which a peer behind a NAT holds a reservation. It stays reachable if one dies and another refuses. */
   relaysWanted: 3,
-  /** Addresses per relay that this peer announces. More would only take up space in its claim. */
+  /** Addresses per relay that this peer announces. More would only take up space in its entry of the member list. */
   relayAddressesMax: 3,
   /** Maximum size of a dial-back request or response. */
   dialBackBytesMax: 8 * KiB,
@@ -138,7 +147,9 @@ export const networkLimits = {
   gossipQueueBytesMax: 16 * MiB,
   /** The same for applications' messages, behind which potluck's own have to wait. */
   topicQueueBytesMax: 4 * MiB,
-  /** The queue above which an application's `publish` waits. The rest is for messages that are forwarded. */
+  /**
+   * An application's `publish` waits while a queue is longer than this. The remaining room is for forwarded messages.
+   */
   topicQueueBytesPaced: 1 * MiB,
   /**
    * Inbound and outbound connections: js-libp2p's default, or 3/8 of the open-file limit, leaving the rest for files
@@ -147,7 +158,9 @@ export const networkLimits = {
   connectionsMax: openAtMost(300, 3 / 8),
   /** Connections in their handshake. Above this, the oldest one from the address with the most is closed. */
   handshakesMax: openAtMost(128, 1 / 8),
-  /** Outbound handshakes that go on after their dials have timed out: one for each member that this peer connects to. */
+  /**
+   * Outbound handshakes that go on after their dials have timed out: one for each member that this peer connects to.
+   */
   overdueHandshakesMax: openAtMost(32, 1 / 32),
 } as const
 
@@ -176,7 +189,10 @@ export const networkTimes = {
   relayedGraceMs: 5_000,
   /** Timeout for a request to one DHT server, including the dial. A dead one must not delay others. */
   dhtValueMs: 5_000,
-  /** After this long without an answer, a lookup in the open network asks another server too: a dial and a request. */
+  /**
+   * After this long without an answer, a lookup in the open network asks another server too. It is enough time for a
+   * dial and a request.
+   */
   dhtOverdueMs: 1_500,
   /** Such a lookup ends after this long with what it has found. Its callers allow `times.lookUpMs`. */
   dhtLookupMs: 25_000,
@@ -219,7 +235,10 @@ export const networkTimes = {
   handshakeMs: 8_000,
   /** Timeout for a handshake over TCP, and for negotiating a stream. It allows for an overloaded machine. */
   slowHandshakeMs: 30_000,
-  /** Timeout for the next handshake after that: time for the other peer to work off a socket from every member. */
+  /**
+   * Timeout for a handshake with an address at which the previous one timed out. It gives the other peer time to work
+   * through a queued socket from every member.
+   */
   repeatedHandshakeMs: 180_000,
   /** Timeout for identify and identify-push. They are never retried, and an overloaded machine takes long. */
   identifyMs: 40_000,
@@ -227,7 +246,7 @@ export const networkTimes = {
   identifySlackMs: 5_000,
   /** Timeout for a dial-back request. An address that does not answer takes the full dial timeout. */
   dialBackMs: 8_000,
-  /** The same for AutoNAT, as in go-libp2p, whose servers report a failure after 15 s. */
+  /** Timeout for a dial-back with AutoNAT. It is go-libp2p's figure, whose servers report a failure after 15 s. */
   autonatMs: 30_000,
   /** Delay before asking a busy peer for a dial-back again. Until then this peer may not know that it needs a relay. */
   dialBackBusyMs: 15_000,

@@ -50,10 +50,10 @@ export function answersFor(service: string, instance: string, addresses: readonl
   ]
 }
 
-/** The peers that a response names for these services, except the instance `own`. */
-export function peersIn(records: Answers, services: readonly string[], own: string): PeerInfo[] {
+/** The peers that a response names for these services. Empty if the response is this peer's own. */
+export function peersIn(records: Answers, services: readonly string[], ownInstance: string): PeerInfo[] {
   const isWanted = ({ name, type }: Answers[number]): boolean => type === 'PTR' && services.includes(name)
-  const isOwn = ({ name }: Answers[number]): boolean => name.startsWith(`${own}.`)
+  const isOwn = ({ name }: Answers[number]): boolean => name.startsWith(`${ownInstance}.`)
   if (!records.some(isWanted) || records.some(isOwn)) return []
 
   const addresses = addressesIn(records).slice(0, limits.addressesPerPeerMax).filter(isAddress)
@@ -96,6 +96,7 @@ interface Link extends LocalLink {
 export class LocalDiscovery implements Worker, Disposable {
   readonly name = 'looking for peers on the local network'
   readonly #deps: LocalDiscoveryDeps
+  /** A random name by which this process recognizes its own packets. */
   readonly #instance: string
   readonly #links = new Map<string, Link>()
   #listener: MulticastDNS | undefined
@@ -151,8 +152,8 @@ export class LocalDiscovery implements Worker, Disposable {
   }
 
   #onIpv4Query(query: QueryPacket, sender: string): void {
-    const asked = this.#askedIn(query)
-    if (asked.length === 0) return
+    const askedServices = this.#servicesAskedIn(query)
+    if (askedServices.length === 0) return
 
     const isOnKnownLink = this.#links.values().some((link) => link.hasSender(sender))
     if (!isOnKnownLink) this.#followInterfaces()
@@ -162,18 +163,19 @@ export class LocalDiscovery implements Worker, Disposable {
     const ipv4Links = [...this.#links.values()].filter(({ family }) => family === 'IPv4')
     const senderLinks = ipv4Links.filter((link) => link.hasSender(sender))
     const answering = senderLinks.length > 0 ? senderLinks : ipv4Links
-    for (const link of answering) this.#answer(link, asked)
+    for (const link of answering) this.#answer(link, askedServices)
   }
 
+  /** Opens and closes sockets to match the current interfaces. A link that has failed is opened again. */
   #followInterfaces(): void {
-    const wanted = localLinks(networkInterfaces(), { name: platform.name, isBridgePort })
+    const wantedLinks = localLinks(networkInterfaces(), { name: platform.name, isBridgePort })
 
     for (const link of this.#links.values()) {
-      const isWanted = wanted.some(({ key }) => key === link.key)
+      const isWanted = wantedLinks.some(({ key }) => key === link.key)
       if (link.failure || !isWanted) this.#close(link)
     }
 
-    for (const link of wanted) {
+    for (const link of wantedLinks) {
       if (!this.#links.has(link.key)) this.#open(link)
     }
   }
@@ -189,7 +191,7 @@ export class LocalDiscovery implements Worker, Disposable {
 
     if (link.family === 'IPv4') return
     socket.on('query', (query, { address }) => {
-      if (hasSender(address)) this.#answer(link, this.#askedIn(query))
+      if (hasSender(address)) this.#answer(link, this.#servicesAskedIn(query))
     })
     socket.on('response', (response, { address }) => {
       if (hasSender(address)) this.#onResponse(response)
@@ -207,13 +209,14 @@ export class LocalDiscovery implements Worker, Disposable {
     for (const info of peersIn([...answers, ...additionals], services(), this.#instance)) onFound(info)
   }
 
-  #askedIn({ questions = [], answers = [] }: QueryPacket): string[] {
+  #servicesAskedIn({ questions = [], answers = [] }: QueryPacket): string[] {
     const isOwnQuery = answers.some((known) => known.type === 'PTR' && known.data.startsWith(`${this.#instance}.`))
     if (isOwnQuery) return []
 
     return this.#deps.services().filter((service) => questions.some(({ name }) => name === service))
   }
 
+  /** Answers at once, or at the end of the current pause. Queries during a pause are collected in `link.asked`. */
   #answer(link: Link, services: readonly string[]): void {
     for (const service of services) link.asked.add(service)
     if (link.cancelRest || link.asked.size === 0) return

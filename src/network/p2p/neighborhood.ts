@@ -1,5 +1,7 @@
-// Tells neighbors from strangers in the open network. The private addresses that a stranger names belong to its network
-// and not to ours, and hosting companies treat dials to them as a scan.
+// Decides which addresses may be dialed in the open network. A "neighbor" is a peer that connects from a private or
+// local address, and every other peer is a "stranger". To "believe" an address is to accept it for dialing. The private
+// addresses that a stranger names belong to its network and not to ours, and hosting companies treat dials to them as a
+// scan.
 
 import { isIP, type LookupFunction } from 'node:net'
 import { isPrivate } from '@libp2p/utils'
@@ -24,9 +26,9 @@ export class Neighborhood {
   readonly #interfaces: Interfaces
   readonly #ipsOf: (name: string) => Promise<string[]>
   /** The DNS names that the user or a neighbor has given. Only these may stand for private addresses. */
-  readonly #trusted = new Lru<string, true>(networkLimits.peersKnownMax)
+  readonly #trustedNames = new Lru<string, true>(networkLimits.peersKnownMax)
   /** The IP addresses of the DNS names that were dialed. */
-  readonly #resolved = new Lru<string, Multiaddr[]>(networkLimits.failedAddressesMax)
+  readonly #resolvedNames = new Lru<string, Multiaddr[]>(networkLimits.failedAddressesMax)
   #networks: { own: IpNetworks; untilMs: number } | undefined
 
   constructor({ clock, interfaces = machineInterfaces, ipsOf = lookUpIps }: NeighborhoodDeps) {
@@ -56,23 +58,25 @@ export class Neighborhood {
    * link, because that is how two peers behind one router find each other, and the dial does not leave the link.
    */
   believes(address: Multiaddr, sources: readonly Multiaddr[]): boolean {
-    const name = nameOf(address)
+    const name = dnsNameOf(address)
     if (name === undefined && !isLocalAddress(address)) return true
 
     const isNeighbor = sources.some((source) => this.#hostsOf(source).some(isLocalAddress))
+    // A DNS name is always accepted here. `lookup` checks its IP addresses when it is dialed.
     if (name !== undefined) {
       if (isNeighbor) this.trust(address)
       return true
     }
 
-    const isItsRelay = sources.some((source) => ipOfAddress(source) === ipOfAddress(address))
-    if (isNeighbor || isItsRelay) return true
+    const isAtSourceIp = sources.some((source) => ipOfAddress(source) === ipOfAddress(address))
+    if (isNeighbor || isAtSourceIp) return true
 
     return !isLoopbackAddress(address) && this.isOnLink(address)
   }
 
   /** Returns `believes` for the hub at a URL. */
   async believesHub(url: string): Promise<(address: string) => boolean> {
+    // Remove the brackets around an IPv6 address.
     const host = new URL(url).hostname.replace(/^\[|\]$/g, '')
     const ips = isIP(host) ? [host] : await this.#ipsOf(host).catch(useFallback)
     const sources = ips?.map(addressOfIp) ?? []
@@ -82,13 +86,13 @@ export class Neighborhood {
 
   /** Call this for an address that the user has given. */
   trust(address: Multiaddr): void {
-    const name = nameOf(address)
-    if (name !== undefined) this.#trusted.set(name, true)
+    const name = dnsNameOf(address)
+    if (name !== undefined) this.#trustedNames.set(name, true)
   }
 
   /** Those of the addresses behind a `/dnsaddr` name that may be dialed. */
   believedBehind(named: Multiaddr, found: Multiaddr[]): Multiaddr[] {
-    const isTrusted = this.#trusted.get(nameOf(named) ?? '')
+    const isTrusted = this.#trustedNames.get(dnsNameOf(named) ?? '')
     if (!isTrusted) return found.filter((address) => this.believes(address, []))
 
     for (const address of found) this.trust(address)
@@ -97,8 +101,8 @@ export class Neighborhood {
 
   /** Throws DIAL_FAILED if a stranger's DNS name is an IP address in disguise, for which sockets skip `lookup`. */
   requireRealName(address: Multiaddr): void {
-    const name = nameOf(address)
-    if (name === undefined || this.#trusted.get(name)) return
+    const name = dnsNameOf(address)
+    if (name === undefined || this.#trustedNames.get(name)) return
 
     const hostInUrl = URL.parse(`ws://${name}`)?.hostname ?? name
     if (name.includes(':') || isIP(hostInUrl))
@@ -109,28 +113,29 @@ export class Neighborhood {
   readonly lookup: LookupFunction = lookupWith(async (host) => {
     const name = host.toLowerCase()
     const ips = await this.#ipsOf(name)
-    const believed = this.#trusted.get(name) ? ips : ips.filter((ip) => this.believes(addressOfIp(ip), []))
-    if (believed.length === 0)
+    const dialableIps = this.#trustedNames.get(name) ? ips : ips.filter((ip) => this.believes(addressOfIp(ip), []))
+    if (dialableIps.length === 0)
       throw new NetError('DIAL_FAILED', `${name}, which a stranger has named, is a private or local address`)
 
-    this.#resolved.set(name, believed.map(addressOfIp))
-    return believed
+    this.#resolvedNames.set(name, dialableIps.map(addressOfIp))
+    return dialableIps
   })
 
-  /** Where the peer at an address is. A relay's address does not tell. */
+  /** The IP addresses of the peer at an address. Empty for a relayed address, which says nothing about the peer. */
   #hostsOf(address: Multiaddr): Multiaddr[] {
     if (relayOfAddress(address)) return []
 
-    const name = nameOf(address)
-    return name === undefined ? [address] : (this.#resolved.get(name) ?? [])
+    const name = dnsNameOf(address)
+    return name === undefined ? [address] : (this.#resolvedNames.get(name) ?? [])
   }
 }
 
-function nameOf(address: Multiaddr): string | undefined {
+function dnsNameOf(address: Multiaddr): string | undefined {
   const [host] = address.getComponents()
   return host?.name.startsWith('dns') ? host.value?.toLowerCase() : undefined
 }
 
 function addressOfIp(ip: string): Multiaddr {
+  // Remove an IPv6 zone such as `%eth0`.
   return multiaddr(`/ip${isIP(ip)}/${ip.replace(/%.*/, '')}`)
 }

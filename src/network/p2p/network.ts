@@ -39,7 +39,7 @@ import { announcedAddresses } from './reach/announced-addresses.ts'
 interface Identity {
   protocols: string[]
   addresses: Multiaddr[]
-  /** The last result of `#dialable`. Many workers list the connected peers, and parsing their addresses is slow. */
+  /** A cache of `#dialableAddresses`. Many workers list the connected peers, and parsing their addresses is slow. */
   dialable?: { remoteAddr: Multiaddr; addresses: string[] }
 }
 
@@ -81,7 +81,7 @@ export class Libp2pNetwork implements Network {
   readonly #directListeners: Listeners<PeerId>
   /** Peers that have completed identify. These are exactly the peers reported to listeners as connected. */
   readonly #identified = new Map<PeerId, Identity>()
-  readonly #useful = new WeakSet<Connection>()
+  readonly #usefulConnections = new WeakSet<Connection>()
 
   constructor(deps: NetworkDeps) {
     this.#listening = deps.listening
@@ -102,10 +102,10 @@ export class Libp2pNetwork implements Network {
   }
 
   addresses(): string[] {
-    const believed = this.#node.getMultiaddrs()
+    const libp2pAddresses = this.#node.getMultiaddrs()
     const listening = this.#listening?.() ?? []
 
-    return announcedAddresses({ believed, listening }, this.self).map(String)
+    return announcedAddresses({ believed: libp2pAddresses, listening }, this.self).map(String)
   }
 
   connected(): Connected[] {
@@ -115,14 +115,14 @@ export class Libp2pNetwork implements Network {
       if (connection.status !== 'open') continue
 
       const peer = remotePeerOf(connection)
-      const known = reported.get(peer)
-      const isBetter = !known || (connection.direct && !known.direct)
+      const earlier = reported.get(peer)
+      const isBetter = !earlier || (connection.direct && !earlier.direct)
       if (isBetter) reported.set(peer, connection)
     }
 
     return [...reported].map(([peer, { remoteAddr, direction, direct, rtt }]) => ({
       peer,
-      addresses: this.#dialable(peer, { remoteAddr, direction }),
+      addresses: this.#dialableAddresses(peer, { remoteAddr, direction }),
       remote: bareAddress(remoteAddr),
       direction: direction === 'inbound' ? 'in' : 'out',
       relayed: !direct,
@@ -138,7 +138,7 @@ export class Libp2pNetwork implements Network {
 
   /** Whether anything that this peer asked over the connection was answered. */
   wasUseful(connection: Connection): boolean {
-    return this.#useful.has(connection)
+    return this.#usefulConnections.has(connection)
   }
 
   /**
@@ -155,6 +155,7 @@ export class Libp2pNetwork implements Network {
     this.#neighborhood?.trust(address)
 
     if (peerOfAddress(address) === this.self) {
+      // Find out whether this very process answers there, or another machine with a copy of its identity.
       const answer = await this.#ownCopy?.ask(address, options.signal)
       throw dialedSelf(target, { isCopy: answer === 'copy' })
     }
@@ -167,11 +168,11 @@ export class Libp2pNetwork implements Network {
     const info = typeof peer === 'string' ? { peer, addresses: [] } : peer
     const negotiated: Proposal = { protocols, isOptimistic: false }
 
-    const before = this.#best(libp2pPeerId(info.peer))
+    const existingConnection = this.#bestConnection(libp2pPeerId(info.peer))
     const connection = await this.#dial(info, options)
 
     try {
-      const isNewRelayed = connection !== before && !connection.direct
+      const isNewRelayed = connection !== existingConnection && !connection.direct
       const proposal = isNewRelayed ? await this.#proposal(info.peer, protocols) : negotiated
       return await this.#openOn(connection, proposal, options)
     } catch (error) {
@@ -257,9 +258,9 @@ export class Libp2pNetwork implements Network {
     // The peer store throws for a peer that it does not know.
     const stored = await this.#node.peerStore.get(libp2pPeerId(peer)).catch(() => undefined)
 
-    const known = protocols.find((protocol) => stored?.protocols.includes(protocol))
-    if (known === undefined) return { protocols, isOptimistic: false }
-    return { protocols: [known], isOptimistic: true }
+    const knownProtocol = protocols.find((protocol) => stored?.protocols.includes(protocol))
+    if (knownProtocol === undefined) return { protocols, isOptimistic: false }
+    return { protocols: [knownProtocol], isOptimistic: true }
   }
 
   async #openOn(
@@ -276,7 +277,7 @@ export class Libp2pNetwork implements Network {
       const stream = await withDeadline(this.#clock, times.dialMs, `opening a stream to ${peer}`, newStream, options)
 
       const channel = new StreamChannel(stream, peer, { clock: this.#clock, connection })
-      stream.addEventListener('message', () => this.#useful.add(connection), { once: true })
+      stream.addEventListener('message', () => this.#usefulConnections.add(connection), { once: true })
       return channel
     } catch (error) {
       options.signal?.throwIfAborted()
@@ -288,13 +289,13 @@ export class Libp2pNetwork implements Network {
 
   async #dial({ peer, addresses }: PeerInfo, options: Abortable): Promise<Connection> {
     const id = libp2pPeerId(peer)
-    const open = this.#best(id)
+    const open = this.#bestConnection(id)
     if (open && !open.limits) return open
 
     // The peer store throws for a peer that it does not know.
     const stored = await this.#node.peerStore.get(id).catch(() => undefined)
-    const known = stored?.addresses.map(({ multiaddr }) => multiaddr.toString()) ?? []
-    const dialable = this.#withoutOwn(dialableAddresses(peer, [...addresses, ...known]))
+    const storedAddresses = stored?.addresses.map(({ multiaddr }) => multiaddr.toString()) ?? []
+    const dialable = this.#withoutOwn(dialableAddresses(peer, [...addresses, ...storedAddresses]))
     if (!open) return await this.#dialAddresses(dialable, peer, options)
 
     // The only connection goes through a relay that limits its data or duration. Try a direct dial, and fall back to
@@ -318,7 +319,7 @@ export class Libp2pNetwork implements Network {
   }
 
   // The best open connection to a peer: a direct one, else a relayed one without limits, else one with limits.
-  #best(id: ReturnType<typeof libp2pPeerId>): Connection | undefined {
+  #bestConnection(id: ReturnType<typeof libp2pPeerId>): Connection | undefined {
     const open = this.#node.getConnections(id).filter(({ status }) => status === 'open')
     return open.sort((a, b) => rankOf(a) - rankOf(b))[0]
   }
@@ -330,6 +331,7 @@ export class Libp2pNetwork implements Network {
       return this.#node.dial(destination, { signal })
     }
 
+    // libp2p tries the addresses one after the other. If that takes long, `overtake` also dials each by itself.
     const singleDials = addresses
       .filter((address) => this.#transports && !isRendezvous(`${address}`))
       .map((address) => (signal: AbortSignal) => this.#dialAlone(address, signal))
@@ -351,14 +353,14 @@ export class Libp2pNetwork implements Network {
    */
   async #dialAlone(address: Multiaddr, signal: AbortSignal): Promise<Connection> {
     const peer = peerOfAddress(address)
-    const open = peer && this.#best(libp2pPeerId(peer))
+    const open = peer && this.#bestConnection(libp2pPeerId(peer))
     if (open && (open.direct || relayOfAddress(address))) return open
     return await this.#transports!.dial(address, { signal })
   }
 
   // The addresses at which a connected peer can be dialed. An inbound connection's remote address is left out: the peer
   // does not listen on that port.
-  #dialable(peer: PeerId, { remoteAddr, direction }: Pick<Connection, 'remoteAddr' | 'direction'>): string[] {
+  #dialableAddresses(peer: PeerId, { remoteAddr, direction }: Pick<Connection, 'remoteAddr' | 'direction'>): string[] {
     const identity = this.#identified.get(peer)
     if (identity?.dialable?.remoteAddr === remoteAddr) return [...identity.dialable.addresses]
 
@@ -375,9 +377,9 @@ export class Libp2pNetwork implements Network {
     if (this.#node.getConnections(id).length === 0) return
 
     const peer = plainPeerId(id)
-    const known = this.#identified.has(peer)
+    const wasIdentified = this.#identified.has(peer)
     this.#identified.set(peer, { protocols, addresses: signedPeerRecord?.addresses ?? listenAddrs })
-    if (!known) this.#listeners.emit({ peer, connected: true })
+    if (!wasIdentified) this.#listeners.emit({ peer, connected: true })
   }
 
   #onConnection(connection: Connection): void {

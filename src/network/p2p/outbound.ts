@@ -1,5 +1,5 @@
-// A node of the open network that only dials. It has a new identity each time, no listener, no DHT, no discovery and no cluster
-// secret, and it dials only the addresses that it is given.
+// A node of the open network that only dials. It has a new identity each time, no listener, no DHT, no discovery and no
+// cluster secret, and it dials only the addresses that it is given.
 import { identify } from '@libp2p/identify'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import type { Clock } from '../../base/clock.ts'

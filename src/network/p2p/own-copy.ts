@@ -28,11 +28,12 @@ export class OwnCopy extends WakeableWorker {
   /** The static Noise key. It is unique to this process, and so distinguishes this process from a copy. */
   readonly noiseKey: Uint8Array = randomBytes(32)
   readonly #self: PeerId
+  /** This identity's signature of `noiseKey`. A handshake that carries the same one comes from this very process. */
   readonly #signature: Uint8Array | Promise<Uint8Array>
   readonly #clock: Clock
   readonly #listeners: Listeners<string>
-  readonly #places = new Set<string>()
-  #relays = new Set<string>()
+  readonly #suspectAddresses = new Set<string>()
+  #checkedRelayAddresses = new Set<string>()
   /** By address: whether this process or a copy answered there. */
   readonly #answers = new Map<string, Answer>()
   #node: { transportManager: Pick<TransportManager, 'dial'>; own: () => readonly Multiaddr[] } | undefined
@@ -69,35 +70,35 @@ export class OwnCopy extends WakeableWorker {
     const own = new Set(this.#node?.own().map(bareAddress))
 
     for (const address of addresses.map(bareAddress)) {
-      const isKnown = own.has(address) || this.#places.has(address)
-      const isFull = this.#places.size >= limits.addressesPerPeerMax
+      const isKnown = own.has(address) || this.#suspectAddresses.has(address)
+      const isFull = this.#suspectAddresses.size >= limits.addressesPerPeerMax
       if (isKnown || isFull) continue
 
-      this.#places.add(address)
+      this.#suspectAddresses.add(address)
       this.wake()
     }
   }
 
   /** Called when this peer's addresses change. A new relay address triggers a check. */
   moved(): void {
-    if (this.#relayed().some((place) => !this.#relays.has(place))) this.wake()
+    if (this.#relayedAddresses().some((place) => !this.#checkedRelayAddresses.has(place))) this.wake()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const relayed = this.#relayed()
-    this.#relays = new Set(relayed)
+    const relayed = this.#relayedAddresses()
+    this.#checkedRelayAddresses = new Set(relayed)
 
-    for (const place of [...this.#places, ...relayed]) {
+    for (const place of [...this.#suspectAddresses, ...relayed]) {
       signal.throwIfAborted()
       const answer = await this.ask(multiaddr(place), signal)
-      if (answer === 'self') this.#places.delete(place)
+      if (answer === 'self') this.#suspectAddresses.delete(place)
     }
 
     return { next: 'later', delayMs: this.#isDetected() ? times.duplicateRecheckMs : networkTimes.copyCheckEveryMs }
   }
 
   /** This peer's relayed addresses. If a copy uses the same relay, dialing them reaches that copy. */
-  #relayed(): string[] {
+  #relayedAddresses(): string[] {
     const own = this.#node?.own() ?? []
     return own.filter((address) => relayOfAddress(address) !== undefined).map(bareAddress)
   }
@@ -137,14 +138,14 @@ export class OwnCopy extends WakeableWorker {
     this.#listeners.emit(this.#lastDetection.place)
 
     // Wait until the copy has read our identity and hung up. libp2p would close the connection too early for that.
-    if (isDialed) await this.#closed(stream)
+    if (isDialed) await this.#waitForClose(stream)
   }
 
   #isDetected(): boolean {
     return this.#clock.monotonicMs() - this.#lastDetection.atMs < 2 * times.duplicateRecheckMs
   }
 
-  #closed(stream: MessageStream): Promise<void> {
+  #waitForClose(stream: MessageStream): Promise<void> {
     return new Promise((resolve) => {
       const cancel = this.#clock.timer(networkTimes.copyHangsUpMs, resolve)
       stream.addEventListener('close', () => {

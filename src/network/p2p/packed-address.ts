@@ -2,10 +2,10 @@
 // port uses the binary form. Any other is a zero byte followed by its text, so decoding it needs no table of protocols.
 import { multiaddr } from '@multiformats/multiaddr'
 
-const common = /^\/(?:ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+$/
+const hostAndTcpPort = /^\/(?:ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+$/
 
 export function packAddress(address: string): Uint8Array {
-  return common.test(address) ? multiaddr(address).bytes : Buffer.from(`\0${address}`)
+  return hostAndTcpPort.test(address) ? multiaddr(address).bytes : Buffer.from(`\0${address}`)
 }
 
 /** Decodes the result of `packAddress`. Undefined if the bytes are in neither form. */

@@ -64,5 +64,6 @@ function asNetwork(ipOrNetwork: string): string {
 
 /** Strips an IPv6 zone ID and the `::ffff:` prefix of mapped IPv4. The default covers sockets that have closed. */
 export function plainIp(ip = '0.0.0.0'): string {
-  return ip.replace(/^::ffff:(?=.*\.)|%.*$/gi, '')
+  const mappedIpv4PrefixOrZone = /^::ffff:(?=.*\.)|%.*$/gi
+  return ip.replace(mappedIpv4PrefixOrZone, '')
 }

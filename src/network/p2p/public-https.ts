@@ -17,7 +17,10 @@ const redirectStatuses = new Set([301, 302, 303, 307, 308])
 const special = new IpNetworks(['192.0.0.0/24', '198.18.0.0/15', '::/96', '64:ff9b:1::/48', '2002::/16', 'fec0::/10'])
 const nat64 = new IpNetworks(['64:ff9b::/96'])
 
-/** `interfaces` are this machine's. Its neighbors have public addresses in IPv6, so those networks are left out too. */
+/**
+ * Whether an IP address is on the public internet. `interfaces` are this machine's networks. In IPv6, machines on the
+ * local network have public addresses, so those networks do not count as public.
+ */
 export function isPublicIp(ip: string, interfaces: readonly string[] = machineInterfaces()): boolean {
   if (nat64.has(ip)) return isPublicIp(translatedIp(ip), interfaces)
 
@@ -30,8 +33,9 @@ function ownRangeOf(cidr: string): string {
   return cidr.includes(':') ? cidr : cidr.replace(/\d+$/, '32')
 }
 
-/** The IPv4 address in the last 32 bits. */
+/** The IPv4 address that a NAT64 address has in its last 32 bits. */
 function translatedIp(ip: string): string {
+  // `URL` rewrites any notation into hexadecimal groups, and keeps the brackets.
   const normalized = new URL(`https://[${ip}]`).hostname.slice(1, -1)
   const lastGroups = normalized.split(':').slice(-2)
 
@@ -45,6 +49,7 @@ export function publicHttps(isAllowed: (ip: string) => boolean = isPublicIp): Ht
   let agent: Agent | undefined
 
   const send = (url: URL, accept: string, signal: AbortSignal): Promise<IncomingMessage> => {
+    // Remove the brackets around an IPv6 address.
     const host = url.hostname.replace(/^\[|\]$/g, '')
     if (url.protocol !== 'https:') throw new NetError('DIAL_FAILED', 'it redirects to an address without HTTPS')
     if (isIP(host) && !isAllowed(host)) throw notPublic(host)

@@ -13,11 +13,12 @@ const signatureBytes = 64
 export class Ed25519Signer implements Signer {
   readonly self: PeerId
   readonly #key: KeyObject
-  readonly #others = new Lru<PeerId, KeyObject>(limits.membersMax)
+  readonly #publicKeys = new Lru<PeerId, KeyObject>(limits.membersMax)
 
   /** Takes an identity as `newIdentity` made it. Throws IDENTITY_INVALID. */
   constructor(identity: Uint8Array) {
     const { raw } = privateKeyOf(identity)
+    // In a JSON Web Key, `d` is the private seed and `x` the public key.
     const d = base64(raw.subarray(0, 32))
     const x = base64(raw.subarray(32, 64))
 
@@ -35,11 +36,11 @@ export class Ed25519Signer implements Signer {
   }
 
   #keyOf(peer: PeerId): KeyObject | undefined {
-    const known = this.#others.get(peer)
-    if (known) return known
+    const cachedKey = this.#publicKeys.get(peer)
+    if (cachedKey) return cachedKey
 
     const key = publicKeyOf(peer)
-    if (key) this.#others.set(peer, key)
+    if (key) this.#publicKeys.set(peer, key)
     return key
   }
 }

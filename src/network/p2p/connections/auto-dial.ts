@@ -27,6 +27,7 @@ interface Target {
   dueMs: number
   /** The last dial reached the peer, which is in a different network or hung up. */
   isRefused?: boolean
+  /** At least one dial has ended, or the peer was found connected. */
   wasTried?: boolean
   /** The last dial reached only this peer itself, as when all servers have the same list of addresses. */
   isSelf?: boolean
@@ -77,11 +78,11 @@ export class AutoDialer extends WakeableWorker {
 
     let hasNew = false
     for (const [key, dial] of byKey) {
-      const known = this.#targets.get(key)
+      const existingTarget = this.#targets.get(key)
       const peer = peerOf(dial)
 
-      if (known) {
-        known.dial = dial
+      if (existingTarget) {
+        existingTarget.dial = dial
       } else if (peer !== this.#network.self) {
         this.#targets.set(key, { dial, peer, isBootstrap: true, failures: 0, dueMs: 0 })
         hasNew = true
@@ -157,11 +158,11 @@ export class AutoDialer extends WakeableWorker {
   }
 
   status(): string {
-    const connected = this.#network.connected().length
-    const waiting = this.#failing().length
+    const connectedCount = this.#network.connected().length
+    const failingCount = this.#failing().length
 
-    if (waiting === 0) return `connected to ${counted(connected, 'peer')}`
-    return `connected to ${counted(connected, 'peer')}, trying ${waiting} that did not answer`
+    if (failingCount === 0) return `connected to ${counted(connectedCount, 'peer')}`
+    return `connected to ${counted(connectedCount, 'peer')}, trying ${failingCount} that did not answer`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -193,7 +194,8 @@ export class AutoDialer extends WakeableWorker {
     const unconnected: Target[] = []
 
     for (const [key, target] of this.#targets) {
-      // A lone peer keeps trying its own name, which may gain the addresses of others.
+      // Skip an address that led only to this peer itself, unless there is no connection at all. Its DNS name may later
+      // resolve to other peers too.
       if (target.isSelf && connected.size > 0) continue
 
       const connection = target.peer && connected.get(target.peer)
@@ -219,9 +221,9 @@ export class AutoDialer extends WakeableWorker {
   /** The first due targets of one kind, as many as may be dialed beside those of that kind that are under way. */
   #nextToDial(due: readonly Target[], { isBootstrap, dialsMax }: { isBootstrap: boolean; dialsMax: number }): Target[] {
     const isOfKind = (target: Target): boolean => target.isBootstrap === isBootstrap
-    const underWay = [...this.#dialing].filter(isOfKind).length
+    const dialsUnderWay = [...this.#dialing].filter(isOfKind).length
 
-    return due.filter(isOfKind).slice(0, Math.max(0, dialsMax - underWay))
+    return due.filter(isOfKind).slice(0, Math.max(0, dialsMax - dialsUnderWay))
   }
 
   #targetsOf(peer: PeerId): Target[] {
@@ -246,7 +248,7 @@ export class AutoDialer extends WakeableWorker {
       if (!target.isBootstrap) this.#targets.delete(target.peer)
       else target.dueMs = this.#clock.monotonicMs() + times.redialFirstMs
     } catch (error) {
-      if (!signal.aborted) this.#failed(target, error)
+      if (!signal.aborted) this.#onDialFailed(target, error)
     }
 
     target.wasTried = true
@@ -257,6 +259,7 @@ export class AutoDialer extends WakeableWorker {
   async #connect({ dial }: Target, signal: AbortSignal): Promise<PeerId> {
     if (typeof dial !== 'string') return await this.#network.connect(dial, { signal })
 
+    // A DNS name may stand for several peers. Dial all of them, and take the first that answers.
     const addresses = await addressesBehind(dial)
     try {
       return await Promise.any(addresses.map((address) => this.#network.connect(address, { signal })))
@@ -266,7 +269,7 @@ export class AutoDialer extends WakeableWorker {
     }
   }
 
-  #failed(target: Target, error: unknown): void {
+  #onDialFailed(target: Target, error: unknown): void {
     target.isSelf = target.peer === undefined && isOwnAddress(error)
 
     const message = target.isBootstrap ? `bootstrap: ${sentenceOf(error)}` : sentenceOf(error)
@@ -303,7 +306,8 @@ function hubKeyOf(peer: PeerId): string {
 
 function peerOf(dial: Target['dial']): PeerId | undefined {
   if (typeof dial !== 'string') return dial.peer
-  return /\/p2p\/([^/]+)$/.exec(dial)?.[1] as PeerId | undefined
+  const peerIdAtEnd = /\/p2p\/([^/]+)$/
+  return peerIdAtEnd.exec(dial)?.[1] as PeerId | undefined
 }
 
 /** The bootstrap addresses among the targets. */

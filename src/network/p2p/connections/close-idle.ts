@@ -37,14 +37,14 @@ export class IdleCloser<C extends ConnectionView> implements Worker {
   readonly #deps: IdleCloserDeps<C>
   /** By connection ID: the monotonic time at which it was first seen or last seen busy. */
   #usedMs = new Map<string, number>()
-  #closed = 0
+  #closedCount = 0
 
   constructor(deps: IdleCloserDeps<C>) {
     this.#deps = deps
   }
 
   status(): string {
-    return `${counted(this.#usedMs.size, 'connection')}; closed ${this.#closed} that were idle`
+    return `${counted(this.#usedMs.size, 'connection')}; closed ${this.#closedCount} that were idle`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -57,20 +57,20 @@ export class IdleCloser<C extends ConnectionView> implements Worker {
     const surplus = open.length - networkLimits.connectionsKept
     if (surplus <= 0) return { next: 'later', delayMs, idleMs: times.idlePollMs }
 
-    const chosen = this.#closable(open, nowMs).slice(0, surplus)
-    this.#closed += chosen.length
-    await Promise.all(chosen.map((connection) => close(connection, signal)))
+    const toClose = this.#closable(open, nowMs).slice(0, surplus)
+    this.#closedCount += toClose.length
+    await Promise.all(toClose.map((connection) => close(connection, signal)))
 
     return { next: 'later', delayMs, idleMs: undefined }
   }
 
   /** Updates the times of last use, and forgets the connections that have closed. */
   #noteUse(open: readonly C[], nowMs: number): void {
-    const before = this.#usedMs
+    const previousUsedMs = this.#usedMs
     this.#usedMs = new Map()
 
     for (const connection of open) {
-      const idleSinceMs = isBusy(connection) ? undefined : before.get(connection.id)
+      const idleSinceMs = isBusy(connection) ? undefined : previousUsedMs.get(connection.id)
       this.#usedMs.set(connection.id, idleSinceMs ?? nowMs)
     }
   }

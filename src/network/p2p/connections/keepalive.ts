@@ -34,7 +34,7 @@ export class Keepalive<C extends ConnectionView> implements Worker {
   /** Monotonic time at which each connection was last pinged, by its id. */
   #pingedMs = new Map<string, number>()
   readonly #pinging = new Set<string>()
-  #closed = 0
+  #closedCount = 0
   readonly #sleep: SleepWatch
 
   constructor(deps: KeepaliveDeps<C>) {
@@ -43,7 +43,7 @@ export class Keepalive<C extends ConnectionView> implements Worker {
   }
 
   status(): string {
-    return `${counted(this.#pingedMs.size, 'connection')}; closed ${this.#closed} that did not answer`
+    return `${counted(this.#pingedMs.size, 'connection')}; closed ${this.#closedCount} that did not answer`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -53,8 +53,8 @@ export class Keepalive<C extends ConnectionView> implements Worker {
 
     // After a sleep, every connection counts as never pinged.
     const hasSlept = this.#sleep.take()
-    const before = hasSlept ? undefined : this.#pingedMs
-    this.#pingedMs = new Map(open.map(({ id }) => [id, before?.get(id) ?? Number.NEGATIVE_INFINITY]))
+    const previousPingsMs = hasSlept ? undefined : this.#pingedMs
+    this.#pingedMs = new Map(open.map(({ id }) => [id, previousPingsMs?.get(id) ?? Number.NEGATIVE_INFINITY]))
 
     for (const connection of open) {
       if (this.#pinging.has(connection.id)) continue
@@ -71,7 +71,10 @@ export class Keepalive<C extends ConnectionView> implements Worker {
     return { next: 'later', delayMs: networkTimes.pingPollMs, idleMs }
   }
 
-  /** Grows with the slowest round trip. Closing the connections of an overloaded peer only adds handshakes to its load. */
+  /**
+   * The timeout of a ping. It grows with the slowest round trip, because closing the connections of an overloaded peer
+   * would only add handshakes to its load.
+   */
   #patienceMs(): number {
     const { pingMs, pingSlowMs, pingMostMs } = networkTimes
     const slowestMs = Math.max(pingSlowMs, ...this.#deps.connections().map(({ rtt = 0 }) => rtt))
@@ -89,7 +92,7 @@ export class Keepalive<C extends ConnectionView> implements Worker {
     } catch (error) {
       if (signal.aborted || connection.status !== 'open') return
 
-      this.#closed++
+      this.#closedCount++
       log.debug(`closing a connection that did not answer a ping: ${sentenceOf(error)}`)
       connection.abort(error as Error)
     } finally {

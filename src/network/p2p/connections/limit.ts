@@ -1,6 +1,7 @@
 // The limits on connections and on handshakes under way. At a limit, new connections are still accepted, because
 // otherwise silent connections could keep everybody out. Instead a connection is evicted: one from the site that has
-// more than its share, or the least useful one. Members, bootstrap peers and relays are protected.
+// more than its share, or the least useful one. A "site" is the IPv4 address, host name or IPv6 network that a
+// connection comes from. Members, bootstrap peers and relays are protected.
 import type { Connection, Libp2p, MultiaddrConnection, Upgrader, UpgraderOptions } from '@libp2p/interface'
 import type { Clock } from '../../../base/clock.ts'
 import type { Scope } from '../../../base/scope.ts'
@@ -29,10 +30,10 @@ export function toEvict<G extends Candidate>(candidates: readonly G[]): G | unde
   if (unprotected.length === 0) return candidates.toSorted((a, b) => a.ageMs - b.ageMs)[0]
 
   const largestSite = largestGroup(unprotected, ({ site }) => site)
-  const crowd = largestSite.length > networkLimits.connectionsPerSite ? largestSite : unprotected
+  const evictable = largestSite.length > networkLimits.connectionsPerSite ? largestSite : unprotected
 
   // The least useful one, and among equals the oldest.
-  return crowd.toSorted((a, b) => worth(a) - worth(b) || b.ageMs - a.ageMs)[0]
+  return evictable.toSorted((a, b) => worth(a) - worth(b) || b.ageMs - a.ageMs)[0]
 }
 
 /** The items that share the most frequent key, in their order. Of equally large groups, the first one wins. */
@@ -58,14 +59,14 @@ interface LimitDeps {
 
 /** Keeps the number of connections within its limit until the scope ends. */
 export function limitConnections(deps: LimitDeps, scope: Scope): void {
-  const { node, most = networkLimits.connectionsMax, protectedPeers, isUseful, clock } = deps
+  const { node, most: connectionsMax = networkLimits.connectionsMax, protectedPeers, isUseful, clock } = deps
   const openedMs = new WeakMap<Connection, number>()
 
   const onOpen = ({ detail }: CustomEvent<Connection>) => {
     openedMs.set(detail, clock.monotonicMs())
 
     const open = node.getConnections().filter(({ status }) => status === 'open')
-    if (open.length <= most) return
+    if (open.length <= connectionsMax) return
 
     const protectedNow = protectedPeers()
     const candidates = open.map((connection) => ({
@@ -99,8 +100,8 @@ export class HandshakeLimiter {
    * Registers a handshake. Above the limit, aborts the oldest handshake of the site that has the most. Call the
    * returned function when the handshake ends.
    */
-  enter(socket: Pick<MultiaddrConnection, 'abort' | 'remoteAddr'>, from = siteOf(socket.remoteAddr)): () => void {
-    this.#waiting.set(socket, from)
+  enter(socket: Pick<MultiaddrConnection, 'abort' | 'remoteAddr'>, site = siteOf(socket.remoteAddr)): () => void {
+    this.#waiting.set(socket, site)
     if (this.#waiting.size > this.#most) this.#evictOne()
 
     return () => this.#waiting.delete(socket)
@@ -120,7 +121,10 @@ interface AdmittingDeps {
   door: { intercept(socket: MultiaddrConnection): Promise<boolean> } | undefined
 }
 
-/** Wraps an upgrader to limit inbound handshakes and to let the door intercept its visitors' sockets. */
+/**
+ * Wraps an upgrader to limit inbound handshakes. It also lets the door, the listener for peers without the cluster
+ * secret, take over their sockets.
+ */
 export function admitting(upgrader: Upgrader, { handshakes, door }: AdmittingDeps): Upgrader {
   const upgradeInbound = async (socket: MultiaddrConnection, options: UpgraderOptions): Promise<void> => {
     const leave = handshakes.enter(socket)

@@ -43,8 +43,8 @@ export class SlowHandshakes implements Disposable {
     try {
       return await abortable(connection, signal)
     } catch (error) {
-      const mayGoOn = isAccepted && isTimeout(signal.reason) && this.#hasRoomFor(address)
-      if (mayGoOn) this.#keep(address, { connection, controller })
+      const mayKeepRunning = isAccepted && isTimeout(signal.reason) && this.#hasRoomFor(address)
+      if (mayKeepRunning) this.#keepRunning(address, { connection, controller })
       else if (signal.aborted) controller.abort(signal.reason)
 
       throw error
@@ -60,7 +60,7 @@ export class SlowHandshakes implements Disposable {
     return !this.#isClosed && !this.#overdue.has(address) && this.#overdue.size < networkLimits.overdueHandshakesMax
   }
 
-  #keep(address: string, attempt: Attempt): void {
+  #keepRunning(address: string, attempt: Attempt): void {
     // An abandoned socket stays in the other peer's queue and delays the next one, so a repetition waits longer.
     const limitMs = this.#givenUp.peek(address) ? networkTimes.repeatedHandshakeMs : networkTimes.slowHandshakeMs
     this.#givenUp.delete(address)

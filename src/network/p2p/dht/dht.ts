@@ -65,7 +65,7 @@ export class Libp2pDht implements Dht {
 
   readonly #autoDialer: AutoDialer
   #hasJoined = false
-  /** A value is read before it is replaced, and one lookup serves both. */
+  /** The servers that the last `getValues` found. A value is read before it is replaced, so `putValue` reuses them. */
   #lastRead: { key: Uint8Array; servers: PeerInfo[]; untilMs: number } | undefined
   /** Monotonic time after which no lookup waits for the first server. */
   #joinUntilMs: number | undefined
@@ -96,11 +96,13 @@ export class Libp2pDht implements Dht {
     return this.#networks.reduce((sum, { kad }) => sum + kad.routingTable.size, 0)
   }
 
+  /** Resolves when lookups may start. Returns undefined if they need not wait. */
   joining({ signal }: Abortable): Promise<void> | undefined {
     if (!this.#isJoining()) return undefined
     return sleep(this.#clock, joinPollMs, signal).then(() => this.joining({ signal }))
   }
 
+  /** Whether the DHT names this peer as a provider of the key. */
   async listsSelf(multihash: Uint8Array, options: Abortable): Promise<boolean> {
     const { controller, detach } = linkedController(options.signal)
     const key = CID.createV1(rawCodec, Digest.decode(multihash))
@@ -131,7 +133,7 @@ export class Libp2pDht implements Dht {
         if (event.name !== 'FINAL_PEER') continue
 
         const info = infoOf(event.peer)
-        this.#remember(info.peer, network)
+        this.#rememberFoundIn(info.peer, network)
         found.set(info.peer, { ...info, position: sha256(event.peer.id.toMultihash().bytes) })
       }
     })
@@ -227,10 +229,10 @@ export class Libp2pDht implements Dht {
   async putValue(key: Uint8Array, value: Uint8Array, options: Abortable = {}): Promise<number> {
     for (const { prefix } of this.#networks) await storeValue(this.#values, prefix, { key, value })
 
-    const read = this.#lastRead
+    const lastRead = this.#lastRead
     this.#lastRead = undefined
-    const isKnown = read && sameBytes(read.key, key) && this.#clock.monotonicMs() < read.untilMs
-    const servers = isKnown ? read.servers : await this.#serversNear(key, options)
+    const canReuseServers = lastRead && sameBytes(lastRead.key, key) && this.#clock.monotonicMs() < lastRead.untilMs
+    const servers = canReuseServers ? lastRead.servers : await this.#serversNear(key, options)
 
     const sending = servers.map((server) =>
       sendValue(this.#values, server, this.#networksOf(server), { key, value }, options),
@@ -241,7 +243,7 @@ export class Libp2pDht implements Dht {
 
   async getValues(key: Uint8Array, options: Abortable = {}): Promise<Uint8Array[]> {
     const { datastore } = this.#values
-    const own = await Promise.all(this.#networks.map(({ prefix }) => storedValue(datastore, prefix, key)))
+    const storedValues = await Promise.all(this.#networks.map(({ prefix }) => storedValue(datastore, prefix, key)))
 
     const servers = await this.#serversNear(key, options)
     if (servers.length > 0)
@@ -249,7 +251,7 @@ export class Libp2pDht implements Dht {
 
     const requests = servers.map((server) => requestValue(this.#values, server, this.#networksOf(server), key, options))
     const remote = await Promise.all(requests)
-    return [...own.filter((value) => value !== undefined), ...remote.flat()]
+    return [...storedValues.filter((value) => value !== undefined), ...remote.flat()]
   }
 
   /** Whether lookups should still wait: a connected server enters the routing table only after identify and a ping. */
@@ -357,7 +359,7 @@ export class Libp2pDht implements Dht {
     return [...(this.#foundIn.get(peer) ?? this.#networks)]
   }
 
-  #remember(peer: PeerId, network: DhtNetwork): void {
+  #rememberFoundIn(peer: PeerId, network: DhtNetwork): void {
     const networks = this.#foundIn.get(peer) ?? new Set()
     this.#foundIn.set(peer, networks.add(network))
   }

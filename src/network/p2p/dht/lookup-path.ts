@@ -3,7 +3,7 @@
 import type { QueryEvent } from '@libp2p/kad-dht'
 
 export class LookupPath {
-  readonly #steps = new Map<string, number>()
+  readonly #hopsByPeer = new Map<string, number>()
   #asked = 0
   #failed = 0
   #hops: number | undefined
@@ -31,29 +31,29 @@ export class LookupPath {
       case 'DIAL_PEER':
         this.#asked++
         // A peer that no response has named yet must come from the routing table.
-        this.#place(event.peer, 1)
+        this.#noteHops(event.peer, 1)
         return
       case 'PEER_RESPONSE':
-        for (const { id } of event.closer) this.#place(id, this.#stepsTo(event.from) + 1)
+        for (const { id } of event.closer) this.#noteHops(id, this.#hopsTo(event.from) + 1)
         return
       case 'QUERY_ERROR':
         this.#failed++
         return
       case 'PROVIDER':
-        if (event.providers.length > 0) this.#hops ??= this.#stepsTo(event.from)
+        if (event.providers.length > 0) this.#hops ??= this.#hopsTo(event.from)
         return
       case 'FINAL_PEER':
         // These events arrive nearest peer first.
-        this.#hops ??= this.#stepsTo(event.peer.id)
+        this.#hops ??= this.#hopsTo(event.peer.id)
     }
   }
 
-  #place(peer: { toString(): string }, steps: number): void {
+  #noteHops(peer: { toString(): string }, hops: number): void {
     const key = peer.toString()
-    if (!this.#steps.has(key)) this.#steps.set(key, steps)
+    if (!this.#hopsByPeer.has(key)) this.#hopsByPeer.set(key, hops)
   }
 
-  #stepsTo(peer: { toString(): string }): number {
-    return this.#steps.get(peer.toString()) ?? 0
+  #hopsTo(peer: { toString(): string }): number {
+    return this.#hopsByPeer.get(peer.toString()) ?? 0
   }
 }

@@ -24,7 +24,7 @@ export interface Candidate<S> {
 
 const { paths: pathCount, atATime, questionsMax } = networkLimits.openLookup
 const paths = Array.from({ length: pathCount }, (_, path) => path)
-/** Each path asks this many of its nearest servers. Together they cover the replicas. */
+/** Each path asks this many of its nearest servers, so that all paths together reach as many as store a key. */
 const nearestPerPath = Math.ceil(limits.dhtReplicas / pathCount)
 
 export class DisjointLookup<S extends Positioned> {
@@ -32,11 +32,11 @@ export class DisjointLookup<S extends Positioned> {
   readonly #byName = new Map<string, Candidate<S>>()
   /** Nearest first. */
   readonly #candidates: Candidate<S>[] = []
-  readonly #questions = paths.map(() => 0)
+  readonly #questionsByPath = paths.map(() => 0)
 
-  constructor(target: Uint8Array, known: readonly S[]) {
+  constructor(target: Uint8Array, initialServers: readonly S[]) {
     this.#target = target
-    const sorted = known.toSorted((a, b) => compareDistance(target, a.position, b.position))
+    const sorted = initialServers.toSorted((a, b) => compareDistance(target, a.position, b.position))
     for (const [at, server] of sorted.entries()) this.#add(server, at % pathCount)
   }
 
@@ -44,20 +44,20 @@ export class DisjointLookup<S extends Positioned> {
   next(): Candidate<S>[] {
     const chosen: Candidate<S>[] = []
     for (const path of paths) {
-      const onPath = this.#on(path)
-      const asked = onPath.filter(({ state }) => state === 'asked').length
-      const room = Math.max(0, atATime - asked)
+      const onPath = this.#candidatesOn(path)
+      const askedCount = onPath.filter(({ state }) => state === 'asked').length
+      const room = Math.max(0, atATime - askedCount)
 
       for (const candidate of nearestNew(onPath, nearestPerPath).slice(0, room)) {
-        if (this.#claim(candidate, path)) chosen.push(candidate)
+        if (this.#tryAsk(candidate, path)) chosen.push(candidate)
       }
     }
 
-    const haveAllConverged = paths.every((path) => hasConverged(this.#on(path)))
+    const haveAllConverged = paths.every((path) => hasConverged(this.#candidatesOn(path)))
     if (!haveAllConverged) return chosen
 
     for (const candidate of nearestNew(this.#candidates, limits.dhtReplicas)) {
-      if (this.#claim(candidate, candidate.paths[0]!)) chosen.push(candidate)
+      if (this.#tryAsk(candidate, candidate.paths[0]!)) chosen.push(candidate)
     }
     return chosen
   }
@@ -66,42 +66,46 @@ export class DisjointLookup<S extends Positioned> {
     candidate.state = 'answered'
 
     // With fewer known servers than paths, the unused paths begin at the servers that the first ones name.
-    const unusedPaths = paths.filter((path) => this.#on(path).length === 0)
-    const extended = [...candidate.paths, ...unusedPaths]
-    for (const [at, server] of closer.entries()) this.#add(server, extended[at % extended.length]!)
+    const unusedPaths = paths.filter((path) => this.#candidatesOn(path).length === 0)
+    const pathsToExtend = [...candidate.paths, ...unusedPaths]
+    for (const [at, server] of closer.entries()) this.#add(server, pathsToExtend[at % pathsToExtend.length]!)
   }
 
   /** Whether no outstanding answer is worth waiting for. Call `next` first. */
   get isOver(): boolean {
     if (this.#candidates.some(({ state }) => state === 'asked')) return false
 
-    // Dead servers are replaced by farther ones, and waiting for the dead among those would double the wait.
-    const isFull = this.#candidates.filter(({ state }) => state === 'answered').length >= limits.dhtReplicas
-    const nearestAwaited = isFull ? nearestPerPath : limits.dhtReplicas
-    if (awaitsNear(this.#candidates, nearestAwaited)) return false
+    // Once enough servers have answered, wait only for overdue ones very near the key. Dead servers are replaced by
+    // farther ones, and waiting for the dead among those too would double the wait.
+    const hasEnoughAnswers = this.#candidates.filter(({ state }) => state === 'answered').length >= limits.dhtReplicas
+    const nearestAwaited = hasEnoughAnswers ? nearestPerPath : limits.dhtReplicas
+    if (hasOverdueAmongNearest(this.#candidates, nearestAwaited)) return false
 
-    return !paths.some((path) => awaitsNear(this.#on(path), 1))
+    return !paths.some((path) => hasOverdueAmongNearest(this.#candidatesOn(path), 1))
   }
 
   /** The candidates of a path that have not failed, nearest first. */
-  #on(path: number): Candidate<S>[] {
+  #candidatesOn(path: number): Candidate<S>[] {
     return this.#candidates.filter((candidate) => candidate.paths.includes(path) && candidate.state !== 'failed')
   }
 
-  /** Each path has its own limit, so that invented servers use up only the liar's path. */
-  #claim(candidate: Candidate<S>, path: number): boolean {
-    if (this.#questions[path]! >= questionsMax) return false
+  /**
+   * Marks a candidate as asked on a path, unless the path has used up its questions. Each path has its own limit, so
+   * that invented servers use up only the liar's path.
+   */
+  #tryAsk(candidate: Candidate<S>, path: number): boolean {
+    if (this.#questionsByPath[path]! >= questionsMax) return false
 
-    this.#questions[path]!++
+    this.#questionsByPath[path]!++
     candidate.state = 'asked'
     candidate.paths = [path]
     return true
   }
 
   #add(server: S, path: number): void {
-    const known = this.#byName.get(server.name)
-    if (known?.state === 'new' && !known.paths.includes(path)) known.paths.push(path)
-    if (known) return
+    const existing = this.#byName.get(server.name)
+    if (existing?.state === 'new' && !existing.paths.includes(path)) existing.paths.push(path)
+    if (existing) return
 
     const candidate: Candidate<S> = { server, state: 'new', paths: [path] }
     const isNearer = (other: Candidate<S>): boolean =>
@@ -126,7 +130,7 @@ function nearestNew<S>(candidates: readonly Candidate<S>[], count: number): Cand
 }
 
 /** Whether an overdue server would be among the `count` nearest that have answered. */
-function awaitsNear<S>(candidates: readonly Candidate<S>[], count: number): boolean {
-  const asked = candidates.filter(({ state }) => state === 'answered' || state === 'overdue')
-  return asked.slice(0, count).some(({ state }) => state === 'overdue')
+function hasOverdueAmongNearest<S>(candidates: readonly Candidate<S>[], count: number): boolean {
+  const answeredOrOverdue = candidates.filter(({ state }) => state === 'answered' || state === 'overdue')
+  return answeredOrOverdue.slice(0, count).some(({ state }) => state === 'overdue')
 }

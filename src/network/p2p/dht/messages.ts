@@ -3,6 +3,7 @@
 import { frameOf } from '../../../base/frames.ts'
 import { bytesField, firstField, varintField } from '../../../base/protobuf.ts'
 
+// The protobuf field numbers of three messages, and the values of the `type` field.
 const message = { type: 1, key: 2, record: 3, providers: 9 } as const
 const peer = { id: 1, addresses: 2 } as const
 const record = { key: 1, value: 2, received: 5 } as const
@@ -41,12 +42,13 @@ export function getValueMessage(key: Uint8Array): Uint8Array {
 
 /** The value in an answer, if there is one. Throws PROTOBUF_INVALID. */
 export function valueIn(answer: Uint8Array): Uint8Array | undefined {
-  const kept = firstField(answer, message.record)
-  return kept && valueOfRecord(kept)
+  const storedRecord = firstField(answer, message.record)
+  return storedRecord && valueOfRecord(storedRecord)
 }
 
 /** Encodes a DHT record as servers store it: key, value and time of receipt. */
 export function valueRecord(key: Uint8Array, value: Uint8Array, receivedMs: number): Uint8Array {
+  // The format has nanoseconds, so pad the milliseconds with zeros.
   const received = new Date(receivedMs).toISOString().replace('Z', '000000Z')
   const parts = [
     ...bytesField(record.key, key),

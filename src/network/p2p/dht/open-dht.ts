@@ -1,6 +1,6 @@
-// Fits a kad-dht to the open network. kad-dht still encodes, sends and serves all messages, but lookup.ts decides whom
-// its lookups ask. Only the servers that are asked are stored and dialed, and the DHT of the local network is closed to
-// strangers, as the IPFS specification requires.
+// Adapts libp2p's kad-dht to the open IPFS network. kad-dht still encodes, sends and serves all messages, but lookup.ts
+// decides whom its lookups ask. Only the servers that are asked are stored and dialed, and the DHT of the local network
+// is closed to strangers, as the IPFS specification requires.
 
 import type { Libp2p, PeerId as Libp2pPeerId, PeerInfo } from '@libp2p/interface'
 import type { QueryEvent } from '@libp2p/kad-dht'
@@ -85,6 +85,7 @@ function postponeServing({ node, clock, log }: OpenDhtDeps, kad: Kad): void {
   }
 }
 
+/** Replaces kad-dht's own lookup. `query` is kad-dht's function that sends the request to one server. */
 function lookUp(
   parts: Parts,
   { key, query }: { key: Uint8Array; query: KadQuery },
@@ -92,64 +93,72 @@ function lookUp(
 ): AsyncGenerator<QueryEvent> {
   const { node, kad, silent, clock } = parts
   const isConnected = ({ id }: Server): boolean => node.getConnections(id).length > 0
-  const named = new Map<string, Server>()
+  const serversByName = new Map<string, Server>()
 
   const ask: LookupDeps<Server, QueryEvent>['ask'] = async (server, { signal, path: index, emit }) => {
     const { id, multiaddrs, position: peerKadId } = server
     if (!isConnected(server)) await node.peerStore.merge(id, { multiaddrs }, { signal })
 
     let closer: PeerInfo[] | undefined
+    // kad-dht wants statistics of the path, which are not tracked here.
     const path = { index, queued: 0, running: 0, total: 0 }
     for await (const event of query({ key, peer: server, peerKadId, path, signal })) {
-      const believed = believedPart(parts, event, options)
-      if (believed.name === 'PEER_RESPONSE') closer = believed.closer
-      emit(believed)
+      const trustedEvent = trustedPartOf(parts, event, options)
+      if (trustedEvent.name === 'PEER_RESPONSE') closer = trustedEvent.closer
+      emit(trustedEvent)
     }
     if (!closer) throw new NetError('STREAM_BROKEN', 'the server gave no answer')
 
     kad.routingTable.queueRoutingTableUpdate(id)
-    return closer.flatMap((info) => serverOf(parts, info, named) ?? [])
+    return closer.flatMap((info) => mergeServer(parts, info, serversByName) ?? [])
   }
 
-  const known: Server[] = []
+  const tableServers: Server[] = []
   for (const { peerId: id, kadId } of kad.routingTable.kb.toIterable()) {
     const server = { id, multiaddrs: [], name: nameOf(id), position: kadId }
-    named.set(server.name, server)
-    known.push(server)
+    serversByName.set(server.name, server)
+    tableServers.push(server)
   }
 
-  return new LookupRun({ ask, isConnected, silent, clock }, sha256(key), known).events(options)
+  return new LookupRun({ ask, isConnected, silent, clock }, sha256(key), tableServers).events(options)
 }
 
 /** Removes from an event the addresses that its sender cannot vouch for, and the providers that the caller skips. */
-function believedPart({ node, neighborhood }: Parts, event: QueryEvent, { skips }: Searching): QueryEvent {
+function trustedPartOf({ node, neighborhood }: Parts, event: QueryEvent, { skips }: Searching): QueryEvent {
   if (event.name !== 'PEER_RESPONSE' && event.name !== 'FINAL_PEER') return event
 
   const sources = node.getConnections(event.from).map(({ remoteAddr }) => remoteAddr)
-  const isBelieved = (address: Multiaddr): boolean =>
+  const isTrusted = (address: Multiaddr): boolean =>
     address.bytes.byteLength <= limits.addressCharactersMax && neighborhood.believes(address, sources)
-  const believed = ({ id, multiaddrs }: PeerInfo): PeerInfo => ({
+  const withTrustedAddresses = ({ id, multiaddrs }: PeerInfo): PeerInfo => ({
     id,
-    multiaddrs: multiaddrs.slice(0, limits.addressesPerPeerMax).filter(isBelieved),
+    multiaddrs: multiaddrs.slice(0, limits.addressesPerPeerMax).filter(isTrusted),
   })
 
-  if (event.name === 'FINAL_PEER') return { ...event, peer: believed(event.peer) }
+  if (event.name === 'FINAL_PEER') return { ...event, peer: withTrustedAddresses(event.peer) }
 
   const providers = event.providers.filter(({ id }) => !skips?.(plainPeerId(id))).slice(0, limits.providersMax)
   // A server may add the very peer that is looked for to its nearest ones.
   const closer = event.closer.slice(0, limits.dhtReplicas + 1)
-  return { ...event, closer: closer.map(believed), providers: providers.map(believed) }
+  return { ...event, closer: closer.map(withTrustedAddresses), providers: providers.map(withTrustedAddresses) }
 }
 
-/** Undefined if the server cannot be dialed in this DHT. Addresses from several answers add up. */
-function serverOf(parts: Parts, { id, multiaddrs }: PeerInfo, named: Map<string, Server>): Server | undefined {
+/**
+ * Adds a named server and its usable addresses to `serversByName`, so that addresses from several answers add up.
+ * Returns undefined if the server cannot be dialed in this DHT.
+ */
+function mergeServer(
+  parts: Parts,
+  { id, multiaddrs }: PeerInfo,
+  serversByName: Map<string, Server>,
+): Server | undefined {
   const name = nameOf(id)
-  const server = named.get(name) ?? { id, multiaddrs: [], name, position: sha256(id.toMultihash().bytes) }
-  named.set(name, server)
+  const server = serversByName.get(name) ?? { id, multiaddrs: [], name, position: sha256(id.toMultihash().bytes) }
+  serversByName.set(name, server)
 
   const isNew = (address: Multiaddr): boolean => !server.multiaddrs.some((known) => known.equals(address))
-  const further = multiaddrs.filter((address) => isNew(address) && isServerAddress(parts, address))
-  const addresses = [...server.multiaddrs, ...further]
+  const newAddresses = multiaddrs.filter((address) => isNew(address) && isServerAddress(parts, address))
+  const addresses = [...server.multiaddrs, ...newAddresses]
   server.multiaddrs = addresses.slice(0, limits.addressesPerPeerMax)
 
   return addresses.length > 0 && !id.equals(parts.node.peerId) ? server : undefined
@@ -162,7 +171,7 @@ function isServerAddress({ isLan, neighborhood }: Parts, address: Multiaddr): bo
   return isLan ? neighborhood.isLan(address) : !isPrivate(address)
 }
 
-/** Cheaper than the text form. */
+/** A map key for a peer, which is cheaper to make than the text form of its ID. */
 function nameOf(id: Libp2pPeerId): string {
   return textOf(id.toMultihash().bytes)
 }

@@ -14,21 +14,21 @@ export function acceptAllMultihashes(rpc: KadRpc): void {
   rpc.handleMessage = async (peer, message) => {
     const { type, key } = message
     const isAboutProviders = type === 'ADD_PROVIDER' || type === 'GET_PROVIDERS'
-    const cid = isAboutProviders && key && wrapped(key)
-    if (!cid) return await handle(peer, message)
+    const wrappedKey = isAboutProviders && key && wrapInCid(key)
+    if (!wrappedKey) return await handle(peer, message)
 
-    const answer = await handle(peer, { ...message, key: cid })
+    const answer = await handle(peer, { ...message, key: wrappedKey })
     if (!answer) return undefined
 
     // That answer lists the servers nearest to the wrapping CID. Replace them with the servers nearest to the original
     // key, which the lookup needs.
-    const near = await handle(peer, { ...message, type: 'FIND_NODE' })
-    return { ...answer, key, closer: near?.closer ?? [] }
+    const nearestAnswer = await handle(peer, { ...message, type: 'FIND_NODE' })
+    return { ...answer, key, closer: nearestAnswer?.closer ?? [] }
   }
 }
 
 /** The key as a CIDv1. Undefined if it needs no wrapping (SHA-256), or is too long or malformed. */
-function wrapped(key: Uint8Array): Uint8Array | undefined {
+function wrapInCid(key: Uint8Array): Uint8Array | undefined {
   if (isSha256Key(key) || key.byteLength > dhtKeyBytesMax) return undefined
 
   try {

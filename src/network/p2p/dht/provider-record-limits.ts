@@ -11,7 +11,7 @@ export const providerRecordLimits = {
   totalMax: 1_000_000,
   /** Multiplies both limits in a private network, where a hub indexes every root of every member. */
   privateFactor: 10,
-  /** Provider records that a private network's peer counts at the start, at some 10 µs each. */
+  /** How many stored records a peer of a private network counts at its start. Each takes about 10 µs. */
   countedAtStart: 8_192,
 } as const
 
@@ -23,6 +23,7 @@ export const unnamedProvider = 'anybody'
 
 /** The provider named in a provider record's key, or `unnamedProvider`. Undefined for other keys. */
 export function providerOf(key: string): string | undefined {
+  // A key is `/dht/provider/CONTENT/PROVIDER`, or the same under `/lan-dht`. The last part may be missing.
   const match = /^\/(?:lan-)?dht\/provider\/[^/]+(?:\/([^/]+))?$/.exec(key)
   if (!match) return undefined
 
@@ -74,7 +75,7 @@ export class ProviderRecordQuota {
     return this.#total < factor * totalMax && count < factor * perPeerMax
   }
 
-  /** Whether the count has passed this key. A later key is counted when the count reaches it. */
+  /** Whether counting, which runs in key order, has passed this key. A later key is counted when it gets there. */
   #isCounted(key: string): boolean {
     return this.#firstUncounted === undefined || key < this.#firstUncounted
   }
@@ -82,6 +83,7 @@ export class ProviderRecordQuota {
   /** Continues the count with up to `limit` records per prefix. */
   #countMore(limit: number): void {
     for (const prefix of providerRecordPrefixes) {
+      // Skip a prefix whose keys have all been counted.
       const to = `${prefix}\uffff`
       if (this.#firstUncounted === undefined || this.#firstUncounted > to) continue
 

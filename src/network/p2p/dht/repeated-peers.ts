@@ -10,6 +10,7 @@ import { limits } from '../../../core/limits.ts'
 import type { KadResponses } from '../libp2p/internals.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 
+/** Intercepts the event that kad-dht dispatches for each peer named in a response. */
 export function skipRepeatedPeers(answers: KadResponses, clock: Clock): void {
   const dispatch = answers.safeDispatchEvent
   const mentioned = new Lru<string, { addresses: string; atMs: number }>(networkLimits.dhtServersRemembered)
@@ -25,8 +26,8 @@ export function skipRepeatedPeers(answers: KadResponses, clock: Clock): void {
     const addresses = multiaddrs.map(({ bytes }) => textOf(bytes)).join()
 
     const nowMs = clock.monotonicMs()
-    const before = mentioned.get(peer)
-    const isRepeated = before?.addresses === addresses && nowMs - before.atMs < networkTimes.dhtMentionMs
+    const lastMention = mentioned.get(peer)
+    const isRepeated = lastMention?.addresses === addresses && nowMs - lastMention.atMs < networkTimes.dhtMentionMs
     if (isRepeated) return true
 
     mentioned.set(peer, { addresses, atMs: nowMs })

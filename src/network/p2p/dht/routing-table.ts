@@ -2,6 +2,8 @@
 // among hundreds of peers everybody is connected to everybody. Here a bucket holds at most Kademlia's k servers. Only
 // the first few are dialed to fill it; the rest are added only if already connected. A peer that disconnects is removed
 // at once, instead of when its bucket is full. kad-dht has no setting for either.
+// A "contact" is an entry of the table. Its "distance" is the number of leading bits that its position shares with
+// ours, and there is one bucket for each distance.
 //
 // Source: Maymounkov and Mazieres, "Kademlia: A Peer-to-peer Information System Based on the XOR Metric" (2002).
 import type { Libp2p, PeerId as Libp2pPeerId } from '@libp2p/interface'
@@ -19,14 +21,14 @@ export function limitRoutingTable(
   { routingTable }: Pick<Kad, 'routingTable'>,
 ): void {
   const { kb } = routingTable
-  const own = sha256(node.peerId.toMultihash().bytes)
+  const ownPosition = sha256(node.peerId.toMultihash().bytes)
   /** By distance, the number of contacts that are being dialed. */
   const beingVerified = new Map<number, number>()
 
   const contactsAt = (distance: number): number => {
     let count = 0
     for (const { kadId } of kb.toIterable()) {
-      if (sharedBits(own, kadId) === distance) count++
+      if (sharedBits(ownPosition, kadId) === distance) count++
     }
     return count
   }
@@ -36,18 +38,18 @@ export function limitRoutingTable(
   kb.verify = async (contact, options) => {
     if (admits?.(contact.peerId) === false) return false
 
-    const distance = sharedBits(own, contact.kadId)
-    const verifying = beingVerified.get(distance) ?? 0
+    const distance = sharedBits(ownPosition, contact.kadId)
+    const verifyingCount = beingVerified.get(distance) ?? 0
     const isConnected = node.getConnections(contact.peerId).length > 0
     const contactsMax = isConnected ? networkLimits.dhtServersPerDistance : networkLimits.dhtDialedPerDistance
-    if (contactsAt(distance) + verifying >= contactsMax) return false
+    if (contactsAt(distance) + verifyingCount >= contactsMax) return false
 
     if (isConnected) {
       routingTable.safeDispatchEvent('peer:ping', { detail: contact.peerId })
       return true
     }
 
-    beingVerified.set(distance, verifying + 1)
+    beingVerified.set(distance, verifyingCount + 1)
     try {
       // Limit the dial's time: kad-dht verifies one contact after another, so a dead one holds up the rest.
       const dial = (signal: AbortSignal) => node.dial(contact.peerId, { signal })
@@ -66,16 +68,18 @@ export function limitRoutingTable(
 }
 
 /**
- * The contacts to which a peer at DHT position `own` stays connected. These are its nearest contacts, and the few
- * oldest contacts of each bucket, which ensure that a lookup can reach every key.
+ * The contacts to which a peer at `ownPosition` stays connected. These are its nearest contacts, and the few oldest
+ * contacts of each bucket, which ensure that a lookup can reach every key.
  */
-export function neededContacts(own: Uint8Array, contacts: readonly KadContact[]): Set<string> {
-  const nearest = contacts.toSorted((a, b) => compareDistance(own, a.kadId, b.kadId)).slice(0, limits.dhtReplicas)
+export function neededContacts(ownPosition: Uint8Array, contacts: readonly KadContact[]): Set<string> {
+  const nearest = contacts
+    .toSorted((a, b) => compareDistance(ownPosition, a.kadId, b.kadId))
+    .slice(0, limits.dhtReplicas)
   const needed = new Set(nearest.map(({ peerId }) => peerId.toString()))
 
   const perDistance = new Map<number, number>()
   for (const { peerId, kadId } of contacts) {
-    const distance = sharedBits(own, kadId)
+    const distance = sharedBits(ownPosition, kadId)
     const count = perDistance.get(distance) ?? 0
     if (count < networkLimits.dhtDialedPerDistance) needed.add(peerId.toString())
     perDistance.set(distance, count + 1)

@@ -1,5 +1,6 @@
-// Carries out a lookup of lookup.ts, with its timeouts. When its time is up, it ends normally, so the caller keeps what
-// has been found.
+// Runs one DHT lookup: asks the servers that `DisjointLookup` chooses, applies the timeouts, and yields their events.
+// When its time is up, it ends normally, so the caller keeps what has been found. A server that is slow to answer is
+// "overdue". If it then fails, it is remembered as "silent" and left out of later lookups.
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { networkTimes } from '../limits.ts'
@@ -18,16 +19,17 @@ export class LookupRun<S extends Positioned, E> {
   readonly #deps: LookupDeps<S, E>
   readonly #lookup: DisjointLookup<S>
   readonly #events: E[] = []
-  readonly #running = new Set<AbortController>()
+  readonly #runningRequests = new Set<AbortController>()
+  /** Wakes `events` when there may be new events, or the lookup has ended. */
   #changed = Promise.withResolvers<void>()
   #hasAnswers = false
   #isOver = false
 
-  /** `known` are the servers of the routing table. */
-  constructor(deps: LookupDeps<S, E>, target: Uint8Array, known: readonly S[]) {
+  /** `tableServers` are the servers of the routing table. */
+  constructor(deps: LookupDeps<S, E>, target: Uint8Array, tableServers: readonly S[]) {
     this.#deps = deps
-    const usable = this.#withoutSilent(known)
-    this.#lookup = new DisjointLookup(target, usable.length > 0 ? usable : known)
+    const usable = this.#withoutSilent(tableServers)
+    this.#lookup = new DisjointLookup(target, usable.length > 0 ? usable : tableServers)
   }
 
   /** Throws only the signal's reason. */
@@ -60,18 +62,18 @@ export class LookupRun<S extends Positioned, E> {
 
   #end(): void {
     this.#isOver = true
-    for (const question of this.#running) question.abort(new Error('the lookup has ended'))
+    for (const controller of this.#runningRequests) controller.abort(new Error('the lookup has ended'))
     this.#changed.resolve()
   }
 
   async #ask(candidate: Candidate<S>): Promise<void> {
     const { ask, silent, clock } = this.#deps
     const { server, paths } = candidate
-    const question = new AbortController()
-    const { signal } = question
-    this.#running.add(question)
+    const controller = new AbortController()
+    const { signal } = controller
+    this.#runningRequests.add(controller)
 
-    const cancelTimeout = this.#limitTime(server, question)
+    const cancelTimeout = this.#limitTime(server, controller)
     const cancelOverdue = clock.timer(networkTimes.dhtOverdueMs, () => {
       candidate.state = 'overdue'
       this.#advance()
@@ -94,14 +96,17 @@ export class LookupRun<S extends Positioned, E> {
 
     cancelOverdue()
     cancelTimeout()
-    this.#running.delete(question)
+    this.#runningRequests.delete(controller)
     this.#advance()
   }
 
-  /** A server that has completed a handshake meanwhile is alive, and gets the time once more. */
-  #limitTime(server: S, question: AbortController): () => void {
+  /**
+   * Aborts a request that takes too long, and returns a function that cancels that. A server that has completed a
+   * handshake meanwhile is alive, and gets the same time once more.
+   */
+  #limitTime(server: S, controller: AbortController): () => void {
     const { isConnected, clock } = this.#deps
-    const giveUp = (): void => question.abort(new Error('the server did not answer in time'))
+    const giveUp = (): void => controller.abort(new Error('the server did not answer in time'))
 
     const wasConnected = isConnected(server)
     let cancel = clock.timer(networkTimes.dhtValueMs, () => {

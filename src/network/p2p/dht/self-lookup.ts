@@ -15,7 +15,7 @@ export class SelfLookup implements Worker {
   readonly #dht: Pick<Dht, 'size' | 'closest'>
   readonly #self: Uint8Array
   readonly #clock: Clock
-  #lookups = 0
+  #lookupCount = 0
 
   /** `self` is this peer's own DHT key: its PeerId as a multihash. */
   constructor({ dht, self, clock }: { dht: Pick<Dht, 'size' | 'closest'>; self: Uint8Array; clock: Clock }) {
@@ -30,14 +30,14 @@ export class SelfLookup implements Worker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     if (this.#dht.size() === 0) {
-      this.#lookups = 0
+      this.#lookupCount = 0
       return { next: 'later', delayMs: networkTimes.neighboursFirstMs, idleMs: times.idleCheckMs }
     }
 
-    if (this.#lookups < networkLimits.neighbourLookups) {
+    if (this.#lookupCount < networkLimits.neighbourLookups) {
       const lookUp = (limited: AbortSignal) => this.#dht.closest(this.#self, { signal: limited })
       await withDeadline(this.#clock, times.lookUpMs, 'looking itself up in the DHT', lookUp, { signal })
-      this.#lookups++
+      this.#lookupCount++
     }
 
     return { next: 'later', delayMs: networkTimes.neighboursSecondMs, idleMs: times.idlePollMs }

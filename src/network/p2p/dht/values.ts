@@ -129,12 +129,13 @@ export function ipnsValidator(
     const verify = (bytes: Uint8Array) => verifyIpnsRecord(bytes, publisher, { signer, nowMs: clock.nowMs() })
     const record = await verify(value)
 
-    const kept = await storedValue(datastore, prefix, key)
-    const isOutdated = kept !== undefined && (await isNewer(verify(kept), record))
+    const storedBytes = await storedValue(datastore, prefix, key)
+    const isOutdated = storedBytes !== undefined && (await isNewer(verify(storedBytes), record))
     if (isOutdated) throw new NetError('VALUE_REFUSED', 'the IPNS record was refused: this peer keeps a newer record')
   }
 }
 
+/** Whether the first record is valid and newer than `other`. The comparison sorts newer records first. */
 async function isNewer(verified: Promise<IpnsRecord>, other: IpnsRecord): Promise<boolean> {
   try {
     return compareIpnsRecords(await verified, other) < 0

@@ -38,7 +38,7 @@ export class Door {
   readonly #services = new Map<string, Service>()
   readonly #waiting = new HandshakeLimiter(doorLimits.waitingMax)
   readonly #accepted = new Set<MultiaddrConnection>()
-  /** With their sites. */
+  /** The accepted guests, which are visitors that use a shared link, each with the network that it comes from. */
   readonly #guests = new Map<MultiaddrConnection, string>()
 
   constructor(deps: { clock: Clock; log: Log }, identity: Uint8Array) {
@@ -69,10 +69,10 @@ export class Door {
   async intercept(socket: MultiaddrConnection, site?: string): Promise<boolean> {
     if (this.#services.size === 0) return false
 
-    const first = await withDeadline(this.#deps.clock, networkTimes.handshakeMs, 'a handshake', () =>
+    const firstByte = await withDeadline(this.#deps.clock, networkTimes.handshakeMs, 'a handshake', () =>
       peekFirstByte(socket),
     )
-    if (first !== greeting[0]) return false
+    if (firstByte !== greeting[0]) return false
 
     this.#serve(socket, site ?? siteOf(socket.remoteAddr)).catch((error) => {
       this.#deps.log.debug(`a non-member connection from ${socket.remoteAddr} was dropped: ${sentenceOf(error)}`)
@@ -97,11 +97,13 @@ export class Door {
     const closed = new AbortController()
     const { signal } = closed
 
-    const leave = this.#waiting.enter(socket, site)
-    const cancel = clock.timer(doorLimits.acceptMs, () => socket.abort(dropped('its request was not accepted in time')))
+    const leaveWaitingList = this.#waiting.enter(socket, site)
+    const cancelTimeout = clock.timer(doorLimits.acceptMs, () =>
+      socket.abort(dropped('its request was not accepted in time')),
+    )
     const stopWaiting = () => {
-      leave()
-      cancel()
+      leaveWaitingList()
+      cancelTimeout()
     }
 
     const onClose = () => {
@@ -117,6 +119,7 @@ export class Door {
     }
     socket.addEventListener('close', onClose)
 
+    // Encrypt the socket, wait for the visitor's only stream, and let it select a service.
     const { peer, muxer } = await openSession(socket, { identity: this.#identity, clock, signal })
     const stream = await abortable(onlyStream(muxer, socket), signal)
     stream.protocol = await multistream.handle(stream, [...this.#services.keys()], { signal })
@@ -134,6 +137,7 @@ export class Door {
     }
     await service.handler(channel, accept, site)
 
+    // A guest that does not close its socket would keep its slot, so drop it after a while.
     if (service.isForGuests && !signal.aborted) {
       const drop = (): void => socket.abort(dropped('the visit is over'))
       const cancelDrop = clock.timer(doorLimits.acceptMs, drop)
@@ -151,13 +155,14 @@ export class Door {
   }
 
   #takeGuestSlot(socket: MultiaddrConnection, site: string): void {
-    const fromSite = [...this.#guests.values()].filter((other) => other === site).length
-    if (this.#guests.size >= doorLimits.guestsMax || fromSite >= doorLimits.guestsPerSite) throw tooMany()
+    const countFromSite = [...this.#guests.values()].filter((other) => other === site).length
+    if (this.#guests.size >= doorLimits.guestsMax || countFromSite >= doorLimits.guestsPerSite) throw tooMany()
 
     this.#guests.set(socket, site)
   }
 }
 
+/** Resolves with the first byte that arrives, without consuming it. Undefined if the socket closes first. */
 function peekFirstByte(socket: MultiaddrConnection): Promise<number | undefined> {
   const raw = rawStream(socket)
   const { onData } = raw
@@ -175,10 +180,10 @@ function peekFirstByte(socket: MultiaddrConnection): Promise<number | undefined>
 /** Resolves with the visitor's first stream. A second one ends the connection. */
 function onlyStream(muxer: StreamMuxer, socket: MultiaddrConnection): Promise<Stream> {
   return new Promise((resolve) => {
-    let streams = 0
+    let streamCount = 0
     muxer.addEventListener('stream', ({ detail: stream }) => {
-      streams++
-      if (streams === 1) resolve(stream)
+      streamCount++
+      if (streamCount === 1) resolve(stream)
       else socket.abort(dropped('the remote peer opened a second stream'))
     })
   })

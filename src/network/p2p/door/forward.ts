@@ -1,6 +1,9 @@
-// Lets a visitor (a machine without a cluster key) reach the door of a member that it cannot dial, through a peer that it
-// can dial. A peer forwards only to connected peers that opt in by supporting a route's protocol, and offers the route's
-// service only while such a peer is connected. Joining machines and guests have separate routes, and so separate limits.
+// Forwards a visitor, a machine without a cluster key, to a member that it cannot dial, through a peer that it can
+// dial. The visitor ends up at the member's "door", its listener for such machines.
+//
+// There are two routes, with separate limits: one for machines that join the cluster, and one for "guests", which use a
+// shared link. A peer forwards only to connected peers that opt in by supporting a route's protocol (the "targets"),
+// and offers the route's service only while such a peer is connected.
 import type { Libp2p } from '@libp2p/interface'
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -20,7 +23,7 @@ export const forwardService = '/potluck/forward/1'
 export const forwardedProtocol = '/potluck/forwarded/1'
 
 export const forwardGuestService = '/potluck/forward-guest/1'
-/** Like `forwardedProtocol`, but the target first gets the guest's site as a frame, and answers with one byte. */
+/** Like `forwardedProtocol`, but the target first gets the guest's network ("site"), and answers with one byte. */
 const forwardedGuestProtocol = '/potluck/forwarded-guest/1'
 
 const goAhead = (): Uint8Array[] => [Uint8Array.of(1)]
@@ -40,19 +43,19 @@ interface GuestTerms {
 /** Starts forwarding machines that join. Returns a function that stops it. */
 export function forwardVisitors({ node, network, door, clock }: ForwardDeps): () => void {
   const isTarget = (peer: PeerId): boolean => network.speaks(peer, forwardedProtocol)
-  let underWay = 0
+  let visitsUnderWay = 0
 
   const forward = async (visitor: Channel, accept: () => void, signal: AbortSignal): Promise<void> => {
     const peer = (await readText(visitor, signal)) as PeerId
-    if (!targets.has(peer) || underWay >= doorLimits.forwardedMax) return
+    if (!targets.has(peer) || visitsUnderWay >= doorLimits.forwardedMax) return
     accept()
 
-    underWay++
+    visitsUnderWay++
     try {
       const target = await network.open(peer, [forwardedProtocol], { signal })
-      await join(visitor, target, { clock, signal })
+      await pipeBothWays(visitor, target, { clock, signal })
     } finally {
-      underWay--
+      visitsUnderWay--
     }
   }
 
@@ -62,7 +65,9 @@ export function forwardVisitors({ node, network, door, clock }: ForwardDeps): ()
   return stop
 }
 
-/** Like `forwardVisitors`, for guests. A visit has no deadline here, because its target drops idle and refused guests. */
+/**
+ * Like `forwardVisitors`, for guests. A visit has no deadline here, because its target drops idle and refused guests.
+ */
 export function forwardGuests({ node, network, door, clock }: ForwardDeps, terms: GuestTerms): () => void {
   const isTarget = (peer: PeerId): boolean => terms.relaysFor(peer) && network.speaks(peer, forwardedGuestProtocol)
 
@@ -73,6 +78,7 @@ export function forwardGuests({ node, network, door, clock }: ForwardDeps, terms
 
     const target = await network.open(peer, [forwardedGuestProtocol], { signal })
     try {
+      // Tell the target where the guest comes from, and wait for its go-ahead.
       await target.write([frameOf([Buffer.from(site)])], { signal })
       await target.read({ signal })
       accept()
@@ -83,7 +89,11 @@ export function forwardGuests({ node, network, door, clock }: ForwardDeps, terms
 
     // A slow guest must neither time out, nor fill the connection that all guests of the target share.
     for (const channel of [guest, target]) channel.followReader?.()
-    await join(guest, target, { clock, rateLimit: terms.rateLimit, signal: AbortSignal.any([signal, target.gone]) })
+    await pipeBothWays(guest, target, {
+      clock,
+      rateLimit: terms.rateLimit,
+      signal: AbortSignal.any([signal, target.gone]),
+    })
   }
 
   const offer = (): (() => void) => door.handle(forwardGuestService, forward, { isForGuests: true })
@@ -147,7 +157,7 @@ async function readText(channel: Channel, signal: AbortSignal): Promise<string> 
 }
 
 /** Gives the visitor the go-ahead, then copies bytes in both directions until both have ended. */
-async function join(
+async function pipeBothWays(
   visitor: Channel,
   target: Channel,
   { clock, rateLimit, signal }: { clock: Clock; rateLimit?: GuestTerms['rateLimit']; signal: AbortSignal },
@@ -167,6 +177,7 @@ async function join(
   try {
     await visitor.write(goAhead(), { signal })
     const directions = [copy(visitor, target), copy(target, visitor)]
+    // Once one direction has ended, the other gets a limited time to finish.
     await Promise.race(directions)
     await withDeadline(clock, doorLimits.forwardMs, 'ending a visit', () => Promise.all(directions))
   } catch (error) {

@@ -1,4 +1,5 @@
-// The client side of the door. Opens a channel to one service of a peer, without a running `Host` or any cluster key.
+// The client side of the door, a peer's listener for machines without the cluster secret. Opens a channel to one
+// service of a peer, without a running `Host` or any cluster key.
 
 import type { Connection, MultiaddrConnection, Upgrader } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
@@ -47,12 +48,12 @@ export async function knock({ clock, log }: { clock: Clock; log: Log }, options:
   if (relayOfAddress(address) !== undefined)
     throw new NetError('ADDRESS_INVALID', `'${address}' leads through a relay; use a direct address of the machine`)
 
-  const isPunched = isRendezvous(address.toString())
-  const limitMs = isPunched ? doorLimits.knockMs + rendezvousLimits.attemptMs : doorLimits.knockMs
+  const usesRendezvous = isRendezvous(address.toString())
+  const limitMs = usesRendezvous ? doorLimits.knockMs + rendezvousLimits.attemptMs : doorLimits.knockMs
 
   let socket: Socket | undefined
   const open = async (signal: AbortSignal) => {
-    socket = isPunched ? await visit(clock, address, signal) : await dial(address, signal)
+    socket = usesRendezvous ? await visit(clock, address, signal) : await dial(address, signal)
     return await openChannel(socket, { ...options, clock, signal }, peerOfAddress(address))
   }
 
@@ -64,7 +65,7 @@ export async function knock({ clock, log }: { clock: Clock; log: Log }, options:
 
     log.debug(`connecting from outside the cluster to ${address} failed: ${sentenceOf(error)}`)
     if (error instanceof NetError) {
-      const route = isPunched ? 'the rendezvous' : address
+      const route = usesRendezvous ? 'the rendezvous' : address
       throw new NetError(error.code, `cannot use ${route}: ${error.message}`)
     }
     throw new NetError('DIAL_FAILED', dialFailure(error, `${address}`).message, { retryable: true, cause: error })
@@ -141,6 +142,8 @@ async function openChannel(
   })
 
   const channel = new StreamChannel(stream, peer, { clock })
+
+  // When the stream closes normally, end the socket only after all buffered bytes have been passed to it.
   const endWhenFlushed = (): void => {
     if (socket.status === 'open' && hasUnsent()) clock.timer(doorLimits.flushPollMs, endWhenFlushed)
     else socket.end()

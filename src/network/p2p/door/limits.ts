@@ -1,8 +1,12 @@
 // Limits of the door, the listener for peers without the cluster secret ("visitors"). Anybody who can reach the port
-// can use the door.
+// can use the door. A "guest" is a visitor that uses a shared link. A member may "forward" a visitor to another member
+// that the visitor cannot dial.
 
 export const doorLimits = {
-  /** Visitors that no handler has accepted yet. One more evicts the oldest from the busiest network (`siteOf`). */
+  /**
+   * The most visitors that no handler has accepted yet. When one more arrives, the oldest visitor from the network with
+   * the most of them is dropped.
+   */
   waitingMax: 64,
   /** Accepted visitors at a time. Each may have a full stream window in memory. */
   acceptedMax: 8,
@@ -13,7 +17,7 @@ export const doorLimits = {
   guestsMax: 128,
   /** The part of `guestsMax` that one network can take: enough for a classroom. */
   guestsPerSite: 64,
-  /** The largest part that is forwarded at once. Under a rate limit, every visitor then keeps receiving something. */
+  /** The most bytes forwarded at once. Small parts let every visitor keep receiving something under a rate limit. */
   forwardedBytesMax: 32 * 1024,
   /**
    * Timeout from a visitor's first byte until a handler accepts it. Long enough for a handshake and one request over a

@@ -1,6 +1,6 @@
-// The layers of a door connection, shared by both ends: a greeting in each direction, Noise without a cluster key, and
-// yamux with a single stream for flow control and half-closing. The service is selected on that stream with
-// multistream-select.
+// The layers of a connection to the door, the listener for peers without the cluster secret. Both ends use them: a
+// greeting in each direction, Noise without a cluster key, and yamux with a single stream for flow control and
+// half-closing. The service is selected on that stream with multistream-select.
 import type { MultiaddrConnection, StreamMuxer } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
 import type { NoiseComponents } from '@libp2p/noise'

@@ -1,5 +1,6 @@
-// Encodes and decodes tickets, with which a guest reaches one link at a peer's door. A ticket is `potluckticket1-` and
-// checked text. It does not look like a URL, because a chat program would fetch that for a preview.
+// Encodes and decodes tickets. A ticket is the text with which another person's potluck, a "guest", reaches one shared
+// link of a peer. It is `potluckticket1-` followed by a body with a checksum. It does not look like a URL, because a
+// chat program would fetch that for a preview.
 import { multiaddr } from '@multiformats/multiaddr'
 import * as ticketAdvice from '../../../advice/tickets.ts'
 import { hasInvite, ticketStart, withoutMarkup } from '../../../core/input/pasted-message.ts'
@@ -44,7 +45,7 @@ const address: Shape<string> = {
 const ticket = row('form', {
   peer: peerId,
   secret: secretText,
-  /** An address with a peer ID is that of a peer that forwards. One without is the owner's. */
+  /** An address with a peer ID belongs to a peer that forwards the guest. One without belongs to the link's owner. */
   addresses: list('list of addresses', address, ticketAddressesMax),
   /** Set for fixed content. */
   root: maybe(cid('CID')),
@@ -58,11 +59,11 @@ const tickets = message(ticket, {
 })
 
 /** Leaves out the last addresses if the ticket would be too long. */
-export function encodeGuestTicket(given: GuestTicket): string {
-  const body = withChecksum(tickets.encode(given), domain)
+export function encodeGuestTicket(guestTicket: GuestTicket): string {
+  const body = withChecksum(tickets.encode(guestTicket), domain)
   if (body.length <= rotationLimits.inviteCharactersMax) return `potluckticket1-${body}`
 
-  return encodeGuestTicket({ ...given, addresses: given.addresses.slice(0, -1) })
+  return encodeGuestTicket({ ...guestTicket, addresses: guestTicket.addresses.slice(0, -1) })
 }
 
 /** Reads the ticket in a line or a pasted message. Throws TICKET_INVALID. */
@@ -71,15 +72,17 @@ export function decodeGuestTicket(pasted: string): GuestTicket {
 
   const text = withoutMarkup(pasted)
   const starts = [...text.matchAll(ticketStart)]
-  if (starts.length > rotationLimits.invitesInMessageMax) throw several()
+  if (starts.length > rotationLimits.invitesInMessageMax) throw severalTickets()
 
-  const [first, ...others] = starts.map(({ 0: prefix, 1: version, index }) => {
+  const [first, ...others] = starts.map((start) => {
+    const [prefix, version] = start
     if (version !== '1') throw invalid('this ticket has a newer format: update potluck on this machine')
 
-    const rest = text.slice(index + prefix.length)
+    const rest = text.slice(start.index + prefix.length)
     const body = bodyAtStart(rest, domain)
     if (!body) throw invalid('this ticket is damaged or not complete: copy all of it again')
 
+    // The body is directly followed by a slash and more text.
     const hasPath = /^[\w-]+\/\S/.test(rest)
     if (hasPath) throw invalid('a ticket takes no path: leave out what follows it')
 
@@ -88,11 +91,11 @@ export function decodeGuestTicket(pasted: string): GuestTicket {
 
   if (!first && hasInvite(text)) throw invalid(ticketAdvice.notATicket)
   if (!first) throw invalid("this is not a ticket: a ticket starts with 'potluckticket1-'")
-  if (others.some(({ secret }) => secret !== first.secret)) throw several()
+  if (others.some(({ secret }) => secret !== first.secret)) throw severalTickets()
   return first
 }
 
-function several(): NetError {
+function severalTickets(): NetError {
   return invalid('this text has several tickets: paste only the one to use')
 }
 

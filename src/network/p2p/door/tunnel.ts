@@ -25,6 +25,7 @@ export class Tunnel extends AbstractMultiaddrConnection {
   }
 
   sendData(data: Uint8ArrayList): { sentBytes: number; canSendMore: boolean } {
+    // Ask libp2p to wait after every write, and signal `drain` when the channel has taken it.
     this.#channel.write([data.slice()]).then(
       () => this.safeDispatchEvent('drain'),
       (error) => this.abort(error),

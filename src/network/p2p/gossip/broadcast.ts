@@ -77,6 +77,7 @@ export class GossipBroadcast implements Broadcast {
     const remove = listeners.add(listener)
 
     return () => {
+      // Does nothing if it is called again after the topic was left.
       if (listeners.size === 0) return
       remove()
       if (listeners.size > 0) return

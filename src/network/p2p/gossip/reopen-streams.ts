@@ -19,7 +19,9 @@ export interface GossipStreamsDeps {
 
 /** Returns a function that stops the reopening. */
 export function reopenGossipStreams({ node, gossip, identify, clock, log }: GossipStreamsDeps): () => void {
-  const waiting = new Map<string, () => void>()
+  /** By peer, the function that cancels its timer. */
+  const scheduledReopens = new Map<string, () => void>()
+  /** How often the stream was lost in a row, and when last. It determines the backoff. */
   const losses = new WeakMap<Connection, { count: number; atMs: number }>()
   let isStopped = false
 
@@ -29,7 +31,7 @@ export function reopenGossipStreams({ node, gossip, identify, clock, log }: Goss
   }
 
   const reopen = (peer: PeerId): void => {
-    waiting.delete(peer.toString())
+    scheduledReopens.delete(peer.toString())
     const connection = bestConnection(peer)
     if (!connection) return
 
@@ -39,15 +41,15 @@ export function reopenGossipStreams({ node, gossip, identify, clock, log }: Goss
   }
 
   const reopenAfter = (peer: PeerId, delayMs: number): void => {
-    if (isStopped || waiting.has(peer.toString()) || node.getConnections(peer).length === 0) return
+    if (isStopped || scheduledReopens.has(peer.toString()) || node.getConnections(peer).length === 0) return
 
     const cancel = clock.timer(delayMs, () => reopen(peer))
-    waiting.set(peer.toString(), cancel)
+    scheduledReopens.set(peer.toString(), cancel)
   }
 
   const onLost = (peer: PeerId): void => {
     const connection = bestConnection(peer)
-    if (!connection || waiting.has(peer.toString())) return
+    if (!connection || scheduledReopens.has(peer.toString())) return
 
     const atMs = clock.monotonicMs()
     const last = losses.get(connection)
@@ -66,6 +68,6 @@ export function reopenGossipStreams({ node, gossip, identify, clock, log }: Goss
   return () => {
     isStopped = true
     node.removeEventListener('connection:close', onClose)
-    for (const cancel of waiting.values()) cancel()
+    for (const cancel of scheduledReopens.values()) cancel()
   }
 }

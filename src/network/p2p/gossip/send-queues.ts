@@ -14,9 +14,9 @@ const isOwnTopic = (topic: string): boolean => topic.startsWith('potluck/') && !
 export class SendQueues {
   readonly #gossip: Gossip
   readonly #clock: Clock
-  readonly #topics = new TurnsByKey<string>()
-  /** Signing is asynchronous, so without turns many messages could find the same room. */
-  readonly #sending = new Turns()
+  readonly #turnsByTopic = new TurnsByKey<string>()
+  /** Serializes sending. Signing is asynchronous, so otherwise many messages could all see the same free room. */
+  readonly #sendTurns = new Turns()
   /** Streams that did not drain in time. Nobody waits for them until they are empty. */
   readonly #lagging = new WeakSet<Stream>()
 
@@ -40,9 +40,9 @@ export class SendQueues {
       return { result: await send() }
     }
 
-    const sending = this.#topics.run(topic, async () => {
+    const sending = this.#turnsByTopic.run(topic, async () => {
       for (;;) {
-        const sent = await this.#sending.run(sendIfReady)
+        const sent = await this.#sendTurns.run(sendIfReady)
         if (sent) return sent.result
 
         const { full } = this.#queuesOf(topic)
@@ -52,6 +52,7 @@ export class SendQueues {
     return abortable(sending, signal)
   }
 
+  /** The full queues of the topic's subscribers, and whether any has room. Lagging streams are left out of both. */
   #queuesOf(topic: string): { full: Stream[]; isAnyReady: boolean } {
     const { streamsOutbound } = this.#gossip
     const streams = this.#gossip.getSubscribers(topic).flatMap((id) => streamsOutbound.get(`${id}`)?.rawStream ?? [])
@@ -60,12 +61,15 @@ export class SendQueues {
       if (stream.writeBufferLength === 0) this.#lagging.delete(stream)
     }
 
-    const awaited = streams.filter((stream) => !this.#lagging.has(stream))
-    const full = awaited.filter((stream) => stream.writeBufferLength > networkLimits.topicQueueBytesPaced)
-    return { full, isAnyReady: full.length < awaited.length }
+    const notLagging = streams.filter((stream) => !this.#lagging.has(stream))
+    const full = notLagging.filter((stream) => stream.writeBufferLength > networkLimits.topicQueueBytesPaced)
+    return { full, isAnyReady: full.length < notLagging.length }
   }
 
-  /** Requires half of the queue to drain, so that a peer cannot set the pace by taking a few bytes at a time. */
+  /**
+   * Waits until half of the queue has drained, so that a peer cannot set the pace by taking a few bytes at a time.
+   * Gives up, and marks the stream as lagging, if it closes, stalls, or keeps another subscriber waiting.
+   */
   async #drainOrGiveUp(stream: Stream, topic: string): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<boolean>()
     const check = (): void => {
@@ -75,7 +79,8 @@ export class SendQueues {
     const onDrain = (): void => queueMicrotask(check)
     const giveUp = (): void => resolve(false)
 
-    // A burst fills all queues at once, so whether another subscriber is kept waiting shows only later.
+    // Check periodically whether another subscriber is kept waiting. That shows only after a while, because a burst
+    // fills all queues at once.
     let waitedMs = 0
     const review = (): void => {
       waitedMs += networkTimes.slowSubscriberMs

@@ -52,7 +52,7 @@ export class AesDirection {
   readonly #nonce = Buffer.alloc(12)
   readonly #messagesPerKey: number
   #key: KeyObject
-  #count = 0
+  #messageCount = 0
 
   constructor(noiseKey: Uint8Array, messagesMax: number = messagesPerKey) {
     this.#key = createSecretKey(noiseKey)
@@ -87,14 +87,15 @@ export class AesDirection {
 
   /** Sets the key and the nonce for the next message. */
   #advance(): void {
-    const count = this.#count % this.#messagesPerKey
-    this.#count++
+    const indexUnderKey = this.#messageCount % this.#messagesPerKey
+    this.#messageCount++
 
-    if (count === 0) {
+    // The very first message also derives a new key, so Noise's own key is never used with AES.
+    if (indexUnderKey === 0) {
       const nextKey = createHmac('sha256', this.#key).update(offer).digest()
       this.#key = createSecretKey(nextKey)
     }
-    this.#nonce.writeUInt32BE(count, 8)
+    this.#nonce.writeUInt32BE(indexUnderKey, 8)
   }
 }
 

@@ -2,10 +2,12 @@
 // from its socket, and TCP slows it down. Some programs, Kubo among them, open a stream for each message without
 // waiting for it. A limit that resets streams would lose those messages unnoticed.
 //
-// The backlog consists of streams on which the peer has finished sending, unread bytes, unsent replies, and a fixed
-// amount of memory per open stream. Streams that have ended, unread bytes and replies can be processed without more
-// data from the peer. The larger the backlog of all connections, the lower the limit for each. A connection that stays
-// paused misses its pings and is closed.
+// A connection's "backlog" is what waits to be processed: the streams on which the peer has finished sending, unread
+// bytes and unsent replies. All of these can be worked off without more data from the peer. A fixed amount of memory
+// per open stream is added.
+//
+// The larger the backlog of all connections, the lower the limit for each. A connection that stays paused misses its
+// pings and is closed.
 import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import type { Clock } from '../../../base/clock.ts'
 import { unreadBytesOf } from '../channel.ts'
@@ -59,7 +61,7 @@ class InboundGate {
     // The muxer's listener has already run, so the backlog includes this message. Pause in a microtask, because pausing
     // inside the event that delivers bytes has no effect.
     connection.addEventListener('message', () => {
-      if (this.#isPaused || !this.#isOver(1)) return
+      if (this.#isPaused || !this.#exceedsLimit(1)) return
 
       queueMicrotask(() => {
         if (!this.#isPaused) this.#update()
@@ -72,8 +74,8 @@ class InboundGate {
     if (status !== 'open') return
 
     // Hysteresis: resume only when the backlog is down to half of the limit.
-    const part = this.#isPaused ? 0.5 : 1
-    this.#isPaused = this.#isOver(part)
+    const fraction = this.#isPaused ? 0.5 : 1
+    this.#isPaused = this.#exceedsLimit(fraction)
 
     if (this.#isPaused) {
       this.#clock.timer(recheckMs, () => this.#update())
@@ -83,23 +85,23 @@ class InboundGate {
     }
   }
 
-  /** Whether the backlog, in ended streams or in bytes, exceeds the fraction `part` of its limit. */
-  #isOver(part: number): boolean {
-    if (this.#endedStreams() > networkLimits.endedStreamsMax * part) return true
+  /** Whether the backlog, in ended streams or in bytes, exceeds this fraction of its limit. */
+  #exceedsLimit(fraction: number): boolean {
+    if (this.#endedStreamCount() > networkLimits.endedStreamsMax * fraction) return true
 
     // Adding up all connections is slow, and unnecessary for a backlog that is always allowed.
     const bytes = this.#waitingBytes()
-    if (bytes <= networkLimits.connectionWaitingBytesMin * part) return false
+    if (bytes <= networkLimits.connectionWaitingBytesMin * fraction) return false
 
-    return bytes > this.#waitingBytesLimit() * part
+    return bytes > this.#waitingBytesLimit() * fraction
   }
 
-  #endedStreams(): number {
-    let ended = 0
+  #endedStreamCount(): number {
+    let endedCount = 0
     for (const { direction, remoteWriteStatus } of this.#muxer.streams) {
-      if (direction === 'inbound' && remoteWriteStatus === 'closed') ended++
+      if (direction === 'inbound' && remoteWriteStatus === 'closed') endedCount++
     }
-    return ended
+    return endedCount
   }
 
   /** The backlog that one connection may have now, given that of all connections. */

@@ -24,7 +24,10 @@ const peersPrefix = '/peers/'
 const valuePrefixes = ['/dht/record/', '/lan-dht/record/']
 export const dhtPrefixes = [...providerRecordPrefixes, ...valuePrefixes]
 
-/** The peer store's entry for this peer lists the protocols of its last run, and only the open network has this one. */
+/**
+ * Whether this peer last ran in the open network. Its own entry in the peer store lists the protocols of its last run,
+ * and only the open network has the DHT of the local network.
+ */
 export function lastRanOpen(table: Table, self: string): boolean {
   const entry = table.get(peersPrefix + peerIdFromString(self).toCID())
 
@@ -46,10 +49,10 @@ export class TableDatastore extends BaseDatastore {
   readonly #activity: DatastoreDeps['activity']
 
   /** Writes that are not in the table yet. An undefined value is a deletion. */
-  #pending = new Map<string, Uint8Array | undefined>()
+  #pendingWrites = new Map<string, Uint8Array | undefined>()
   #pendingBytes = 0
   /** The batch that `#flushing` is writing. */
-  #writing = new Map<string, Uint8Array | undefined>()
+  #batchBeingWritten = new Map<string, Uint8Array | undefined>()
   #flushing: Promise<void> | undefined
   #cancelTimer: (() => void) | undefined
   #stopWaitingForResume: (() => void) | undefined
@@ -73,9 +76,9 @@ export class TableDatastore extends BaseDatastore {
   static open(deps: DatastoreDeps): TableDatastore {
     const datastore = new TableDatastore(deps)
 
-    for (const [key] of within(deps.table, peersPrefix)) datastore.#peers.set(key, true)
+    for (const [key] of entriesWithPrefix(deps.table, peersPrefix)) datastore.#peers.set(key, true)
     for (const prefix of valuePrefixes) {
-      for (const [key] of within(deps.table, prefix)) datastore.#values.set(key, true)
+      for (const [key] of entriesWithPrefix(deps.table, prefix)) datastore.#values.set(key, true)
     }
     datastore.#providerRecords.load()
 
@@ -92,9 +95,9 @@ export class TableDatastore extends BaseDatastore {
     const provider = providerOf(name)
     if (provider !== undefined && !this.#isStored(name)) this.#providerRecords.admit(name, provider)
     if (name.startsWith(peersPrefix)) this.#makeRoom(this.#peers, name)
-    if (isValue(name)) this.#makeRoom(this.#values, name)
+    if (isDhtValueKey(name)) this.#makeRoom(this.#values, name)
 
-    this.#set(name, value)
+    this.#queueWrite(name, value)
     this.#pendingBytes += value.byteLength
 
     if (this.#isBatchFull()) await this.flush()
@@ -119,13 +122,15 @@ export class TableDatastore extends BaseDatastore {
     this.#peers.delete(name)
     this.#values.delete(name)
 
-    this.#set(name, undefined)
+    this.#queueWrite(name, undefined)
   }
 
   override async *_all({ prefix = '' }: Query): AsyncGenerator<Pair> {
-    const unwritten = new Map([...this.#writing, ...this.#pending].filter(([name]) => name.startsWith(prefix)))
+    const unwritten = new Map(
+      [...this.#batchBeingWritten, ...this.#pendingWrites].filter(([name]) => name.startsWith(prefix)),
+    )
 
-    for (const [name, value] of within(this.#table, prefix)) {
+    for (const [name, value] of entriesWithPrefix(this.#table, prefix)) {
       if (!unwritten.has(name) && this.#isOfUse(name)) yield { key: new Key(name, false), value }
     }
 
@@ -141,7 +146,7 @@ export class TableDatastore extends BaseDatastore {
   /** Resolves when everything put so far is durable, or could not be written and is dropped. */
   async flush(): Promise<void> {
     await this.#flushing
-    if (this.#pending.size === 0 || this.#isClosed) return
+    if (this.#pendingWrites.size === 0 || this.#isClosed) return
 
     this.#cancelTimer?.()
     this.#stopWaitingForResume?.()
@@ -161,34 +166,34 @@ export class TableDatastore extends BaseDatastore {
   }
 
   async #write(): Promise<void> {
-    this.#writing = this.#pending
-    this.#pending = new Map()
+    this.#batchBeingWritten = this.#pendingWrites
+    this.#pendingWrites = new Map()
     this.#pendingBytes = 0
 
     try {
-      const changes = [...this.#writing].map(([key, value]) =>
+      const changes = [...this.#batchBeingWritten].map(([key, value]) =>
         value === undefined ? { delete: key } : { put: key, value },
       )
       await this.#table.write(changes)
     } catch (error) {
       this.#log.warn(`the data about other peers could not be written: ${sentenceOf(error)}`)
     } finally {
-      this.#writing = new Map()
+      this.#batchBeingWritten = new Map()
     }
   }
 
   /** Marks `name` as the most recent key, and deletes the entries that this evicts. */
   #makeRoom(keys: Lru<string, true>, name: string): void {
-    for (const [evicted] of keys.set(name, true)) this.#set(evicted, undefined)
+    for (const [evicted] of keys.set(name, true)) this.#queueWrite(evicted, undefined)
   }
 
   #isBatchFull(): boolean {
     const { datastorePendingMax, datastorePendingBytes } = networkLimits
-    return this.#pending.size >= datastorePendingMax || this.#pendingBytes >= datastorePendingBytes
+    return this.#pendingWrites.size >= datastorePendingMax || this.#pendingBytes >= datastorePendingBytes
   }
 
-  #set(name: string, value: Uint8Array | undefined): void {
-    this.#pending.set(name, value)
+  #queueWrite(name: string, value: Uint8Array | undefined): void {
+    this.#pendingWrites.set(name, value)
 
     // Every DHT lookup updates address timestamps in the peer store. That is not worth waking a disk, so while this
     // peer is idle, schedule the flush for when it becomes active again.
@@ -204,8 +209,8 @@ export class TableDatastore extends BaseDatastore {
   }
 
   #valueOf(name: string): Uint8Array | undefined {
-    if (this.#pending.has(name)) return this.#pending.get(name)
-    if (this.#writing.has(name)) return this.#writing.get(name)
+    if (this.#pendingWrites.has(name)) return this.#pendingWrites.get(name)
+    if (this.#batchBeingWritten.has(name)) return this.#batchBeingWritten.get(name)
     return this.#table.get(name)
   }
 
@@ -227,10 +232,10 @@ export class TableDatastore extends BaseDatastore {
 }
 
 /** Entries whose key starts with the prefix: keys are ASCII, so all of them come before the prefix and U+FFFF. */
-function within(table: Table, prefix: string): Iterable<[key: string, value: Uint8Array]> {
+function entriesWithPrefix(table: Table, prefix: string): Iterable<[key: string, value: Uint8Array]> {
   return table.range({ from: prefix, to: `${prefix}\uffff` })
 }
 
-function isValue(name: string): boolean {
+function isDhtValueKey(name: string): boolean {
   return valuePrefixes.some((prefix) => name.startsWith(prefix))
 }

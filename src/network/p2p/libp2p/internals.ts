@@ -54,8 +54,8 @@ export interface NoiseRecords {
 export function recordsOf({ connection }: SecuredConnection): NoiseRecords | undefined {
   const records = connection as typeof connection & Partial<NoiseRecords>
   const used = [records.decrypt, records.handshake?.decrypt, records.decoder?.decode]
-  const isKnown = used.every((method) => typeof method === 'function') && records.decoder?.buffer !== undefined
-  return isKnown ? (records as typeof connection & NoiseRecords) : undefined
+  const isAsExpected = used.every((method) => typeof method === 'function') && records.decoder?.buffer !== undefined
+  return isAsExpected ? (records as typeof connection & NoiseRecords) : undefined
 }
 
 type Cipher = (bytes: Uint8Array | Uint8ArrayList) => Uint8Array | Uint8ArrayList
@@ -73,7 +73,7 @@ interface HandshakeHooks {
 
 const handshakeRoles = ['performHandshakeInitiator', 'performHandshakeResponder'] as const
 
-interface NoiseInside extends Record<(typeof handshakeRoles)[number], (...given: unknown[]) => Promise<Handshake>> {
+interface NoiseInside extends Record<(typeof handshakeRoles)[number], (...args: unknown[]) => Promise<Handshake>> {
   extensions: { streamMuxers?: string[] }
   crypto: Record<'encrypt' | 'decrypt', (bytes: unknown, nonce: unknown, data: unknown, key: Uint8Array) => unknown>
 }
@@ -88,9 +88,9 @@ export function afterHandshakes(encrypter: object, { offers, onDone }: Handshake
   for (const role of handshakeRoles) {
     const perform = inside[role].bind(inside)
 
-    inside[role] = async (...given) => {
+    inside[role] = async (...args) => {
       extensions.streamMuxers = offers()
-      const handshake = await perform(...given)
+      const handshake = await perform(...args)
 
       const takeKeys = () => ({
         sending: transportKeyOf(crypto, handshake, 'encrypt'),
@@ -191,11 +191,11 @@ export interface FramedStream {
 export function onNewStream(muxer: StreamMuxer, onStream: (stream: FramedStream) => void): void {
   expectMethods('yamux', muxer, ['_newStream'])
 
-  const making = muxer as StreamMuxer & { _newStream: (...how: unknown[]) => FramedStream }
-  const make = making._newStream.bind(muxer)
+  const withFactory = muxer as StreamMuxer & { _newStream: (...args: unknown[]) => FramedStream }
+  const make = withFactory._newStream.bind(muxer)
 
-  making._newStream = (...how) => {
-    const stream = make(...how)
+  withFactory._newStream = (...args) => {
+    const stream = make(...args)
     expectMethods('yamux', stream, ['sendFrame'])
     onStream(stream)
     return stream

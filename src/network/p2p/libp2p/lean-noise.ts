@@ -35,31 +35,32 @@ export function leanNoise(options: LeanNoiseOptions = {}): (components: NoiseCom
     const init = { ...(prologueBytes && { prologueBytes }), ...(onlooker && { staticNoiseKey: onlooker.noiseKey }) }
     const plain = createNoise(init)(components)
 
-    const inspected = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
+    const finishSecuring = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
       const secured = await securing
       await onlooker?.secured(secured, stream)
-      return lean(secured)
+      return withLeanDecryption(secured)
     }
 
     return {
       protocol: plain.protocol,
-      secureInbound: (stream, options) => inspected(stream, plain.secureInbound(stream, options)),
-      secureOutbound: (stream, options) => inspected(stream, plain.secureOutbound(stream, options)),
+      secureInbound: (stream, options) => finishSecuring(stream, plain.secureInbound(stream, options)),
+      secureOutbound: (stream, options) => finishSecuring(stream, plain.secureOutbound(stream, options)),
     }
   }
 }
 
-function lean(secured: SecuredConnection): SecuredConnection {
+function withLeanDecryption(secured: SecuredConnection): SecuredConnection {
   copyQueuedWrites(secured.connection)
 
   const records = recordsOf(secured)
   if (!records) return secured
 
-  const opener = new MessageDecrypter(records.handshake)
+  const decrypter = new MessageDecrypter(records.handshake)
   // Part of a message may have arrived together with the end of the handshake.
-  opener.open(records.decoder.buffer!.slice())
+  decrypter.open(records.decoder.buffer!.slice())
 
-  records.decoder = { decode: (bytes) => [opener.open(bytes)] }
+  // The decoder now returns plaintext, so libp2p's separate decryption step has nothing left to do.
+  records.decoder = { decode: (bytes) => [decrypter.open(bytes)] }
   records.decrypt = (opened) => opened
   return secured
 }
@@ -79,7 +80,7 @@ class MessageDecrypter {
   #length = 0
   #message = new Uint8ArrayList()
   /** Buffers to free once the current message is decrypted. */
-  #spent: Uint8Array[] = []
+  #buffersToFree: Uint8Array[] = []
 
   constructor(cipher: NoiseRecords['handshake']) {
     this.#cipher = cipher
@@ -92,21 +93,23 @@ class MessageDecrypter {
     for (const piece of piecesOf(bytes)) {
       let at = 0
       while (at < piece.byteLength) {
-        at += this.#take(piece, at)
+        at += this.#consume(piece, at)
 
         const isComplete = this.#headBytes === lengthBytes && this.#message.byteLength === this.#length
         if (isComplete) opened.append(this.#decrypt())
       }
 
+      // Free a piece at once if it ends with a complete message. Otherwise the unfinished message may still point into
+      // it.
       if (this.#headBytes === 0) free(piece)
-      else this.#spent.push(piece)
+      else this.#buffersToFree.push(piece)
     }
 
     return opened
   }
 
   /** Returns the number of bytes consumed. */
-  #take(piece: Uint8Array, at: number): number {
+  #consume(piece: Uint8Array, at: number): number {
     if (this.#headBytes < lengthBytes) {
       this.#headBytes++
       this.#length = this.#length * 256 + piece[at]!
@@ -124,8 +127,8 @@ class MessageDecrypter {
 
     const plain = this.#cipher.decrypt(this.#message)
 
-    for (const piece of this.#spent) free(piece)
-    this.#spent = []
+    for (const piece of this.#buffersToFree) free(piece)
+    this.#buffersToFree = []
     this.#message = new Uint8ArrayList()
     this.#headBytes = 0
     this.#length = 0

@@ -1,4 +1,6 @@
 // The libp2p node that potluck runs on: its modules and settings, with the reason where the default would not do.
+// A "kad" is one instance of libp2p's Kademlia DHT. The "keyring" holds the secrets of a private network, and the
+// "door" is the listener for machines without them.
 
 import { gossipsub } from '@libp2p/gossipsub'
 import { type Identify, identify, identifyPush } from '@libp2p/identify'
@@ -78,7 +80,9 @@ export interface Node {
   tcp: TcpTransport
   webSocket: WebSocketTransport
   rendezvous: RendezvousTransport
+  /** Detects another machine that runs with this peer's identity. */
   ownCopy: OwnCopy
+  /** Decides which addresses named by strangers may be dialed. */
   neighborhood: Neighborhood
   door: Door
   /** The addresses at which others have reached this peer. Call `announce` after changing them. */
@@ -122,9 +126,11 @@ export async function createNode(deps: NodeDeps, options: NodeOptions): Promise<
   })
   const node = libp2p as unknown as Libp2p
 
+  // Registers the encrypters for the current secrets with libp2p.
   keyring?.apply()
   skipRepeatedMerges(node, clock)
 
+  // libp2p has now created the transports, and has handed its components to them.
   const { circuit, components } = transports.made()
   ownCopy.attach(components.transportManager, () => node.getMultiaddrs())
   node.addEventListener('self:peer:update', () => ownCopy.moved())
@@ -198,7 +204,7 @@ function configureLibp2p(deps: NodeDeps, options: NodeOptions, modules: Modules)
     connectionManager: connectionManager({ order, neighborhood }, options),
     // connections/keepalive.ts detects dead connections at less cost.
     connectionMonitor: { enabled: false },
-    peerStore: keyring ? lastingPeers : { ...lastingPeers, addressFilter: believedAddresses(neighborhood, transports) },
+    peerStore: keyring ? noExpiry : { ...noExpiry, addressFilter: peerStoreAddressFilter(neighborhood, transports) },
     services: servicesOf(kads, deps, { upnp }),
   })
 }
@@ -216,10 +222,10 @@ function adjustDht(deps: { node: Libp2p; neighborhood: Neighborhood; clock: Cloc
 
 // libp2p measures an address's age from when it was first seen, so by default a DHT server forgets a provider's
 // addresses after an hour even while it is connected. The datastore limits the number of peers instead.
-const lastingPeers = { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.POSITIVE_INFINITY }
+const noExpiry = { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.POSITIVE_INFINITY }
 
 /** Keeps the private addresses of a connected stranger out of the peer store, from which they would be dialed later. */
-function believedAddresses(
+function peerStoreAddressFilter(
   neighborhood: Neighborhood,
   { made }: ReturnType<typeof createTransports>,
 ): (peer: Connection['remotePeer'], address: Multiaddr) => boolean {

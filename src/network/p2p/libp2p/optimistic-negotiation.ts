@@ -1,6 +1,6 @@
-// Saves a round trip of protocol negotiation where the reply is known: a relay speaks HOP, a peer with a reservation
-// speaks STOP, members use one security protocol. Data follows the proposal at once, and the reply is checked when it
-// arrives. The other side sees plain multistream-select.
+// Saves a round trip of protocol negotiation where the reply is known in advance. That holds for the relay protocols,
+// and for the one security protocol that members use. Data follows the proposal at once, and the reply is checked when
+// it arrives. The other side sees plain multistream-select.
 
 import type {
   MessageStream,
@@ -19,13 +19,13 @@ import { type RawStream, rawStream } from './internals.ts'
 /** For `newStream` with one protocol that the peer is known to speak. */
 export const optimistic: NewStreamOptions = { optimistic: true } as NewStreamOptions
 
-const header = line('/multistream/1.0.0')
+const header = multistreamLine('/multistream/1.0.0')
 
 /** Removes the expected reply from the front of incoming data, and checks it. */
 export class ExpectedReply {
   readonly #expected: Uint8Array
-  #seen = new Uint8ArrayList()
-  #done = false
+  #received = new Uint8ArrayList()
+  #isComplete = false
 
   constructor(expected: Uint8Array) {
     this.#expected = expected
@@ -36,19 +36,19 @@ export class ExpectedReply {
    * the reply is not the expected one.
    */
   rest(data: Uint8Array | Uint8ArrayList): Uint8Array | Uint8ArrayList {
-    if (this.#done) return data
+    if (this.#isComplete) return data
 
-    this.#seen.append(data)
-    if (!startsAlike(this.#seen.subarray(), this.#expected)) throw this.#mismatch()
-    if (this.#seen.byteLength < this.#expected.byteLength) return new Uint8ArrayList()
+    this.#received.append(data)
+    if (!startsAlike(this.#received.subarray(), this.#expected)) throw this.#mismatch()
+    if (this.#received.byteLength < this.#expected.byteLength) return new Uint8ArrayList()
 
-    this.#done = true
-    return this.#seen.sublist(this.#expected.byteLength)
+    this.#isComplete = true
+    return this.#received.sublist(this.#expected.byteLength)
   }
 
   #mismatch(): NetError {
-    const speaks = startsAlike(this.#seen.subarray(), this.#expected.subarray(0, header.byteLength))
-    const why = speaks
+    const speaksMultistream = startsAlike(this.#received.subarray(), this.#expected.subarray(0, header.byteLength))
+    const why = speaksMultistream
       ? 'could not negotiate: the remote peer does not support the expected protocol'
       : 'the remote side does not use the libp2p protocol'
     return new NetError('PROTOCOL_UNSUPPORTED', why)
@@ -119,7 +119,7 @@ function withOptimisticOpen(muxer: StreamMuxer): StreamMuxer {
 }
 
 function openOptimistically(stream: Stream, protocol: string): Stream {
-  const proposal = Buffer.concat([header, line(protocol)])
+  const proposal = Buffer.concat([header, multistreamLine(protocol)])
   compareReply(stream, new ExpectedReply(proposal))
 
   // Setting the protocol makes libp2p skip its own negotiation.
@@ -134,7 +134,7 @@ function startsAlike(a: Uint8Array, b: Uint8Array): boolean {
   return equals(a.subarray(0, length), b.subarray(0, length))
 }
 
-function line(text: string): Buffer {
+function multistreamLine(text: string): Buffer {
   const bytes = Buffer.from(`${text}\n`)
   return Buffer.concat([Uint8Array.of(bytes.byteLength), bytes])
 }

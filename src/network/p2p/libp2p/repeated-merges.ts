@@ -19,9 +19,9 @@ export function skipRepeatedMerges(
   node.addEventListener('peer:update', ({ detail }) => recent.delete(detail.peer.id.toString()))
 
   node.peerStore.merge = async (id, data, options) => {
-    const known = recent.get(id.toString())
-    const isFresh = known !== undefined && clock.monotonicMs() - known.atMs < mergeRememberedMs
-    if (isFresh && includes(known.peer, data)) return known.peer
+    const cached = recent.get(id.toString())
+    const isFresh = cached !== undefined && clock.monotonicMs() - cached.atMs < mergeRememberedMs
+    if (isFresh && addsNothing(cached.peer, data)) return cached.peer
 
     const peer = await merge(id, data, options)
     // Never cache our own entry: identify reads our protocols from it, and a skipped merge would not be repeated.
@@ -30,7 +30,8 @@ export function skipRepeatedMerges(
   }
 }
 
-function includes(peer: Peer, { protocols = [], multiaddrs = [], ...rest }: PeerData): boolean {
+/** True if the data consists only of protocols and addresses, and the peer's entry has all of them. */
+function addsNothing(peer: Peer, { protocols = [], multiaddrs = [], ...rest }: PeerData): boolean {
   return (
     Object.keys(rest).length === 0 &&
     protocols.every((protocol) => peer.protocols.includes(protocol)) &&

@@ -47,17 +47,17 @@ export class TcpTransport {
 
   /** Creates the transport that libp2p uses. */
   attach(components: Components): Transport {
-    const plain = tcp()(components)
+    const libp2pTcp = tcp()(components)
     this.#components = components
-    this.#tcp = plain
+    this.#tcp = libp2pTcp
 
     // Inherit from the original transport, because libp2p recognizes transports by their symbols.
-    const transport: Transport = Object.create(plain)
+    const transport: Transport = Object.create(libp2pTcp)
     transport.createListener = (options) => {
       const upgrader = admitting(options.upgrader, { handshakes: this.handshakes, door: this.#door })
-      return plain.createListener({ ...options, upgrader: withFewerRoundTrips(upgrader) })
+      return libp2pTcp.createListener({ ...options, upgrader: withFewerRoundTrips(upgrader) })
     }
-    transport.dial = (to, options) => this.#dialPatiently(to, options)
+    transport.dial = (to, options) => this.#dialKeepingSlowHandshake(to, options)
     return transport
   }
 
@@ -92,9 +92,9 @@ export class TcpTransport {
     // Node.js destroys a socket when its signal aborts, even long after it has connected. So give it a signal that
     // follows the caller's only until the dial ends.
     const { controller, detach } = linkedController(signal)
-    const how = { signal: controller.signal, upgrader: withRole(withFewerRoundTrips(upgrader), roleNow) }
+    const dialOptions = { signal: controller.signal, upgrader: withRole(withFewerRoundTrips(upgrader), roleNow) }
     try {
-      return await this.#dialAs(to, how, localPort)
+      return await this.#dialFromPort(to, dialOptions, localPort)
     } finally {
       detach()
     }
@@ -112,13 +112,13 @@ export class TcpTransport {
     return await dialOver(this.#tcp!, socket, from, { signal, upgrader })
   }
 
-  #dialPatiently(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
+  #dialKeepingSlowHandshake(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
     // A dial with an upgrader of its own only tests an address, and must not share a connection.
     const isOrdinary = options.upgrader === this.#components?.upgrader
     if (!this.#slowHandshakes || !isOrdinary) return this.#dial(to, options)
 
     const dial = (signal: AbortSignal, onAccepted: () => void): Promise<Connection> =>
-      this.#dial(to, { ...options, signal, upgrader: reporting(options.upgrader, onAccepted) })
+      this.#dial(to, { ...options, signal, upgrader: withStartReport(options.upgrader, onAccepted) })
     return this.#slowHandshakes.dial(to.toString(), dial, options.signal)
   }
 
@@ -128,7 +128,7 @@ export class TcpTransport {
     const triesMax = platform.sharesDialPorts ? networkLimits.dialPortsTried : 0
     for (let tries = 0; tries < triesMax; tries++) {
       try {
-        return await this.#dialAs(to, dialOptions, this.randomPort())
+        return await this.#dialFromPort(to, dialOptions, this.randomPort())
       } catch (error) {
         if (!isPortTaken(error)) throw error
       }
@@ -138,7 +138,7 @@ export class TcpTransport {
     return await this.#tcp!.dial(to, dialOptions)
   }
 
-  async #dialAs(to: Multiaddr, options: TCPDialOptions, localPort: number): Promise<Connection> {
+  async #dialFromPort(to: Multiaddr, options: TCPDialOptions, localPort: number): Promise<Connection> {
     // The transport passes unknown options on to net.connect.
     const withPort: TCPDialOptions & { localPort: number } = { ...options, localPort }
     const connection = await this.#tcp!.dial(to, withPort)
@@ -166,7 +166,7 @@ function withFewerRoundTrips(upgrader: Upgrader): Upgrader {
 }
 
 /** An upgrader that reports the start of an outbound handshake. */
-function reporting(upgrader: Upgrader, onStart: () => void): Upgrader {
+function withStartReport(upgrader: Upgrader, onStart: () => void): Upgrader {
   const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
     onStart()
     return upgrader.upgradeOutbound(socket, options)

@@ -35,30 +35,32 @@ export function createTransports(
   /** The addresses to announce instead of the detected ones, if there are any. */
   let configured = options.announce.map((address) => multiaddr(address))
   /** Set once libp2p has called `transport`. */
-  let made: { circuit: CircuitTransport; components: Libp2pComponents } | undefined
+  let created: { circuit: CircuitTransport; components: Libp2pComponents } | undefined
+  /** The addresses at which others have reached this peer. The reachability checks fill this array. */
   const confirmed: Multiaddr[] = []
 
   const transport = (components: Libp2pComponents): CircuitTransport => {
     const circuit = withDialOrder(deps.order, new CircuitTransport(components, deps))
-    made = { circuit, components }
+    created = { circuit, components }
     return circuit
   }
 
   const isConnected = (peer: PeerId): boolean => {
-    const connections = made?.components.connectionManager.getConnections(libp2pPeerId(peer)) ?? []
+    const connections = created?.components.connectionManager.getConnections(libp2pPeerId(peer)) ?? []
     return connections.length > 0
   }
 
-  const announced = (believed: Multiaddr[]): Multiaddr[] => {
-    const throughRelays = made?.circuit.addresses() ?? []
+  /** The addresses to announce, given those that libp2p would announce by itself. */
+  const announced = (libp2pAddresses: Multiaddr[]): Multiaddr[] => {
+    const throughRelays = created?.circuit.addresses() ?? []
     const relayed = [...throughRelays, ...deps.rendezvous.addresses()]
     if (configured.length > 0) return announcedAddresses({ believed: configured, relayed }, self)
 
     // libp2p announces a public address only after AutoNAT has verified it. A cluster may have no peer that can do
     // that, and WebSocket addresses are never verified, so these listen addresses are added here.
-    const all = made?.components.transportManager.getAddrs() ?? []
-    const listening = options.private ? all : all.filter(isWebSocket)
-    return announcedAddresses({ believed, confirmed, listening, relayed }, self)
+    const listenAddresses = created?.components.transportManager.getAddrs() ?? []
+    const listening = options.private ? listenAddresses : listenAddresses.filter(isWebSocket)
+    return announcedAddresses({ believed: libp2pAddresses, confirmed, listening, relayed }, self)
   }
 
   return {
@@ -67,7 +69,7 @@ export function createTransports(
     announceOnly: (addresses: Multiaddr[]) => {
       configured = addresses
     },
-    made: () => made!,
+    made: () => created!,
     isConnected,
     transport,
     announced,

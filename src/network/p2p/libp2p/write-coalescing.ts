@@ -1,8 +1,10 @@
-// Sends small writes together, and large ones with fewer pauses. A message that is encrypted and multiplexed consists
-// of several pieces, and libp2p's transport writes each by itself, which makes a packet of it. Here a socket is corked
-// until the next microtask. Calls between two peers then cost a tenth less CPU, and a quarter less when many are under
-// way. libp2p also waits for the socket after every 64 KiB; here up to `socketWriteBytesMax` is written without
-// waiting.
+// Sends small writes together, and large ones with fewer pauses.
+//
+// A message that is encrypted and multiplexed consists of several pieces. libp2p's transport writes each piece by
+// itself, so each becomes a packet. Here the socket is corked until the next microtask instead. Calls between two peers
+// then cost a tenth less CPU, and a quarter less when many are under way.
+//
+// libp2p also waits for the socket after every 64 KiB. Here up to `socketWriteBytesMax` is written without waiting.
 
 import type { MultiaddrConnection } from '@libp2p/interface'
 import { free } from '../../../base/bytes.ts'

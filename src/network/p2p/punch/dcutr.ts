@@ -42,20 +42,25 @@ export async function startPunch(
   { clock, side }: { clock: Clock; side: PunchStarter },
   options: Abortable = {},
 ): Promise<Punched> {
-  const directDial = within(clock, networkTimes.punchPlainMs, (signal) => side.dialDirectly(signal), options)
+  const directDial = withPunchDeadline(clock, networkTimes.punchPlainMs, (signal) => side.dialDirectly(signal), options)
   const isDialed = await directDial.catch(() => false)
   if (isDialed) return { way: 'dialed' }
   options.signal?.throwIfAborted()
 
   let failure: unknown
   for (let tries = 1; tries <= networkLimits.punchTries; tries++) {
-    const { addresses, halfWayMs } = await agree(clock, side, options)
+    const { addresses, halfWayMs } = await coordinateAsStarter(clock, side, options)
 
     // Wait half a round trip, until our SYNC reaches the other side, so that both sides dial at the same moment.
     await sleep(clock, halfWayMs, options.signal)
 
     try {
-      await within(clock, networkTimes.punchDialMs, (signal) => side.dial(addresses, 'server', signal), options)
+      await withPunchDeadline(
+        clock,
+        networkTimes.punchDialMs,
+        (signal) => side.dial(addresses, 'server', signal),
+        options,
+      )
       return { way: 'punched', tries }
     } catch (error) {
       options.signal?.throwIfAborted()
@@ -73,7 +78,7 @@ export async function answerPunch(
   options: Abortable = {},
 ): Promise<void> {
   const coordinate = async (signal: AbortSignal) => {
-    const read = reader(channel, signal)
+    const read = messageReader(channel, signal)
 
     const request = await read('connect')
     const allowed = side.allowed(request.addresses)
@@ -83,15 +88,15 @@ export async function answerPunch(
     await read('sync')
     return allowed
   }
-  const addresses = await within(clock, networkTimes.punchCoordinationMs, coordinate, options)
+  const addresses = await withPunchDeadline(clock, networkTimes.punchCoordinationMs, coordinate, options)
 
   // Dial without waiting for the close: the other side starts half a round trip after it sent SYNC.
   void channel.close().catch(abandoned)
-  await within(clock, networkTimes.punchDialMs, (signal) => side.dial(addresses, 'client', signal), options)
+  await withPunchDeadline(clock, networkTimes.punchDialMs, (signal) => side.dial(addresses, 'client', signal), options)
 }
 
 /** Exchanges addresses, measures the round-trip time, and sends SYNC, on which the other side dials. */
-async function agree(
+async function coordinateAsStarter(
   clock: Clock,
   side: PunchStarter,
   options: Abortable,
@@ -101,7 +106,7 @@ async function agree(
     const channel = await side.open({ signal })
 
     try {
-      const read = reader(channel, signal)
+      const read = messageReader(channel, signal)
       const startMs = clock.monotonicMs()
       await channel.write([encodePunch({ type: 'connect', addresses: observedAddresses })], { signal })
       const answer = await read('connect')
@@ -119,11 +124,11 @@ async function agree(
     }
   }
 
-  return await within(clock, networkTimes.punchCoordinationMs, talk, options)
+  return await withPunchDeadline(clock, networkTimes.punchCoordinationMs, talk, options)
 }
 
 /** Returns a function that reads the next message, and throws STREAM_BROKEN unless it has the given type. */
-function reader(channel: Channel, signal: AbortSignal) {
+function messageReader(channel: Channel, signal: AbortSignal) {
   const bytes = new ByteReader((options) => channel.read(options))
 
   return async <Type extends PunchMessage['type']>(type: Type): Promise<PunchMessage & { type: Type }> => {
@@ -140,7 +145,7 @@ function reader(channel: Channel, signal: AbortSignal) {
   }
 }
 
-function within<T>(
+function withPunchDeadline<T>(
   clock: Clock,
   limitMs: number,
   work: (signal: AbortSignal) => Promise<T>,

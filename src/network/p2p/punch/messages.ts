@@ -29,10 +29,10 @@ export function decodePunch(bytes: Uint8Array): PunchMessage {
   let type = 0
   const addresses: Multiaddr[] = []
 
-  for (const { number, value, bytes: text } of fields(bytes)) {
+  for (const { number, value, bytes: addressBytes } of fields(bytes)) {
     if (number === field.type) type = value
     if (number === field.address && addresses.length < networkLimits.punchAddressesMax)
-      addresses.push(...addressIn(text))
+      addresses.push(...addressIn(addressBytes))
   }
 
   if (type === types.connect) return { type: 'connect', addresses }
@@ -40,6 +40,7 @@ export function decodePunch(bytes: Uint8Array): PunchMessage {
   throw new NetError('STREAM_BROKEN', 'the other peer sent an invalid hole punching message')
 }
 
+/** The address in a list of one, or an empty list if it is invalid. */
 function addressIn(bytes: Uint8Array): Multiaddr[] {
   try {
     const address = multiaddr(bytes)

@@ -61,15 +61,17 @@ export class Puncher {
   readonly #log: Log
   readonly #interfaces: Interfaces
   readonly #stop = new AbortController()
-  readonly #observed = new WeakMap<Connection, Multiaddr>()
+  /** For each connection, our address as the other side reported it. */
+  readonly #observedAddresses = new WeakMap<Connection, Multiaddr>()
   readonly #attempts = new Lru<PeerId, Attempts>(networkLimits.punchPeersRemembered)
   /** By peer, the times of its recent requests. */
   readonly #requestTimes = new Lru<PeerId, number[]>(networkLimits.punchPeersRemembered)
+  /** By peer, the running hole punches that this peer has started, and those that it is answering. */
   readonly #starting = new Map<PeerId, AbortController>()
   readonly #answering = new Map<PeerId, AbortController>()
   /** The pending dials, by local port and remote address. */
   readonly #dials = new Map<string, { role: Role; done: Promise<void> }>()
-  readonly #closing = new Set<Connection>()
+  readonly #relayedBeingClosed = new Set<Connection>()
   #cancelTimer = () => {}
   #hasReportedFallback = false
 
@@ -102,7 +104,7 @@ export class Puncher {
   }
 
   #onIdentify = ({ detail }: CustomEvent<IdentifyResult>): void => {
-    if (detail.observedAddr) this.#observed.set(detail.connection, detail.observedAddr)
+    if (detail.observedAddr) this.#observedAddresses.set(detail.connection, detail.observedAddr)
     this.#startDue()
   }
 
@@ -114,7 +116,7 @@ export class Puncher {
 
     if (!this.#isDirect(remotePeerOf(detail))) return
     for (const connection of this.#node.getConnections(detail.remotePeer)) {
-      if (!connection.direct && !this.#closing.has(connection)) void this.#closeRelayed(connection)
+      if (!connection.direct && !this.#relayedBeingClosed.has(connection)) void this.#closeRelayed(connection)
     }
   }
 
@@ -179,7 +181,7 @@ export class Puncher {
     const peer = remotePeerOf(connection)
     const isOutboundRelayed = !connection.direct && connection.direction === 'outbound'
     const hasRoom = this.#answering.size < networkLimits.punchesAnsweredMax || this.#answering.has(peer)
-    const isAccepted = isOutboundRelayed && !this.#leads(peer) && hasRoom && this.#countRequest(peer)
+    const isAccepted = isOutboundRelayed && !this.#hasPrecedenceOver(peer) && hasRoom && this.#countRequest(peer)
     if (!isAccepted) {
       stream.abort(new NetError('DIAL_FAILED', 'the hole punching request was refused'))
       return
@@ -205,7 +207,7 @@ export class Puncher {
 
   // Whether our running hole punch takes precedence over this peer's request. Two peers that connected to each other at
   // once both start one, each as the server. The one with the smaller PeerId continues.
-  #leads(peer: PeerId): boolean {
+  #hasPrecedenceOver(peer: PeerId): boolean {
     return this.#starting.has(peer) && this.#node.peerId.toString() < peer
   }
 
@@ -221,6 +223,7 @@ export class Puncher {
   }
 
   #starter(peer: PeerId, connection: Connection): PunchStarter {
+    // After an earlier failure, dial from a new port: a NAT remembers the failed attempt and would drop this one.
     const retryPort = this.#attempts.get(peer) ? this.#tcp.randomPort() : undefined
 
     return {
@@ -239,7 +242,8 @@ export class Puncher {
     return {
       observedAddresses: () => [tcpAddress(observed().address)],
       allowed: (addresses) => allowedAddresses(addresses, this.#interfaces()),
-      dial: (addresses, role, signal) => this.#dial(peer, addresses, { localPort: observed().localPort, role, signal }),
+      dial: (addresses, role, signal) =>
+        this.#dialAll(peer, addresses, { localPort: observed().localPort, role, signal }),
     }
   }
 
@@ -251,7 +255,7 @@ export class Puncher {
     const toRelay = relay ? this.#node.getConnections(libp2pPeerId(relay)) : []
 
     for (const connection of toRelay) {
-      const address = this.#observed.get(connection)
+      const address = this.#observedAddresses.get(connection)
       if (!connection.direct || !address || !tcpEndpoint(address)) continue
 
       const localPort = this.#tcp.portOf(connection)
@@ -263,9 +267,9 @@ export class Puncher {
 
   async #dialDirectly(peer: PeerId, signal: AbortSignal): Promise<boolean> {
     // The peer store throws for a peer that it does not know.
-    const known = await this.#node.peerStore.get(libp2pPeerId(peer)).catch(() => undefined)
+    const storedPeer = await this.#node.peerStore.get(libp2pPeerId(peer)).catch(() => undefined)
 
-    const reported = known?.addresses.map(({ multiaddr }) => multiaddr) ?? []
+    const reported = storedPeer?.addresses.map(({ multiaddr }) => multiaddr) ?? []
     const addresses = allowedAddresses(reported, this.#interfaces()).map((to) => tcpAddress(to, peer))
     if (addresses.length === 0) return false
 
@@ -281,12 +285,12 @@ export class Puncher {
 
   // Dials all addresses in parallel. The other dials are not canceled when one connects, because the two sides might
   // disagree about which was first. An inbound direct connection from the peer also counts as success.
-  async #dial(peer: PeerId, addresses: Multiaddr[], how: Dialing & { signal: AbortSignal }): Promise<void> {
-    const dials = addresses.map((to) => this.#dialOn(peer, tcpAddress(to, peer), how))
+  async #dialAll(peer: PeerId, addresses: Multiaddr[], dialing: Dialing & { signal: AbortSignal }): Promise<void> {
+    const dials = addresses.map((to) => this.#startOrReuseDial(peer, tcpAddress(to, peer), dialing))
 
     try {
-      const connected = Promise.any([...dials, this.#untilDirect(peer, how.signal)])
-      await abortable(connected, how.signal)
+      const connected = Promise.any([...dials, this.#untilDirect(peer, dialing.signal)])
+      await abortable(connected, dialing.signal)
     } catch (error) {
       throw error instanceof AggregateError ? error.errors[0] : error
     }
@@ -295,11 +299,11 @@ export class Puncher {
   // Starts a dial, or reuses the pending one from an earlier attempt. A NAT remembers a connection's first SYN, and if
   // the other side was first, it drops a new SYN between the same ports as forged. A reused dial takes the new
   // attempt's role, unless it has already connected.
-  #dialOn(peer: PeerId, to: Multiaddr, how: Dialing): Promise<void> {
-    const key = `${how.localPort} ${to}`
+  #startOrReuseDial(peer: PeerId, to: Multiaddr, dialing: Dialing): Promise<void> {
+    const key = `${dialing.localPort} ${to}`
     const running = this.#dials.get(key)
     if (running) {
-      running.role = how.role
+      running.role = dialing.role
       return running.done
     }
 
@@ -307,9 +311,9 @@ export class Puncher {
     const tooLong = new NetError('DIAL_FAILED', 'no answer in time')
     const cancel = this.#clock.timer(networkTimes.punchHoldMs, () => controller.abort(tooLong))
 
-    const dial = { role: how.role, done: Promise.resolve() }
+    const dial = { role: dialing.role, done: Promise.resolve() }
     const roleNow = () => dial.role
-    dial.done = this.#dialOne(peer, to, { ...how, roleNow, signal: controller.signal }).finally(() => {
+    dial.done = this.#dialUntilConnected(peer, to, { ...dialing, roleNow, signal: controller.signal }).finally(() => {
       cancel()
       detach()
       this.#dials.delete(key)
@@ -322,7 +326,7 @@ export class Puncher {
   // Dials, and retries when refused. A refusal means that the NAT let the dial through, but the other peer was not
   // dialing at that moment. On a fast link the two sides' dials may never overlap, so after `punchRefusalsMax` refusals
   // the server side listens instead.
-  async #dialOne(
+  async #dialUntilConnected(
     peer: PeerId,
     to: Multiaddr,
     { localPort, roleNow, signal }: { localPort: number; roleNow: () => Role; signal: AbortSignal },
@@ -372,14 +376,14 @@ export class Puncher {
 
   // Closes a relayed connection after a grace period for its streams, if the direct connection is still open.
   async #closeRelayed(connection: Connection): Promise<void> {
-    this.#closing.add(connection)
+    this.#relayedBeingClosed.add(connection)
     try {
       await sleep(this.#clock, networkTimes.relayedGraceMs, this.#stop.signal)
       if (this.#isDirect(remotePeerOf(connection))) await connection.close()
     } catch (error) {
       connection.abort(error as Error)
     } finally {
-      this.#closing.delete(connection)
+      this.#relayedBeingClosed.delete(connection)
     }
   }
 

@@ -52,8 +52,8 @@ export function announcedAddresses(
 function withTail(addresses: readonly Multiaddr[], tail: string): Multiaddr[] {
   const found = new Map<string, Multiaddr>()
   for (const address of addresses) {
-    const whole = address.toString().endsWith(tail) ? address : address.encapsulate(tail)
-    found.set(whole.toString(), whole)
+    const fullAddress = address.toString().endsWith(tail) ? address : address.encapsulate(tail)
+    found.set(fullAddress.toString(), fullAddress)
   }
   return [...found.values()]
 }

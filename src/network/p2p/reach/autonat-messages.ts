@@ -34,21 +34,21 @@ export function encodeQuestion({ peer, addresses }: DialQuestion): Uint8Array {
   const addressFields = addresses.flatMap((address) => bytesField(peerField.address, address))
   const dial = bytesField(dialField.peer, ...peerInfo, ...addressFields)
 
-  return whole([...varintField(messageField.type, types.dial), ...bytesField(messageField.dial, ...dial)])
+  return concatenate([...varintField(messageField.type, types.dial), ...bytesField(messageField.dial, ...dial)])
 }
 
 export function encodeResult({ status, address }: DialResult): Uint8Array {
   const result = [...varintField(resultField.status, status)]
   if (address) result.push(...bytesField(resultField.address, address))
 
-  return whole([...varintField(messageField.type, types.result), ...bytesField(messageField.result, ...result)])
+  return concatenate([...varintField(messageField.type, types.result), ...bytesField(messageField.result, ...result)])
 }
 
 /** Throws STREAM_BROKEN for a malformed message. */
 export function decodeQuestion(bytes: Uint8Array): DialQuestion {
-  return reading(() => {
-    const dial = inner(bytes, messageField.dial)
-    const peerInfo = inner(dial, dialField.peer)
+  return decodeOrThrow(() => {
+    const dial = requiredField(bytes, messageField.dial)
+    const peerInfo = requiredField(dial, dialField.peer)
 
     const addresses: Uint8Array[] = []
     for (const { number, bytes: address } of fields(peerInfo)) {
@@ -56,15 +56,15 @@ export function decodeQuestion(bytes: Uint8Array): DialQuestion {
       if (number === peerField.address && hasRoom) addresses.push(address)
     }
 
-    return { peer: inner(peerInfo, peerField.id), addresses }
+    return { peer: requiredField(peerInfo, peerField.id), addresses }
   })
 }
 
 /** Throws STREAM_BROKEN for a malformed message. */
 export function decodeResult(bytes: Uint8Array): DialResult {
-  return reading(() => {
+  return decodeOrThrow(() => {
     const result: DialResult = { status: autonatStatus.ok }
-    for (const { number, value, bytes: address } of fields(inner(bytes, messageField.result))) {
+    for (const { number, value, bytes: address } of fields(requiredField(bytes, messageField.result))) {
       if (number === resultField.status) result.status = value
       if (number === resultField.address) result.address = address
     }
@@ -72,13 +72,13 @@ export function decodeResult(bytes: Uint8Array): DialResult {
   })
 }
 
-function inner(message: Uint8Array, number: number): Uint8Array {
+function requiredField(message: Uint8Array, number: number): Uint8Array {
   const bytes = firstField(message, number)
   if (!bytes) throw new TypeError(`there is no field ${number}`)
   return bytes
 }
 
-function reading<T>(read: () => T): T {
+function decodeOrThrow<T>(read: () => T): T {
   try {
     return read()
   } catch (cause) {
@@ -86,6 +86,6 @@ function reading<T>(read: () => T): T {
   }
 }
 
-function whole(parts: Uint8Array[]): Uint8Array {
+function concatenate(parts: Uint8Array[]): Uint8Array {
   return new Uint8Array(Buffer.concat(parts))
 }

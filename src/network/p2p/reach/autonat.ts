@@ -52,15 +52,15 @@ async function resultOf(
   // A dial from the same local network proves nothing about reachability from the internet.
   if (observed === undefined || isLocalIp(observed)) return { status: autonatStatus.dialRefused }
 
-  const tried = ownAddresses(addresses.flatMap(textOf), observed, [])
-  if (tried.length === 0) return { status: autonatStatus.dialRefused }
+  const addressesToTry = ownAddresses(addresses.flatMap(parsedAddress), observed, [])
+  if (addressesToTry.length === 0) return { status: autonatStatus.dialRefused }
 
   using turn = limiter.tryTake(remotePeerOf(connection))
   if (!turn) return { status: autonatStatus.dialRefused }
 
-  const dials = tried.map((address) => isReachableAt(deps, remotePeerOf(connection), address, { signal }))
+  const dials = addressesToTry.map((address) => isReachableAt(deps, remotePeerOf(connection), address, { signal }))
   const results = await Promise.all(dials)
-  const worked = tried.find((_, index) => results[index])
+  const worked = addressesToTry.find((_, index) => results[index])
   if (worked === undefined) return { status: autonatStatus.dialError }
 
   return { status: autonatStatus.ok, address: multiaddr(worked).bytes }
@@ -70,6 +70,7 @@ async function resultOf(
 export class Autonat {
   readonly #self: Uint8Array
   readonly #speaks: (peer: PeerId, protocol: string) => boolean
+  /** The peers that closed the connection when they were asked. */
   readonly #hungUp = new Lru<PeerId, true>(networkLimits.dialBackPeersMax)
 
   /** `self` is this peer's id as a multihash. */
@@ -90,7 +91,7 @@ export class Autonat {
     try {
       const response = await sendRequest(connection, autonatProtocol, request, signal)
       const { status, address } = decodeResult(response)
-      const found = address && textOf(address)[0]
+      const found = address && parsedAddress(address)[0]
       return answerOf({ status, found }, addresses)
     } finally {
       if (connection.status !== 'open') this.#hungUp.set(remotePeerOf(connection), true)
@@ -113,7 +114,7 @@ function answerOf({ status, found }: { status: number; found: string | undefined
 }
 
 /** The address as text without its `/p2p/` tail, or an empty list if it is invalid. */
-function textOf(bytes: Uint8Array): string[] {
+function parsedAddress(bytes: Uint8Array): string[] {
   try {
     return [bareAddress(multiaddr(bytes))]
   } catch {

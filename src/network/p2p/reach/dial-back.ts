@@ -60,9 +60,9 @@ export function serveDialBack(deps: DialBackDeps): Promise<() => Promise<void>> 
     using turn = limiter.tryTake(peer)
     if (!turn) throw new NetError('STREAM_BROKEN', 'too many reachability checks were requested', { retryable: true })
 
-    const tried = ownAddresses(addresses, observed, deps.interfaces())
-    const results = await Promise.all(tried.map((address) => isReachableAt(deps, peer, address, { signal })))
-    const worked = tried.filter((_, index) => results[index])
+    const addressesToTry = ownAddresses(addresses, observed, deps.interfaces())
+    const results = await Promise.all(addressesToTry.map((address) => isReachableAt(deps, peer, address, { signal })))
+    const worked = addressesToTry.filter((_, index) => results[index])
     return dagCbor.encode({ observed, worked, nowMs: deps.clock.nowMs() })
   })
 }
@@ -100,18 +100,18 @@ export function trustedAddresses(worked: readonly string[], observed: string, as
  * The addresses to dial back: the requested ones that we may dial, and each requested port at `observed`, the IP
  * address that the request came from.
  */
-export function ownAddresses(named: readonly string[], observed: string, interfaces: readonly string[]): string[] {
+export function ownAddresses(requested: readonly string[], observed: string, interfaces: readonly string[]): string[] {
   const found = new Set<string>()
   const ports = new Set<number>()
 
-  for (const text of named.slice(0, networkLimits.dialBackAddressesMax)) {
+  for (const text of requested.slice(0, networkLimits.dialBackAddressesMax)) {
     const endpoint = readEndpoint(text)
     if (!endpoint) continue
 
     const { host, port } = endpoint
     ports.add(port)
-    const isNear = isLocalIp(host) && isLocalIp(observed) && shareNetwork(interfaces, host, observed)
-    if (host === observed || isNear) found.add(text)
+    const isOnSharedNetwork = isLocalIp(host) && isLocalIp(observed) && shareNetwork(interfaces, host, observed)
+    if (host === observed || isOnSharedNetwork) found.add(text)
   }
 
   // Also try each port at the observed IP address, because a router may forward that port to the peer.

@@ -1,6 +1,10 @@
 // Starts the components that keep this peer reachable: reachability checks, the relay server if it can be dialed, relay
 // reservations if it cannot, and pings. This file wires them to each other and to libp2p's events, and reports their
 // combined status.
+//
+// In a "dial-back", another peer dials this one on request. The results give a "verdict" on whether it can be dialed.
+// A "reservation" lets others reach this peer through a relay. A "hub" is a reachable peer that the user has
+// configured.
 
 import type { Connection, Libp2p, PeerId as Libp2pPeerId } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -120,7 +124,7 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
     random: deps.random,
     log,
   })
-  listen(node, scope, { reservations, reachability, relay })
+  forwardEvents(node, scope, { reservations, reachability, relay })
 
   const keepalive = new Keepalive<Connection>({
     connections: () => node.getConnections(),
@@ -195,11 +199,11 @@ function isAmongStrangers({ node, isChosen }: ReachableDeps, options: Options): 
 
 function reachOf(
   { node, network, circuit, components, rendezvous }: ReachableDeps,
-  known: Pick<ReachFacts, 'verdict' | 'results'>,
+  dialBacks: Pick<ReachFacts, 'verdict' | 'results'>,
   options: Options,
 ): Reach {
-  const listening = listeningOf(components)
-  const mappings = new Set(mappedOf(components).map(bareAddress))
+  const listening = listenAddressesOf(components)
+  const mappings = new Set(routerMappedAddresses(components).map(bareAddress))
 
   // Only TCP is dialed back. For WebSocket, an inbound connection is the evidence of reachability.
   const isWebSocketOnly = listening.length > 0 && listening.every(isWebSocket)
@@ -209,8 +213,8 @@ function reachOf(
   }
 
   const facts: ReachFacts = {
-    verdict: isWebSocketOnly ? 'unknown' : known.verdict,
-    results: known.results,
+    verdict: isWebSocketOnly ? 'unknown' : dialBacks.verdict,
+    results: dialBacks.results,
     byWebSocket: node.getConnections().some(provesWebSocket),
     listens: listening.length > 0,
     port: listening.map(tcpEndpoint).find((endpoint) => endpoint !== undefined)?.port,
@@ -235,20 +239,20 @@ function reachOf(
 
 /** Addresses that others may dial back: mapped ones, then those on which this peer listens, public ones first. */
 function candidatesOf({ components }: ReachableDeps): string[] {
-  const listening = listeningOf(components).filter((address) => !isWebSocket(address))
+  const listening = listenAddressesOf(components).filter((address) => !isWebSocket(address))
   const publicOnes = listening.filter((address) => !isLocalAddress(address))
   const loopback = listening.filter(isLoopbackAddress)
   const local = listening.filter((address) => !publicOnes.includes(address) && !loopback.includes(address))
 
-  const ordered = [...mappedOf(components), ...publicOnes, ...local, ...loopback]
+  const ordered = [...routerMappedAddresses(components), ...publicOnes, ...local, ...loopback]
   return [...new Set(ordered.map(bareAddress))]
 }
 
-function listeningOf(components: ReachableDeps['components']): Multiaddr[] {
+function listenAddressesOf(components: ReachableDeps['components']): Multiaddr[] {
   return components.transportManager.getAddrs().filter((address) => relayOfAddress(address) === undefined)
 }
 
-function mappedOf(components: ReachableDeps['components']): Multiaddr[] {
+function routerMappedAddresses(components: ReachableDeps['components']): Multiaddr[] {
   const all = components.addressManager.getAddressesWithMetadata()
   return all.filter(({ type }) => type === 'ip-mapping').map(({ multiaddr }) => multiaddr)
 }
@@ -276,7 +280,7 @@ interface Parts {
   relay: RelayServer
 }
 
-function listen(node: Libp2p, scope: Scope, { reservations, reachability, relay }: Parts): void {
+function forwardEvents(node: Libp2p, scope: Scope, { reservations, reachability, relay }: Parts): void {
   const onPeerUpdate = () => {
     reservations.wake()
     reachability.wake()

@@ -1,5 +1,6 @@
-// Checks that a peer answers at an address, and hangs up. In Noise the side that is dialed proves its identity first;
-// the last message of the handshake is never sent, so the other side never sees a connection that closes at once.
+// Checks that a peer answers at an address, and hangs up. In Noise, the side that is dialed proves its identity first.
+// So the probe can leave out the last message of the handshake, and the other side never sees a completed connection
+// that closes at once.
 import type { ConnectionEncrypter, MultiaddrConnection, Upgrader } from '@libp2p/interface'
 import type { TransportManager } from '@libp2p/interface-internal'
 import { select } from '@libp2p/multistream-select'

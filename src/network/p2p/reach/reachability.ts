@@ -40,10 +40,14 @@ export interface ReachabilityDeps {
 interface Answer extends DialBackResult {
   /** How far the other peer's clock is ahead of ours. Undefined if it did not send its time. */
   aheadMs: number | undefined
+  /** When to ask this peer again. */
   dueMs: number
   /** Failures in a row. */
   failures: number
-  /** A stranger has not repeated its check. The result counts only while no peer has a current one. */
+  /**
+   * Set in the open network when the peer did not complete a repeated check. The result then counts only while no peer
+   * has a current one.
+   */
   isOutdated: boolean
 }
 
@@ -60,11 +64,11 @@ export class Reachability extends WakeableWorker {
   /**
    * Peers that could not dial back, mostly because a whole cluster asked at once, with the time at which to ask again.
    */
-  readonly #busy = new Map<PeerId, number>()
-  #steppedMs = Number.NEGATIVE_INFINITY
+  readonly #busyPeers = new Map<PeerId, number>()
+  #lastStepMs = Number.NEGATIVE_INFINITY
   /** Until then, only one peer of each network is asked, because a request has timed out. */
   #sparingUntilMs = Number.NEGATIVE_INFINITY
-  /** The addresses that the answers are about, joined. */
+  /** The addresses that the answers are about, joined into one string for comparison. */
   #askedAbout = ''
   #verdict: Verdict = 'unknown'
 
@@ -78,11 +82,11 @@ export class Reachability extends WakeableWorker {
   }
 
   get results(): DialBackResult[] {
-    const current = this.#current
+    const current = this.#currentAnswers
     return current.length > 0 ? current : [...this.#answers.values()]
   }
 
-  get #current(): Answer[] {
+  get #currentAnswers(): Answer[] {
     return [...this.#answers.values()].filter(({ isOutdated }) => !isOutdated)
   }
 
@@ -104,9 +108,9 @@ export class Reachability extends WakeableWorker {
     // Every peer that connects or disconnects wakes this worker: changes within a moment are handled together.
     const isSettled = this.#answers.size >= networkLimits.dialBackAskedMax
     const debounceMs = isSettled ? networkTimes.reachSettledDebounceMs : networkTimes.reachDebounceMs
-    const waitMs = this.#steppedMs + debounceMs - clock.monotonicMs()
+    const waitMs = this.#lastStepMs + debounceMs - clock.monotonicMs()
     if (waitMs > 0) await sleep(clock, waitMs, signal)
-    this.#steppedMs = clock.monotonicMs()
+    this.#lastStepMs = clock.monotonicMs()
 
     const addresses = candidates()
     if (addresses.join() !== this.#askedAbout) {
@@ -124,7 +128,7 @@ export class Reachability extends WakeableWorker {
       this.#answers.clear()
     }
 
-    this.#judge(addresses)
+    this.#updateVerdict(addresses)
     return { next: 'later', delayMs: networkTimes.relaysPollMs, idleMs: times.idlePollMs }
   }
 
@@ -142,8 +146,8 @@ export class Reachability extends WakeableWorker {
       if (!open.has(peer)) this.#answers.delete(peer)
     }
 
-    for (const [peer, dueMs] of this.#busy) {
-      if (!open.has(peer) || dueMs <= this.#deps.clock.monotonicMs()) this.#busy.delete(peer)
+    for (const [peer, dueMs] of this.#busyPeers) {
+      if (!open.has(peer) || dueMs <= this.#deps.clock.monotonicMs()) this.#busyPeers.delete(peer)
     }
   }
 
@@ -157,7 +161,7 @@ export class Reachability extends WakeableWorker {
       const answer = this.#answers.get(peer)
       if (answer) {
         if (answer.dueMs <= clock.monotonicMs()) due.push(connection)
-      } else if (!this.#busy.has(peer) && canDialBack(peer) && !isOverloaded(connection)) {
+      } else if (!this.#busyPeers.has(peer) && canDialBack(peer) && !isOverloaded(connection)) {
         unasked.push(connection)
       }
     }
@@ -183,14 +187,14 @@ export class Reachability extends WakeableWorker {
       networks.add(network)
     }
 
-    const answered = this.#current.length
-    const roomForNetworks = Math.max(0, dialBackAskedMax + dialBackNetworksMax - answered)
+    const answerCount = this.#currentAnswers.length
+    const roomForNetworks = Math.max(0, dialBackAskedMax + dialBackNetworksMax - answerCount)
     const chosen = inNewNetworks.slice(0, roomForNetworks)
 
     const isSparing = this.#deps.clock.monotonicMs() < this.#sparingUntilMs
     if (isSparing) return chosen
 
-    const roomForOthers = Math.max(0, dialBackAskedMax - answered - inNewNetworks.length)
+    const roomForOthers = Math.max(0, dialBackAskedMax - answerCount - inNewNetworks.length)
     return [...chosen, ...others.slice(0, roomForOthers)]
   }
 
@@ -215,18 +219,19 @@ export class Reachability extends WakeableWorker {
 
     // A peer on our own IPv6 network sees a public address without crossing the firewall, so count it as local.
     const remoteIp = ipOfAddress(connection.remoteAddr) ?? ''
+    // `fe80::` stands for any local address.
     const observed = isSameIpv6Network(seen, remoteIp) ? 'fe80::' : seen
 
-    const before = this.#answers.get(peer)
-    const failures = worked.length > 0 ? 0 : (before?.failures ?? 0) + 1
+    const previousAnswer = this.#answers.get(peer)
+    const failures = worked.length > 0 ? 0 : (previousAnswer?.failures ?? 0) + 1
     const waitMs = failures === 0 ? networkTimes.reachEveryMs : retryDelayMs(failures)
     const aheadMs = nowMs === undefined ? undefined : nowMs - clock.nowMs()
     const update = { aheadMs, dueMs: clock.monotonicMs() + waitMs, failures, isOutdated: false }
 
     // Keep the previous result on the first failure after a success, which may only mean that a machine was busy.
     // Otherwise this peer would stop relaying, and all peers that use it would look for other relays.
-    const isFirstFailure = failures === 1 && before !== undefined && before.worked.length > 0
-    const result = isFirstFailure ? before : { observed, worked }
+    const isFirstFailure = failures === 1 && previousAnswer !== undefined && previousAnswer.worked.length > 0
+    const result = isFirstFailure ? previousAnswer : { observed, worked }
     this.#answers.set(peer, { ...result, ...update })
   }
 
@@ -240,7 +245,7 @@ export class Reachability extends WakeableWorker {
 
     const answer = this.#answers.get(peer)
     if (!answer) {
-      this.#busy.set(peer, clock.monotonicMs() + networkTimes.dialBackBusyMs)
+      this.#busyPeers.set(peer, clock.monotonicMs() + networkTimes.dialBackBusyMs)
       return
     }
 
@@ -249,16 +254,19 @@ export class Reachability extends WakeableWorker {
     answer.isOutdated = strangers
   }
 
-  #judge(own: string[]): void {
+  #updateVerdict(ownAddresses: string[]): void {
     const { confirmed, onChange, strangers } = this.#deps
     const { results } = this
-    const listens = own.length > 0
+    const listens = ownAddresses.length > 0
 
     // Keep the last verdict while there are no results, as when all connections are lost. A peer that needed a relay
     // then asks for one as soon as it is connected again.
     const keepsVerdict = results.length === 0 && listens
     const verdict = keepsVerdict ? this.#verdict : verdictOf(results, { listens, strangers })
-    const worked = confirmedAddresses(results, { own, strangers }).slice(0, networkLimits.confirmedAddressesMax)
+    const worked = confirmedAddresses(results, { own: ownAddresses, strangers }).slice(
+      0,
+      networkLimits.confirmedAddressesMax,
+    )
 
     const change = { verdict: verdict !== this.#verdict, addresses: worked.join() !== confirmed.join() }
     if (change.addresses) confirmed.splice(0, confirmed.length, ...worked.map((address) => multiaddr(address)))
@@ -281,6 +289,7 @@ function isOverloaded({ rtt = 0 }: Connection): boolean {
   return rtt > networkTimes.pingSlowMs
 }
 
+/** A sort key that puts public addresses before local ones. */
 function nearness({ remoteAddr }: Connection): number {
   return isLocalAddress(remoteAddr) ? 1 : 0
 }

@@ -10,6 +10,7 @@ import type { CircuitLimits } from './messages.ts'
 interface CircuitInit {
   remote: Multiaddr
   clock: Clock
+  /** The relay's limits for this connection, if it has any. */
   most: CircuitLimits | undefined
 }
 
@@ -24,9 +25,9 @@ export function circuitConnection(
   const endMs = clock.monotonicMs() + (seconds ?? 0) * 1000
 
   // Define getters, so that each read gives the current remainder. Spreading them in would evaluate them only once.
-  const left: ConnectionLimits = {}
+  const remaining: ConnectionLimits = {}
   const define = (name: keyof ConnectionLimits, get: () => number | bigint) =>
-    Object.defineProperty(left, name, { get, enumerable: true })
+    Object.defineProperty(remaining, name, { get, enumerable: true })
 
   if (seconds !== undefined) {
     define('seconds', () => {
@@ -42,7 +43,7 @@ export function circuitConnection(
     })
   }
 
-  return { connection, limits: left }
+  return { connection, limits: remaining }
 }
 
 class CircuitConnection extends AbstractMultiaddrConnection {

@@ -46,7 +46,7 @@ export interface CircuitMessage {
   status?: number | undefined
 }
 
-// The two protocols number the same fields differently.
+// The two protocols number the same fields differently. STOP has no reservation field, and -1 matches none.
 const fieldNumbers = {
   hop: { type: 1, peer: 2, reservation: 3, limits: 4, status: 5 },
   stop: { type: 1, peer: 2, reservation: -1, limits: 3, status: 4 },
@@ -72,14 +72,14 @@ export function statusName(status: number | undefined): string {
 }
 
 export function encodeCircuit(kind: 'hop' | 'stop', message: CircuitMessage): Uint8Array {
-  const { type, peer, reservation, limits: most, status } = message
+  const { type, peer, reservation, limits: circuitLimits, status } = message
   const numbers = fieldNumbers[kind]
 
   const pieces: Uint8Array[] = []
   if (type !== undefined) pieces.push(...varintField(numbers.type, type))
   if (peer) pieces.push(...bytesField(numbers.peer, ...bytesField(peerField.id, peer)))
   if (reservation) pieces.push(...bytesField(numbers.reservation, ...encodeReservation(reservation)))
-  if (most) pieces.push(...bytesField(numbers.limits, ...encodeLimits(most)))
+  if (circuitLimits) pieces.push(...bytesField(numbers.limits, ...encodeLimits(circuitLimits)))
   if (status !== undefined) pieces.push(...varintField(numbers.status, status))
 
   return new Uint8Array(Buffer.concat(pieces))
@@ -129,12 +129,12 @@ function decodeReservation(message: Uint8Array): ReservationReply {
 
 // A relay without a limit omits the field or sends 0.
 function decodeLimits(message: Uint8Array): CircuitLimits | undefined {
-  const most: CircuitLimits = {}
+  const circuitLimits: CircuitLimits = {}
   for (const { number, value } of fields(message)) {
-    if (number === limitField.seconds && value > 0) most.seconds = value
-    if (number === limitField.bytes && value > 0) most.bytes = value
+    if (number === limitField.seconds && value > 0) circuitLimits.seconds = value
+    if (number === limitField.bytes && value > 0) circuitLimits.bytes = value
   }
 
-  const isUnlimited = most.seconds === undefined && most.bytes === undefined
-  return isUnlimited ? undefined : most
+  const isUnlimited = circuitLimits.seconds === undefined && circuitLimits.bytes === undefined
+  return isUnlimited ? undefined : circuitLimits
 }

@@ -1,5 +1,6 @@
-// Limits how many bytes per second this peer relays for all circuits together, so that relaying does not saturate its
-// link. Circuits are served in order of arrival. A rate of 0 is no limit.
+// Limits how many bytes per second this peer relays for all relayed connections ("circuits") together, so that relaying
+// does not saturate its link. Circuits are served in order of arrival. A rate of 0 is no limit. A "guest" is a machine
+// from outside the cluster that uses a shared link.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'

@@ -1,6 +1,9 @@
-// Keeps reservations at a few relays while this peer cannot be dialed: a Worker that renews each before it expires and
-// replaces relays that disconnect or refuse, each relay with a backoff of its own. The addresses and times that a relay
-// claims are accepted within limits.
+// Keeps reservations at a few relays while this peer cannot be dialed. A "reservation" is a relay's promise to pass
+// connections on to this peer. The worker renews each before it expires, and replaces relays that disconnect or refuse,
+// each relay with a backoff of its own. The addresses and times that a relay claims are accepted within limits.
+//
+// Public relays limit the data and duration of a connection. A "content relay" is one that the user has chosen and that
+// has no such limits.
 
 import type { Connection } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -71,7 +74,7 @@ export class Reservations extends WakeableWorker {
   readonly #refusals = new Lru<PeerId, Refusal>(networkLimits.relayReservationsMax)
   /** Relays with data or time limits. They are not asked again while this peer has a chosen, unlimited relay. */
   readonly #setAside = new Set<PeerId>()
-  #lastWhy: string | undefined
+  #lastFailure: string | undefined
 
   constructor(deps: ReservationsDeps) {
     super()
@@ -83,7 +86,7 @@ export class Reservations extends WakeableWorker {
     if (!isNeeded() && reservations.size === 0) return 'no relay is needed'
 
     const count = `${reservations.size} of ${networkLimits.relaysWanted} reservations at relays`
-    return reservations.size === 0 && this.#lastWhy ? `${count}; ${this.#lastWhy}` : count
+    return reservations.size === 0 && this.#lastFailure ? `${count}; ${this.#lastFailure}` : count
   }
 
   /** Called when a connection closes. Drops the reservation that was made on it, if any. */
@@ -103,15 +106,15 @@ export class Reservations extends WakeableWorker {
     if (!isNeeded() && bridges.length === 0)
       return { next: 'later', delayMs: networkTimes.relaysPollMs, idleMs: times.idlePollMs }
 
-    const due = [...reservations].filter(([, { renewMs }]) => renewMs <= nowMs).map(([relay]) => relay)
-    const fresh = this.#relaysToAsk(nowMs)
-    await Promise.all([...due, ...fresh].map((relay) => this.#reserve(relay, { signal })))
+    const relaysToRenew = [...reservations].filter(([, { renewMs }]) => renewMs <= nowMs).map(([relay]) => relay)
+    const newRelays = this.#relaysToAsk(nowMs)
+    await Promise.all([...relaysToRenew, ...newRelays].map((relay) => this.#reserve(relay, { signal })))
 
     this.#preferContentRelays()
     this.#dropSurplusLocalRelays()
 
     // If a relay refused, ask the next candidates immediately.
-    const wasRefused = fresh.some((relay) => !reservations.has(relay))
+    const wasRefused = newRelays.some((relay) => !reservations.has(relay))
     if (wasRefused && this.#relaysToAsk(nowMs).length > 0) return { next: 'now' }
 
     const renewalsInMs = [...reservations.values()].map(({ renewMs }) => renewMs - clock.monotonicMs())
@@ -156,11 +159,11 @@ export class Reservations extends WakeableWorker {
     if (!isNeeded() || this.#hasContentRelay())
       return preferred.map(({ peer }) => peer).filter((peer) => !this.#setAside.has(peer))
 
-    const missing = networkLimits.relaysWanted - reservations.size - preferred.length
-    const publicWanted = Math.max(0, missing) + this.#localRelays().length
+    const missingCount = networkLimits.relaysWanted - reservations.size - preferred.length
+    const publicWanted = Math.max(0, missingCount) + this.#localRelays().length
     const publicOnes = others.filter(({ isLocal }) => !isLocal).slice(0, publicWanted)
 
-    const localWanted = Math.max(0, missing - publicOnes.length)
+    const localWanted = Math.max(0, missingCount - publicOnes.length)
     const localOnes = others.filter(({ isLocal }) => isLocal).slice(0, localWanted)
 
     return [...preferred, ...publicOnes, ...localOnes].map(({ peer }) => peer)
@@ -230,12 +233,12 @@ export class Reservations extends WakeableWorker {
       if (connection.status !== 'open')
         throw new NetError('CIRCUIT_FAILED', 'the relay disconnected', { retryable: true })
 
-      const before = reservations.get(relay)
+      const previous = reservations.get(relay)
       reservations.set(relay, reservation)
       this.#refusals.delete(relay)
-      this.#lastWhy = undefined
+      this.#lastFailure = undefined
 
-      if (before?.addresses.join() !== reservation.addresses.join()) this.#deps.onChange()
+      if (previous?.addresses.join() !== reservation.addresses.join()) this.#deps.onChange()
     } catch (error) {
       options.signal?.throwIfAborted()
       const why = `the relay ${relay}: ${sentenceOf(error)}`
@@ -253,7 +256,7 @@ export class Reservations extends WakeableWorker {
     const dueMs = clock.monotonicMs() + withJitter(backOffMs(failures, retry), random)
 
     this.#refusals.set(relay, { failures, dueMs, why })
-    this.#lastWhy = why
+    this.#lastFailure = why
 
     const reservation = reservations.get(relay)
     if (reservation) reservation.renewMs = dueMs
@@ -273,12 +276,12 @@ export async function requestReservation(connection: Connection, signal: AbortSi
     const hop = circuitStream(stream, 'hop')
     await hop.write({ type: hopTypes.reserve }, { signal })
 
-    const { status, reservation, limits: most } = await hop.read({ signal })
+    const { status, reservation, limits: circuitLimits } = await hop.read({ signal })
     if (status !== circuitStatus.ok) throw new NetError('CIRCUIT_FAILED', statusName(status), { retryable: true })
     if (!reservation) throw new NetError('CIRCUIT_FAILED', 'it granted a reservation but sent no details')
 
     await stream.close({ signal })
-    return { ...reservation, isLimited: most !== undefined }
+    return { ...reservation, isLimited: circuitLimits !== undefined }
   } catch (error) {
     stream.abort(error as Error)
     throw error
@@ -299,13 +302,14 @@ export function acceptReservation(
   if (lifeMs < networkTimes.reservationLeastMs)
     throw new NetError('CIRCUIT_FAILED', 'the reservation that it granted is too short')
 
-  const believed = relayAddresses(addresses, { relay, connection })
-  if (believed.length === 0) throw new NetError('CIRCUIT_FAILED', 'it named no address at which it could be reached')
+  const usableAddresses = relayAddresses(addresses, { relay, connection })
+  if (usableAddresses.length === 0)
+    throw new NetError('CIRCUIT_FAILED', 'it named no address at which it could be reached')
 
   const nowMs = clock.monotonicMs()
   // Renew halfway, which leaves time for retries if the relay is briefly unavailable.
   const renewMs = nowMs + lifeMs / 2
-  return { relay, connection: connection.id, addresses: believed, renewMs, endMs: nowMs + lifeMs, isLimited }
+  return { relay, connection: connection.id, addresses: usableAddresses, renewMs, endMs: nowMs + lifeMs, isLimited }
 }
 
 /**
@@ -323,7 +327,7 @@ function relayAddresses(
   const found = new Map<string, Multiaddr>()
   if (connection.direction === 'outbound') found.set(connected.toString(), connected)
   for (const bytes of claimed) {
-    const address = believedAddress(bytes, { relay, isRelayLocal })
+    const address = usableAddress(bytes, { relay, isRelayLocal })
     if (address) found.set(address.toString(), address)
   }
 
@@ -341,7 +345,7 @@ function relayAddresses(
 }
 
 /** An address that a relay claims, with the relay's `/p2p/` tail. Undefined if it is invalid or to be dropped. */
-function believedAddress(
+function usableAddress(
   bytes: Uint8Array,
   { relay, isRelayLocal }: { relay: PeerId; isRelayLocal: boolean },
 ): Multiaddr | undefined {
@@ -356,8 +360,8 @@ function believedAddress(
     if (!isTcp) return undefined
     if (isLocalAddress(address) && !isRelayLocal) return undefined
 
-    const whole = multiaddr(`${bareAddress(address)}/p2p/${relay}`)
-    return whole.toString().length <= limits.addressCharactersMax ? whole : undefined
+    const fullAddress = multiaddr(`${bareAddress(address)}/p2p/${relay}`)
+    return fullAddress.toString().length <= limits.addressCharactersMax ? fullAddress : undefined
   } catch {
     return undefined
   }

@@ -2,6 +2,9 @@
 // a private network, and the peers that the operator lists in an open one, are limited in rate and in the number of
 // reservations and circuits (relayed connections), but not in a circuit's duration or size. Strangers get the limits of
 // libp2p's relays, and are counted separately. A reservation ends when it expires or its peer disconnects.
+//
+// A peer talks to its relay with the HOP protocol, and the relay talks to the destination with STOP. A "site" is the
+// network that a connection comes from.
 
 import type { Connection, Stream } from '@libp2p/interface'
 import type { ConnectionManager, Registrar } from '@libp2p/interface-internal'
@@ -99,7 +102,7 @@ export class RelayServer {
   readonly #circuitsByPeer = new Counts<PeerId>()
   readonly #circuitsBySite = new Counts<string>()
   readonly #circuitsByTerms = new Counts<RelayTerms>()
-  #open = 0
+  #openCircuitCount = 0
   #serving = false
   #hasWarned = false
   #relayedBytes = 0
@@ -113,7 +116,7 @@ export class RelayServer {
     return {
       serving: this.#serving,
       reservations: this.reservedPeers().length,
-      circuits: this.#open,
+      circuits: this.#openCircuitCount,
       relayedBytes: this.#relayedBytes,
     }
   }
@@ -183,10 +186,10 @@ export class RelayServer {
     this.#reservations.set(peer, { ...origin, endMs: clock.monotonicMs() + networkTimes.reservationMs })
 
     const expires = Math.floor((clock.nowMs() + networkTimes.reservationMs) / 1000)
-    const own = addresses().slice(0, limits.addressesPerPeerMax)
-    const reservation = { expires, addresses: own.map(({ bytes }) => bytes) }
+    const ownAddresses = addresses().slice(0, limits.addressesPerPeerMax)
+    const reservation = { expires, addresses: ownAddresses.map(({ bytes }) => bytes) }
     await hop.write(
-      { type: hopTypes.status, status: circuitStatus.ok, reservation, limits: shownLimits(terms) },
+      { type: hopTypes.status, status: circuitStatus.ok, reservation, limits: limitsForMessage(terms) },
       { signal },
     )
     await hop.take().close({ signal })
@@ -199,22 +202,22 @@ export class RelayServer {
   #hasRoomForReservation(peer: PeerId, origin: Origin, terms: RelayTerms): boolean {
     this.#dropExpired()
 
-    let inQuota = 0
-    let fromSite = 0
+    let countInQuota = 0
+    let countFromSite = 0
     for (const [other, reservation] of this.#reservations) {
       const sharesQuota = this.#termsOf(other) === terms && reservation.isWebSocket === origin.isWebSocket
       if (other === peer || !sharesQuota) continue
 
-      inQuota++
-      if (reservation.site === origin.site) fromSite++
+      countInQuota++
+      if (reservation.site === origin.site) countFromSite++
     }
 
-    return inQuota < terms.reservationsMax && 2 * fromSite < terms.reservationsMax
+    return countInQuota < terms.reservationsMax && 2 * countFromSite < terms.reservationsMax
   }
 
-  async #connect({ hop, connection, signal }: HopRequest, { peer: wanted }: CircuitMessage): Promise<void> {
+  async #connect({ hop, connection, signal }: HopRequest, { peer: targetMultihash }: CircuitMessage): Promise<void> {
     const from = remotePeerOf(connection)
-    const to = wanted && peerOfMultihash(wanted)
+    const to = targetMultihash && peerOfMultihash(targetMultihash)
     if (!to) return await hop.refuse(circuitStatus.malformedMessage, { signal })
 
     this.#dropExpired()
@@ -223,25 +226,27 @@ export class RelayServer {
 
     // A circuit is unlimited if either end is trusted. Requiring both would exclude browsers, which cannot be listed in
     // `relay.peers` because their identity changes with each visit.
-    const terms = this.#termsOf(to).circuit ? this.#termsOf(from) : this.#termsOf(to)
+    const isTargetLimited = this.#termsOf(to).circuit !== undefined
+    const terms = isTargetLimited ? this.#termsOf(from) : this.#termsOf(to)
     const circuit: Circuit = { from, to, site: limitedSiteOf(connection), terms }
     if (!this.#hasRoomForCircuit(circuit)) return await hop.refuse(circuitStatus.resourceLimitExceeded, { signal })
 
-    this.#count(circuit, 1)
+    // Count the circuit before the first `await`, so that concurrent requests cannot exceed the limits.
+    this.#countCircuit(circuit, 1)
     let isJoined = false
     try {
       const stop = await this.#openStop(target, connection, terms, signal)
       if (!stop) return await hop.refuse(circuitStatus.connectionFailed, { signal })
 
-      await hop.write({ type: hopTypes.status, status: circuitStatus.ok, limits: shownLimits(terms) }, { signal })
+      await hop.write({ type: hopTypes.status, status: circuitStatus.ok, limits: limitsForMessage(terms) }, { signal })
       isJoined = true
 
       const channelOptions = { clock: this.#deps.clock, unreadMost: networkLimits.servedUnreadBytesMax }
-      const near = new StreamChannel(hop.take(), from, channelOptions)
-      const far = new StreamChannel(stop, to, channelOptions)
-      void this.#connectStreams(near, far, terms).finally(() => this.#count(circuit, -1))
+      const callerChannel = new StreamChannel(hop.take(), from, channelOptions)
+      const targetChannel = new StreamChannel(stop, to, channelOptions)
+      void this.#connectStreams(callerChannel, targetChannel, terms).finally(() => this.#countCircuit(circuit, -1))
     } finally {
-      if (!isJoined) this.#count(circuit, -1)
+      if (!isJoined) this.#countCircuit(circuit, -1)
     }
   }
 
@@ -263,7 +268,7 @@ export class RelayServer {
     try {
       const stop = circuitStream(stream, 'stop')
       const caller = connection.remotePeer.toMultihash().bytes
-      await stop.write({ type: stopTypes.connect, peer: caller, limits: shownLimits(terms) }, { signal })
+      await stop.write({ type: stopTypes.connect, peer: caller, limits: limitsForMessage(terms) }, { signal })
 
       const { status } = await stop.read({ signal })
       if (status === circuitStatus.ok) return stop.take()
@@ -275,7 +280,11 @@ export class RelayServer {
   }
 
   // Each side is read only as fast as the other accepts data, so the stream windows limit what is buffered.
-  async #connectStreams(near: StreamChannel, far: StreamChannel, { circuit }: RelayTerms): Promise<void> {
+  async #connectStreams(
+    callerChannel: StreamChannel,
+    targetChannel: StreamChannel,
+    { circuit }: RelayTerms,
+  ): Promise<void> {
     const { clock, log } = this.#deps
     const bytesMax = circuit?.bytes ?? Number.POSITIVE_INFINITY
 
@@ -286,10 +295,15 @@ export class RelayServer {
     const cancel = circuit ? clock.timer(circuit.ms, () => end.abort(overLimit())) : () => {}
 
     try {
-      await Promise.all([this.#pump(near, far, bytesMax, end.signal), this.#pump(far, near, bytesMax, end.signal)])
+      await Promise.all([
+        this.#pump(callerChannel, targetChannel, bytesMax, end.signal),
+        this.#pump(targetChannel, callerChannel, bytesMax, end.signal),
+      ])
     } catch (error) {
-      log.debug(`a relayed connection between ${near.peer} and ${far.peer} ended: ${sentenceOf(error)}`)
-      for (const channel of [near, far]) channel.abort(error as Error)
+      log.debug(
+        `a relayed connection between ${callerChannel.peer} and ${targetChannel.peer} ended: ${sentenceOf(error)}`,
+      )
+      for (const channel of [callerChannel, targetChannel]) channel.abort(error as Error)
       end.abort(error)
     } finally {
       cancel()
@@ -346,8 +360,8 @@ export class RelayServer {
     return this.#circuitsByTerms.of(terms) < terms.circuitsMax && 2 * this.#circuitsBySite.of(site) < terms.circuitsMax
   }
 
-  #count({ from, to, site, terms }: Circuit, change: 1 | -1): void {
-    this.#open += change
+  #countCircuit({ from, to, site, terms }: Circuit, change: 1 | -1): void {
+    this.#openCircuitCount += change
     this.#circuitsByPeer.add(from, change)
     this.#circuitsByPeer.add(to, change)
     this.#circuitsBySite.add(site, change)
@@ -383,7 +397,7 @@ function limitedSiteOf({ remoteAddr, remotePeer }: Connection): string {
   return `site ${site}`
 }
 
-function shownLimits({ circuit }: RelayTerms): CircuitMessage['limits'] {
+function limitsForMessage({ circuit }: RelayTerms): CircuitMessage['limits'] {
   return circuit && { seconds: circuit.ms / 1000, bytes: circuit.bytes }
 }
 

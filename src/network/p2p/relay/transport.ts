@@ -1,6 +1,8 @@
 // The libp2p transport for relayed connections (circuit relay v2): it dials `/…/p2p/RELAY/p2p-circuit/p2p/PEER`
 // addresses, and accepts connections from relays at which this peer has a reservation. Which relays those are is
 // decided in reservations.ts.
+//
+// A dialer asks the relay with the HOP protocol, and the relay announces the caller to the destination with STOP.
 import {
   type Connection,
   type CreateListenerOptions,
@@ -186,6 +188,7 @@ function withLimits<T extends object>(options: T, limits: Limits): T & { limits?
   return limits ? { ...options, limits } : options
 }
 
+/** The relayed address of the peer that a STOP request names. Undefined if it names none. */
 function callerOf({ peer }: CircuitMessage, { remoteAddr }: Connection): Multiaddr | undefined {
   const caller = peer && peerOfMultihash(peer)
   return caller && multiaddr(`${remoteAddr}/p2p-circuit/p2p/${caller}`)

@@ -1,5 +1,6 @@
-// Connects to a rendezvous address: the DHT finds the machine by its key, and both sides punch a hole through their
-// NATs. A failure is given as one of a few causes, so that `doctor` and `join` can say what to do.
+// Connects to a rendezvous address. The rendezvous is a DHT (hyperdht) that finds a machine by its key, after which
+// both sides punch a hole through their NATs. A failure is given as one of a few causes, so that `doctor` and `join`
+// can say what to do.
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'

@@ -1,4 +1,4 @@
-// Limits and times of the rendezvous, each with its reason.
+// Limits and times of the rendezvous: a DHT (hyperdht) through which machines connect without an open port.
 // libp2p gives a dial only seconds per address, so a connection attempt continues after the dial has timed out.
 
 export const rendezvousLimits = {
@@ -12,8 +12,8 @@ export const rendezvousLimits = {
    */
   retry: { firstMs: 1_000, mostMs: 120_000 },
   /**
-   * Attempts by a machine that joins or recovers: the machine that it dials may have only just turned the rendezvous
-   * on.
+   * How often a machine that joins or recovers tries to connect. The machine that it dials may have only just turned
+   * the rendezvous on.
    */
   visitTries: 4,
   visitRetryMs: 2_000,

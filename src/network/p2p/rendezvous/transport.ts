@@ -1,6 +1,6 @@
-// The libp2p transport for rendezvous addresses. While it is off it dials nothing, and hyperdht is loaded only when it
-// is first turned on. It uses only the bootstrap nodes of this machine's setting, whichever ones another peer's address
-// names.
+// The libp2p transport for rendezvous addresses. The rendezvous is an optional DHT (hyperdht) through which machines
+// connect without an open port. While it is off, the transport dials nothing, and hyperdht is loaded only when it is
+// first turned on. It uses only the bootstrap nodes of this machine's setting, even if a peer's address names others.
 import { createHmac } from 'node:crypto'
 import {
   type Connection,
@@ -53,6 +53,7 @@ interface Failure {
   peer: PeerId | undefined
 }
 
+/** What exists while the rendezvous is on. */
 interface Session {
   dht: DhtNode
   server: DhtServer
@@ -71,6 +72,7 @@ interface RendezvousDeps {
 
 /** Whether a connection came through the rendezvous. It says nothing about who can dial this peer's TCP port. */
 export function isThroughRendezvous({ remoteAddr }: Pick<Connection, 'remoteAddr'>): boolean {
+  // A dialed connection has a rendezvous address, which uses `/memory`. An accepted one has the remote UDP address.
   return remoteAddr.getComponents().some(({ name }) => name === 'memory' || name === 'udp')
 }
 
@@ -116,12 +118,12 @@ export class RendezvousTransport implements Transport {
     if (setting === this.#setting) return
     if (setting !== 'off') loadHyperDht()
 
-    const before = this.#session
+    const previousSession = this.#session
     this.#setting = setting
     this.#session = undefined
     this.#unavailable = undefined
 
-    if (before) await this.#close(before)
+    if (previousSession) await this.#close(previousSession)
 
     // The setting may have been changed again meanwhile.
     if (setting !== 'off' && setting === this.#setting) this.#session ??= this.#open(setting)
@@ -175,8 +177,8 @@ export class RendezvousTransport implements Transport {
     if (key === ownKey) throw new NetError('DIAL_FAILED', 'that is this peer itself')
 
     const { attempts, failed } = session
-    const last = failed.get(key)
-    if (last && last.untilMs > this.#deps.clock.monotonicMs()) throw last.error
+    const lastFailure = failed.get(key)
+    if (lastFailure && lastFailure.untilMs > this.#deps.clock.monotonicMs()) throw lastFailure.error
 
     if (!attempts.has(key)) {
       if (attempts.size >= rendezvousLimits.attemptsMax)

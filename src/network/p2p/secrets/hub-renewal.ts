@@ -1,6 +1,10 @@
-// Gives hubs the new network key after a rotation of the cluster secret. A hub cannot verify membership, so it trusts
-// only the peers whose addresses came from its invite or its user, and the members listed in the last renewal. Members
-// send the key only if the rotation excluded nobody: an excluded peer could pose as a hub to regain access.
+// Gives hubs the new network key after a rotation (a replacement) of the cluster secret. A "hub" is a reachable peer
+// that relays for a cluster. It has only the network key, which is derived from the secret, and the message that brings
+// it a new one is a "renewal".
+//
+// A hub cannot verify membership, so it trusts only the peers whose addresses came from its invite or its user, and the
+// members listed in the last renewal. Members send the key only if the rotation excluded nobody: an excluded peer could
+// pose as a hub to regain access.
 
 import * as inviteAdvice from '../../../advice/invites.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -60,23 +64,30 @@ const renewals = message(
 
 /** A hub's secrets after a renewal. Throws ROTATION_REFUSED unless the hub trusts `from`. */
 export function renewed(
-  held: Secrets,
+  currentSecrets: Secrets,
   { generation, networkKey, members, storage }: Renewal,
   { from, known, nowMs }: { from: PeerId; known: readonly PeerId[]; nowMs: number },
 ): Secrets {
-  if (held.current.kind !== 'hub') throw refused('this peer is not a hub, so it does not accept hub keys')
+  if (currentSecrets.current.kind !== 'hub') throw refused('this peer is not a hub, so it does not accept hub keys')
 
-  const isTrusted = known.includes(from) || held.previous[0]?.members.includes(from)
+  const isTrusted = known.includes(from) || currentSecrets.previous[0]?.members.includes(from)
   if (!isTrusted) throw refused(`${from} is not a member that this hub knows; ${inviteAdvice.renewHub}`)
 
   // An equal generation is accepted: after concurrent rotations, members send the winning key last.
-  if (generation < held.generation || sameBytes(networkKey, held.current.bytes)) return held
-  if (generation > held.generation + rotationLimits.generationsAheadMax)
+  if (generation < currentSecrets.generation || sameBytes(networkKey, currentSecrets.current.bytes))
+    return currentSecrets
+  if (generation > currentSecrets.generation + rotationLimits.generationsAheadMax)
     throw refused("the new key was refused: it is too many generations ahead of this hub's key")
 
   const untilMs = Math.round(nowMs) + times.rotationOverlapMs
-  const replaced = { secret: held.current.bytes, untilMs, members, bootstrap: true, ...(storage && { storage }) }
-  const previous = held.previous.filter((old) => old.untilMs > nowMs && !sameBytes(old.secret, networkKey))
+  const replaced = {
+    secret: currentSecrets.current.bytes,
+    untilMs,
+    members,
+    bootstrap: true,
+    ...(storage && { storage }),
+  }
+  const previous = currentSecrets.previous.filter((old) => old.untilMs > nowMs && !sameBytes(old.secret, networkKey))
 
   return {
     current: { kind: 'hub', bytes: networkKey },
@@ -95,15 +106,16 @@ export function serveHubRenewal(deps: HubRenewalDeps): Promise<() => Promise<voi
       new ByteReader((options) => channel.read(options)).frame(rotationLimits.hubKeyBytesMax, { signal })
     const request = await withDeadline(clock, times.askMs, 'receiving a new key', read)
 
-    const held = secrets()
-    if (!request || !held) return
+    const currentSecrets = secrets()
+    if (!request || !currentSecrets) return
 
-    const next = renewed(held, renewals.decode(request), { from: channel.peer, known, nowMs: clock.nowMs() })
-    if (next !== held) {
+    const next = renewed(currentSecrets, renewals.decode(request), { from: channel.peer, known, nowMs: clock.nowMs() })
+    if (next !== currentSecrets) {
       await adopt(next)
       log.info(`this hub has the new key of its cluster (generation ${next.generation}), from ${channel.peer}`)
     }
 
+    // Acknowledge the renewal.
     await channel.write([varintBytes(1)])
     await channel.close()
   })
@@ -140,7 +152,7 @@ export class HubRenewal extends WakeableWorker implements Disposable {
     const renewal = this.#renewal()
     if (!renewal) return { next: 'later', delayMs: times.rotationOverlapMs }
 
-    let missed = 0
+    let missedCount = 0
     for (const { peer, protocols } of network.connected()) {
       const isHub = protocols.includes(protocol) && !membership.proven(peer)
       if (!isHub || isForgotten(peer)) continue
@@ -153,12 +165,12 @@ export class HubRenewal extends WakeableWorker implements Disposable {
         this.#acknowledged.set(peer, renewal.networkKey)
       } catch (error) {
         signal.throwIfAborted()
-        missed++
+        missedCount++
         log.debug(`the hub ${peer} did not take the new key: ${sentenceOf(error)}`)
       }
     }
 
-    return { next: 'later', delayMs: missed > 0 ? rotationLimits.offerMs : times.rotationOverlapMs }
+    return { next: 'later', delayMs: missedCount > 0 ? rotationLimits.offerMs : times.rotationOverlapMs }
   }
 
   [Symbol.dispose](): void {

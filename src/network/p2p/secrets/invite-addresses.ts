@@ -23,7 +23,7 @@ export function furtherAddresses(own: readonly string[], others: readonly PeerIn
   candidates.sort(compareCandidates)
 
   const addresses = [...own.filter(isRendezvous), ...candidates.map(({ address }) => address)]
-  return fitting(addresses)
+  return thoseThatFit(addresses)
 }
 
 interface Candidate {
@@ -68,7 +68,7 @@ function compareCandidates(a: Candidate, b: Candidate): number {
 }
 
 /** The leading addresses that fit in an invite. */
-function fitting(addresses: readonly string[]): string[] {
+function thoseThatFit(addresses: readonly string[]): string[] {
   const chosen: string[] = []
   let characters = 0
 

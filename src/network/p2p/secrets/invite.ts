@@ -78,10 +78,18 @@ const tickets = message(
   { refuse },
 )
 
-export function encodeTicket({ addresses: all, networkKey, zone, further, cluster, grants, ...rest }: Ticket): string {
-  const shown = addressesToShow(all)
+export function encodeTicket({
+  addresses: allAddresses,
+  networkKey,
+  zone,
+  further,
+  cluster,
+  grants,
+  ...rest
+}: Ticket): string {
+  const listedAddresses = addressesToShow(allAddresses)
   // Never leave the list empty: the addresses also identify the issuer.
-  const addresses = shown.length > 0 ? shown : all
+  const addresses = listedAddresses.length > 0 ? listedAddresses : allAddresses
   const isRelayed = addresses.some((address) => address.includes('/p2p-circuit'))
 
   const body = tickets.encode({
@@ -97,24 +105,24 @@ export function encodeTicket({ addresses: all, networkKey, zone, further, cluste
   return `potluck2-${textOfBody(body)}`
 }
 
-function addressesToShow(all: readonly string[]): string[] {
-  const addresses = all.filter((address) => !isRendezvous(address))
+function addressesToShow(allAddresses: readonly string[]): string[] {
+  const addresses = allAddresses.filter((address) => !isRendezvous(address))
   const reachable = addresses.filter((address) => !isLoopback(address))
-  const shown = reachable.length > 0 ? reachable : addresses
+  const listedAddresses = reachable.length > 0 ? reachable : addresses
 
-  return shown.slice(0, limits.inviteAddressesMax)
+  return listedAddresses.slice(0, limits.inviteAddressesMax)
 }
 
 /**
  * The text for `potluck join`. Loopback addresses, useless on another machine, are kept only if there are no others.
  */
 export function encodeInvite({ key, generation, addresses, zone, further = [] }: Invite): string {
-  const shown = addressesToShow(addresses)
-  const field = key.kind === 'hub' ? { networkKey: key.bytes } : { secret: key.bytes }
+  const listedAddresses = addressesToShow(addresses)
+  const keyField = key.kind === 'hub' ? { networkKey: key.bytes } : { secret: key.bytes }
 
   const body = dagCbor.encode({
-    addresses: shown,
-    ...field,
+    addresses: listedAddresses,
+    ...keyField,
     ...(generation > 0 && { generation }),
     ...(zone && { zone }),
     ...(further.length > 0 && { further }),
@@ -140,7 +148,7 @@ export function decodeInvite(message: string): Invite | Ticket {
 
   const text = withoutMarkup(message)
   const starts = [...text.matchAll(inviteStart)]
-  if (starts.length > rotationLimits.invitesInMessageMax) throw invalid(several)
+  if (starts.length > rotationLimits.invitesInMessageMax) throw invalid(severalInvites)
 
   const [first, ...others] = starts.map((start) => decodeAt(text, start))
   if (!first) {
@@ -148,7 +156,7 @@ export function decodeInvite(message: string): Invite | Ticket {
     throw invalid(`this is not an invite: an invite starts with 'potluck1-' or 'potluck2-'; ${inviteAdvice.print}`)
   }
 
-  if (others.some((other) => lineOf(other) !== lineOf(first))) throw invalid(several)
+  if (others.some((other) => lineOf(other) !== lineOf(first))) throw invalid(severalInvites)
   return first
 }
 
@@ -170,7 +178,7 @@ function decodeAt(text: string, start: RegExpExecArray): Invite | Ticket {
 const lineOf = (invite: Invite | Ticket): string => ('token' in invite ? encodeTicket(invite) : encodeInvite(invite))
 
 const tooLong = 'this text is too long to be an invite'
-const several = 'this text has several invites: paste only the one to use'
+const severalInvites = 'this text has several invites: paste only the one to use'
 
 function findBody(text: string): Uint8Array {
   const firstWord = /^[\w-]*/.exec(text)![0]

@@ -1,5 +1,7 @@
 // The keys that a running host accepts: one security protocol for each valid secret. Changing them does not affect open
-// connections. Whether a previous secret still admits a peer is checked once Noise has proven its PeerId.
+// connections. After the cluster secret is replaced, the previous one stays valid for a while, but only for listed
+// peers. That is checked once Noise has proven the peer's ID. A "hub" relays for a cluster, and a "storage machine"
+// holds only encrypted data. Both have only the network key.
 import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@libp2p/interface'
 import type { NoiseComponents } from '@libp2p/noise'
 import type { Clock } from '../../../base/clock.ts'
@@ -25,7 +27,7 @@ export class Keyring implements Admission {
   readonly #clock: Clock
   readonly #random: Random
   readonly #self: PeerId
-  readonly #valid: ValidSecrets
+  readonly #validSecrets: ValidSecrets
   readonly #proven = new Lru<PeerId, true>(limits.membersMax)
   #components: NoiseComponents | undefined
   #onlooker: HandshakeObserver | undefined
@@ -39,11 +41,11 @@ export class Keyring implements Admission {
     this.#clock = deps.clock
     this.#random = deps.random
     this.#self = options.self
-    this.#valid = new ValidSecrets(deps.clock, options)
+    this.#validSecrets = new ValidSecrets(deps.clock, options)
   }
 
   get secrets(): Secrets {
-    return this.#valid.secrets
+    return this.#validSecrets.secrets
   }
 
   /** A storage machine has no gossip key, and does not serve the DHT, whose records name plain content. */
@@ -53,19 +55,19 @@ export class Keyring implements Admission {
 
   /** The key IDs of the currently valid secrets. */
   keyIds(): string[] {
-    return this.#valid.list().map(({ keys }) => keys.keyId)
+    return this.#validSecrets.list().map(({ keys }) => keys.keyId)
   }
 
   /** Returns the current secret's encrypter for libp2p's setup. `apply` adds the others once the upgrader exists. */
   attach(components: NoiseComponents, onlooker?: HandshakeObserver): ConnectionEncrypter {
     this.#components = components
     this.#onlooker = onlooker
-    return this.#encrypter(this.#valid.current, components)
+    return this.#encrypter(this.#validSecrets.current, components)
   }
 
   /** Replaces the secrets that new connections may use. */
   change(secrets: Secrets): void {
-    this.#valid.change(secrets)
+    this.#validSecrets.change(secrets)
     this.apply()
   }
 
@@ -79,7 +81,7 @@ export class Keyring implements Admission {
     // The order matters: a dialer proposes the newest secret first.
     const encrypters = components.upgrader.getConnectionEncrypters()
     encrypters.clear()
-    for (const secret of this.#valid.list()) {
+    for (const secret of this.#validSecrets.list()) {
       const encrypter = this.#encrypter(secret, components)
       if (!encrypters.has(encrypter.protocol)) encrypters.set(encrypter.protocol, encrypter)
     }
@@ -91,11 +93,11 @@ export class Keyring implements Admission {
   }
 
   proof(to?: PeerId): Uint8Array | undefined {
-    return this.#valid.proof(to)
+    return this.#validSecrets.proof(to)
   }
 
   proves(peer: PeerId, proof: Uint8Array): boolean {
-    const proven = this.#valid.proves(peer, proof)
+    const proven = this.#validSecrets.proves(peer, proof)
     if (proven) this.#proven.set(peer, true)
     return proven
   }
@@ -110,12 +112,12 @@ export class Keyring implements Admission {
 
   /** The access tokens for a hub's index: one for each valid secret, the current one first. */
   hubTokens(): string[] {
-    return this.#valid.list().map(({ keys }) => hubToken(keys.networkKey))
+    return this.#validSecrets.list().map(({ keys }) => hubToken(keys.networkKey))
   }
 
   /** Seals a broadcast for the members. Throws NOT_A_MEMBER on a hub or a storage machine. */
   seal(topic: string, plain: Uint8Array): Uint8Array {
-    const { gossipKey } = this.#valid.current.keys
+    const { gossipKey } = this.#validSecrets.current.keys
     if (!gossipKey) throw new NetError('NOT_A_MEMBER', 'a hub or storage machine cannot send broadcasts')
 
     const nonce = this.#random.bytes(12)
@@ -127,7 +129,7 @@ export class Keyring implements Admission {
    * admits its author.
    */
   unseal(topic: string, from: PeerId, sealed: Uint8Array): Uint8Array | undefined {
-    for (const { keys, old } of this.#valid.list()) {
+    for (const { keys, old } of this.#validSecrets.list()) {
       const admitsAuthor = !old || old.members.has(from)
       if (!keys.gossipKey || !admitsAuthor) continue
 
@@ -140,7 +142,7 @@ export class Keyring implements Admission {
   #scheduleNextExpiry(): void {
     this.#cancelTimer()
 
-    const expiriesMs = this.#valid.list().flatMap(({ old }) => old?.untilMs ?? [])
+    const expiriesMs = this.#validSecrets.list().flatMap(({ old }) => old?.untilMs ?? [])
     if (expiriesMs.length === 0) return
 
     const delayMs = Math.min(...expiriesMs) - this.#clock.nowMs()
@@ -148,15 +150,15 @@ export class Keyring implements Admission {
   }
 
   #encrypter(secret: ValidSecret, components: NoiseComponents): ConnectionEncrypter {
-    const plain = leanNoise({
+    const noise = leanNoise({
       prologueBytes: secret.keys.networkKey,
       onlooker: this.#onlooker,
       offersAes: hasAesInstructions(),
     })(components)
 
-    const checked = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
+    const requireAdmitted = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
       const secured = await securing
-      if (this.#valid.connects(secret, remotePeerOf(secured))) return secured
+      if (this.#validSecrets.connects(secret, remotePeerOf(secured))) return secured
 
       const refusal = new NetError('OTHER_NETWORK', 'not admitted: the remote peer uses a secret that was replaced')
       stream.abort(refusal)
@@ -165,8 +167,8 @@ export class Keyring implements Admission {
 
     return {
       protocol: securityProtocol(secret.keys.keyId),
-      secureInbound: (stream, options) => checked(stream, plain.secureInbound(stream, options)),
-      secureOutbound: (stream, options) => checked(stream, plain.secureOutbound(stream, options)),
+      secureInbound: (stream, options) => requireAdmitted(stream, noise.secureInbound(stream, options)),
+      secureOutbound: (stream, options) => requireAdmitted(stream, noise.secureOutbound(stream, options)),
     }
   }
 }

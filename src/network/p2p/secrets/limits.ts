@@ -1,5 +1,6 @@
 // The limits and durations of invites and of rotations of the cluster secret, each with its reason. Those that other
-// components also use are in src/core.
+// components also use are in src/core. A "rotation" replaces the secret, and its "generation" is the number of
+// rotations so far.
 
 import { KiB } from '../../../base/quantities.ts'
 
@@ -9,17 +10,17 @@ export const rotationLimits = {
   /** How often to check whether a newly connected peer has proved membership. It may be waiting for the new secret. */
   arrivalMs: 500,
   /**
-   * How many generations of the secret an admin may skip to outrank the rotation of a former admin. Far below
-   * `rotationLimits.generationsAheadMax`.
+   * How many generations an admin may skip so that its rotation wins over one made by a former admin. It is far below
+   * `generationsAheadMax`, so that all members still accept the result.
    */
   generationsSkippedMax: 16,
-  /**
-   * The most additional addresses in an invite. With the next limit, it keeps the invite small enough for a QR code.
-   */
+  /** The most additional addresses in an invite. This and the next limit keep an invite small enough for a QR code. */
   inviteFurtherMax: 4,
+  /** The most characters of all additional addresses together. */
   inviteFurtherCharactersMax: 800,
   /** Maximum length of an encoded invite. */
   inviteCharactersMax: 4_096,
+  /** The most invites or tickets that are decoded in one pasted message. */
   invitesInMessageMax: 8,
   /**
    * How far ahead a new secret's generation may be. It allows for missed rotations, but keeps a peer from exhausting

@@ -1,6 +1,7 @@
 // Decides which peers may create, receive and adopt a rotation, the signed replacement of the cluster secret. Pure.
-// Without roles, the rotation's own list of members decides. With roles the ledger does, so that a machine admitted
-// during a rotation is not left out.
+// Without roles, the rotation's own list of members decides. With roles the ledger (the signed history of roles) does,
+// so that a machine admitted during a rotation is not left out. A "storage" machine never gets the secret, only the
+// network key derived from it. A "ticket" is an invite to a cluster with roles.
 import type { PeerId } from '../../../core/peer.ts'
 import { may, type Rights } from '../../../core/rights.ts'
 import type { Rotation } from './secrets.ts'
@@ -25,6 +26,7 @@ export function formFor(roles: Roles, rotation: Rotation, peer: PeerId): 'secret
 export function refusalOf(roles: Roles, rotation: Rotation, self: PeerId): string | undefined {
   if (!may(roles, rotation.by, 'replaceSecret')) return `${rotation.by}, who made this secret, is not an admin`
 
+  // Only the form for storage machines has a `secretHash`.
   const form = rotation.secretHash ? 'storage' : 'secret'
   return formFor(roles, rotation, self) === form ? undefined : 'this secret is not meant for this peer'
 }
@@ -39,7 +41,10 @@ export function needsReplacing(roles: Roles, rotation: Rotation | undefined, isA
   if (isAwaited && !may(roles, rotation.by, 'replaceSecret')) return true
 
   const isDemoted = (peer: PeerId): boolean => roles.roleOf(peer) === 'storage'
-  const isPromoted = (peer: PeerId): boolean => (roles.roleOf(peer) ?? 'storage') !== 'storage'
+  const isPromoted = (peer: PeerId): boolean => {
+    const role = roles.roleOf(peer)
+    return role !== undefined && role !== 'storage'
+  }
   return rotation.members.some(isDemoted) || rotation.roles.storage.some(isPromoted)
 }
 
@@ -57,6 +62,7 @@ export function leftUndone(lost: Rotation, winner: Rotation): RotateRequest | un
   const recipients = [...winner.members, ...(winner.roles?.storage ?? [])]
   const wereConcurrent = lost.generation === winner.generation
   const exclude = wereConcurrent ? lost.excluded.filter((peer) => recipients.includes(peer)) : []
+  // Tickets issued before the generation `ticketsSince` are void, so a higher value invalidates more.
   const keepsTickets = (lost.roles?.ticketsSince ?? 0) <= (winner.roles?.ticketsSince ?? 0)
 
   if (exclude.length === 0 && keepsTickets) return undefined

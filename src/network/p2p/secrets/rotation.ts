@@ -2,9 +2,9 @@
 // offers it to the others. Every member passes it on, so a member that was offline can get it from any other. A secret
 // is sent only to its recipients, over an encrypted connection that authenticates their PeerId.
 //
-// Of two concurrent rotations one wins everywhere (`outranks`). If the loser excluded a peer that the winner did not,
-// the loser's author rotates again. With roles, only admins rotate, and rotation-rights.ts decides which peers get the
-// secret and which get only the network key.
+// Of two concurrent rotations, the one with the higher "rank" wins everywhere (`outranks`). If the loser excluded a
+// peer that the winner did not, the loser's author rotates again. With roles, which the "ledger" records, only admins
+// rotate, and rotation-rights.ts decides which peers get the secret and which get only the network key.
 
 import * as dagCbor from '@ipld/dag-cbor'
 import * as memberAdvice from '../../../advice/members.ts'
@@ -100,12 +100,12 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   /** Members that are known to have the current secret. */
   readonly #upToDate = new Set<PeerId>()
   /** Set if our rotation lost to a concurrent one that lacks its exclusions or its invalidation of tickets. */
-  #toRepeat: RotateRequest | undefined
+  #rotationToRepeat: RotateRequest | undefined
   /**
    * For each former admin, the generation of its rotation that we refused. Our next rotation must have a higher
    * generation, or machines that adopted the refused one would ignore ours.
    */
-  readonly #refused = new Map<PeerId, number>()
+  readonly #refusedGenerations = new Map<PeerId, number>()
   /** Since when the secret has not matched the roles. */
   #mismatchSinceMs: number | undefined
   readonly #turns = new Turns()
@@ -141,7 +141,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
    * NOT_A_MEMBER on a hub or in the open network, ROTATION_REFUSED if this peer excludes itself, and ROLE_REFUSED.
    */
   async rotate(request: RotateRequest, options: Abortable = {}): Promise<Rotated> {
-    const rotation = await this.#inTurn(() => this.#begin(request))
+    const rotation = await this.#inTurn(() => this.#createRotation(request))
 
     const others = this.#receivers(rotation).filter((peer) => peer !== this.#deps.network.self)
     const reached = await this.#offerAll(others, options)
@@ -152,9 +152,9 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   }
 
   status(): string {
-    const waiting = this.#waiting().length
-    if (waiting === 0) return 'the current secret does not need to be passed on'
-    return `${counted(waiting, 'member has', 'members have')} not confirmed the new secret yet`
+    const lackingCount = this.#membersLackingSecret().length
+    if (lackingCount === 0) return 'the current secret does not need to be passed on'
+    return `${counted(lackingCount, 'member has', 'members have')} not confirmed the new secret yet`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -163,15 +163,16 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     const request = this.#takeDueRequest()
     if (request && may(this.#ledger, network.self, 'replaceSecret')) await this.rotate(request, { signal })
 
-    const waiting = this.#waiting()
-    const proven = waiting.filter((peer) => membership.proven(peer))
+    const lacking = this.#membersLackingSecret()
+    const proven = lacking.filter((peer) => membership.proven(peer))
     await this.#offerAll(proven, { signal })
 
-    const isArriving = ({ peer }: { peer: PeerId }): boolean => waiting.includes(peer) && !proven.includes(peer)
+    // Check again soon if a member is connected but has not proven its membership yet.
+    const isArriving = ({ peer }: { peer: PeerId }): boolean => lacking.includes(peer) && !proven.includes(peer)
     if (this.#ledger.hasRoles && network.connected().some(isArriving))
       return { next: 'later', delayMs: rotationLimits.arrivalMs }
 
-    const isBusy = waiting.length > 0 || this.#mismatchSinceMs !== undefined
+    const isBusy = lacking.length > 0 || this.#mismatchSinceMs !== undefined
     return { next: 'later', delayMs: isBusy ? rotationLimits.offerMs : times.rotationOverlapMs }
   }
 
@@ -186,8 +187,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
 
   /** The rotation that this peer has to make without being asked, if any. */
   #takeDueRequest(): RotateRequest | undefined {
-    const repeated = this.#toRepeat
-    this.#toRepeat = undefined
+    const repeated = this.#rotationToRepeat
+    this.#rotationToRepeat = undefined
     if (repeated) return repeated
 
     return this.#isRepairDue() ? { exclude: [], keepsTickets: true } : undefined
@@ -214,21 +215,21 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
 
   /** Whether this peer may replace the secret, and either the roles or a refused rotation call for that. */
   #isMismatch(): boolean {
-    const held = this.#held()
-    if (held?.current.kind !== 'member') return false
+    const ownSecrets = this.#currentSecrets()
+    if (ownSecrets?.current.kind !== 'member') return false
     if (!may(this.#ledger, this.#deps.membership.self, 'replaceSecret')) return false
 
-    if (needsReplacing(this.#ledger, rotationOf(held), this.#waiting().length > 0)) return true
-    return this.#refused.values().some((generation) => generation >= held.generation)
+    if (needsReplacing(this.#ledger, rotationOf(ownSecrets), this.#membersLackingSecret().length > 0)) return true
+    return this.#refusedGenerations.values().some((generation) => generation >= ownSecrets.generation)
   }
 
-  async #begin({ exclude, keepsTickets }: RotateRequest): Promise<Rotation> {
+  async #createRotation({ exclude, keepsTickets }: RotateRequest): Promise<Rotation> {
     const { membership, random, clock, signer } = this.#deps
-    const held = this.#held()
+    const ownSecrets = this.#currentSecrets()
     const ledger = this.#ledger
 
     requireRight(ledger, membership.self, 'replaceSecret')
-    if (held?.current.kind !== 'member')
+    if (ownSecrets?.current.kind !== 'member')
       throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
     if (exclude.includes(membership.self)) throw refused(`a peer cannot exclude itself; ${memberAdvice.leave}`)
 
@@ -237,8 +238,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     const recipients = candidates.filter((peer) => !exclude.includes(peer))
     const isStorage = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
 
-    const generation = Math.max(held.generation, ...this.#refused.values()) + 1
-    const keptTicketsSince = keepsTickets ? rotationOf(held)?.roles?.ticketsSince : undefined
+    const generation = Math.max(ownSecrets.generation, ...this.#refusedGenerations.values()) + 1
+    const keptTicketsSince = keepsTickets ? rotationOf(ownSecrets)?.roles?.ticketsSince : undefined
     const ticketsSince = keptTicketsSince ?? generation
 
     const rotation: Rotation = {
@@ -251,22 +252,23 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       startedMs: Math.round(clock.nowMs()),
     }
 
-    await this.#adopt(held, rotation, signRotation(signer, rotation))
+    await this.#adopt(ownSecrets, rotation, signRotation(signer, rotation))
     return rotation
   }
 
-  async #adopt(held: Secrets, rotation: Rotation, signed: Uint8Array): Promise<void> {
+  async #adopt(ownSecrets: Secrets, rotation: Rotation, signed: Uint8Array): Promise<void> {
     const receivers = this.#receivers(rotation)
     const nowMs = Math.round(this.#deps.clock.nowMs())
-    const next = rotated(held, rotation, signed, nowMs, receivers)
+    const next = rotated(ownSecrets, rotation, signed, nowMs, receivers)
     const only = rotation.excluded.length > 0 ? receivers : undefined
     await this.#deps.adopt(next, { only })
 
     this.#upToDate.clear()
     this.#mismatchSinceMs = undefined
 
-    const lost = rotationOf(held)
-    if (lost?.by === this.#deps.network.self) this.#toRepeat = leftUndone(lost, rotation) ?? this.#toRepeat
+    const replacedRotation = rotationOf(ownSecrets)
+    if (replacedRotation?.by === this.#deps.network.self)
+      this.#rotationToRepeat = leftUndone(replacedRotation, rotation) ?? this.#rotationToRepeat
 
     this.#deps.log.info(`the cluster has a new secret (generation ${rotation.generation}), made by ${rotation.by}`)
     this.wake()
@@ -276,25 +278,25 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     if (!this.#deps.membership.proven(from))
       throw new NetError('NOT_A_MEMBER', 'only members receive the cluster secret', { retryable: true })
 
-    const { have: theirs, take } = offers.decode(request)
+    const { have: theirRank, take } = offers.decode(request)
     if (take) {
-      await this.#consider(take)
+      await this.#adoptIfNewer(take)
       return encodeOffer({})
     }
 
-    if (!theirs) throw refused('received an invalid update of the cluster secret')
-    return this.#answerRank(theirs, from)
+    if (!theirRank) throw refused('received an invalid update of the cluster secret')
+    return this.#answerRank(theirRank, from)
   }
 
   /** Asks for the peer's rotation if it outranks ours, or gives it ours if that outranks the peer's. */
-  #answerRank(theirs: Rank, from: PeerId): Uint8Array {
-    const held = this.#held()
-    if (!held) return encodeOffer({})
+  #answerRank(theirRank: Rank, from: PeerId): Uint8Array {
+    const ownSecrets = this.#currentSecrets()
+    if (!ownSecrets) return encodeOffer({})
 
-    const own = ownRank(held)
-    if (outranks(theirs, own)) return encodeOffer({ want: true })
+    const ourRank = ownRank(ownSecrets)
+    if (outranks(theirRank, ourRank)) return encodeOffer({ want: true })
 
-    if (outranks(own, theirs)) {
+    if (outranks(ourRank, theirRank)) {
       const signed = this.#rotationFor(from)
       return signed ? encodeOffer({ take: signed }) : encodeOffer({})
     }
@@ -304,26 +306,26 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   }
 
   /** Adopts a rotation if it is newer, valid, and meant for this peer. Throws ROTATION_REFUSED. */
-  #consider(signed: Uint8Array): Promise<void> {
+  #adoptIfNewer(signed: Uint8Array): Promise<void> {
     return this.#inTurn(async () => {
       const { membership, signer, network } = this.#deps
 
       const rotation = openRotation(signer, signed)
-      const held = this.#held()
-      if (!held || held.current.kind === 'hub')
+      const ownSecrets = this.#currentSecrets()
+      if (!ownSecrets || ownSecrets.current.kind === 'hub')
         throw refused('this peer is not a member, so it does not accept cluster secrets')
-      if (!outranks(rankOf(rotation), ownRank(held))) return
+      if (!outranks(rankOf(rotation), ownRank(ownSecrets))) return
 
-      if (rotation.generation > held.generation + rotationLimits.generationsAheadMax)
+      if (rotation.generation > ownSecrets.generation + rotationLimits.generationsAheadMax)
         throw refused("the new cluster secret was refused: it is too many generations ahead of this peer's")
       if (!this.#ledger.hasRoles && !membership.member(rotation.by))
         throw refused(`${rotation.by}, who made this secret, is not a known member`)
 
-      this.#noteFormerAdmin(rotation, held)
+      this.#noteFormerAdmin(rotation, ownSecrets)
       const refusal = refusalOf(this.#ledger, rotation, network.self)
       if (refusal) throw refused(refusal)
 
-      await this.#adopt(held, rotation, signed)
+      await this.#adopt(ownSecrets, rotation, signed)
     })
   }
 
@@ -331,12 +333,12 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
    * If a former admin made this rotation, records its generation so that our next rotation outranks it. This happens
    * only once per author, who could otherwise force endless rotations, and only within `generationsSkippedMax`.
    */
-  #noteFormerAdmin({ by, generation }: Rotation, held: Secrets): void {
+  #noteFormerAdmin({ by, generation }: Rotation, ownSecrets: Secrets): void {
     const isFormer = this.#ledger.roleOf(by) !== 'admin' && this.#ledger.wasAdmin(by, 0)
-    const isTooFarAhead = generation > held.generation + rotationLimits.generationsSkippedMax
-    if (!isFormer || this.#refused.has(by) || isTooFarAhead) return
+    const isTooFarAhead = generation > ownSecrets.generation + rotationLimits.generationsSkippedMax
+    if (!isFormer || this.#refusedGenerations.has(by) || isTooFarAhead) return
 
-    this.#refused.set(by, generation)
+    this.#refusedGenerations.set(by, generation)
     this.wake()
   }
 
@@ -361,13 +363,13 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       // the secret on.
       if (this.#ledger.hasRoles) await this.#ledger.syncWith(peer, options)
 
-      const held = this.#held()
+      const ownSecrets = this.#currentSecrets()
       const signed = this.#rotationFor(peer)
-      if (!held || !signed) return false
+      if (!ownSecrets || !signed) return false
 
-      const answer = await calls.call(peer, encodeOffer({ have: ownRank(held) }), options)
+      const answer = await calls.call(peer, encodeOffer({ have: ownRank(ownSecrets) }), options)
       const { want, take } = offers.decode(answer)
-      if (take) await this.#consider(take)
+      if (take) await this.#adoptIfNewer(take)
       else if (want) await calls.call(peer, encodeOffer({ take: signed }), options)
 
       this.#upToDate.add(peer)
@@ -379,15 +381,15 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   }
 
   /** Members that should have the current secret and may still lack it. */
-  #waiting(): PeerId[] {
-    const held = this.#held()
+  #membersLackingSecret(): PeerId[] {
+    const ownSecrets = this.#currentSecrets()
     const nowMs = this.#deps.clock.nowMs()
-    if (!held?.rotation) return []
+    if (!ownSecrets?.rotation) return []
 
-    const isPreviousValid = held.previous.some(({ untilMs }) => untilMs > nowMs)
+    const isPreviousValid = ownSecrets.previous.some(({ untilMs }) => untilMs > nowMs)
     if (!isPreviousValid) return []
 
-    const rotation = rotationOf(held)
+    const rotation = rotationOf(ownSecrets)
     if (!rotation) return []
 
     // A storage machine has only the storage form of the rotation, which is of no use to other roles.
@@ -411,7 +413,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
 
   /** The current rotation, signed, in the form that the peer may have. Undefined if this peer has none to give it. */
   #rotationFor(peer: PeerId): Uint8Array | undefined {
-    const signed = this.#held()?.rotation
+    const signed = this.#currentSecrets()?.rotation
     if (!signed) return undefined
 
     const rotation = decodeRotation(signed)
@@ -425,7 +427,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     return hasSecret ? signed : undefined
   }
 
-  #held(): Secrets | undefined {
+  #currentSecrets(): Secrets | undefined {
     return this.#deps.secrets()
   }
 
@@ -438,9 +440,9 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   }
 }
 
-function ownRank(held: Secrets): Rank {
-  const { excluded = [], secretHash } = rotationOf(held) ?? {}
-  return rankOf({ generation: held.generation, secret: held.current.bytes, excluded, secretHash })
+function ownRank(ownSecrets: Secrets): Rank {
+  const { excluded = [], secretHash } = rotationOf(ownSecrets) ?? {}
+  return rankOf({ generation: ownSecrets.generation, secret: ownSecrets.current.bytes, excluded, secretHash })
 }
 
 function refused(sentence: string): NetError {

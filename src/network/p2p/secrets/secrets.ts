@@ -72,7 +72,9 @@ export interface Rotation {
   secret: Uint8Array
   /** The recipients of the secret, including the author. */
   members: readonly PeerId[]
-  /** Members that lose access. If there are any, the old secret expires after only `rotationLimits.exclusionOverlapMs`. */
+  /**
+   * Members that lose access. If there are any, the old secret expires after only `rotationLimits.exclusionOverlapMs`.
+   */
   excluded: readonly PeerId[]
   /** The author's wall-clock time. */
   startedMs: number
@@ -137,7 +139,8 @@ export function rotated(
   const untilMs = startedMs + overlapMs
 
   const members = new Set(receivers)
-  const narrowed = secrets.previous.map((previous) => ({
+  // Older secrets no longer admit peers that this rotation leaves out. After an exclusion, they also expire early.
+  const olderSecrets = secrets.previous.map((previous) => ({
     ...previous,
     members: previous.members.filter((peer) => members.has(peer)),
     untilMs: excludes ? Math.min(previous.untilMs, untilMs) : previous.untilMs,
@@ -145,17 +148,18 @@ export function rotated(
   }))
   const replaced = { secret: secrets.current.bytes, untilMs, members: receivers, bootstrap: !excludes }
 
-  const previous = [replaced, ...narrowed]
+  const previous = [replaced, ...olderSecrets]
     .filter((secret) => secret.untilMs > nowMs)
     .slice(0, limits.secretsKeptMax)
-    .map((secret) => converted(secret, secrets.current.kind, current.kind))
+    .map((secret) => convertedToKind(secret, secrets.current.kind, current.kind))
 
   return { current, generation: rotation.generation, rotation: signed, previous }
 }
 
 /** A previous secret after the kind of the current key has changed. A storage machine keeps only network keys. */
-function converted(previous: PreviousSecret, from: ClusterKey['kind'], to: ClusterKey['kind']): PreviousSecret {
+function convertedToKind(previous: PreviousSecret, from: ClusterKey['kind'], to: ClusterKey['kind']): PreviousSecret {
   if (from === to) return previous
+  // A former storage machine has only network keys as its previous secrets, so mark them as such.
   if (to === 'member') return { ...previous, kind: 'storage' }
 
   const { kind = from, ...rest } = previous
@@ -190,19 +194,19 @@ export const peers = (what: string) => list(what, peerId, limits.membersMax)
 
 /** Omits a map's undefined fields, so that it is encoded exactly as in potluck versions that lack those fields. */
 export function withoutNulls<T extends object>(shape: Shape<T>): Shape<Optional<T>> {
-  const defined = (map: unknown) =>
+  const withoutUndefinedFields = (map: unknown) =>
     Object.fromEntries(Object.entries(map as object).filter(([, value]) => value !== null && value !== undefined))
 
   return {
-    pack: (value) => defined(shape.pack(value as T)),
-    read: (packed, refuse) => defined(shape.read(packed, refuse)) as Optional<T>,
+    pack: (value) => withoutUndefinedFields(shape.pack(value as T)),
+    read: (packed, refuse) => withoutUndefinedFields(shape.read(packed, refuse)) as Optional<T>,
   }
 }
 
 type Optional<T> = Partial<T> & { [K in keyof T as undefined extends T[K] ? never : K]: T[K] }
 
 const tag = new TextEncoder().encode('potluck cluster key 1\n')
-const stored = message(
+const storedSecrets = message(
   map('form', {
     kind: word('kind', ['member', 'hub', 'storage']),
     bytes: secretShape,
@@ -232,7 +236,7 @@ export function encodeSecrets(secrets: Secrets): Uint8Array {
   const isBareSecret = current.kind === 'member' && generation === 0 && previous.length === 0
   if (isBareSecret) return current.bytes
 
-  const body = stored.encode({ ...current, generation, rotation: rotation ?? null, previous })
+  const body = storedSecrets.encode({ ...current, generation, rotation: rotation ?? null, previous })
   return new Uint8Array(Buffer.concat([tag, body]))
 }
 
@@ -241,7 +245,7 @@ export function decodeSecrets(encoded: Uint8Array): Secrets {
   if (encoded.byteLength === secretBytes) return secretsOf({ kind: 'member', bytes: encoded })
   if (!sameBytes(encoded.subarray(0, tag.byteLength), tag)) throw damaged()
 
-  const { kind, bytes, generation, rotation, previous } = stored.decode(encoded.subarray(tag.byteLength))
+  const { kind, bytes, generation, rotation, previous } = storedSecrets.decode(encoded.subarray(tag.byteLength))
   return { current: { kind, bytes }, generation, rotation: rotation ?? undefined, previous }
 }
 

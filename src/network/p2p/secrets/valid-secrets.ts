@@ -1,6 +1,6 @@
-// The currently valid secrets, and membership proofs made with them. A previous secret admits only the peers listed
-// with it; with `bootstrap` set, bootstrap peers may connect too. A proof has one HMAC for each secret, so that members
-// that missed a rotation can check it.
+// The currently valid cluster secrets, and membership proofs made with them. After the secret is replaced, the previous
+// one stays valid for a while, but admits only the peers listed with it. With `bootstrap` set, bootstrap peers may
+// connect too. A proof has one HMAC for each secret, so that members that missed a replacement can check it.
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { limits } from '../../../core/limits.ts'
@@ -21,9 +21,9 @@ export class ValidSecrets implements Admission {
   readonly #self: PeerId
   readonly #bootstrap: ReadonlySet<PeerId>
   #secrets: Secrets
-  #all: ValidSecret[]
+  #allSecrets: ValidSecret[]
   /** By peer, the key id of the secret that opened the last connection: the newest that both have. */
-  readonly #metWith = new Lru<PeerId, string>(networkLimits.connectionsMax)
+  readonly #sharedKeyIds = new Lru<PeerId, string>(networkLimits.connectionsMax)
 
   /** `bootstrap`: peers whose addresses the user has set. Throws SECRET_INVALID. */
   constructor(clock: Clock, options: { self: PeerId; secrets: Secrets; bootstrap: readonly PeerId[] }) {
@@ -31,7 +31,7 @@ export class ValidSecrets implements Admission {
     this.#self = options.self
     this.#bootstrap = new Set(options.bootstrap)
     this.#secrets = options.secrets
-    this.#all = allOf(options.secrets)
+    this.#allSecrets = allOf(options.secrets)
   }
 
   get secrets(): Secrets {
@@ -39,18 +39,18 @@ export class ValidSecrets implements Admission {
   }
 
   get current(): ValidSecret {
-    return this.#all[0]!
+    return this.#allSecrets[0]!
   }
 
   change(secrets: Secrets): void {
     this.#secrets = secrets
-    this.#all = allOf(secrets)
+    this.#allSecrets = allOf(secrets)
   }
 
   /** The secrets that have not expired, newest first. */
   list(): ValidSecret[] {
     const nowMs = this.#clock.nowMs()
-    return this.#all.filter(({ old }) => old === undefined || old.untilMs > nowMs)
+    return this.#allSecrets.filter(({ old }) => old === undefined || old.untilMs > nowMs)
   }
 
   /** Whether the peer may connect with this secret now. If so, records it as the newest secret that both have. */
@@ -60,7 +60,7 @@ export class ValidSecrets implements Admission {
       if (!isListed || this.#clock.nowMs() >= old.untilMs) return false
     }
 
-    this.#metWith.set(peer, keys.keyId)
+    this.#sharedKeyIds.set(peer, keys.keyId)
     return true
   }
 
@@ -72,7 +72,7 @@ export class ValidSecrets implements Admission {
     // A storage machine has no member key. Other peers admit it by the ledger and ignore its proof.
     if (this.#secrets.current.kind === 'storage') return new Uint8Array(limits.proofBytes)
 
-    const commonKeyId = to && this.#metWith.get(to)
+    const commonKeyId = to && this.#sharedKeyIds.get(to)
     const rank = ({ keys }: ValidSecret): number => (keys.keyId === commonKeyId ? 0 : 1)
     const ordered = this.list().toSorted((a, b) => rank(a) - rank(b))
 
@@ -103,6 +103,7 @@ export class ValidSecrets implements Admission {
   }
 }
 
+/** Stands in for a missing member key, so that the check takes as long. A match with it never counts. */
 const nobodysKey = new Uint8Array(32)
 
 function allOf({ current, previous }: Secrets): ValidSecret[] {

@@ -1,4 +1,5 @@
-// Multiaddrs of WebSocket endpoints: `/dns4/hub.example/tcp/443/tls/ws`, or with `/wss`, `/tls/sni/NAME/ws` or plain `/ws`.
+// Multiaddrs of WebSocket endpoints, such as `/dns4/hub.example/tcp/443/tls/ws`. The ending may also be `/wss`,
+// `/tls/sni/NAME/ws` or plain `/ws`.
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 export interface WebSocketEndpoint {
@@ -11,6 +12,7 @@ export interface WebSocketEndpoint {
   serverName: string | undefined
 }
 
+/** Captures the IP version, the host, the port, the scheme and the SNI name. A `/p2p/…` tail is allowed. */
 const pattern = /^\/(?:ip|dns)([46]?)\/([^/]+)\/tcp\/(\d+)\/(ws|wss|tls(?:\/sni\/([^/]+))?\/ws)(?:\/p2p\/[^/]+)?$/
 
 /** Parses a WebSocket multiaddr. Undefined for any other address, including one through a relay. */

@@ -95,8 +95,8 @@ export async function dialWebSocket(
   const urlHost = host.includes(':') ? `[${host}]` : host
   const url = `${scheme}://${urlHost}:${port}`
 
-  const named = serverName ? { servername: serverName, headers: { host: serverName } } : {}
-  const socket = new WebSocket(url, { ...socketOptions, family, ...named, ...(lookup && { lookup }) })
+  const serverNameOptions = serverName ? { servername: serverName, headers: { host: serverName } } : {}
+  const socket = new WebSocket(url, { ...socketOptions, family, ...serverNameOptions, ...(lookup && { lookup }) })
 
   const opened = Promise.withResolvers<WebSocketConnection>()
   socket.once('open', () => opened.resolve(new WebSocketConnection(socket, address, 'outbound')))

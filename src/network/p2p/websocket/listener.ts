@@ -41,7 +41,7 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
    * For each socket that has not upgraded to WebSocket yet, a function that cancels its timeout and frees its handshake
    * slot. Keyed by address, because TLS replaces the socket object.
    */
-  readonly #waiting = new Map<string, () => void>()
+  readonly #awaitingUpgrade = new Map<string, () => void>()
   #bound: { server: Server; address: Multiaddr; port: number } | undefined
 
   constructor(deps: ListenerDeps, upgrader: Upgrader) {
@@ -73,6 +73,7 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
     if (!this.#bound) return []
 
     const { address, port } = this.#bound
+    // Keep only what lies between the TCP port and the peer ID, such as `/tls/ws`.
     const scheme = address.toString().replace(/^.*\/tcp\/\d+|\/p2p\/.*$/g, '')
     return getThinWaistAddresses(address, port).map((tcpAddress) => tcpAddress.encapsulate(scheme))
   }
@@ -121,7 +122,7 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
   }
 
   #onUpgraded(webSocket: WebSocket, request: IncomingMessage): void {
-    const stopWaiting = this.#waiting.get(keyOf(request.socket))
+    const stopWaiting = this.#awaitingUpgrade.get(keyOf(request.socket))
     stopWaiting?.()
 
     const client = this.#deps.proxies.clientOf(request)
@@ -140,12 +141,12 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
     const leave = handshakes.enter({ remoteAddr, abort })
     const cancel = clock.timer(networkTimes.handshakeMs, abort)
     const stopWaiting = (): void => {
-      this.#waiting.delete(key)
+      this.#awaitingUpgrade.delete(key)
       leave()
       cancel()
     }
 
-    this.#waiting.set(key, stopWaiting)
+    this.#awaitingUpgrade.set(key, stopWaiting)
     this.#sockets.add(socket)
     socket.once('close', stopWaiting).once('close', () => this.#sockets.delete(socket))
   }
