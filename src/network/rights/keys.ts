@@ -1,6 +1,9 @@
 // Tracks the keys of private folders that this machine has, and chooses the key for new writes. Keys are distributed in
 // the ledger, sealed for each reader. A key is used for new writes only while every machine that has ever had it is
 // still a reader, so a revocation needs no agreement on a new key: the next writer creates one.
+//
+// The "ledger" is the signed history of roles, readers and keys, and consists of "statements". An "envelope" holds keys
+// that are encrypted ("sealed") for one recipient. A recovery "kit" is a printed key that receives folder keys too.
 
 import type { Clock } from '../../base/clock.ts'
 import { chunksOf } from '../../base/parallel.ts'
@@ -58,8 +61,8 @@ export class KeyRing {
       const recipients = content.envelopes.map(({ to }) => to)
       this.#noteHolders(content.folder, content.ids, [author, ...recipients])
 
-      const own = content.envelopes.find(({ to }) => to === this.#self)
-      if (own) this.take(content.folder, own.sealed)
+      const ownEnvelope = content.envelopes.find(({ to }) => to === this.#self)
+      if (ownEnvelope) this.take(content.folder, ownEnvelope.sealed)
     }
   }
 
@@ -117,8 +120,8 @@ export class KeyRing {
 
   /** Whether the folder could have this name. Without the folder's key, only the lengths can be compared. */
   mayHaveName(folder: string, name: string): boolean {
-    const known = this.nameOf(folder)
-    if (known) return known === name
+    const knownName = this.nameOf(folder)
+    if (knownName) return knownName === name
 
     return this.#sealedNames.get(folder)?.byteLength === sealingBytes + Buffer.byteLength(name)
   }
@@ -162,8 +165,8 @@ export class KeyRing {
     this.#holders.set(folder, holders)
 
     for (const keyId of keyIds) {
-      const known = holders.get(keyId) ?? []
-      holders.set(keyId, new Set([...known, ...peers]))
+      const earlierHolders = holders.get(keyId) ?? []
+      holders.set(keyId, new Set([...earlierHolders, ...peers]))
     }
   }
 }
@@ -213,6 +216,8 @@ function admittedSince(statements: readonly Statement[], folder: string, keyId: 
   )
   const knownToCreator = ancestorsOf(creation, statements)
 
+  // `granted` were ever given access to the folder. `raisedSince` gained access or a role that the creator did not know
+  // of.
   const granted = new Set<PeerId>()
   const raisedSince = new Set<PeerId>()
   for (const { id, content } of statements) {
@@ -254,7 +259,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   readonly #turns = new Turns()
   readonly #stop: () => void
   /** Caches `admittedSince` by folder and key ID until the ledger changes. */
-  readonly #admitted = new Map<string, Set<PeerId>>()
+  readonly #admittedSinceCache = new Map<string, Set<PeerId>>()
   /** Monotonic time of the last change of the ledger. */
   #changedMs: number
   #wake = (): void => {}
@@ -267,7 +272,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
     this.read(deps.ledger.all())
     this.#stop = deps.ledger.onChange(() => {
       this.read(deps.ledger.all())
-      this.#admitted.clear()
+      this.#admittedSinceCache.clear()
       this.#changedMs = deps.clock.monotonicMs()
       this.#wake()
     })
@@ -282,7 +287,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   }
 
   status(): string {
-    return `reads ${counted(this.#readable().length, 'private folder')}`
+    return `reads ${counted(this.#readableFolders().length, 'private folder')}`
   }
 
   /**
@@ -293,9 +298,9 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
     const { ledger, self, clock } = this.#deps
     let delayMs: number = ledgerTimes.idleMs
 
-    for (const folder of this.#readable()) {
-      const place = 1 + readersIn(ledger.state, folder).indexOf(self)
-      const dueMs = this.#changedMs + place * ledgerTimes.handOutMs
+    for (const folder of this.#readableFolders()) {
+      const turnNumber = 1 + readersIn(ledger.state, folder).indexOf(self)
+      const dueMs = this.#changedMs + turnNumber * ledgerTimes.handOutMs
       const waitMs = dueMs - clock.monotonicMs()
 
       if (waitMs > 0) delayMs = Math.min(delayMs, waitMs)
@@ -311,8 +316,8 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
 
     return this.#turns.run(async () => {
       const key = new FolderKey(random.bytes(folderKeyBytes))
-      const shared = await ledger.record(() => ({ kind: 'share', name: key.seal(Buffer.from(name)) }), quietly)
-      const folder = folderIdOf(shared!)
+      const shareStatement = await ledger.record(() => ({ kind: 'share', name: key.seal(Buffer.from(name)) }), quietly)
+      const folder = folderIdOf(shareStatement!)
 
       await this.#send(folder, [key], recipientsIn(ledger.state, folder))
       return folder
@@ -324,7 +329,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
     const { ledger, random } = this.#deps
 
     const renew = async (): Promise<void> => {
-      if (this.#usable(folder)) return
+      if (this.#usableKey(folder)) return
 
       const key = new FolderKey(random.bytes(folderKeyBytes))
       await this.#send(folder, [key], recipientsIn(ledger.state, folder))
@@ -332,7 +337,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
 
     // Check again after creating a key: a revocation that arrives while the key is being stored can make it unusable.
     for (;;) {
-      const key = this.#usable(folder)
+      const key = this.#usableKey(folder)
       if (key) return key
       await this.#turns.run(renew)
     }
@@ -357,7 +362,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   }
 
   /** The newest key that no machine outside the folder's recipients can have. */
-  #usable(folder: string): FolderKey | undefined {
+  #usableKey(folder: string): FolderKey | undefined {
     const { ledger, self } = this.#deps
     if (levelIn(ledger.state, folder, self) === 'none')
       throw new CoreError('ROLE_REFUSED', 'this machine no longer has access to the private folder')
@@ -370,12 +375,13 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   }
 
   #admittedSince(folder: string, keyId: string): Set<PeerId> {
-    const name = `${folder} ${keyId}`
-    if (!this.#admitted.has(name)) this.#admitted.set(name, admittedSince(this.#deps.ledger.all(), folder, keyId))
-    return this.#admitted.get(name)!
+    const cacheKey = `${folder} ${keyId}`
+    if (!this.#admittedSinceCache.has(cacheKey))
+      this.#admittedSinceCache.set(cacheKey, admittedSince(this.#deps.ledger.all(), folder, keyId))
+    return this.#admittedSinceCache.get(cacheKey)!
   }
 
-  #readable(): string[] {
+  #readableFolders(): string[] {
     const { ledger, self } = this.#deps
     return [...ledger.state.folders.keys()].filter((folder) => levelIn(ledger.state, folder, self) !== 'none')
   }

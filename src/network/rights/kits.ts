@@ -1,6 +1,6 @@
-// Derives from the ledger which folders a recovery kit gets keys for, and when it needs a confirmation. Pure. A kit's
-// "sponsors" are the machine that created it and the machines that confirmed it. A kit is a recovery key for all
-// folders that its sponsors read.
+// Derives from the ledger (the signed statements about roles and folder keys) which folders a recovery kit gets keys
+// for, and when it needs a confirmation. Pure. A kit's "sponsors" are the machine that created it and the machines that
+// confirmed it. A kit is a recovery key for all private folders that its sponsors read.
 import { base32 } from 'multiformats/bases/base32'
 import type { PeerId } from '../../core/peer.ts'
 import { type Kit, levelIn, readersIn, roleIn, type State } from './state.ts'
@@ -28,7 +28,10 @@ export function kitsOpening(state: State, folder: string): string[] {
  * have left a cluster without roles, which the ledger does not record.
  */
 export function isOrphaned(state: State, kit: Kit, isGone: (peer: PeerId) => boolean = () => false): boolean {
-  const isNoMember = (peer: PeerId): boolean => (roleIn(state, peer) ?? 'storage') === 'storage'
+  const isNoMember = (peer: PeerId): boolean => {
+    const role = roleIn(state, peer)
+    return role === undefined || role === 'storage'
+  }
   const isLost = (peer: PeerId): boolean => state.folders.values().some(({ readers }) => readers.get(peer)?.isLost)
   return kit.sponsors.every((peer) => isNoMember(peer) || isGone(peer) || isLost(peer))
 }

@@ -61,9 +61,10 @@ export class Ledger implements Rights {
     this.#deps = deps
     this.#listeners = new Listeners(deps.log, 'the ledger')
 
+    // '0' follows '/' in ASCII, so the range has all keys with the prefix.
     for (const [row, bytes] of deps.table.range({ from: prefix, to: 'ledger0' })) {
       this.#nextRow = Number(row.slice(prefix.length)) + 1
-      const checked = this.#check(this.#graph, bytes)
+      const checked = this.#verifyAndAdd(this.#graph, bytes)
       if (checked.kind === 'refused') deps.log.warn(`a stored statement about rights is not used: ${checked.reason}`)
     }
   }
@@ -125,6 +126,7 @@ export class Ledger implements Rights {
     })
   }
 
+  /** The IDs of the newest statements: those on which no other one builds. */
   heads(): string[] {
     return this.#graph.heads()
   }
@@ -176,8 +178,10 @@ export class Ledger implements Rights {
       const atMs = Math.max(0, Math.round(clock.nowMs()))
       const signed = signStatement(signer, { parents: this.heads(), atMs, content })
 
+      // Work on a copy, so that the statement takes effect only once it is stored. `add` returns a refusal or
+      // undefined.
       const graph = this.#graph.copy()
-      const refusal = this.#excess(graph, signer.self) ?? graph.add(signed)
+      const refusal = this.#limitRefusal(graph, signer.self) ?? graph.add(signed)
       if (refusal) throw new CoreError('ROLE_REFUSED', refusals[refusal])
 
       await this.#commit(graph, [signed])
@@ -192,13 +196,13 @@ export class Ledger implements Rights {
    * Stores the given statements that are signed and were within their authors' rights. Stores none if `accepts` rejects
    * the resulting state.
    */
-  learn(given: readonly Uint8Array[], from: PeerId, accepts: (state: State) => boolean = () => true): Promise<void> {
+  learn(received: readonly Uint8Array[], from: PeerId, accepts: (state: State) => boolean = () => true): Promise<void> {
     return this.#turns.run(async () => {
       const graph = this.#graph.copy()
       const news: Statement[] = []
 
-      for (const bytes of given) {
-        const checked = this.#check(graph, bytes, from)
+      for (const bytes of received) {
+        const checked = this.#verifyAndAdd(graph, bytes, from)
         if (checked.kind === 'added') news.push(checked.statement)
         if (checked.kind === 'refused')
           this.#deps.log.debug(`a statement about rights from ${from} was dropped: ${checked.reason}`)
@@ -214,7 +218,7 @@ export class Ledger implements Rights {
   }
 
   /** Verifies a statement and adds it to `graph`. */
-  #check(graph: Graph, bytes: Uint8Array, from?: PeerId): Checked {
+  #verifyAndAdd(graph: Graph, bytes: Uint8Array, from?: PeerId): Checked {
     try {
       const statement = decodeStatement(bytes)
       if (graph.has(statement.id)) return { kind: 'known' }
@@ -222,7 +226,7 @@ export class Ledger implements Rights {
 
       // The limit per member applies only if the author itself delivers the statement.
       const limitedAuthor = statement.author === from ? from : undefined
-      const refusal = this.#excess(graph, limitedAuthor) ?? graph.add(statement)
+      const refusal = this.#limitRefusal(graph, limitedAuthor) ?? graph.add(statement)
       if (refusal) return { kind: 'refused', reason: refusals[refusal] }
 
       return { kind: 'added', statement }
@@ -232,14 +236,14 @@ export class Ledger implements Rights {
   }
 
   /** Refuses a further statement if the ledger is full, or if `author` is no admin and has reached its own limit. */
-  #excess(graph: Graph, author: PeerId | undefined): 'too many' | undefined {
+  #limitRefusal(graph: Graph, author: PeerId | undefined): 'too many' | undefined {
     const { statementsMax, statementsPerMemberMax } = ledgerLimits
     if (graph.size >= statementsMax) return 'too many'
     if (graph.size < statementsPerMemberMax) return undefined
     if (!author || this.roleOf(author) === 'admin') return undefined
 
-    const own = graph.statements().filter((statement) => statement.author === author)
-    return own.length >= statementsPerMemberMax ? 'too many' : undefined
+    const authorsStatements = graph.statements().filter((statement) => statement.author === author)
+    return authorsStatements.length >= statementsPerMemberMax ? 'too many' : undefined
   }
 
   /** Stores statements before they take effect, so that a restart cannot restore a revoked right. */

@@ -1,10 +1,13 @@
-// The limits and times of the ledger, each with its reason.
-// The sizes of statements are part of the stored format (docs/internals/formats.md).
+// The limits and times of the ledger, each with its reason. The ledger is the history of roles, readers of private
+// folders and folder keys, and consists of signed "statements". Their sizes are part of the stored format
+// (docs/internals/formats.md).
 
 import { KiB } from '../../base/quantities.ts'
 
 export const ledgerLimits = {
-  /** The largest statement, `found` for the largest cluster with all its former members, takes about 160 KiB. */
+  /**
+   * The largest statement takes about 160 KiB: the one that introduces roles and lists all present and former members.
+   */
   statementBytesMax: 256 * KiB,
   /**
    * Statements accepted directly from one author that is not an admin, so that one member cannot use up
@@ -31,7 +34,10 @@ export const ledgerTimes = {
   retry: { firstMs: 250, mostMs: 60_000 },
   /** How long recording a statement waits for the connected machines to receive it. */
   pushMs: 5_000,
-  /** Readers send missing folder keys in turn, this far apart, so that each sees whether the previous one has. */
+  /**
+   * The readers of a folder take turns in sending missing keys, this far apart, so that each can see whether the
+   * previous one has already sent them.
+   */
   handOutMs: 3_000,
   /** How often to check for folder keys to send. Changes wake the worker, so this is only a fallback. */
   idleMs: 3_600_000,

@@ -1,5 +1,6 @@
 // Decides which role may write which record; every machine checks the records that it receives. Pure. The author's role
-// at the time of signing applies, since records are forwarded long afterwards.
+// at the time of signing applies, since records are forwarded long afterwards. The "vault" is the separate set of
+// records that has only encrypted content, and a "storage" machine holds only such content.
 import type { PeerId } from '../../core/peer.ts'
 import { type Action, actions, permissions } from '../../core/rights.ts'
 
@@ -17,7 +18,10 @@ interface Roles {
   wasStorage(peer: PeerId, atMs: number): boolean
 }
 
-/** Matches the record keys that contain a PeerId and that only this peer may write. Captures the PeerId. */
+/**
+ * Matches the record keys that only the peer named in them may write, and captures its PeerId:
+ * `folder-head/FOLDER/PEER`, `machine/PEER` and `level/PEER`, each optionally followed by `/full`.
+ */
 const ownKeys = /^(?:folder-head\/[^/]+|machine|level)\/([^/]+)(?:\/full)?$/
 
 /** Whether the author had the right to the action when it signed the write. */
@@ -31,6 +35,7 @@ function permitsKey(roles: Roles, write: Write): boolean {
   const owner = ownKeys.exec(write.key)?.[1]
   if (owner !== undefined) return owner === write.author
 
+  // The write must be permitted under every action whose key patterns match it.
   const isRemoval = !write.value
   return actions.every((action) => {
     const { writes, removes } = permissions[action]
@@ -48,7 +53,8 @@ export function permitsReadable(roles: Roles, write: Write): boolean {
 /** Whether a write to the vault is allowed. Readers also check that a folder's records come from its writers. */
 export function permitsSealed(roles: Roles, write: Write): boolean {
   const { key } = write
-  if (/^(name|pin)\//.test(key)) return false
+  const isNameOrPin = /^(name|pin)\//.test(key)
+  if (isNameOrPin) return false
   if (!roles.hasRoles) return true
 
   // A storage machine coordinates groups, but may write none of a folder's other records.

@@ -1,9 +1,10 @@
-// The graph of statements, and the state that follows from it. Machines that have the same statements have the same state,
+// The graph of the ledger's signed statements about rights, and the state that follows from it. Each statement names as
+// its parents the newest ones that its author knew. Machines that have the same statements have the same state,
 // whatever the order in which they got them. Pure, apart from the map that it keeps.
 //
-// A statement that takes a right away applies before concurrent statements, except for higher-ranking restrictions and
-// their ancestors, so a demoted machine gains nothing by backdating. Of two admins who demote each other, the
-// longer-standing one stays.
+// A "restriction" is a statement that takes a right away. It applies before concurrent statements, except for
+// higher-ranking restrictions and their ancestors, so a demoted machine gains nothing by backdating. Of two admins who
+// demote each other, the longer-standing one stays.
 import { apply, emptyState, type Priority, priorityOf, type Refusal, roleIn, type State } from './state.ts'
 import type { Statement } from './statement.ts'
 
@@ -67,6 +68,7 @@ export class Graph {
     const before = stateAfter(parents)
     const depth = parents.reduce((most, parent) => Math.max(most, parent.depth + 1), 0)
     const after = apply(before, statement, depth)
+    // A string is the reason for a refusal.
     if (typeof after === 'string') return after
 
     // Accept a further `found` statement only from a founder or a current admin. Before `found` introduces roles,
@@ -96,8 +98,9 @@ function stateAfter(heads: readonly Node[]): State {
   if (heads.length <= 1) return heads[0]?.after ?? emptyState
 
   let state = emptyState
-  for (const { statement, depth } of inOrder(heads)) {
+  for (const { statement, depth } of applicationOrder(heads)) {
     const next = apply(state, statement, depth)
+    // A statement that is refused in this order has been overruled, and is skipped.
     if (typeof next !== 'string') state = next
   }
   return state
@@ -112,8 +115,11 @@ interface Frame {
   last: Node | undefined
 }
 
-/** The order of applying statements: parents first, and those that take a right away as early as `priority` allows. */
-function inOrder(heads: readonly Node[]): Set<Node> {
+/**
+ * The order of applying statements: parents first, and restrictions as early as `priority` allows. Each frame first
+ * places its restrictions, the highest priority first and each after its own ancestors, and then the rest by depth.
+ */
+function applicationOrder(heads: readonly Node[]): Set<Node> {
   const order = new Set<Node>()
   const frameOf = (parents: readonly Node[], last?: Node): Frame => {
     const ancestors = ancestry(parents, order)

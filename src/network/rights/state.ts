@@ -1,5 +1,6 @@
-// The state of the ledger (roles, readers of private folders, and kits) and how one statement changes it. Pure and
-// immutable. resolve.ts decides in which order concurrent statements apply.
+// The state of the ledger (roles, readers of private folders, and recovery kits) and how one signed statement changes
+// it. Pure and immutable. resolve.ts decides in which order concurrent statements apply. A machine's "standing" is its
+// role, or `left` or `forgotten`.
 import type { PeerId } from '../../core/peer.ts'
 import type { Role } from '../../core/rights.ts'
 import { folderIdOf, type Level, type Standing, type Statement } from './statement.ts'
@@ -60,6 +61,7 @@ const standingRanks: Record<Standing, number> = { admin: 4, member: 3, storage: 
 const levelRanks: Record<Level, number> = { write: 2, read: 1, none: 0, lost: 0 }
 
 export function roleIn({ machines }: State, peer: PeerId): Role | undefined {
+  // Until roles are first used, every machine is an admin.
   const standing = machines ? machines.get(peer)?.standing : 'admin'
   return standing === 'left' || standing === 'forgotten' ? undefined : standing
 }
@@ -161,8 +163,8 @@ function lowersAccess(state: State, { folder, peer, level }: AccessChange): bool
 /** The state after a statement, or why it is refused. `depth` is the length of its longest chain of ancestors. */
 export function apply(state: State, statement: Statement, depth: number): State | Refusal {
   const { id, author, atMs, content } = statement
-  if (content.kind === 'found') return found(state, statement, content, depth)
-  if (content.kind === 'role') return assign(state, statement, content, depth)
+  if (content.kind === 'found') return introduceRoles(state, statement, content, depth)
+  if (content.kind === 'role') return assignRole(state, statement, content, depth)
   if (!isMember(state, author)) return 'no member'
 
   switch (content.kind) {
@@ -172,9 +174,9 @@ export function apply(state: State, statement: Statement, depth: number): State 
     case 'revoke':
       return changeKit(state, author, content)
     case 'share':
-      return share(state, statement, depth)
+      return createFolder(state, statement, depth)
     case 'access':
-      return grant(state, author, content, depth)
+      return changeAccess(state, author, content, depth)
     case 'keys':
       return levelIn(state, content.folder, author) === 'none' ? 'no writer' : state
     case 'recovery':
@@ -183,9 +185,9 @@ export function apply(state: State, statement: Statement, depth: number): State 
 }
 
 /** Seniority is the statement's depth times this, which leaves room to rank the founders within one statement. */
-const places = 4_096
+const senioritiesPerDepth = 4_096
 
-function found(
+function introduceRoles(
   state: State,
   { author, atMs }: Statement,
   { admins, former }: { admins: readonly PeerId[]; former: readonly PeerId[] },
@@ -196,7 +198,12 @@ function found(
   const machines = new Map(state.machines)
   for (const [place, peer] of admins.entries()) {
     if (machines.has(peer)) continue
-    machines.set(peer, { standing: 'admin', seniority: depth * places + place, adminUntilMs: 0, memberUntilMs: 0 })
+    machines.set(peer, {
+      standing: 'admin',
+      seniority: depth * senioritiesPerDepth + place,
+      adminUntilMs: 0,
+      memberUntilMs: 0,
+    })
   }
   for (const peer of former) {
     if (machines.has(peer)) continue
@@ -205,7 +212,7 @@ function found(
   return { ...state, machines }
 }
 
-function assign(
+function assignRole(
   state: State,
   { author, atMs }: Statement,
   { peer, standing }: RoleChange,
@@ -221,7 +228,7 @@ function assign(
   const wasAdmin = before?.standing === 'admin'
   const machines = new Map(state.machines).set(peer, {
     standing,
-    seniority: wasAdmin ? before.seniority : depth * places,
+    seniority: wasAdmin ? before.seniority : depth * senioritiesPerDepth,
     adminUntilMs: wasAdmin ? atMs : (before?.adminUntilMs ?? 0),
     memberUntilMs: isMember(state, peer) ? atMs : (before?.memberUntilMs ?? 0),
   })
@@ -230,13 +237,13 @@ function assign(
   return hasAdmin ? { ...state, machines } : 'last admin'
 }
 
-function share(state: State, statement: Statement, depth: number): State {
+function createFolder(state: State, statement: Statement, depth: number): State {
   const access: Access = { level: 'write', isLost: false, seniority: depth }
   const readers = new Map([[statement.author, access]])
   return withFolder(state, folderIdOf(statement), { readers, recovery: new Map() })
 }
 
-function grant(state: State, author: PeerId, change: AccessChange, depth: number): State | Refusal {
+function changeAccess(state: State, author: PeerId, change: AccessChange, depth: number): State | Refusal {
   const { folder: id, peer, level } = change
   if (levelIn(state, id, author) !== 'write') return 'no writer'
 
@@ -248,6 +255,7 @@ function grant(state: State, author: PeerId, change: AccessChange, depth: number
 
   const folder = state.folders.get(id)!
   const before = folder.readers.get(peer)
+  // A lost machine keeps its level, so that its earlier writes stay valid.
   const readers = new Map(folder.readers).set(peer, {
     level: level === 'lost' ? (before?.level ?? 'none') : level,
     isLost: level === 'lost',

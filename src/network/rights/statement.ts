@@ -1,6 +1,6 @@
-// The signed statements of which the ledger consists. Each names as its parents the newest statements that its author
-// knew. Together they form a hash graph, in which a missing ancestor is noticed. docs/internals/formats.md describes
-// the encoding.
+// The signed statements of which the ledger consists: the history of roles, readers of private folders and folder keys.
+// Each names as its parents the newest statements that its author knew. Together they form a hash graph, in which a
+// missing ancestor is noticed. docs/internals/formats.md describes the encoding.
 import { sameBytes } from '../../base/bytes.ts'
 import { CoreError, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -76,12 +76,16 @@ export function signStatement(signer: Signer, fields: Omit<TypeOf<typeof body>, 
 }
 
 /** Checks the form, and not the signature. Throws ROLE_REFUSED. */
-export function decodeStatement(given: Uint8Array): Statement {
-  const bytes = new Uint8Array(given)
+export function decodeStatement(encodedStatement: Uint8Array): Statement {
+  const bytes = new Uint8Array(encodedStatement)
   const [encoded] = signed.decode(bytes)
   const fields = bodies.decode(encoded)
+
+  // Require the canonical encoding, so that the same statement cannot have several IDs.
   if (!sameBytes(bodies.encode(fields), encoded)) throw invalid('a bad form')
-  return { ...fields, bytes, id: Buffer.from(sha256(encoded)).toString('base64url').slice(0, idCharacters) }
+
+  const id = Buffer.from(sha256(encoded)).toString('base64url').slice(0, idCharacters)
+  return { ...fields, bytes, id }
 }
 
 export function isSigned(signer: Pick<Signer, 'verify'>, { author, bytes }: Statement): boolean {

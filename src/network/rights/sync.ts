@@ -1,6 +1,6 @@
-// Keeps the ledgers of connected machines the same. It runs before a peer counts as a member, because a new machine
-// proves its admission by delivering the statements themselves: no admin need be online. A machine with an empty ledger
-// starts no comparison.
+// Keeps the ledgers of connected machines the same. A ledger is the history of roles and folder keys, made of signed
+// "statements". The sync runs before a peer counts as a member, because a new machine proves its admission by
+// delivering the statements themselves: no admin need be online. A machine with an empty ledger starts no comparison.
 
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -55,7 +55,7 @@ export class LedgerSync extends WakeableWorker {
   readonly name = 'comparing rights'
   readonly #deps: SyncDeps
   /** By connected peer, the heads (the ledger's newest statements) that it is known to have. */
-  readonly #synced = new Map<PeerId, string>()
+  readonly #syncedHeads = new Map<PeerId, string>()
   readonly #running = new Map<PeerId, Promise<void>>()
   readonly #retries = new Map<PeerId, { failures: number; dueMs: number }>()
   readonly #outdated = new Set<PeerId>()
@@ -67,15 +67,16 @@ export class LedgerSync extends WakeableWorker {
 
   status(): string {
     const statements = counted(this.#deps.ledger.all().length, 'statement')
-    const machines = counted(this.#behind().length, 'connected machine')
+    const machines = counted(this.#peersBehind().length, 'connected machine')
     return `has ${statements} about rights; ${machines} may lack some`
   }
 
   /** Forgets a peer's sync state when it connects or disconnects: it may have been restored or upgraded. */
   reset(peer: PeerId): void {
-    this.#synced.delete(peer)
+    this.#syncedHeads.delete(peer)
     this.#retries.delete(peer)
-    if (this.#outdated.delete(peer)) this.#deps.onOutdated()
+    const wasOutdated = this.#outdated.delete(peer)
+    if (wasOutdated) this.#deps.onOutdated()
     this.wake()
   }
 
@@ -88,7 +89,7 @@ export class LedgerSync extends WakeableWorker {
     const nowMs = this.#deps.clock.monotonicMs()
     let delayMs: number = ledgerTimes.retry.mostMs
 
-    for (const peer of this.#behind()) {
+    for (const peer of this.#peersBehind()) {
       const dueMs = this.#retries.get(peer)?.dueMs ?? nowMs
       const waitMs = dueMs - nowMs
       if (waitMs > 0) delayMs = Math.min(delayMs, waitMs)
@@ -101,7 +102,7 @@ export class LedgerSync extends WakeableWorker {
   async push(): Promise<void> {
     const { clock, log } = this.#deps
     const syncAll = (signal: AbortSignal): Promise<unknown> =>
-      Promise.allSettled(this.#behind().map((peer) => this.syncWith(peer, { signal })))
+      Promise.allSettled(this.#peersBehind().map((peer) => this.syncWith(peer, { signal })))
 
     await withDeadline(clock, ledgerTimes.pushMs, 'sending a change of rights', syncAll).catch(
       logged(log, 'send a change of rights'),
@@ -119,12 +120,13 @@ export class LedgerSync extends WakeableWorker {
       const heads = ledger.heads()
       const comparison = await ask({ kind: 'compare', heads })
       if (!comparison.ids) {
-        this.#synced.set(peer, heads.join())
+        this.#syncedHeads.set(peer, heads.join())
         return
       }
 
       const theirIds = new Set(comparison.ids)
       const ours = ledger.all()
+      // If the last round added nothing on either side, further ones will not either.
       const isStuck = lastSizes?.theirs === theirIds.size && lastSizes.ours === ours.length
       if (isStuck) break
       lastSizes = { theirs: theirIds.size, ours: ours.length }
@@ -132,8 +134,8 @@ export class LedgerSync extends WakeableWorker {
       const ourIds = new Set(ours.map(({ id }) => id))
       const offered = this.#mayRead(peer) ? ours.filter(({ id }) => !theirIds.has(id)) : []
       const wanted = [...theirIds.difference(ourIds)]
-      const answer = await ask({ kind: 'exchange', statements: fitting(offered), wanted })
-      await this.#take(answer.statements, peer)
+      const answer = await ask({ kind: 'exchange', statements: thoseThatFit(offered), wanted })
+      await this.#acceptStatements(answer.statements, peer)
     }
 
     throw new CoreError('NOT_ADMITTED', `${peer} and this machine do not agree on who has which rights`)
@@ -156,11 +158,11 @@ export class LedgerSync extends WakeableWorker {
       return answers.encode({ ids: ownIds, statements: [] })
     }
 
-    await this.#take(request.statements, from)
+    await this.#acceptStatements(request.statements, from)
 
     const wanted = new Set(this.#mayRead(from) ? request.wanted : [])
-    const given = ledger.all().filter(({ id }) => wanted.has(id))
-    return answers.encode({ ids: undefined, statements: fitting(given) })
+    const requested = ledger.all().filter(({ id }) => wanted.has(id))
+    return answers.encode({ ids: undefined, statements: thoseThatFit(requested) })
   }
 
   /** Whether a peer may receive statements. With roles, a former member may too, so that it learns of its removal. */
@@ -172,31 +174,31 @@ export class LedgerSync extends WakeableWorker {
     return ledger.standingOf(peer) !== undefined || ledger.all().some(isNamed)
   }
 
-  async #take(given: readonly Uint8Array[], from: PeerId): Promise<void> {
+  async #acceptStatements(received: readonly Uint8Array[], from: PeerId): Promise<void> {
     const { ledger, membership, admission, network } = this.#deps
-    if (given.length === 0 || ledger.standingOf(from) === 'forgotten') return
-    if (ledger.hasRoles || membership.proven(from)) return await ledger.learn(given, from)
+    if (received.length === 0 || ledger.standingOf(from) === 'forgotten') return
+    if (ledger.hasRoles || membership.proven(from)) return await ledger.learn(received, from)
 
     // If our own proof does not verify, this is a storage machine that has lost its catalog, and with it the ledger. It
     // has no key with which to check the sender, so accept the statements only if they give it the storage role.
-    const own = admission.proof()
+    const ownProof = admission.proof()
     const isStorage = (state: State): boolean => roleIn(state, network.self) === 'storage'
-    if (own && !admission.proves(network.self, own)) return await ledger.learn(given, from, isStorage)
+    if (ownProof && !admission.proves(network.self, ownProof)) return await ledger.learn(received, from, isStorage)
 
     // A machine that was offline when roles were introduced, and was then forgotten, cannot check the sender either. So
     // accept statements from any known member, but only if they say that this machine was forgotten.
     const isForgotten = (state: State): boolean => state.machines?.get(network.self)?.standing === 'forgotten'
-    if (membership.member(from)?.state === 'joined') await ledger.learn(given, from, isForgotten)
+    if (membership.member(from)?.state === 'joined') await ledger.learn(received, from, isForgotten)
   }
 
   /** The connected peers that may lack statements and can be sent them. */
-  #behind(): PeerId[] {
+  #peersBehind(): PeerId[] {
     const { ledger, network } = this.#deps
     if (ledger.isEmpty) return []
 
     const heads = ledger.heads().join()
     const isBehind = (peer: PeerId): boolean =>
-      this.#synced.get(peer) !== heads && !this.#outdated.has(peer) && this.#mayRead(peer)
+      this.#syncedHeads.get(peer) !== heads && !this.#outdated.has(peer) && this.#mayRead(peer)
 
     return network
       .connected()
@@ -241,7 +243,7 @@ export class LedgerSync extends WakeableWorker {
 }
 
 /** The leading statements that fit in one message. Parents come first, so the receiver can apply all of them. */
-function fitting(all: readonly Statement[]): Uint8Array[] {
+function thoseThatFit(all: readonly Statement[]): Uint8Array[] {
   const encoded: Uint8Array[] = []
   let roomBytes: number = ledgerLimits.exchangeBytesMax
 
