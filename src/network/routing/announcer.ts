@@ -1,8 +1,9 @@
-// Announces to the DHT the roots that this peer provides, and renews the provider records before they expire. The roots
-// are kept in a durable table and processed by region of the keyspace (see sweep.ts); new roots take a faster path
-// (new-roots.ts). The number of lookups is bounded by the size of the network, however many roots there are, and a
-// restart resumes where the last run stopped. Members of a cluster need neither lookups nor the faster path
-// (cluster-servers.ts).
+// Announces to the DHT the root CIDs that this peer provides, and renews these "provider records" before they expire.
+//
+// The roots are kept in a durable table and processed by "region": a part of the DHT's keyspace whose keys have the
+// same nearest servers (see sweep.ts). New roots take a faster path (new-roots.ts). The number of lookups is bounded by
+// the size of the network, however many roots there are, and a restart resumes where the last run stopped. Members of a
+// cluster need neither lookups nor the faster path (cluster-servers.ts).
 //
 // The announcer does not check that the blocks are stored. Withdrawing a root only stops its renewal: the servers'
 // records expire 48 hours after the last announcement.
@@ -72,11 +73,14 @@ export interface Announcer {
 export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
   const deps = { ...ports, known: new Lru<PeerId, Server>(routingLimits.serversKnownMax) }
   const roots = new Roots(deps.table, { keepsHolders: deps.following !== undefined })
+  // A fraction, derived from this peer's ID, that shifts its renewal times, so that peers do not all renew at once.
   const phase = startOf(prefixOf(positionOfPeer(deps.self)))
   const worker = new AnnouncingWorker(deps, { roots, phase })
   const newRoots = new NewRoots(deps, { roots, phase })
 
   let batch: Batch | undefined
+  // There are three cases. A member of a cluster adds the root to its next batch. Otherwise the root takes the faster
+  // path if that has room, and else waits for its region. `roots.add` resolves to true if a root was new.
   const add = async (key: Uint8Array) => {
     const position = positionOf(key)
     const nowMs = deps.clock.nowMs()
@@ -135,6 +139,7 @@ async function probe(
 
   // The random position may be after the last root, so sample the first roots too.
   const sample = [...roots.after(random.bytes(32), '', 16), ...roots.after(undefined, '', 16)]
+  // `attempt` is 1 for a root that has never been announced.
   const root = sample.find(({ attempt, key }) => attempt !== 1 && isSha256Key(key))
   if (!root) return 'waiting'
 
@@ -153,8 +158,8 @@ class AnnouncingWorker extends WakeableWorker {
   readonly #deps: AnnouncerDeps
   readonly #roots: Roots
   readonly #phase: number
-  #explored: { region: Region; atMs: number } | undefined
-  #doing: string | undefined
+  #cachedRegion: { region: Region; atMs: number } | undefined
+  #currentActivity: string | undefined
 
   constructor(deps: AnnouncerDeps, { roots, phase }: { roots: Roots; phase: number }) {
     super()
@@ -166,14 +171,16 @@ class AnnouncingWorker extends WakeableWorker {
   status(): string {
     const { total, waiting } = this.#roots
     if (total === 0) return 'nothing to announce'
-    return `announced ${total - waiting} of ${counted(total, 'root')}; ${this.#doing ?? this.#next()}`
+
+    const activity = this.#currentActivity ?? this.#nextActivityText()
+    return `announced ${total - waiting} of ${counted(total, 'root')}; ${activity}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { dht, clock } = this.#deps
     const nowMs = clock.nowMs()
-    const first = this.#roots.firstDue(nowMs)
-    if (!first) {
+    const firstDueRoot = this.#roots.firstDue(nowMs)
+    if (!firstDueRoot) {
       const waitMs = (this.#roots.nextDueMs(nowMs) ?? Number.POSITIVE_INFINITY) - nowMs
       // While the peer is idle, a renewal may be delayed, since records live long enough. Roots that await a retry or
       // are due soon are not delayed.
@@ -184,28 +191,28 @@ class AnnouncingWorker extends WakeableWorker {
     if (dht.size() === 0) return { next: 'later', delayMs: routingTimes.serversPollMs, idleMs: times.idleCheckMs }
 
     try {
-      this.#doing = 'looking for servers'
-      const region = await this.#regionAround(first, signal)
+      this.#currentActivity = 'looking for servers'
+      const region = await this.#regionAround(firstDueRoot, signal)
       const roots = this.#roots.dueWithin(region.prefix, clock.nowMs(), routingLimits.sweepRootsMax)
       await this.#announce(roots, region, signal)
     } catch (error) {
       // Postpone the failed root, so that it does not block the others.
-      if (!signal.aborted) await this.#roots.update([postponed(first, clock.nowMs())])
+      if (!signal.aborted) await this.#roots.update([postponed(firstDueRoot, clock.nowMs())])
       throw error
     } finally {
-      this.#doing = undefined
+      this.#currentActivity = undefined
     }
     return { next: 'now' }
   }
 
   async #regionAround({ key, position }: Root, signal: AbortSignal): Promise<Region> {
     const { clock, cluster } = this.#deps
-    const members = cluster && clusterRegion(cluster, this.#roots.total)
-    if (members) return members
+    const memberRegion = cluster && clusterRegion(cluster, this.#roots.total)
+    if (memberRegion) return memberRegion
 
-    const known = this.#explored
-    const isFresh = known && clock.monotonicMs() - known.atMs < routingTimes.regionFreshMs
-    if (isFresh && isWithin(position, known.region.prefix)) return known.region
+    const cached = this.#cachedRegion
+    const isFresh = cached && clock.monotonicMs() - cached.atMs < routingTimes.regionFreshMs
+    if (isFresh && isWithin(position, cached.region.prefix)) return cached.region
 
     const isAlone = (prefix: string) => this.#roots.dueWithin(prefix, clock.nowMs(), 2).length < 2
     const region = await explore(this.#deps, key, isAlone, { signal })
@@ -213,24 +220,24 @@ class AnnouncingWorker extends WakeableWorker {
     // Cache the region for the next roots, unless it covers only this root (its prefix is then a whole position).
     // A lone member explores again for each batch, so that a hub that has just connected gets the next one.
     if (!cluster && region.prefix.length <= routingLimits.exploreBitsMax)
-      this.#explored = { region, atMs: clock.monotonicMs() }
+      this.#cachedRegion = { region, atMs: clock.monotonicMs() }
     return region
   }
 
   async #announce(roots: Root[], region: Region, signal: AbortSignal): Promise<void> {
-    this.#doing = `announcing ${counted(roots.length, 'root')}`
+    this.#currentActivity = `announcing ${counted(roots.length, 'root')}`
     const options = { atATime: routingLimits.sweepServersInFlight, phase: this.#phase, signal }
     const sent = await sendProviderRecords(this.#deps, { roots, region }, options)
 
     // Remove the failed servers, so that the region's remaining roots use the next nearest ones. If at least half
     // failed, drop the cached region, so that it is explored again.
     for (const server of sent.failed) region.servers.delete(server.peer)
-    if (2 * sent.failed.length >= sent.servers) this.#explored = undefined
+    if (2 * sent.failed.length >= sent.servers) this.#cachedRegion = undefined
 
     await this.#roots.update(sent.roots)
   }
 
-  #next(): string {
+  #nextActivityText(): string {
     const { dht, clock } = this.#deps
     const nowMs = clock.nowMs()
 

@@ -1,6 +1,8 @@
-// Where and when a member of a cluster stores provider records. It knows the DHT's servers from the member list, so it
-// needs no lookup. Members find content through the pins' records first, so a few replicas are enough, and new roots
-// can wait for a batch. A member with very many roots sends them only to the hubs, which have no records.
+// Where and when a member of a cluster stores its provider records: the DHT entries that say which root CIDs it has.
+// It knows the DHT's servers from the member list, so it needs no lookup. Members find content through the cluster's
+// own replicated records of pins first, so a few copies of a provider record are enough, and new roots can wait for a
+// batch. A member with very many roots sends them only to the hubs, which relay for the cluster and lack its records of
+// pins.
 
 import type { PeerInfo } from '../../core/peer.ts'
 import type { Membership, Network } from '../../core/ports.ts'
@@ -15,7 +17,10 @@ export interface ClusterDeps {
   network: Pick<Network, 'connected'>
 }
 
-/** The whole keyspace, served by the live members and indexed by the connected hubs. Undefined without such members. */
+/**
+ * The whole keyspace as one region, served by the other live members and indexed by the connected hubs. Undefined
+ * without such members. `roots` is the number of roots that this peer announces.
+ */
 export function clusterRegion({ membership, network }: ClusterDeps, roots = 0): Region | undefined {
   const members = membership
     .members()
@@ -39,7 +44,10 @@ export interface Batch {
   pauseMs: number
 }
 
-/** The batch for a root that is added now. After a quiet time it is due at once; while roots keep coming, the pause doubles. Pure. */
+/**
+ * The batch for a root that is added now. After a quiet time it is due at once. While roots keep coming, the pause
+ * between batches doubles. Pure.
+ */
 export function batchFor(last: Batch | undefined, nowMs: number): Batch {
   const { firstMs, mostMs } = routingTimes.batchPause
   // The absolute value also covers a clock that was set back.

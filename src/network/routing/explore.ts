@@ -1,6 +1,7 @@
-// Finds all DHT servers of a region: the smallest subtree around a key that has enough servers for every key in it (see
-// keyspace.ts for subtrees). That takes about two to four lookups, regardless of the number of keys. A region with a
-// single key to announce needs only the lookup of that key.
+// Finds all DHT servers of a "region": the smallest subtree around a key that has enough servers for every key in it. A
+// subtree is the part of the keyspace with a common bit prefix, so a shorter prefix is a wider subtree. Finding them
+// takes about two to four lookups, regardless of the number of keys. A region with a single key to announce needs only
+// the lookup of that key.
 //
 // Answers are untrusted. A peer that invents servers can misdirect announcements, as in any Kademlia lookup, but can
 // cause only a bounded number of lookups and a bounded amount of computation.
@@ -45,10 +46,12 @@ export async function explore(
   const exploration = new Exploration(deps)
   const { servers } = exploration
 
+  // Widen the subtree by one bit at a time, exploring its other half, until it has enough servers.
   let prefix = await exploration.lookUp(key, options)
   while (prefix !== '' && countWithin(servers.values(), prefix) < limits.dhtReplicas) {
     const wider = prefix.slice(0, -1)
     const stopsHere = prefix.length > routingLimits.exploreBitsMax || isAlone(wider)
+    // The result then covers only this key: its prefix is the key's whole position.
     if (stopsHere) return { prefix: prefixOf(positionOf(key)), slot: wider, servers }
 
     await exploration.cover(siblingOf(prefix), options)
@@ -61,7 +64,7 @@ export async function explore(
 class Exploration {
   readonly servers = new Map<PeerId, Server>()
   readonly #deps: ExploreDeps
-  #lookups = 0
+  #lookupCount = 0
 
   constructor(deps: ExploreDeps) {
     this.#deps = deps
@@ -70,7 +73,7 @@ class Exploration {
   /** Notes the servers nearest to a key; returns the subtree around it whose servers are now all known. */
   async lookUp(key: Uint8Array, options: Abortable): Promise<Prefix> {
     const { dht, self, clock } = this.#deps
-    this.#lookups++
+    this.#lookupCount++
     const lookUp = (signal: AbortSignal) => dht.closest(key, { signal })
     const found = await withDeadline(clock, times.lookUpMs, 'asking the DHT for its servers', lookUp, options)
 
@@ -83,18 +86,21 @@ class Exploration {
     }
 
     // A short answer may be due to silent servers. It is the whole network only if the routing table is small too.
-    const whole = found.length < limits.dhtReplicas && dht.size() < limits.dhtReplicas
-    return coveredBy(positionOf(key), servers, whole)
+    const isWholeNetwork = found.length < limits.dhtReplicas && dht.size() < limits.dhtReplicas
+    return coveredBy(positionOf(key), servers, isWholeNetwork)
   }
 
   /** Looks up keys in a subtree until all its servers are known or the limit on lookups is reached. */
   async cover(subtree: Prefix, options: Abortable): Promise<void> {
-    const waiting = [subtree]
-    for (let prefix = waiting.pop(); prefix !== undefined; prefix = waiting.pop()) {
-      if (this.#lookups >= routingLimits.exploreLookupsMax) return
+    const uncoveredSubtrees = [subtree]
+    while (uncoveredSubtrees.length > 0) {
+      const prefix = uncoveredSubtrees.pop()!
+      if (this.#lookupCount >= routingLimits.exploreLookupsMax) return
       if (prefix.length > routingLimits.exploreBitsMax) continue
+
+      // Look up any key in the subtree, and queue the parts of it that the answer does not cover.
       const covered = await this.lookUp(preimageOf(prefix, this.#deps.random), options)
-      waiting.push(...restOf(prefix, covered))
+      uncoveredSubtrees.push(...restOf(prefix, covered))
     }
   }
 }

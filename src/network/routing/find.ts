@@ -79,26 +79,28 @@ async function* search(
   skips: Searching['skips'],
 ): AsyncGenerator<Provider> {
   const results = new Results(deps, cid, signal, skips)
+  // Set while this peer is still joining the DHT. The DHT search waits for it, and connected peers are asked again
+  // then.
   const joining = deps.dht.joining?.({ signal })
   signal.addEventListener('abort', () => results.wake(), { once: true })
 
   const askConnected = () => deps.askConnected(cid, { signal })
-  const direct = [
+  const directSources = [
     results.collect('ring', () => deps.holders(cid, { signal })),
     results.collect('peers', askConnected),
     results.collect('dht', () => deps.dht.findProviders(cid, { signal, skips }), joining),
   ]
-  if (joining) direct.push(results.collect('peers', askConnected, joining))
+  if (joining) directSources.push(results.collect('peers', askConnected, joining))
 
   if (deps.hubs?.isWorthAsking) {
     void results.collect('hub', () => {
-      const isFoundDirectly = Promise.all(direct).then(() => results.hasFound)
+      const isFoundDirectly = Promise.all(directSources).then(() => results.hasFound)
       return askHubs(deps, cid, isFoundDirectly, signal)
     })
   }
 
   while (!signal.aborted) {
-    for (let next = results.queue.shift(); next; next = results.queue.shift()) yield next
+    while (results.queue.length > 0) yield results.queue.shift()!
     if (results.openSources === 0) return
 
     await results.changed.promise
@@ -125,7 +127,7 @@ class Results {
     this.#cid = cid
     this.#signal = signal
     this.#skips = skips
-    this.#isNew = newOnly(self)
+    this.#isNew = newProviderFilter(self)
   }
 
   wake(): void {
@@ -160,11 +162,11 @@ class Results {
   }
 }
 
-/** Queries hubs after the other sources' head start, or earlier if `others` resolves to false (nothing found). */
-async function* askHubs(deps: SearchDeps, cid: CID, others: Promise<boolean>, signal: AbortSignal) {
+/** Queries hubs after the other sources' head start, or earlier if those have all ended without finding anything. */
+async function* askHubs(deps: SearchDeps, cid: CID, isFoundElsewhere: Promise<boolean>, signal: AbortSignal) {
   const { controller, detach } = linkedController(signal)
   const headStart = sleep(deps.clock, routingTimes.hubHeadStartMs, controller.signal).catch(waitCancelled)
-  await Promise.race([headStart, others.then((isFound) => (isFound ? headStart : undefined))])
+  await Promise.race([headStart, isFoundElsewhere.then((isFound) => (isFound ? headStart : undefined))])
 
   detach()
   controller.abort()
@@ -172,7 +174,7 @@ async function* askHubs(deps: SearchDeps, cid: CID, others: Promise<boolean>, si
 }
 
 /** A filter that passes each provider once per source, and once more if it first came without addresses. */
-function newOnly(self: PeerId): (provider: Provider) => boolean {
+function newProviderFilter(self: PeerId): (provider: Provider) => boolean {
   const hadAddresses = new Map<string, boolean>()
   return ({ peer, addresses, via }) => {
     if (peer === self) return false

@@ -1,7 +1,10 @@
-// Keeps provider records on their nearest DHT servers as servers join and leave. After a change it makes a pass over
-// the regions of the keyspace that have roots, and looks up their servers. If more than a quarter of a root's nearest
-// servers lack it, the root is announced to the ones lacking it. After a successful pass, no further one runs while all
-// its servers stay connected and no new server appears.
+// Keeps this peer's provider records on their nearest DHT servers as servers join and leave. A "root" is a CID that
+// this peer announces, its "holders" are the servers that have accepted it, and a "region" is a part of the keyspace
+// with a common prefix.
+//
+// After a change, the worker makes a pass over the regions that have roots, and looks up their servers. If more than a
+// quarter of a root's nearest servers lack it, the root is announced to the ones lacking it. After a successful pass,
+// no further one runs while all its servers stay connected and no new server appears.
 import { withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { Lru } from '../../base/lru.ts'
@@ -42,6 +45,7 @@ interface Pass {
   region?: Region
   /** Whether the servers of `region` have lost the records that they accepted. */
   isLost?: boolean
+  /** The servers of all regions so far. */
   servers: Set<PeerId>
 }
 
@@ -50,26 +54,29 @@ type FollowerDeps = ExploreDeps & SendDeps & Following & { dht: Pick<Dht, 'lists
 export class Follower extends WakeableWorker {
   readonly name = 'following the servers of the DHT'
   readonly #deps: FollowerDeps
-  readonly #lookups: TokenBucket
-  /** For each region, `roots.updates` and its servers at the last check. An unchanged region is skipped. */
-  readonly #checked = new Lru<Prefix, string>(routingLimits.serversKnownMax)
+  readonly #lookupBudget: TokenBucket
+  /**
+   * For each region, a fingerprint of the roots and of its servers at the last check. An unchanged region is skipped.
+   */
+  readonly #checkedRegions = new Lru<Prefix, string>(routingLimits.serversKnownMax)
   readonly #resentAtMs = new Lru<Prefix, number>(routingLimits.serversKnownMax)
   #pass: Pass | undefined
   /** Monotonic time of the next pass, if one is needed. */
   #dueMs: number | undefined
+  /** The passes since the last one that sent a record. */
   #quietPasses = 0
-  #announced = 0
+  #sentRecordCount = 0
 
   constructor(deps: FollowerDeps) {
     super()
     this.#deps = deps
-    this.#lookups = new TokenBucket(deps.clock, regionRate)
+    this.#lookupBudget = new TokenBucket(deps.clock, regionRate)
     deps.servers.onChange(() => this.#schedule())
     this.#schedule()
   }
 
   status(): string {
-    return `sent ${counted(this.#announced, 'provider record')} to DHT servers that lacked them`
+    return `sent ${counted(this.#sentRecordCount, 'provider record')} to DHT servers that lacked them`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -99,7 +106,7 @@ export class Follower extends WakeableWorker {
     if (hasDisconnected) this.#schedule()
 
     // If the pass ended for lack of servers, its current region may be unfinished. Make the next pass check it again.
-    if (dht.size() === 0 && this.#pass?.region) this.#checked.delete(this.#pass.region.prefix)
+    if (dht.size() === 0 && this.#pass?.region) this.#checkedRegions.delete(this.#pass.region.prefix)
 
     this.#pass = undefined
     return { next: 'now' }
@@ -117,10 +124,11 @@ export class Follower extends WakeableWorker {
     const [first, second] = roots.after(pass.after, '', 2)
     if (!first) return undefined
 
+    // The next root is outside the current region, so explore the region around it.
     if (!pass.region || !isWithin(first.position, pass.region.prefix)) {
-      const waitMs = this.#lookups.waitMs(1)
+      const waitMs = this.#lookupBudget.waitMs(1)
       if (waitMs > 0) return Math.ceil(waitMs)
-      this.#lookups.take(1)
+      this.#lookupBudget.take(1)
 
       const isAlone = (prefix: string): boolean => !second || !isWithin(second.position, prefix)
       pass.region = await explore(this.#deps, first.key, isAlone, { signal })
@@ -128,15 +136,15 @@ export class Follower extends WakeableWorker {
 
       const { prefix } = pass.region
       const serverIds = [...pass.region.servers.keys()].sort()
-      const state = [roots.updates, ...serverIds].join()
-      pass.isLost = await this.#isLost(first, pass.region, signal)
+      const fingerprint = [roots.updates, ...serverIds].join()
+      pass.isLost = await this.#haveServersLostRecords(first, pass.region, signal)
 
-      const isUnchanged = !pass.isLost && this.#checked.get(prefix) === state
+      const isUnchanged = !pass.isLost && this.#checkedRegions.get(prefix) === fingerprint
       if (isUnchanged) {
         pass.after = lastPositionIn(prefix)
         return stepPauseMs
       }
-      this.#checked.set(prefix, state)
+      this.#checkedRegions.set(prefix, fingerprint)
     }
 
     const stored = roots.after(pass.after, pass.region.prefix, limits.announcedAtOnce)
@@ -151,7 +159,11 @@ export class Follower extends WakeableWorker {
    * True if a lookup no longer finds a root that the servers had accepted, as after a restart that lost records. It is
    * true at most once per region within `resendMs`.
    */
-  async #isLost({ key, position, holders }: Root, { prefix, servers }: Region, signal: AbortSignal): Promise<boolean> {
+  async #haveServersLostRecords(
+    { key, position, holders }: Root,
+    { prefix, servers }: Region,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const { dht, clock } = this.#deps
     const resentAtMs = this.#resentAtMs.get(prefix) ?? Number.NEGATIVE_INFINITY
     const wasResent = clock.monotonicMs() - resentAtMs < resendMs
@@ -171,8 +183,8 @@ export class Follower extends WakeableWorker {
   async #announceMissing(batch: Root[], region: Region, signal: AbortSignal): Promise<void> {
     const { roots, phase, clock } = this.#deps
     const servers = [...region.servers.values()]
-    // Leave new and due roots to announcer.ts. Include roots whose announcement failed, because announcer.ts might not
-    // retry them for an hour.
+    // Leave roots that were never announced (`attempt` is 1) and due roots to announcer.ts. Include roots whose
+    // announcement failed, because announcer.ts might not retry them for an hour.
     const isOurs = ({ attempt, dueMs }: Root): boolean => attempt !== 1 && dueMs > clock.nowMs()
     const lacking = batch.filter((root) => isOurs(root) && lacksHolders(root.holders, nearest(servers, root.position)))
     if (lacking.length === 0) return
@@ -182,11 +194,11 @@ export class Follower extends WakeableWorker {
 
     // Store the new holders but keep the due times, because the records on the earlier holders were not renewed.
     await roots.noteHolders(sent.roots)
-    this.#announced += sent.records
+    this.#sentRecordCount += sent.records
     if (sent.records > 0) this.#quietPasses = 0
     if (sent.failed.length === 0) return
 
-    this.#checked.delete(region.prefix)
+    this.#checkedRegions.delete(region.prefix)
     this.#schedule()
   }
 }

@@ -49,8 +49,8 @@ async function* ask(
   { signal }: Abortable = {},
 ): AsyncGenerator<PeerInfo> {
   const { controller, detach } = linkedController(signal)
-  const late = new BaseError('TIMED_OUT', 'it took too long')
-  const cancel = deps.clock.timer(routingTimes.hubMs, () => controller.abort(late))
+  const timeout = new BaseError('TIMED_OUT', 'it took too long')
+  const cancel = deps.clock.timer(routingTimes.hubMs, () => controller.abort(timeout))
 
   try {
     const headers: Record<string, string> = { accept: `${ndjson}, ${json};q=0.9` }
@@ -71,7 +71,7 @@ async function* ask(
     cancel()
     detach()
     // Discards the rest of the response.
-    controller.abort(late)
+    controller.abort(timeout)
   }
 }
 
@@ -117,21 +117,21 @@ async function textOf(pieces: AsyncIterable<Uint8Array>): Promise<string> {
 
 function refusal({ status, headers }: Response): RoutingError {
   if (status === 401 || status === 403)
-    return failed(
+    return hubFailed(
       `refuses this peer: the hub belongs to another cluster, or the cluster secret was replaced and ${inviteAdvice.neededByHub}`,
     )
-  if (status === 429) return failed('is limiting the rate of requests; try again later')
+  if (status === 429) return hubFailed('is limiting the rate of requests; try again later')
 
   if (status >= 300 && status < 400) {
     const location = headers.get('location')?.slice(0, 120)
     const where = location ? ` to ${location}` : ''
-    return failed(`has moved${where}: set that as its URL if you trust it`)
+    return hubFailed(`has moved${where}: set that as its URL if you trust it`)
   }
 
-  if (status >= 500) return failed(`reports a server error (status ${status})`)
+  if (status >= 500) return hubFailed(`reports a server error (status ${status})`)
   return garbage(`it answers with status ${status}`)
 }
 
-function failed(sentence: string): RoutingError {
+function hubFailed(sentence: string): RoutingError {
   return new RoutingError('HUB_FAILED', sentence, { retryable: true })
 }

@@ -3,7 +3,7 @@
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { RoutingError } from './errors.ts'
 
-const certificates: Record<string, string> = {
+const certificateProblems: Record<string, string> = {
   CERT_HAS_EXPIRED: 'it has expired',
   CERT_NOT_YET_VALID: 'it is not valid yet; is the clock of this machine right?',
   DEPTH_ZERO_SELF_SIGNED_CERT: 'it is self-signed',
@@ -14,7 +14,7 @@ const certificates: Record<string, string> = {
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'its issuer is unknown',
 }
 
-const others: Record<string, string> = {
+const connectionProblems: Record<string, string> = {
   ECONNREFUSED: 'connection refused; check that the hub is running and the port is correct',
   ECONNRESET: 'it hung up',
   EHOSTUNREACH: 'there is no route to that machine',
@@ -39,8 +39,8 @@ function whatIsWrong(error: unknown): string {
   const cause = deepest(error)
   const code = codeOf(cause) ?? ''
 
-  if (Object.hasOwn(certificates, code) || /CERT/.test(code)) {
-    const reason = certificates[code] ?? `OpenSSL says ${code}`
+  if (Object.hasOwn(certificateProblems, code) || /CERT/.test(code)) {
+    const reason = certificateProblems[code] ?? `OpenSSL says ${code}`
     return `has an invalid certificate: ${reason}; no query was sent`
   }
   if (/SSL|TLS|EPROTO/.test(code)) return `does not speak TLS there (${code}): was http:// meant?`
@@ -49,7 +49,7 @@ function whatIsWrong(error: unknown): string {
   if (sentenceOf(cause) === 'bad port')
     return 'is not reachable: Node.js blocks HTTP requests to that port; is the port right?'
 
-  return `is not reachable: ${others[code] ?? sentenceOf(cause)}`
+  return `is not reachable: ${connectionProblems[code] ?? sentenceOf(cause)}`
 }
 
 // The innermost cause. A host name with several addresses fails with one error for each; the first is used.

@@ -49,7 +49,7 @@ export class HubIndex {
   configured: readonly string[]
   readonly #ports = new Lru<PeerId, number>(routingLimits.hubsRemembered)
   /** For each hub that failed, the time until which it is skipped. */
-  readonly #restUntilMs = new Lru<string, number>(routingLimits.hubsRemembered)
+  readonly #skipUntilMs = new Lru<string, number>(routingLimits.hubsRemembered)
 
   constructor(deps: HubIndexDeps, { hubs, kind }: HubIndexOptions) {
     this.#deps = deps
@@ -64,8 +64,8 @@ export class HubIndex {
 
   /** Yields providers from all hubs as they arrive. A hub's failure is logged, and never thrown. */
   async *providers(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
-    const asked = new Set<string>()
-    const answers = this.#hubs({ signal }).map((hub) => this.#ask(hub, cid, asked, { signal }))
+    const askedUrls = new Set<string>()
+    const answers = this.#hubs({ signal }).map((hub) => this.#ask(hub, cid, askedUrls, { signal }))
     yield* merged(answers)
   }
 
@@ -84,9 +84,9 @@ export class HubIndex {
     const startedMs = clock.monotonicMs()
 
     try {
-      const named = await Array.fromAsync(hubPeers(this.#deps, hub.url, network.self, { signal }))
-      const own = named.filter(({ peer }) => peer === network.self)
-      this.#deps.onSelf?.(own.flatMap(({ addresses }) => addresses))
+      const records = await Array.fromAsync(hubPeers(this.#deps, hub.url, network.self, { signal }))
+      const ownRecords = records.filter(({ peer }) => peer === network.self)
+      this.#deps.onSelf?.(ownRecords.flatMap(({ addresses }) => addresses))
 
       const tookMs = clock.monotonicMs() - startedMs
       const sentence = `the hub ${hub.url} answers in ${formatTime(tookMs)}${this.#clearTextWarning(hub)}`
@@ -98,18 +98,18 @@ export class HubIndex {
   }
 
   async *#ask(
-    finding: Promise<Hub | undefined>,
+    hubPromise: Promise<Hub | undefined>,
     cid: CID,
-    asked: Set<string>,
+    askedUrls: Set<string>,
     { signal }: Abortable,
   ): AsyncGenerator<PeerInfo> {
     const { neighborhood, clock, log } = this.#deps
-    const url = (await finding)?.url
-    if (url === undefined || asked.has(url)) return
-    const isResting = (this.#restUntilMs.get(url) ?? 0) > clock.monotonicMs()
-    if (isResting) return
+    const url = (await hubPromise)?.url
+    if (url === undefined || askedUrls.has(url)) return
+    const isSkipped = (this.#skipUntilMs.get(url) ?? 0) > clock.monotonicMs()
+    if (isSkipped) return
 
-    asked.add(url)
+    askedUrls.add(url)
     try {
       const believes = await neighborhood?.believesHub(url)
       for await (const { peer, addresses } of hubProviders(this.#deps, url, cid, { signal })) {
@@ -119,7 +119,7 @@ export class HubIndex {
       if (signal?.aborted) return
 
       log.debug(sentenceOf(error))
-      this.#restUntilMs.set(url, clock.monotonicMs() + routingTimes.hubRestMs)
+      this.#skipUntilMs.set(url, clock.monotonicMs() + routingTimes.hubRestMs)
       // Forget the cached ports, because the hub may have restarted on another one.
       for (const { peer } of this.#connectedHubs()) this.#ports.delete(peer)
     }
@@ -143,8 +143,8 @@ export class HubIndex {
   }
 
   async #portOf(peer: PeerId, { signal }: Abortable): Promise<number | undefined> {
-    const known = this.#ports.get(peer)
-    if (known !== undefined) return known
+    const cachedPort = this.#ports.get(peer)
+    if (cachedPort !== undefined) return cachedPort
 
     try {
       const port = await askHubPort(this.#deps, peer, { signal })

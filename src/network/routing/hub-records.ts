@@ -26,16 +26,16 @@ export function recordsOf(text: string, list: 'Providers' | 'Peers'): unknown[] 
 /** Yields the records of a newline-delimited response as they arrive. Throws HUB_FAILED. */
 export async function* recordLines(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<unknown> {
   const decoder = new TextDecoder()
-  let rest = ''
+  let unfinishedLine = ''
 
   for await (const piece of pieces) {
-    const lines = (rest + decoder.decode(piece, { stream: true })).split('\n')
-    rest = lines.pop() ?? ''
+    const lines = (unfinishedLine + decoder.decode(piece, { stream: true })).split('\n')
+    unfinishedLine = lines.pop() ?? ''
     for (const line of lines) if (line.trim() !== '') yield parseLine(line)
-    if (rest.length > routingLimits.hubRecordCharactersMax) throw garbage('it sends an unterminated record')
+    if (unfinishedLine.length > routingLimits.hubRecordCharactersMax) throw garbage('it sends an unterminated record')
   }
 
-  if (rest.trim() !== '') yield parseLine(rest)
+  if (unfinishedLine.trim() !== '') yield parseLine(unfinishedLine)
 }
 
 /** The peer that a record names, without its invalid addresses; undefined if the record has no valid PeerId. */
@@ -60,8 +60,8 @@ function bareFor(peer: PeerId, text: string, isAddress: IsAddress): string | und
   if (text.length > limits.addressCharactersMax) return undefined
   if (!isAddress(text) && !httpsUrlOf(text)) return undefined
 
-  const [, bare = text, named] = /^(.*)\/p2p\/([^/]+)$/.exec(text) ?? []
-  const namesOther = named !== undefined && readPeerId(named) !== peer
+  const [, bare = text, namedPeer] = /^(.*)\/p2p\/([^/]+)$/.exec(text) ?? []
+  const namesOther = namedPeer !== undefined && readPeerId(namedPeer) !== peer
   return namesOther ? undefined : bare
 }
 

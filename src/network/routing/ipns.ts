@@ -49,7 +49,7 @@ export interface Publication {
 }
 
 /** This peer's published value, as stored in the table. */
-interface Own {
+interface OwnPublication {
   value: string
   sequence: bigint
   lifetimeMs: number
@@ -63,34 +63,36 @@ interface Own {
  * Decides what to publish, given a record found in the DHT. A restored home directory has an old sequence number, so
  * the value that the user published later wins and gets the higher number. Pure.
  */
-function reconciled(own: Own, known: IpnsRecord): Own {
-  const { value, publishedAtMs } = known
+function reconciled(own: OwnPublication, dhtRecord: IpnsRecord): OwnPublication {
+  const { value, publishedAtMs } = dhtRecord
   const ownPublishedAtMs = own.publishedAtMs ?? 0
   const isSamePublication = value === own.value || publishedAtMs === ownPublishedAtMs
-  if (known.sequence <= own.sequence && isSamePublication) return own
+  if (dhtRecord.sequence <= own.sequence && isSamePublication) return own
 
-  const hasHigherSequence = own.sequence > known.sequence
+  // A record of an older potluck has no time. Ours then wins if it was never sent, or has the higher sequence.
+  const hasHigherSequence = own.sequence > dhtRecord.sequence
   const isOwnLater = publishedAtMs === undefined ? own.isPending || hasHigherSequence : ownPublishedAtMs > publishedAtMs
-  if (isOwnLater) return hasHigherSequence ? own : { ...own, sequence: known.sequence + 1n }
+  if (isOwnLater) return hasHigherSequence ? own : { ...own, sequence: dhtRecord.sequence + 1n }
 
-  const sequence = known.sequence > own.sequence ? known.sequence : own.sequence + 1n
-  const adopted: Own = { value, sequence, lifetimeMs: own.lifetimeMs }
+  // The record in the DHT wins: adopt its value, with a sequence number that is above our old one.
+  const sequence = dhtRecord.sequence > own.sequence ? dhtRecord.sequence : own.sequence + 1n
+  const adopted: OwnPublication = { value, sequence, lifetimeMs: own.lifetimeMs }
   if (publishedAtMs !== undefined) adopted.publishedAtMs = publishedAtMs
   return adopted
 }
 
 /** The sequence number that follows both. If both are missing, this is the first record of the name. */
-function nextSequence(own = -1n, known = -1n): bigint {
-  const last = own > known ? own : known
+function nextSequence(own = -1n, dhtRecord = -1n): bigint {
+  const last = own > dhtRecord ? own : dhtRecord
   return last + 1n
 }
 
 export class Ipns extends WakeableWorker {
   readonly name = 'publishing'
   readonly #deps: IpnsDeps
-  readonly #seen = new Lru<PeerId, IpnsRecord>(routingLimits.ipnsRemembered)
-  #own: Own | undefined
-  #published: { servers: number; atMs: number; dueMs: number } | undefined
+  readonly #newestRecords = new Lru<PeerId, IpnsRecord>(routingLimits.ipnsRemembered)
+  #own: OwnPublication | undefined
+  #lastPut: { servers: number; atMs: number; dueMs: number } | undefined
   /** The tags (`tagOf`) of the servers that were nearest when `follow` last republished the record. */
   #holders: number[] = []
   /** Publishing happens one at a time, so that no older record follows a newer one. */
@@ -121,22 +123,22 @@ export class Ipns extends WakeableWorker {
     requireLifetime(lifetimeMs)
 
     return this.#turns.run(async (): Promise<Publication> => {
-      const known = await this.#newest(this.#deps.signer.self, { signal }).catch((error) => {
+      const dhtRecord = await this.#findNewest(this.#deps.signer.self, { signal }).catch((error) => {
         signal?.throwIfAborted()
         this.#deps.log.debug(`publishing without checking the current record in the DHT: ${sentenceOf(error)}`)
         return undefined
       })
 
-      const sequence = nextSequence(this.#own?.sequence, known?.sequence)
+      const sequence = nextSequence(this.#own?.sequence, dhtRecord?.sequence)
       // The new value must count as later even if the clock was set back.
-      const earlierMs = Math.max(this.#own?.publishedAtMs ?? 0, known?.publishedAtMs ?? 0)
+      const earlierMs = Math.max(this.#own?.publishedAtMs ?? 0, dhtRecord?.publishedAtMs ?? 0)
       const publishedAtMs = Math.max(Math.floor(this.#deps.clock.nowMs()), earlierMs + 1)
       const own = { value, sequence, lifetimeMs, publishedAtMs, isPending: true }
 
       const record = await this.#sign(own)
       await this.#store(own)
 
-      this.#published = undefined
+      this.#lastPut = undefined
       // The value is stored, so the worker publishes it even if this attempt fails.
       this.wake()
       return { record, servers: await this.#put(record, own, { signal }) }
@@ -145,11 +147,11 @@ export class Ipns extends WakeableWorker {
 
   /** The newest valid record of a name. Throws IPNS_NOT_FOUND, or IPNS_EXPIRED if only expired records are found. */
   async resolve(peer: PeerId, { signal }: Abortable = {}): Promise<IpnsRecord> {
-    const record = await this.#newest(peer, { signal })
+    const record = await this.#findNewest(peer, { signal })
     if (record) return record
 
-    const alone = this.#deps.dht.size() === 0 ? ', and no other peer is reachable to ask' : ''
-    const why = `no record was found for /ipns/${formatIpnsName(peer)}${alone}: its publisher may have been offline for too long`
+    const isolationNote = this.#deps.dht.size() === 0 ? ', and no other peer is reachable to ask' : ''
+    const why = `no record was found for /ipns/${formatIpnsName(peer)}${isolationNote}: its publisher may have been offline for too long`
     throw new RoutingError('IPNS_NOT_FOUND', why, { retryable: true })
   }
 
@@ -159,14 +161,15 @@ export class Ipns extends WakeableWorker {
    */
   async republish(name: PeerId, bytes: Uint8Array, { signal }: Abortable = {}): Promise<void> {
     const { dht, signer, clock } = this.#deps
-    const given = await verifyIpnsRecord(bytes, name, { signer, nowMs: clock.nowMs() })
+    const givenRecord = await verifyIpnsRecord(bytes, name, { signer, nowMs: clock.nowMs() })
 
     // If no other record is found, the given one is the newest.
-    const known = await this.#newest(name, { signal }).catch(() => undefined)
+    const dhtRecord = await this.#findNewest(name, { signal }).catch(() => undefined)
     signal?.throwIfAborted()
-    const newest = known && compareIpnsRecords(known, given) < 0 ? known : given
+    // The comparison sorts newer records first.
+    const newest = dhtRecord && compareIpnsRecords(dhtRecord, givenRecord) < 0 ? dhtRecord : givenRecord
 
-    this.#seen.set(name, newest)
+    this.#newestRecords.set(name, newest)
     await dht.putValue(ipnsKeyOf(name), newest.bytes, { signal })
   }
 
@@ -183,8 +186,9 @@ export class Ipns extends WakeableWorker {
     const servers = peers.map((peer) => ({ position: positionOfPeer(peer) }))
 
     await this.#turns.run(async () => {
+      // Widespread means that at least three quarters of the usual number of servers have accepted it.
       // Always republish if only a few servers have the record, since all of them may have lost it in a restart.
-      const isWidespread = 4 * (this.#published?.servers ?? 0) >= 3 * limits.dhtReplicas
+      const isWidespread = 4 * (this.#lastPut?.servers ?? 0) >= 3 * limits.dhtReplicas
       if (isWidespread && !lacksHolders(this.#holders, servers)) return
       await this.#renew({ signal })
       this.#holders = servers.map(tagOf)
@@ -194,8 +198,8 @@ export class Ipns extends WakeableWorker {
 
   status(): string {
     if (!this.#own) return 'nothing is published'
-    if (!this.#published) return `${this.#own.value} waits for a server of the DHT`
-    const { servers, dueMs } = this.#published
+    if (!this.#lastPut) return `${this.#own.value} waits for a server of the DHT`
+    const { servers, dueMs } = this.#lastPut
     const inMs = Math.max(0, dueMs - this.#deps.clock.nowMs())
     return `${this.#own.value} is published at ${counted(servers, 'server')}; again in ${formatTime(inMs)}`
   }
@@ -223,7 +227,7 @@ export class Ipns extends WakeableWorker {
     const verified = await Promise.all(values.map(verify))
 
     let own = this.#own!
-    for (const known of verified) if (known) own = reconciled(own, known)
+    for (const dhtRecord of verified) if (dhtRecord) own = reconciled(own, dhtRecord)
 
     if (own !== this.#own) await this.#store(own)
 
@@ -231,26 +235,26 @@ export class Ipns extends WakeableWorker {
     await this.#put(record, own, options)
   }
 
-  async #store(own: Own): Promise<void> {
+  async #store(own: OwnPublication): Promise<void> {
     await this.#deps.table.write([{ put: this.#deps.signer.self, value: encode(own) }])
     this.#own = own
   }
 
   /** The time until the next renewal; 0 if the wall clock was set back to before the last one. */
   #waitMs(): number {
-    if (!this.#published) return 0
+    if (!this.#lastPut) return 0
     const nowMs = this.#deps.clock.nowMs()
-    if (nowMs < this.#published.atMs) return 0
-    return Math.max(0, this.#published.dueMs - nowMs)
+    if (nowMs < this.#lastPut.atMs) return 0
+    return Math.max(0, this.#lastPut.dueMs - nowMs)
   }
 
-  #sign({ value, sequence, lifetimeMs, publishedAtMs }: Own): Promise<IpnsRecord> {
+  #sign({ value, sequence, lifetimeMs, publishedAtMs }: OwnPublication): Promise<IpnsRecord> {
     const { signer, clock } = this.#deps
     const ttlMs = Math.min(times.ipnsTtlMs, lifetimeMs)
     return makeIpnsRecord({ value, sequence, validUntilMs: clock.nowMs() + lifetimeMs, ttlMs, publishedAtMs }, signer)
   }
 
-  async #put(record: IpnsRecord, own: Own, options: Abortable): Promise<number> {
+  async #put(record: IpnsRecord, own: OwnPublication, options: Abortable): Promise<number> {
     const { dht, signer, clock } = this.#deps
     const servers = await dht.putValue(ipnsKeyOf(signer.self), record.bytes, options)
     if (servers > 0 && own.isPending) await this.#store({ ...own, isPending: false })
@@ -258,38 +262,38 @@ export class Ipns extends WakeableWorker {
     const everyMs =
       servers === 0 ? routingTimes.announceRetryFirstMs : Math.min(routingTimes.ipnsEveryMs, own.lifetimeMs / 3)
     const atMs = clock.nowMs()
-    if (servers > 0 || dht.size() > 0) this.#published = { servers, atMs, dueMs: atMs + everyMs }
+    if (servers > 0 || dht.size() > 0) this.#lastPut = { servers, atMs, dueMs: atMs + everyMs }
     return servers
   }
 
-  async #newest(peer: PeerId, options: Abortable): Promise<IpnsRecord | undefined> {
+  async #findNewest(peer: PeerId, options: Abortable): Promise<IpnsRecord | undefined> {
     const { dht, signer, clock, log } = this.#deps
     const values = await dht.getValues(ipnsKeyOf(peer), options)
-    const seen = this.#seen.get(peer)
+    const seen = this.#newestRecords.get(peer)
     if (seen) values.push(seen.bytes)
     if (this.#own && peer === signer.self) {
       const ownRecord = await this.#sign(this.#own)
       values.push(ownRecord.bytes)
     }
 
-    const good: IpnsRecord[] = []
-    let expired: unknown
+    const validRecords: IpnsRecord[] = []
+    let expiryError: unknown
     for (const bytes of values) {
       try {
-        good.push(await verifyIpnsRecord(bytes, peer, { signer, nowMs: clock.nowMs() }))
+        validRecords.push(await verifyIpnsRecord(bytes, peer, { signer, nowMs: clock.nowMs() }))
       } catch (error) {
-        if (codeOf(error) === 'IPNS_EXPIRED') expired = error
+        if (codeOf(error) === 'IPNS_EXPIRED') expiryError = error
         else log.debug(`ignored an invalid IPNS record of ${peer}: ${sentenceOf(error)}`)
       }
     }
 
     // Another lookup may have found a newer record during verification.
-    const latest = this.#seen.get(peer)
-    if (latest && latest !== seen) good.push(latest)
+    const latest = this.#newestRecords.get(peer)
+    if (latest && latest !== seen) validRecords.push(latest)
 
-    const [newest] = good.sort(compareIpnsRecords)
-    if (newest) this.#seen.set(peer, newest)
-    else if (expired) throw expired
+    const [newest] = validRecords.sort(compareIpnsRecords)
+    if (newest) this.#newestRecords.set(peer, newest)
+    else if (expiryError) throw expiryError
     return newest
   }
 }
@@ -305,8 +309,8 @@ function requireLifetime(lifetimeMs: number): void {
     )
 }
 
-function ownOf(row: Uint8Array): Own {
-  const own = decode<Own>(row)
+function ownOf(row: Uint8Array): OwnPublication {
+  const own = decode<OwnPublication>(row)
   // A small sequence is decoded as a number instead of a bigint.
   return { ...own, sequence: BigInt(own.sequence) }
 }

@@ -35,6 +35,7 @@ export function siblingOf(prefix: Prefix): Prefix {
 
 export function isWithin(position: Uint8Array, prefix: Prefix): boolean {
   for (let at = 0; at < prefix.length; at++) {
+    // Bit number `at`, counted from the most significant bit of the first byte.
     const bit = (position[at >> 3]! >> (7 - (at & 7))) & 1
     const wanted = prefix[at] === '1' ? 1 : 0
     if (bit !== wanted) return false
@@ -45,6 +46,7 @@ export function isWithin(position: Uint8Array, prefix: Prefix): boolean {
 /** The range of a subtree's positions as hex strings: `from` is inclusive and `to` exclusive. */
 export function hexRange(prefix: Prefix): { from: string; to: string } {
   const digits = Math.ceil(prefix.length / 4)
+  // Pad the prefix to whole hex digits with the given bit, and convert each four bits.
   const hex = (fill: string) =>
     prefix.padEnd(digits * 4, fill).replaceAll(/.{4}/g, (nibble) => Number.parseInt(nibble, 2).toString(16))
   // 'g' follows the last hexadecimal digit.

@@ -1,4 +1,7 @@
 // Limits and durations for DHT announcements, IPNS names and queries to hubs. Shared ones are in src/core.
+// A "root" is a CID that this peer announces, by storing a "provider record" on DHT servers. A "region" is a part of
+// the DHT's keyspace with a common bit prefix. A "hub" is a reachable peer that answers queries for providers over
+// HTTP.
 
 import { KiB, MiB } from '../../base/quantities.ts'
 
@@ -7,7 +10,7 @@ export const routingLimits = {
   serversKnownMax: 10_000,
   /** Members that store each provider record of a cluster. Hubs store all of them. */
   clusterReplicas: 3,
-  /** A member with more roots announces them only to hubs. Each would cost the members six provider records. */
+  /** A member with more roots than this announces them only to hubs. Each root would cost the members six records. */
   clusterRootsMax: 1_024,
   /** New roots queued to be announced individually, with one lookup each. People share only a few things at a time. */
   newRootsMax: 8,
@@ -18,7 +21,8 @@ export const routingLimits = {
   /** Lookups for one region. With honest servers, two to four are enough. */
   exploreLookupsMax: 32,
   /**
-   * The longest prefix of a region, enough for 1,300,000 servers. Finding a key with it takes 2^16 hashes, or 60 ms.
+   * The longest bit prefix of a region, enough for a DHT of 1,300,000 servers. Finding a key with such a prefix takes
+   * 2^16 hashes, or 60 ms.
    */
   exploreBitsMax: 16,
   /** Publishers whose newest record is remembered, so that a lookup does not return an older record. */
@@ -57,7 +61,10 @@ export const routingTimes = {
   regionFreshMs: 600_000,
   /** How often to check for a first DHT server while announcements are waiting. */
   serversPollMs: 500,
-  /** Longest wait of the announcer: wall time may jump, and timers stand still while a machine sleeps. */
+  /**
+   * The announcer checks its due times at least this often, because the wall clock may jump, and timers stand still
+   * while a machine sleeps.
+   */
   announcePollMs: 60_000,
   /** An IPNS record is signed and published again after this long, or a third of its life. Kubo's figure. */
   ipnsEveryMs: 4 * 3_600_000,

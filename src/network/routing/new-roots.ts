@@ -26,8 +26,8 @@ export class NewRoots extends WakeableWorker {
   readonly #deps: ExploreDeps & SendDeps
   readonly #roots: Roots
   readonly #phase: number
-  readonly #known: Lru<PeerId, Server>
-  readonly #waiting: { position: Uint8Array; added: Promise<unknown> }[] = []
+  readonly #cachedServers: Lru<PeerId, Server>
+  readonly #queue: { position: Uint8Array; added: Promise<unknown> }[] = []
   /** The rate limiter's state: a monotonic time that each queued root advances by `newRootEveryMs`. */
   #spentUntilMs = Number.NEGATIVE_INFINITY
 
@@ -36,38 +36,39 @@ export class NewRoots extends WakeableWorker {
     { roots, phase }: { roots: Roots; phase: number },
   ) {
     super()
-    this.#known = deps.known
+    this.#cachedServers = deps.known
     this.#deps = deps
     this.#roots = roots
     this.#phase = phase
   }
 
   status(): string {
-    if (this.#waiting.length === 0) return 'no new root waits to be announced'
-    return counted(this.#waiting.length, 'new root waits', 'new roots wait')
+    if (this.#queue.length === 0) return 'no new root waits to be announced'
+    return counted(this.#queue.length, 'new root waits', 'new roots wait')
   }
 
   /** Whether another root may be queued: there is a DHT server, and neither the queue nor the rate is at its limit. */
   get hasRoom(): boolean {
     const recentRoots = Math.ceil((this.#spentUntilMs - this.#deps.clock.monotonicMs()) / newRootEveryMs)
-    const load = Math.max(this.#waiting.length, recentRoots)
+    const load = Math.max(this.#queue.length, recentRoots)
     return this.#deps.dht.size() > 0 && load < routingLimits.newRootsMax
   }
 
   /** Queues a root while it is being written to the table. Settles like `added`, the promise of that write. */
   async add(position: Uint8Array, added: Promise<unknown>): Promise<void> {
     this.#spentUntilMs = Math.max(this.#spentUntilMs, this.#deps.clock.monotonicMs()) + newRootEveryMs
-    this.#waiting.push({ position, added: added.catch(handledElsewhere) })
+    this.#queue.push({ position, added: added.catch(handledElsewhere) })
     this.wake()
     await added
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const next = this.#waiting.shift()
+    const next = this.#queue.shift()
     if (!next) return { next: 'later', delayMs: routingTimes.announcePollMs }
 
     await next.added
     const root = this.#roots.find(next.position)
+    // An `attempt` of 0 means that the last announcement succeeded.
     // Skip the root if its write failed, or if it was withdrawn or already announced.
     if (!root || root.attempt === 0) return { next: 'now' }
 
@@ -76,7 +77,7 @@ export class NewRoots extends WakeableWorker {
       await this.#roots.update(announced)
     } catch (error) {
       // A shutdown does not count as a failed attempt.
-      if (signal.aborted) this.#waiting.unshift(next)
+      if (signal.aborted) this.#queue.unshift(next)
       else await this.#roots.update([postponed(root, this.#deps.clock.nowMs())])
       throw error
     }
@@ -89,15 +90,17 @@ export class NewRoots extends WakeableWorker {
    * for a peer that searches for the root now.
    */
   async #announce(root: Root, signal: AbortSignal): Promise<Root[]> {
+    // Both sends share `told`, so that no server gets the record twice.
     const options = { atATime: limits.dhtReplicas, phase: this.#phase, signal, told: new Set<PeerId>() }
     const sendTo = (region: Region) => sendProviderRecords(this.#deps, { roots: [root], region }, options)
 
-    const cached = nearest([...this.#known.values()], root.position).slice(0, earlyServers)
-    const early = sendTo({ prefix: '', slot: '', servers: new Map(cached.map((server) => [server.peer, server])) })
+    const cached = nearest([...this.#cachedServers.values()], root.position).slice(0, earlyServers)
+    const earlySend = sendTo({ prefix: '', slot: '', servers: new Map(cached.map((server) => [server.peer, server])) })
+    // The predicate says that no other root needs this region, so a single lookup is enough.
     const exploring = explore(this.#deps, root.key, () => true, { signal })
-    const [{ failed }, { roots }] = await Promise.all([early, exploring.then(sendTo)])
+    const [{ failed }, { roots }] = await Promise.all([earlySend, exploring.then(sendTo)])
 
-    for (const { peer } of failed) this.#known.delete(peer)
+    for (const { peer } of failed) this.#cachedServers.delete(peer)
     return roots
   }
 }

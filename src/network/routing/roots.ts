@@ -22,7 +22,7 @@ export class Roots {
   #waiting: number
   readonly #turns = new Turns()
   /** The batch of roots that the next write adds. More can be appended until it starts or another change is queued. */
-  #adding: { roots: Root[]; done: Promise<boolean> } | undefined
+  #openBatch: { roots: Root[]; done: Promise<boolean> } | undefined
 
   readonly #keepsHolders: boolean
 
@@ -50,18 +50,18 @@ export class Roots {
    * are read together, so the caller should round `dueMs`.
    */
   add(key: Uint8Array, position: Uint8Array, dueMs: number): Promise<boolean> {
-    this.#adding ??= this.#addTogether()
-    this.#adding.roots.push({ key, position, dueMs, attempt: 1 })
-    return this.#adding.done
+    this.#openBatch ??= this.#startBatch()
+    this.#openBatch.roots.push({ key, position, dueMs, attempt: 1 })
+    return this.#openBatch.done
   }
 
   remove(position: Uint8Array): Promise<void> {
     return this.#inTurn(async () => {
-      const present = this.find(position)
-      if (!present) return
+      const storedRoot = this.find(position)
+      if (!storedRoot) return
 
-      const operations = [...dropRoot(present), { delete: heldRow(position) }]
-      await this.#write(operations, { total: -1, waiting: isWaiting(present) ? -1 : 0 })
+      const operations = [...dropRoot(storedRoot), { delete: heldRow(position) }]
+      await this.#write(operations, { total: -1, waiting: isWaiting(storedRoot) ? -1 : 0 })
     })
   }
 
@@ -69,18 +69,18 @@ export class Roots {
   update(roots: Root[]): Promise<void> {
     return this.#inTurn(async () => {
       const operations: TableOperation[] = []
-      let waiting = 0
+      let waitingChange = 0
       for (const root of roots) {
-        const present = this.find(root.position)
-        if (!present) continue
+        const storedRoot = this.find(root.position)
+        if (!storedRoot) continue
 
-        operations.push(...dropRoot(present), ...putRoot(root))
+        operations.push(...dropRoot(storedRoot), ...putRoot(root))
         if (this.#keepsHolders) operations.push(...putHolders(root))
-        if (isWaiting(present)) waiting--
-        if (isWaiting(root)) waiting++
+        if (isWaiting(storedRoot)) waitingChange--
+        if (isWaiting(root)) waitingChange++
       }
 
-      await this.#write(operations, { total: 0, waiting })
+      await this.#write(operations, { total: 0, waiting: waitingChange })
       this.updates++
     })
   }
@@ -96,7 +96,8 @@ export class Roots {
   /** Up to `limit` roots of a subtree that follow `position`, each with the DHT servers that have it (`holders`). */
   after(position: Uint8Array | undefined, prefix: Prefix, limit: number): Root[] {
     const { from, to } = hexRange(prefix)
-    // Start at the subtree's first row, or at the first one after `position` if that is later.
+    // Start at the subtree's first row, or at the first one after `position` if that is later. Appending a character
+    // gives the smallest key that follows the position's own.
     const next = position ? `${hexOf(position)}0` : ''
     const isNextLater = next > from
     const start = isNextLater ? next : from
@@ -154,8 +155,8 @@ export class Roots {
   /** The earliest due time in a span, if any. */
   #firstTime(from: number, to: number): number | undefined {
     // 'g' follows the last hexadecimal digit.
-    const end = to === Number.POSITIVE_INFINITY ? 'g' : stamp(to)
-    const [first] = this.#table.range({ from: `due/${stamp(from)}`, to: `due/${end}`, limit: 1 })
+    const end = to === Number.POSITIVE_INFINITY ? 'g' : hexTime(to)
+    const [first] = this.#table.range({ from: `due/${hexTime(from)}`, to: `due/${end}`, limit: 1 })
     if (!first) return undefined
 
     const [row] = first
@@ -164,7 +165,7 @@ export class Roots {
 
   *#dueAt(dueMs: number, prefix: Prefix, limit: number): Generator<Root> {
     const { from, to } = hexRange(prefix)
-    const time = `due/${stamp(dueMs)}/`
+    const time = `due/${hexTime(dueMs)}/`
     for (const [row, value] of this.#table.range({ from: time + from, to: time + to, limit }))
       yield rootOf(dueMs, row.slice(time.length), value)
   }
@@ -178,10 +179,11 @@ export class Roots {
     return value && rootOf(Number.parseInt(time, 16), hexOf(position), value)
   }
 
-  #addTogether(): { roots: Root[]; done: Promise<boolean> } {
+  #startBatch(): { roots: Root[]; done: Promise<boolean> } {
     const roots: Root[] = []
     const done = this.#inTurn(async () => {
-      if (this.#adding?.roots === roots) this.#adding = undefined
+      // The write starts now, so close the batch.
+      if (this.#openBatch?.roots === roots) this.#openBatch = undefined
 
       const added = new Map<string, Root>()
       for (const root of roots) {
@@ -213,7 +215,7 @@ export class Roots {
 
   /** Queues a change and closes the current batch of additions, so that later additions are applied after it. */
   #inTurn<T>(change: () => Promise<T>): Promise<T> {
-    this.#adding = undefined
+    this.#openBatch = undefined
     return this.#turns.run(change)
   }
 }
@@ -225,7 +227,7 @@ function isWaiting({ attempt }: Root): boolean {
 // Twelve hex digits last for 8,900 years, and the fixed width makes keys sort by time.
 const stampDigits = 12
 
-function stamp(timeMs: number): string {
+function hexTime(timeMs: number): string {
   return Math.floor(timeMs).toString(16).padStart(stampDigits, '0')
 }
 
@@ -242,12 +244,12 @@ function putHolders({ position, holders }: Root): TableOperation[] {
 }
 
 function dueRow({ dueMs, position }: Root): string {
-  return `due/${stamp(dueMs)}/${hexOf(position)}`
+  return `due/${hexTime(dueMs)}/${hexOf(position)}`
 }
 
 function putRoot(root: Root): TableOperation[] {
   return [
-    { put: rootRow(root.position), value: Buffer.from(stamp(root.dueMs)) },
+    { put: rootRow(root.position), value: Buffer.from(hexTime(root.dueMs)) },
     { put: dueRow(root), value: Uint8Array.of(root.attempt, ...root.key) },
   ]
 }

@@ -1,5 +1,7 @@
 // Sends provider records to DHT servers, for announcer.ts, new-roots.ts and follower.ts. Each server receives all the
 // records meant for it in one call, and a failing server does not affect the others.
+// A "root" is a CID that this peer announces, and its "holders" are the servers that have accepted it, each identified
+// by a short "tag".
 
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -47,20 +49,20 @@ export async function sendProviderRecords(
 ): Promise<SendResult> {
   const { rootsOf, wanted } = assign(roots, [...region.servers.values()], region.spread)
   const holdersOf = new Map<Root, number[]>(roots.map((root) => [root, []]))
-  let records = 0
+  let recordCount = 0
   const failed: Server[] = []
 
   await eachOf(rootsOf, atATime, async ([server, assigned]) => {
     const tag = tagOf(server)
-    const lacking = assigned.filter(({ holders }) => !holders?.includes(tag))
-    const keys = lacking.map(({ key }) => key)
+    const notYetAccepted = assigned.filter(({ holders }) => !holders?.includes(tag))
+    const keys = notYetAccepted.map(({ key }) => key)
     const add = (deadline: AbortSignal) => dht.addProviders(server, keys, { signal: deadline })
 
     try {
       if (keys.length > 0 && !told.has(server.peer)) {
         told.add(server.peer)
         await withDeadline(clock, routingTimes.announceServerMs, `announcing to ${server.peer}`, add, { signal })
-        records += keys.length
+        recordCount += keys.length
       }
       for (const root of assigned) holdersOf.get(root)!.push(tag)
     } catch (error) {
@@ -74,6 +76,7 @@ export async function sendProviderRecords(
   })
 
   const nowMs = clock.nowMs()
+  // Without replicas, the roots go only to hubs, and having no hub is not a failure.
   const isOptional = region.spread?.replicas === 0
   const announced: Announced = { nowMs, wanted, slotMs: nextSlotMs(region.slot, phase, nowMs), isOptional }
   const rescheduled: Root[] = []
@@ -81,5 +84,5 @@ export async function sendProviderRecords(
     rescheduled.push({ ...afterAnnouncing(root, holders.length, announced), holders })
 
   log.debug(`announced ${counted(roots.length, 'root')} to ${counted(rootsOf.size - failed.length, 'server')}`)
-  return { roots: rescheduled, servers: rootsOf.size, failed, records }
+  return { roots: rescheduled, servers: rootsOf.size, failed, records: recordCount }
 }

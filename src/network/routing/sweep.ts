@@ -1,9 +1,11 @@
 // The pure decisions behind announcing content to the DHT: which subtree of the keyspace a lookup has fully covered,
-// which servers get which keys, and when a region (a subtree whose keys are announced together) is due again. A
-// provider record belongs on the k servers nearest to its key, and one lookup returns these servers for one key. A few
-// lookups reveal all servers of a small subtree, and so the right servers for any number of keys in it. Kubo's sweeping
-// reprovider does the same (https://github.com/ipfs/kubo/blob/master/docs/provide-stats.md); here regions are explored
-// again at every visit.
+// which servers get which keys, and when a region is due again. A "subtree" is all positions with a common bit prefix,
+// and a "region" is a subtree whose keys are announced together.
+//
+// A provider record belongs on the k servers nearest to its key, and one lookup returns these servers for one key. A
+// few lookups reveal all servers of a small subtree, and so the right servers for any number of keys in it. Kubo's
+// sweeping reprovider does the same (https://github.com/ipfs/kubo/blob/master/docs/provide-stats.md); here regions are
+// explored again at every visit.
 import { backOffMs } from '../../base/backoff.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerInfo } from '../../core/peer.ts'
@@ -44,18 +46,19 @@ export function lacksHolders(
 
 /**
  * The subtree around `position` whose servers are all in `found`. A lookup returns every server nearer than its
- * farthest result, which includes all that share a longer prefix with the position. `whole`: `found` is the whole
- * network.
+ * farthest result, which includes all that share a longer prefix with the position. With `isWholeNetwork`, `found` has
+ * all servers that exist.
  */
-export function coveredBy(position: Uint8Array, found: Server[], whole: boolean): Prefix {
-  if (whole) return ''
-  const fewest = found.reduce((bits, server) => Math.min(bits, sharedBits(position, server.position)), 255)
-  return prefixOf(position, fewest + 1)
+export function coveredBy(position: Uint8Array, found: Server[], isWholeNetwork: boolean): Prefix {
+  if (isWholeNetwork) return ''
+  const fewestSharedBits = found.reduce((bits, server) => Math.min(bits, sharedBits(position, server.position)), 255)
+  return prefixOf(position, fewestSharedBits + 1)
 }
 
 /** The subtree `prefix` minus the subtree `covered`, as disjoint subtrees. */
 export function restOf(prefix: Prefix, covered: Prefix): Prefix[] {
   const rest: Prefix[] = []
+  // Going up from `covered` to `prefix`, the other half at each level is not covered.
   for (let bits = covered.length; bits > prefix.length; bits--) rest.push(siblingOf(covered.slice(0, bits)))
   return rest
 }
@@ -140,5 +143,6 @@ export function postponed(root: Root, nowMs: number): Root {
     firstMs: routingTimes.announceRetryFirstMs,
     mostMs: routingTimes.announceRetryMostMs,
   })
+  // The attempt is stored in one byte.
   return { ...root, attempt: Math.min(attempt + 1, 255), dueMs: nowMs + delayMs }
 }
