@@ -1,7 +1,8 @@
-// Rebuilds a lost catalog from the files of large blocks, whose names contain their multihashes. Each file is hashed
-// and, if it matches its name, added to the new catalog. Blocks are also recovered from files that hold many: packs of
-// small blocks on added disks, and clones of users' files. Pins and the small blocks that were inside the catalog
-// cannot be recovered; a warning in the log says so.
+// Rebuilds a lost catalog (the database that lists the blocks) from the files of large blocks, whose names contain
+// their multihashes. Each file is hashed and, if it matches its name, *adopted*: added to the new catalog. Blocks are
+// also recovered from files that hold many: *packs* of small blocks on added disks, and *clones*, the copy-on-write
+// copies of users' files. Pins and the small blocks that were inside the catalog cannot be recovered; a warning in the
+// log says so.
 import * as contentAdvice from '../../advice/content.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -33,22 +34,23 @@ export async function adoptFiles(
   const wasRecovered = catalog.isRecovered
   catalog.isRecovered = true
 
-  let adopted = 0
+  let adoptedCount = 0
   for await (const names of files.list()) {
     for (const name of names) {
       const isAdopted = await adopt(catalog, files, name)
-      if (isAdopted) adopted++
+      if (isAdopted) adoptedCount++
     }
   }
 
-  if (adopted === 0 && !isLost) {
+  if (adoptedCount === 0 && !isLost) {
     catalog.isRecovered = wasRecovered
     return
   }
 
+  // An empty change stores `isRecovered`, even if no block was adopted.
   await catalog.change(() => {})
   log.warn(
-    `the catalog was empty: ${counted(adopted, 'block was', 'blocks were')} recovered from the block files; pins and small blocks are lost, so ${contentAdvice.addBeforeCollecting}`,
+    `the catalog was empty: ${counted(adoptedCount, 'block was', 'blocks were')} recovered from the block files; pins and small blocks are lost, so ${contentAdvice.addBeforeCollecting}`,
   )
 }
 
@@ -62,7 +64,7 @@ export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName)
   if (isClone(name)) return await adoptClone(catalog, files, name)
 
   const { key, fileId } = name
-  const bytes = await readable(files, name)
+  const bytes = await tryRead(files, name)
   if (bytes === 'unreadable') return true
   if (!bytes || !isIntact(key, bytes) || catalog.entry(key)) return false
 
@@ -77,19 +79,20 @@ export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName)
 
 async function adoptPack(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
   const { fileId } = name
-  const pack = await readable(files, name)
+  const pack = await tryRead(files, name)
   if (pack === 'unreadable') return true
 
-  const all = pack ? decodePack(pack) : []
-  const found = all.filter(({ key, bytes }) => !catalog.entry(key) && isIntact(key, bytes))
-  if (found.length === 0) return false
+  const packedBlocks = pack ? decodePack(pack) : []
+  const newBlocks = packedBlocks.filter(({ key, bytes }) => !catalog.entry(key) && isIntact(key, bytes))
+  if (newBlocks.length === 0) return false
 
   await files.syncShards([name])
   const { generation } = catalog
   await catalog.change(() => {
-    for (const { key, offset, sizeBytes } of found)
+    for (const { key, offset, sizeBytes } of newBlocks)
       catalog.set(key, { kind: 'cloned', fileId, offset, sizeBytes, generation, since: 0 })
-    if (found.length < all.length) catalog.clones.note({ fileId, isUnneeded: true, isLost: false })
+    // The pack also holds blocks that were not adopted. Flag it, so that `tidyClones` reclaims their space.
+    if (newBlocks.length < packedBlocks.length) catalog.clones.note({ fileId, isUnneeded: true, isLost: false })
   })
   return true
 }
@@ -97,31 +100,33 @@ async function adoptPack(catalog: Catalog, files: BlockFiles, name: FileName): P
 /** A clone does not record its block boundaries, so it is split at the default chunk size of `add`. */
 async function adoptClone(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
   const { fileId } = name
-  const found: { key: Uint8Array; offset: number; sizeBytes: number }[] = []
-  const wholeBytes = (await files.sizeOf(name)) ?? 0
-  let isUnreadable = wholeBytes > 0
+  const newBlocks: { key: Uint8Array; offset: number; sizeBytes: number }[] = []
+  const cloneBytes = (await files.sizeOf(name)) ?? 0
+  // Stays true only if every read fails.
+  let isUnreadable = cloneBytes > 0
 
-  for (let offset = 0; offset < wholeBytes; offset += storeLimits.clonedBlockBytes) {
-    const bytes = await readable(files, name, { offset, sizeBytes: storeLimits.clonedBlockBytes })
+  for (let offset = 0; offset < cloneBytes; offset += storeLimits.clonedBlockBytes) {
+    const bytes = await tryRead(files, name, { offset, sizeBytes: storeLimits.clonedBlockBytes })
     if (bytes === 'unreadable') continue
     isUnreadable = false
     if (!bytes?.byteLength) break
 
     const key = Block.of(codecs.raw, bytes).cid.multihash.bytes
-    if (!catalog.entry(key)) found.push({ key, offset, sizeBytes: bytes.byteLength })
+    if (!catalog.entry(key)) newBlocks.push({ key, offset, sizeBytes: bytes.byteLength })
   }
 
   const { generation } = catalog
-  if (found.length === 0) return isUnreadable
+  if (newBlocks.length === 0) return isUnreadable
 
   await catalog.change(() => {
-    for (const { key, ...place } of found) catalog.set(key, { kind: 'cloned', fileId, ...place, generation, since: 0 })
+    for (const { key, ...place } of newBlocks)
+      catalog.set(key, { kind: 'cloned', fileId, ...place, generation, since: 0 })
   })
   return true
 }
 
 /** Returns 'unreadable' for an I/O error, so that a bad sector does not stop the recovery of other blocks. */
-async function readable(
+async function tryRead(
   files: BlockFiles,
   name: FileName,
   place?: Place,

@@ -1,7 +1,7 @@
-// An alias maps a sealed block to the local plaintext from which this machine can recreate it. A reader of a private
-// folder stores only the plaintext, under a separate *hidden* CID, and encrypts it when another machine asks. Each
-// alias was checked against the ciphertext when it was added. Garbage collection follows aliases, so a manifest keeps
-// the plaintext of the blocks that it lists.
+// An alias maps a *sealed* (encrypted) block to the local plaintext from which this machine can recreate it. A reader
+// of a private folder stores only the plaintext, under a separate *hidden* CID, and encrypts it when another machine
+// asks. Each alias was checked against the ciphertext when it was added. Garbage collection follows aliases, so
+// whatever keeps a sealed block also keeps its plaintext.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Abortable } from '../../base/abort.ts'
@@ -25,7 +25,8 @@ export class Aliases {
   readonly #table: Table
   readonly #pause: () => Promise<void>
   /** Aliases that have been added but not yet written to the table. */
-  readonly #waiting = new Map<string, Alias>()
+  readonly #unwritten = new Map<string, Alias>()
+  /** The running write of one batch. All flushes share it. */
   #writing: Promise<void> | undefined
 
   constructor(table: Table, pause: () => Promise<void>, log: Log) {
@@ -38,8 +39,8 @@ export class Aliases {
     if (!isSealed(sealed) || sealed.code !== codecs.raw) return undefined
 
     const row = rowOf(sealed)
-    const waiting = this.#waiting.get(row)
-    if (waiting) return waiting
+    const unwritten = this.#unwritten.get(row)
+    if (unwritten) return unwritten
 
     const value = this.#table.get(row)
     return value && decode(value)
@@ -48,17 +49,17 @@ export class Aliases {
   /** The alias is visible to `get` at once, and written by the next `flush`. */
   add(sealed: CID, alias: Alias): void {
     if (this.get(sealed)?.hidden.equals(alias.hidden)) return
-    this.#waiting.set(rowOf(sealed), alias)
+    this.#unwritten.set(rowOf(sealed), alias)
 
     // A flush copies all pending keys, so starting one for every alias of a backlog would take quadratic time.
-    if (this.#waiting.size >= limits.tableBatchMax && !this.#writing)
+    if (this.#unwritten.size >= limits.tableBatchMax && !this.#writing)
       this.flush().catch(logged(this.#log, 'store the names of encrypted blocks'))
   }
 
   /** Writes the pending aliases. They are durable with the next commit, and so before any root that needs them. */
   async flush(): Promise<void> {
-    const rows = [...this.#waiting.keys()]
-    while (rows.some((row) => this.#waiting.has(row))) {
+    const rows = [...this.#unwritten.keys()]
+    while (rows.some((row) => this.#unwritten.has(row))) {
       this.#writing ??= this.#write().finally(() => {
         this.#writing = undefined
       })
@@ -77,7 +78,7 @@ export class Aliases {
 
       const cids = rows.map((row) => sealedCid(Buffer.from(row, 'base64url')))
       found.push(...cids.filter(matches))
-      // '!' sorts before every character of base64url.
+      // Continue just after the last row: '!' sorts before every character of base64url.
       from = `${rows.at(-1)}!`
 
       await this.#pause()
@@ -90,11 +91,11 @@ export class Aliases {
   }
 
   async #write(): Promise<void> {
-    const batch = [...this.#waiting.entries().take(limits.tableBatchMax)]
+    const batch = [...this.#unwritten.entries().take(limits.tableBatchMax)]
     const operations = batch.map(([row, alias]): TableOperation => ({ put: row, value: encode(alias) }))
 
     await this.#table.write(operations, { isDeferred: true })
-    for (const [row] of batch) this.#waiting.delete(row)
+    for (const [row] of batch) this.#unwritten.delete(row)
   }
 }
 

@@ -1,6 +1,7 @@
-// Files of large blocks: `blocks/SHARD/HASH-ID`. Every write gets a new ID, so deleting an old file can never remove
-// one that was just written for the same block. No temporary name is needed: a file counts only once the catalog refers
-// to it. A file without a catalog entry is an orphan, which `adoptOrphans` adopts or deletes.
+// Files of large blocks: `blocks/SHARD/HASH-ID`. A *shard* is one of the subdirectories over which the files are
+// spread. Every write gets a new ID, so deleting an old file can never remove one that was just written for the same
+// block. No temporary name is needed: a file counts only once the catalog, the store's database, refers to it. A file
+// without a catalog entry is an orphan, which `adoptOrphans` adopts or deletes.
 //
 // Clones, `blocks/clones/ID`, are copy-on-write copies of users' files. They share disk space with the originals, which
 // btrfs, XFS and ZFS support on Linux. Each holds many blocks; see clones.ts.
@@ -111,7 +112,8 @@ export class DiskFiles implements BlockFiles {
    * the peer.
    */
   readonly #calls: DiskCalls
-  readonly #shards = new Map<string, Promise<void>>()
+  /** By shard name: resolves when the shard's directory exists. */
+  readonly #shardCreations = new Map<string, Promise<void>>()
   /** The sync that makes the names of all shards used so far durable; undefined if a new sync is needed. */
   #shardNamesSynced: Promise<void> | undefined
   /** IDs of files that are written but not yet in the catalog, and must not be taken for orphans. */
@@ -153,7 +155,7 @@ export class DiskFiles implements BlockFiles {
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw error
       // The shard directory was deleted, so recreate it. Later reads and checks detect the loss of its files.
-      this.#shards.clear()
+      this.#shardCreations.clear()
       await this.#makeShard(shard)
       await this.#durable.write(path, bytes)
     }
@@ -192,6 +194,7 @@ export class DiskFiles implements BlockFiles {
 
   async syncShards(names: FileName[]): Promise<void> {
     try {
+      // A clone's content was synced when it was made. A pack has an empty key too, but still needs its sync.
       const written = names.filter((name) => !isClone(name) || isPack(name.fileId))
       const paths = written.map((name) => this.#path(name))
       const shards = Array.from(new Set(names.map(shardOf)), (shard) => join(this.#directory, shard))
@@ -208,6 +211,7 @@ export class DiskFiles implements BlockFiles {
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw writeError(error, this.#directory)
 
+      // Throws HOME_GONE if that is the cause.
       this.#home.requireBlocks()
       const why = `files were deleted from ${this.#directory} while they were written; try again`
       throw new StoreError('STORE_FAILED', why, { retryable: true, cause: error })
@@ -309,16 +313,16 @@ export class DiskFiles implements BlockFiles {
   }
 
   #makeShard(shard: string): Promise<void> {
-    const known = this.#shards.get(shard)
-    if (known) return known
+    const existing = this.#shardCreations.get(shard)
+    if (existing) return existing
 
-    const made = this.#makeDirectories(join(this.#directory, shard)).then(() => {
+    const creation = this.#makeDirectories(join(this.#directory, shard)).then(() => {
       // Sync an existing shard too: the process that created it may have died before its name was durable.
       this.#shardNamesSynced = undefined
     })
-    made.catch(() => this.#shards.delete(shard))
-    this.#shards.set(shard, made)
-    return made
+    creation.catch(() => this.#shardCreations.delete(shard))
+    this.#shardCreations.set(shard, creation)
+    return creation
   }
 
   // Never creates the home directory itself: if that is gone, an empty one must not appear in its place.
@@ -347,8 +351,14 @@ function fileName({ key, fileId }: FileName): string {
   return key.byteLength === 0 ? id : `${Buffer.from(key).toString('base64url')}-${id}`
 }
 
+/**
+ * `KEY-ID` or only `ID`. The key is in base64url. On an added disk, the ID lacks its first character, the disk's tag.
+ */
+const homeFilePattern = /^(?:([\w-]+)-)?([0-9a-f]{12})$/
+const addedDiskFilePattern = /^(?:([\w-]+)-)?([0-9a-z]{11})$/
+
 function parseFileName(text: string, tag: string): FileName | undefined {
-  const pattern = tag === homeTag ? /^(?:([\w-]+)-)?([0-9a-f]{12})$/ : /^(?:([\w-]+)-)?([0-9a-z]{11})$/
+  const pattern = tag === homeTag ? homeFilePattern : addedDiskFilePattern
   const match = pattern.exec(text)
   if (!match) return undefined
 

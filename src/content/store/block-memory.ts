@@ -6,47 +6,48 @@ import { limits } from '../../core/limits.ts'
 import { storeLimits } from './limits.ts'
 
 const slotBytes = 1024 * 1024
+const wasmPageBytes = 65_536
 
 export class BlockMemory {
-  readonly #reserved: number
-  readonly #lent: number
-  readonly #make: (sizeBytes: number) => ArrayBufferLike | undefined
+  readonly #reservedSlots: number
+  readonly #lendableSlots: number
+  readonly #allocate: (sizeBytes: number) => ArrayBufferLike | undefined
   #buffer: ArrayBufferLike | undefined
   /** Unused slots. They form a stack, so that a light load touches only a few of them. */
   #free: Uint8Array[] | undefined
-  readonly #waiting: ((slot: Uint8Array) => void)[] = []
+  readonly #waiters: ((slot: Uint8Array) => void)[] = []
 
-  /** `lend` leaves `reserved` slots unused. They are kept for `take`, whose callers return them quickly. */
+  /** `lend` leaves `reservedSlots` unused. They are kept for `take`, whose callers return them quickly. */
   constructor(
-    reserved: number,
-    make: (sizeBytes: number) => ArrayBufferLike | undefined = aligned,
-    lent: number = storeLimits.lentBlocksMax,
+    reservedSlots: number,
+    allocate: (sizeBytes: number) => ArrayBufferLike | undefined = allocateAligned,
+    lendableSlots: number = storeLimits.lentBlocksMax,
   ) {
-    this.#reserved = reserved
-    this.#lent = lent
-    this.#make = make
+    this.#reservedSlots = reservedSlots
+    this.#lendableSlots = lendableSlots
+    this.#allocate = allocate
   }
 
   /**
    * A reference-counted buffer for a block, of which the caller holds one reference; undefined if none is available.
    */
   lend(sizeBytes: number): LentMemory | undefined {
-    const free = this.#slots()
+    const free = this.#freeSlots()
     const isSuitable = sizeBytes > limits.inlineBytesMax && sizeBytes <= slotBytes
-    if (!isSuitable || free.length <= this.#reserved) return undefined
+    if (!isSuitable || free.length <= this.#reservedSlots) return undefined
 
     const slot = free.pop()!
-    let holders = 1
+    let referenceCount = 1
     return {
       bytes: slot.subarray(0, sizeBytes),
       hold: () => {
-        if (holders === 0) throw new Error('this memory was released and may have been reused')
-        holders++
+        if (referenceCount === 0) throw new Error('this memory was released and may have been reused')
+        referenceCount++
       },
       release: () => {
-        if (holders === 0) throw new Error('this memory was already released')
-        holders--
-        if (holders === 0) this.give(slot)
+        if (referenceCount === 0) throw new Error('this memory was already released')
+        referenceCount--
+        if (referenceCount === 0) this.give(slot)
       },
     }
   }
@@ -58,22 +59,24 @@ export class BlockMemory {
 
   /** Waits for a free slot of 1 MiB, which must be returned soon. Undefined if the pool could not be allocated. */
   async take(): Promise<Uint8Array | undefined> {
-    const free = this.#slots()
+    const free = this.#freeSlots()
     if (!this.#buffer || free.length > 0) return free.pop()
-    return await new Promise((resolve) => this.#waiting.push(resolve))
+    return await new Promise((resolve) => this.#waiters.push(resolve))
   }
 
+  /** Returns a slot to the pool, or hands it to the first caller that waits in `take`. */
   give(slot: Uint8Array): void {
-    const next = this.#waiting.shift()
+    const next = this.#waiters.shift()
     if (next) next(slot)
-    else this.#slots().push(slot)
+    else this.#freeSlots().push(slot)
   }
 
-  #slots(): Uint8Array[] {
+  /** Allocates the pool on first use. If that fails, the pool stays empty. */
+  #freeSlots(): Uint8Array[] {
     if (this.#free) return this.#free
 
-    const count = this.#reserved + this.#lent
-    const buffer = this.#make(count * slotBytes)
+    const count = this.#reservedSlots + this.#lendableSlots
+    const buffer = this.#allocate(count * slotBytes)
     this.#buffer = buffer
     this.#free = buffer
       ? Array.from({ length: count }, (_, at) => new Uint8Array(buffer, at * slotBytes, slotBytes))
@@ -82,9 +85,9 @@ export class BlockMemory {
   }
 }
 
-function aligned(sizeBytes: number): ArrayBufferLike | undefined {
+function allocateAligned(sizeBytes: number): ArrayBufferLike | undefined {
   try {
-    return new WebAssembly.Memory({ initial: sizeBytes / 65_536 }).buffer
+    return new WebAssembly.Memory({ initial: sizeBytes / wasmPageBytes }).buffer
   } catch {
     // WebAssembly reserves gigabytes of address space, which a process limit may forbid.
     return undefined

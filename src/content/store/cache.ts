@@ -1,8 +1,8 @@
 // Bounds the space taken by content that is only read. Such blocks are stored until the cache is full, and pass through
-// without being stored after that. The next garbage collection empties the cache: no lease protects these blocks, so
-// even a long read does not keep them. There is no other eviction, because only a collection knows whether a root has
-// come to need a cached block. Blocks that mounts read have a separate cache, which survives automatic collections
-// (recent-blocks.ts).
+// without being stored after that. The next garbage collection empties the cache, even during a long read. There is no
+// other eviction, because only a collection knows whether a pin has come to need a cached block.
+//
+// Blocks that mounts read have a separate cache, `recent`, which survives automatic collections (recent-blocks.ts).
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Block } from '../../core/block.ts'
@@ -28,13 +28,17 @@ export class Cache {
     return this.#counts.cachedBytes
   }
 
-  /** Wraps the writer of a cache lease. If the disk is full, it stops storing blocks instead of failing the read. */
+  /**
+   * Wraps the writer of an operation that only reads. If the disk is full, it stops storing blocks instead of failing
+   * the read. With `isLasting`, the blocks go to the cache of mounts.
+   */
   writer(inner: BlockWriter, { isLasting }: LeaseOptions): BlockWriter {
     const recent = isLasting ? this.recent : undefined
     let isDiskFull = false
     let uncommittedBytes = 0
 
-    const unlessFull = (error: unknown): false => {
+    /** Swallows STORE_FULL, and rethrows any other error. */
+    const noteFullDisk = (error: unknown): false => {
       if (codeOf(error) !== 'STORE_FULL') throw error
       isDiskFull = true
       return false
@@ -45,7 +49,7 @@ export class Cache {
         recent?.touch(cid)
         return inner.touch(cid)
       } catch (error) {
-        return unlessFull(error)
+        return noteFullDisk(error)
       }
     }
 
@@ -56,19 +60,19 @@ export class Cache {
       const isAdmitted = recent ? await recent.admit(block.cid, block.bytes.byteLength) : this.#admit(block)
       if (!isAdmitted) return
 
-      await inner.put(block, options).catch(unlessFull)
+      await inner.put(block, options).catch(noteFullDisk)
       uncommittedBytes += block.bytes.byteLength
 
       // Flush before uncommitted blocks take up much of the mounts' cache: eviction can delete only blocks that the
       // catalog lists.
       if (recent && uncommittedBytes >= recent.bytesMax * (1 - storeLimits.evictFromPart)) {
         uncommittedBytes = 0
-        await inner.flush(options).catch(unlessFull)
+        await inner.flush(options).catch(noteFullDisk)
       }
     }
 
     const flush: BlockWriter['flush'] = async (options) => {
-      await Promise.all([recent?.save(), inner.flush(options).catch(unlessFull)])
+      await Promise.all([recent?.save(), inner.flush(options).catch(noteFullDisk)])
     }
 
     return {

@@ -37,21 +37,22 @@ export async function headProblem(path: string): Promise<string | undefined> {
     const { size } = await file.stat()
     if (size === 0) return undefined
 
+    // The second meta page is found by the page size in the first. The one with the later transaction is current.
     const first = await readHead(file, 0)
     const second = first && (await readHead(file, first.pageBytes))
     if (!first || second?.pageBytes !== first.pageBytes) return 'its first pages are damaged'
 
     const { pageBytes, roots, lastPage } = first.transaction > second.transaction ? first : second
-    const pages = BigInt(Math.floor(size / pageBytes))
+    const pageCount = BigInt(Math.floor(size / pageBytes))
     for (const root of roots) {
       if (root === noPage) continue
-      if (root >= pages) return 'its end is missing'
-      if (!(await isNode(file, root, pageBytes))) return 'a root of its trees is damaged'
+      if (root >= pageCount) return 'its end is missing'
+      if (!(await isTreePage(file, root, pageBytes))) return 'a root of its trees is damaged'
     }
 
     // Only a few pages at the end can be unused, so a much shorter file has been truncated.
-    if (lastPage >= 2n * pages) return 'most of it is missing'
-    if (lastPage >= pages) await file.truncate(Number(lastPage + 1n) * pageBytes)
+    if (lastPage >= 2n * pageCount) return 'most of it is missing'
+    if (lastPage >= pageCount) await file.truncate(Number(lastPage + 1n) * pageBytes)
     return undefined
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined
@@ -60,7 +61,7 @@ export async function headProblem(path: string): Promise<string | undefined> {
 }
 
 /** True if the page's stored number matches its position, and it is a branch or leaf page. */
-async function isNode(file: FileHandle, page: bigint, pageBytes: number): Promise<boolean> {
+async function isTreePage(file: FileHandle, page: bigint, pageBytes: number): Promise<boolean> {
   const { buffer } = await file.read(Buffer.alloc(headerBytes), 0, headerBytes, Number(page) * pageBytes)
   return buffer.readBigUInt64LE(0) === page && branchOrLeaf.includes(buffer.readUInt16LE(flagsAt))
 }

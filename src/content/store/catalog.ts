@@ -2,6 +2,10 @@
 // when the catalog says so, and the catalog says so only after its bytes are on the disk. Changes go through `change`
 // or `changeTables`, which run their work one at a time inside a transaction and resolve when the result is durable.
 // Changes to table rows and roots can instead be deferred until the next commit.
+//
+// A block's *key* is its multihash, and its *entry* says where its bytes are (entry.ts). A block is *held* if this
+// machine keeps it for the cluster. A *lease* protects the blocks of a running operation from garbage collection. A
+// disk's *tag* is the first character of the IDs of its files.
 
 import { mkdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -50,7 +54,12 @@ export interface Listed {
   entry: Entry
 }
 
-const countOf = { inline: 'inlineBytes', file: 'fileBytes', cloned: 'fileBytes', reference: 'referencedBytes' } as const
+const counterByKind = {
+  inline: 'inlineBytes',
+  file: 'fileBytes',
+  cloned: 'fileBytes',
+  reference: 'referencedBytes',
+} as const
 const countNames = [
   'blocks',
   'inlineBytes',
@@ -61,7 +70,10 @@ const countNames = [
   'uncollectedBytes',
   'cachedBytes',
 ] as const
-/** Version 2 added clones; version 3 added metadata-only roots, loss records and locations. Earlier versions open in place. */
+/**
+ * Version 2 added clones; version 3 added metadata-only roots, loss records and locations. Catalogs of earlier versions
+ * are opened in place.
+ */
 const formatVersion = 3
 /**
  * The format version once a disk is added. An older potluck then refuses this home directory, but still opens those
@@ -112,7 +124,7 @@ export class Catalog implements AsyncDisposable {
   readonly #diskBytes = new Map<string, number>()
   /** Called after each deferred change, so that `drain` can follow if no commit does. */
   onDeferred = (): void => {}
-  readonly #root: Environment
+  readonly #database: Environment
   readonly #queue: CommitQueue
   readonly #flush: (() => Promise<void>) | undefined
   readonly #index: OrderedMap
@@ -120,9 +132,9 @@ export class Catalog implements AsyncDisposable {
   readonly #losses: OrderedMap
   readonly #meta: OrderedMap<number, string>
   /** How many writers protect each block from garbage collection, by the text of its key. */
-  readonly #protected = new Map<string, number>()
+  readonly #protectionCounts = new Map<string, number>()
   /** Whether the current format version is known to be durable. */
-  #isCurrent: boolean
+  #isFormatCurrent: boolean
   /** True from the loss of a catalog until the next collection that the user requests. */
   isRecovered: boolean
   /**
@@ -143,7 +155,7 @@ export class Catalog implements AsyncDisposable {
   constructor(root: Environment, directory: string, home: HomeWatch = noHome, flush?: () => Promise<void>) {
     this.directory = directory
     this.home = home
-    this.#root = root
+    this.#database = root
     this.#queue = new CommitQueue(root)
     this.#flush = flush
 
@@ -154,17 +166,18 @@ export class Catalog implements AsyncDisposable {
         'HOME_TOO_NEW',
         `${directory} was written by a newer potluck; upgrade potluck to that version or later`,
       )
-    this.#isCurrent = version >= formatVersion
+    this.#isFormatCurrent = version >= formatVersion
     if (version >= versionWithDisks) this.#loadDiskBytes()
 
     const binary = { encoding: 'binary', keyEncoding: 'binary' } as const
-    const map = (name: string) => new ReadableMap(root.openDB<Uint8Array, Uint8Array>({ name, ...binary }), directory)
-    this.#index = map('index')
-    this.inline = new InlineBlocks(map('inline'), this.#meta, () => this.counts.blocks)
-    this.pins = new DeferringMap(map('pins'), binaryKeys, this.#queue)
-    this.clones = new Clones(map('clones'))
-    this.locations = new FileLocations(map('locations'))
-    this.#losses = map('losses')
+    const openMap = (name: string) =>
+      new ReadableMap(root.openDB<Uint8Array, Uint8Array>({ name, ...binary }), directory)
+    this.#index = openMap('index')
+    this.inline = new InlineBlocks(openMap('inline'), this.#meta, () => this.counts.blocks)
+    this.pins = new DeferringMap(openMap('pins'), binaryKeys, this.#queue)
+    this.clones = new Clones(openMap('clones'))
+    this.locations = new FileLocations(openMap('locations'))
+    this.#losses = openMap('losses')
     const tables = new ReadableMap(root.openDB<Uint8Array, string>({ name: 'tables', encoding: 'binary' }), directory)
     this.tables = new DeferringMap(tables, textKeys, this.#queue)
 
@@ -172,6 +185,8 @@ export class Catalog implements AsyncDisposable {
     this.generation = this.#meta.get('generation') ?? 1
     this.counts = countsOf((name) => this.#meta.get(name) ?? 0)
 
+    // `heldOf` is the number of blocks when `heldBytes` was last stored. If it differs, an older potluck has written
+    // since, so all held flags are invalidated.
     this.#heldSince = this.#meta.get('heldSince') ?? 0
     const { blocks } = this.counts
     this.knowsHeld = blocks === 0 || this.#meta.get('heldOf') === blocks
@@ -248,6 +263,7 @@ export class Catalog implements AsyncDisposable {
     })
   }
 
+  /** Raises the format version, so that a potluck that does not maintain summaries refuses this catalog. */
   async excludeOlderReleases(): Promise<void> {
     await this.change(() => this.#raiseVersion(versionWithSummaries))
   }
@@ -269,36 +285,39 @@ export class Catalog implements AsyncDisposable {
    * STORE_FULL, STORE_FAILED, HOME_GONE.
    */
   async change<T>(work: () => T): Promise<T> {
-    const gained = countsOf(() => 0)
-    const gainedOn = new Map<string, number>()
+    // The counts are kept in memory. Remember how `work` changes them, to undo that if the commit fails.
+    const countChanges = countsOf(() => 0)
+    const diskByteChanges = new Map<string, number>()
 
     const transaction = () => {
-      const before = { ...this.counts }
-      const beforeOn = new Map(this.#diskBytes)
+      const countsBefore = { ...this.counts }
+      const diskBytesBefore = new Map(this.#diskBytes)
 
       // Raise the version first, because LMDB keeps the changes of work that throws.
-      if (!this.#isCurrent) this.#raiseVersion(formatVersion)
-      const done = work()
+      if (!this.#isFormatCurrent) this.#raiseVersion(formatVersion)
+      const result = work()
 
-      for (const name of countNames) gained[name] = this.counts[name] - before[name]
-      for (const [tag, bytes] of this.#diskBytes) gainedOn.set(tag, bytes - (beforeOn.get(tag) ?? 0))
+      for (const name of countNames) countChanges[name] = this.counts[name] - countsBefore[name]
+      for (const [tag, bytes] of this.#diskBytes) diskByteChanges.set(tag, bytes - (diskBytesBefore.get(tag) ?? 0))
       this.#putMeta()
-      return done
+      return result
     }
 
     const undo = () => {
-      for (const name of countNames) this.counts[name] -= gained[name]
-      for (const [tag, bytes] of gainedOn) this.#diskBytes.set(tag, this.bytesOn(tag) - bytes)
+      for (const name of countNames) this.counts[name] -= countChanges[name]
+      for (const [tag, bytes] of diskByteChanges) this.#diskBytes.set(tag, this.bytesOn(tag) - bytes)
     }
 
     const result = await this.#commit(() => this.#queue.commit(transaction, { reads: true }), undo)
-    this.#isCurrent = true
+    this.#isFormatCurrent = true
     return result
   }
 
-  /** Lets other work run during a long scan. An empty transaction writes nothing, and is deterministic in a simulation. */
+  /**
+   * Lets other work run during a long scan. An empty transaction writes nothing, and is deterministic in a simulation.
+   */
   async pause(): Promise<void> {
-    await this.#root.transaction(() => {})
+    await this.#database.transaction(() => {})
   }
 
   /**
@@ -306,7 +325,7 @@ export class Catalog implements AsyncDisposable {
    * JavaScript.
    */
   async changeTables(work: () => void): Promise<void> {
-    if (!this.#isCurrent) return await this.change(work)
+    if (!this.#isFormatCurrent) return await this.change(work)
     await this.#commit(() => this.#queue.commit(work, { reads: false }))
   }
 
@@ -316,7 +335,7 @@ export class Catalog implements AsyncDisposable {
    * yet to be raised.
    */
   async defer(work: () => void, count: number): Promise<void> {
-    if (!this.#isCurrent || this.#queue.length + count > storeLimits.deferredMax) return await this.change(work)
+    if (!this.#isFormatCurrent || this.#queue.length + count > storeLimits.deferredMax) return await this.change(work)
 
     this.#setDeferring(true)
     try {
@@ -343,12 +362,12 @@ export class Catalog implements AsyncDisposable {
     using _quiet = withoutCommitTraces()
     let isCommitted = false
     try {
-      const done = await withExitDeferred(transaction)
+      const result = await withExitDeferred(transaction)
       isCommitted = true
       if (this.#flush) await this.#flush().finally(() => this.home.requireCatalog())
       // The commit is durable, but worthless if the catalog's file has been deleted or replaced.
       this.home.requireCatalog()
-      return done
+      return result
     } catch (error) {
       if (!isCommitted) onFailure?.()
       throw writeError(await reasonOf(error), this.directory)
@@ -449,7 +468,7 @@ export class Catalog implements AsyncDisposable {
 
   #count(entry: Entry, by: 1 | -1): void {
     this.counts.blocks += by
-    this.counts[countOf[entry.kind]] += by * entry.sizeBytes
+    this.counts[counterByKind[entry.kind]] += by * entry.sizeBytes
 
     const tag = 'fileId' in entry ? tagOf(entry.fileId) : homeTag
     if (tag !== homeTag) this.#diskBytes.set(tag, this.bytesOn(tag) + by * entry.sizeBytes)
@@ -462,22 +481,22 @@ export class Catalog implements AsyncDisposable {
 
   /** Protects a block from garbage collection. Calls are counted, and each needs a matching `unprotect`. */
   protect(name: string): void {
-    this.#protected.set(name, (this.#protected.get(name) ?? 0) + 1)
+    this.#protectionCounts.set(name, (this.#protectionCounts.get(name) ?? 0) + 1)
   }
 
   unprotect(name: string): void {
-    const left = (this.#protected.get(name) ?? 0) - 1
-    if (left > 0) this.#protected.set(name, left)
-    else this.#protected.delete(name)
+    const left = (this.#protectionCounts.get(name) ?? 0) - 1
+    if (left > 0) this.#protectionCounts.set(name, left)
+    else this.#protectionCounts.delete(name)
   }
 
   isProtected(key: Uint8Array): boolean {
-    return this.#protected.size > 0 && this.#protected.has(textOf(key))
+    return this.#protectionCounts.size > 0 && this.#protectionCounts.has(textOf(key))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.drain()
-    await this.#root.close()
+    await this.#database.close()
   }
 }
 

@@ -22,9 +22,10 @@ export class Clones {
   }
 
   add(fileId: string, key: Uint8Array): void {
-    void this.#map.put(blockKey(fileId, key), none)
+    void this.#map.put(blockKey(fileId, key), placeholderValue)
   }
 
+  /** Records that a block is no longer stored in a clone. */
   leave(key: Uint8Array, thinned: Thinned): void {
     void this.#map.remove(blockKey(thinned.fileId, key))
     this.note(thinned)
@@ -33,12 +34,12 @@ export class Clones {
   /** Flags a clone as containing bytes that the catalog does not list. */
   note({ fileId, isUnneeded, isLost }: Thinned): void {
     const note = noteKey(fileId)
-    const before = this.#map.get(note)?.[0]
+    const oldFlags = this.#map.get(note)?.[0]
 
-    let flags = before ?? 0
-    if (isUnneeded) flags |= unneeded
-    if (isLost) flags |= lost
-    if (flags !== before) void this.#map.put(note, Uint8Array.of(flags))
+    let flags = oldFlags ?? 0
+    if (isUnneeded) flags |= unneededFlag
+    if (isLost) flags |= lostFlag
+    if (flags !== oldFlags) void this.#map.put(note, Uint8Array.of(flags))
   }
 
   has(fileId: string): boolean {
@@ -51,10 +52,10 @@ export class Clones {
   }
 
   thinned(): Thinned[] {
-    return Array.from(this.#map.getRange({ end: firstBlock }), ({ key, value }) => ({
+    return Array.from(this.#map.getRange({ end: firstBlockKey }), ({ key, value }) => ({
       fileId: Buffer.from(key.subarray(1)).toString(),
-      isUnneeded: (value[0]! & unneeded) !== 0,
-      isLost: (value[0]! & lost) !== 0,
+      isUnneeded: (value[0]! & unneededFlag) !== 0,
+      isLost: (value[0]! & lostFlag) !== 0,
     }))
   }
 
@@ -65,12 +66,12 @@ export class Clones {
 }
 
 const idLength = 12
-const none = new Uint8Array(1)
+const placeholderValue = new Uint8Array(1)
 /** The flag bits in the value of a note. */
-const unneeded = 1
-const lost = 2
+const unneededFlag = 1
+const lostFlag = 2
 /** Keys of notes begin with a zero byte, so they sort before keys of blocks, which begin with a textual file ID. */
-const firstBlock = Uint8Array.of(1)
+const firstBlockKey = Uint8Array.of(1)
 
 function noteKey(fileId: string): Uint8Array {
   return Buffer.concat([Uint8Array.of(0), Buffer.from(fileId)])
@@ -80,6 +81,7 @@ function blockKey(fileId: string, key: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.from(fileId), key])
 }
 
+/** The range of all keys that begin with this file ID. It ends at the ID with its last byte incremented. */
 function boundsOf(fileId: string): { start: Uint8Array; end: Uint8Array } {
   const start = Buffer.from(fileId)
   const end = Buffer.from(fileId)

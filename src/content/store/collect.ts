@@ -1,16 +1,18 @@
 // Mark-and-sweep garbage collection, concurrent with reads and writes. Marks are kept in memory (marking.ts), so a
-// collection changes only the entries of blocks that it deletes or whose `held` flag changes. It begins by raising the
-// catalog's *generation*, the counter by which blocks and leases are dated:
+// collection changes only the entries of blocks that it deletes or whose `held` flag changes.
+//
+// A *lease* protects the blocks of a running operation. A *loose* block is kept on its own, without a root (see
+// `LooseBlocks`). A block is *held* for the cluster if it is loose, a held root reaches it, or a lease for held content
+// protects it. The catalog's *generation* is the counter by which blocks and leases are dated.
+//
+// A collection begins by raising the generation. Then:
 //
 //   - a block written or touched after the start has the new generation and stays;
-//   - a block under a lease that was open at the start has at least that lease's generation and stays, even if the lease ends
-//     meanwhile, because its pin may come too late for the marking;
-//   - a DAG that a running fetch has left out as complete (whole-dags.ts) is marked like a root;
-//   - any other block stays only if it is marked or loose, was recently read by a mount, may be below a lost node, or was rescued
-//     after the loss of the catalog.
-//
-// A *loose* block is kept on its own, without a root (see `LooseBlocks`). A block counts as held for the cluster if it
-// is loose, a held root reaches it, or a lease for held content protects it.
+//   - a block under a lease that was open at the start has at least that lease's generation. It stays even if the lease
+//     ends meanwhile, because its pin may come too late for the marking;
+//   - a DAG that a running fetch has skipped because it is complete (whole-dags.ts) is marked like a root;
+//   - any other block stays only if it is marked or loose, was recently read by a mount, may be below a lost node, or
+//     was rescued after the loss of the catalog.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -135,13 +137,13 @@ export async function measureUnpinned(
   if (loose.isEmpty) return { blocks: 0, bytes: 0 }
 
   const marking = await markAll(deps, options)
-  const unmarked = (): Promise<LooseSize> => loose.measure((key) => marking.isMarked(key), options)
+  const measureUnmarked = (): Promise<LooseSize> => loose.measure((key) => marking.isMarked(key), options)
 
-  const size = await unmarked()
+  const size = await measureUnmarked()
   if (size.blocks === 0) return size
 
   for await (const cid of pinned) await marking.mark({ cid, recursive: true, isNamed: true }, false)
-  return await unmarked()
+  return await measureUnmarked()
 }
 
 /** Marks what the roots keep, outside a collection. */
@@ -168,13 +170,14 @@ async function markRoots({ pins, whole, count }: CollectDeps, marking: Marking):
   }
   for (const root of pins.all()) await mark(root, count?.isHeld(root.cid) ?? false)
 
+  // Catch up with what happened during the marking: roots that were set, and DAGs that a fetch skipped as complete.
   for (;;) {
-    const late = pins.takeLate()
-    const relied = whole.takeRelied()
-    if (late.length + relied.length === 0) break
+    const lateRoots = pins.takeLate()
+    const reliedDags = whole.takeRelied()
+    if (lateRoots.length + reliedDags.length === 0) break
 
-    for (const root of late) await mark(root, count?.isHeld(root.cid) ?? false)
-    for (const { cid, isHeld } of relied) await mark({ cid, recursive: true, isNamed: true }, isHeld)
+    for (const root of lateRoots) await mark(root, count?.isHeld(root.cid) ?? false)
+    for (const { cid, isHeld } of reliedDags) await mark({ cid, recursive: true, isNamed: true }, isHeld)
   }
 
   whole.retain(marking)
@@ -182,8 +185,9 @@ async function markRoots({ pins, whole, count }: CollectDeps, marking: Marking):
 }
 
 /** Records the losses that marking found, and forgets earlier losses that affect no root. */
-async function updateLosses({ catalog, whole }: CollectDeps, marking: Marking, threshold: number): Promise<void> {
-  if (marking.protectedUpTo >= 0) whole.forget()
+async function updateLosses({ catalog, whole }: CollectDeps, marking: Marking, leaseThreshold: number): Promise<void> {
+  const isNeededNodeLost = marking.protectedUpTo >= 0
+  if (isNeededNodeLost) whole.forget()
 
   if (marking.unrecordedLosses.size > 0) {
     await catalog.change(() => {
@@ -192,22 +196,22 @@ async function updateLosses({ catalog, whole }: CollectDeps, marking: Marking, t
   }
 
   // Keep all loss records while a needed node is lost, because other lost nodes may be below it.
-  if (marking.protectedUpTo >= 0) return
+  if (isNeededNodeLost) return
 
   let after: Uint8Array | undefined
   for (;;) {
     const keys = catalog.losses(after, storeLimits.collectBatchBlocks)
     if (keys.length === 0) return
 
-    await catalog.change(() => forgetLossesBefore(catalog, keys, threshold))
+    await catalog.change(() => forgetLossesBefore(catalog, keys, leaseThreshold))
     after = keys.at(-1)
   }
 }
 
 /** Keeps the record of a loss that happened during a lease: the lease's owner may yet set a root above that block. */
-function forgetLossesBefore(catalog: Catalog, keys: readonly Uint8Array[], threshold: number): void {
+function forgetLossesBefore(catalog: Catalog, keys: readonly Uint8Array[], leaseThreshold: number): void {
   for (const key of keys) {
-    if (catalog.lostIn(key)! < threshold) catalog.forgetLoss(key)
+    if (catalog.lostIn(key)! < leaseThreshold) catalog.forgetLoss(key)
   }
 }
 
@@ -216,17 +220,17 @@ type Action = 'keep' | 'keep for lease' | 'delete' | 'set held' | 'clear held'
 class BlockSweep {
   readonly #deps: CollectDeps
   readonly #marking: Marking
-  readonly #threshold: number
+  readonly #leaseThreshold: number
   /** Keys to delete or update, gathered across batches because every transaction rewrites the catalog's upper pages. */
-  readonly #changing: Uint8Array[] = []
+  readonly #pendingKeys: Uint8Array[] = []
   blocks = 0
   bytes = 0
   leasedBytes = 0
 
-  constructor(deps: CollectDeps, marking: Marking, threshold: number) {
+  constructor(deps: CollectDeps, marking: Marking, leaseThreshold: number) {
     this.#deps = deps
     this.#marking = marking
-    this.#threshold = threshold
+    this.#leaseThreshold = leaseThreshold
   }
 
   async run({ signal, onProgress }: Abortable & Reporting): Promise<void> {
@@ -238,16 +242,16 @@ class BlockSweep {
     for (;;) {
       signal?.throwIfAborted()
       const batch = catalog.entries(after, storeLimits.collectBatchBlocks)
-      if (batch.length === 0) return await this.#commit(this.#changing.length)
+      if (batch.length === 0) return await this.#commit(this.#pendingKeys.length)
       after = batch.at(-1)!.key
 
       for (const listed of batch) {
         const action = this.#actionFor(listed)
         if (action === 'keep for lease') this.leasedBytes += ownBytesOf(listed.entry)
-        else if (action !== 'keep') this.#changing.push(listed.key)
+        else if (action !== 'keep') this.#pendingKeys.push(listed.key)
       }
 
-      if (this.#changing.length < storeLimits.collectBatchBlocks) await catalog.pause()
+      if (this.#pendingKeys.length < storeLimits.collectBatchBlocks) await catalog.pause()
       else await this.#commit(storeLimits.collectBatchBlocks)
 
       done += batch.length
@@ -257,11 +261,11 @@ class BlockSweep {
 
   async #commit(count: number): Promise<void> {
     const { catalog, files } = this.#deps
-    const keys = this.#changing.splice(0, count)
+    const keys = this.#pendingKeys.splice(0, count)
     if (keys.length === 0) return
 
-    const unneeded = await catalog.change(() => keys.flatMap((key) => this.#apply(key)))
-    await files.remove(unneeded)
+    const unneededFiles = await catalog.change(() => keys.flatMap((key) => this.#apply(key)))
+    await files.remove(unneededFiles)
   }
 
   #actionFor({ key, entry }: Listed): Action {
@@ -280,14 +284,17 @@ class BlockSweep {
   }
 
   #isLeased(key: Uint8Array, { generation }: Entry): boolean {
-    return generation >= this.#threshold || this.#deps.catalog.isProtected(key)
+    return generation >= this.#leaseThreshold || this.#deps.catalog.isProtected(key)
   }
 
   #isHeldByLease({ held }: Entry): boolean {
-    return held?.isLeased === true && held.generation >= this.#threshold
+    return held?.isLeased === true && held.generation >= this.#leaseThreshold
   }
 
-  /** Runs inside the transaction and decides again, since a writer may have touched the block. Returns the file to delete. */
+  /**
+   * Runs inside the transaction and decides again, since a writer may have touched the block. Returns the file to
+   * delete, if there is one.
+   */
   #apply(key: Uint8Array): FileName[] {
     const { catalog } = this.#deps
     const entry = catalog.listed(key)

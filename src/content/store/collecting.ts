@@ -47,17 +47,20 @@ export interface LastCollection {
   garbage: Garbage
 }
 
+/** The pause after a collection is this many times its duration, so collections take at most a fifth of the time. */
+const pauseFactor = 4
+
 export class Collecting extends WakeableWorker {
   readonly name = 'collection'
   readonly #deps: CollectingDeps
   #capacity = Number.POSITIVE_INFINITY
   #last: LastCollection
   /** When an explicitly requested collection is due, regardless of free space. */
-  #wantedMs: number | undefined
+  #requestDueMs: number | undefined
   /** When the blocks that an application has deleted are due to be collected, and how long that last took. */
   readonly #deletions = { dueMs: Number.POSITIVE_INFINITY, tookMs: 0 }
-  #running = false
-  #doing = 'about to check how full the store is'
+  #isCollecting = false
+  #statusText = 'about to check how full the store is'
 
   constructor(deps: CollectingDeps, options: CollectingOptions = {}) {
     super()
@@ -81,7 +84,7 @@ export class Collecting extends WakeableWorker {
   }
 
   status(): string {
-    return this.#doing
+    return this.#statusText
   }
 
   /**
@@ -89,9 +92,9 @@ export class Collecting extends WakeableWorker {
    * it also covers removals that follow.
    */
   soon(): void {
-    if (this.#wantedMs !== undefined && !this.#running) return
+    if (this.#requestDueMs !== undefined && !this.#isCollecting) return
 
-    this.#wantedMs = this.#deps.clock.monotonicMs() + times.collectSoonMs
+    this.#requestDueMs = this.#deps.clock.monotonicMs() + times.collectSoonMs
     this.wake()
   }
 
@@ -99,7 +102,7 @@ export class Collecting extends WakeableWorker {
   finishDeletionsSoon(): void {
     if (Number.isFinite(this.#deletions.dueMs)) return
 
-    const pauseMs = Math.max(times.collectSoonMs, 4 * this.#deletions.tookMs)
+    const pauseMs = Math.max(times.collectSoonMs, pauseFactor * this.#deletions.tookMs)
     this.#deletions.dueMs = this.#deps.clock.monotonicMs() + pauseMs
     this.wake()
   }
@@ -130,49 +133,51 @@ export class Collecting extends WakeableWorker {
 
     const shortage = pressure(ownBytes, this.#capacity, space)
     const usage = { ownBytes, garbage, capacity: this.#capacity, isUnderPressure: shortage !== undefined }
-    const waitMs = nextCollectionMs(this.#last, usage, this.#wantedMs) - this.#deps.clock.monotonicMs()
+    const waitMs = nextCollectionMs(this.#last, usage, this.#requestDueMs) - this.#deps.clock.monotonicMs()
     if (waitMs <= 0) await this.#collect(shortage ?? this.#reasonWithoutShortage(), garbage, signal)
-    else this.#doing = this.#describe(shortage)
+    else this.#statusText = this.#describe(shortage)
     const delayMs = waitMs <= 0 ? storeTimes.collectPollMs : Math.min(waitMs, storeTimes.collectPollMs)
 
     if (this.#deletions.dueMs <= this.#deps.clock.monotonicMs()) await this.#finishDeletions(signal)
 
+    // An idle peer stops polling, unless a collection or a deletion is due at some time.
     const deletionsMs = Math.max(0, this.#deletions.dueMs - this.#deps.clock.monotonicMs())
     const isPending = Number.isFinite(waitMs) || Number.isFinite(deletionsMs)
     return whileActive(Math.min(delayMs, deletionsMs), { unless: isPending })
   }
 
   #reasonWithoutShortage(): string {
-    return this.#wantedMs === undefined ? 'much data was written since the last collection' : 'content was released'
+    return this.#requestDueMs === undefined ? 'much data was written since the last collection' : 'content was released'
   }
 
   async #collect(why: string, garbage: Garbage, signal: AbortSignal): Promise<void> {
     const { store, clock, log } = this.#deps
-    const wantedMs = this.#wantedMs
-    this.#running = true
-    this.#doing = `collecting, because ${why}`
+    const requestDueMs = this.#requestDueMs
+    this.#isCollecting = true
+    this.#statusText = `collecting, because ${why}`
 
     try {
       const startedMs = clock.monotonicMs()
       const collected = await store.gc({ signal })
-      if (this.#wantedMs === wantedMs) this.#wantedMs = undefined
+      // A request that arrived during the collection stays due.
+      if (this.#requestDueMs === requestDueMs) this.#requestDueMs = undefined
 
       const endedMs = clock.monotonicMs()
       this.#last = { endedMs, tookMs: endedMs - startedMs, garbage }
-      this.#doing = outcome(collected)
-      log.info(`${why}: ${this.#doing}`)
+      this.#statusText = outcome(collected)
+      log.info(`${why}: ${this.#statusText}`)
     } finally {
-      this.#running = false
+      this.#isCollecting = false
     }
   }
 
   #describe(shortage: string | undefined): string {
     const ownBytes = this.#ownBytes()
     if (shortage) return `${shortage}, and nothing more can be collected for now`
-    if (this.#wantedMs !== undefined) return 'collecting in a moment, because content was released'
+    if (this.#requestDueMs !== undefined) return 'collecting in a moment, because content was released'
 
-    const of = this.#capacity === Number.POSITIVE_INFINITY ? '' : ` of ${formatSize(this.#capacity)}`
-    return `not needed: the store has ${formatSize(ownBytes)}${of}`
+    const capacityText = this.#capacity === Number.POSITIVE_INFINITY ? '' : ` of ${formatSize(this.#capacity)}`
+    return `not needed: the store has ${formatSize(ownBytes)}${capacityText}`
   }
 
   #ownBytes(): number {
@@ -189,34 +194,34 @@ export function pressure(ownBytes: number, capacity: number, { freeBytes, totalB
   return undefined
 }
 
-/** When to collect next; infinite if there is no reason to. `wantedMs` is the time of an explicit request. Pure. */
-export function nextCollectionMs(last: LastCollection, usage: Usage, wantedMs: number | undefined): number {
+/** When to collect next; infinite if there is no reason to. `requestDueMs` is the time of an explicit request. Pure. */
+export function nextCollectionMs(last: LastCollection, usage: Usage, requestDueMs: number | undefined): number {
   const { garbage, isUnderPressure } = usage
-  const dueMs: number[] = []
+  const dueTimesMs: number[] = []
 
-  if (wantedMs !== undefined) dueMs.push(Math.max(wantedMs, afterPause(last, times.collectSoonMs)))
+  if (requestDueMs !== undefined) dueTimesMs.push(Math.max(requestDueMs, afterPause(last, times.collectSoonMs)))
 
   const werePinsRemoved = garbage.pinsRemoved > last.garbage.pinsRemoved
   const isWorthwhile = garbage.bytes >= worthwhileBytes(usage) || (isUnderPressure && werePinsRemoved)
-  if (isWorthwhile) dueMs.push(afterPause(last, storeTimes.collectEveryMs))
+  if (isWorthwhile) dueTimesMs.push(afterPause(last, storeTimes.collectEveryMs))
 
   if (garbage.isCacheFull) {
     const pauseMs = (last.tookMs ?? 0) / storeLimits.cacheCollectingPart
-    dueMs.push(afterPause(last, Math.max(storeTimes.collectEveryMs, pauseMs)))
+    dueTimesMs.push(afterPause(last, Math.max(storeTimes.collectEveryMs, pauseMs)))
   }
 
   // The garbage estimate does not cover replaced roots, although replacing one can release any amount. So if space is
   // short, a replaced root also leads to a collection eventually.
   const haveRootsChanged = garbage.rootsReplaced > last.garbage.rootsReplaced
-  if (isUnderPressure && haveRootsChanged) dueMs.push(last.endedMs + storeTimes.collectMostMs)
+  if (isUnderPressure && haveRootsChanged) dueTimesMs.push(last.endedMs + storeTimes.collectMostMs)
 
-  return Math.min(Number.POSITIVE_INFINITY, ...dueMs)
+  return Math.min(Number.POSITIVE_INFINITY, ...dueTimesMs)
 }
 
-/** The end of the pause after the last collection. It is long enough that collections take at most a fifth of the time. */
+/** The end of the pause after the last collection. */
 function afterPause({ endedMs, tookMs }: LastCollection, leastMs: number): number {
   if (tookMs === undefined) return 0
-  return endedMs + Math.max(leastMs, 4 * tookMs)
+  return endedMs + Math.max(leastMs, pauseFactor * tookMs)
 }
 
 /**

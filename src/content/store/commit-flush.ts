@@ -4,17 +4,21 @@ import fs from 'node:fs/promises'
 import { handledElsewhere } from '../../base/failures.ts'
 import { whenFree } from '../../base/open-files.ts'
 
-/** The returned function resolves after a flush that began after the call. Calls that wait for the same flush share it. */
+/**
+ * The returned function resolves after a flush that began after the call. One flush runs at a time, and all calls that
+ * arrive meanwhile share the one that is queued behind it.
+ */
 export function commitFlusher(path: string): () => Promise<void> {
-  let previous: Promise<void> = Promise.resolve()
-  let next: Promise<void> | undefined
+  let lastFlush: Promise<void> = Promise.resolve()
+  let queuedFlush: Promise<void> | undefined
   return () => {
-    next ??= previous.then(async () => {
-      next = undefined
+    queuedFlush ??= lastFlush.then(async () => {
+      // This flush begins now, so later calls need another one.
+      queuedFlush = undefined
       await using file = await whenFree(() => fs.open(path, 'r+'))
       await file.sync()
     })
-    previous = next.catch(handledElsewhere)
-    return next
+    lastFlush = queuedFlush.catch(handledElsewhere)
+    return queuedFlush
   }
 }

@@ -1,6 +1,6 @@
-// Orders the changes of the catalog, and commits all that wait in one transaction. A deferred change starts no commit: it joins
-// the next one. Changes become durable in order, so of the deferred changes a crash loses only those made since the
-// last commit.
+// Orders the changes of the catalog, and commits all that wait in one transaction. A deferred change starts no commit:
+// it joins the next one. Changes become durable in order, so of the deferred changes a crash loses only those made
+// since the last commit.
 
 export interface Transactions {
   /** Runs the work alone, at some later time; the changes that it has made are committed atomically. */
@@ -15,6 +15,11 @@ interface Queued {
   onCommitted: () => void
   /** Called if the commit fails. Absent for a deferred change, which is retried with the next commit instead. */
   onFailed?: (error: unknown) => void
+}
+
+/** False for a deferred change, for which no caller waits. */
+function isAwaited({ onFailed }: Queued): boolean {
+  return onFailed !== undefined
 }
 
 export class CommitQueue {
@@ -35,6 +40,7 @@ export class CommitQueue {
   /** If `work` throws, only this call rejects, and the changes that it has already made are still committed. */
   commit<T>(work: () => T, { reads }: { reads: boolean }): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
+    // The work runs inside the transaction, but its outcome is reported only after the commit.
     let settle: () => void
     const attempt = (): void => {
       try {
@@ -57,14 +63,15 @@ export class CommitQueue {
 
   async #run(): Promise<void> {
     this.#isRunning = true
+    // Let the caller queue further changes for the same transaction.
     await Promise.resolve()
 
-    while (this.#queued.some(({ onFailed }) => onFailed)) {
-      let taken: Queued[] | undefined
+    while (this.#queued.some(isAwaited)) {
+      let included: Queued[] | undefined
       // Changes queued while the database prepares the transaction are included in it.
       const work = (): void => {
-        taken = this.#queued.splice(0)
-        for (const queued of taken) queued.work()
+        included = this.#queued.splice(0)
+        for (const queued of included) queued.work()
       }
 
       try {
@@ -73,12 +80,12 @@ export class CommitQueue {
         await (batched || this.#database.transaction(work))
 
         CommitQueue.commits++
-        for (const { onCommitted } of taken!) onCommitted()
+        for (const { onCommitted } of included!) onCommitted()
       } catch (error) {
         // The deferred changes wait for the next commit, and the others fail.
-        taken ??= this.#queued.splice(0)
-        this.#queued.unshift(...taken.filter(({ onFailed }) => !onFailed))
-        for (const { onFailed } of taken) onFailed?.(error)
+        included ??= this.#queued.splice(0)
+        this.#queued.unshift(...included.filter((change) => !isAwaited(change)))
+        for (const { onFailed } of included) onFailed?.(error)
       }
     }
     this.#isRunning = false

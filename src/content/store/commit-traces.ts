@@ -2,7 +2,7 @@
 // reaches the caller, so on a full disk the traces only bury the log. While a commit runs, this file suppresses those
 // traces and lets other output through.
 
-let commits = 0
+let runningCommits = 0
 let restore = (): void => {}
 
 /**
@@ -11,12 +11,12 @@ let restore = (): void => {}
  */
 function filterConsole(): () => void {
   const print = console.error
-  const filtered: typeof print = (...given) => {
-    const [error] = given
+  const filtered: typeof print = (...args) => {
+    const [error] = args
     // Only lmdb's errors have a numeric errno as their code.
     const hasNumber = error instanceof Error && 'code' in error && typeof error.code === 'number'
-    const isTrace = given.length === 1 && hasNumber && error.constructor === Error
-    if (!isTrace || commits === 0) print.apply(console, given)
+    const isTrace = args.length === 1 && hasNumber && error.constructor === Error
+    if (!isTrace || runningCommits === 0) print.apply(console, args)
   }
 
   if (Object.isExtensible(console)) Reflect.set(console, 'error', filtered)
@@ -26,13 +26,13 @@ function filterConsole(): () => void {
 }
 
 export function withoutCommitTraces(): Disposable {
-  if (commits === 0) restore = filterConsole()
-  commits++
+  if (runningCommits === 0) restore = filterConsole()
+  runningCommits++
 
   return {
     [Symbol.dispose]: () => {
-      commits--
-      if (commits === 0) restore()
+      runningCommits--
+      if (runningCommits === 0) restore()
     },
   }
 }

@@ -3,9 +3,12 @@
 // page-aligned buffers and lengths, so unaligned data is copied to an aligned buffer, and the file is truncated to its
 // real length afterwards. File systems without direct I/O get buffered writes.
 //
-// Directly written files are synced later and together, which is cheaper than syncing between writes. Other files are synced at once,
-// because the kernel may forget an error of buffered writing once the file is closed. On macOS a sync flushes the whole drive, so
-// files are written with O_SYNC, which reports such errors too, and are synced later.
+// When a file is synced depends on how it was written:
+//
+//   - Directly written files are synced later and together, which is cheaper than syncing between writes.
+//   - Buffered files are synced at once, because the kernel may forget a write error once the file is closed.
+//   - On macOS a sync flushes the whole drive. Files are therefore written through with O_SYNC, which reports such
+//     errors too, and are synced later.
 
 import { constants, type FileHandle, open, rm } from 'node:fs/promises'
 import { type DiskCalls, unbounded } from '../../base/disk-calls.ts'
@@ -22,10 +25,10 @@ const pageBytes = 4096
 
 export class DurableFiles {
   readonly #memory: BlockMemory
-  readonly #waiting: (() => void)[] = []
-  #writing = 0
+  readonly #waitingWrites: (() => void)[] = []
+  #runningWriteCount = 0
   readonly #writesThrough = platform.syncFlushesDrive
-  #direct = constants.O_DIRECT !== undefined && !this.#writesThrough
+  #triesDirectIo = constants.O_DIRECT !== undefined && !this.#writesThrough
   #hasWrittenDirectly = false
 
   constructor(memory: BlockMemory) {
@@ -37,11 +40,13 @@ export class DurableFiles {
    * behind if it throws.
    */
   async write(path: string, bytes: Uint8Array): Promise<void> {
-    if (this.#writing >= storeLimits.fileWritesMax) await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    else this.#writing++
+    // Wait for a turn. A write that ends hands its turn over, so the count does not change in that case.
+    if (this.#runningWriteCount >= storeLimits.fileWritesMax)
+      await new Promise<void>((resolve) => this.#waitingWrites.push(resolve))
+    else this.#runningWriteCount++
 
     try {
-      const isWritten = this.#direct && (await this.#writeDirect(path, bytes))
+      const isWritten = this.#triesDirectIo && (await this.#writeDirect(path, bytes))
       if (isWritten) {
         this.#hasWrittenDirectly = true
         return
@@ -58,14 +63,14 @@ export class DurableFiles {
       })
     } finally {
       // Pass this write's turn on to a waiting one.
-      const next = this.#waiting.shift()
+      const next = this.#waitingWrites.shift()
       if (next) next()
-      else this.#writing--
+      else this.#runningWriteCount--
     }
   }
 
   async sync(paths: string[], calls: DiskCalls = unbounded): Promise<void> {
-    const mayHaveUnsynced = this.#direct || this.#hasWrittenDirectly || this.#writesThrough
+    const mayHaveUnsynced = this.#triesDirectIo || this.#hasWrittenDirectly || this.#writesThrough
     if (!mayHaveUnsynced) return
 
     const syncFile = async (path: string): Promise<void> => {
@@ -78,6 +83,7 @@ export class DurableFiles {
 
   /** Returns false if direct I/O is unavailable. */
   async #writeDirect(path: string, bytes: Uint8Array): Promise<boolean> {
+    // Bytes in the pool are aligned already. Others are copied through a slot, one of the pool's buffers.
     const isAligned = this.#memory.has(bytes)
     const slot = isAligned ? undefined : await this.#memory.take()
     if (!isAligned && !slot) return false
@@ -99,7 +105,7 @@ export class DurableFiles {
       return true
     } catch (error) {
       if (!['EINVAL', 'EOPNOTSUPP', 'ENOTSUP'].includes(codeOf(error) ?? '')) throw error
-      this.#direct = false
+      this.#triesDirectIo = false
       return false
     } finally {
       if (slot) this.#memory.give(slot)
@@ -123,15 +129,15 @@ async function writePadded(
 }
 
 async function create(path: string, flags: number, fill: (file: FileHandle) => Promise<void>): Promise<void> {
-  const how = flags | constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY
-  let made = false
+  const openFlags = flags | constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY
+  let isCreated = false
   try {
-    await using file = await whenFree(() => open(path, how, 0o600))
-    made = true
+    await using file = await whenFree(() => open(path, openFlags, 0o600))
+    isCreated = true
     await fill(file)
   } catch (error) {
     // Some file systems make the file before they refuse to open it for direct writes.
-    if (made || codeOf(error) === 'EINVAL') await rm(path, { force: true }).catch(keepFirstError)
+    if (isCreated || codeOf(error) === 'EINVAL') await rm(path, { force: true }).catch(keepFirstError)
     throw error
   }
 }

@@ -1,11 +1,19 @@
-// The catalog entry of one block and its encoding: where the bytes are, when the block was written, and whether it is held for
-// the cluster. Entries of earlier catalog versions decode as they are.
+// The catalog entry of one block and its encoding: where the bytes are, when the block was written, and whether it is
+// held for the cluster. Entries of earlier catalog versions decode as they are.
+//
+// An entry begins with four varints: kind, size, generation and `since`. What follows depends on the kind:
+//
+//   inline      [held [slot]]
+//   file        file ID, [held]
+//   cloned      file ID, offset, [held]
+//   reference   held with the flag `broken`, [the legacy location]
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { readVarint, varintBytes } from '../../base/frames.ts'
 import { codecs } from '../../core/block.ts'
 import type { BlockReference } from '../../core/ports.ts'
 
+/** The fields that all kinds of entries share. */
 export interface Life {
   sizeBytes: number
   /** The catalog's generation (a counter of collections and losses) when the block was last written or touched. */
@@ -41,8 +49,8 @@ export type Entry = Life &
 
 const kinds = ['inline', 'file', 'reference', 'cloned'] as const
 const idLength = 12
-const utf8 = new TextEncoder()
-const text = new TextDecoder()
+const utf8Encoder = new TextEncoder()
+const utf8Decoder = new TextDecoder()
 
 /** A CID for the key of an entry, which is a multihash. It has the raw codec, because the catalog records none. */
 export function rawCidOf(key: Uint8Array): CID {
@@ -75,7 +83,7 @@ export function encodeEntry(entry: Entry): Uint8Array {
     return Buffer.concat(fields)
   }
 
-  if (entry.kind !== 'inline') fields.push(utf8.encode(entry.fileId))
+  if (entry.kind !== 'inline') fields.push(utf8Encoder.encode(entry.fileId))
   if (entry.kind === 'cloned') fields.push(varintBytes(entry.offset))
 
   // `held` and `slot` come last, where older versions that do not know these fields ignore them.
@@ -87,7 +95,7 @@ export function encodeEntry(entry: Entry): Uint8Array {
 
 function encodeLegacy({ path, offset, length, mtimeMs }: BlockReference): Uint8Array[] {
   const mtime = new Uint8Array(Float64Array.of(mtimeMs).buffer)
-  return [varintBytes(offset), varintBytes(length), mtime, utf8.encode(path)]
+  return [varintBytes(offset), varintBytes(length), mtime, utf8Encoder.encode(path)]
 }
 
 /** Packs a flag into the lowest bit. */
@@ -105,38 +113,38 @@ function heldOf(number: number): Pick<Life, 'held'> {
 }
 
 export function decodeEntry(bytes: Uint8Array): Entry {
-  let at = 0
+  let position = 0
   const readNumber = () => {
-    const { value, next } = readVarint(bytes, at)
-    at = next
+    const { value, next } = readVarint(bytes, position)
+    position = next
     return value
   }
-  const readHeld = () => (at < bytes.byteLength ? heldOf(readNumber()) : {})
+  const readHeld = () => (position < bytes.byteLength ? heldOf(readNumber()) : {})
 
   const kind = kinds[readNumber()]
   const life = { sizeBytes: readNumber(), generation: readNumber(), since: Math.floor(readNumber() / 2) }
 
   if (kind === 'inline') {
     const held = readHeld()
-    const slot = at < bytes.byteLength ? { slot: readNumber() } : {}
+    const slot = position < bytes.byteLength ? { slot: readNumber() } : {}
     return Object.assign(life, { kind }, held, slot)
   }
 
   if (kind === 'file' || kind === 'cloned') {
-    const fileId = text.decode(bytes.subarray(at, at + idLength))
-    at += idLength
+    const fileId = utf8Decoder.decode(bytes.subarray(position, position + idLength))
+    position += idLength
     if (kind === 'file') return { ...life, kind, fileId, ...readHeld() }
     return { ...life, kind, fileId, offset: readNumber(), ...readHeld() }
   }
 
-  const state = readNumber()
-  const held = heldOf(Math.floor(state / 2))
-  const entry = { ...life, ...held, kind: 'reference', broken: state % 2 === 1 } as const
-  if (at === bytes.byteLength) return entry
+  const heldAndBroken = readNumber()
+  const held = heldOf(Math.floor(heldAndBroken / 2))
+  const entry = { ...life, ...held, kind: 'reference', broken: heldAndBroken % 2 === 1 } as const
+  if (position === bytes.byteLength) return entry
 
   const offset = readNumber()
   const length = readNumber()
-  const mtimeMs = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).readDoubleLE(at)
-  const path = text.decode(bytes.subarray(at + Float64Array.BYTES_PER_ELEMENT))
+  const mtimeMs = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).readDoubleLE(position)
+  const path = utf8Decoder.decode(bytes.subarray(position + Float64Array.BYTES_PER_ELEMENT))
   return { ...entry, legacy: { path, offset, length, mtimeMs } }
 }

@@ -75,7 +75,8 @@ function isOutOfSpace(error: unknown, directory: string): boolean {
 export function openError(error: unknown, path: string): StoreError {
   // Opening can fail as a write does, because it creates the maps that the catalog of an older potluck lacks.
   const failure = writeError(error, path)
-  if (failure === error || failure.code !== 'STORE_FAILED') return failure
+  const hasSpecificCause = failure === error || failure.code !== 'STORE_FAILED'
+  if (hasSpecificCause) return failure
 
   const { code, syscall } = error as { code?: unknown; syscall?: string }
   // LMDB passes on the numbers of the system's errors, and its own are negative.

@@ -8,11 +8,12 @@ import { isWorkerThread } from '../../base/platform.ts'
 import type { Transactions } from './commit-queue.ts'
 
 const shell = '/bin/sh'
-let waiting = 0
-let fatal: unknown[] = []
+let pendingTransactions = 0
+let errorsToPrint: unknown[] = []
 
 function onUncaught(error: unknown): void {
-  if (process.listenerCount('uncaughtException') === 0) fatal = [error]
+  // Without a handler, this error ends the process.
+  if (process.listenerCount('uncaughtException') === 0) errorsToPrint = [error]
 }
 
 function onExit(code: number): void {
@@ -24,11 +25,11 @@ function onExit(code: number): void {
   try {
     for (const listener of remaining) listener.call(process, code)
   } catch (error) {
-    fatal.push(error)
+    errorsToPrint.push(error)
   }
 
   // Node.js would print an uncaught error only after the exit listeners.
-  for (const error of fatal) process.stderr.write(`${process.getBuiltinModule('node:util').inspect(error)}\n`)
+  for (const error of errorsToPrint) process.stderr.write(`${process.getBuiltinModule('node:util').inspect(error)}\n`)
 
   const status = Number(process.exitCode ?? code) & 255
   process.execve(shell, [shell, '-c', `exit ${status}`], {})
@@ -37,8 +38,8 @@ function onExit(code: number): void {
 type Database = Transactions & { transactionSync<T>(work: () => T): T }
 
 /**
- * A worker thread can end at any moment, and lmdb's writer thread would then use its freed memory and crash the process.
- * So a worker thread commits by itself, once other work has had a turn to join the transaction.
+ * A worker thread can end at any moment, and lmdb's writer thread would then use its freed memory and crash the
+ * process. So a worker thread commits by itself, once other work has had a turn to join the transaction.
  */
 function commitInThisThread(database: Database): void {
   database.transaction = async (work) => {
@@ -57,14 +58,14 @@ export function guardExit(database: Database): void {
 
   const transaction = database.transaction.bind(database)
   database.transaction = async (work) => {
-    if (waiting === 0) process.on('exit', onExit).on('uncaughtExceptionMonitor', onUncaught)
-    waiting++
+    if (pendingTransactions === 0) process.on('exit', onExit).on('uncaughtExceptionMonitor', onUncaught)
+    pendingTransactions++
 
     try {
       return await transaction(work)
     } finally {
-      waiting--
-      if (waiting === 0) process.off('exit', onExit).off('uncaughtExceptionMonitor', onUncaught)
+      pendingTransactions--
+      if (pendingTransactions === 0) process.off('exit', onExit).off('uncaughtExceptionMonitor', onUncaught)
     }
   }
 }

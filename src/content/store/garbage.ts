@@ -1,5 +1,6 @@
 // Estimates the store's garbage without reading any blocks: the bytes written since the last collection, plus those
-// that survived it only because of leases. Garbage that removed roots leave behind is not included.
+// that survived it only because of leases (which protect the blocks of running operations). Garbage that removed roots
+// leave behind is not included.
 import type { Catalog } from './catalog.ts'
 import type { Leased } from './collect.ts'
 
@@ -16,12 +17,14 @@ export interface Garbage {
 
 export class GarbageEstimate {
   readonly #catalog: Catalog
+  /** What leases protected from the last collection. */
   #leased: Leased | undefined
 
   constructor(catalog: Catalog) {
     this.#catalog = catalog
   }
 
+  /** `oldestLease` is the generation of the oldest open lease. Blocks are not garbage while their lease may be open. */
   bytes(oldestLease: number | undefined): number {
     const leased = this.#leased
     const isStillLeased = leased && oldestLease !== undefined && oldestLease < leased.collection
@@ -31,12 +34,13 @@ export class GarbageEstimate {
   /** Runs a collection and resets the estimate. */
   async collect<T extends { leased: Leased }>(collect: () => Promise<T>): Promise<T> {
     const catalog = this.#catalog
-    const before = { ...catalog.counts }
+    const countsBefore = { ...catalog.counts }
     const collected = await collect()
 
+    // Subtract the earlier counts instead of setting zero, because writes continued during the collection.
     await catalog.change(() => {
-      catalog.counts.uncollectedBytes += collected.leased.bytes - before.uncollectedBytes
-      catalog.counts.cachedBytes -= before.cachedBytes
+      catalog.counts.uncollectedBytes += collected.leased.bytes - countsBefore.uncollectedBytes
+      catalog.counts.cachedBytes -= countsBefore.cachedBytes
     })
     this.#leased = collected.leased
     return collected

@@ -3,7 +3,8 @@
 // stores the CID as it was given.
 //
 // Other components also keep named roots here, one root per name. Those are not pins. Every release or replacement goes
-// through `change`; src/core/roots.ts has the rules.
+// through `change`, with a reason; src/core/roots.ts has the rules. A *guard* is a callback that sees a release first,
+// and can delay or refuse it. Releases of content are recorded in the copy log.
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
@@ -34,7 +35,7 @@ export interface Root extends Omit<Pin, 'addedMs'> {
 }
 
 /** The root that an edit finds under its name. */
-interface Current {
+interface ExistingRoot {
   name: string | CID
   root: CID
   /** True if the edit releases none of the root's content. */
@@ -53,7 +54,7 @@ export class GcRoots extends NamedRoots {
   /** Changes of any root since the store was opened. */
   changes = 0
   /** The named roots that have been set since `takeLate` was last called. */
-  readonly #late = new Map<string, Root>()
+  readonly #lateRoots = new Map<string, Root>()
   readonly #guards = new Set<Guard>()
 
   constructor(deps: { catalog: Catalog; clock: Clock; log: Log }) {
@@ -65,7 +66,7 @@ export class GcRoots extends NamedRoots {
 
   /** Pins a CID, durably when this resolves. A lease must protect the blocks until then. */
   async add(cid: CID, { recursive }: { recursive: boolean }): Promise<void> {
-    const value = bytesOf(cid, recursive ? kinds.dag : kinds.block, this.#clock.nowMs())
+    const value = encodePin(cid, recursive ? kinds.dag : kinds.block, this.#clock.nowMs())
     await this.#catalog.change(() => void this.#catalog.pins.put(keyOf(cid), value))
   }
 
@@ -83,14 +84,14 @@ export class GcRoots extends NamedRoots {
 
   get count(): number {
     const { pins } = this.#catalog
-    const namedRoots = Array.from(pins.getRange({ end: firstPin }))
+    const namedRoots = Array.from(pins.getRange({ end: firstPinKey }))
     return pins.getCount() - namedRoots.length
   }
 
   /** All pins, ordered by codec and multihash. Pins may be added or removed during the iteration. */
   *list(): Generator<Pin> {
     const limit = limits.rowsPerSlice
-    let start: Uint8Array = firstPin
+    let start: Uint8Array = firstPinKey
     let exclusiveStart = false
 
     // Read in slices, so that no transaction stays open while the caller waits.
@@ -108,7 +109,7 @@ export class GcRoots extends NamedRoots {
   /** All pins and named roots. */
   *all(): Generator<Root> {
     for (const { key, value } of this.#catalog.pins.getRange({ snapshot: false }))
-      yield { ...parsePin(value), isNamed: key[0] === 0 }
+      yield { ...parsePin(value), isNamed: key[0] === namedRootPrefix }
   }
 
   /**
@@ -116,22 +117,25 @@ export class GcRoots extends NamedRoots {
    * passes on a guard's error. No root has changed in either case.
    */
   async change({ edits, reason, subject, rows, writer, isDeferred, keepsOtherVersion }: RootsChange): Promise<void> {
-    const current = edits.map((edit) => this.#currentOf(edit)).filter((root) => root !== undefined)
-    const leaving = current.filter(({ stays }) => !stays)
-    requirePermitted(leaving, reason)
+    const existingRoots = edits.map((edit) => this.#existingRootOf(edit)).filter((root) => root !== undefined)
+    const releasedRoots = existingRoots.filter(({ stays }) => !stays)
+    requirePermitted(releasedRoots, reason)
 
     // When a group's new revision supersedes the old one, the guards also check roots that stay unchanged: the revision
     // can still end a lock, or replace the root of an incomplete copy that is kept beside the manifest.
     const isNewRevision = reason.kind === 'superseded' && reason.by
-    const guarding = this.#callGuards(isNewRevision ? current : leaving, reason)
+    const guardDecisions = this.#callGuards(isNewRevision ? existingRoots : releasedRoots, reason)
     // Wait only if a guard returned a promise, so that all other changes are applied in the order of their calls.
-    if (guarding.length > 0) await Promise.all(guarding)
+    if (guardDecisions.length > 0) await Promise.all(guardDecisions)
 
     this.#noteLate(edits)
-    const releases = leaving.filter(({ hasData }) => hasData).flatMap(({ name }) => releaseOf(name, reason) ?? [])
+
+    // Prepare the rows of the copy log, so that they are written in the same transaction as the roots.
+    const releases = releasedRoots.filter(({ hasData }) => hasData).flatMap(({ name }) => releaseOf(name, reason) ?? [])
     const logRows = this.log.prepare(releases.map((release) => ({ ...release, subject: subject ?? release.subject })))
+
     const work = (): void => {
-      // Note the roots again: a collection that began while the writer was syncing files has cleared `#late`.
+      // Note the roots again: a collection that began while the writer was syncing files has cleared `#lateRoots`.
       if (writer) this.#noteLate(edits)
       for (const edit of edits) this.#apply(edit, { keepsOtherVersion })
       rows?.()
@@ -148,19 +152,19 @@ export class GcRoots extends NamedRoots {
     }
 
     this.changes++
-    for (const { name } of leaving) {
+    for (const { name } of releasedRoots) {
       if (typeof name === 'string') this.replaced++
       else this.removed++
     }
   }
 
   /** Returns the promises of the guards that do not decide at once. */
-  #callGuards(roots: readonly Current[], reason: Reason): Promise<unknown>[] {
+  #callGuards(roots: readonly ExistingRoot[], reason: Reason): Promise<unknown>[] {
     const pending: Promise<unknown>[] = []
     for (const { name, root } of roots) {
       for (const guard of [...this.#guards]) {
-        const deciding = guard(name, root, reason)
-        if (deciding) pending.push(deciding)
+        const decision = guard(name, root, reason)
+        if (decision) pending.push(decision)
       }
     }
     return pending
@@ -176,7 +180,7 @@ export class GcRoots extends NamedRoots {
 
     const wholeKind = keepsOtherVersion && this.#hasOtherVersion(name) ? kinds.bothVersions : kinds.dag
     const kind = metadataOnly ? kinds.metadata : wholeKind
-    void pins.put(keyOf(name), bytesOf(root, kind, this.#clock.nowMs()))
+    void pins.put(keyOf(name), encodePin(root, kind, this.#clock.nowMs()))
   }
 
   #hasOtherVersion(name: string | CID): boolean {
@@ -190,13 +194,13 @@ export class GcRoots extends NamedRoots {
     for (const { name, root, metadataOnly } of edits) {
       if (typeof name !== 'string') continue
       if (!root) {
-        this.#late.delete(name)
+        this.#lateRoots.delete(name)
         continue
       }
 
       const late: Root = { cid: root, recursive: true, isNamed: true }
       if (metadataOnly) late.metadataOnly = true
-      this.#late.set(name, late)
+      this.#lateRoots.set(name, late)
     }
   }
 
@@ -205,7 +209,7 @@ export class GcRoots extends NamedRoots {
     return () => this.#guards.delete(guard)
   }
 
-  #currentOf(edit: RootEdit): Current | undefined {
+  #existingRootOf(edit: RootEdit): ExistingRoot | undefined {
     const { name } = edit
     const value = this.#catalog.pins.get(keyOf(name))
     if (!value) return undefined
@@ -219,14 +223,15 @@ export class GcRoots extends NamedRoots {
    * a root that moves to another name meanwhile.
    */
   takeLate(): Root[] {
-    const late = [...this.#late.values()]
-    this.#late.clear()
+    const late = [...this.#lateRoots.values()]
+    this.#lateRoots.clear()
     return late
   }
 
   /** The names that begin with a prefix. */
   names(prefix: string): string[] {
     const range = { start: keyOf(prefix), end: Buffer.concat([keyOf(prefix), Uint8Array.of(0xff)]) }
+    // Skip the first byte of each key, which is `namedRootPrefix`.
     return Array.from(this.#catalog.pins.getRange(range), ({ key }) => Buffer.from(key).toString('utf8', 1))
   }
 
@@ -246,25 +251,26 @@ function keepsContent({ name, root, metadataOnly }: RootEdit, before: Pin): bool
   return root.equals(before.cid) && !dropsData
 }
 
-function requirePermitted(leaving: readonly Current[], reason: Reason): void {
-  for (const { name } of leaving) {
+function requirePermitted(releasedRoots: readonly ExistingRoot[], reason: Reason): void {
+  for (const { name } of releasedRoots) {
     if (typeof name === 'string' && !isPermitted(name, reason))
       throw new StoreError('STORE_FAILED', `the root ${name} may not be released as '${reason.kind}'`)
   }
 }
 
 /** The key of a pin begins with the CID version, 1. Keys of named roots begin with 0, and so sort first. */
-const firstPin = Uint8Array.of(1)
+const firstPinKey = Uint8Array.of(1)
+const namedRootPrefix = 0
 
 /** What a root keeps. Releases before 0.6.0 read `bothVersions` as `dag`. */
 const kinds = { block: 0, dag: 1, metadata: 2, bothVersions: 3 }
 
-function bytesOf(cid: CID, kind: number, addedMs: number): Uint8Array {
+function encodePin(cid: CID, kind: number, addedMs: number): Uint8Array {
   return Buffer.concat([varintBytes(kind), varintBytes(addedMs), cid.bytes])
 }
 
 function keyOf(name: string | CID): Uint8Array {
-  if (typeof name === 'string') return Buffer.concat([Uint8Array.of(0), Buffer.from(name)])
+  if (typeof name === 'string') return Buffer.concat([Uint8Array.of(namedRootPrefix), Buffer.from(name)])
   return CID.createV1(name.code, name.multihash).bytes
 }
 

@@ -29,12 +29,12 @@ export const noHome: HomeWatch = {
 
 export class DiskHomeWatch implements HomeWatch {
   readonly #home: string
-  readonly #catalog: string
-  readonly #blocks: string
-  readonly #catalogFile: string | undefined
-  readonly #blocksDisk: bigint | undefined
+  readonly #catalogPath: string
+  readonly #blocksPath: string
+  readonly #catalogIdentity: string | undefined
+  readonly #blocksDevice: bigint | undefined
   readonly #lastTransaction: () => number
-  #transaction = 0
+  #lastSeenTransaction = 0
   readonly #gone = Promise.withResolvers<StoreError>()
   #failure: StoreError | undefined
   /** Set until the next microtask, so that writes which finish together share one check. */
@@ -47,10 +47,10 @@ export class DiskHomeWatch implements HomeWatch {
   constructor(home: string, lastTransaction: () => number) {
     this.#lastTransaction = lastTransaction
     this.#home = home
-    this.#catalog = join(home, 'catalog', 'data.mdb')
-    this.#blocks = join(home, 'blocks')
-    this.#catalogFile = fileAt(this.#catalog)
-    this.#blocksDisk = tryStat(this.#blocks)?.dev
+    this.#catalogPath = join(home, 'catalog', 'data.mdb')
+    this.#blocksPath = join(home, 'blocks')
+    this.#catalogIdentity = identityOf(this.#catalogPath)
+    this.#blocksDevice = tryStat(this.#blocksPath)?.dev
   }
 
   get gone(): Promise<StoreError> {
@@ -61,7 +61,7 @@ export class DiskHomeWatch implements HomeWatch {
     if (this.#failure) throw this.#failure
     if (this.#wasChecked) return
 
-    if (fileAt(this.#catalog) !== this.#catalogFile)
+    if (identityOf(this.#catalogPath) !== this.#catalogIdentity)
       this.#fail(`potluck's home directory ${this.#home} was deleted, moved or replaced while it was in use`)
 
     this.#wasChecked = true
@@ -75,17 +75,17 @@ export class DiskHomeWatch implements HomeWatch {
 
     // A missing `blocks` is no error: it was deleted and will be recreated. A dangling symbolic link is one, because
     // the disk that it points to is absent.
-    const isThere = lstatSync(this.#blocks, { throwIfNoEntry: false }) !== undefined
-    if (isThere && tryStat(this.#blocks)?.dev !== this.#blocksDisk)
-      this.#fail(`${this.#blocks} is no longer on the disk where potluck opened it`)
+    const isThere = lstatSync(this.#blocksPath, { throwIfNoEntry: false }) !== undefined
+    if (isThere && tryStat(this.#blocksPath)?.dev !== this.#blocksDevice)
+      this.#fail(`${this.#blocksPath} is no longer on the disk where potluck opened it`)
   }
 
   requireAll(): void {
     this.requireBlocks()
 
     const transaction = this.#lastTransaction()
-    if (transaction < this.#transaction) this.#fail(`the catalog of ${this.#home} was replaced by an older one`)
-    this.#transaction = transaction
+    if (transaction < this.#lastSeenTransaction) this.#fail(`the catalog of ${this.#home} was replaced by an older one`)
+    this.#lastSeenTransaction = transaction
   }
 
   #fail(what: string): never {
@@ -100,7 +100,7 @@ export class DiskHomeWatch implements HomeWatch {
  * The device and inode of a file. The database keeps the file open, so they are stable even on file systems that
  * synthesize inode numbers.
  */
-function fileAt(path: string): string | undefined {
+function identityOf(path: string): string | undefined {
   const stats = tryStat(path)
   return stats && `${stats.dev} ${stats.ino}`
 }

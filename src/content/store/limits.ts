@@ -1,5 +1,6 @@
 // The limits and durations of the store, each with its reason. Those that other components share are in
-// src/core/limits.ts and src/core/times.ts.
+// src/core/limits.ts and src/core/times.ts. The *catalog* is the store's database, and a *collection* is a garbage
+// collection. A *location* is a place in a user's file that contains a block. A *scrub* verifies all blocks over time.
 
 import { KiB, MiB } from '../../base/quantities.ts'
 
@@ -21,7 +22,10 @@ export const storeLimits = {
   cacheBytesMax: 256 * MiB,
   /** The default of `cache.size`: a film or some hundred photos, and under 2% of a small laptop's disk. */
   recentBytes: 2e9,
-  /** The least size that a block counts as in the mounts' cache. This bounds its index to about 1% of `cache.size`. */
+  /**
+   * In the mounts' cache, a smaller block counts as having this size. That limits the cache's index to about 1% of
+   * `cache.size`.
+   */
   recentBlockBytesMin: 16 * 1024,
   /** Eviction from the mounts' cache begins when this part of it is full, early enough that reads need not wait. */
   evictFromPart: 0.9,
@@ -31,7 +35,7 @@ export const storeLimits = {
   entryBytes: 128,
   /** Collections that only empty the cache take at most this part of the time. */
   cacheCollectingPart: 1 / 50,
-  /** Locations in users' files that one read tries: a common block can be in thousands of files. */
+  /** The most locations that one read tries, because a common block can be in thousands of files. */
   locationsTriedMax: 64,
   /** Locations changed in one transaction. */
   locationsBatch: 2_000,
@@ -52,9 +56,11 @@ export const storeLimits = {
    * pages read until then count twice in the process's memory use.
    */
   catalogMappedBytes: 8 * 1024 * MiB,
-  /** The unused space from which the catalog is shrunk. Ordinary commits leave a few megabytes unused. */
+  /**
+   * The catalog is shrunk only if at least this much of it is unused. Ordinary commits leave a few megabytes unused.
+   */
   shrinkBytesMin: 16 * MiB,
-  /** The space that the copy of a catalog must leave free, for other programs and for what the estimate omits. */
+  /** Shrinking copies the catalog. It must leave this much free, for other programs and for errors in its estimate. */
   shrinkSpareBytes: 4 * MiB,
   /** Bytes that one writer may have in flight: twice what is written concurrently, so that the disk never idles. */
   writeBytesMax: 16 * MiB,
@@ -84,8 +90,8 @@ export const storeLimits = {
 
 export const storeTimes = {
   /**
-   * Deferred changes are committed once no further change has been deferred for this long. That is soon enough that the
-   * disk has not spun down.
+   * Deferred changes are committed once no further change has been deferred for this long. The delay is short enough
+   * that the disk is still spinning.
    */
   deferredMs: 10_000,
   /**
@@ -95,7 +101,7 @@ export const storeTimes = {
   evictionWaitMs: 750,
   /** How long the blocks of a file that could not be read are not offered. */
   missingFileMs: 60_000,
-  /** Locations in a file that has been missing for this long are removed. It may be on a disk that is rarely attached. */
+  /** Locations in a file that has been missing for this long are removed. Its disk may be attached only rarely. */
   missingFileExpiryMs: 30 * 24 * 3_600_000,
   /** How often a peer that is not idle reads the marker files of its added disks, to notice that one has gone. */
   diskCheckMs: 2_000,
@@ -119,7 +125,10 @@ export const storeTimes = {
   fileTimeMs: 3_000,
   /** How often the room left in the store and on the disk is checked. */
   collectPollMs: 60_000,
-  /** Least pause before a collection that is triggered by garbage or a full cache: each reads the nodes of all pins. */
+  /**
+   * The shortest pause before a collection that is triggered by garbage or a full cache. Each collection is costly,
+   * because it reads the nodes of all pins.
+   */
   collectEveryMs: 3 * 60_000,
   /** When space is short and named roots were replaced, the next collection runs at most this long after the last. */
   collectMostMs: 12 * 3_600_000,
@@ -132,7 +141,10 @@ export const storeTimes = {
   filesCycleMs: 24 * 3_600_000,
   /** The scrub verifies every block once in this period, as Btrfs and ZFS advise. */
   scrubCycleMs: 30 * 24 * 3_600_000,
-  /** How often a scrub checks whether blocks are due: wall time may jump, and timers stand still while a machine sleeps. */
+  /**
+   * How often a scrub checks whether blocks are due. One long timer would not do, because wall time may jump, and
+   * timers stand still while a machine sleeps.
+   */
   scrubPollMs: 3_600_000,
   /** How often a scrub saves its position: after a crash it repeats this much reading. */
   scrubSaveMs: 60_000,

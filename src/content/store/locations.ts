@@ -1,5 +1,6 @@
-// The catalog's map of locations, each of which says that a block is stored at an offset of a user's file. A file is identified by
-// the first 8 bytes of the SHA-256 of its path. Numbers are big-endian; times are doubles.
+// The catalog's map of locations, each of which says that a block is stored at an offset of a user's file. A file is
+// identified by the first 8 bytes of the SHA-256 of its path. Each location has two rows, so that it can be found by
+// block (0) and by file (1). Each file has one more row (2). Numbers are big-endian; times are doubles.
 //
 //   key                                   value
 //   0, multihash, file ID, offset (6)     length (4)
@@ -36,9 +37,9 @@ export interface FileRow {
   missingSinceMs: number
 }
 
-const byBlock = 0
-const byFile = 1
-const files = 2
+const byBlockTag = 0
+const byFileTag = 1
+const fileRowTag = 2
 const idBytes = 8
 const offsetBytes = 6
 const lengthBytes = 4
@@ -71,9 +72,10 @@ export class FileLocations {
   next(key: Uint8Array, after?: Pick<Location, 'fileId' | 'offset'>): Location | undefined {
     if (!this.#mayHaveAny) return undefined
 
-    const prefix = keyOf(byBlock, key)
+    const prefix = keyOf(byBlockTag, key)
     const start = after ? blockKey({ key, ...after }) : prefix
 
+    // The range has at most one row.
     for (const row of this.#map.getRange({ start, exclusiveStart: true, end: endOf(prefix), limit: 1 })) {
       const rest = Buffer.from(row.key.subarray(prefix.length))
       const offset = rest.readUIntBE(idBytes, offsetBytes)
@@ -92,7 +94,7 @@ export class FileLocations {
   inFile(fileId: Uint8Array, after: Location | undefined, limit: number): LocationRow[] {
     if (!this.#mayHaveAny) return []
 
-    const prefix = keyOf(byFile, fileId)
+    const prefix = keyOf(byFileTag, fileId)
     const start = after ? fileKey(after) : prefix
     const rows = this.#map.getRange({ start, exclusiveStart: true, end: endOf(prefix), limit })
 
@@ -118,8 +120,8 @@ export class FileLocations {
     this.#mayHaveAny = true
     const old = this.#rowAt(row)
     if (old && sameBytes(old.key, row.key)) {
-      const all = old.uses | row.uses
-      if (all !== old.uses || row.mtimeMs !== old.mtimeMs) this.#putRow({ ...row, uses: all })
+      const mergedUses = old.uses | row.uses
+      if (mergedUses !== old.uses || row.mtimeMs !== old.mtimeMs) this.#putRow({ ...row, uses: mergedUses })
       return
     }
 
@@ -131,9 +133,9 @@ export class FileLocations {
   }
 
   /** Sets a location's `uses`. A location without any is removed, and so is the row of a file without locations. */
-  setUses(row: LocationRow, remaining: number): void {
-    if (remaining !== 0) {
-      if (remaining !== row.uses) this.#putRow({ ...row, uses: remaining })
+  setUses(row: LocationRow, newUses: number): void {
+    if (newUses !== 0) {
+      if (newUses !== row.uses) this.#putRow({ ...row, uses: newUses })
       return
     }
 
@@ -141,7 +143,7 @@ export class FileLocations {
     void this.#map.remove(fileKey(row))
 
     const wasLast = this.inFile(row.fileId, undefined, 1).length === 0
-    if (wasLast) void this.#map.remove(keyOf(files, row.fileId))
+    if (wasLast) void this.#map.remove(keyOf(fileRowTag, row.fileId))
   }
 
   /** Removes the use `listed` from all locations of a block. */
@@ -153,7 +155,7 @@ export class FileLocations {
   }
 
   file(fileId: Uint8Array): FileRow | undefined {
-    const value = this.#mayHaveAny ? this.#map.get(keyOf(files, fileId)) : undefined
+    const value = this.#mayHaveAny ? this.#map.get(keyOf(fileRowTag, fileId)) : undefined
     return value && decodeFile(value)
   }
 
@@ -165,12 +167,12 @@ export class FileLocations {
     value.writeDoubleBE(missingSinceMs, timeBytes)
     value.write(path, pathAt)
 
-    void this.#map.put(keyOf(files, fileId), value)
+    void this.#map.put(keyOf(fileRowTag, fileId), value)
   }
 
   /** Files in the order of their IDs, beginning after `after`. */
   files(after: Uint8Array | undefined, limit: number): FileRow[] {
-    const start = keyOf(files, after ?? new Uint8Array(0))
+    const start = keyOf(fileRowTag, after ?? new Uint8Array(0))
     return Array.from(this.#map.getRange({ start, exclusiveStart: true, limit }), ({ value }) => decodeFile(value))
   }
 
@@ -188,6 +190,7 @@ export class FileLocations {
   }
 }
 
+/** A key that begins with `kind` and `first`. The caller fills the `spareBytes` that follow. */
 function keyOf(kind: number, first: Uint8Array, spareBytes = 0): Buffer {
   const key = Buffer.allocUnsafe(1 + first.length + spareBytes)
   key[0] = kind
@@ -201,14 +204,14 @@ function endOf(prefix: Uint8Array): Uint8Array {
 }
 
 function blockKey({ key, fileId, offset }: Omit<Location, 'length'>): Uint8Array {
-  const bytes = keyOf(byBlock, key, idBytes + offsetBytes)
+  const bytes = keyOf(byBlockTag, key, idBytes + offsetBytes)
   bytes.set(fileId, 1 + key.length)
   bytes.writeUIntBE(offset, 1 + key.length + idBytes, offsetBytes)
   return bytes
 }
 
 function fileKey({ fileId, offset, length }: Omit<Location, 'key'>): Uint8Array {
-  const bytes = keyOf(byFile, fileId, offsetBytes + lengthBytes)
+  const bytes = keyOf(byFileTag, fileId, offsetBytes + lengthBytes)
   bytes.writeUIntBE(offset, 1 + idBytes, offsetBytes)
   bytes.writeUInt32BE(length, 1 + idBytes + offsetBytes)
   return bytes

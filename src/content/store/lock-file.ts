@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { platform } from '../../base/platform.ts'
 import { programOutput } from './program-output.ts'
 
-const btrfs = 0x9123683e
+const btrfsMagic = 0x9123683e
 /** The size needed for LMDB's default number of readers, rounded up to whole pages. */
 const lockBytes = 3 * 4096
 
@@ -17,24 +17,25 @@ export async function prepareLockFile(directory: string): Promise<void> {
   if (!platform.hasLinuxCalls) return
 
   const { type } = await statfs(directory)
-  if (type !== btrfs) return
+  if (type !== btrfsMagic) return
 
   const path = join(directory, 'lock.mdb')
   if (await isWrittenInPlace(path)) return
 
-  const made = `${path}-new`
+  const newPath = `${path}-new`
   try {
-    await using file = await open(made, 'w', 0o600)
-    await programOutput('chattr', ['+C', made])
+    await using file = await open(newPath, 'w', 0o600)
+    await programOutput('chattr', ['+C', newPath])
     await file.write(new Uint8Array(lockBytes))
     await file.sync()
-    if (await isWrittenInPlace(made)) await rename(made, path)
+    if (await isWrittenInPlace(newPath)) await rename(newPath, path)
   } finally {
-    await rm(made, { force: true })
+    await rm(newPath, { force: true })
   }
 }
 
 async function isWrittenInPlace(path: string): Promise<boolean> {
   const attributes = await programOutput('lsattr', [path])
+  // `lsattr` prints the attributes first. `C` is no-copy-on-write.
   return /^\S*C/.test(attributes ?? '')
 }

@@ -21,6 +21,7 @@ export class LooseBlocks {
   readonly #kept: TransactionalTable
   /** The blocks that the application has deleted and that no collection has handled yet. */
   readonly #deleted: TransactionalTable
+  /** False only if `#kept` is known to be empty, so that lookups can be skipped. */
   #mayKeepAny: boolean | undefined
   readonly #oldestLease: () => number | undefined
 
@@ -58,11 +59,11 @@ export class LooseBlocks {
   /** Returns the rows that protect a block, to be written in the transaction that stores it. */
   prepareKeep(cid: CID): PreparedRows {
     this.#mayKeepAny = true
-    return move(cid, this.#deleted, this.#kept)
+    return prepareMove(cid, this.#deleted, this.#kept)
   }
 
   delete(cid: CID): Promise<void> {
-    return this.#catalog.changeTables(move(cid, this.#kept, this.#deleted))
+    return this.#catalog.changeTables(prepareMove(cid, this.#kept, this.#deleted))
   }
 
   /** The CIDs under which the loose blocks were put, as bytes. No transaction stays open while the caller waits. */
@@ -96,17 +97,19 @@ export class LooseBlocks {
     { isRequested }: { isRequested: boolean },
     collect: () => Promise<T>,
   ): Promise<T> {
-    if (isRequested) await remove(this.#kept, batchesOf(this.#kept))
+    if (isRequested) await removeRows(this.#kept, batchesOf(this.#kept))
 
-    const deleted = [...batchesOf(this.#deleted)]
+    const pendingDeletions = [...batchesOf(this.#deleted)]
     const collected = await collect()
 
+    // A deletion stays pending if a lease protected its block from this collection.
     const { threshold } = collected.leased
-    const settled = deleted.map((batch) => batch.filter(([row]) => !this.#isLeased(row, threshold)))
-    await remove(this.#deleted, settled)
+    const handledDeletions = pendingDeletions.map((batch) => batch.filter(([row]) => !this.#isLeased(row, threshold)))
+    await removeRows(this.#deleted, handledDeletions)
     return collected
   }
 
+  /** True if a lease (a running write's protection) of generation `threshold` covers the block. */
   #isLeased(row: string, threshold = Number.POSITIVE_INFINITY): boolean {
     const entry = this.#catalog.listed(Buffer.from(row, 'base64url'))
     return entry !== undefined && entry.generation >= threshold
@@ -119,7 +122,7 @@ function hasRows(table: Table): boolean {
   return [...table.range({ limit: 1 })].length > 0
 }
 
-function move(cid: CID, from: TransactionalTable, to: TransactionalTable): PreparedRows {
+function prepareMove(cid: CID, from: TransactionalTable, to: TransactionalTable): PreparedRows {
   const row = rowOf(cid.multihash.bytes)
   const steps = [from.prepare([{ delete: row }]), to.prepare([{ put: row, value: cid.bytes }])]
   return () => {
@@ -139,6 +142,6 @@ function* batchesOf(table: Table): Generator<Batch> {
   }
 }
 
-async function remove(table: Table, batches: Iterable<Batch>): Promise<void> {
+async function removeRows(table: Table, batches: Iterable<Batch>): Promise<void> {
   for (const batch of batches) await table.write(batch.map(([row]) => ({ delete: row })))
 }

@@ -1,8 +1,9 @@
 // The mark phase of garbage collection: walks the DAGs of all roots and records in memory which blocks they reach.
 //
-// A node (a block that links to others) that is absent has no children to keep if it was never fetched. If it was lost,
-// its children may be the only copies and cannot be identified, so every block that the store had at the time of the
-// loss is protected until the node is back or no root needs it. The catalog records each loss with its generation.
+// A node (a block that links to others) can be absent for two reasons. If it was never fetched, it has no children to
+// keep. If it was lost, its children may be the only copies and cannot be identified. Every block that the store had at
+// the time of the loss is then protected, until the node is back or no root needs it. The catalog records each loss
+// with its *generation*, the counter by which blocks are dated. A *held* block is one that is kept for the cluster.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
@@ -28,13 +29,13 @@ export interface MarkingDeps {
  * Flags for the ways in which a node has been walked. A walk also sets the flags of the walks that it makes
  * unnecessary: a full walk covers a metadata walk, and a held walk covers one that is not held.
  */
-const walked = { metadata: 1, full: 2, heldMetadata: 4, heldFull: 8 }
+const walkFlags = { metadata: 1, full: 2, heldMetadata: 4, heldFull: 8 }
 
 function flagsOf(isFull: boolean, isHeld: boolean): number {
-  let flags = walked.metadata
-  if (isFull) flags |= walked.full
-  if (isHeld) flags |= walked.heldMetadata
-  if (isFull && isHeld) flags |= walked.heldFull
+  let flags = walkFlags.metadata
+  if (isFull) flags |= walkFlags.full
+  if (isHeld) flags |= walkFlags.heldMetadata
+  if (isFull && isHeld) flags |= walkFlags.heldFull
   return flags
 }
 
@@ -44,7 +45,7 @@ export class Marking {
   readonly #held: FingerprintSet
   readonly #notHeld: FingerprintSet
   /** The nodes already walked. This map is exact, because skipping a node by mistake would drop its children. */
-  readonly #nodes: FlagMap
+  readonly #walkedNodes: FlagMap
   #steps = 0
   /**
    * Blocks first stored in this generation or earlier must be kept, because they may be descendants of a lost node. -1
@@ -59,7 +60,7 @@ export class Marking {
     this.#options = options
     this.#held = new FingerprintSet(hash)
     this.#notHeld = new FingerprintSet(hash)
-    this.#nodes = new FlagMap(hash)
+    this.#walkedNodes = new FlagMap(hash)
   }
 
   isHeld(key: Uint8Array): boolean {
@@ -74,9 +75,10 @@ export class Marking {
   keepsWhole(key: Uint8Array, { isLeaf }: { isLeaf: boolean }): 'held' | 'kept' | undefined {
     if (!this.isMarked(key)) return undefined
 
-    const flags = isLeaf ? flagsOf(true, this.isHeld(key)) : this.#nodes.set(key, 0)
-    if (flags & walked.heldFull) return 'held'
-    return flags & walked.full ? 'kept' : undefined
+    // Setting no flags only reads those of the node.
+    const flags = isLeaf ? flagsOf(true, this.isHeld(key)) : this.#walkedNodes.set(key, 0)
+    if (flags & walkFlags.heldFull) return 'held'
+    return flags & walkFlags.full ? 'kept' : undefined
   }
 
   /** Marks what a root keeps. Returns false if a pin lacks a block, or a named root has lost a node. */
@@ -84,19 +86,22 @@ export class Marking {
     const { catalog } = this.#deps
     const flags = flagsOf(!root.metadataOnly, isHeld)
     let isComplete = true
-    const waiting = [root.cid]
+    const toVisit = [root.cid]
 
-    while (waiting.length > 0) {
-      const cid = waiting.pop()!
+    while (toVisit.length > 0) {
+      const cid = toVisit.pop()!
       this.#steps++
       if (this.#steps % storeLimits.collectBatchBlocks === 0) await this.#pause()
-      if (this.#isReplaced(cid, waiting)) continue
+
+      const isReplacedByPlaintext = this.#followAlias(cid, toVisit)
+      if (isReplacedByPlaintext) continue
 
       const key = cid.multihash.bytes
       const isLeaf = cid.code === codecs.raw || !root.recursive
       if (!isLeaf) {
-        const earlierWalks = this.#nodes.set(key, flags)
-        if ((earlierWalks & flags) === flags) continue
+        const earlierWalks = this.#walkedNodes.set(key, flags)
+        const wasWalkedLikeThis = (earlierWalks & flags) === flags
+        if (wasWalkedLikeThis) continue
       }
 
       // Marked even if absent: it may be restored before the sweep.
@@ -104,9 +109,10 @@ export class Marking {
       else if (!this.#held.has(key)) this.#notHeld.add(key)
 
       if (isLeaf) {
+        // A named root may lack leaves. The bytes of some blocks are implied by their CID, and never stored.
         isComplete &&= root.isNamed || impliedBytes(cid) !== undefined || catalog.has(key)
       } else {
-        const isIntact = await this.#expand(cid, root, waiting)
+        const isIntact = await this.#expand(cid, root, toVisit)
         isComplete &&= isIntact
       }
     }
@@ -115,34 +121,34 @@ export class Marking {
   }
 
   /**
-   * If `cid` is a sealed block with an alias, queues its plaintext for marking. Returns true if the plaintext is in the
-   * store itself (not just in a user's file), so that the ciphertext need not be kept.
+   * If `cid` is an encrypted block whose plaintext this machine has (aliases.ts), queues the plaintext for marking.
+   * Returns true if that is in the store itself (not just in a user's file), so that the ciphertext need not be kept.
    */
-  #isReplaced(cid: CID, waiting: CID[]): boolean {
+  #followAlias(cid: CID, toVisit: CID[]): boolean {
     const hidden = this.#deps.aliases?.get(cid)?.hidden
     if (!hidden) return false
 
-    waiting.push(hidden)
+    toVisit.push(hidden)
     const entry = this.#deps.catalog.entry(hidden.multihash.bytes)
     return entry !== undefined && entry.kind !== 'reference'
   }
 
   /** Queues the children of a node. Returns false if the node makes its root incomplete. */
-  async #expand(cid: CID, root: Root, waiting: CID[]): Promise<boolean> {
+  async #expand(cid: CID, root: Root, toVisit: CID[]): Promise<boolean> {
     const { catalog, reader, linksOf } = this.#deps
     const { signal } = this.#options
     const key = cid.multihash.bytes
 
     // A node on a missing disk is still listed, so it is not treated as absent; reading it fails below.
     const isKnown = impliedBytes(cid) || catalog.has(key) || catalog.listed(key)
-    if (!isKnown) return this.#absent(key, root)
+    if (!isKnown) return this.#noteAbsent(key, root)
 
     let block: Block
     try {
       block = await reader.get(cid, { signal })
     } catch (error) {
       signal?.throwIfAborted()
-      if (codeOf(error) === 'CORRUPT' && !catalog.listed(key)) return this.#absent(key, root)
+      if (codeOf(error) === 'CORRUPT' && !catalog.listed(key)) return this.#noteAbsent(key, root)
 
       // The node's children are unknown, and the error may be temporary (such as too many open files). Protect all
       // blocks, so that this collection deletes nothing.
@@ -152,10 +158,11 @@ export class Marking {
 
     try {
       const skipRaw = root.metadataOnly === true
+      // The plaintext of a private folder is stored under hidden CIDs. Its links are hidden with the node's secret.
       const secret = secretIn(cid)
       for (const link of linksOf(block, { skipRaw })) {
         if (skipRaw && link.code === codecs.raw) continue
-        waiting.push(secret ? hide(link, secret) : link)
+        toVisit.push(secret ? hide(link, secret) : link)
       }
       return true
     } catch {
@@ -164,7 +171,8 @@ export class Marking {
     }
   }
 
-  #absent(key: Uint8Array, root: Root): boolean {
+  /** Handles a node that the store does not have. Returns false if it was lost, which makes its root incomplete. */
+  #noteAbsent(key: Uint8Array, root: Root): boolean {
     const { catalog } = this.#deps
     const lostIn = catalog.lostIn(key)
     if (lostIn === undefined && root.isNamed) return true

@@ -1,15 +1,15 @@
-// The in-memory mark sets of one garbage collection. Both are open-addressing hash tables in typed arrays, because a `Set` of
-// strings needs about 100 bytes per block.
+// The in-memory mark sets of one garbage collection. Both are open-addressing hash tables with linear probing in typed
+// arrays, because a `Set` of strings needs about 100 bytes per block. Their sizes are powers of two.
 
 const initialSlots = 1_024
 
 /**
- * A set of keys that stores 64-bit fingerprints: 11 to 21 bytes per key. `has` can be wrong only by returning true, which keeps a
- * block until a collection with another seed.
+ * A set of keys that stores 64-bit fingerprints: 11 to 21 bytes per key. `has` can be wrong only by returning true,
+ * which keeps a block until a collection with another seed.
  */
 export class FingerprintSet {
   readonly #hash: Hash
-  /** Pairs of numbers; the second is never 0 in a used slot. */
+  /** Each slot is a pair of numbers, the two halves of a fingerprint. The second is 0 only in an empty slot. */
   #slots = new Uint32Array(2 * initialSlots)
   #size = 0
 
@@ -39,10 +39,10 @@ export class FingerprintSet {
   }
 
   #grow(): void {
-    const old = this.#slots
-    this.#slots = new Uint32Array(2 * old.length)
-    for (let at = 0; at < old.length; at += 2) {
-      if (old[at + 1] !== 0) this.#insert(old[at]!, old[at + 1]!)
+    const oldSlots = this.#slots
+    this.#slots = new Uint32Array(2 * oldSlots.length)
+    for (let at = 0; at < oldSlots.length; at += 2) {
+      if (oldSlots[at + 1] !== 0) this.#insert(oldSlots[at]!, oldSlots[at + 1]!)
     }
   }
 
@@ -55,6 +55,7 @@ export class FingerprintSet {
     return true
   }
 
+  /** The index of the slot that has this fingerprint, or of the empty slot where it belongs. */
   #find(first: number, second: number): number {
     const slots = this.#slots
     const mask = slots.length - 1
@@ -68,14 +69,18 @@ export class FingerprintSet {
   }
 }
 
-/** An exact map from keys of at most 255 bytes to eight flags. It needs about 15 bytes per key in addition to the key. */
+/** The flags and the key length, one byte each, come before the key of an entry. */
+const entryHeaderBytes = 2
+
+/** An exact map from keys of at most 255 bytes to eight flags. It needs about 15 bytes per key besides the key. */
 export class FlagMap {
   readonly #hash: Hash
   /** Offsets into `#entries`; 0 is an empty slot. */
   #slots = new Uint32Array(initialSlots)
   /** Flags, key length and key, one entry after the other. */
   #entries = Buffer.alloc(initialSlots)
-  #end = 1
+  /** Starts at 1, so that no entry has offset 0. */
+  #usedBytes = 1
   #size = 0
 
   constructor(hash: Hash) {
@@ -99,29 +104,32 @@ export class FlagMap {
   }
 
   #grow(): void {
-    const old = this.#slots
-    this.#slots = new Uint32Array(2 * old.length)
-    for (const at of old) {
+    const oldSlots = this.#slots
+    this.#slots = new Uint32Array(2 * oldSlots.length)
+    for (const at of oldSlots) {
       if (at !== 0) this.#slots[this.#find(this.#keyAt(at))] = at
     }
   }
 
   #append(key: Uint8Array, flags: number): number {
-    const at = this.#end
-    this.#end += 2 + key.length
-    if (this.#end > this.#entries.length) this.#entries = Buffer.concat([this.#entries], Math.ceil(1.5 * this.#end))
+    const at = this.#usedBytes
+    this.#usedBytes += entryHeaderBytes + key.length
+    if (this.#usedBytes > this.#entries.length)
+      this.#entries = Buffer.concat([this.#entries], Math.ceil(1.5 * this.#usedBytes))
 
     this.#entries[at] = flags
     this.#entries[at + 1] = key.length
-    this.#entries.set(key, at + 2)
+    this.#entries.set(key, at + entryHeaderBytes)
     return at
   }
 
   #keyAt(at: number): Buffer {
     const keyLength = this.#entries[at + 1]!
-    return this.#entries.subarray(at + 2, at + 2 + keyLength)
+    const keyStart = at + entryHeaderBytes
+    return this.#entries.subarray(keyStart, keyStart + keyLength)
   }
 
+  /** The slot that has this key, or the empty slot where it belongs. */
   #find(key: Uint8Array): number {
     const mask = this.#slots.length - 1
     let slot = this.#hash(key, 0) & mask
@@ -145,6 +153,7 @@ export function seededHash(seed: number): Hash {
   }
 }
 
+/** True if more than three quarters of the slots are used. */
 function isCrowded(size: number, slots: number): boolean {
   return 4 * size > 3 * slots
 }

@@ -75,18 +75,18 @@ class DiskSession {
   }
 
   /**
-   * Makes a change, which is durable when this resolves. `part` applies what may survive a power loss before then.
-   * Throws STORE_FAILED after a crash.
+   * Makes a change, which is durable when this resolves. `partialChange` applies what may survive an earlier power
+   * loss. Throws STORE_FAILED after a crash.
    */
-  async commit(change: () => void, part = change): Promise<void> {
-    this.#requireLife()
+  async commit(change: () => void, partialChange = change): Promise<void> {
+    this.#requireNoCrash()
 
     // A new closure for each write, because the set would merge identical functions.
-    const write = () => part()
+    const write = () => partialChange()
     this.disk.underway.add(write)
     try {
       await this.#commit()
-      this.#requireLife()
+      this.#requireNoCrash()
     } finally {
       this.disk.underway.delete(write)
     }
@@ -94,7 +94,7 @@ class DiskSession {
     change()
   }
 
-  #requireLife(): void {
+  #requireNoCrash(): void {
     if (this.disk.life !== this.#life)
       throw new StoreError('STORE_FAILED', 'the disk has crashed since this store was opened; open it again')
   }
@@ -131,7 +131,7 @@ interface Change {
   before: unknown
 }
 
-interface Waiting {
+interface QueuedTransaction {
   work: () => void
   reject: (error: unknown) => void
   resolve: () => void
@@ -141,7 +141,7 @@ interface Waiting {
 class MemoryEnvironment implements Environment {
   readonly #session: DiskSession
   readonly #maps = new Map<string, AnyMap>()
-  #waiting: Waiting[] = []
+  #queue: QueuedTransaction[] = []
   #running: Promise<void> | undefined
   /** The changes of the running batch. */
   #changes: Change[] | undefined
@@ -170,7 +170,7 @@ class MemoryEnvironment implements Environment {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     let result: T
 
-    this.#waiting.push({
+    this.#queue.push({
       work: () => {
         result = work()
       },
@@ -195,28 +195,32 @@ class MemoryEnvironment implements Environment {
     // Never run the work synchronously in the caller, since a real database does not either.
     await Promise.resolve()
 
-    while (this.#waiting.length > 0) {
-      const batch = this.#waiting
-      this.#waiting = []
+    while (this.#queue.length > 0) {
+      const batch = this.#queue
+      this.#queue = []
 
       const changes: Change[] = []
-      const worked = batch.filter((waiting) => this.#work(waiting, changes))
+      const succeeded: QueuedTransaction[] = []
+      for (const transaction of batch) {
+        if (this.#tryWork(transaction, changes)) succeeded.push(transaction)
+      }
 
       try {
-        const keep = () => {
-          for (const { map, text, value } of changes) this.#keep(map.name, text, value)
+        const persistAll = () => {
+          for (const { map, text, value } of changes) this.#persist(map.name, text, value)
         }
-        if (worked.length > 0) await this.#session.commit(keep)
-        for (const { resolve } of worked) resolve()
+        if (succeeded.length > 0) await this.#session.commit(persistAll)
+        for (const { resolve } of succeeded) resolve()
       } catch (error) {
         undo(changes, 0)
-        for (const { reject } of worked) reject(error)
+        for (const { reject } of succeeded) reject(error)
       }
     }
     this.#running = undefined
   }
 
-  #work({ work, reject }: Waiting, changes: Change[]): boolean {
+  /** Runs one transaction's work and appends its changes. If it throws, undoes them, rejects it and returns false. */
+  #tryWork({ work, reject }: QueuedTransaction, changes: Change[]): boolean {
     const before = changes.length
     this.#changes = changes
     try {
@@ -238,7 +242,7 @@ class MemoryEnvironment implements Environment {
     this.#changes.push({ map, text, value, before })
   }
 
-  #keep(name: string, text: string, value: unknown): void {
+  #persist(name: string, text: string, value: unknown): void {
     const { maps } = this.#session.disk
     // Do not count changes to tables: they say nothing about blocks, and happen all the time.
     if (name !== 'tables') this.#session.disk.changes++
@@ -250,6 +254,7 @@ class MemoryEnvironment implements Environment {
   }
 }
 
+/** Reverts and removes the changes from index `to` on, the latest first. */
 function undo(changes: Change[], to: number): void {
   for (const { map, text, before } of changes.splice(to).reverse()) map.set(text, before)
 }

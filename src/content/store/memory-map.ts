@@ -74,9 +74,9 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
     end?: Key
     limit?: number
   }): { key: Key; value: Value }[] {
-    let first = start === undefined ? 0 : this.#place(this.#keys.textOf(start))
+    let first = start === undefined ? 0 : this.#indexOf(this.#keys.textOf(start))
     if (exclusiveStart && start !== undefined && this.#sorted[first] === this.#keys.textOf(start)) first++
-    const last = end === undefined ? this.#sorted.length : this.#place(this.#keys.textOf(end))
+    const last = end === undefined ? this.#sorted.length : this.#indexOf(this.#keys.textOf(end))
 
     const stop = Math.min(last, first + limit)
     const texts = this.#sorted.slice(first, Math.max(first, stop))
@@ -89,17 +89,17 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
     const isKnown = this.#entries.has(text)
 
     if (value === undefined) {
-      if (isKnown) this.#sorted.splice(this.#place(text), 1)
+      if (isKnown) this.#sorted.splice(this.#indexOf(text), 1)
       this.#entries.delete(text)
     } else {
-      if (!isKnown) this.#sorted.splice(this.#place(text), 0, text)
+      if (!isKnown) this.#sorted.splice(this.#indexOf(text), 0, text)
       this.#entries.set(text, value)
     }
     return before
   }
 
   /** The index of the text in `#sorted`, or the index at which to insert it. */
-  #place(text: string): number {
+  #indexOf(text: string): number {
     return bisect(0, this.#sorted.length, (at) => this.#sorted[at]! < text)
   }
 }

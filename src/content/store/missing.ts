@@ -22,13 +22,14 @@ export interface MissingDeps {
 export class MissingFiles implements Worker {
   readonly name = 'looking for files of blocks'
   readonly #deps: MissingDeps
+  /** The key of the last block checked; undefined to start at the beginning. */
   #upTo: Uint8Array | undefined
   /** During a full check, the blocks and bytes found missing so far. */
-  #search: { blocks: number; bytes: number } | undefined
-  #lost = 0
+  #fullCheck: { blocks: number; bytes: number } | undefined
+  #lostCount = 0
   #checkedAtMs: number | undefined
   /** The number of files that are due for a check. It is large after an idle period. */
-  #due = 0
+  #dueCount = 0
 
   constructor(deps: MissingDeps) {
     this.#deps = deps
@@ -36,61 +37,62 @@ export class MissingFiles implements Worker {
 
   /** Blocks whose files were found missing since the start. */
   get lost(): number {
-    return this.#lost
+    return this.#lostCount
   }
 
   // Wake on any lost block, because more may be missing.
   onWork(wake: () => void): void {
     this.#deps.store.onLost(() => {
-      if (!this.#search) wake()
+      if (!this.#fullCheck) wake()
     })
   }
 
   status(): string {
-    if (this.#search) return `some block files are missing; checking all of them`
-    return this.#lost === 0
+    if (this.#fullCheck) return `some block files are missing; checking all of them`
+    return this.#lostCount === 0
       ? 'no block file was found missing'
-      : `${counted(this.#lost, 'block')} found missing since the peer started`
+      : `${counted(this.#lostCount, 'block')} found missing since the peer started`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { store } = this.#deps
     store.requireHome()
 
-    const blocksMost = this.#search ? storeLimits.filesCheckedMax : this.#pace()
+    const blocksMost = this.#fullCheck ? storeLimits.filesCheckedMax : this.#nextBatchSize()
     const { lost, upTo } = await store.checkFiles(this.#upTo, blocksMost, { signal })
     this.#upTo = upTo
-    this.#lost += lost.length
+    this.#lostCount += lost.length
 
     // The first missing file starts a check of all, from the beginning.
-    if (lost.length > 0 && !this.#search) {
-      this.#search = { blocks: 0, bytes: 0 }
+    if (lost.length > 0 && !this.#fullCheck) {
+      this.#fullCheck = { blocks: 0, bytes: 0 }
       this.#upTo = undefined
     }
-    if (!this.#search) return this.#due > 0 ? { next: 'now' } : whileActive(storeTimes.filesCheckMs)
+    if (!this.#fullCheck) return this.#dueCount > 0 ? { next: 'now' } : whileActive(storeTimes.filesCheckMs)
 
-    this.#search.blocks += lost.length
-    for (const { entry } of lost) this.#search.bytes += entry.sizeBytes
-    if (this.#upTo || lost.length > 0) return { next: 'now' }
+    this.#fullCheck.blocks += lost.length
+    for (const { entry } of lost) this.#fullCheck.bytes += entry.sizeBytes
+    const isFinished = !this.#upTo && lost.length === 0
+    if (!isFinished) return { next: 'now' }
 
-    this.#report(this.#search)
-    this.#search = undefined
+    this.#report(this.#fullCheck)
+    this.#fullCheck = undefined
     return { next: 'later', delayMs: storeTimes.filesCheckMs }
   }
 
   /**
    * The size of the next batch, chosen so that every file is checked at least once a day if `filesCheckedMax` allows.
    */
-  #pace(): number {
+  #nextBatchSize(): number {
     const { blocks } = this.#deps.store.stats()
     const nowMs = this.#deps.clock.monotonicMs()
     const passedMs = this.#checkedAtMs === undefined ? storeTimes.filesCheckMs : nowMs - this.#checkedAtMs
     this.#checkedAtMs = nowMs
 
-    const perMs = Math.min(blocks / storeTimes.filesCycleMs, storeLimits.filesCheckedMax / storeTimes.filesCheckMs)
-    const due = Math.min(blocks, this.#due + Math.ceil(perMs * passedMs))
-    const count = Math.min(storeLimits.filesCheckedMax, Math.max(storeLimits.filesCheckedMin, due))
-    this.#due = Math.max(0, due - count)
+    const filesPerMs = Math.min(blocks / storeTimes.filesCycleMs, storeLimits.filesCheckedMax / storeTimes.filesCheckMs)
+    const dueCount = Math.min(blocks, this.#dueCount + Math.ceil(filesPerMs * passedMs))
+    const count = Math.min(storeLimits.filesCheckedMax, Math.max(storeLimits.filesCheckedMin, dueCount))
+    this.#dueCount = Math.max(0, dueCount - count)
     return count
   }
 

@@ -4,13 +4,14 @@
 
 /** Runs `read`, which must be synchronous. A read transaction that it begins stays open until the next commit. */
 export function leavingReaderOpen(read: () => unknown): void {
-  const real = globalThis.setTimeout
+  const realSetTimeout = globalThis.setTimeout
+  // Disable `setTimeout` during the read, so that lmdb believes that it has set its timer.
   Object.assign(globalThis, { setTimeout: () => true })
   try {
     read()
   } catch {
     // The next ordinary read reports a damaged catalog.
   } finally {
-    globalThis.setTimeout = real
+    globalThis.setTimeout = realSetTimeout
   }
 }

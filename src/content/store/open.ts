@@ -1,6 +1,10 @@
 // The store of a home directory: blocks, pins and tables on the disk. `openStore` needs no scan after a crash: leftover
 // files are invisible, because a block exists only once the catalog lists it. Only one process may open a home
 // directory at a time, so the caller must have locked the directory.
+//
+// `Store` assembles the parts and reads blocks. The *catalog* is the database that lists the blocks. A *lease* protects
+// the blocks of a running operation from garbage collection. A *held* block is kept for the cluster, and a *referenced*
+// block is stored only in a user's file.
 
 import { realpath } from 'node:fs/promises'
 import type { CID } from 'multiformats/cid'
@@ -133,13 +137,15 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly #lossListeners = new Set<(cid?: CID) => void>()
   /** Called with the number of blocks found corrupt or missing, whether or not they could be repaired. */
   onDamage = (_blocks: number): void => {}
-  #collecting: Promise<unknown> = Promise.resolve()
+  /** Resolves when all maintenance that `#alone` has queued so far has ended. */
+  #maintenance: Promise<unknown> = Promise.resolve()
   #cancelDrain: (() => void) | undefined
-  /** What the roots kept after so many changes of them. The next collection of deleted blocks drops it. */
-  #rooted: { changes: number; marking: Marking } | undefined
+  /** The blocks that the roots reached when `pins.changes` had this value. `finishDeletions` clears it. */
+  #cachedMarking: { changes: number; marking: Marking } | undefined
+  /** A run of `tidyClones` that is queued and has not started yet. */
   #tidying: Promise<void> | undefined
   readonly #closing = new AbortController()
-  readonly #counters = new Set<() => HeldCount>()
+  readonly #heldCounters = new Set<() => HeldCount>()
 
   constructor(
     deps: StoreDeps & { host: DiskHost; userFiles?: UserFiles | undefined },
@@ -150,6 +156,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#log = log
     this.#catalog = catalog
 
+    // Commit deferred changes once no further one has arrived for a while.
     catalog.onDrainFailure = logged(log, 'commit deferred changes to the catalog')
     catalog.onDeferred = () => {
       this.#cancelDrain?.()
@@ -186,8 +193,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   sizeOf(cid: CID): number | undefined {
-    const own = impliedBytes(cid)
-    if (own) return own.byteLength
+    const implied = impliedBytes(cid)
+    if (implied) return implied.byteLength
 
     const entry = this.#catalog.entry(cid.multihash.bytes)
     if (!entry || isBrokenReference(entry)) return undefined
@@ -209,13 +216,13 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   async get(cid: CID, options: Abortable & Passing = {}): Promise<Block> {
     requireKnownHash(cid)
-    const passing = options.isPassing && (await this.#passing.read(cid, options))
-    if (passing) return passing
+    const pooledBlock = options.isPassing && (await this.#passing.read(cid, options))
+    if (pooledBlock) return pooledBlock
 
-    return await this.#orRepaired(cid, () => this.#verified(cid, options))
+    return await this.#orRepaired(cid, () => this.#readVerified(cid, options))
   }
 
-  async #verified(cid: CID, options: Abortable): Promise<Block> {
+  async #readVerified(cid: CID, options: Abortable): Promise<Block> {
     const { entry, bytes } = await this.#read(cid, options)
     // A referenced block was verified when it was read. Hashing dominates the cost of a read, so do not repeat it.
     const block = entry?.kind === 'reference' ? Block.known(cid, bytes) : Block.matching(cid, bytes)
@@ -273,8 +280,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   countHeld(begin: () => HeldCount): () => void {
-    this.#counters.add(begin)
-    return () => void this.#counters.delete(begin)
+    this.#heldCounters.add(begin)
+    return () => void this.#heldCounters.delete(begin)
   }
 
   lease(reason: string, options: LeaseOptions = {}): Lease {
@@ -309,7 +316,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       if (this.disks.areUsed) await this.disks.check()
       await adoptOrphans(deps, options)
 
-      const count = jointCount(this.#counters)
+      const count = jointCount(this.#heldCounters)
       const { recent } = this.cache
       const isRequested = options.isRequested === true
       if (isRequested) recent.shrinkTo(0)
@@ -329,12 +336,17 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   /** Collects only the blocks that an application has deleted from the blockstore. */
   finishDeletions(options: Abortable): Promise<void> {
     return this.#alone(async () => {
-      this.#rooted = undefined
+      this.#cachedMarking = undefined
       if (!this.loose.awaitsCollection()) return
       if (this.disks.areUsed) await this.disks.check()
 
       const mayDelete = (key: Uint8Array): boolean => this.loose.isDeleted(key)
-      const deps = { ...this.#collectDeps(), count: jointCount(this.#counters), recent: this.cache.recent, mayDelete }
+      const deps = {
+        ...this.#collectDeps(),
+        count: jointCount(this.#heldCounters),
+        recent: this.cache.recent,
+        mayDelete,
+      }
       await this.loose.during({ isRequested: false }, () => collect(deps, options))
     })
   }
@@ -345,12 +357,12 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     if (!this.loose.isDeleted(key)) return false
 
     const { changes } = this.pins
-    if (this.#rooted?.changes !== changes) {
+    if (this.#cachedMarking?.changes !== changes) {
       const marking = await markAll(this.#collectDeps(), { signal: this.#closing.signal })
-      this.#rooted = { changes, marking }
+      this.#cachedMarking = { changes, marking }
     }
 
-    return !this.#rooted.marking.isMarked(key) && this.loose.isDeleted(key)
+    return !this.#cachedMarking.marking.isMarked(key) && this.loose.isDeleted(key)
   }
 
   /** See `measureUnpinned`. */
@@ -401,8 +413,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   // Serializes maintenance, so that a file which a collection is deleting is not adopted as an orphan.
   #alone<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#collecting.then(work)
-    this.#collecting = done.catch(handledElsewhere)
+    const done = this.#maintenance.then(work)
+    this.#maintenance = done.catch(handledElsewhere)
     return done
   }
 
@@ -472,22 +484,22 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     // Abort background work such as tidying clones. It may have gigabytes to write, and can resume after a restart.
     this.#closing.abort()
     await this.diskChanges.ended()
-    await this.#collecting
+    await this.#maintenance
     await this.#catalog[Symbol.asyncDispose]()
   }
 
   async #read(cid: CID, { signal }: Abortable): Promise<{ entry?: Entry; bytes: Uint8Array }> {
     signal?.throwIfAborted()
 
-    const own = impliedBytes(cid)
-    if (own) return { bytes: own }
+    const implied = impliedBytes(cid)
+    if (implied) return { bytes: implied }
 
     const key = cid.multihash.bytes
     const entry = this.#catalog.entry(key)
     if (!entry) throw notFound(cid)
 
-    if (entry.kind === 'reference') return { entry, bytes: await this.#referenced(cid, entry) }
-    const bytes = entry.kind === 'inline' ? this.#catalog.inline.get(key, entry) : await this.#file(cid, key, entry)
+    if (entry.kind === 'reference') return { entry, bytes: await this.#readReferenced(cid, entry) }
+    const bytes = entry.kind === 'inline' ? this.#catalog.inline.get(key, entry) : await this.#readFile(cid, key, entry)
     if (bytes) return { entry, bytes }
 
     // Either the block was collected or rewritten since its entry was read, or the disk has lost the file.
@@ -501,7 +513,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     throw new StoreError('CORRUPT', `the file of block ${cid} is gone from the disk; it can be fetched again`)
   }
 
-  async #file(cid: CID, key: Uint8Array, entry: Entry & { fileId: string }): Promise<Uint8Array | undefined> {
+  async #readFile(cid: CID, key: Uint8Array, entry: Entry & { fileId: string }): Promise<Uint8Array | undefined> {
     try {
       if (entry.kind === 'cloned') return await this.#files.read(cloneName(entry.fileId), entry)
       return await this.#files.read({ key, ...entry })
@@ -514,7 +526,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     }
   }
 
-  async #referenced(cid: CID, entry: Entry & { kind: 'reference' }): Promise<Uint8Array> {
+  async #readReferenced(cid: CID, entry: Entry & { kind: 'reference' }): Promise<Uint8Array> {
     const block = await this.references.read(cid)
     const path = block ? undefined : this.references.pathsOf(cid)[0]
     await this.#setBroken(cid, entry, !block)
@@ -533,6 +545,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     if (broken) this.#reportLost(cid)
   }
 
+  /** Repairs each unreadable block, or records it as lost (repair.ts). Returns the blocks that it handled. */
   #discard(unreadable: Listed[]): Promise<Listed[]> {
     // Ignore blocks whose catalog entry has been removed or now names another copy. Their files are not lost: a
     // collection or a move to another disk changes the entry first and then deletes the file.

@@ -16,6 +16,7 @@ import type { Catalog } from './catalog.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 
 interface Verification {
+  /** The change time that the block's file had when it was verified. */
   changedMs: number
   /** When the block was verified, on the monotonic clock. */
   hashedMs: number
@@ -23,7 +24,9 @@ interface Verification {
 
 interface Lent {
   memory: LentMemory
+  /** Identifies this copy of the block, by its key, file and offset. */
   place: string
+  /** The change time of the block's file. */
   changedMs: number
 }
 
@@ -31,7 +34,7 @@ export class PassingReader {
   readonly #catalog: Pick<Catalog, 'entry'>
   readonly #files: Pick<BlockFiles, 'memory' | 'readInto'>
   readonly #clock: Clock
-  readonly #verified = new Lru<string, Verification>(storeLimits.hashedBlocksMax)
+  readonly #verifications = new Lru<string, Verification>(storeLimits.hashedBlocksMax)
 
   constructor(deps: {
     catalog: Pick<Catalog, 'entry'>
@@ -52,7 +55,7 @@ export class PassingReader {
     const lent = await this.unverified(cid)
     if (!lent) return undefined
 
-    if (isPassing === 'rehashed') this.#verified.delete(lent.place)
+    if (isPassing === 'rehashed') this.#verifications.delete(lent.place)
     const block = this.#verify(cid, lent)
     if (!block) lent.memory.release()
     return block
@@ -78,14 +81,14 @@ export class PassingReader {
 
   #verify(cid: CID, { memory, place, changedMs }: Lent): Block | undefined {
     const nowMs = this.#clock.monotonicMs()
-    const last = this.#verified.get(place)
+    const last = this.#verifications.get(place)
     const isStillValid = last?.changedMs === changedMs && nowMs - last.hashedMs < storeTimes.hashedForMs
     if (isStillValid) return Block.known(cid, memory.bytes, memory)
 
     const block = Block.matching(cid, memory.bytes, memory)
     // Do not remember a file that has just changed: a second write could leave its timestamp the same.
     if (block && this.#clock.nowMs() - changedMs > storeTimes.fileTimeMs)
-      this.#verified.set(place, { changedMs, hashedMs: nowMs })
+      this.#verifications.set(place, { changedMs, hashedMs: nowMs })
     return block
   }
 }

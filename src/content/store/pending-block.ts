@@ -1,5 +1,6 @@
 // The blocks that a `StoreWriter` has accepted, and how its next transaction enters them in the catalog. The bytes of
-// files and packs are durable by then.
+// files and packs (files of many small blocks) are durable by then. A `touch` stores nothing: it gives a stored block
+// the catalog's current *generation*, by which the writer's lease protects it from garbage collection.
 import type { FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import type { Packed } from './disks/spread-files.ts'
@@ -34,6 +35,7 @@ export function applyPendingBlock(
 
   if (pending.kind === 'touch' || keepsOldCopy(catalog, old, pending)) {
     if (old) catalog.set(key, { ...old, generation, held }, { old })
+    // The new copy is redundant: flag its pack for compaction, or have its file deleted.
     if (packed) catalog.clones.note({ fileId: packed.fileId, isUnneeded: true, isLost: false })
     return pending.kind === 'file' ? [{ key, fileId: pending.fileId }] : []
   }

@@ -1,6 +1,6 @@
-// All blocks that can be read on this machine: those that the store lists, and those that only have a location in a user's file.
-// This view is for reading and for serving other peers. Code that counts copies uses the store itself, since users'
-// files can change.
+// All blocks that can be read on this machine: those that the store lists, and those that are only known to be in a
+// user's file. This view is for reading and for serving other peers. Code that counts copies uses the store itself,
+// since users' files can change.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { useFallback } from '../../base/failures.ts'
@@ -40,12 +40,12 @@ export class ReadableBlocks implements BlockStore {
   }
 
   async get(cid: CID, options?: Abortable & Passing): Promise<Block> {
-    if (this.#isUnlisted(cid)) return await this.#read(cid, options)
+    if (this.#isUnlisted(cid)) return await this.#readFromUserFile(cid, options)
     return await this.#deps.store.get(cid, options)
   }
 
   async unverified(cid: CID, options?: Abortable): Promise<Uint8Array> {
-    if (this.#isUnlisted(cid)) return (await this.#read(cid, options)).bytes
+    if (this.#isUnlisted(cid)) return (await this.#readFromUserFile(cid, options)).bytes
     return await this.#deps.store.unverified(cid, options)
   }
 
@@ -79,7 +79,7 @@ export class ReadableBlocks implements BlockStore {
     return catalog.locations.next(multihash.bytes) !== undefined
   }
 
-  async #read(cid: CID, { signal }: Abortable = {}): Promise<Block> {
+  async #readFromUserFile(cid: CID, { signal }: Abortable = {}): Promise<Block> {
     signal?.throwIfAborted()
     requireKnownHash(cid)
 

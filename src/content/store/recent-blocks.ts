@@ -22,8 +22,11 @@ export interface RecentBlocksDeps {
   collect: () => Promise<unknown>
 }
 
+/** The last read of a cached block. */
 interface Use {
+  /** A counter that grows with every read. */
   order: number
+  /** What the block counts against the cache's size. */
   bytes: number
   isLeaf: boolean
 }
@@ -35,15 +38,17 @@ export class RecentBlocks {
   readonly #deps: RecentBlocksDeps
   readonly #table: Table
   #loaded: Map<string, Use> | undefined
+  /** The rows of the index that have changed since the last `save`. */
   readonly #unsaved = new Set<string>()
   #bytes = 0
   #lastOrder = 0
-  /** Counts evicted blocks. */
-  #forgotten = 0
+  /** Counts the blocks that were removed from the index. It shows whether an eviction achieved anything. */
+  #removedCount = 0
   /** Blocks whose last use has this `order` or a lower one are evicted, and no longer protected. */
   #evictedOrder = 0
-  #diskBytes = Number.POSITIVE_INFINITY
-  #measured: { atMs: number; done: Promise<void> | undefined } | undefined
+  #diskLimitBytes = Number.POSITIVE_INFINITY
+  #lastMeasurement: { atMs: number; done: Promise<void> | undefined } | undefined
+  /** Set while an eviction runs. It resolves at the end, or after `storeTimes.evictionWaitMs` if that is sooner. */
   #evicting: Promise<void> | undefined
   #nextEvictionMs = 0
 
@@ -53,11 +58,12 @@ export class RecentBlocks {
   }
 
   get bytes(): number {
+    // Reading `#uses` loads the index, which sets `#bytes`.
     return this.#uses.size > 0 ? this.#bytes : 0
   }
 
   get bytesMax(): number {
-    return Math.min(this.sizeBytes, this.#diskBytes)
+    return Math.min(this.sizeBytes, this.#diskLimitBytes)
   }
 
   keeps(key: Uint8Array): boolean {
@@ -73,15 +79,15 @@ export class RecentBlocks {
    */
   touch(cid: CID): void {
     const { catalog } = this.#deps
-    const known = this.#uses.get(rowOf(cid.multihash.bytes))
-    if (known) {
-      this.#use(cid, known.bytes)
+    const lastUse = this.#uses.get(rowOf(cid.multihash.bytes))
+    if (lastUse) {
+      this.#recordUse(cid, lastUse.bytes)
       return
     }
 
     const entry = catalog.entry(cid.multihash.bytes)
     if (!entry || entry.kind === 'reference' || catalog.countsAsHeld(entry)) return
-    if (this.#fits(entry.sizeBytes, storeLimits.evictFromPart)) this.#use(cid, costOf(entry.sizeBytes))
+    if (this.#fits(entry.sizeBytes, storeLimits.evictFromPart)) this.#recordUse(cid, costOf(entry.sizeBytes))
   }
 
   /** Adds a block to the cache's index, evicting others if needed. False if there is no room to store the block. */
@@ -89,11 +95,12 @@ export class RecentBlocks {
     await this.#measureSpace()
     if (costOf(sizeBytes) > this.bytesMax) return false
 
+    // Start an eviction when the cache is nearly full, but wait for it only if the block does not fit at all.
     if (!this.#fits(sizeBytes, storeLimits.evictFromPart)) this.#evict()
     if (!this.#fits(sizeBytes)) await this.#evicting
     if (!this.#fits(sizeBytes)) return false
 
-    this.#use(cid, costOf(sizeBytes))
+    this.#recordUse(cid, costOf(sizeBytes))
     return true
   }
 
@@ -101,25 +108,26 @@ export class RecentBlocks {
   #measureSpace(): Promise<void> | undefined {
     const { clock, log } = this.#deps
     const atMs = clock.monotonicMs()
-    if (this.#measured && atMs - this.#measured.atMs < times.spaceKnownMs) return this.#measured.done
+    if (this.#lastMeasurement && atMs - this.#lastMeasurement.atMs < times.spaceKnownMs)
+      return this.#lastMeasurement.done
 
     const done = this.space?.().then(this.adapt, logged(log, 'measure the free disk space'))
-    this.#measured = { atMs, done }
+    this.#lastMeasurement = { atMs, done }
     return done
   }
 
   /** Limits the cache to half of the disk space that would be free without it, not counting the reserve. */
   readonly adapt = (space: DiskSpace): void => {
-    this.#diskBytes = Math.max(0, space.freeBytes + this.bytes - reserveOf(space)) / 2
+    this.#diskLimitBytes = Math.max(0, space.freeBytes + this.bytes - reserveOf(space)) / 2
     if (this.bytes > this.bytesMax) this.#evict()
   }
 
   /** Lets the next collection delete the least recently read blocks beyond this size. */
   shrinkTo(bytes: number): void {
-    let rest = this.bytes
+    let remainingBytes = this.bytes
     for (const use of this.#uses.values()) {
-      if (rest <= bytes) return
-      rest -= use.bytes
+      if (remainingBytes <= bytes) return
+      remainingBytes -= use.bytes
       this.#evictedOrder = Math.max(this.#evictedOrder, use.order)
     }
   }
@@ -130,19 +138,19 @@ export class RecentBlocks {
     const { catalog } = this.#deps
     const collected = await collect()
 
-    const stuck: [string, Use][] = []
+    const survivors: [string, Use][] = []
     for (const [row, use] of this.#uses) {
       if (use.order > evictedOrder) break
 
-      // Generation 0 means that the block was only ever cached. If it survived the collection, some root keeps it, for
-      // example a group whose copy is not proven yet. Keep counting it against the cache's size, or reading could add
+      // Generation 0 means that the block was only ever cached. If it survived the collection, some root keeps it, such
+      // as that of a copy which is not complete yet. Keep counting it against the cache's size, or reading could add
       // such blocks without limit.
       const entry = use.isLeaf ? catalog.listed(Buffer.from(row, 'base64url')) : undefined
-      if (entry?.generation === 0 && !catalog.countsAsHeld(entry)) stuck.push([row, use])
+      if (entry?.generation === 0 && !catalog.countsAsHeld(entry)) survivors.push([row, use])
       else this.#set(row, undefined)
     }
 
-    for (const [row, use] of stuck) this.#set(row, { ...use, order: this.#nextOrder() })
+    for (const [row, use] of survivors) this.#set(row, { ...use, order: this.#nextOrder() })
     await this.save()
     return collected
   }
@@ -159,19 +167,21 @@ export class RecentBlocks {
       await this.#table.write(operations).catch(logged(this.#deps.log, 'store the index of the cache'))
   }
 
+  /** Starts an eviction, unless one is running or the last one was too recent. */
   #evict(): void {
     const { clock, collect } = this.#deps
     const startMs = clock.monotonicMs()
     if (this.#evicting || this.bytes === 0 || startMs < this.#nextEvictionMs) return
 
     this.shrinkTo(this.bytesMax * storeLimits.evictToPart)
-    const forgotten = this.#forgotten
+    const removedBefore = this.#removedCount
 
     const { promise, resolve } = Promise.withResolvers<void>()
     const cancel = clock.timer(storeTimes.evictionWaitMs, resolve)
     const end = (): void => {
       const tookMs = clock.monotonicMs() - startMs
-      const isCheap = tookMs < storeTimes.evictionWaitMs && this.#forgotten > forgotten
+      // After a slow or fruitless eviction, pause so that evictions take at most a fifth of the time.
+      const isCheap = tookMs < storeTimes.evictionWaitMs && this.#removedCount > removedBefore
       this.#nextEvictionMs = isCheap ? 0 : startMs + Math.max(storeTimes.evictionWaitMs, 5 * tookMs)
       this.#evicting = undefined
       cancel()
@@ -186,7 +196,7 @@ export class RecentBlocks {
     return this.bytes + costOf(sizeBytes) <= this.bytesMax * part
   }
 
-  #use(cid: CID, bytes: number): void {
+  #recordUse(cid: CID, bytes: number): void {
     this.#set(rowOf(cid.multihash.bytes), { order: this.#nextOrder(), bytes, isLeaf: cid.code === codecs.raw })
     if (this.#unsaved.size >= limits.tableBatchMax) void this.save()
   }
@@ -203,7 +213,7 @@ export class RecentBlocks {
     // Delete the row in any case, so that a new use comes last in the map.
     this.#uses.delete(row)
     if (use) this.#uses.set(row, use)
-    else this.#forgotten++
+    else this.#removedCount++
     this.#unsaved.add(row)
   }
 

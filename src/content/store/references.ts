@@ -2,12 +2,12 @@
 // block can have many locations (a file and an offset), which are tried in turn. Every read is verified by hash, so
 // nothing else in a user's file is ever disclosed.
 //
-// A location alone never makes a block count as stored. Only `add --reference` also lists its blocks in the catalog, as entries of
-// kind `reference`, which pins can keep and garbage collection removes.
+// A location alone never makes a block count as stored. Only `add --reference` also lists its blocks in the catalog, as
+// entries of kind `reference`, which pins can keep and garbage collection removes.
 //
-// A location is removed when its bytes are found to differ. A missing file may be on an unmounted disk, so its locations expire
-// only after weeks. Locations from `add --reference` stay in both cases while the block is listed, so that the pin
-// recovers if the file is restored.
+// A location is removed when its bytes are found to differ. A missing file may be on an unmounted disk, so its
+// locations expire only after weeks. Locations from `add --reference` stay in both cases while the block is listed, so
+// that the pin recovers if the file is restored.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { newBytes, textOf } from '../../base/bytes.ts'
@@ -29,7 +29,7 @@ export class StoreReferences implements References {
   readonly #userFiles: UserFiles
   readonly #clock: Clock
   /** For each file that could not be read, by file ID: the time until which it counts as missing. */
-  readonly #missing = new Lru<string, number>(storeLimits.missingFilesMax)
+  readonly #missingUntilMs = new Lru<string, number>(storeLimits.missingFilesMax)
   /** Locations whose removal has not been committed yet. */
   readonly #removing = new Set<string>()
   /** The ID of the file that `tidy` checked last. */
@@ -80,35 +80,39 @@ export class StoreReferences implements References {
     for (let tried = 0; location && tried < storeLimits.locationsTriedMax; tried++) {
       const { fileId } = location
       const { path } = this.#locations.file(fileId)!
-      const found = await this.#readAt(cid, { ...location, path }, memory)
+      const outcome = await this.#readAt(cid, { ...location, path }, memory)
 
-      if (found === 'missing') {
-        this.#missing.set(textOf(fileId), this.#clock.monotonicMs() + storeTimes.missingFileMs)
+      if (outcome === 'missing') {
+        this.#missingUntilMs.set(textOf(fileId), this.#clock.monotonicMs() + storeTimes.missingFileMs)
         location = this.#locations.nextFile(location)
         continue
       }
 
-      this.#missing.delete(textOf(fileId))
-      if (found !== 'changed') return found
+      this.#missingUntilMs.delete(textOf(fileId))
+      if (outcome !== 'changed') return outcome
 
       this.#removeLater(location)
       location = this.#locations.next(key, location)
     }
 
     const legacy = this.#legacyOf(cid)
-    const found = legacy && (await this.#readAt(cid, legacy, memory))
-    return found instanceof Block ? found : undefined
+    const outcome = legacy && (await this.#readAt(cid, legacy, memory))
+    return outcome instanceof Block ? outcome : undefined
   }
 
-  /** Within a transaction: records a location. Returns true if the file has changed since its other locations were recorded. */
+  /**
+   * Within a transaction: records a location. `use` is one or more of the bits of `uses`. Returns true if the file has
+   * changed since its other locations were recorded.
+   */
   record(key: Uint8Array, { path, offset, length, mtimeMs }: BlockReference, use: number): boolean {
     const fileId = fileIdOf(path)
     const old = this.#locations.file(fileId)
     if (old?.mtimeMs !== mtimeMs || old.missingSinceMs !== 0)
       this.#locations.putFile(fileId, { path, mtimeMs, missingSinceMs: 0 })
     this.#locations.put({ key, fileId, offset, length, mtimeMs, uses: use })
-    this.#missing.delete(textOf(fileId))
+    this.#missingUntilMs.delete(textOf(fileId))
 
+    // A block that was unreadable has a location again.
     const entry = this.#catalog.counts.referencedBytes > 0 ? this.#catalog.entry(key) : undefined
     if (entry?.kind === 'reference' && entry.broken) this.#catalog.set(key, { ...entry, broken: false })
 
@@ -139,18 +143,18 @@ export class StoreReferences implements References {
     if (from === to) return
 
     await this.forget([to])
-    await this.#change(from, (row) => {
+    await this.#changeLocationsIn(from, (row) => {
       this.record(row.key, { ...row, path: to }, row.uses)
       this.#locations.setUses(row, 0)
     })
   }
 
   async forget(paths: Iterable<string>): Promise<void> {
-    const known = [...paths].filter((path) => this.hasFile(path))
-    await Promise.all(known.map((path) => this.#change(path, (row) => this.#remove(row))))
+    const knownPaths = [...paths].filter((path) => this.hasFile(path))
+    await Promise.all(knownPaths.map((path) => this.#changeLocationsIn(path, (row) => this.#remove(row))))
   }
 
-  /** Reads the locations that were recorded for earlier versions of these files, and removes those that no longer match. */
+  /** Reads the locations recorded for earlier versions of these files, and removes those that no longer match. */
   async removeOutdated(paths: Iterable<string>, options: Abortable = {}): Promise<void> {
     const outdated: LocationRow[] = []
     for (const path of paths) {
@@ -173,6 +177,7 @@ export class StoreReferences implements References {
     })
   }
 
+  /** Checks the next batch of files, and removes outdated locations and those in files that have long been missing. */
   async tidy({ signal }: Abortable = {}): Promise<void> {
     const files = this.#nextToTidy()
 
@@ -181,9 +186,9 @@ export class StoreReferences implements References {
     for (const file of files.values()) {
       signal?.throwIfAborted()
       const mtimeMs = await this.#userFiles.mtimeMs(file.path)
-      const next = nextFileRow(file, mtimeMs, this.#clock.nowMs())
-      if (next === 'expired') expired.push(file.path)
-      else if (next !== file) updated.push(next)
+      const nextRow = nextFileRow(file, mtimeMs, this.#clock.nowMs())
+      if (nextRow === 'expired') expired.push(file.path)
+      else if (nextRow !== file) updated.push(nextRow)
       this.#tidiedUpTo = fileIdOf(file.path)
     }
 
@@ -220,8 +225,8 @@ export class StoreReferences implements References {
       for (const row of ofOtherVersions) {
         signal?.throwIfAborted()
         const cid = rawCidOf(row.key)
-        const found = await this.#readAt(cid, { ...row, path })
-        if (found === 'changed') yield row
+        const outcome = await this.#readAt(cid, { ...row, path })
+        if (outcome === 'changed') yield row
       }
 
       if (rows.length < storeLimits.locationsBatch) return
@@ -230,7 +235,7 @@ export class StoreReferences implements References {
   }
 
   /** Applies a change to all locations in a file, in transactions of bounded size. */
-  async #change(path: string, change: (row: LocationRow) => void): Promise<void> {
+  async #changeLocationsIn(path: string, change: (row: LocationRow) => void): Promise<void> {
     const fileId = fileIdOf(path)
     let after: Location | undefined
 
@@ -274,19 +279,23 @@ export class StoreReferences implements References {
   }
 
   #isMissing(fileId: Uint8Array): boolean {
-    if (this.#missing.size === 0) return false
+    if (this.#missingUntilMs.size === 0) return false
 
-    const untilMs = this.#missing.get(textOf(fileId)) ?? 0
+    const untilMs = this.#missingUntilMs.get(textOf(fileId)) ?? 0
     return untilMs > this.#clock.monotonicMs()
   }
 
+  /** The location that an older potluck stored in the block's catalog entry itself. */
   #legacyOf(cid: CID): BlockReference | undefined {
     const entry = this.#catalog.entry(cid.multihash.bytes)
     return entry?.kind === 'reference' ? entry.legacy : undefined
   }
 }
 
-/** The row of a file after a check; the same object if nothing has changed. `mtimeMs` is undefined for a missing file. Pure. */
+/**
+ * The row of a file after a check; the same object if nothing has changed. `mtimeMs` is undefined for a missing file.
+ * Pure.
+ */
 function nextFileRow(file: FileRow, mtimeMs: number | undefined, nowMs: number): FileRow | 'expired' {
   if (mtimeMs === undefined) {
     if (file.missingSinceMs === 0) return { ...file, missingSinceMs: nowMs }

@@ -30,19 +30,21 @@ export async function discard(deps: RepairDeps, failed: Listed[]): Promise<Liste
     if (isRepaired) repaired.add(listed)
   }
 
-  const rest = failed.filter((listed) => !repaired.has(listed))
-  if (rest.length === 0) return failed
+  const unrepaired = failed.filter((listed) => !repaired.has(listed))
+  if (unrepaired.length === 0) return failed
 
   const lost = await catalog.change(() => {
-    const listed = rest.filter(({ key, entry }) => isSameCopy(catalog.entry(key), entry))
-    for (const { key } of listed) catalog.lose(key)
-    return listed
+    const stillListed = unrepaired.filter(({ key, entry }) => isSameCopy(catalog.entry(key), entry))
+    for (const { key } of stillListed) catalog.lose(key)
+    return stillListed
   })
   for (const { key } of lost) onLost(rawCidOf(key))
   return [...repaired, ...lost]
 }
 
-/** Returns false if no location has the block, if the copy cannot be written, or if the damaged copy is no longer listed. */
+/**
+ * Returns false if no user's file has the block, the copy cannot be written, or the damaged one is no longer listed.
+ */
 async function repair(deps: RepairDeps, listed: Listed): Promise<boolean> {
   try {
     const block = await deps.references.read(rawCidOf(listed.key))

@@ -42,7 +42,7 @@ export class Scrub implements Worker {
   readonly #deps: ScrubDeps
   #cycle: Cycle | undefined
   #savedMs = Number.NEGATIVE_INFINITY
-  #problems = 0
+  #problemCount = 0
 
   constructor(deps: ScrubDeps) {
     this.#deps = deps
@@ -50,7 +50,7 @@ export class Scrub implements Worker {
 
   /** The number of corrupt or unreadable blocks found since the peer started. */
   get problems(): number {
-    return this.#problems
+    return this.#problemCount
   }
 
   status(): string {
@@ -58,20 +58,20 @@ export class Scrub implements Worker {
     const { bytes } = store.stats()
     if (!this.#cycle) return `about to check ${formatSize(bytes)} for damage`
 
-    const problems = counted(this.#problems, 'block was', 'blocks were')
-    const found = this.#problems === 0 ? '' : `; ${problems} unreadable since the start`
+    const problems = counted(this.#problemCount, 'block was', 'blocks were')
+    const problemsText = this.#problemCount === 0 ? '' : `; ${problems} unreadable since the start`
     const { doneBytes, upTo, startedMs } = this.#cycle
-    if (upTo) return `${formatSize(doneBytes)} of ${formatSize(bytes)} checked for damage${found}`
+    if (upTo) return `${formatSize(doneBytes)} of ${formatSize(bytes)} checked for damage${problemsText}`
 
     const waitMs = Math.max(0, startedMs - clock.nowMs())
     const when = waitMs === 0 ? 'now' : `in ${formatTime(waitMs)}`
-    return `the next check of all blocks starts ${when}${found}`
+    return `the next check of all blocks starts ${when}${problemsText}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { store, clock } = this.#deps
     const nowMs = clock.nowMs()
-    const cycle = this.#cycle ?? this.#saved() ?? { startedMs: nowMs, doneBytes: 0, upTo: undefined }
+    const cycle = this.#cycle ?? this.#loadCycle() ?? { startedMs: nowMs, doneBytes: 0, upTo: undefined }
     this.#cycle = sane(cycle, nowMs)
 
     // An idle peer scrubs only once per `times.batchEveryMs`, so read that far ahead to finish the cycle in time.
@@ -95,12 +95,12 @@ export class Scrub implements Worker {
   }
 
   #report(cid: CID, problem: string): void {
-    this.#problems++
+    this.#problemCount++
     this.#deps.log.warn(`found while checking blocks for damage: ${problem}`)
     this.#deps.onRot(cid, problem)
   }
 
-  #saved(): Cycle | undefined {
+  #loadCycle(): Cycle | undefined {
     const value = this.#deps.table.get(cycleRow)
     return value && decodeCycle(value)
   }

@@ -29,69 +29,73 @@ export function isWorthShrinking({ fileBytes, usedBytes }: { fileBytes: number; 
 }
 
 /**
- * Call it with the home directory locked, before `openStore`. Returns the attributes of the old file if it was replaced.
- * A failure is logged, and leaves the catalog as it was.
+ * Call it with the home directory locked, before `openStore`. Returns the attributes of the old file if it was
+ * replaced. A failure is logged, and leaves the catalog as it was.
  */
 export async function shrinkCatalog(deps: ShrinkDeps, home: string): Promise<BigIntStats | undefined> {
   const directory = join(home, 'catalog')
-  const draft = join(directory, 'shrinking')
+  const draftDirectory = join(directory, 'shrinking')
   // If a path cannot be examined, opening the store reports why.
   const statsOf = (path: string) => lstat(path, { bigint: true }).catch(() => undefined)
   const onFailure = logged(deps.log, 'shrink the catalog')
-  const removeDraft = () => rm(draft, { recursive: true, force: true }).catch(onFailure)
+  const removeDraft = () => rm(draftDirectory, { recursive: true, force: true }).catch(onFailure)
 
-  // Skip this start after an attempt that did not end. Reading a damaged page may have killed the process.
-  if (await statsOf(draft)) {
+  // A leftover draft means that the last attempt did not end: reading a damaged page may have killed the process. Do
+  // not try again at this start.
+  if (await statsOf(draftDirectory)) {
     await removeDraft()
     return undefined
   }
 
-  const old = await statsOf(join(directory, 'data.mdb'))
-  if (!old?.isFile() || old.size < storeLimits.shrinkBytesMin) return undefined
+  const oldStats = await statsOf(join(directory, 'data.mdb'))
+  if (!oldStats?.isFile() || oldStats.size < storeLimits.shrinkBytesMin) return undefined
 
-  const isReplaced = await replaceWithCopy(deps, { directory, draft, old }).catch(onFailure)
+  const isReplaced = await replaceWithCopy(deps, { directory, draft: draftDirectory, old: oldStats }).catch(onFailure)
   await removeDraft()
   if (!isReplaced) return undefined
 
   // This must not fail quietly: a power cut would bring back the old file, without the commits that follow.
   await syncDirectory(directory)
-  return old
+  return oldStats
 }
 
+/** Copies the catalog into the draft directory, and renames the copy over it. Returns false if nothing was replaced. */
 async function replaceWithCopy(
   deps: ShrinkDeps,
-  { directory, draft, old }: { directory: string; draft: string; old: BigIntStats },
+  { directory, draft: draftDirectory, old: oldStats }: { directory: string; draft: string; old: BigIntStats },
 ): Promise<boolean> {
   const path = join(directory, 'data.mdb')
-  const copy = join(draft, 'data.mdb')
+  const copy = join(draftDirectory, 'data.mdb')
   // Opening the store reports the damage.
   if (await headProblem(path)) return false
 
   const isCopied = await withCatalog(directory, async (catalog) => {
-    const fileBytes = Number(old.size)
+    const fileBytes = Number(oldStats.size)
     const usedBytes = [catalog, ...tablesOf(catalog).values()].reduce((sum, table) => sum + bytesOf(table), 0)
     if (!isWorthShrinking({ fileBytes, usedBytes })) return false
 
-    const shrinking = `shrinking the catalog from ${formatSize(fileBytes)} to ${formatSize(usedBytes)}`
+    const description = `shrinking the catalog from ${formatSize(fileBytes)} to ${formatSize(usedBytes)}`
     const neededBytes = usedBytes + storeLimits.shrinkSpareBytes
     if ((await deps.space()).freeBytes < neededBytes) {
-      deps.log.info(`${shrinking} needs ${formatSize(neededBytes)} of free space, and waits for a later start`)
+      deps.log.info(`${description} needs ${formatSize(neededBytes)} of free space, and waits for a later start`)
       return false
     }
 
-    deps.log.info(shrinking)
-    await mkdir(draft, { mode: 0o700 })
-    await catalog.backup(draft, true)
+    deps.log.info(description)
+    await mkdir(draftDirectory, { mode: 0o700 })
+    const compact = true
+    await catalog.backup(draftDirectory, compact)
 
-    const isWhole = !(await headProblem(copy)) && (await withCatalog(draft, async (other) => isSame(catalog, other)))
-    if (!isWhole) throw new Error('the copy differs from the catalog')
+    const isCopyIntact =
+      !(await headProblem(copy)) && (await withCatalog(draftDirectory, async (other) => hasSameContent(catalog, other)))
+    if (!isCopyIntact) throw new Error('the copy differs from the catalog')
     return true
   })
   if (!isCopied) return false
 
-  await chmod(copy, Number(old.mode) & 0o777)
+  await chmod(copy, Number(oldStats.mode) & 0o777)
   // A command that root runs on a user's home directory must not take the file from that user.
-  if (process.getuid?.() === 0) await chown(copy, Number(old.uid), Number(old.gid))
+  if (process.getuid?.() === 0) await chown(copy, Number(oldStats.uid), Number(oldStats.gid))
   await syncFile(copy)
   await rename(copy, path)
   return true
@@ -123,7 +127,7 @@ function bytesOf(table: Pick<Database, 'getStats'>): number {
   return pageSize * (treeBranchPageCount + treeLeafPageCount + overflowPages)
 }
 
-function isSame(catalog: RootDatabase, copy: RootDatabase): boolean {
+function hasSameContent(catalog: RootDatabase, copy: RootDatabase): boolean {
   const copies = tablesOf(copy)
 
   for (const [name, table] of tablesOf(catalog)) {

@@ -1,5 +1,5 @@
-// A durable, ordered table inside the catalog, for the state of another component. Tables share one database and are told apart
-// by a prefix, so that opening one costs nothing.
+// A durable, ordered table inside the catalog, for the state of another component. Tables share one database and are
+// told apart by a prefix, so that opening one costs nothing.
 import { copyOf } from '../../base/bytes.ts'
 import { limits } from '../../core/limits.ts'
 import type { Deferrable, PreparedRows, TableOperation, TransactionalTable } from '../../core/ports.ts'

@@ -25,6 +25,7 @@ export async function tidyClones(deps: MoveDeps, options: Abortable): Promise<vo
   }
 }
 
+/** `isUnneeded`: the clone contains garbage. `isLost`: one of its blocks was unreadable. */
 async function tidy(deps: MoveDeps, { fileId, isUnneeded, isLost }: Thinned, { signal }: Abortable): Promise<void> {
   const { catalog, files } = deps
   const name = cloneName(fileId)
@@ -35,13 +36,13 @@ async function tidy(deps: MoveDeps, { fileId, isUnneeded, isLost }: Thinned, { s
   // The file is missing, but keep its entries in case it is restored.
   if (sizeBytes === undefined && catalog.clones.has(fileId)) return
 
-  const left = catalog.clones.of(fileId).map((key) => ({ key, entry: catalog.listed(key)! }))
-  const leftBytes = left.reduce((sum, { entry }) => sum + entry.sizeBytes, 0)
-  const isMostlyListed = left.length > 0 && 2 * leftBytes > (sizeBytes ?? 0)
+  const listedBlocks = catalog.clones.of(fileId).map((key) => ({ key, entry: catalog.listed(key)! }))
+  const listedBytes = listedBlocks.reduce((sum, { entry }) => sum + entry.sizeBytes, 0)
+  const isMostlyListed = listedBlocks.length > 0 && 2 * listedBytes > (sizeBytes ?? 0)
   const isWorthKeeping = isMostlyListed && !isUnneeded && !isPack(fileId)
 
   if (!isWorthKeeping) {
-    for (const batch of inBatches(left)) {
+    for (const batch of inBatches(listedBlocks)) {
       signal?.throwIfAborted()
       await move(deps, batch)
     }

@@ -1,5 +1,5 @@
-// Reads users' files for the blocks that are stored in them. The files can change or disappear at any time, so callers verify
-// every byte. A simulation supplies its own implementation.
+// Reads users' files for the blocks that are stored in them. The files can change or disappear at any time, so callers
+// verify every byte. A simulation supplies its own implementation.
 import { constants, open, stat } from 'node:fs/promises'
 import { onDisk } from '../../base/disk-calls.ts'
 import { isTooManyOpenFiles, whenFree } from '../../base/open-files.ts'

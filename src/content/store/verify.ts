@@ -143,26 +143,26 @@ export async function verify(deps: VerifyDeps, { signal, onProgress }: Abortable
     onProgress?.({ phase: 'verifying', done: verified.bytes, total, unit: 'bytes' })
   }
 
-  const onAbsentDisks = await absentDisks(deps.catalog)
+  const onAbsentDisks = await problemsOfAbsentDisks(deps.catalog)
   verified.problems.push(...onAbsentDisks)
   return verified
 }
 
 /** One problem for each unreadable disk that has blocks, reported under the CID of the disk's first block. */
-async function absentDisks(catalog: Catalog): Promise<Problem[]> {
-  const tags = new Set(catalog.absentDisks.values().filter((tag) => catalog.bytesOn(tag) > 0))
+async function problemsOfAbsentDisks(catalog: Catalog): Promise<Problem[]> {
+  const unreportedTags = new Set(catalog.absentDisks.values().filter((tag) => catalog.bytesOn(tag) > 0))
   const problems: Problem[] = []
   let after: Uint8Array | undefined
 
-  while (tags.size > 0) {
+  while (unreportedTags.size > 0) {
     const batch = catalog.entries(after, batchBlocks)
     if (batch.length === 0) break
     after = batch.at(-1)!.key
 
     for (const { key, entry } of batch) {
       const tag = 'fileId' in entry ? tagOf(entry.fileId) : undefined
-      if (tag === undefined || !tags.has(tag)) continue
-      tags.delete(tag)
+      if (tag === undefined || !unreportedTags.has(tag)) continue
+      unreportedTags.delete(tag)
 
       const size = formatSize(catalog.bytesOn(tag))
       const problem = `it is on a disk that is missing or has failed, with ${size} of blocks in all; ${diskAdvice.seeStates}`
@@ -182,11 +182,11 @@ async function absentDisks(catalog: Catalog): Promise<Problem[]> {
 export async function adoptOrphans(
   { catalog, files }: { catalog: Catalog; files: BlockFiles },
   { signal }: Abortable,
-  found: AsyncIterable<FileName[]> = files.list(),
+  listing: AsyncIterable<FileName[]> = files.list(),
 ): Promise<void> {
-  for await (const names of found) {
+  for await (const names of listing) {
     signal?.throwIfAborted()
-    const orphans = names.filter((name) => !files.isUnderway(name) && !isNamed(catalog, name))
+    const orphans = names.filter((name) => !files.isUnderway(name) && !isInCatalog(catalog, name))
     for (const name of orphans) {
       const isKept = await adopt(catalog, files, name)
       if (!isKept) await files.remove([name])
@@ -194,7 +194,7 @@ export async function adoptOrphans(
   }
 }
 
-function isNamed(catalog: Catalog, name: FileName): boolean {
+function isInCatalog(catalog: Catalog, name: FileName): boolean {
   const { key, fileId } = name
   if (isClone(name)) return catalog.clones.has(fileId)
 

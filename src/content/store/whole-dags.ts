@@ -1,6 +1,8 @@
-// Remembers the blocks below which everything is in the store, so that a new root over an old DAG costs only what is new
-// in it. The marks are in memory, and the latest are kept. They stay true because a lost block ends them all, and a
-// collection keeps those that fetches rely on, and drops the others unless a root keeps their whole DAG.
+// Remembers which DAGs are completely in the store, so that fetching a new root over an old DAG costs only what is new
+// in it. A *mark* on a block says that everything below it is stored. Only the latest marks are kept, in memory.
+//
+// Three rules keep the marks true. A lost block clears them all. A garbage collection keeps the DAGs that running
+// fetches have skipped. It drops every other mark, unless a root keeps that whole DAG.
 import type { CID } from 'multiformats/cid'
 import { bytesOfText } from '../../base/bytes.ts'
 import { Lru } from '../../base/lru.ts'
@@ -11,11 +13,14 @@ import { keyOfNode } from '../../core/walk.ts'
 import type { Marking } from './marking.ts'
 
 interface Mark {
+  /** True if the whole DAG also counts as held for the cluster. */
   isHeld: boolean
   isLeaf: boolean
+  /** A held root that is known to contain this DAG. */
   above?: CID | undefined
 }
 
+/** A DAG that a fetch has skipped, and that must therefore stay in the store. */
 interface Reliance {
   cid: CID
   isHeld: boolean
@@ -46,22 +51,27 @@ export class WholeDags implements KnownDags {
     this.#marks = new Lru(limits.blocksRememberedMax)
   }
 
+  /**
+   * Tracks one fetch. The fetch asks `skips` for each block that it reaches. If it completes, it calls `done`, which
+   * marks the blocks that it visited.
+   */
   shortcuts({ isHeld }: { isHeld: boolean }): Shortcuts {
     // After `forget`, this fetch marks only the discarded cache.
     const marks = this.#marks
-    const relied: Reliance[] = []
+    const skippedDags: Reliance[] = []
     const visited = { nodes: [] as string[], leaves: [] as string[] }
-    const first: CID[] = []
-    this.#fetches.add(relied)
+    // The first few blocks are enough to tell whether the DAG is too small to be worth marking.
+    const firstVisited: CID[] = []
+    this.#fetches.add(skippedDags)
 
     const skips = (cid: CID): boolean => {
       if (this.has(cid, { isHeld })) {
-        relied.push({ cid, isHeld })
+        skippedDags.push({ cid, isHeld })
         this.#unmarked?.push({ cid, isHeld })
         return true
       }
 
-      if (first.length < limits.rememberedFromBlocks) first.push(cid)
+      if (firstVisited.length < limits.rememberedFromBlocks) firstVisited.push(cid)
       const keys = cid.code === codecs.raw ? visited.leaves : visited.nodes
       if (keys.length < limits.blocksRememberedMax / 4) keys.push(keyOfNode(cid))
       return false
@@ -75,16 +85,16 @@ export class WholeDags implements KnownDags {
     }
 
     const done = (roots: readonly CID[]): void => {
-      if (relied.length === 0 && this.#isCheap(first)) return
+      if (skippedDags.length === 0 && this.#isCheap(firstVisited)) return
 
       // The blocks nearest to the root come last, so that they stay longest.
       markAll(visited.leaves, { isLeaf: true })
       markAll(visited.nodes, { isLeaf: false })
 
       // With a single held root, the DAGs that were left out are known to be below it.
-      const [root, another] = roots
-      if (!isHeld || another) return
-      for (const { cid } of relied) {
+      const [root, secondRoot] = roots
+      if (!isHeld || secondRoot) return
+      for (const { cid } of skippedDags) {
         const mark = marks.peek(keyOfNode(cid))
         if (mark && !cid.equals(root)) mark.above = root
       }
@@ -92,21 +102,23 @@ export class WholeDags implements KnownDags {
 
     return {
       get wereTaken() {
-        return relied.length > 0
+        return skippedDags.length > 0
       },
       skips,
       done,
-      [Symbol.dispose]: () => void this.#fetches.delete(relied),
+      [Symbol.dispose]: () => void this.#fetches.delete(skippedDags),
     }
   }
 
-  /** So few and small blocks are simply read again, which also finds damage sooner. */
+  /**
+   * True if the blocks are so few and small that a later fetch should read them again, which also finds damage sooner.
+   */
   #isCheap(blocks: readonly CID[]): boolean {
     const sizeBytes = blocks.reduce((sum, cid) => sum + (this.#store.sizeOf(cid) ?? 0), 0)
     return blocks.length < limits.rememberedFromBlocks && sizeBytes <= limits.smallPinBytesMax
   }
 
-  /** Call when a collection begins, without a pause after raising the generation. */
+  /** Call when a collection begins, with no `await` between raising the catalog's generation and this call. */
   beginCollection(): Disposable {
     this.#unmarked = [...this.#fetches].flat()
 
@@ -122,11 +134,12 @@ export class WholeDags implements KnownDags {
     return this.#unmarked?.splice(0) ?? []
   }
 
-  /** Call before the sweep, without a pause after `takeRelied` has returned nothing. */
+  /** Drops the marks that the sweep may invalidate. Call it directly after `takeRelied` has returned nothing. */
   retain(marking: Pick<Marking, 'keepsWhole'>): void {
     this.#unmarked = undefined
 
     for (const [key, mark] of this.#marks) {
+      // A key is the codec, a space and the multihash.
       const multihash = bytesOfText(key.slice(key.indexOf(' ') + 1))
       const kept = marking.keepsWhole(multihash, mark)
       if (!kept) this.#marks.delete(key)

@@ -6,6 +6,12 @@
 // A block that is already stored is verified before its write is skipped: it may have become corrupt, and the caller
 // may soon have no other copy. A block in a clone (a copy-on-write copy of a user's file) replaces any other copy,
 // because it takes no extra space.
+//
+// A block passes through these stages, keyed by the text of its multihash: `#writing` (large blocks only), `#queued`,
+// and `#committing`. The first failure is permanent, and every later call throws it.
+//
+// To *touch* a stored block is to give it the catalog's current generation, by which the writer's lease protects it
+// from garbage collection. A *location* is a place in a user's file that contains a block.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
@@ -84,23 +90,24 @@ export class StoreWriter implements BlockWriter {
   /** The clones that this writer has created. */
   readonly #clones: FileName[] = []
   /** The tags of the disks with blocks that this writer has written or touched. */
-  readonly #disks = new Set<string>()
-  #waiting = new Map<string, PendingBlock>()
-  #waitingBytes = 0
+  readonly #diskTags = new Set<string>()
+  #queued = new Map<string, PendingBlock>()
+  #queuedBytes = 0
   /** Bytes in written files that await their commit. Bounding them limits what a crash loses of a long fetch. */
-  #waitingFileBytes = 0
+  #queuedFileBytes = 0
   /** The bytes of accepted blocks that are still in memory. */
-  #underwayBytes = 0
+  #memoryBytes = 0
   /** The number of accepted blocks and locations that are not committed yet. */
-  #underwayBlocks = 0
+  #uncommittedCount = 0
   readonly #fileWrites = new Set<Promise<void>>()
   /** Blocks whose files are being written. */
   readonly #writing = new Set<string>()
   /** The blocks of commits that are still running. */
   readonly #committing = new Map<string, PendingBlock>()
-  #commits: Promise<void> = Promise.resolve()
+  #lastCommit: Promise<void> = Promise.resolve()
   #failure: Error | undefined
-  #onProgress = Promise.withResolvers<void>()
+  /** Resolves when a file write or a commit ends, which may make room for further blocks. */
+  #progress = Promise.withResolvers<void>()
 
   constructor({ catalog, files, reader, references, leased, log, onCloned }: WriterDeps) {
     this.#log = log
@@ -117,7 +124,7 @@ export class StoreWriter implements BlockWriter {
   }
 
   async put(block: Block, options: Abortable = {}): Promise<void> {
-    if (await this.#has(block, options)) return
+    if (await this.#isAlreadyStored(block, options)) return
 
     if (this.#isFull()) await this.#waitForRoom(options)
     // The writer may have been disposed of during the wait, and would then never commit this block.
@@ -128,8 +135,8 @@ export class StoreWriter implements BlockWriter {
     if (this.#isPending(textOf(key), { mayRefer: false })) return
 
     const sizeBytes = block.bytes.byteLength
-    this.#underwayBytes += sizeBytes
-    this.#underwayBlocks++
+    this.#memoryBytes += sizeBytes
+    this.#uncommittedCount++
 
     const isNode = this.#files.isSpread && staysInCatalog(block)
     const isInline = isNode || sizeBytes <= limits.inlineBytesMax
@@ -145,17 +152,18 @@ export class StoreWriter implements BlockWriter {
     await this.#refer(cid, reference, uses.lasting, options)
   }
 
+  /** Records a block's location. With the use `listed`, the block also gets a catalog entry. */
   async #refer(cid: CID, reference: BlockReference, use: number, options: Abortable): Promise<void> {
     if (this.#isFull()) await this.#waitForRoom(options)
     this.#throwFailure()
     if (impliedBytes(cid)) return
 
     const key = cid.multihash.bytes
-    this.#underwayBlocks++
+    this.#uncommittedCount++
     this.#locations.push({ key, reference, use })
 
     if (use === uses.listed && !this.#isPending(textOf(key), { mayRefer: true })) {
-      this.#underwayBlocks++
+      this.#uncommittedCount++
       this.#enqueue({ kind: 'reference', key, sizeBytes: reference.length }, 0)
     }
     if (this.#locations.length >= commitBlocks) this.#commit()
@@ -176,7 +184,7 @@ export class StoreWriter implements BlockWriter {
     const key = cid.multihash.bytes
     if (this.#isPending(textOf(key), { mayRefer: false })) return
 
-    this.#underwayBlocks++
+    this.#uncommittedCount++
     this.#enqueue({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset }, 0)
   }
 
@@ -190,13 +198,13 @@ export class StoreWriter implements BlockWriter {
 
     const entry = this.#catalog.entry(key)
     if (!entry || isBrokenReference(entry)) return false
-    if ('fileId' in entry) this.#disks.add(tagOf(entry.fileId))
+    if ('fileId' in entry) this.#diskTags.add(tagOf(entry.fileId))
 
     // There is nothing to record if this writer only caches, or if the current generation protects the block: either
     // its entry has that generation already, or a waiting touch will set it.
-    if (this.#isFresh(entry) || this.#waiting.has(name)) return true
+    if (this.#isAlreadyProtected(entry) || this.#queued.has(name)) return true
 
-    this.#underwayBlocks++
+    this.#uncommittedCount++
     // The new generation takes effect with the commit. Until then, protect the block explicitly.
     this.#catalog.protect(name)
     this.#enqueue({ kind: 'touch', key }, 0)
@@ -207,7 +215,7 @@ export class StoreWriter implements BlockWriter {
     // Wait only for writes that have already started, or a steady stream of puts could block the flush forever.
     await abortable(Promise.all(this.#fileWrites), signal)
     this.#commit(rows)
-    await abortable(this.#commits, signal)
+    await abortable(this.#lastCommit, signal)
 
     // Fail if a disk with this writer's blocks has gone. With `rows`, the commit checked that before writing them, and
     // a second check could report a failure although the rows were written.
@@ -221,7 +229,7 @@ export class StoreWriter implements BlockWriter {
 
     // The writer is now marked as failed, so this commit discards the waiting blocks and deletes their files.
     this.#commit()
-    await this.#commits
+    await this.#lastCommit
 
     // If this fails, an outdated location is removed when it is next read.
     await this.#references
@@ -236,10 +244,10 @@ export class StoreWriter implements BlockWriter {
   }
 
   get #hasLostDisk(): boolean {
-    return !this.#leased.isCache && !this.#disks.isDisjointFrom(this.#catalog.absentDisks)
+    return !this.#leased.isCache && !this.#diskTags.isDisjointFrom(this.#catalog.absentDisks)
   }
 
-  #isFresh({ generation, held }: Entry): boolean {
+  #isAlreadyProtected({ generation, held }: Entry): boolean {
     if (this.#leased.isCache) return true
 
     const current = this.#catalog.generation
@@ -249,7 +257,7 @@ export class StoreWriter implements BlockWriter {
   }
 
   /** True if the block need not be written: it is already in flight, or is stored intact and now protected. */
-  async #has(block: Block, options: Abortable): Promise<boolean> {
+  async #isAlreadyStored(block: Block, options: Abortable): Promise<boolean> {
     this.#throwFailure()
     const { cid } = block
     if (impliedBytes(cid) || this.#isPending(textOf(cid.multihash.bytes), { mayRefer: false })) return true
@@ -276,17 +284,17 @@ export class StoreWriter implements BlockWriter {
   /** True if this writer is writing the block or has queued it. With `mayRefer`, a queued reference counts too. */
   #isPending(name: string, { mayRefer }: { mayRefer: boolean }): boolean {
     if (this.#writing.has(name)) return true
-    return providesBlock(this.#waiting.get(name), mayRefer) || providesBlock(this.#committing.get(name), mayRefer)
+    return providesBlock(this.#queued.get(name), mayRefer) || providesBlock(this.#committing.get(name), mayRefer)
   }
 
   #isFull(): boolean {
-    return this.#underwayBytes >= storeLimits.writeBytesMax || this.#underwayBlocks >= storeLimits.writeBlocksMax
+    return this.#memoryBytes >= storeLimits.writeBytesMax || this.#uncommittedCount >= storeLimits.writeBlocksMax
   }
 
   async #waitForRoom({ signal }: Abortable): Promise<void> {
     while (this.#isFull() && !this.#failure) {
       if (this.#fileWrites.size === 0) this.#commit()
-      await abortable(this.#onProgress.promise, signal)
+      await abortable(this.#progress.promise, signal)
     }
     this.#throwFailure()
   }
@@ -301,12 +309,12 @@ export class StoreWriter implements BlockWriter {
       .then(
         // The bytes are on the disk, so they no longer count as memory; the block still waits for its commit.
         (fileId) => {
-          this.#underwayBytes -= bytes.byteLength
+          this.#memoryBytes -= bytes.byteLength
           this.#enqueue({ kind: 'file', key, sizeBytes: bytes.byteLength, fileId }, 0)
         },
         (error) => {
-          this.#underwayBytes -= bytes.byteLength
-          this.#underwayBlocks--
+          this.#memoryBytes -= bytes.byteLength
+          this.#uncommittedCount--
           this.#fail(error)
         },
       )
@@ -322,48 +330,47 @@ export class StoreWriter implements BlockWriter {
   /** Adds a block to the next commit. `memoryBytes` is the memory that it takes until then. */
   #enqueue(pending: PendingBlock, memoryBytes: number): void {
     const name = textOf(pending.key)
-    const replaced = this.#waiting.get(name)
-    if (replaced) this.#underwayBlocks--
+    const replaced = this.#queued.get(name)
+    if (replaced) this.#uncommittedCount--
     if (replaced?.kind === 'touch') this.#catalog.unprotect(name)
 
-    this.#waiting.set(name, pending)
-    this.#waitingBytes += memoryBytes
-    if (pending.kind === 'file') this.#waitingFileBytes += pending.sizeBytes
+    this.#queued.set(name, pending)
+    this.#queuedBytes += memoryBytes
+    if (pending.kind === 'file') this.#queuedFileBytes += pending.sizeBytes
 
     const isBatchFull =
-      this.#waitingBytes >= commitBytes ||
-      this.#waitingFileBytes >= commitFileBytes ||
-      this.#waiting.size >= commitBlocks
+      this.#queuedBytes >= commitBytes || this.#queuedFileBytes >= commitFileBytes || this.#queued.size >= commitBlocks
     if (isBatchFull) this.#commit()
   }
 
   // Commits run in sequence. Each covers the blocks that are waiting at the time of this call.
   #commit(rows?: PreparedRows): void {
-    if (!rows && this.#waiting.size === 0 && this.#locations.length === 0) return
+    if (!rows && this.#queued.size === 0 && this.#locations.length === 0) return
 
     const batch: Batch = {
-      blocks: [...this.#waiting.values()],
+      blocks: [...this.#queued.values()],
       locations: this.#locations,
-      bytes: this.#waitingBytes,
+      bytes: this.#queuedBytes,
       rows,
       packed: new Map(),
       newBytes: 0,
     }
     this.#locations = []
-    this.#waiting = new Map()
-    this.#waitingBytes = 0
-    this.#waitingFileBytes = 0
+    this.#queued = new Map()
+    this.#queuedBytes = 0
+    this.#queuedFileBytes = 0
 
     for (const pending of batch.blocks) {
       if (pending.kind !== 'touch') this.#committing.set(textOf(pending.key), pending)
     }
-    this.#commits = this.#commits.then(() => this.#store(batch))
+    this.#lastCommit = this.#lastCommit.then(() => this.#storeBatch(batch))
   }
 
   /** Makes the files of a batch durable and then lists its blocks. A failure deletes the files and fails the writer. */
-  async #store(batch: Batch): Promise<void> {
+  async #storeBatch(batch: Batch): Promise<void> {
     const { blocks, locations, packed } = batch
     const files = blocks.filter((pending) => pending.kind === 'file')
+    // Unless the transaction succeeds, all of the batch's files are deleted.
     let unneeded: FileName[] = files
 
     try {
@@ -375,21 +382,22 @@ export class StoreWriter implements BlockWriter {
       }
 
       const written = [...files, ...clonesOf(blocks), ...packsOf(packed)]
-      for (const { fileId } of written) this.#disks.add(tagOf(fileId))
+      for (const { fileId } of written) this.#diskTags.add(tagOf(fileId))
       await this.#files.syncShards(written)
       if (batch.rows && this.#hasLostDisk) throw diskGone()
 
-      unneeded = await this.#catalog.change(() => this.#list(batch))
+      unneeded = await this.#catalog.change(() => this.#listBatch(batch))
     } catch (error) {
       this.#leased.newBytes -= batch.newBytes
       this.#fail(error)
     }
-    this.#underwayBytes -= batch.bytes
-    this.#underwayBlocks -= blocks.length + locations.length
+    this.#memoryBytes -= batch.bytes
+    this.#uncommittedCount -= blocks.length + locations.length
 
     const packs = packsOf(packed)
     const emptyPacks = packs.filter(({ fileId }) => !this.#catalog.clones.has(fileId))
     await this.#files.removeUnused([...unneeded, ...emptyPacks])
+    // The search for orphaned files need no longer skip these.
     this.#files.settle([...files, ...packs])
 
     for (const pending of blocks) this.#endCommitOf(pending)
@@ -397,7 +405,7 @@ export class StoreWriter implements BlockWriter {
   }
 
   /** Within a transaction: lists the blocks and locations of a batch. Returns the files that are no longer needed. */
-  #list(batch: Batch): FileName[] {
+  #listBatch(batch: Batch): FileName[] {
     const catalog = this.#catalog
     const heldBefore = catalog.counts.heldBytes
 
@@ -432,8 +440,8 @@ export class StoreWriter implements BlockWriter {
   }
 
   #notifyProgress(): void {
-    this.#onProgress.resolve()
-    this.#onProgress = Promise.withResolvers<void>()
+    this.#progress.resolve()
+    this.#progress = Promise.withResolvers<void>()
   }
 
   #throwFailure(): void {

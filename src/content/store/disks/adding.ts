@@ -34,12 +34,13 @@ interface Prepared {
 /** `sizeBytes` 0 removes the limit of a known disk, and undefined keeps it. Throws DISK_REFUSED. */
 export async function addDisk(
   deps: AddingDeps,
-  given: string,
+  givenPath: string,
   sizeBytes: number | undefined,
 ): Promise<{ disk: StoreDisk; arrival: Arrival }> {
   const { disks, host, random } = deps
-  const path = await host.realPath(given).catch(cannotUse(given))
-  if (path === undefined) throw refused(`${given} is not a directory; mount the disk, or create the directory first`)
+  const path = await host.realPath(givenPath).catch(cannotUse(givenPath))
+  if (path === undefined)
+    throw refused(`${givenPath} is not a directory; mount the disk, or create the directory first`)
 
   await disks.check()
   if (disks.registry.store === '') await disks.change((registry) => ({ ...registry, store: newId(random) }))
@@ -71,63 +72,68 @@ export function withoutRemoval(registry: Registry, tag: string): Registry {
 
 /** Returns the registry with `offeredBytes` recomputed for each disk whose state is `ok`. */
 export function withOffers(disks: Disks, registry: Registry): Registry {
-  const present = registry.disks.map(({ tag }) => disks.byTag(tag)!).filter(({ state }) => state === 'ok')
-  const shares = disks.shares(present, registry.disks)
+  const workingDisks = registry.disks.map(({ tag }) => disks.byTag(tag)!).filter(({ state }) => state === 'ok')
+  const shares = disks.shares(workingDisks, registry.disks)
 
-  const measured = (record: DiskRecord): DiskRecord => {
-    const index = present.findIndex(({ place }) => place.tag === record.tag)
+  const withOffer = (record: DiskRecord): DiskRecord => {
+    const index = workingDisks.findIndex(({ place }) => place.tag === record.tag)
     if (index < 0) return record
 
-    const disk = present[index]!
+    const disk = workingDisks[index]!
     const bytes = spareOf(shares[index]!) + disks.usedBytes(disk) + disk.pendingBytes
     return { ...record, offeredBytes: Math.min(bytes, record.sizeBytes ?? bytes) }
   }
-  return { ...registry, disks: registry.disks.map(measured) }
+  return { ...registry, disks: registry.disks.map(withOffer) }
 }
 
+/** The home directory can be added as a disk too. It needs no marker. */
 function prepareHome(disks: Disks): Prepared {
   const arrival = disks.recordOf(disks.home) ? 'known' : 'new'
   return { place: disks.home.place, arrival }
 }
 
+/** Identifies the disk at `path`, checks that it may be added, and writes its marker. Throws DISK_REFUSED. */
 async function prepare(deps: AddingDeps, path: string): Promise<Prepared> {
   const { disks, host, random } = deps
-  const added = disks.all().filter((disk) => disk !== disks.home)
+  const addedDisks = disks.all().filter((disk) => disk !== disks.home)
 
   // A known disk whose marker was deleted or damaged is recognized by its directory, and gets a new marker.
-  const looking = added.map(({ place }) => host.hasDirectory({ ...place, path }))
-  const hasDirectory = await Promise.all(looking).catch(cannotUse(path))
-  const byDirectory = added[hasDirectory.indexOf(true)]
-  const onUnreadableMarker = byDirectory ? () => undefined : cannotUse(path)
+  const directoryChecks = addedDisks.map(({ place }) => host.hasDirectory({ ...place, path }))
+  const hasDirectory = await Promise.all(directoryChecks).catch(cannotUse(path))
+  const diskByDirectory = addedDisks.find((_, index) => hasDirectory[index])
+  const onUnreadableMarker = diskByDirectory ? () => undefined : cannotUse(path)
   const marker = await host.marker(path).catch(onUnreadableMarker)
-  const known = marker ? added.find(({ place }) => place.id === marker.disk) : byDirectory
+  const knownDisk = marker ? addedDisks.find(({ place }) => place.id === marker.disk) : diskByDirectory
 
-  await requireOwn(deps, path, marker)
-  requireApart(deps, path, known)
-  const otherAtPath = added.find((disk) => disk !== known && disk.place.path === path)
-  if (otherAtPath && !known)
+  await requireOwnMarker(deps, path, marker)
+  requireNotNested(deps, path, knownDisk)
+
+  const otherAtPath = addedDisks.find((disk) => disk !== knownDisk && disk.place.path === path)
+  if (otherAtPath && !knownDisk)
     throw refused(`the disk that was added at ${path} is missing; ${diskAdvice.mountOrRemove(path)}`)
-  if (known?.isReadable && known.place.path !== path)
+  if (knownDisk?.isReadable && knownDisk.place.path !== path)
     throw refused(
-      `${path} is the disk that is already in use at ${known.place.path}, or a copy of it; unmount ${known.place.path} first`,
+      `${path} is the disk that is already in use at ${knownDisk.place.path}, or a copy of it; unmount ${knownDisk.place.path} first`,
     )
 
-  const tag = known?.place.tag ?? diskTags.find((each) => !disks.byTag(each))
+  const tag = knownDisk?.place.tag ?? diskTags.find((each) => !disks.byTag(each))
   if (tag === undefined) throw refused(`a peer can have at most ${diskTags.length} disks`)
-  const id = marker?.disk ?? known?.place.id ?? newId(random)
+  const id = marker?.disk ?? knownDisk?.place.id ?? newId(random)
   const place = { id, tag, path }
 
   // Accept a read-only disk that already has a marker, because its blocks can still be read.
   await host.mark(place, { disk: id, store: disks.registry.store, home: host.home }).catch((error: unknown) => {
     if (!marker) cannotUse(path)(error)
   })
-  if (known && otherAtPath) await disks.move(known, path)
+  // Two known disks have swapped their paths.
+  if (knownDisk && otherAtPath) await disks.move(knownDisk, path)
 
-  if (known) return { place, arrival: 'known' }
+  if (knownDisk) return { place, arrival: 'known' }
   return { place, arrival: marker ? 'former' : 'new' }
 }
 
-async function requireOwn({ disks, host }: AddingDeps, path: string, marker: Marker | undefined): Promise<void> {
+/** Refuses a disk of another store, or one that another home directory with the same store ID still uses. */
+async function requireOwnMarker({ disks, host }: AddingDeps, path: string, marker: Marker | undefined): Promise<void> {
   if (!marker) return
 
   const isCopy = marker.home !== host.home && (await host.isUsedBy(marker.home, marker.disk))
@@ -138,7 +144,7 @@ async function requireOwn({ disks, host }: AddingDeps, path: string, marker: Mar
   )
 }
 
-function requireApart({ disks, host }: AddingDeps, path: string, self: StoreDisk | undefined): void {
+function requireNotNested({ disks, host }: AddingDeps, path: string, self: StoreDisk | undefined): void {
   if (isInside(path, host.home))
     throw refused(`${path} is inside potluck's home directory; ${diskAdvice.addHome(host.home)}`)
 

@@ -1,6 +1,6 @@
 // Adds and removes the disks of an open store. A removal is recorded in the registry, moves the blocks in batches, and
 // drops the disk only when the catalog lists nothing on it. It can therefore be interrupted at any point, and a running
-// peer resumes it.
+// peer resumes it. The *registry* is the stored list of added disks, in which a one-character *tag* identifies each.
 import * as diskAdvice from '../../../advice/disks.ts'
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
@@ -53,7 +53,7 @@ interface Removal {
 
 export class DiskChanges {
   readonly #deps: ChangesDeps
-  #turn: Promise<unknown> = Promise.resolve()
+  #lastChange: Promise<unknown> = Promise.resolve()
   #removal: Removal | undefined
 
   constructor(deps: ChangesDeps) {
@@ -103,16 +103,17 @@ export class DiskChanges {
 
   /** Waits for running changes to stop. The signal in the dependencies must have aborted first. */
   async ended(): Promise<void> {
-    await this.#turn
+    await this.#lastChange
     await this.#removal?.done.catch(handledElsewhere)
   }
 
+  /** Runs `work` after all changes that were requested earlier. */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(() => {
+    const done = this.#lastChange.then(() => {
       this.#deps.signal.throwIfAborted()
       return work()
     })
-    this.#turn = done.catch(handledElsewhere)
+    this.#lastChange = done.catch(handledElsewhere)
     return done
   }
 
@@ -130,7 +131,9 @@ export class DiskChanges {
     this.#requireRoom(disk)
 
     await disks.change((registry) => {
-      const remaining = disk === disks.home ? this.#without(disk, registry) : registry
+      // The home directory leaves the registry at once, so that it takes no new blocks. An added disk leaves when
+      // empty.
+      const remaining = disk === disks.home ? this.#registryWithout(disk, registry) : registry
       return { ...remaining, removing: disk.place.tag }
     })
     return this.#start(disk)
@@ -140,9 +143,10 @@ export class DiskChanges {
     const { disks, host } = this.#deps
     await disks.check()
 
-    const at = (path: string | undefined): StoreDisk | undefined => disks.all().find(({ place }) => place.path === path)
+    const diskAt = (path: string | undefined): StoreDisk | undefined =>
+      disks.all().find(({ place }) => place.path === path)
     // A path that cannot be resolved is reported as unknown below.
-    const disk = at(given) ?? at(await host.realPath(given).catch(() => undefined))
+    const disk = diskAt(given) ?? diskAt(await host.realPath(given).catch(() => undefined))
     if (!disk)
       throw new StoreError('DISK_UNKNOWN', `${given} is not one of potluck's disks on this machine; ${diskAdvice.list}`)
 
@@ -173,7 +177,7 @@ export class DiskChanges {
     )
   }
 
-  #without({ place: { tag } }: StoreDisk, registry: Registry): Registry {
+  #registryWithout({ place: { tag } }: StoreDisk, registry: Registry): Registry {
     const disks = registry.disks.filter((record) => record.tag !== tag)
     return withOffers(this.#deps.disks, withoutRemoval({ ...registry, disks }, tag))
   }
@@ -198,10 +202,14 @@ export class DiskChanges {
     }
 
     if (disks.usedBytes(disk) > 0) throw refused(`${path} has come back; run this again to move its blocks`)
-    await disks.change((registry) => this.#without(disk, registry))
+    await disks.change((registry) => this.#registryWithout(disk, registry))
     return { path, movedBytes: 0, lostBytes }
   }
 
+  /**
+   * Empties a disk in the background. An unexpected error cancels the removal; a shutdown or refusal leaves it as it
+   * is.
+   */
   #start(disk: StoreDisk): Removal {
     const { disks, log, signal } = this.#deps
     const listeners = new Set<Reporting>()
@@ -257,11 +265,11 @@ export class DiskChanges {
   /** Moves blocks to other disks, deletes their old files, and adds their sizes to `removed`. */
   async #moveBatch(batch: readonly Listed[], removed: Removed): Promise<void> {
     const { catalog, files } = this.#deps
-    const listed = batch.filter(({ key }) => catalog.has(key))
-    const moved = await move(this.#deps, listed)
+    const present = batch.filter(({ key }) => catalog.has(key))
+    const moved = await move(this.#deps, present)
     await files.remove(ownFilesOf(moved))
 
-    const lost = listed.filter(({ key }) => !catalog.listed(key))
+    const lost = present.filter(({ key }) => !catalog.listed(key))
     removed.movedBytes += bytesOf(moved)
     removed.lostBytes += bytesOf(lost)
   }
@@ -274,7 +282,7 @@ export class DiskChanges {
         this.#requireRemoving(disk)
         if (disk !== disks.home && disks.usedBytes(disk) > 0)
           throw refused(`${disk.place.path} received new blocks while it was being removed; try again`)
-        return this.#without(disk, registry)
+        return this.#registryWithout(disk, registry)
       }),
     )
 
@@ -297,7 +305,7 @@ export class DiskChanges {
   /** The blocks on a disk in batches. */
   async *#blocksOn({ place: { tag } }: StoreDisk): AsyncGenerator<Listed[]> {
     const { catalog, signal } = this.#deps
-    let found: Listed[] = []
+    let blocksOnDisk: Listed[] = []
     let after: Uint8Array | undefined
 
     while (catalog.bytesOn(tag) > 0) {
@@ -306,15 +314,15 @@ export class DiskChanges {
       if (batch.length === 0) break
       after = batch.at(-1)!.key
 
-      found.push(...batch.filter(({ entry }) => 'fileId' in entry && tagOf(entry.fileId) === tag))
-      if (found.length >= storeLimits.collectBatchBlocks) {
-        yield found
-        found = []
+      blocksOnDisk.push(...batch.filter(({ entry }) => 'fileId' in entry && tagOf(entry.fileId) === tag))
+      if (blocksOnDisk.length >= storeLimits.collectBatchBlocks) {
+        yield blocksOnDisk
+        blocksOnDisk = []
       }
       await catalog.pause()
     }
 
-    if (found.length > 0) yield found
+    if (blocksOnDisk.length > 0) yield blocksOnDisk
   }
 }
 

@@ -1,6 +1,6 @@
 // One disk for block files, and its health. A check reads the disk's marker file and free space, which the system has
-// cached, so it wakes no sleeping disk. A test write is made only when the disk is first checked, added or moved, after
-// an error, or while it is not `ok`.
+// cached, so it wakes no sleeping disk. A test write, or *probe*, is made only when the disk is first checked, added or
+// moved, after an error, or while it is not `ok`.
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
@@ -19,7 +19,7 @@ interface Health {
   why?: string
 }
 
-const silent: Health = { state: 'failed', why: 'it does not answer' }
+const notAnswering: Health = { state: 'failed', why: 'it does not answer' }
 
 export interface DiskDeps {
   host: DiskHost
@@ -42,31 +42,34 @@ export class StoreDisk {
   pendingBytes = 0
   /** How many bytes this disk is behind its share of the writes (shares.ts). */
   owedBytes = 0
-  readonly #silence: HangDetector
+  readonly #hangDetector: HangDetector
+  /** The running check. After a timeout it is resolved, but stays here until the disk answers. */
   #checking: Promise<void> | undefined
   /** Resolves when the running check ends, or after `storeTimes.diskBriefMs`. */
   #checkingBriefly: Promise<void> | undefined
+  /** True while the running check has taken longer than `storeTimes.diskBriefMs`. */
   #isCheckLate = false
   #needsProbe = true
   /** After the disk has failed with errors, it is not probed again before this time. */
   #retryAtMs: number | undefined
+  /** The number of consecutive reads that have failed. */
   #readErrors = 0
 
   constructor(deps: DiskDeps, place: DiskPlace, files: BlockFiles = deps.host.files(place)) {
     this.#deps = deps
     this.place = place
     this.files = files
-    this.#silence = new HangDetector(deps.clock, () => this.#set(silent))
+    this.#hangDetector = new HangDetector(deps.clock, () => this.#setHealth(notAnswering))
   }
 
   /** True if the disk answers slowly, so that new writes should go to another disk if possible. */
   get isSlow(): boolean {
-    return this.#isCheckLate || this.#silence.isSlow
+    return this.#isCheckLate || this.#hangDetector.isSlow
   }
 
   /** Awaits a call to this disk's files, and rejects if an added disk hangs (see `HangDetector`). */
   wait<T>(call: Promise<T>, mayLeave?: () => boolean): Promise<T> {
-    return this.place.tag === homeTag ? call : this.#silence.wait(call, mayLeave)
+    return this.place.tag === homeTag ? call : this.#hangDetector.wait(call, mayLeave)
   }
 
   get state(): DiskState {
@@ -96,15 +99,15 @@ export class StoreDisk {
   check(): Promise<void> {
     this.#checking ??= new Promise((resolve) => {
       const end = (health: Health): void => {
-        this.#set(health)
+        this.#setHealth(health)
         resolve()
       }
 
       const isHome = this.place.tag === homeTag
-      const onTimeout = (): void => end(isHome ? { state: 'ok' } : silent)
+      const onTimeout = (): void => end(isHome ? { state: 'ok' } : notAnswering)
       const cancel = this.#deps.clock.timer(storeTimes.diskAnswerMs, onTimeout)
 
-      const examining = isHome ? this.#readHome() : this.#examine().catch(failure)
+      const examining = isHome ? this.#readHome() : this.#examine().catch(healthAfterError)
       void examining.then((health) => {
         cancel()
         this.#checking = undefined
@@ -114,6 +117,7 @@ export class StoreDisk {
     return this.#checking
   }
 
+  /** Like `check`, but resolves early if the check is slow. */
   checkBriefly(): Promise<void> {
     this.#checkingBriefly ??= new Promise((resolve) => {
       const cancel = this.#deps.clock.timer(storeTimes.diskBriefMs, () => {
@@ -131,6 +135,7 @@ export class StoreDisk {
     return this.#checkingBriefly
   }
 
+  /** Waits for the running check, and then checks again with a probe. */
   async checkAfterError(): Promise<void> {
     await this.#checking
     this.#needsProbe = true
@@ -140,7 +145,7 @@ export class StoreDisk {
   /** Fails the disk after repeated read errors. Isolated errors are bad sectors, which lose only their own blocks. */
   noteRead(error?: unknown): void {
     this.#readErrors = error === undefined ? 0 : this.#readErrors + 1
-    if (this.#readErrors >= storeLimits.readErrorsMax) this.#set(this.#giveUp(error))
+    if (this.#readErrors >= storeLimits.readErrorsMax) this.#setHealth(this.#failUntilRetry(error))
   }
 
   /** The home directory always counts as working. If it disappears, home-watch.ts stops the peer. */
@@ -153,7 +158,7 @@ export class StoreDisk {
     const { host, clock, store } = this.#deps
     const { place } = this
     // Ask the hang detector first. Reading the marker would not reveal a hang, because the system may have cached it.
-    if (this.#silence.hangs) return silent
+    if (this.#hangDetector.hangs) return notAnswering
 
     const marker = await host.marker(place.path)
     if (marker?.disk !== place.id) {
@@ -193,27 +198,27 @@ export class StoreDisk {
       if (isDenied && this.#retryAtMs === undefined) return { state: 'readonly', why: sentenceOf(error) }
 
       const isFull = ['ENOSPC', 'EDQUOT'].includes(code)
-      if (!isFull) return this.#giveUp(error)
+      if (!isFull) return this.#failUntilRetry(error)
     }
 
     this.#retryAtMs = undefined
     return { state: 'ok' }
   }
 
-  #giveUp(error: unknown): Health {
+  #failUntilRetry(error: unknown): Health {
     this.#readErrors = 0
     this.#retryAtMs = this.#deps.clock.monotonicMs() + storeTimes.diskRetryMs
-    return failure(error)
+    return healthAfterError(error)
   }
 
-  #set(health: Health): void {
+  #setHealth(health: Health): void {
     const before = this.#health?.state
     this.#health = health
-    if (health === silent) this.#silence.freeAll()
+    if (health === notAnswering) this.#hangDetector.freeAll()
     if (health.state !== before) this.#deps.onState(this, before)
   }
 }
 
-function failure(error: unknown): Health {
+function healthAfterError(error: unknown): Health {
   return { state: codeOf(error) === 'ENOENT' ? 'missing' : 'failed', why: sentenceOf(error) }
 }

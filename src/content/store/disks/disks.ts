@@ -1,6 +1,9 @@
 // The disks of a store, with their states and free space. The catalog keeps the entries of a missing or failed disk but
 // hides them. The disk's blocks therefore stop counting as stored at once, however many there are, and count again when
 // the disk returns.
+//
+// The *registry* is the list of added disks. It is stored in the catalog, with a copy in `disks.json`. A one-character
+// *tag* identifies each disk.
 import * as diskAdvice from '../../../advice/disks.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -82,10 +85,11 @@ export class Disks {
     const stored = catalog.diskRegistry
 
     if (stored === undefined) {
+      // The catalog is new. If it replaces a lost one, restore the registry from the copy.
       const copy = catalog.counts.blocks === 0 ? await host.loadCopy() : undefined
       if (copy) await this.change(() => copy)
     } else {
-      await this.#adopt(JSON.parse(stored) as Registry)
+      await this.#applyRegistry(JSON.parse(stored) as Registry)
 
       // A crash between writing the registry and its copy may have left the copy outdated. An unreadable copy is
       // replaced too.
@@ -147,6 +151,7 @@ export class Disks {
     return this.assigned(removing).filter(({ state }) => state === 'ok')
   }
 
+  /** The space of each of these disks. Disks on one file system divide its space among them. */
   shares(disks: readonly StoreDisk[], records: readonly DiskRecord[] = this.#registry.disks): Required<DiskSpace>[] {
     const usages = disks.map((disk) => ({
       volume: disk.volume,
@@ -208,11 +213,13 @@ export class Disks {
     const missing = this.all().filter((disk) => disk !== this.home && disk.state === 'missing')
     if (missing.length < 2) return
 
-    for (const there of missing) {
+    for (const expected of missing) {
       // The disk stays missing, and its own check reports why.
-      const marker = await this.#deps.host.marker(there.place.path).catch(() => undefined)
-      const found = missing.find((disk) => disk !== there && disk.state === 'missing' && disk.place.id === marker?.disk)
-      if (found) await this.move(found, there.place.path)
+      const marker = await this.#deps.host.marker(expected.place.path).catch(() => undefined)
+      const actual = missing.find(
+        (disk) => disk !== expected && disk.state === 'missing' && disk.place.id === marker?.disk,
+      )
+      if (actual) await this.move(actual, expected.place.path)
     }
   }
 
@@ -232,6 +239,7 @@ export class Disks {
     const isSpaceStale = this.#deps.clock.monotonicMs() - this.#checkedAtMs > times.spaceKnownMs
     if (isSpaceStale) await this.check()
 
+    // If no disk has room, measure them again and try once more.
     const choose = (): StoreDisk | undefined => this.#choose(sizeBytes, except)
     const disk = choose() ?? (await this.check().then(choose))
     if (disk) return disk
@@ -242,9 +250,9 @@ export class Disks {
   }
 
   #choose(sizeBytes: number, except: ReadonlySet<StoreDisk>): StoreDisk | undefined {
-    const able = this.writable().filter((disk) => !except.has(disk))
-    const prompt = able.filter(({ isSlow }) => !isSlow)
-    return this.#chooseAmong(prompt, sizeBytes) ?? this.#chooseAmong(able, sizeBytes)
+    const candidates = this.writable().filter((disk) => !except.has(disk))
+    const fastCandidates = candidates.filter(({ isSlow }) => !isSlow)
+    return this.#chooseAmong(fastCandidates, sizeBytes) ?? this.#chooseAmong(candidates, sizeBytes)
   }
 
   /** True if a disk that is not slow has room for a file of this size. */
@@ -271,7 +279,7 @@ export class Disks {
     return this.#changing.run(async () => {
       const registry = edit(this.#registry)
       await this.#deps.catalog.putDiskRegistry(JSON.stringify(registry), { hasDisks: registry.disks.length > 0 })
-      await this.#adopt(registry)
+      await this.#applyRegistry(registry)
       await this.#saveCopy()
       this.changes.emit()
     })
@@ -282,7 +290,7 @@ export class Disks {
     await host.saveCopy(this.#registry).catch((error) => log.warn(`cannot write disks.json: ${sentenceOf(error)}`))
   }
 
-  async #adopt(registry: Registry): Promise<void> {
+  async #applyRegistry(registry: Registry): Promise<void> {
     const records = registry.disks.filter(({ tag }) => tag !== homeTag)
     for (const { id, tag, path } of records) {
       if (!this.#byTag.has(tag)) this.#byTag.set(tag, new StoreDisk(this.#diskDeps, { id, tag, path }))

@@ -43,7 +43,7 @@ export class MemoryDiskHost implements DiskHost {
   async volume(path: string): Promise<Volume> {
     if (path === this.home) return { device: path, freeBytes: homeBytes, totalBytes: homeBytes }
 
-    const { totalBytes, tag } = this.#at(path)
+    const { totalBytes, tag } = this.#requireVolume(path)
     let freeBytes = totalBytes
     for (const { fileId, bytes } of this.#disk.files.values()) {
       if (tagOf(fileId) === tag) freeBytes -= bytes.byteLength
@@ -54,7 +54,7 @@ export class MemoryDiskHost implements DiskHost {
   async marker(path: string): Promise<Marker | undefined> {
     const volume = this.#disk.volumes.get(path)
     if (!volume || volume.fault === 'unmounted') return undefined
-    return this.#at(path).marker
+    return this.#requireVolume(path).marker
   }
 
   async hasDirectory({ path, id }: DiskPlace): Promise<boolean> {
@@ -62,14 +62,14 @@ export class MemoryDiskHost implements DiskHost {
   }
 
   async probe({ path }: DiskPlace): Promise<void> {
-    this.#at(path, { writes: true })
+    this.#requireVolume(path, { writes: true })
   }
 
   /**
    * Marks a volume as a disk. Deletes its files if it had another tag, and the files of any other volume with this tag.
    */
   async mark({ path, tag }: DiskPlace, marker: Marker): Promise<void> {
-    const volume = this.#at(path, { writes: true })
+    const volume = this.#requireVolume(path, { writes: true })
     for (const other of this.#disk.volumes.values()) {
       const isStale = other === volume ? other.tag !== tag : other.tag === tag
       if (isStale) this.#clear(other)
@@ -80,7 +80,7 @@ export class MemoryDiskHost implements DiskHost {
   }
 
   async erase({ path }: DiskPlace): Promise<void> {
-    const volume = this.#at(path, { writes: true })
+    const volume = this.#requireVolume(path, { writes: true })
     this.#clear(volume)
     volume.marker = undefined
   }
@@ -91,7 +91,7 @@ export class MemoryDiskHost implements DiskHost {
     /** Wraps a method of the files, so that it throws while the volume has a fault that prevents the access. */
     const guarded = <A extends unknown[], R>(method: (...args: A) => Promise<R>, access = { writes: true }) => {
       return async (...args: A): Promise<R> => {
-        this.#at(path, access)
+        this.#requireVolume(path, access)
         return await method.apply(files, args)
       }
     }
@@ -136,7 +136,7 @@ export class MemoryDiskHost implements DiskHost {
   }
 
   /** The volume at a path. Throws the error that its fault would cause. */
-  #at(path: string, { writes = false } = {}): MemoryVolume {
+  #requireVolume(path: string, { writes = false } = {}): MemoryVolume {
     const volume = this.#disk.volumes.get(path)
     if (!volume) throw faultError('unmounted', path)
 

@@ -10,7 +10,7 @@ export class DiskMonitor implements Worker, Disposable {
   readonly #store: Pick<Store, 'disks' | 'diskChanges'>
   readonly #onBack: () => void
   readonly #stops: (() => void)[] = []
-  #isBack = false
+  #hasDiskReturned = false
 
   /**
    * `onBack` is called when a disk returns. It should request a garbage collection, which adopts or deletes the disk's
@@ -24,13 +24,13 @@ export class DiskMonitor implements Worker, Disposable {
   onWork(wake: () => void): void {
     const { changes, outages } = this.#store.disks
     const onOutage = ({ isBack }: { isBack: boolean }): void => {
-      this.#isBack ||= isBack
+      this.#hasDiskReturned ||= isBack
     }
     this.#stops.push(changes.add(wake), outages.add(onOutage))
   }
 
   status(): string {
-    const added = this.#store.disks.all().slice(1)
+    const [_home, ...added] = this.#store.disks.all()
     const working = added.filter(({ state }) => state === 'ok')
     return `${working.length} of ${added.length} added disks work`
   }
@@ -43,8 +43,8 @@ export class DiskMonitor implements Worker, Disposable {
     await disks.followSwaps()
     await diskChanges.resume()
 
-    if (this.#isBack) this.#onBack()
-    this.#isBack = false
+    if (this.#hasDiskReturned) this.#onBack()
+    this.#hasDiskReturned = false
 
     if (disks.all().some(({ state }) => state !== 'ok'))
       return { next: 'later', delayMs: storeTimes.diskCheckMs, idleMs: storeTimes.diskRetryMs }

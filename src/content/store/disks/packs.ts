@@ -1,7 +1,7 @@
-// Small blocks on added disks. A file for each would cost a sync each, and a database on the disk would end the process when the disk
-// fails under its memory map. So the small blocks of one commit are written together, in packs. A pack is a sequence of
-// multihash and bytes, each preceded by its length as a varint. A pack never changes; tidy-clones.ts moves its
-// remaining blocks to a new pack when one of them is deleted.
+// Small blocks on added disks. A file for each would cost a sync each, and a database on the disk would end the process
+// when the disk fails under its memory map. So the small blocks of one commit are written together, in *packs*. A pack
+// is a sequence of multihash and bytes, each preceded by its length as a varint. A pack never changes; tidy-clones.ts
+// moves its remaining blocks to a new pack when one of them is deleted.
 //
 // Nodes, the blocks that link to others, stay in the catalog unless they exceed `storeLimits.nodeBytesMax`. File lists
 // then survive the loss of an added disk, folders open without that disk, and garbage collection can tell what is
@@ -66,19 +66,19 @@ export function encodePack(blocks: readonly Packable[]): Uint8Array {
 /** The blocks of a pack, unverified, up to where it is cut off or damaged. */
 export function decodePack(pack: Uint8Array): (Packable & Place)[] {
   const blocks: (Packable & Place)[] = []
-  let at = 0
-  const field = (): Uint8Array => {
-    const { value, next } = readVarint(pack, at)
-    at = next + value
-    if (at > pack.byteLength) throw new RangeError('the pack is cut off')
-    return pack.subarray(next, at)
+  let position = 0
+  const readField = (): Uint8Array => {
+    const { value, next } = readVarint(pack, position)
+    position = next + value
+    if (position > pack.byteLength) throw new RangeError('the pack is cut off')
+    return pack.subarray(next, position)
   }
 
   try {
-    while (at < pack.byteLength) {
-      const key = field()
-      const bytes = field()
-      blocks.push({ key, bytes, offset: at - bytes.byteLength, sizeBytes: bytes.byteLength })
+    while (position < pack.byteLength) {
+      const key = readField()
+      const bytes = readField()
+      blocks.push({ key, bytes, offset: position - bytes.byteLength, sizeBytes: bytes.byteLength })
     }
   } catch {
     // What precedes the damage is still good.

@@ -12,14 +12,17 @@ export interface Usage {
 /** The space of each disk. Disks on the same file system divide its space, so the results can be added up. */
 export function sharesOf(disks: readonly Usage[]): Required<DiskSpace>[] {
   return disks.map((disk) => {
-    const siblings = disks.filter(({ volume }) => volume.device === disk.volume.device)
-    const { volume } = siblings[0]!
+    const sameVolume = disks.filter(({ volume }) => volume.device === disk.volume.device)
+    const { volume } = sameVolume[0]!
 
-    /** This disk's part of `bytes`. Each sibling wants as much as its limit allows, and all are cut in proportion. */
+    /**
+     * This disk's part of `bytes`. Each disk on the file system wants as much as its limit allows. If they want more
+     * than there is, all are cut in proportion.
+     */
     const share = (bytes: number, limitOf: (disk: Usage) => number): number => {
-      const wanted = sum(siblings.map((sibling) => Math.min(bytes, limitOf(sibling))))
-      const own = Math.min(bytes, limitOf(disk))
-      return wanted <= bytes ? own : Math.floor((own / wanted) * bytes)
+      const wantedByAll = sum(sameVolume.map((sibling) => Math.min(bytes, limitOf(sibling))))
+      const wantedByDisk = Math.min(bytes, limitOf(disk))
+      return wantedByAll <= bytes ? wantedByDisk : Math.floor((wantedByDisk / wantedByAll) * bytes)
     }
 
     const freeBytes = share(volume.freeBytes, unusedOf)
@@ -56,17 +59,17 @@ export function chooseDisk(
   sizeBytes: number,
 ): { index: number; owed: number[] } | undefined {
   const weightOf = (roomBytes: number): number => (roomBytes >= sizeBytes ? roomBytes : 0)
-  const bySpare = shares.map((share) => weightOf(spareOf(share)))
-  const weights = sum(bySpare) > 0 ? bySpare : shares.map(({ freeBytes }) => weightOf(freeBytes))
+  const spareWeights = shares.map((share) => weightOf(spareOf(share)))
+  const weights = sum(spareWeights) > 0 ? spareWeights : shares.map(({ freeBytes }) => weightOf(freeBytes))
   const totalWeight = sum(weights)
   if (totalWeight === 0) return undefined
 
   // Every disk is owed its part of the file, and the one that is owed most takes all of it.
-  const next = weights.map((weight, at) => owed[at]! + (sizeBytes * weight) / totalWeight)
-  const eligible = next.map((bytes, at) => (weights[at]! > 0 ? bytes : Number.NEGATIVE_INFINITY))
+  const owedAfter = weights.map((weight, at) => owed[at]! + (sizeBytes * weight) / totalWeight)
+  const eligible = owedAfter.map((bytes, at) => (weights[at]! > 0 ? bytes : Number.NEGATIVE_INFINITY))
   const index = eligible.indexOf(Math.max(...eligible))
-  next[index]! -= sizeBytes
-  return { index, owed: next }
+  owedAfter[index]! -= sizeBytes
+  return { index, owed: owedAfter }
 }
 
 function sum(numbers: readonly number[]): number {

@@ -1,6 +1,7 @@
 // Presents the block files of all disks as one set. A new file goes to a disk with free space, and other calls are
 // routed by the tag in the file's ID. An unreadable disk appears to have no files and is never changed. A file counts
-// as lost only while its disk is present.
+// as lost only while its disk is present. A *pack* is a file of many small blocks, and a *clone* is a copy-on-write
+// copy of a user's file. Both have an empty key.
 import { codeOf } from '../../../base/errors.ts'
 import { logged, useFallback } from '../../../base/failures.ts'
 import type { Clone } from '../../../core/ports.ts'
@@ -17,8 +18,8 @@ export type Packed = Place & { fileId: string }
 export class SpreadFiles implements BlockFiles {
   readonly memory: BlockMemory
   readonly #disks: Disks
-  /** The files that have been written but not yet settled, by file ID. */
-  readonly #pending = new Map<string, { disk: StoreDisk; sizeBytes: number }>()
+  /** The files that are written but neither in the catalog nor abandoned yet (see `settle`), by file ID. */
+  readonly #unsettled = new Map<string, { disk: StoreDisk; sizeBytes: number }>()
 
   constructor(disks: Disks) {
     this.#disks = disks
@@ -33,7 +34,7 @@ export class SpreadFiles implements BlockFiles {
   write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
     if (!this.isSpread) return this.#disks.home.files.write(key, bytes)
 
-    // Only a pack can remain unwritten.
+    // `#write` returns undefined only for a pack, which this is not.
     return this.#write(key, bytes) as Promise<string>
   }
 
@@ -68,11 +69,11 @@ export class SpreadFiles implements BlockFiles {
     const sizeBytes = bytes.byteLength
     const tried = new Set<StoreDisk>()
     /** The error of a disk that seems healthy. It says more than the lack of another disk would. */
-    let unexplained: unknown
+    let healthyDiskError: unknown
 
     for (;;) {
       const disk = await this.#disks.claim(sizeBytes, tried).catch((error: unknown) => {
-        throw unexplained ?? error
+        throw healthyDiskError ?? error
       })
 
       let fileId: string | undefined
@@ -86,10 +87,11 @@ export class SpreadFiles implements BlockFiles {
         if (codeOf(error) === 'STORE_FULL' || disk.isSlow) continue
 
         await disk.checkAfterError()
-        if (disk.state === 'ok') unexplained = error
+        if (disk.state === 'ok') healthyDiskError = error
       } finally {
+        // `claim` has added the size to `pendingBytes`. For a written file, `settle` subtracts it later.
         if (fileId === undefined) disk.pendingBytes -= sizeBytes
-        else this.#pending.set(fileId, { disk, sizeBytes })
+        else this.#unsettled.set(fileId, { disk, sizeBytes })
       }
     }
   }
@@ -128,7 +130,7 @@ export class SpreadFiles implements BlockFiles {
       const sizeBytes = await disk.files.sizeOf(name).catch(useFallback)
       if (sizeBytes !== undefined && this.#isWithinLimit(disk, sizeBytes)) {
         disk.pendingBytes += sizeBytes
-        this.#pending.set(clone.fileId, { disk, sizeBytes })
+        this.#unsettled.set(clone.fileId, { disk, sizeBytes })
         return clone
       }
 
@@ -145,11 +147,11 @@ export class SpreadFiles implements BlockFiles {
   }
 
   async syncShards(names: FileName[]): Promise<void> {
-    const syncing = this.#byDisk(names).map(async ([disk, onDisk]) => {
-      if (disk === this.#disks.home) return await disk.files.syncShards(onDisk)
+    const syncing = this.#byDisk(names).map(async ([disk, namesOnDisk]) => {
+      if (disk === this.#disks.home) return await disk.files.syncShards(namesOnDisk)
       if (!disk?.isReadable) throw diskGone()
 
-      await disk.wait(disk.files.syncShards(onDisk)).catch(async (error: unknown) => {
+      await disk.wait(disk.files.syncShards(namesOnDisk)).catch(async (error: unknown) => {
         await disk.checkAfterError()
         throw disk.state === 'ok' ? error : diskGone()
       })
@@ -159,21 +161,21 @@ export class SpreadFiles implements BlockFiles {
   }
 
   settle(names: FileName[]): void {
-    for (const [disk, onDisk] of this.#byDisk(names)) disk?.files.settle(onDisk)
+    for (const [disk, namesOnDisk] of this.#byDisk(names)) disk?.files.settle(namesOnDisk)
 
     for (const { fileId } of names) {
-      const pending = this.#pending.get(fileId)
+      const pending = this.#unsettled.get(fileId)
       if (pending) pending.disk.pendingBytes -= pending.sizeBytes
-      this.#pending.delete(fileId)
+      this.#unsettled.delete(fileId)
     }
   }
 
   sizeOf(name: FileName): Promise<number | undefined> {
-    return this.#reading(name, (files) => files.sizeOf(name))
+    return this.#readFromDisk(name, (files) => files.sizeOf(name))
   }
 
   read(name: FileName, place?: Place): Promise<Uint8Array | undefined> {
-    return this.#reading(name, (files) => files.read(name, place))
+    return this.#readFromDisk(name, (files) => files.read(name, place))
   }
 
   async readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
@@ -184,7 +186,8 @@ export class SpreadFiles implements BlockFiles {
   }
 
   async remove(names: FileName[]): Promise<void> {
-    for (const [disk, onDisk] of this.#byDisk(names)) await this.#changing(disk, (files) => files.remove(onDisk))
+    for (const [disk, namesOnDisk] of this.#byDisk(names))
+      await this.#changeOnDisk(disk, (files) => files.remove(namesOnDisk))
   }
 
   /** Deletes files that the catalog does not list. Never rejects: a later collection removes those that stay. */
@@ -193,7 +196,7 @@ export class SpreadFiles implements BlockFiles {
   }
 
   quarantine(name: FileName): Promise<void> {
-    return this.#changing(this.#diskOf(name), (files) => files.quarantine(name))
+    return this.#changeOnDisk(this.#diskOf(name), (files) => files.quarantine(name))
   }
 
   async *list(only?: StoreDisk): AsyncGenerator<FileName[]> {
@@ -209,7 +212,7 @@ export class SpreadFiles implements BlockFiles {
   }
 
   isUnderway(name: FileName): boolean {
-    return this.#pending.has(name.fileId) || this.#diskOf(name)?.files.isUnderway(name) === true
+    return this.#unsettled.has(name.fileId) || this.#diskOf(name)?.files.isUnderway(name) === true
   }
 
   #diskOf({ fileId }: FileName): StoreDisk | undefined {
@@ -220,7 +223,7 @@ export class SpreadFiles implements BlockFiles {
     return [...Map.groupBy(names, (name) => this.#diskOf(name))]
   }
 
-  #reading<T>(name: FileName, read: (files: BlockFiles) => Promise<T | undefined>): Promise<T | undefined> {
+  #readFromDisk<T>(name: FileName, read: (files: BlockFiles) => Promise<T | undefined>): Promise<T | undefined> {
     const disk = this.#diskOf(name)
     return disk === this.#disks.home ? read(disk.files) : readFrom(disk, read)
   }
@@ -229,7 +232,7 @@ export class SpreadFiles implements BlockFiles {
    * Applies `change` to a disk's files. Skips an added disk that is not `ok`, and ignores an added disk's errors except
    * HOME_GONE. A file that could not be deleted remains as an orphan, which a later collection finds.
    */
-  async #changing(disk: StoreDisk | undefined, change: (files: BlockFiles) => Promise<void>): Promise<void> {
+  async #changeOnDisk(disk: StoreDisk | undefined, change: (files: BlockFiles) => Promise<void>): Promise<void> {
     if (disk === this.#disks.home) return await change(disk.files)
     if (disk?.state !== 'ok') return
 
@@ -253,6 +256,7 @@ async function readFrom<T>(
 
     try {
       const result = await disk.wait(read(disk.files))
+      // Only a read of content resets the disk's count of errors.
       if (result instanceof Uint8Array) disk.noteRead()
       if (result !== undefined) return result
 

@@ -1,6 +1,6 @@
-// Implements `DiskHost` on this machine's file systems. A disk's blocks are in a directory that is named after the disk's
-// ID, and that only `mark` creates. The directory disappears when the disk is unmounted, so no write, listing or deletion
-// can reach the empty mount point, or another disk at the same path.
+// Implements `DiskHost` on this machine's file systems. A disk's blocks are in a directory that is named after the
+// disk's ID, and that only `mark` creates. The directory disappears when the disk is unmounted, so no write, listing or
+// deletion can reach the empty mount point, or another disk at the same path.
 import { mkdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../../base/errors.ts'
@@ -46,6 +46,7 @@ export class SystemDiskHost implements DiskHost {
 
     const isPlausible = stats.isFile() && stats.size <= markerBytesMax
     const json = isPlausible ? await readJson(file) : null
+    // Undefined means that the file has just been deleted. Null, for a damaged file, is rejected below.
     if (json === undefined) return undefined
 
     const marker = parseMarker(json)
