@@ -4,15 +4,15 @@
 import { type Abortable, linkedController } from '../../base/abort.ts'
 
 export class Lanes implements AsyncDisposable {
-  readonly #most: number
+  readonly #laneCount: number
   readonly #controller: AbortController
   readonly #detach: () => void
-  #running = 0
+  #runningCount = 0
   #wake: (() => void) | undefined
 
-  constructor(most: number, { signal }: Abortable) {
+  constructor(laneCount: number, { signal }: Abortable) {
     const { controller, detach } = linkedController(signal)
-    this.#most = most
+    this.#laneCount = laneCount
     this.#controller = controller
     this.#detach = detach
   }
@@ -24,32 +24,32 @@ export class Lanes implements AsyncDisposable {
 
   /** Starts the task when a lane is free. Throws if the work has failed or was cancelled before. */
   async start(task: () => Promise<void>): Promise<void> {
-    while (this.#running >= this.#most) await this.#change()
+    while (this.#runningCount >= this.#laneCount) await this.#nextTaskEnd()
     this.signal.throwIfAborted()
 
-    this.#running++
+    this.#runningCount++
     task()
       .catch((error) => this.#controller.abort(error))
       .finally(() => {
-        this.#running--
+        this.#runningCount--
         this.#wake?.()
       })
   }
 
   /** Waits until no task runs. Throws the first failure. */
   async idle(): Promise<void> {
-    while (this.#running > 0) await this.#change()
+    while (this.#runningCount > 0) await this.#nextTaskEnd()
     this.signal.throwIfAborted()
   }
 
   /** Cancels the running tasks, and waits until they have ended. */
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#running > 0) this.#controller.abort(new DOMException('the operation ended early', 'AbortError'))
-    while (this.#running > 0) await this.#change()
+    if (this.#runningCount > 0) this.#controller.abort(new DOMException('the operation ended early', 'AbortError'))
+    while (this.#runningCount > 0) await this.#nextTaskEnd()
     this.#detach()
   }
 
-  #change(): Promise<void> {
+  #nextTaskEnd(): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve
     })

@@ -7,13 +7,13 @@ export const fileIoLimits = {
   carHeaderBytesMax: 1 * MiB,
   /** Leaves of one file that are requested or written concurrently: enough to keep a fetch busy with 256 KiB blocks. */
   leavesInFlightMax: 32,
-  /** Single-block files that are requested together as one batch (write/leaf-groups.ts). */
+  /** Files of one block are fetched in batches (write/leaf-groups.ts). A batch has at most this many files. */
   leafGroupFiles: 128,
   /** A batch of single-block files is also full at this many bytes. */
   leafGroupBytes: 1 * MiB,
   /** Batches of single-block files that are requested concurrently: enough to keep a fetch busy. */
   leafGroupsInFlight: 8,
-  /** Small files that the file thread reads in one batch, which is at most 2 MiB. */
+  /** Small files that the worker thread reads in one batch. Together they take at most 2 MiB. */
   filesReadTogether: 64,
   /** Small files that are written and synced in one batch: about a second of work. */
   filesPlacedTogether: 1_000,
@@ -21,7 +21,7 @@ export const fileIoLimits = {
   bytesPlacedTogether: 4 * MiB,
   /** Bytes of files in memory while they are added or written: eight of the largest blocks. */
   fileBytesInFlightMax: 16 * MiB,
-  /** Chunks of one file read ahead of the one being hashed: reading from a cached disk is faster than hashing. */
+  /** Chunks of one file that are read ahead of the one being hashed. A few suffice, as hashing is the slower step. */
   fileChunksAhead: 4,
   /** Leaves that a DAG walk remembers in order to skip duplicates. Further leaves may be yielded more than once. */
   walkLeavesMax: 1_000_000,
@@ -54,7 +54,7 @@ export const fileIoTimes = {
    * The thread takes a few megabytes.
    */
   fileThreadMs: 60_000,
-  /** How often `get` records the locations of the blocks that it has written to an unfinished file. */
+  /** How often `get` records which blocks it has written to an unfinished file, so that it can resume. */
   piecesNotedMs: 1_000,
   /** How often abandoned partial downloads and outdated block locations are cleaned up. */
   piecesTidyMs: 3_600_000,

@@ -29,16 +29,16 @@ export async function readAtMost(
   options: Abortable,
 ): Promise<Uint8Array | undefined> {
   const source = new Source(pieces)
-  const read: Uint8Array[] = []
+  const received: Uint8Array[] = []
   let sizeBytes = 0
 
   try {
     for (let piece = await source.next(options); piece; piece = await source.next(options)) {
       sizeBytes += piece.byteLength
       if (sizeBytes > bytesMax) return undefined
-      read.push(piece)
+      received.push(piece)
     }
-    return read.length === 1 ? read[0] : Buffer.concat(read)
+    return received.length === 1 ? received[0] : Buffer.concat(received)
   } finally {
     source.release()
   }

@@ -35,8 +35,9 @@ export async function addEntries(
   return { ...root!, skipped: 0, hidden: 0, misnamed: 0 }
 }
 
-function namesIn(given: string): string[] {
-  const path = given.replace(/^\.?\//, '')
+function namesIn(givenPath: string): string[] {
+  // Remove a leading `/` or `./`.
+  const path = givenPath.replace(/^\.?\//, '')
   if (!path.isWellFormed()) throw new FilesError('NAME_INVALID', 'a path must be valid Unicode')
   requirePath(path, 'linux')
 

@@ -1,5 +1,8 @@
 // Splits one file into leaves and inner nodes. Reading runs ahead of hashing, within a memory budget that all files of
 // one operation share. A file that changes while it is read is rejected, because the result would mix two versions.
+//
+// A leaf's bytes are normally copied into the store. Instead, the store may point into a *clone* (a copy-on-write copy
+// of the file) or into the user's file itself, through a *reference* or a *location* (see `AddFileOptions`).
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { abandoned, handledElsewhere } from '../../../base/failures.ts'
@@ -63,6 +66,7 @@ export class AddRun {
   readonly profile: Profile
   readonly signal: AbortSignal | undefined
   readonly bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
+  // The running totals. `Added` in add.ts describes them.
   blocks = 0
   files = 0
   sizeBytes = 0
@@ -70,6 +74,7 @@ export class AddRun {
   skipped = 0
   hidden = 0
   misnamed = 0
+
   readonly #preserving: Preserving
   readonly #seen = new Seen()
   readonly #writer: BlockWriter
@@ -133,9 +138,13 @@ export class AddRun {
     if (reference && origin.use !== 'reference') await this.#writer.putLocation?.(block.cid, reference, options)
 
     const isOnlyLocated = reference && origin.use === 'only' && this.#writer.putLocation !== undefined
-    if (clone && length > 0) await this.#writer.putCloned!(block.cid, { clone, offset, length }, options)
-    else if (reference && origin.use === 'reference') await this.#writer.putReference(block, reference, options)
-    else if (!isOnlyLocated) await this.#writer.put(block, options)
+    if (clone && length > 0) {
+      await this.#writer.putCloned!(block.cid, { clone, offset, length }, options)
+    } else if (reference && origin.use === 'reference') {
+      await this.#writer.putReference(block, reference, options)
+    } else if (!isOnlyLocated) {
+      await this.#writer.put(block, options)
+    }
 
     this.sizeBytes += length
     this.reportProgress(path)
@@ -179,6 +188,7 @@ export async function addFile(run: AddRun, path: string, options: AddFileOptions
   let sizeBytes: number
   let clone: Clone | undefined
 
+  // Either read the file now, or only clone it. In both cases it must not have changed meanwhile.
   const descriptor = await openToRead(path)
   try {
     const before = await describeOpen(descriptor, path)
@@ -189,23 +199,23 @@ export async function addFile(run: AddRun, path: string, options: AddFileOptions
     const storesBytes = use !== 'reference' && use !== 'only'
     clone = storesBytes ? await run.clone(path, sizeBytes) : undefined
     origin = use && { path, mtimeMs: before.mtimeMs, use }
-    const root = clone ? undefined : await addOpen(run, { descriptor, path, sizeBytes, origin })
+    const root = clone ? undefined : await addOpenFile(run, { descriptor, path, sizeBytes, origin })
 
     // Check the path instead of the open descriptor, to also detect that another file has replaced this one.
     const after = await describe(path)
     const isUnchanged = after?.size === sizeBytes && after.mtimeMs === before.mtimeMs && after.ino === before.ino
-    if (!isUnchanged) throw changed(path)
+    if (!isUnchanged) throw fileChangedError(path)
     if (root) return root
   } finally {
     await closeFile(descriptor, path)
   }
 
   // Read from the clone, which stays unchanged whatever happens to the original.
-  const cloned = await openToRead(clone!.path)
+  const cloneDescriptor = await openToRead(clone!.path)
   try {
-    return await addOpen(run, { descriptor: cloned, path, sizeBytes, origin, clone })
+    return await addOpenFile(run, { descriptor: cloneDescriptor, path, sizeBytes, origin, clone })
   } finally {
-    await closeFile(cloned, path)
+    await closeFile(cloneDescriptor, path)
   }
 }
 
@@ -222,9 +232,10 @@ interface OpenFile {
   clone?: Clone | undefined
 }
 
-async function addOpen(run: AddRun, { descriptor, path, sizeBytes, origin, clone }: OpenFile): Promise<Part> {
+async function addOpenFile(run: AddRun, { descriptor, path, sizeBytes, origin, clone }: OpenFile): Promise<Part> {
   const layout = new FileLayout(run.profile)
   const attributes = await run.attributesOf(path)
+  // A file of one chunk has no inner node, so its leaf carries the attributes.
   const leafAttributes = sizeBytes <= run.profile.chunkBytes ? attributes : undefined
 
   for await (const { bytes, offset, memory } of readChunks(run, descriptor, path, sizeBytes)) {
@@ -247,6 +258,7 @@ interface Chunk {
 interface PendingRead {
   bytes: Promise<Uint8Array | undefined>
   memory: Promise<LentMemory | undefined>
+  /** Resolves to the function that returns the chunk's share of the memory budget. */
   giveBack: Promise<() => void>
 }
 
@@ -261,30 +273,30 @@ async function* readChunks(run: AddRun, descriptor: number, path: string, sizeBy
     return
   }
 
-  const pending: PendingRead[] = []
+  const pendingReads: PendingRead[] = []
   let requestedBytes = 0
   let offset = 0
 
   try {
     while (offset < sizeBytes) {
-      while (requestedBytes < sizeBytes && pending.length < fileIoLimits.fileChunksAhead) {
+      while (requestedBytes < sizeBytes && pendingReads.length < fileIoLimits.fileChunksAhead) {
         const length = Math.min(run.profile.chunkBytes, sizeBytes - requestedBytes)
-        pending.push(startRead(run, { descriptor, path, offset: requestedBytes, length }))
+        pendingReads.push(startRead(run, { descriptor, path, offset: requestedBytes, length }))
         requestedBytes += length
       }
 
-      const next = pending[0]!
-      const bytes = await next.bytes
-      if (!bytes) throw changed(path)
-      yield { bytes, offset, memory: await next.memory }
+      const oldestRead = pendingReads[0]!
+      const bytes = await oldestRead.bytes
+      if (!bytes) throw fileChangedError(path)
+      yield { bytes, offset, memory: await oldestRead.memory }
 
       offset += bytes.byteLength
-      pending.shift()
-      await releaseChunk(next)
+      pendingReads.shift()
+      await releaseChunk(oldestRead)
     }
   } finally {
     // Wait for the reads in flight, because the caller closes the descriptor next.
-    for (const read of pending) {
+    for (const read of pendingReads) {
       await read.bytes.catch(abandoned)
       await releaseChunk(read)
     }
@@ -311,6 +323,6 @@ async function releaseChunk(read: PendingRead): Promise<void> {
   giveBack()
 }
 
-function changed(path: string): FilesError {
+function fileChangedError(path: string): FilesError {
   return new FilesError('FILE_CHANGED', `'${path}' changed while it was being added; add it again`, { retryable: true })
 }

@@ -82,32 +82,33 @@ export const discardingWriter: BlockWriter = {
 export async function addPath(deps: { writer: BlockWriter }, path: string, options: AddOptions): Promise<Added> {
   requireCompatible(options)
 
-  const place = await realPath(resolve(path))
+  const realTarget = await realPath(resolve(path))
   const except = options.except && (await realPath(options.except))
-  const isInHome = except && `${place}${sep}`.startsWith(`${except}${sep}`)
+  const isInHome = except && `${realTarget}${sep}`.startsWith(`${except}${sep}`)
   if (isInHome)
     throw new FilesError(
       'SPECIAL_FILE',
       `'${path}' was not added: it is in potluck's home directory, which holds this machine's secrets`,
     )
 
-  const stats = await describe(place)
+  const stats = await describe(realTarget)
   if (!stats) throw new FilesError('FILE_CHANGED', `'${path}' vanished while it was being added`)
   if (!stats.isFile() && !stats.isDirectory())
     throw new FilesError('SPECIAL_FILE', `'${path}' is a device, a pipe or a socket; ${contentAdvice.pipeIntoAdd}`)
 
+  // `lanes` runs a limited number of tasks at a time. `total` measures a directory in the background, for the progress.
   await using lanes = new Lanes(limits.filesInFlightMax, options)
   const isLeftOut = leavingOut(options)
-  await using total = stats.isDirectory() ? new Total(place, isLeftOut, lanes) : undefined
+  await using total = stats.isDirectory() ? new Total(realTarget, isLeftOut, lanes) : undefined
   const onProgress = total ? total.withTotal(options.onProgress) : options.onProgress
   const totalBytes = stats.isFile() ? stats.size : undefined
   const run = new AddRun(deps.writer, { ...options, onProgress, signal: lanes.signal, totalBytes })
 
   const root = stats.isDirectory()
-    ? await new Tree(run, lanes, options, except).add(place)
-    : await addFile(run, place, { reference: options.reference ?? false })
-  const top = options.wrap ? await wrapped(run, root, path) : root
-  return added(run, path, top)
+    ? await new Tree(run, lanes, options, except).add(realTarget)
+    : await addFile(run, realTarget, { reference: options.reference ?? false })
+  const top = options.wrap ? await wrapInDirectory(run, root, path) : root
+  return resultOf(run, path, top)
 }
 
 /** Throws OPTION_CONFLICT. */
@@ -143,7 +144,7 @@ export async function addStream(
   const { root, done } = layout.finish()
   await run.putAll(done)
   run.files++
-  return added(run, '-', root)
+  return resultOf(run, '-', root)
 }
 
 /** Returns a predicate for the directory entries that the options `ignore` and `hidden` exclude. */
@@ -151,12 +152,12 @@ function leavingOut({ ignore = [], isIgnored = ignoring(ignore), hidden = false 
   return (entry, relative) => (!hidden && entry.name.startsWith('.')) || isIgnored(relative, entry.isDirectory())
 }
 
-function added(run: AddRun, path: string, root: Part): Added {
+function resultOf(run: AddRun, path: string, root: Part): Added {
   const { blocks, files, sizeBytes, dagBytes, skipped, hidden, misnamed } = run
   return { cid: root.cid, path, sizeBytes, dagBytes, blocks, files, skipped, hidden, misnamed }
 }
 
-async function wrapped(run: AddRun, { cid, tsize }: Part, path: string): Promise<Part> {
+async function wrapInDirectory(run: AddRun, { cid, tsize }: Part, path: string): Promise<Part> {
   const name = basename(resolve(path))
   if (name === '')
     throw new FilesError('NAME_INVALID', `'${path}' cannot be wrapped in a directory, because it has no name`)
@@ -177,7 +178,7 @@ interface OpenDirectory {
 }
 
 /** A file or symbolic link that is waiting to be added. */
-interface Found {
+interface FoundFile {
   folder: OpenDirectory
   name: string
   path: string
@@ -199,13 +200,13 @@ class Tree {
   readonly #lanes: Lanes
   readonly #options: AddOptions
   readonly #home: string | undefined
-  readonly #ignored: (path: string, isFolder: boolean) => boolean
+  readonly #isIgnored: (path: string, isFolder: boolean) => boolean
   /** Whether small files can be read in batches, which support neither references nor attributes. */
   readonly #canBatch: boolean
   /** Files collected for the next batch. */
-  #found: Found[] = []
+  #nextBatch: FoundFile[] = []
   /** Files to be added individually. */
-  #unbatched: Found[] = []
+  #unbatched: FoundFile[] = []
   #root: Part | undefined
 
   /** `except` is `options.except` with its symbolic links resolved. */
@@ -214,14 +215,16 @@ class Tree {
     this.#lanes = lanes
     this.#options = options
     this.#home = except
-    this.#ignored = options.isIgnored ?? ignoring(options.ignore ?? [])
+    this.#isIgnored = options.isIgnored ?? ignoring(options.ignore ?? [])
     this.#canBatch = !options.reference && !options.preserveMode && !options.preserveMtime
   }
 
   async add(path: string): Promise<Part> {
     await this.#walk({ path, relative: '', name: '', parent: undefined, entries: [], waiting: 1 }, 0)
+
+    // A batch hands back the files that it could not add, so repeat until none are left.
     do {
-      await this.#start()
+      await this.#startCollected()
       await this.#lanes.idle()
     } while (this.#unbatched.length > 0)
 
@@ -241,7 +244,7 @@ class Tree {
       const path = join(folder.path, name)
       const relative = folder.relative === '' ? name : `${folder.relative}/${name}`
 
-      if (this.#ignored(relative, entry.isDirectory())) continue
+      if (this.#isIgnored(relative, entry.isDirectory())) continue
 
       if (name.startsWith('.') && !this.#options.hidden) {
         this.#run.hidden++
@@ -257,49 +260,49 @@ class Tree {
         await this.#collect({ folder, name, path })
       } else if (entry.isSymbolicLink()) {
         folder.waiting++
-        await this.#lanes.start(() => this.#link({ folder, name, path }))
+        await this.#lanes.start(() => this.#addSymlink({ folder, name, path }))
       } else {
         this.#run.skip(path, specialKindOf(entry))
       }
     }
 
-    await this.#settle(folder)
+    await this.#completeEntry(folder)
   }
 
-  async #collect(file: Found): Promise<void> {
-    this.#found.push(file)
-    if (this.#found.length >= fileIoLimits.filesReadTogether) await this.#start()
+  async #collect(file: FoundFile): Promise<void> {
+    this.#nextBatch.push(file)
+    if (this.#nextBatch.length >= fileIoLimits.filesReadTogether) await this.#startCollected()
   }
 
   /** Starts adding the collected files, as a batch if possible, and starts a task for each file that needs its own. */
-  async #start(): Promise<void> {
-    const found = this.#found
-    this.#found = []
-    if (this.#canBatch && found.length >= batchFilesMin) await this.#lanes.start(() => this.#addBatch(found))
-    else this.#unbatched.push(...found)
+  async #startCollected(): Promise<void> {
+    const batch = this.#nextBatch
+    this.#nextBatch = []
+    if (this.#canBatch && batch.length >= batchFilesMin) await this.#lanes.start(() => this.#addBatch(batch))
+    else this.#unbatched.push(...batch)
 
     const unbatched = this.#unbatched
     this.#unbatched = []
-    for (const file of unbatched) await this.#lanes.start(() => this.#file(file))
+    for (const file of unbatched) await this.#lanes.start(() => this.#addSingleFile(file))
   }
 
-  async #addBatch(files: Found[]): Promise<void> {
+  async #addBatch(files: FoundFile[]): Promise<void> {
     const paths = files.map(({ path }) => path)
     const parts = await addAll(this.#run, paths)
 
-    for (const [at, file] of files.entries()) {
-      const part = parts[at]
-      if (part) await this.#settle(file.folder, { name: file.name, cid: part.cid, tsize: part.tsize })
+    for (const [index, file] of files.entries()) {
+      const part = parts[index]
+      if (part) await this.#completeEntry(file.folder, { name: file.name, cid: part.cid, tsize: part.tsize })
       else this.#unbatched.push(file)
     }
   }
 
-  async #file({ folder, name, path }: Found): Promise<void> {
+  async #addSingleFile({ folder, name, path }: FoundFile): Promise<void> {
     const { cid, tsize } = await addFile(this.#run, path, { reference: this.#options.reference ?? false })
-    await this.#settle(folder, { name, cid, tsize })
+    await this.#completeEntry(folder, { name, cid, tsize })
   }
 
-  async #link({ folder, name, path }: Found): Promise<void> {
+  async #addSymlink({ folder, name, path }: FoundFile): Promise<void> {
     const target = await readLink(path)
     const attributes = await this.#run.attributesOf(path, { isLink: true })
     const block = symlinkBlock(this.#run.profile, target, attributes)
@@ -307,18 +310,18 @@ class Tree {
     this.#run.files++
 
     const { cid, tsize } = partOf(block, 0)
-    await this.#settle(folder, { name, cid, tsize })
+    await this.#completeEntry(folder, { name, cid, tsize })
   }
 
   /** Marks one entry, or the walk of the directory itself, as done. The last one writes the directory's blocks. */
-  async #settle(folder: OpenDirectory, entry?: Link): Promise<void> {
+  async #completeEntry(folder: OpenDirectory, entry?: Link): Promise<void> {
     if (entry) folder.entries.push(packed(entry))
     folder.waiting--
     if (folder.waiting > 0) return
 
     const attributes = await this.#run.attributesOf(folder.path)
     const part = await putDirectory({ profile: this.#run.profile, writer: this.#run }, folder.entries, attributes)
-    if (folder.parent) await this.#settle(folder.parent, { name: folder.name, cid: part.cid, tsize: part.tsize })
+    if (folder.parent) await this.#completeEntry(folder.parent, { name: folder.name, cid: part.cid, tsize: part.tsize })
     else this.#root = part
   }
 }

@@ -5,10 +5,15 @@ import { posix } from 'node:path'
 
 interface Rule {
   glob: string
+  /** True if the glob is matched against the whole path, false if against the name. */
   ofPath: boolean
   foldersOnly: boolean
   ignores: boolean
 }
+
+const leadingSlash = /^\.?\//
+const trailingSlash = /\/$/
+const slashBeforeEnd = /\/./
 
 /**
  * Returns a predicate that is true for ignored entries. `path` is relative to the added directory, with forward
@@ -25,8 +30,8 @@ export function ignoring(globs: string[]): (path: string, isFolder: boolean) => 
 function ruleOf(text: string): Rule {
   const ignores = !text.startsWith('!')
   const pattern = ignores ? text : text.slice(1)
-  const glob = pattern.replace(/^\.?\//, '').replace(/\/$/, '')
-  return { glob, ofPath: /\/./.test(pattern), foldersOnly: pattern.endsWith('/'), ignores }
+  const glob = pattern.replace(leadingSlash, '').replace(trailingSlash, '')
+  return { glob, ofPath: slashBeforeEnd.test(pattern), foldersOnly: pattern.endsWith('/'), ignores }
 }
 
 function matches({ glob, ofPath }: Rule, path: string): boolean {

@@ -14,43 +14,45 @@ export async function* chunksOfStream(run: AddRun, pieces: AsyncIterable<Uint8Ar
   const { chunkBytes } = run.profile
   const source = new Source(pieces)
   let memory: LentMemory | undefined
+  /** The buffer that is being filled. At the start of the stream it may be smaller than a chunk. */
   let chunk: Uint8Array | undefined
-  let used = 0
-  let isEmpty = true
+  let filledBytes = 0
+  let isAtStart = true
 
   try {
     for (let piece = await source.next(run); piece; piece = await source.next(run)) {
-      let at = 0
-      while (at < piece.byteLength) {
-        const part = piece.subarray(at, at + chunkBytes - used)
+      let pieceOffset = 0
+      while (pieceOffset < piece.byteLength) {
+        const part = piece.subarray(pieceOffset, pieceOffset + chunkBytes - filledBytes)
 
-        if (isEmpty && part.byteLength < chunkBytes / 4) {
+        if (isAtStart && part.byteLength < chunkBytes / 4) {
           // Start with a small buffer: many short streams that each allocated a whole chunk would cause full GC runs.
           chunk = new Uint8Array(part.byteLength)
         } else if (chunk?.byteLength !== chunkBytes) {
-          const begun = chunk ?? []
+          // Take a buffer of full size, and move the content of the small one into it.
+          const earlierBytes = chunk ?? []
           memory = run.lend(chunkBytes)
           chunk = memory?.bytes ?? Buffer.allocUnsafeSlow(chunkBytes)
-          chunk.set(begun)
+          chunk.set(earlierBytes)
         }
 
-        chunk.set(part, used)
-        at += part.byteLength
-        used += part.byteLength
-        isEmpty = false
-        if (used < chunkBytes) continue
+        chunk.set(part, filledBytes)
+        pieceOffset += part.byteLength
+        filledBytes += part.byteLength
+        isAtStart = false
+        if (filledBytes < chunkBytes) continue
 
         yield { bytes: chunk, memory }
         memory?.release()
         memory = undefined
         chunk = undefined
-        used = 0
+        filledBytes = 0
       }
     }
 
     // Copy the last, partial chunk, so that a small file does not keep a large buffer alive.
-    if (chunk || isEmpty) {
-      const rest = chunk?.subarray(0, used) ?? []
+    if (chunk || isAtStart) {
+      const rest = chunk?.subarray(0, filledBytes) ?? []
       yield { bytes: new Uint8Array(rest), memory: undefined }
     }
   } finally {

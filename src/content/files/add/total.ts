@@ -14,9 +14,9 @@ export class Total implements AsyncDisposable {
   readonly #root: string
   readonly #isLeftOut: LeftOut
   readonly #stop: ReturnType<typeof linkedController>
-  #reports = 0
+  #reportCount = 0
   #counting: Promise<void> | undefined
-  #bytes: number | undefined
+  #totalBytes: number | undefined
 
   constructor(root: string, isLeftOut: LeftOut, { signal }: Abortable) {
     this.#root = root
@@ -30,11 +30,11 @@ export class Total implements AsyncDisposable {
 
     return (progress) => {
       const { pieces, bytes } = fileIoLimits.addedBeforeCounting
-      this.#reports++
-      const isLarge = this.#reports >= pieces || progress.done >= bytes
+      this.#reportCount++
+      const isLarge = this.#reportCount >= pieces || progress.done >= bytes
       if (isLarge) this.#counting ??= this.#count()
 
-      const total = this.#bytes && Math.max(this.#bytes, progress.done)
+      const total = this.#totalBytes && Math.max(this.#totalBytes, progress.done)
       onProgress({ ...progress, total })
     }
   }
@@ -47,7 +47,7 @@ export class Total implements AsyncDisposable {
 
   async #count(): Promise<void> {
     // The total only serves the progress bar.
-    this.#bytes = await bytesBelow(this.#root, this.#isLeftOut, this.#stop.controller).catch(() => undefined)
+    this.#totalBytes = await bytesBelow(this.#root, this.#isLeftOut, this.#stop.controller).catch(() => undefined)
   }
 }
 
@@ -55,7 +55,8 @@ async function bytesBelow(root: string, isLeftOut: LeftOut, { signal }: { signal
   let bytes = 0
   const folders = ['']
 
-  for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
+  while (folders.length > 0) {
+    const folder = folders.pop()!
     const { entries } = await readFolder(join(root, folder))
     for (const entry of entries) {
       signal.throwIfAborted()

@@ -9,14 +9,18 @@ import type { AddRun } from './add-file.ts'
 /** Subtrees of each depth below a node of the trickle layout. */
 const subtreesPerDepth = 4
 
-/** Returns the file's root. `more` is its encoded mode and time, which need a profile without raw leaves. */
+/** Returns the file's root. The option `more` is its encoded mode and time, which need a profile without raw leaves. */
 export async function addUploadedFile(
   run: AddRun,
-  { path, content, more }: { path: string; content: AsyncIterable<Uint8Array>; more: Uint8Array | undefined },
+  {
+    path,
+    content,
+    more: attributes,
+  }: { path: string; content: AsyncIterable<Uint8Array>; more: Uint8Array | undefined },
 ): Promise<Part> {
   const file = { run, path, chunks: new Chunks(content, run.profile.chunkBytes, run) }
-  if (run.profile.isTrickle) return await addTrickle(file, Number.POSITIVE_INFINITY, more)
-  return await addBalanced(file, more)
+  if (run.profile.isTrickle) return await addTrickle(file, Number.POSITIVE_INFINITY, attributes)
+  return await addBalanced(file, attributes)
 }
 
 interface UploadedFile {
@@ -25,28 +29,29 @@ interface UploadedFile {
   chunks: Chunks
 }
 
-function addLeaf({ run, path }: UploadedFile, bytes: Uint8Array, more?: Uint8Array): Promise<Part> {
-  return run.putLeaf(bytes, 0, path, { more })
+function addLeaf({ run, path }: UploadedFile, bytes: Uint8Array, attributes?: Uint8Array): Promise<Part> {
+  return run.putLeaf(bytes, 0, path, { more: attributes })
 }
 
-async function addBalanced(file: UploadedFile, more: Uint8Array | undefined): Promise<Part> {
+async function addBalanced(file: UploadedFile, attributes: Uint8Array | undefined): Promise<Part> {
   const { run, chunks } = file
   const first = await chunks.next()
-  if (!(await chunks.hasMore())) return await addLeaf(file, first, more)
+  if (!(await chunks.hasMore())) return await addLeaf(file, first, attributes)
 
   const layout = new FileLayout(run.profile)
+  // A single leaf completes no inner node, so there are no blocks to put yet.
   layout.add(await addLeaf(file, first))
   while (await chunks.hasMore()) {
     const leaf = await addLeaf(file, await chunks.next())
     await run.putAll(layout.add(leaf))
   }
 
-  const { root, done } = layout.finish(more)
+  const { root, done } = layout.finish(attributes)
   await run.putAll(done)
   return root
 }
 
-async function addTrickle(file: UploadedFile, depthMax: number, more?: Uint8Array): Promise<Part> {
+async function addTrickle(file: UploadedFile, depthMax: number, attributes?: Uint8Array): Promise<Part> {
   const { run, chunks } = file
   const parts: Part[] = []
 
@@ -55,12 +60,12 @@ async function addTrickle(file: UploadedFile, depthMax: number, more?: Uint8Arra
   }
 
   for (let depth = 1; depth < depthMax && (await chunks.hasMore()); depth++) {
-    for (let made = 0; made < subtreesPerDepth && (await chunks.hasMore()); made++) {
+    for (let subtreeCount = 0; subtreeCount < subtreesPerDepth && (await chunks.hasMore()); subtreeCount++) {
       parts.push(await addTrickle(file, depth))
     }
   }
 
-  const block = fileBlock(run.profile, parts, more)
+  const block = fileBlock(run.profile, parts, attributes)
   await run.put(block)
   const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
   return partOf(block, sizeBytes, parts)
@@ -70,7 +75,8 @@ class Chunks {
   readonly #source: Source
   readonly #chunkBytes: number
   readonly #options: Abortable
-  #rest: Uint8Array | undefined = new Uint8Array(0)
+  /** What is left of the last piece from the source; undefined at the end of the content. */
+  #unreadBytes: Uint8Array | undefined = new Uint8Array(0)
 
   constructor(content: AsyncIterable<Uint8Array>, chunkBytes: number, options: Abortable) {
     this.#source = new Source(content)
@@ -79,19 +85,19 @@ class Chunks {
   }
 
   async hasMore(): Promise<boolean> {
-    while (this.#rest?.byteLength === 0) this.#rest = await this.#source.next(this.#options)
-    return this.#rest !== undefined
+    while (this.#unreadBytes?.byteLength === 0) this.#unreadBytes = await this.#source.next(this.#options)
+    return this.#unreadBytes !== undefined
   }
 
   /** The next `chunkBytes` bytes, or fewer at the end of the content. */
   async next(): Promise<Uint8Array> {
     const pieces: Uint8Array[] = []
-    let left = this.#chunkBytes
-    while (left > 0 && (await this.hasMore())) {
-      const piece = this.#rest!.subarray(0, left)
-      this.#rest = this.#rest!.subarray(piece.byteLength)
+    let missingBytes = this.#chunkBytes
+    while (missingBytes > 0 && (await this.hasMore())) {
+      const piece = this.#unreadBytes!.subarray(0, missingBytes)
+      this.#unreadBytes = this.#unreadBytes!.subarray(piece.byteLength)
       pieces.push(piece)
-      left -= piece.byteLength
+      missingBytes -= piece.byteLength
     }
     return Buffer.concat(pieces)
   }

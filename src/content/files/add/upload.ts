@@ -1,6 +1,9 @@
 // Converts an upload, a sequence of files, directories and symbolic links with paths, to DAGs with the CIDs that Kubo
 // gives. Each top-level entry becomes one DAG; with `wrap`, all go into one directory. Nothing is read from this
 // machine's disk. The caller flushes the writer.
+//
+// Files are converted as they arrive. Directories are collected in memory, and written when their top-level directory
+// ends: at the next top-level entry, or at the end of the upload.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -49,7 +52,12 @@ export interface UploadRoot {
 
 interface Directory {
   attributes: KeptAttributes
+  /** A subdirectory that is still being collected, or the link to a finished file or symbolic link. */
   entries: Map<string, Directory | PackedLink>
+}
+
+function isDirectory(entry: Directory | PackedLink): entry is Directory {
+  return 'entries' in entry
 }
 
 /** Throws NAME_INVALID, DAG_TOO_LARGE, and what the entries and the writer throw. */
@@ -68,13 +76,17 @@ class Upload {
   readonly roots: UploadRoot[] = []
   readonly #writer: BlockWriter
   readonly #options: UploadOptions
-  #open: { name: string; directory: Directory; run: AddRun } | undefined
-  #entries = 0
+  /** The top-level directory that is being collected. Its `run` writes its blocks and counts its sizes. */
+  #openRoot: { name: string; directory: Directory; run: AddRun } | undefined
+  #entryCount = 0
 
   constructor(writer: BlockWriter, options: UploadOptions) {
-    // An identity CID contains its block, so there is nothing to store.
-    const put: BlockWriter['put'] = async (block, putOptions) =>
-      inlineBytes(block.cid) ? undefined : writer.put(block, putOptions)
+    const put: BlockWriter['put'] = async (block, putOptions) => {
+      // An identity CID contains its block, so there is nothing to store.
+      if (inlineBytes(block.cid)) return undefined
+      return writer.put(block, putOptions)
+    }
+    // An upload only puts blocks, so the other methods of the writer can do nothing.
     this.#writer = { ...discardingWriter, put }
     this.#options = options
   }
@@ -85,39 +97,47 @@ class Upload {
     const { path, type } = entry
     if (type === 'directory' && path.length === 0) throw new FilesError('NAME_INVALID', 'a directory needs a name')
 
+    // With `wrap` there is only one root, which has no name. Otherwise the first segment of a path names its root.
     const rootName = wrap ? '' : (path[0] ?? '')
-    const startsRoot = !wrap && path.length <= 1
-    if (startsRoot || this.#open?.name !== rootName) await this.finishRoot()
+    const isTopLevel = !wrap && path.length <= 1
+    if (isTopLevel || this.#openRoot?.name !== rootName) await this.finishRoot()
 
-    if (startsRoot && type !== 'directory') {
+    // A top-level file or symbolic link is a root by itself.
+    if (isTopLevel && type !== 'directory') {
       const run = this.#newRun()
-      const part = await this.#addLeaf(run, entry)
+      const part = await this.#addFileOrLink(run, entry)
       this.#addRoot(rootName, part, run)
       return
     }
 
-    const attributes = type === 'directory' ? entry.attributes : undefined
-    const inside = wrap ? path : path.slice(1)
-    const rootAttributes = inside.length === 0 ? attributes : undefined
-    this.#open ??= { name: rootName, directory: this.#newDirectory(rootAttributes), run: this.#newRun() }
-
+    const pathInRoot = wrap ? path : path.slice(1)
     if (type === 'directory') {
-      this.#directoryAt(inside, attributes)
+      const isRootItself = pathInRoot.length === 0
+      this.#ensureRoot(rootName, isRootItself ? entry.attributes : undefined)
+      this.#directoryAt(pathInRoot, entry.attributes)
       return
     }
 
-    const { entries } = this.#directoryAt(inside.slice(0, -1), undefined)
-    const { cid, tsize } = await this.#addLeaf(this.#open.run, entry)
-    const name = inside.at(-1) ?? cid.toString()
-    if (entries.has(name)) throw duplicate(name)
-    entries.set(name, packed({ name, cid, tsize }))
+    const { run } = this.#ensureRoot(rootName, undefined)
+    const parent = this.#directoryAt(pathInRoot.slice(0, -1), undefined)
+    const { cid, tsize } = await this.#addFileOrLink(run, entry)
+    const name = pathInRoot.at(-1) ?? cid.toString()
+    if (parent.entries.has(name)) throw duplicateNameError(name)
+    parent.entries.set(name, packed({ name, cid, tsize }))
   }
 
-  async finishRoot(): Promise<void> {
-    if (!this.#open) return
-    const { name, directory, run } = this.#open
+  /** Opens a top-level directory, unless one is open already. */
+  #ensureRoot(name: string, attributes: KeptAttributes | undefined): { run: AddRun } {
+    this.#openRoot ??= { name, directory: this.#newDirectory(attributes), run: this.#newRun() }
+    return this.#openRoot
+  }
 
-    this.#open = undefined
+  /** Writes the open top-level directory, if there is one. */
+  async finishRoot(): Promise<void> {
+    if (!this.#openRoot) return
+    const { name, directory, run } = this.#openRoot
+
+    this.#openRoot = undefined
     const part = await this.#putDirectory(run, directory, name)
     this.#addRoot(name, part, run)
   }
@@ -132,13 +152,13 @@ class Upload {
   }
 
   #newDirectory(attributes = this.#options.attributes): Directory {
-    this.#count()
+    this.#countEntry()
     return { attributes, entries: new Map() }
   }
 
-  #count(): void {
-    this.#entries++
-    if (this.#entries > this.#options.entriesMax)
+  #countEntry(): void {
+    this.#entryCount++
+    if (this.#entryCount > this.#options.entriesMax)
       throw new FilesError('DAG_TOO_LARGE', `one request can add at most ${this.#options.entriesMax} entries`)
   }
 
@@ -146,19 +166,19 @@ class Upload {
    * Finds or creates a directory below the open root. `attributes` apply to it if it is new, but not to its parents.
    */
   #directoryAt(path: readonly string[], attributes: KeptAttributes | undefined): Directory {
-    let { directory } = this.#open!
+    let { directory } = this.#openRoot!
     for (const [depth, name] of path.entries()) {
       const isLast = depth === path.length - 1
       const next = directory.entries.get(name) ?? this.#newDirectory(isLast ? attributes : undefined)
-      if (!('entries' in next)) throw duplicate(name)
+      if (!isDirectory(next)) throw duplicateNameError(name)
       directory.entries.set(name, next)
       directory = next
     }
     return directory
   }
 
-  async #addLeaf(run: AddRun, entry: Exclude<UploadEntry, { type: 'directory' }>): Promise<Part> {
-    this.#count()
+  async #addFileOrLink(run: AddRun, entry: Exclude<UploadEntry, { type: 'directory' }>): Promise<Part> {
+    this.#countEntry()
     const path = entry.path.join('/')
 
     let part: Part
@@ -176,14 +196,16 @@ class Upload {
 
   async #putDirectory(run: AddRun, { entries, attributes }: Directory, path: string): Promise<Part> {
     const links: PackedLink[] = []
-    const directories: { name: string; directory: Directory }[] = []
+    const subdirectories: { name: string; directory: Directory }[] = []
     for (const [name, entry] of entries) {
-      if (!('entries' in entry)) links.push(entry)
-      else if (entry.entries.size > 0 || this.#options.keepsEmptyDirectories)
-        directories.push({ name, directory: entry })
+      if (!isDirectory(entry)) {
+        links.push(entry)
+      } else if (entry.entries.size > 0 || this.#options.keepsEmptyDirectories) {
+        subdirectories.push({ name, directory: entry })
+      }
     }
 
-    for (const { name, directory } of directories.sort(byNameBytes)) {
+    for (const { name, directory } of subdirectories.sort(byNameBytes)) {
       const childPath = path ? `${path}/${name}` : name
       const child = await this.#putDirectory(run, directory, childPath)
       links.push(packed({ name, ...child }))
@@ -195,6 +217,6 @@ class Upload {
   }
 }
 
-function duplicate(name: string): FilesError {
+function duplicateNameError(name: string): FilesError {
   return new FilesError('NAME_INVALID', `a directory has two entries called '${name.slice(0, 80)}'`)
 }

@@ -2,6 +2,8 @@
 // lengths are checked before memory is allocated, every block is verified before it is stored, and errors give the byte
 // offset. Only a few blocks are buffered, so files of any size can be streamed. The framing is implemented here because
 // @ipld/car's readers neither verify hashes nor limit sizes.
+//
+// Version 1 is a header with the roots, followed by *sections*: each is a length, a CID and the bytes of a block.
 // Format: https://ipld.io/specs/transport/car/
 import { decode as decodeCbor, encode as encodeCbor } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
@@ -38,28 +40,30 @@ export async function* carOf(roots: CID[], blocks: AsyncIterable<Block>): AsyncG
   if (header.byteLength > fileIoLimits.carHeaderBytesMax)
     throw new FilesError('DAG_TOO_LARGE', `${roots.length} roots do not fit into the header of one CAR`)
 
-  let gathered = [varintBytes(header.byteLength), header]
-  let gatheredBytes = header.byteLength
+  let unsent = [varintBytes(header.byteLength), header]
+  let unsentBytes = header.byteLength
   for await (const { cid, bytes } of blocks) {
     // An identity CID contains its block, so the block is not written separately.
     if (inlineBytes(cid)) continue
 
     const sectionBytes = cid.bytes.byteLength + bytes.byteLength
-    gathered.push(varintBytes(sectionBytes), cid.bytes)
-    // A large block is passed on by itself, so that it is not copied.
-    const isLarge = bytes.byteLength >= pieceBytes
-    if (!isLarge) gathered.push(bytes)
-    gatheredBytes += sectionBytes
+    unsent.push(varintBytes(sectionBytes), cid.bytes)
+    unsentBytes += sectionBytes
 
-    if (gatheredBytes >= pieceBytes) {
-      yield Buffer.concat(gathered)
-      if (isLarge) yield bytes
-      gathered = []
-      gatheredBytes = 0
+    if (bytes.byteLength >= pieceBytes) {
+      // A large block is passed on by itself, so that it is not copied.
+      yield Buffer.concat(unsent)
+      yield bytes
+    } else {
+      unsent.push(bytes)
+      if (unsentBytes < pieceBytes) continue
+      yield Buffer.concat(unsent)
     }
+    unsent = []
+    unsentBytes = 0
   }
 
-  if (gathered.length > 0) yield Buffer.concat(gathered)
+  if (unsent.length > 0) yield Buffer.concat(unsent)
 }
 
 /**
@@ -77,7 +81,10 @@ export async function importCar(
   try {
     const { roots, end } = await readHeaders(input)
     const imported = { roots, blocks: 0, sizeBytes: 0 }
-    for (let block = await nextBlock(input, end); block; block = await nextBlock(input, end)) {
+    for (;;) {
+      const block = await nextBlock(input, end)
+      if (!block) break
+
       if (!inlineBytes(block.cid)) await deps.writer.put(block, { signal })
       imported.blocks++
       imported.sizeBytes += block.bytes.byteLength
@@ -125,20 +132,21 @@ class CarInput {
   }
 
   exact(length: number): Promise<Uint8Array> {
-    return this.#framed(() => this.#reader.exact(length, this.#options))
+    return this.#withCarErrors(() => this.#reader.exact(length, this.#options))
   }
 
   varint(): Promise<number> {
-    return this.#framed(() => this.#reader.varint(this.#options))
+    return this.#withCarErrors(() => this.#reader.varint(this.#options))
   }
 
   /** The next available bytes: at least one, and at most `length` or `pieceBytes`. */
-  async some(length: number): Promise<Uint8Array> {
+  async upTo(length: number): Promise<Uint8Array> {
+    // At the end of the input, asking for one more byte throws CAR_TRUNCATED.
     if (await this.atEnd()) return await this.exact(1)
     return await this.exact(Math.min(length, this.#reader.buffered, pieceBytes))
   }
 
-  async #framed<T>(read: () => Promise<T>): Promise<T> {
+  async #withCarErrors<T>(read: () => Promise<T>): Promise<T> {
     try {
       return await read()
     } catch (error) {
@@ -147,13 +155,13 @@ class CarInput {
           'CAR_TRUNCATED',
           `the CAR is cut off: it ends after ${this.#pulledBytes} bytes, in the middle of a header or block; download or export it again`,
         )
-      if (codeOf(error) === 'FRAME_TOO_LARGE') throw invalid(this.offset, 'there is a length that is too large')
+      if (codeOf(error) === 'FRAME_TOO_LARGE') throw damagedAt(this.offset, 'there is a length that is too large')
       throw error
     }
   }
 }
 
-function invalid(offset: number, what: string): FilesError {
+function damagedAt(offset: number, what: string): FilesError {
   return new FilesError('CAR_INVALID', `the CAR is damaged: at byte ${offset} ${what}`)
 }
 
@@ -161,27 +169,32 @@ function notCar(why: string): FilesError {
   return new FilesError('CAR_INVALID', `this is not a CAR file: ${why}`)
 }
 
+/** Version 1 does not state where its blocks end: they continue to the end of the input. */
+const endOfInput = Number.POSITIVE_INFINITY
+/** The first byte of a CBOR map with one entry, and with two. */
+const headerFirstBytes = [0xa1, 0xa2]
 /** The fixed header of version 2: its size, and the positions of two 64-bit fields. */
 const headerV2 = { bytes: 40, dataOffsetAt: 16, dataSizeAt: 24 }
 
 /** The roots, and the offset where blocks end. */
 async function readHeaders(input: CarInput): Promise<{ roots: CID[]; end: number }> {
   if (await input.atEnd()) throw notCar('it is empty')
-  const first = await readHeader(input)
-  if (first.version === 1) return { roots: first.roots, end: Number.POSITIVE_INFINITY }
+  const outerHeader = await readHeader(input)
+  if (outerHeader.version === 1) return { roots: outerHeader.roots, end: endOfInput }
 
   // Version 2 wraps a CAR of version 1.
-  const fixed = await input.exact(headerV2.bytes)
-  const view = new DataView(fixed.buffer, fixed.byteOffset, fixed.byteLength)
+  const fixedHeader = await input.exact(headerV2.bytes)
+  const view = new DataView(fixedHeader.buffer, fixedHeader.byteOffset, fixedHeader.byteLength)
   const dataOffset = Number(view.getBigUint64(headerV2.dataOffsetAt, true))
   const end = dataOffset + Number(view.getBigUint64(headerV2.dataSizeAt, true))
   if (dataOffset < input.offset || !Number.isSafeInteger(end))
-    throw invalid(input.offset, 'the header gives an invalid position for the data')
+    throw damagedAt(input.offset, 'the header gives an invalid position for the data')
 
-  while (input.offset < dataOffset) await input.some(dataOffset - input.offset)
-  const inner = await readHeader(input)
-  if (inner.version !== 1 || input.offset > end) throw invalid(dataOffset, 'there is no CAR version 1 inside')
-  return { roots: inner.roots, end }
+  // Skip the padding before the data.
+  while (input.offset < dataOffset) await input.upTo(dataOffset - input.offset)
+  const innerHeader = await readHeader(input)
+  if (innerHeader.version !== 1 || input.offset > end) throw damagedAt(dataOffset, 'there is no CAR version 1 inside')
+  return { roots: innerHeader.roots, end }
 }
 
 async function readHeader(input: CarInput): Promise<{ version: 1; roots: CID[] } | { version: 2 }> {
@@ -194,13 +207,14 @@ async function readHeader(input: CarInput): Promise<{ version: 1; roots: CID[] }
 
   // A header is a CBOR map of one or two entries. Checking that first distinguishes a truncated CAR from another
   // format.
-  const kind = await input.exact(1)
-  if (kind[0] !== 0xa1 && kind[0] !== 0xa2) throw notCar('it does not begin with a header')
+  const firstByte = await input.exact(1)
+  if (!headerFirstBytes.includes(firstByte[0]!)) throw notCar('it does not begin with a header')
 
   const rest = await input.exact(length - 1)
-  const { version, roots } = decodeHeader(Buffer.concat([kind, rest])) ?? {}
+  const { version, roots } = decodeHeader(Buffer.concat([firstByte, rest])) ?? {}
   if (version === 1 && Array.isArray(roots) && roots.every((root) => CID.asCID(root)))
     return { version, roots: roots.map((root) => CID.asCID(root)!) }
+  // Version 2 cannot be nested, so its header is valid only at the start.
   if (version === 2 && roots === undefined && start === 0) return { version }
   throw notCar('its header is not of version 1 or 2')
 }
@@ -214,14 +228,14 @@ function decodeHeader(bytes: Uint8Array): { version?: unknown; roots?: unknown }
 }
 
 /** The next block, verified; undefined at the end. */
-async function nextBlock(input: CarInput, end: number): Promise<Block | undefined> {
+async function nextBlock(input: CarInput, dataEnd: number): Promise<Block | undefined> {
   const start = input.offset
-  if (start === end) return undefined
-  if (end === Number.POSITIVE_INFINITY && (await input.atEnd())) return undefined
+  if (start === dataEnd) return undefined
+  if (dataEnd === endOfInput && (await input.atEnd())) return undefined
 
   const length = await input.varint()
-  if (length === 0) return await requireZeros(input, start, end)
-  if (input.offset + length > end) throw invalid(start, 'there is a block that reaches past the end of the data')
+  if (length === 0) return await skipPadding(input, start, dataEnd)
+  if (input.offset + length > dataEnd) throw damagedAt(start, 'there is a block that reaches past the end of the data')
   if (length > limits.blockBytesMax + cidBytesMax)
     throw new FilesError(
       'BLOCK_TOO_LARGE',
@@ -246,16 +260,16 @@ function splitSection(section: Uint8Array, start: number): [CID, Uint8Array] {
   try {
     return CID.decodeFirst(section)
   } catch {
-    throw invalid(start, 'there is no CID where a block should begin')
+    throw damagedAt(start, 'there is no CID where a block should begin')
   }
 }
 
 // Some writers pad a CAR with zeros to a multiple of the sector size. Any other byte after the padding is damage.
-async function requireZeros(input: CarInput, start: number, end: number): Promise<undefined> {
-  while (input.offset < end) {
-    if (end === Number.POSITIVE_INFINITY && (await input.atEnd())) return
+async function skipPadding(input: CarInput, start: number, dataEnd: number): Promise<undefined> {
+  while (input.offset < dataEnd) {
+    if (dataEnd === endOfInput && (await input.atEnd())) return
 
-    const bytes = await input.some(end - input.offset)
-    if (bytes.some((byte) => byte !== 0)) throw invalid(start, 'there is an empty block')
+    const bytes = await input.upTo(dataEnd - input.offset)
+    if (bytes.some((byte) => byte !== 0)) throw damagedAt(start, 'there is an empty block')
   }
 }

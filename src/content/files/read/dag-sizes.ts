@@ -1,7 +1,10 @@
-// Measures DAGs that extend earlier ones, by reading only their new nodes. It remembers an upper bound for the DAG below
-// each recent block. Shared blocks would inflate a sum of those bounds, so each also belongs to a *family* of DAGs, whose
-// total caps the sum. When a bound strays too far from the family's last exact size, the DAG is measured in full, which
-// costs a constant amount per byte of growth. Sizes follow from the CIDs alone, so they never become wrong.
+// Estimates the size of a DAG that extends an earlier one, by reading only its new nodes. Sizes follow from the CIDs
+// alone, so what is remembered never becomes wrong.
+//
+// For each recent block it remembers a *bound*: an upper limit on the bytes at and below that block. Adding up bounds
+// would count shared blocks many times. So each block also belongs to a *family* of related DAGs, and the family's
+// total size caps the sum. When an estimate strays too far from the family's last exact size, the DAG is measured in
+// full and begins a new family. That costs a constant amount per byte of growth.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Lru } from '../../../base/lru.ts'
@@ -24,11 +27,12 @@ export interface DagEstimate {
 interface Family {
   /** At least the bytes of the distinct blocks of all its DAGs. */
   totalBytes: number
+  /** The exact size of the DAG that began the family. */
   exactBytes: number
   latestRoot: CID
 }
 
-interface Known {
+interface KnownBlock {
   bytes: number
   family: Family
 }
@@ -40,34 +44,36 @@ interface Survey {
   newBytes: number
   /** The bounds of all blocks that it has met, with children before their parents. */
   bounds: Map<string, number>
-  /** By family, at least the bytes below its known blocks. */
+  /** For each family, an upper limit on the bytes that the DAG shares with it. */
   shares: Map<Family, number>
   /** A link of the root with most of the bytes below it. */
   mainLink: CID | undefined
 }
 
-/** Of a larger DAG only the root is remembered, which bounds the memory of a walk. */
+/** If a DAG has more unknown blocks than this, only its root is remembered. That limits the memory of a walk. */
 const surveyedBlocksMax = 8 * limits.blocksRememberedMax
 const rawPrefix = `${codecs.raw.toString(36)} `
 
 export class DagSizes {
-  readonly #known = new Lru<string, Known>(limits.blocksRememberedMax)
+  readonly #knownBlocks = new Lru<string, KnownBlock>(limits.blocksRememberedMax)
 
   /** Throws as `measureDag` does. */
   async estimate(reader: Reader, root: CID, options: Abortable): Promise<DagEstimate> {
-    const quick = await survey(reader, root, (key) => this.#known.get(key), options)
-    const largest = quick && largestShare(quick)
-    if (!quick || !largest) return await this.#exact(reader, root, quick, options)
+    const partialSurvey = await survey(reader, root, (key) => this.#knownBlocks.get(key), options)
+    const largest = partialSurvey && largestShare(partialSurvey)
+    // The survey gave up, or it met no known block and is therefore exact already.
+    if (!partialSurvey || !largest) return await this.#beginFamily(reader, root, partialSurvey, options)
 
     const { family, sharedBytes } = largest
-    const { dagBytes, newBytes, shares, bounds } = quick
+    const { dagBytes, newBytes, shares, bounds } = partialSurvey
     const isMostlyShared = 2 * sharedBytes >= dagBytes
-    const base = isMostlyShared ? family.latestRoot : quick.mainLink
+    const base = isMostlyShared ? family.latestRoot : partialSurvey.mainLink
 
     const hasStrayed = dagBytes > 1.25 * family.exactBytes || dagBytes < family.exactBytes / 2
     if (hasStrayed) {
       const full = await survey(reader, root, () => undefined, options)
-      const exact = await this.#exact(reader, root, full, options)
+      const exact = await this.#beginFamily(reader, root, full, options)
+      // A DAG that has shrunk to less than half no longer counts as an extension of the earlier one.
       const keepsBase = 2 * exact.dagBytes >= family.exactBytes
       return { ...exact, base: keepsBase ? base : exact.base }
     }
@@ -81,7 +87,7 @@ export class DagSizes {
   }
 
   /** Begins a family. `full` is a survey that has met no known block, or undefined if the DAG is too large for one. */
-  async #exact(reader: Reader, root: CID, full: Survey | undefined, options: Abortable): Promise<DagEstimate> {
+  async #beginFamily(reader: Reader, root: CID, full: Survey | undefined, options: Abortable): Promise<DagEstimate> {
     const { dagBytes } = full ?? (await measureDag(reader, root, options))
     const isTooSmallToRemember = full && full.bounds.size < limits.rememberedFromBlocks
     if (isTooSmallToRemember) {
@@ -100,10 +106,10 @@ export class DagSizes {
     const { leaves = [], nodes = [] } = Object.groupBy(bounds, ([key]) =>
       key.startsWith(rawPrefix) ? 'leaves' : 'nodes',
     )
-    const most = limits.blocksRememberedMax / 4
+    const perKindMax = limits.blocksRememberedMax / 4
 
-    const kept = [...leaves.slice(-most), ...nodes.slice(-most)]
-    for (const [key, bytes] of kept) this.#known.set(key, { bytes, family })
+    const kept = [...leaves.slice(-perKindMax), ...nodes.slice(-perKindMax)]
+    for (const [key, bytes] of kept) this.#knownBlocks.set(key, { bytes, family })
   }
 }
 
@@ -121,11 +127,11 @@ function distinctLinksOf(block: Block): CID[] {
   return [...byKey.values()]
 }
 
-/** Undefined if there are too many unknown blocks. */
+/** Walks the unknown blocks of a DAG depth-first and computes their bounds. Undefined if there are too many. */
 async function survey(
   reader: Reader,
   root: CID,
-  knownOf: (key: string) => Known | undefined,
+  knownOf: (key: string) => KnownBlock | undefined,
   { signal }: Abortable,
 ): Promise<Survey | undefined> {
   const bounds = new Map<string, number>()
@@ -135,6 +141,9 @@ async function survey(
   const stack = [{ key: '', ownBytes: 0, belowBytes: 0, links: [root] }]
   let rootLinks: CID[] | undefined
 
+  /**
+   * The bound of a block that needs no walk. The first time that it meets a known block, it counts its family's share.
+   */
   const boundOf = (key: string): number | undefined => {
     if (bounds.has(key)) return bounds.get(key)
     const known = knownOf(key)
@@ -148,15 +157,18 @@ async function survey(
     return known.bytes
   }
 
-  for (let top = stack[0]!; stack.length > 1 || top.links.length > 0; top = stack.at(-1)!) {
+  for (;;) {
+    const node = stack.at(-1)!
+    const isFinished = stack.length === 1 && node.links.length === 0
+    if (isFinished) break
     if (bounds.size + stack.length > surveyedBlocksMax) return undefined
 
-    const cid = top.links.pop()
+    const cid = node.links.pop()
     if (!cid) {
-      // All blocks below a node have been counted by now, so their total is a bound too.
-      bytes.new += top.ownBytes
-      const nodeBound = Math.min(top.ownBytes + top.belowBytes, bytes.new + bytes.known)
-      bounds.set(top.key, nodeBound)
+      // The node has no links left. All blocks below it have been counted, so the total so far is a bound for it too.
+      bytes.new += node.ownBytes
+      const nodeBound = Math.min(node.ownBytes + node.belowBytes, bytes.new + bytes.known)
+      bounds.set(node.key, nodeBound)
       stack.pop()
       stack.at(-1)!.belowBytes += nodeBound
       continue
@@ -165,7 +177,7 @@ async function survey(
     const key = keyOfNode(cid)
     const bound = boundOf(key)
     if (bound !== undefined) {
-      top.belowBytes += bound
+      node.belowBytes += bound
       continue
     }
 

@@ -63,19 +63,21 @@ export async function measureDag(reader: SizingReader, root: CID, options: Abort
 /** True if `part` is below `root`. The search is breadth-first, so it finds a feed's previous head at once. */
 export async function containsBlock(reader: BlockReader, root: CID, part: CID, options: Abortable): Promise<boolean> {
   const seen = new Seen()
-  const wanted = keyOf(part)
+  const partKey = keyOf(part)
   let level = [root]
 
   while (level.length > 0) {
-    const next: CID[] = []
+    const nextLevel: CID[] = []
     for (const cid of level) {
       const links = cid.code === codecs.raw ? [] : linksOf(await reader.get(cid, options))
-      if (links.some((link) => keyOf(link) === wanted)) return true
+      if (links.some((link) => keyOf(link) === partKey)) return true
       if (seen.isFull) throw tooLarge()
 
-      for (const link of links) if (link.code !== codecs.raw && seen.add(link)) next.push(link)
+      for (const link of links) {
+        if (link.code !== codecs.raw && seen.add(link)) nextLevel.push(link)
+      }
     }
-    level = next
+    level = nextLevel
   }
   return false
 }
@@ -97,6 +99,7 @@ export async function measureLaterDag(
   earlier: MeasuredDag,
   options: Abortable = {},
 ): Promise<number> {
+  // These rules only read the given blocks, without following their links.
   const rules: WalkRules<CID, Block> = { cidOf: (cid) => cid, expand: (_cid, block) => ({ gives: [block!] }) }
   const inEarlier = new Seen()
   const counted = new Seen()
@@ -106,29 +109,31 @@ export async function measureLaterDag(
   let earlierLevel = [earlier.root]
   let laterLevel = [root]
   while (laterLevel.length > 0) {
-    const gone = new Map<string, CID>()
+    const onlyInEarlier = new Map<string, CID>()
     for await (const block of walk(reader, earlierLevel, rules, options)) {
       for (const link of linksOf(block)) {
         const isNew = inEarlier.add(link)
-        if (isNew && link.code !== codecs.raw) gone.set(keyOf(link), link)
+        if (isNew && link.code !== codecs.raw) onlyInEarlier.set(keyOf(link), link)
       }
     }
 
-    const added: CID[] = []
+    const onlyInLater: CID[] = []
     for await (const block of walk(reader, laterLevel, rules, options)) {
       dagBytes += block.bytes.byteLength
       for (const link of linksOf(block)) {
-        gone.delete(keyOf(link))
-        if (inEarlier.has(link) || !counted.add(link)) continue
+        onlyInEarlier.delete(keyOf(link))
+        if (inEarlier.has(link)) continue
+        const isUncounted = counted.add(link)
+        if (!isUncounted) continue
         if (counted.isFull) throw tooLarge()
 
-        if (link.code !== codecs.raw) added.push(link)
+        if (link.code !== codecs.raw) onlyInLater.push(link)
         else dagBytes += reader.sizeOf?.(link) ?? (await reader.get(link, options)).bytes.byteLength
       }
     }
 
-    earlierLevel = [...gone.values()]
-    laterLevel = added
+    earlierLevel = [...onlyInEarlier.values()]
+    laterLevel = onlyInLater
   }
 
   return dagBytes
@@ -158,6 +163,7 @@ function onceEach<Given>({ leafBytes, give }: Visitor<Given>): WalkRules<Item, G
   return {
     cidOf(item) {
       const { cid } = item
+      // Read no block that was visited already, and no leaf whose size is known. `expand` finds that size in the item.
       if (seen.has(cid)) return undefined
       if (cid.code === codecs.raw) item.leafBytes = leafBytes(cid)
       return item.leafBytes === undefined ? cid : undefined

@@ -38,31 +38,33 @@ async function incompleteAmong<T extends { cid: CID }>(
   files: readonly T[],
   options: Abortable,
 ): Promise<T[]> {
-  const broken = new Set<T>()
-  const seen = new Map<T, Seen>()
+  const incomplete = new Set<T>()
+  const seenByFile = new Map<T, Seen>()
+  // Walk the DAGs of all files together, level by level, so that `absent` is called once per level.
   let level = files.map((file) => ({ file, cid: file.cid }))
 
   while (level.length > 0) {
     const needed = level.map(({ cid }) => cid).filter((cid) => !impliedBytes(cid))
-    const gone = new Set(await absent(needed))
-    for (const { file, cid } of level) if (gone.has(cid)) broken.add(file)
+    const absentCids = new Set(await absent(needed))
+    for (const { file, cid } of level) if (absentCids.has(cid)) incomplete.add(file)
 
-    const nodes = level.filter(({ file, cid }) => cid.code !== codecs.raw && !broken.has(file))
+    const nodes = level.filter(({ file, cid }) => cid.code !== codecs.raw && !incomplete.has(file))
     level = []
     await eachOf(nodes, nodesAtOnce, async ({ file, cid }) => {
+      // An unreadable node makes its file incomplete. Only cancellation is passed on.
       const block = await reader.get(cid, options).catch(() => options.signal?.throwIfAborted())
       if (!block) {
-        broken.add(file)
+        incomplete.add(file)
         return
       }
 
-      const seenInFile = seen.get(file) ?? new Seen()
-      seen.set(file, seenInFile)
+      const seenInFile = seenByFile.get(file) ?? new Seen()
+      seenByFile.set(file, seenInFile)
       for (const link of linksOf(block)) {
         if (link.code === codecs.raw || seenInFile.add(link)) level.push({ file, cid: link })
       }
     })
   }
 
-  return files.filter((file) => broken.has(file))
+  return files.filter((file) => incomplete.has(file))
 }

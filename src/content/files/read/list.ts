@@ -1,5 +1,6 @@
-// Streams the entries of a directory, whether it is one block or a HAMT, so that listing a million files needs memory
-// for only a few blocks. Entries of a HAMT come in the order of their hashes.
+// Streams the entries of a directory, so that listing a million files needs memory for only a few blocks. A large
+// directory is a *HAMT*: a tree of blocks, called shards, over which the entries are spread by the hashes of their
+// names. Its entries come in the order of those hashes.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Block, codecs } from '../../../core/block.ts'
@@ -104,24 +105,31 @@ export function contentOf(node: UnixfsNode): { type: ContentType; sizeBytes: num
 
 const rootItem = { path: '', depth: 0, shardDepth: 0 }
 
-function itemsIn(block: Block, at: { path: string; depth: number; shardDepth: number }): Item[] {
+function itemsIn(block: Block, parent: { path: string; depth: number; shardDepth: number }): Item[] {
   const node = unixfsOf(block)
-  if (at.depth > limits.pathDepthMax)
+  if (parent.depth > limits.pathDepthMax)
     throw new FilesError('DAG_INVALID', `the directory has more than ${limits.pathDepthMax} levels`)
 
-  const inside = (name: string) => (at.path === '' ? name : `${at.path}/${name}`)
-  if (node.type === 'directory' && at.shardDepth === 0)
-    return node.links.map(({ name, cid, tsize }) => ({ ...at, cid, tsize, path: inside(name), kind: 'entry' as const }))
+  const pathOf = (name: string) => (parent.path === '' ? name : `${parent.path}/${name}`)
+  if (node.type === 'directory' && parent.shardDepth === 0)
+    return node.links.map(({ name, cid, tsize }) => ({
+      ...parent,
+      cid,
+      tsize,
+      path: pathOf(name),
+      kind: 'entry' as const,
+    }))
 
-  if (node.type !== 'shard') throw notDirectory(block, at.shardDepth)
-  if (at.shardDepth >= levelsMax(node.slotBits))
+  if (node.type !== 'shard') throw notDirectory(block, parent.shardDepth)
+  if (parent.shardDepth >= levelsMax(node.slotBits))
     throw new FilesError('DAG_INVALID', `block ${block.cid} is nested too deeply in a sharded directory`)
 
+  // The name of a link in a shard begins with the digits of its slot. A link without more leads to another shard.
   const digits = slotDigits(node.slotBits)
   return node.links.map(({ name, cid, tsize }): Item => {
     const isEntry = name.length > digits
-    if (isEntry) return { ...at, cid, tsize, path: inside(name.slice(digits)), kind: 'entry' }
-    return { ...at, cid, tsize, shardDepth: at.shardDepth + 1, kind: 'shard' }
+    if (isEntry) return { ...parent, cid, tsize, path: pathOf(name.slice(digits)), kind: 'entry' }
+    return { ...parent, cid, tsize, shardDepth: parent.shardDepth + 1, kind: 'shard' }
   })
 }
 

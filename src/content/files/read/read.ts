@@ -28,7 +28,8 @@ export interface Leaf {
   bytes: Uint8Array | undefined
 }
 
-interface Piece {
+/** A block of the file with everything below it, which is the content from `offset` on. */
+interface Subtree {
   cid: CID
   offset: number
   /** The size that the parent declares; undefined for the root. */
@@ -54,30 +55,30 @@ export function leavesOf(
   options: ReadOptions & { skipRaw?: boolean } = {},
 ): AsyncGenerator<Leaf> {
   const { from, to } = rangeOf(options)
-  const isSkipped = (piece: Piece) =>
-    options.skipRaw === true && piece.sizeBytes !== undefined && piece.cid.code === codecs.raw
+  const isSkipped = (subtree: Subtree) =>
+    options.skipRaw === true && subtree.sizeBytes !== undefined && subtree.cid.code === codecs.raw
 
   const rules = {
-    cidOf: (piece: Piece) => (isSkipped(piece) ? undefined : piece.cid),
-    expand: (piece: Piece, block: Block | undefined): Expanded<Piece, Leaf> => {
-      if (block) return expand(piece, fileNode(piece, block), from, to)
-      return { gives: [{ cid: piece.cid, offset: piece.offset, length: piece.sizeBytes!, bytes: undefined }] }
+    cidOf: (subtree: Subtree) => (isSkipped(subtree) ? undefined : subtree.cid),
+    expand: (subtree: Subtree, block: Block | undefined): Expanded<Subtree, Leaf> => {
+      if (block) return expand(subtree, verifiedFileNode(subtree, block), from, to)
+      return { gives: [{ cid: subtree.cid, offset: subtree.offset, length: subtree.sizeBytes!, bytes: undefined }] }
     },
   }
-  return walk<Piece, Leaf>(reader, [rootPiece(cid)], rules, options)
+  return walk<Subtree, Leaf>(reader, [wholeFile(cid)], rules, options)
 }
 
 /** The blocks needed to read a range of a file, each after the one that links to it. Throws as `readFile` does. */
 export function fileBlocks(reader: BlockReader, cid: CID, options: ReadOptions = {}): AsyncGenerator<Block> {
   const { from, to } = rangeOf(options)
   const rules = {
-    cidOf: (piece: Piece) => piece.cid,
-    expand: (piece: Piece, block: Block | undefined) => ({
+    cidOf: (subtree: Subtree) => subtree.cid,
+    expand: (subtree: Subtree, block: Block | undefined) => ({
       gives: [block!],
-      below: expand(piece, fileNode(piece, block!), from, to).below ?? [],
+      below: expand(subtree, verifiedFileNode(subtree, block!), from, to).below ?? [],
     }),
   }
-  return walk<Piece, Block>(reader, [rootPiece(cid)], rules, options)
+  return walk<Subtree, Block>(reader, [wholeFile(cid)], rules, options)
 }
 
 function rangeOf(options: ReadOptions): { from: number; to: number } {
@@ -86,7 +87,7 @@ function rangeOf(options: ReadOptions): { from: number; to: number } {
   return { from, to: from + length }
 }
 
-function rootPiece(cid: CID): Piece {
+function wholeFile(cid: CID): Subtree {
   return { cid, offset: 0, sizeBytes: undefined, depth: 0 }
 }
 
@@ -103,25 +104,26 @@ export function fileOf(block: Block): FileNode {
   throw new FilesError('NOT_FILE', `${block.cid} is ${kind}, not a file`)
 }
 
-function fileNode(piece: Piece, block: Block): FileNode {
-  if (piece.sizeBytes === undefined) return fileOf(block)
+function verifiedFileNode(subtree: Subtree, block: Block): FileNode {
+  if (subtree.sizeBytes === undefined) return fileOf(block)
 
   const node = unixfsOf(block)
-  if (node.type !== 'file' || node.sizeBytes !== piece.sizeBytes)
+  if (node.type !== 'file' || node.sizeBytes !== subtree.sizeBytes)
     throw new FilesError(
       'DAG_INVALID',
-      `block ${block.cid} does not contain the expected ${piece.sizeBytes} bytes of file data`,
+      `block ${block.cid} does not contain the expected ${subtree.sizeBytes} bytes of file data`,
     )
-  if (piece.depth > limits.fileDepthMax)
+  if (subtree.depth > limits.fileDepthMax)
     throw new FilesError('DAG_INVALID', `block ${block.cid} is more than ${limits.fileDepthMax} levels below its file`)
   return node
 }
 
-function expand(piece: Piece, node: FileNode, from: number, to: number): Expanded<Piece, Leaf> {
-  const { cid, depth } = piece
+/** A node's own data and its children, as far as they are within the range from `from` up to `to`. */
+function expand(subtree: Subtree, node: FileNode, from: number, to: number): Expanded<Subtree, Leaf> {
+  const { cid, depth } = subtree
 
-  const below: Piece[] = []
-  let offset = piece.offset + node.data.byteLength
+  const below: Subtree[] = []
+  let offset = subtree.offset + node.data.byteLength
   for (const [index, sizeBytes] of node.linkSizes.entries()) {
     const isInRange = sizeBytes > 0 && offset < to && offset + sizeBytes > from
     if (isInRange) below.push({ cid: node.links[index]!.cid, offset, sizeBytes, depth: depth + 1 })
@@ -129,10 +131,10 @@ function expand(piece: Piece, node: FileNode, from: number, to: number): Expande
   }
 
   // The node's own data comes before the content of its links.
-  const start = Math.max(from, piece.offset)
-  const end = Math.min(to, piece.offset + node.data.byteLength)
+  const start = Math.max(from, subtree.offset)
+  const end = Math.min(to, subtree.offset + node.data.byteLength)
   if (start >= end) return { below }
 
-  const bytes = node.data.subarray(start - piece.offset, end - piece.offset)
+  const bytes = node.data.subarray(start - subtree.offset, end - subtree.offset)
   return { gives: [{ cid, offset: start, length: bytes.byteLength, bytes }], below }
 }

@@ -1,5 +1,6 @@
-// Resolves the path of a REF one name at a time, through directories, HAMTs (reading a few blocks, however many entries
-// there are), and the maps and lists of dag-cbor and dag-json. Symbolic links are not followed.
+// Resolves the path of a REF (a root CID and a path below it) one name at a time. The path can lead through
+// directories, and through the maps and lists of dag-cbor and dag-json. In a sharded directory (a HAMT) only a few
+// blocks are read, however many entries there are. Symbolic links are not followed.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -101,6 +102,7 @@ async function follow(
   return { cid: link.cid, used: 1 }
 }
 
+/** Descends through the shards of a directory. At each level, the next bits of the name's hash select a slot. */
 async function findInShards(
   reader: BlockReader,
   root: Block,

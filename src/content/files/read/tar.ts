@@ -67,10 +67,10 @@ async function collect(chunks: AsyncIterable<Uint8Array>, output: ArchiveOutput)
 async function* entriesOf(
   reader: BlockReader,
   { cid, type }: Resolved,
-  top: string,
+  topName: string,
   { defaultMtimeMs, ...options }: TarOptions,
 ): AsyncGenerator<TarEntry> {
-  const slash = defaultMtimeMs === undefined ? '/' : ''
+  const directorySuffix = defaultMtimeMs === undefined ? '/' : ''
 
   const attributesAt = async (cid: CID, block?: Block): Promise<Partial<TarHeader>> => {
     if (defaultMtimeMs === undefined) return {}
@@ -81,14 +81,14 @@ async function* entriesOf(
     return mode ? { mtime, mode } : { mtime }
   }
 
-  if (type === 'directory') yield { name: top + slash, type, size: 0, ...(await attributesAt(cid)) }
+  if (type === 'directory') yield { name: topName + directorySuffix, type, size: 0, ...(await attributesAt(cid)) }
 
   const entries =
     type === 'directory' ? listDirectory(reader, cid, { recursive: true, ...options }) : [{ name: '', cid, type }]
   for await (const entry of entries) {
-    const name = [top, ...insideOf(entry.name)].join('/')
+    const name = [topName, ...insideOf(entry.name)].join('/')
     if (entry.type === 'directory') {
-      yield { name: name + slash, type: 'directory', size: 0, ...(await attributesAt(entry.cid)) }
+      yield { name: name + directorySuffix, type: 'directory', size: 0, ...(await attributesAt(entry.cid)) }
       continue
     }
 
@@ -106,9 +106,9 @@ async function* entriesOf(
 
 /** PAX records for long or non-ASCII names. Unlike a plain header, they declare that a name is UTF-8. */
 function paxOf({ name, linkname = '' }: TarHeader): Record<string, string> {
-  const plain = /^[\x20-\x7e]{0,100}$/
+  const fitsPlainHeader = /^[\x20-\x7e]{0,100}$/
   const pax: Record<string, string> = {}
-  if (!plain.test(name)) pax.path = name
-  if (!plain.test(linkname)) pax.linkpath = linkname
+  if (!fitsPlainHeader.test(name)) pax.path = name
+  if (!fitsPlainHeader.test(linkname)) pax.linkpath = linkname
   return pax
 }

@@ -11,7 +11,9 @@ import type { BlockReader, Passing } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 
 export interface Expanded<Item, Given> {
+  /** The results that the walk yields for an item. */
   gives?: Given[]
+  /** The item's children, which are walked next. */
   below?: Item[]
 }
 
@@ -26,6 +28,7 @@ const itemsInTurn = 1_000
 
 interface Waiting<Item> {
   item: Item
+  /** True once `cidOf` has been called, and the block has been requested if the item needs one. */
   asked: boolean
   block: Promise<Block> | undefined
 }
@@ -41,11 +44,11 @@ export async function* walk<Item, Given>(
   { signal, isPassing }: Abortable & Passing = {},
 ): AsyncGenerator<Given, void> {
   const { controller, detach } = linkedController(signal)
-  const stack = items.toReversed().map(waiting)
+  const stack = items.toReversed().map(toWaiting)
 
-  const askAhead = () => {
-    const last = Math.max(0, stack.length - limits.readAheadBlocks)
-    for (let index = stack.length - 1; index >= last; index--) {
+  const readAhead = () => {
+    const lowestIndex = Math.max(0, stack.length - limits.readAheadBlocks)
+    for (let index = stack.length - 1; index >= lowestIndex; index--) {
       const next = stack[index]!
       if (next.asked) continue
       next.asked = true
@@ -66,7 +69,7 @@ export async function* walk<Item, Given>(
       }
 
       controller.signal.throwIfAborted()
-      askAhead()
+      readAhead()
       const { item, block: reading } = stack.pop()!
       const block = reading && (await reading)
 
@@ -87,7 +90,8 @@ export async function* walk<Item, Given>(
           `the DAG has more than ${limits.walkItemsMax} links to follow at one time`,
         )
 
-      for (let index = below.length - 1; index >= 0; index--) stack.push(waiting(below[index]!))
+      // Push in reverse, so that the first child is on top.
+      for (let index = below.length - 1; index >= 0; index--) stack.push(toWaiting(below[index]!))
     }
   } finally {
     detach()
@@ -98,6 +102,6 @@ export async function* walk<Item, Given>(
   }
 }
 
-function waiting<Item>(item: Item): Waiting<Item> {
+function toWaiting<Item>(item: Item): Waiting<Item> {
   return { item, asked: false, block: undefined }
 }

@@ -45,13 +45,14 @@ export class ChecksummedFile {
   async *read(from: number, { signal }: Abortable): AsyncGenerator<Uint8Array> {
     const checksum = this.#checksum
     let offset = Math.min(from, checksum.bytes)
-    const isDone = offset > 0 && offset === this.#sizeBytes
+    const needsNoRead = offset > 0 && offset === this.#sizeBytes
 
-    const chunks = isDone ? [] : readFile(this.#reader, this.#cid, { offset, signal })
+    const chunks = needsNoRead ? [] : readFile(this.#reader, this.#cid, { offset, signal })
     for await (const chunk of chunks) {
-      const unseen = chunk.subarray(checksum.bytes - offset)
-      if (unseen.byteLength > 0) checksum.crc = crc32(unseen, checksum.crc)
-      checksum.bytes += unseen.byteLength
+      // The checksum may cover a part of this chunk already. Extend it by the rest.
+      const uncheckedBytes = chunk.subarray(checksum.bytes - offset)
+      if (uncheckedBytes.byteLength > 0) checksum.crc = crc32(uncheckedBytes, checksum.crc)
+      checksum.bytes += uncheckedBytes.byteLength
 
       yield chunk.subarray(Math.max(0, from - offset))
       offset += chunk.byteLength

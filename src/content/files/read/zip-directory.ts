@@ -33,8 +33,10 @@ export class ZipWriter {
     this.#from = from
     this.#to = to
 
-    const headers = new ArchiveOutput()
-    const sink: Sink = { write: (chunk) => headers.write(bytesOf(chunk)) }
+    // Redirect the library's output to this writer. Replace its list of entries with one that serializes each entry's
+    // central header at once.
+    const centralHeaders = new ArchiveOutput()
+    const sink: Sink = { write: (chunk) => centralHeaders.write(bytesOf(chunk)) }
     zip.write = (chunk) => this.write(bytesOf(chunk))
     zip._entries = {
       length: 0,
@@ -44,7 +46,7 @@ export class ZipWriter {
       },
       // The library calls this once, to write the central directory. Write the saved headers instead of iterating.
       forEach() {
-        for (const batch of headers.takeAll()) zip.write(batch)
+        for (const batch of centralHeaders.takeAll()) zip.write(batch)
       },
     }
   }

@@ -143,12 +143,12 @@ async function* entriesOf(
   { name: top, atMs, only, signal }: ZipOptions,
   reserve: (bytes: number) => void,
 ): AsyncGenerator<Listed & { entry: ZipArchiveEntry }> {
-  const all = only
-    ? await selected(reader, cid, only, { signal })
+  const listing = only
+    ? await listSelected(reader, cid, only, { signal })
     : listDirectory(reader, cid, { recursive: true, signal })
   const { ZipArchiveEntry: Entry } = await import('compress-commons')
 
-  for await (const listed of all) {
+  for await (const listed of listing) {
     const { name, type } = listed
     if (type !== 'file' && type !== 'directory') continue
 
@@ -167,7 +167,7 @@ async function* entriesOf(
  * Lists the named entries and everything below them. All names are looked up first, so that a missing one fails before
  * the archive begins.
  */
-async function selected(
+async function listSelected(
   reader: BlockReader,
   root: Resolved['cid'],
   names: readonly string[],
@@ -197,8 +197,8 @@ async function* withContents(reader: BlockReader, tops: Listed[], { signal }: Ab
 function pathOf(top: string, name: string, type: 'file' | 'directory'): string {
   const safeTop = top.replaceAll('/', '_').replace(/^(\w+):/, '$1_')
   const root = insideOf(safeTop).join('/') || 'files'
-  const joined = [root, ...insideOf(name)].join('/').replaceAll('\\', '_')
-  const path = type === 'directory' ? `${joined}/` : joined
+  const slashedPath = [root, ...insideOf(name)].join('/').replaceAll('\\', '_')
+  const path = type === 'directory' ? `${slashedPath}/` : slashedPath
 
   if (Buffer.byteLength(path) > pathBytesMax)
     throw new FilesError('DAG_TOO_LARGE', 'a path in this directory is too long for ZIP')
@@ -224,6 +224,7 @@ async function storeEntry(
   file: ChecksummedFile | undefined,
   options: Abortable,
 ): Promise<void> {
+  // An entry that lies before the range is not sent, but the central directory still needs its checksum.
   const totalBytes = localHeaderBytes + Buffer.byteLength(entry.getName()!) + entry.getSize()
   const isUnwanted = zip.unwantedBytes >= totalBytes
   const skippedBytes = isUnwanted ? entry.getSize() : 0
@@ -246,18 +247,19 @@ async function* streamEntry(
   const { headerBytes, contentBytes } = deflateBlock
   zip.beginEntry(entry)
 
+  // Skip the deflate blocks that lie wholly before the range. `offset` counts bytes of the file's content.
   const unwantedBlocks = Math.floor(zip.unwantedBytes / (headerBytes + contentBytes))
   let offset = Math.min(entry.getSize(), unwantedBlocks * contentBytes)
   zip.skip(deflatedSize(offset))
 
-  for await (let rest of file.read(offset, options)) {
-    while (rest.byteLength > 0) {
+  for await (let unwritten of file.read(offset, options)) {
+    while (unwritten.byteLength > 0) {
       if (offset % contentBytes === 0) zip.write(blockHeader(entry.getSize() - offset))
 
-      const part = rest.subarray(0, contentBytes - (offset % contentBytes))
+      const part = unwritten.subarray(0, contentBytes - (offset % contentBytes))
       zip.write(part)
       offset += part.byteLength
-      rest = rest.subarray(part.byteLength)
+      unwritten = unwritten.subarray(part.byteLength)
     }
 
     yield* zip.output.takeAll()

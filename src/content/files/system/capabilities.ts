@@ -61,6 +61,7 @@ export async function probeCapabilities(
 
   try {
     await fs.writeFile(file, 'probe', { flag: 'wx', mode: 0o600 })
+    // `storesModes` needs a second file, and borrows the path of the clone.
     const modes = await storesModes(file, clone)
     const times = await timesOf(file, modes)
     const looksLikeFat = type.type === 'unknown' && times.timeStepMs > 1 && !modes
@@ -93,16 +94,16 @@ export async function probeCapabilities(
 const sampleSize = 32
 
 async function estimateCapabilities(directory: string, type: FileSystemType): Promise<Capabilities> {
-  const top = await fs.stat(directory)
+  const directoryStats = await fs.stat(directory)
   const isKnownType = type.stableInodes && type.type !== 'unknown'
   const names = isKnownType ? [] : await fs.readdir(directory).catch(() => [])
-  const entries = names.slice(0, sampleSize).map((name) => fs.lstat(join(directory, name)).catch(() => top))
-  const sample = [top, ...(await Promise.all(entries))]
+  const entries = names.slice(0, sampleSize).map((name) => fs.lstat(join(directory, name)).catch(() => directoryStats))
+  const sample = [directoryStats, ...(await Promise.all(entries))]
 
   const hasRoundTimes = sample.every(({ ctimeMs }) => ctimeMs % 10 === 0)
   const hasFiles = sample.some((entry) => entry.isFile())
   // Synthesized modes are the same for files and directories, unless the mount has a separate mask for each.
-  const isUniform = sample.every(({ mode }) => (mode & 0o777) === (top.mode & 0o777))
+  const isUniform = sample.every(({ mode }) => (mode & 0o777) === (directoryStats.mode & 0o777))
 
   // macOS and Windows report no file system type, so recognize FAT by its round times and lack of modes. Do not trust
   // its inode numbers: they come from positions on the disk, which change and are reused.
@@ -124,7 +125,7 @@ async function estimateCapabilities(directory: string, type: FileSystemType): Pr
     unicode: 'equivalent',
     modes,
     ...(isCoarse ? fatTimes : exactTimes),
-    birthTimes: hasBirthTime(top),
+    birthTimes: hasBirthTime(directoryStats),
     symlinks: modes,
     hardLinks: false,
     clones: false,
@@ -156,26 +157,28 @@ async function unicodeOf(directory: string, name: string): Promise<Capabilities[
 }
 
 async function timesOf(file: string, modes: boolean): Promise<TimeCapabilities> {
-  const stored = async (timeMs: number): Promise<number> => {
+  const setAndReadTime = async (timeMs: number): Promise<number> => {
     await succeeds(fs.utimes(file, new Date(timeMs), new Date(timeMs)))
     return Math.round((await fs.lstat(file)).mtimeMs)
   }
 
-  const oddMs = Date.UTC(2020, 0, 1, 0, 0, 1, 237)
-  const storedMs = await stored(oddMs)
+  // Set a time with an odd second and some milliseconds. How the disk rounds it shows its precision.
+  const testTimeMs = Date.UTC(2020, 0, 1, 0, 0, 1, 237)
+  const storedMs = await setAndReadTime(testTimeMs)
   const timeStepMs = [2_000, 1_000, 10].find((stepMs) => storedMs % stepMs === 0) ?? 1
 
   // This disk did not store the time at all. Report a range of 0 to 0, so that no time from another machine is in
   // range.
-  if (Math.abs(storedMs - oddMs) > 2_000) return { timeStepMs, earliestMs: 0, latestMs: 0 }
+  if (Math.abs(storedMs - testTimeMs) > 2_000) return { timeStepMs, earliestMs: 0, latestMs: 0 }
 
   // Coarse times and no modes suggest FAT, so use FAT's known range. The range cannot be tested, because drivers report
   // cached times that they cannot store.
   if (timeStepMs > 1 && !modes) return { ...fatTimes, timeStepMs }
 
+  // The disk clamps extreme times to its own range.
   const lastOf32BitsMs = (2 ** 31 - 1) * 1_000
-  const latestMs = Math.max(await stored(exactTimes.latestMs), lastOf32BitsMs)
-  const earliestMs = Math.min(await stored(0), await stored(exactTimes.earliestMs), fatTimes.earliestMs)
+  const latestMs = Math.max(await setAndReadTime(exactTimes.latestMs), lastOf32BitsMs)
+  const earliestMs = Math.min(await setAndReadTime(0), await setAndReadTime(exactTimes.earliestMs), fatTimes.earliestMs)
   return { timeStepMs, earliestMs, latestMs }
 }
 

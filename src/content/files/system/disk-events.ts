@@ -29,7 +29,10 @@ const subdirectoriesWatched = 8
  */
 const eventsPerTurnMax = 2_048
 
-/** Mounts to ignore, because containers, snap packages and logins change them all the time. */
+/**
+ * Matches the lines of mountinfo to ignore, because containers, snap packages and logins change those mounts all the
+ * time. The fifth field is the mount point: below /run (except /run/media), /snap, or a container engine's directory.
+ */
 const transientMounts = /^(?:\S+ ){4}\/(?:run\/(?!media\/)|snap\/|var\/lib\/(?:docker|containers)\/).*\n/gm
 
 const overflowListeners = new Set<(events: number) => void>()
@@ -38,6 +41,7 @@ let eventsInTurn = 0
 /** Every watcher calls this for each event. */
 export function countEvent(): void {
   eventsInTurn++
+  // Only the first event of a turn schedules the check.
   if (eventsInTurn > 1) return
 
   setImmediate(() => {

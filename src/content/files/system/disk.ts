@@ -21,6 +21,10 @@ import { isAttributeRefusal } from './refusals.ts'
 const noFollow = fs.constants.O_NOFOLLOW ?? 0
 const noWait = fs.constants.O_NONBLOCK ?? 0
 
+/**
+ * Runs a callback-style call within the limit on concurrent calls to the path's disk. `doing` is the verb in the error
+ * message "cannot … 'path'".
+ */
 function call<T>(doing: string, path: string, start: (done: (error: unknown, value?: T) => void) => void): Promise<T> {
   return onDisk(
     path,
@@ -38,10 +42,10 @@ function call<T>(doing: string, path: string, start: (done: (error: unknown, val
 }
 
 const retry = sharingRetry()
-const reading = new Slots(fileIoLimits.userFilesOpenMax)
-const writing = new Slots(fileIoLimits.userFilesOpenMax)
+const readSlots = new Slots(fileIoLimits.userFilesOpenMax)
+const writeSlots = new Slots(fileIoLimits.userFilesOpenMax)
 /** For each open descriptor, the function that frees its slot in the limit on open files. */
-const open = new Map<number, () => void>()
+const slotReleases = new Map<number, () => void>()
 
 /** Waits for a free slot and opens a file. `closeFile` frees the slot. */
 async function openFile(
@@ -49,7 +53,7 @@ async function openFile(
   path: string,
   how: { slots: Slots; flags: number; mode?: number; target: string },
 ): Promise<number> {
-  const giveBack = await how.slots.take(1)
+  const releaseSlot = await how.slots.take(1)
 
   try {
     const opening = () =>
@@ -57,10 +61,10 @@ async function openFile(
         fs.open(path, how.flags, how.mode, (error, descriptor) => (error ? reject(error) : resolve(descriptor)))
       })
     const descriptor = await retry(() => whenFree(() => onDisk(path, opening)))
-    open.set(descriptor, giveBack)
+    slotReleases.set(descriptor, releaseSlot)
     return descriptor
   } catch (error) {
-    giveBack()
+    releaseSlot()
     throw diskError(error, doing, how.target)
   }
 }
@@ -70,7 +74,7 @@ async function openFile(
  */
 export function openToRead(path: string): Promise<number> {
   const flags = fs.constants.O_RDONLY | noFollow | noWait
-  return openFile('read', path, { slots: reading, flags, target: path })
+  return openFile('read', path, { slots: readSlots, flags, target: path })
 }
 
 /**
@@ -80,7 +84,7 @@ export function openToRead(path: string): Promise<number> {
 export function createNew(path: string, target: string, { mode }: Attributes = {}): Promise<number> {
   const { O_WRONLY, O_CREAT, O_EXCL } = fs.constants
   const flags = O_WRONLY | O_CREAT | O_EXCL | noFollow
-  return openFile('write', path, { slots: writing, flags, mode: mode === undefined ? 0o666 : 0o600, target })
+  return openFile('write', path, { slots: writeSlots, flags, mode: mode === undefined ? 0o666 : 0o600, target })
 }
 
 /**
@@ -90,7 +94,7 @@ export function createNew(path: string, target: string, { mode }: Attributes = {
  */
 export async function openBegun(path: string, mostBytes: number): Promise<number | undefined> {
   const flags = fs.constants.O_RDWR | noFollow | noWait
-  const descriptor = await openFile('write', path, { slots: writing, flags, target: path }).catch(useFallback)
+  const descriptor = await openFile('write', path, { slots: writeSlots, flags, target: path }).catch(useFallback)
   if (descriptor === undefined) return undefined
 
   const stats = await describeOpen(descriptor, path)
@@ -104,13 +108,14 @@ export async function openBegun(path: string, mostBytes: number): Promise<number
 /** Opens a file for writing, even a read-only one, because some systems need write access to sync it. */
 export async function openToSync(path: string, target: string): Promise<number> {
   const opening = (): Promise<number> =>
-    openFile('write', path, { slots: writing, flags: fs.constants.O_WRONLY | noFollow, target })
+    openFile('write', path, { slots: writeSlots, flags: fs.constants.O_WRONLY | noFollow, target })
 
   const stats = await describe(path)
   if (!stats?.isFile()) return await opening()
   const isWritable = (stats.mode & 0o200) !== 0
   if (isWritable) return await opening()
 
+  // Make the file writable for its owner, just long enough to open it.
   const mode = stats.mode & 0o777
   await setAttributes(path, { mode: mode | 0o200 })
   return await opening().finally(() => setAttributes(path, { mode }))
@@ -120,15 +125,15 @@ export async function openToSync(path: string, target: string): Promise<number> 
 export async function openDirect(path: string): Promise<number | undefined> {
   const { O_DIRECT, O_WRONLY } = fs.constants
   if (O_DIRECT === undefined) return undefined
-  const opening = openFile('write', path, { slots: writing, flags: O_WRONLY | O_DIRECT | noFollow, target: path })
+  const opening = openFile('write', path, { slots: writeSlots, flags: O_WRONLY | O_DIRECT | noFollow, target: path })
   return await opening.catch(useFallback)
 }
 
 export async function closeFile(descriptor: number, path: string): Promise<void> {
-  const giveBack = open.get(descriptor)
+  const releaseSlot = slotReleases.get(descriptor)
   // Forget the descriptor first, because its number can be reused as soon as it is closed.
-  open.delete(descriptor)
-  await call<void>('close', path, (done) => fs.close(descriptor, done)).finally(giveBack)
+  slotReleases.delete(descriptor)
+  await call<void>('close', path, (done) => fs.close(descriptor, done)).finally(releaseSlot)
 }
 
 export type Stats = Omit<fs.Stats, 'ino'> & { ino: FileId }
@@ -316,6 +321,7 @@ export function linkFile(path: string, second: string): Promise<boolean> {
 
 /** Moves a file or symbolic link without replacing anything; false if the target exists. */
 export async function moveNew(from: string, to: string): Promise<boolean> {
+  // A hard link fails atomically if the target exists. `isLinked` is undefined if no link could be attempted or made.
   const wouldFollow = platform.linkFollowsSymlinks && (await describe(from))?.isSymbolicLink()
   const isLinked = wouldFollow ? undefined : await linkFile(from, to).catch(useFallback)
   if (isLinked === false) return false
@@ -372,10 +378,10 @@ export function makeFolder(path: string): Promise<boolean> {
 
 /** Removes a directory; false if it is not empty. */
 export function removeFolder(path: string): Promise<boolean> {
-  const isFull = (error: unknown) => ['ENOTEMPTY', 'EEXIST'].includes(codeOf(error) ?? '')
+  const isNotEmpty = (error: unknown) => ['ENOTEMPTY', 'EEXIST'].includes(codeOf(error) ?? '')
   return retry(() =>
     call<boolean>('remove', path, (done) =>
-      fs.rmdir(path, (error) => (isFull(error) ? done(undefined, false) : done(error, true))),
+      fs.rmdir(path, (error) => (isNotEmpty(error) ? done(undefined, false) : done(error, true))),
     ),
   )
 }
@@ -407,6 +413,7 @@ export async function readFolder(path: string): Promise<{ entries: FolderEntry[]
   const isSurelyValid = (name: string) => !name.includes('\ufffd')
   const entries: FolderEntry[] = listed.filter(({ name }) => isSurelyValid(name))
 
+  // Windows lists other reparse points, such as cloud files, as links too. `lstat` reports their real type.
   if (platform.listsReparsePointsAsLinks) {
     for (const [at, entry] of entries.entries()) {
       if (!entry.isSymbolicLink()) continue

@@ -7,6 +7,7 @@ import { systemFunction } from './ffi.ts'
 
 type RenameAt = (fromDirectory: number, from: string, toDirectory: number, to: string, flags: number) => number
 
+/** AT_FDCWD: paths are relative to the working directory. */
 const workingDirectory = -100
 const flags = { noReplace: 1, exchange: 2 }
 

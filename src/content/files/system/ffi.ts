@@ -1,4 +1,5 @@
-// Loads functions of the operating system that Node.js does not offer. Every caller has a fallback, since `node:ffi` may be missing.
+// Loads functions of the operating system that Node.js does not offer. Every caller has a fallback, since `node:ffi`
+// may be missing.
 import type * as Ffi from 'node:ffi'
 
 /** Returns a getter that runs `load` once. The result is undefined if the function is unavailable. */

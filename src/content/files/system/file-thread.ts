@@ -118,16 +118,18 @@ function setAttribute(set: () => void): void {
   }
 }
 
+/** Without `replaces`, a local disk can do each move in one call. Otherwise it takes a hard link and an unlink. */
 function moveAll({ moves, replaces }: Extract<Task, { do: 'move' }>): Result[] {
   const folders = new Set(replaces ? [] : moves.map(({ to }) => dirname(to)))
-  const local = new Set(folders.values().filter(isLocalDisk))
+  const localFolders = new Set(folders.values().filter(isLocalDisk))
 
-  return each(moves, ({ from, to }) => {
-    const isRenamed = local.has(dirname(to)) && renameUnlessTaken(from, to)
+  return mapCatching(moves, ({ from, to }) => {
+    const isRenamed = localFolders.has(dirname(to)) && renameUnlessTaken(from, to)
     return isRenamed ? describe(to) : move(from, to, replaces)
   })
 }
 
+/** Returns false if the target exists and must not be replaced. */
 function move(from: string, to: string, replaces: boolean): Described | false | undefined {
   if (replaces) {
     fs.renameSync(from, to)
@@ -177,7 +179,7 @@ function read(path: string, bytes: Uint8Array): number | undefined {
 }
 
 /** Does the work for each item. An error becomes the result of its item. */
-function each<T>(items: readonly T[], work: (item: T, at: number) => Result): Result[] {
+function mapCatching<T>(items: readonly T[], work: (item: T, at: number) => Result): Result[] {
   return items.map((item, at) => {
     try {
       return work(item, at)
@@ -205,16 +207,17 @@ function syncWithOneFlush(paths: readonly string[]): Result[] {
   const fsync = plainSync()
   if (!fsync) return []
 
-  using held = new DisposableStack()
+  using keptOpen = new DisposableStack()
   const firstOnDevice = new Map<number, { at: number; descriptor: number }>()
-  const results = each(paths, (path, at) => {
-    using opened = new DisposableStack()
-    const descriptor = opened.adopt(fs.openSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK), fs.closeSync)
+  const results = mapCatching(paths, (path, at) => {
+    using descriptorOwner = new DisposableStack()
+    const descriptor = descriptorOwner.adopt(fs.openSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK), fs.closeSync)
     const { dev } = fs.fstatSync(descriptor)
 
     if (!firstOnDevice.has(dev)) {
       firstOnDevice.set(dev, { at, descriptor })
-      held.use(opened.move())
+      // Keep this descriptor open for the flush below.
+      keptOpen.use(descriptorOwner.move())
     } else if (fsync(descriptor) !== 0) {
       throw new Error('fsync failed')
     }
@@ -237,7 +240,7 @@ function flushDrive(descriptor: number): Failed | undefined {
 function carryOut(task: Task): Done {
   switch (task.do) {
     case 'look':
-      return { results: each(task.paths, describe) }
+      return { results: mapCatching(task.paths, describe) }
     case 'check use':
       return { results: areInUse(task.paths) }
     case 'check locks':
@@ -255,7 +258,7 @@ function carryOut(task: Task): Done {
 
 function writeAll({ files, bytes }: Extract<Task, { do: 'write' }>): Result[] {
   let start = 0
-  const results = each(files, (file) => {
+  const results = mapCatching(files, (file) => {
     const content = bytes.subarray(start, file.end)
     start = file.end
     return write(file, content)
@@ -275,7 +278,7 @@ function readAll({ paths, mostBytes, hashes }: Extract<Task, { do: 'read' }>): D
   const cids = hashes ? new Uint8Array(paths.length * cidBytes) : undefined
 
   let end = 0
-  const results = each(paths, (path, at) => {
+  const results = mapCatching(paths, (path, at) => {
     const length = read(path, readBuffer.subarray(end, end + mostBytes))
     if (length === undefined) return undefined
 

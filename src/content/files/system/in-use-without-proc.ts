@@ -14,8 +14,8 @@ const lsofOutputBytesMax = 16 * 1024 * 1024
 /** The paths of the files that a visible process has locked or open for writing; empty if `lsof` is missing. */
 export function usedByLsof(files: readonly { path: string; stats: fs.BigIntStats }[]): string[] {
   const used: string[] = []
-  for (let at = 0; at < files.length; at += pathsPerCall) {
-    const batch = files.slice(at, at + pathsPerCall)
+  for (let start = 0; start < files.length; start += pathsPerCall) {
+    const batch = files.slice(start, start + pathsPerCall)
     const paths = batch.map(({ path }) => path)
 
     // Ignore the exit code, which is 1 whenever one of the files is not open. Match files by inode, because `lsof`
@@ -37,14 +37,18 @@ export function usedByLsof(files: readonly { path: string; stats: fs.BigIntStats
   return used
 }
 
+const descriptorStart = /^f/m
+const writeAccessOrLock = /^(a[wu]|l\S)$/m
+const inodeField = /^i(\d+)$/m
+
 /**
  * Each line of the output begins with a letter: `f` starts a descriptor, `a` is its access mode, `l` its lock and `i`
  * its inode.
  */
 function inodesInUse(lsofOutput: string): Set<string | undefined> {
-  const descriptors = lsofOutput.split(/^f/m)
-  const writingOrLocked = descriptors.filter((fields) => /^(a[wu]|l\S)$/m.test(fields))
-  return new Set(writingOrLocked.map((fields) => /^i(\d+)$/m.exec(fields)?.[1]))
+  const descriptors = lsofOutput.split(descriptorStart)
+  const writingOrLocked = descriptors.filter((fields) => writeAccessOrLock.test(fields))
+  return new Set(writingOrLocked.map((fields) => inodeField.exec(fields)?.[1]))
 }
 
 /** UV_FS_O_EXLOCK, which libuv turns into a share mode of 0 on Windows. */

@@ -24,8 +24,8 @@ export function areInUse(paths: readonly string[]): boolean[] {
     if (stats?.isFile()) candidates.push({ path, stats })
   }
 
-  const used = platform.openFilesFrom === 'lsof' ? new Set(usedByLsof(candidates)) : usedByProc(candidates)
-  return paths.map((path) => used.has(path))
+  const usedPaths = platform.openFilesFrom === 'lsof' ? new Set(usedByLsof(candidates)) : usedByProc(candidates)
+  return paths.map((path) => usedPaths.has(path))
 }
 
 /** Matches a shared, writable mapping in /proc/PID/maps. */
@@ -33,35 +33,35 @@ const writableMapping = / .w.s \w+ (\w+):(\w+) (\d+) /g
 
 function usedByProc(candidates: Candidate[]): Set<string> {
   const byName = Map.groupBy(candidates, ({ path }) => basename(path))
-  const held = new Set(locked())
-  const used = new Set<string>()
+  const busyIdentities = new Set(lockedIdentities())
+  const usedPaths = new Set<string>()
 
   const processIds = candidates.length > 0 ? list('/proc').filter((name) => /^\d+$/.test(name)) : []
-  for (const id of processIds) {
-    const maps = readText(`/proc/${id}/maps`)
+  for (const processId of processIds) {
+    const maps = readText(`/proc/${processId}/maps`)
     // Skip a process without a readable memory map. It is a kernel thread, which has no files, or belongs to another
     // user, whose descriptors are hidden too.
     if (maps === '') continue
 
-    for (const path of writtenBy(id, byName)) used.add(path)
-    for (const mapped of identitiesIn(maps, writableMapping)) held.add(mapped)
+    for (const path of writtenBy(processId, byName)) usedPaths.add(path)
+    for (const mapped of identitiesIn(maps, writableMapping)) busyIdentities.add(mapped)
   }
 
   // Read /proc/locks a second time: it is read in pieces, and can skip entries if locks change meanwhile.
-  for (const identity of locked()) held.add(identity)
+  for (const identity of lockedIdentities()) busyIdentities.add(identity)
 
   const mounts = parseMounts(readText('/proc/self/mountinfo'))
   for (const { path, stats } of candidates) {
-    if (held.has(identityOf(mounts, path, stats))) used.add(path)
+    if (busyIdentities.has(identityOf(mounts, path, stats))) usedPaths.add(path)
   }
-  return used
+  return usedPaths
 }
 
 /** A file's device and inode as /proc shows them. The device is the mount's, which on btrfs differs from `stat`'s. */
 function identityOf(mounts: ReadonlyMap<string, string>, path: string, { ino }: fs.BigIntStats): string {
-  let point = path
-  while (!mounts.has(point) && point !== dirname(point)) point = dirname(point)
-  return `${mounts.get(point)} ${fileIdOf(ino)}`
+  let mountPoint = path
+  while (!mounts.has(mountPoint) && mountPoint !== dirname(mountPoint)) mountPoint = dirname(mountPoint)
+  return `${mounts.get(mountPoint)} ${fileIdOf(ino)}`
 }
 
 /**
@@ -73,47 +73,51 @@ const sqliteWriteLock = /^\d+: (?:POSIX|OFDLCK) +\w+ +WRITE .* (\w+):(\w+):(\d+)
 /** True for each database to which SQLite may be writing. All false where the system does not list locks. */
 export function areLockedBySqlite(paths: readonly string[]): boolean[] {
   // Read /proc/locks twice, because a single read can skip entries if locks change meanwhile.
-  const held = new Set(identitiesIn(readText('/proc/locks') + readText('/proc/locks'), sqliteWriteLock))
-  if (held.size === 0) return paths.map(() => false)
+  const busyIdentities = new Set(identitiesIn(readText('/proc/locks') + readText('/proc/locks'), sqliteWriteLock))
+  if (busyIdentities.size === 0) return paths.map(() => false)
 
   const mounts = parseMounts(readText('/proc/self/mountinfo'))
   return paths.map((path) => {
     const stats = attempt(() => fs.lstatSync(path, { bigint: true }))
-    return stats !== undefined && held.has(identityOf(mounts, path, stats))
+    return stats !== undefined && busyIdentities.has(identityOf(mounts, path, stats))
   })
 }
 
-function locked(): Generator<string> {
-  return identitiesIn(readText('/proc/locks'), /^\d+: (?:POSIX|FLOCK|OFDLCK) .* (\w+):(\w+):(\d+) /gm)
+/** Matches a lock of any kind in /proc/locks. */
+const anyLock = /^\d+: (?:POSIX|FLOCK|OFDLCK) .* (\w+):(\w+):(\d+) /gm
+
+function lockedIdentities(): Generator<string> {
+  return identitiesIn(readText('/proc/locks'), anyLock)
 }
 
 /**
  * The candidates that a process has locked or open for writing. Names are compared first, because `stat` on an
  * unrelated file on a dead network mount would hang.
  */
-function* writtenBy(id: string, byName: ReadonlyMap<string, Candidate[]>): Generator<string> {
-  for (const descriptor of list(`/proc/${id}/fd`)) {
-    const link = `/proc/${id}/fd/${descriptor}`
+function* writtenBy(processId: string, byName: ReadonlyMap<string, Candidate[]>): Generator<string> {
+  for (const descriptor of list(`/proc/${processId}/fd`)) {
+    const link = `/proc/${processId}/fd/${descriptor}`
     const target = attempt(() => fs.readlinkSync(link)) ?? ''
-    const named = byName.get(basename(target))
-    if (!named) continue
+    const sameName = byName.get(basename(target))
+    if (!sameName) continue
 
     // The mode of the link is the access mode of the descriptor.
     const isWritable = attempt(() => fs.lstatSync(link).mode & 0o200)
-    if (!isWritable && !holdsLock(id, descriptor)) continue
+    if (!isWritable && !holdsLock(processId, descriptor)) continue
 
-    const open = attempt(() => fs.statSync(link, { bigint: true }))
+    const openStats = attempt(() => fs.statSync(link, { bigint: true }))
     // A pass-through mount shows the same file under another device number, so the same inode on another device also
     // matches if the mtime is equal.
-    for (const { path, stats } of named) {
-      const isSameFile = stats.ino === open?.ino && (stats.dev === open.dev || stats.mtimeNs === open.mtimeNs)
+    for (const { path, stats } of sameName) {
+      const isSameFile =
+        stats.ino === openStats?.ino && (stats.dev === openStats.dev || stats.mtimeNs === openStats.mtimeNs)
       if (isSameFile) yield path
     }
   }
 }
 
-function holdsLock(id: string, descriptor: string): boolean {
-  return /^lock:.* (POSIX|FLOCK|OFDLCK) /m.test(readText(`/proc/${id}/fdinfo/${descriptor}`))
+function holdsLock(processId: string, descriptor: string): boolean {
+  return /^lock:.* (POSIX|FLOCK|OFDLCK) /m.test(readText(`/proc/${processId}/fdinfo/${descriptor}`))
 }
 
 /**

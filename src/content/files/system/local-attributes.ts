@@ -31,11 +31,11 @@ const boundToContent = /^(security\.(capability|ima|evm)|com\.apple\.(decmpfs|pr
 const setByUsers = /^(user\.|system\.posix_acl_|com\.apple\.(metadata:_kMDItemUserTags|ResourceFork))/
 
 /** Many file systems have no extended attributes, or refuse to change a mode. */
-function unsupported(): undefined {}
+function ignoreUnsupported(): undefined {}
 
 async function namesAt(path: string): Promise<string[]> {
   const xattr = await library()
-  const names = await xattr?.listAttributes(path).catch(unsupported)
+  const names = await xattr?.listAttributes(path).catch(ignoreUnsupported)
   return names ?? []
 }
 
@@ -47,7 +47,7 @@ export async function hasExtendedAttributes(path: string): Promise<boolean> {
 /** One attribute as text. Undefined if it is not set, or cannot be read. */
 export async function readNote(path: string, name: string): Promise<string | undefined> {
   const xattr = await library()
-  const value = await xattr?.getAttribute(path, name).catch(unsupported)
+  const value = await xattr?.getAttribute(path, name).catch(ignoreUnsupported)
   return value?.toString()
 }
 
@@ -55,12 +55,12 @@ export async function readNote(path: string, name: string): Promise<string | und
 export async function writeNote(path: string, name: string, text: string | undefined): Promise<void> {
   const xattr = await library()
   const change = text === undefined ? xattr?.removeAttribute(path, name) : xattr?.setAttribute(path, name, text)
-  await change?.catch(unsupported)
+  await change?.catch(ignoreUnsupported)
 }
 
 /** Copies the local attributes to a new file, without changing its mode. Returns the kinds that could not be copied. */
 export async function inheritAttributes(from: string, to: string): Promise<LocalAttribute[]> {
-  const [old, fresh, names] = await Promise.all([lstat(from), lstat(to), namesAt(from)])
+  const [oldStats, newStats, names] = await Promise.all([lstat(from), lstat(to), namesAt(from)])
   const lost = new Set<LocalAttribute>()
 
   if (names.length > 0) {
@@ -68,9 +68,10 @@ export async function inheritAttributes(from: string, to: string): Promise<Local
 
     // Make the file writable, which setting an attribute requires. Its mode is restored afterwards, which also undoes
     // any change of the mode by an ACL.
-    await chmod(to, 0o600).catch(unsupported)
+    await chmod(to, 0o600).catch(ignoreUnsupported)
 
     const inherited = names.filter((name) => !boundToContent.test(name))
+    // In this order `user.*` precedes the ACL (`system.*`), which may take the write permission away.
     for (const name of inherited.sort().reverse()) {
       await xattr
         .getAttribute(from, name)
@@ -78,11 +79,11 @@ export async function inheritAttributes(from: string, to: string): Promise<Local
         .catch(() => lost.add('extended attributes'))
     }
 
-    await chmod(to, fresh.mode & 0o777).catch(unsupported)
+    await chmod(to, newStats.mode & 0o777).catch(ignoreUnsupported)
   }
 
-  if (old.gid !== fresh.gid) await lchown(to, -1, old.gid).catch(() => lost.add('group'))
-  if (old.uid !== fresh.uid) await lchown(to, old.uid, -1).catch(() => lost.add('owner'))
+  if (oldStats.gid !== newStats.gid) await lchown(to, -1, oldStats.gid).catch(() => lost.add('group'))
+  if (oldStats.uid !== newStats.uid) await lchown(to, oldStats.uid, -1).catch(() => lost.add('owner'))
 
   return [...lost]
 }

@@ -30,34 +30,34 @@ export interface SmallFile extends Attributes {
 class FileThread {
   isOpen = true
   readonly #worker = startWorker()
-  readonly #waiting: PromiseWithResolvers<Done>[] = []
-  #cancelEnd = (): void => {}
+  readonly #pendingAnswers: PromiseWithResolvers<Done>[] = []
+  #cancelIdleTimer = (): void => {}
 
   constructor() {
-    this.#worker.on('message', (done: Done) => this.#answered(done)).on('error', (error) => this.#end(error))
+    this.#worker.on('message', (done: Done) => this.#onAnswer(done)).on('error', (error) => this.#end(error))
   }
 
   perform(task: Task, transfer: ArrayBuffer[]): Promise<Done> {
     this.#worker.postMessage(task, transfer)
-    this.#cancelEnd()
+    this.#cancelIdleTimer()
     this.#worker.ref()
 
     const answer = Promise.withResolvers<Done>()
-    this.#waiting.push(answer)
+    this.#pendingAnswers.push(answer)
     return answer.promise
   }
 
-  #answered(done: Done): void {
-    this.#waiting.shift()?.resolve(done)
-    if (this.#waiting.length > 0) return
+  #onAnswer(done: Done): void {
+    this.#pendingAnswers.shift()?.resolve(done)
+    if (this.#pendingAnswers.length > 0) return
 
     this.#worker.unref()
-    this.#cancelEnd = systemClock.timer(fileIoTimes.fileThreadMs, () => this.#end())
+    this.#cancelIdleTimer = systemClock.timer(fileIoTimes.fileThreadMs, () => this.#end())
   }
 
   #end(error?: unknown): void {
     this.isOpen = false
-    for (const { reject } of this.#waiting.splice(0)) reject(error)
+    for (const { reject } of this.#pendingAnswers.splice(0)) reject(error)
     void this.#worker.terminate()
   }
 }
@@ -118,15 +118,15 @@ export async function trySyncWithOneFlush(paths: string[]): Promise<boolean> {
 
 /** The files that a program has locked or open for writing, as far as the system reports it. */
 export function filesInUse(paths: string[]): Promise<ReadonlySet<string>> {
-  return checked('check use', paths)
+  return pathsPassing('check use', paths)
 }
 
 /** The files on which SQLite holds its exclusive lock, as far as the system reports it. */
 export function filesLockedBySqlite(paths: string[]): Promise<ReadonlySet<string>> {
-  return checked('check locks', paths)
+  return pathsPassing('check locks', paths)
 }
 
-async function checked(check: 'check use' | 'check locks', paths: string[]): Promise<ReadonlySet<string>> {
+async function pathsPassing(check: 'check use' | 'check locks', paths: string[]): Promise<ReadonlySet<string>> {
   if (paths.length === 0) return new Set()
   const { results } = await perform({ do: check, paths })
   return new Set(paths.filter((_, at) => results[at] === true))
@@ -144,6 +144,7 @@ export async function addAll(run: AddRun, paths: string[]): Promise<(Part | unde
     const { results, bytes, cids } = await perform({ do: 'read', paths, mostBytes, hashes: run.profile.rawLeaves })
     const cidBytes = (cids?.byteLength ?? 0) / paths.length
 
+    // The files' contents follow each other in `bytes`. The result of a file that was read is its end offset there.
     const parts: (Part | undefined)[] = []
     let start = 0
     for (const [at, end] of results.entries()) {
@@ -179,6 +180,7 @@ export async function writeAll(
   for (const path of temporaries) underWay.add(path)
 
   try {
+    // Join the contents in one buffer, which is transferred to the thread without a copy.
     let end = 0
     const tasks = files.map(({ bytes, mode, mtimeMs }, at) => {
       end += bytes.byteLength

@@ -22,6 +22,7 @@ export async function readMounts(): Promise<ReadonlyMap<string, string>> {
 
 export function parseMounts(mountinfo: string): Map<string, string> {
   const mounts = new Map<string, string>()
+  // The kernel writes spaces and other special characters in a mount point as octal escapes, such as `\040`.
   const unescaped = (_: string, octal: string): string => String.fromCharCode(Number.parseInt(octal, 8))
   for (const line of mountinfo.split('\n')) {
     const [, , device, , point] = line.split(' ')
@@ -35,6 +36,7 @@ export function parseMounts(mountinfo: string): Map<string, string> {
  * system's directory in sysfs, which Linux recreates on each mount. Undefined except for ext4, XFS and F2FS.
  */
 export async function mountInstanceOf(device: number): Promise<string | undefined> {
+  // This is how Linux packs the two numbers into a device number.
   const major = (device >>> 8) & 0xfff
   const minor = (device & 0xff) | ((device >>> 12) & 0xfff00)
 
@@ -87,10 +89,11 @@ const types = new Map<number, FileSystemType>([
 ])
 
 export async function fileSystemAt(path: string): Promise<FileSystemType> {
-  // An unknown type is trusted with nothing.
+  // If the type cannot be read, it counts as unknown.
   const stats = platform.hasLinuxCalls ? await onDisk(path, () => statfs(path)).catch(() => undefined) : undefined
-  const known = stats && types.get(stats.type >>> 0)
-  return known ?? { type: 'unknown', ...unknown }
+  // The magic number may be reported as negative; `>>> 0` makes it unsigned.
+  const knownType = stats && types.get(stats.type >>> 0)
+  return knownType ?? { type: 'unknown', ...unknown }
 }
 
 /**

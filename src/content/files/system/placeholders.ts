@@ -1,5 +1,6 @@
-// Recognizes files whose content a cloud service has evicted, without opening them. A *placeholder* keeps the file's name and size,
-// and reading it downloads the content. Up to macOS 13, iCloud instead replaces `NAME` with a *stub*, `.NAME.icloud`.
+// Recognizes files whose content a cloud service has evicted, without opening them. A *placeholder* keeps the file's
+// name and size, and reading it downloads the content. Up to macOS 13, iCloud instead replaces `NAME` with a *stub*,
+// `.NAME.icloud`.
 import { constants, type Stats } from 'node:fs'
 import { dirname, toNamespacedPath } from 'node:path'
 import { platform } from '../../../base/platform.ts'
@@ -8,12 +9,16 @@ import { fileSystemAt } from './mounts.ts'
 
 type Allocation = Pick<Stats, 'mode' | 'size' | 'blocks' | 'dev'>
 
+/** Matches a last segment `.NAME.icloud` and captures NAME, unless that would be `.` or `..`. */
+const stubName = /(?<=^|\/)\.(?!\.{1,2}\.icloud$)([^/]+)\.icloud$/
+
+/** The path of the stub for a file: `a/NAME` becomes `a/.NAME.icloud`. */
 export const stubOf = (path: string): string => path.replace(/[^/]+$/, '.$&.icloud')
 
 /** The path that a stub stands for; undefined if this is not the name of a stub. */
 export function evictedBy(stub: string): string | undefined {
   if (!stub.endsWith('.icloud')) return undefined
-  const path = stub.replace(/(?<=^|\/)\.(?!\.{1,2}\.icloud$)([^/]+)\.icloud$/, '$1')
+  const path = stub.replace(stubName, '$1')
   return path === stub ? undefined : path
 }
 
@@ -27,15 +32,15 @@ export function evictedSize(stub: Uint8Array): number | undefined {
   const integerAt = (at: number, length: number): number =>
     bytes.subarray(at, at + length).reduce((sum, byte) => sum * 256 + byte, 0)
 
-  // The trailer locates a table with the offset of each object.
+  // The last 32 bytes are a trailer. It locates a table with the offset of each object, which must end just before it.
   const trailer = bytes.length - 32
   const offsetBytes = integerAt(trailer + 6, 1)
-  const count = integerAt(trailer + 8, 8)
+  const objectCount = integerAt(trailer + 8, 8)
   const table = integerAt(trailer + 24, 8)
-  if (offsetBytes === 0 || table + count * offsetBytes !== trailer) return undefined
+  if (offsetBytes === 0 || table + objectCount * offsetBytes !== trailer) return undefined
 
   // An object begins with a marker. Its high half is 1 for an integer, and its low half is the log2 of the length.
-  for (let index = 0; index < count; index++) {
+  for (let index = 0; index < objectCount; index++) {
     const offset = integerAt(table + index * offsetBytes, offsetBytes)
     const marker = integerAt(offset, 1)
     if (marker >> 4 === 1) return integerAt(offset + 1, 2 ** (marker & 0xf))

@@ -37,10 +37,11 @@ export async function syncDisk(folder: string, disk: number): Promise<boolean> {
 class Shell {
   isOpen = true
   readonly #child = spawn('sh', ['-c', script], { cwd: '/', stdio: ['pipe', 'pipe', 'ignore'] })
-  /** A pipe is a socket. Deno lacks `process.ref`, which would spare this cast. */
+  /** The shell's output, which is a socket. It keeps the process alive only while an answer is pending. */
+  // `process.ref` would spare this cast, but Deno lacks it.
   readonly #output = this.#child.stdout as unknown as { ref(): void; unref(): void }
-  readonly #waiting: ((isDone: boolean) => void)[] = []
-  #cancelEnd = () => {}
+  readonly #pendingAnswers: ((isDone: boolean) => void)[] = []
+  #cancelIdleTimer = () => {}
 
   constructor() {
     const end = () => this.#end()
@@ -51,26 +52,26 @@ class Shell {
   }
 
   sync(folder: string): Promise<boolean> {
-    this.#cancelEnd()
+    this.#cancelIdleTimer()
     this.#output.ref()
     this.#child.stdin.write(`${folder}\n`)
-    return new Promise((resolve) => this.#waiting.push(resolve))
+    return new Promise((resolve) => this.#pendingAnswers.push(resolve))
   }
 
   #onOutput(letters: string): void {
     for (const letter of letters) {
-      const answer = this.#waiting.shift()
+      const answer = this.#pendingAnswers.shift()
       answer?.(letter === 'y')
     }
-    if (this.#waiting.length > 0) return
+    if (this.#pendingAnswers.length > 0) return
 
     this.#output.unref()
-    this.#cancelEnd = systemClock.timer(fileIoTimes.fileThreadMs, () => this.#end())
+    this.#cancelIdleTimer = systemClock.timer(fileIoTimes.fileThreadMs, () => this.#end())
   }
 
   #end(): void {
     this.isOpen = false
     this.#child.stdin?.destroy()
-    for (const answer of this.#waiting.splice(0)) answer(false)
+    for (const answer of this.#pendingAnswers.splice(0)) answer(false)
   }
 }

@@ -17,13 +17,13 @@ interface Written {
 }
 
 /** The fewest files that justify syncing a whole file system, which also flushes other programs' writes. */
-const togetherLeast = 64
+const fileSystemSyncFilesMin = 64
 
 /** Resolves when the bytes of all these files are durable. Missing files are skipped; other disk errors are thrown. */
 export async function syncTogether(files: readonly Written[]): Promise<void> {
   const canFlushOnce = platform.syncFlushesDrive && files.length > 1
   if (canFlushOnce && (await syncWithOneFlush(files))) return
-  if (files.length >= togetherLeast && (await syncFileSystems(files))) return
+  if (files.length >= fileSystemSyncFilesMin && (await syncFileSystems(files))) return
 
   await using lanes = new Lanes(limits.filesInFlightMax, {})
   for (const file of files) await lanes.start(() => syncOne(file).catch(ignoreMissing))
@@ -35,7 +35,8 @@ async function syncFileSystems(files: readonly Written[]): Promise<boolean> {
   const parents = new Set(files.map(({ at }) => dirname(at)))
   const folders = Array.from(parents, (folder) => resolve(folder))
   const stats = await Promise.all(folders.map(describe))
-  const folderByDisk = new Map(folders.map((folder, at) => [stats[at]?.dev, folder]))
+  // Keep one directory for each device.
+  const folderByDisk = new Map(folders.map((folder, index) => [stats[index]?.dev, folder]))
 
   const synced = await Promise.all(Array.from(folderByDisk, ([disk = 0, folder]) => syncDisk(folder, disk)))
   return synced.every(Boolean)

@@ -15,6 +15,7 @@ const modeField = 7
 const mtimeField = 8
 /** The tag of `mtimeField`, with the wire type for a nested message. */
 const mtimeTag = mtimeField * 8 + 2
+/** The tags inside the time's message: the seconds are a varint, and the nanoseconds four little-endian bytes. */
 const secondsTag = 0x08
 const nanosecondsTag = 0x15
 const nsPerSecond = 1_000_000_000n
@@ -62,6 +63,7 @@ export function attributesIn(data: Uint8Array): Attributes {
 function timeIn(bytes: Uint8Array): number | undefined {
   if (bytes[0] !== secondsTag) return undefined
 
+  // Read the seconds as a varint with a bigint, because a negative time uses all 64 bits.
   let seconds = 0n
   let at = 1
   for (let shift = 0n; at < bytes.byteLength; shift += 7n) {
@@ -77,10 +79,10 @@ function timeIn(bytes: Uint8Array): number | undefined {
 
 function varint64(value: bigint): number[] {
   const bytes: number[] = []
-  let left = BigInt.asUintN(64, value)
-  while (left > 0x7fn) {
-    bytes.push(Number(left & 0x7fn) | 0x80)
-    left >>= 7n
+  let remaining = BigInt.asUintN(64, value)
+  while (remaining > 0x7fn) {
+    bytes.push(Number(remaining & 0x7fn) | 0x80)
+    remaining >>= 7n
   }
-  return [...bytes, Number(left)]
+  return [...bytes, Number(remaining)]
 }

@@ -1,17 +1,18 @@
-// Finds the links of a DAG-CBOR block without building its values. It accepts only the plain, canonical encodings that potluck
-// itself writes, and leaves every other block to the full decoder, which also reports the errors.
+// Finds the links of a DAG-CBOR block without building its values. It accepts only the plain, canonical encodings that
+// potluck itself writes, and leaves every other block to the full decoder, which also reports the errors.
 import type { CID } from 'multiformats/cid'
 import { copyOf } from '../../../base/bytes.ts'
 import { cidFrom } from '../../../core/cid.ts'
 import { isUsualRawCid } from './raw-cid.ts'
 
+/** The major types, which are the upper three bits of an item's first byte. `count` is an unsigned integer. */
 const major = { count: 0, bytes: 2, text: 3, list: 4, map: 5, tag: 6 } as const
 const falseByte = 0xf4
 const nullByte = 0xf6
 const cidTag = 42
 const depthMax = 32
 /** The smallest numbers whose canonical encoding has 1, 2, 4 and 8 bytes after an item's initial byte. */
-const smallest = [24, 2 ** 8, 2 ** 16, 2 ** 32]
+const canonicalMinimum = [24, 2 ** 8, 2 ** 16, 2 ** 32]
 
 /** The links in order, or undefined if the block needs the full decoder. */
 export function scanCborLinks(bytes: Uint8Array, skipRaw: boolean): CID[] | undefined {
@@ -73,17 +74,17 @@ class CborLinkScanner {
    * Keys must be lowercase words in canonical order. That excludes duplicates, and keys that JavaScript would reorder.
    */
   #map(size: number, depth: number): boolean {
-    let last = ''
+    let previousKey = ''
     for (let index = 0; index < size; index++) {
       const length = this.#head(major.text)
       if (length < 1 || length > 32 || !this.#skip(length)) return false
 
       const key = String.fromCharCode(...this.#bytes.subarray(this.at - length, this.at))
-      const isNext = key.length > last.length || (key.length === last.length && key > last)
-      if (!isNext || !/^[a-z]+$/.test(key)) return false
+      const isInOrder = key.length > previousKey.length || (key.length === previousKey.length && key > previousKey)
+      if (!isInOrder || !/^[a-z]+$/.test(key)) return false
 
       if (!this.item(depth + 1)) return false
-      last = key
+      previousKey = key
     }
     return true
   }
@@ -104,16 +105,19 @@ class CborLinkScanner {
     const first = this.#bytes[this.at++]
     if (first === undefined || first >> 5 !== kind) return -1
 
-    const small = first & 0x1f
-    if (small < 24) return small
+    // The lower five bits hold a number below 24 themselves.
+    const lowBits = first & 0x1f
+    if (lowBits < 24) return lowBits
 
     // 24 to 27 announce a number of 1, 2, 4 or 8 bytes.
+    if (lowBits > 27) return -1
+    const sizeClass = lowBits - 24
     const from = this.at
-    if (small > 27 || !this.#skip(1 << (small - 24))) return -1
+    if (!this.#skip(1 << sizeClass)) return -1
 
     let count = 0
     for (let at = from; at < this.at; at++) count = count * 256 + this.#bytes[at]!
-    const isCanonical = count >= smallest[small - 24]!
+    const isCanonical = count >= canonicalMinimum[sizeClass]!
     return isCanonical && count <= Number.MAX_SAFE_INTEGER ? count : -1
   }
 

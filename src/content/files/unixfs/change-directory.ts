@@ -1,4 +1,5 @@
-// Changes some entries of a UnixFS directory, whether it is one block or sharded. The result equals building it from all entries.
+// Changes some entries of a UnixFS directory, whether it is one block or sharded. The result is the same as if the
+// directory were built from all its entries.
 import type { CID } from 'multiformats/cid'
 import { type ChangeHamtDeps, changeHamt, type EntryChanges } from './change-hamt.ts'
 import { type PackedLink, packed } from './dag-pb.ts'
@@ -22,13 +23,14 @@ export async function changeDirectoryLinks(
   return await putDirectory(deps, links)
 }
 
-/** Writes a directory with these entries, whose names must be distinct. `more` is its encoded mode and time. */
+/** Writes a directory with these entries, whose names must be distinct. `attributes` is its encoded mode and time. */
 export async function putDirectory(
   { profile, writer }: Omit<ChangeHamtDeps, 'reader'>,
   links: PackedLink[],
-  more?: Uint8Array,
+  attributes?: Uint8Array,
 ): Promise<Part> {
-  const blocks = directoryBlocks(profile, links, more)
+  // The generator yields the blocks and then returns the root, which `for … of` would discard.
+  const blocks = directoryBlocks(profile, links, attributes)
   let next = blocks.next()
   while (!next.done) {
     await writer.put(next.value)

@@ -1,5 +1,7 @@
-// Changes some entries of a HAMT directory. The result has the same blocks as a full rebuild, but only the blocks on
-// the paths to the changed names are read and written: one change among 100,000 names costs two or three blocks.
+// Changes some entries of a sharded directory (a HAMT; see hamt.ts). It is a tree of *levels*, one block each, in which
+// the hash of a name selects a *slot*. A slot holds one entry or a deeper level. The result has the same blocks as a
+// full rebuild, but only the blocks on the paths to the changed names are read and written: one change among 100,000
+// names costs two or three blocks.
 import type { CID } from 'multiformats/cid'
 import type { BlockReader, BlockWriter } from '../../../core/ports.ts'
 import { type Link, type PackedLink, packed, unpacked } from './dag-pb.ts'
@@ -17,13 +19,14 @@ export interface ChangeHamtDeps {
 export type EntryChanges = ReadonlyMap<string, PackedLink | undefined>
 
 interface Change {
+  /** The name's slot at each level, one character per level. */
   hash: string
   name: string
   /** The new link; undefined removes the entry. */
   link: PackedLink | undefined
 }
 
-interface Changing extends ChangeHamtDeps {
+interface ChangeContext extends ChangeHamtDeps {
   /** By how much the directory has grown, by the measure that decides whether it is sharded (`Profile.shardBy`). */
   grownBytes: number
 }
@@ -47,13 +50,13 @@ export async function changeHamt(
   if (!links) return undefined
 
   const hashed = Array.from(changes, ([name, link]) => ({ hash: hashOf(deps.profile, name), name, link }))
-  const changing = { ...deps, grownBytes: 0 }
-  const after = await changeLevel(changing, links, hashed, 0)
+  const context = { ...deps, grownBytes: 0 }
+  const newLinks = await changeLevel(context, links, hashed, 0)
 
   // The directory was large enough for a HAMT before, so it has to be measured only if it may have shrunk.
-  const staysSharded = changing.grownBytes >= 0 || (await isLarge(deps, after))
+  const staysSharded = context.grownBytes >= 0 || (await isLarge(deps, newLinks))
   if (!staysSharded) return undefined
-  return await putLevel(deps, after)
+  return await putLevel(deps, newLinks)
 }
 
 async function putLevel({ profile, writer }: ChangeHamtDeps, links: Link[]): Promise<Part> {
@@ -70,7 +73,8 @@ function shardLinks(profile: Profile, node: UnixfsNode): Link[] | undefined {
   return node.type === 'shard' && node.slotBits === profile.shardBits ? node.links : undefined
 }
 
-async function changeLevel(deps: Changing, links: Link[], changes: Change[], depth: number): Promise<Link[]> {
+/** Applies changes to one level, and returns its new links. Deeper levels are written, but this one is not. */
+async function changeLevel(deps: ChangeContext, links: Link[], changes: Change[], depth: number): Promise<Link[]> {
   const bySlot = new Map(links.map((link) => [slotIn(link.name), link]))
 
   for (const [slot, slotChanges] of Map.groupBy(changes, ({ hash }) => hash.charCodeAt(depth))) {
@@ -93,20 +97,20 @@ function linkToSlot(slot: number, content: NonNullable<SlotContent>): Link {
 }
 
 async function changeSlot(
-  deps: Changing,
+  deps: ChangeContext,
   link: Link | undefined,
   changes: Change[],
   depth: number,
 ): Promise<SlotContent> {
-  const below = link && isLevel(link) ? await linksOf(deps, link.cid) : undefined
-  if (below) {
-    const after = await changeLevel(deps, below, changes, depth)
-    const [first] = after
+  const levelLinks = link && isLevel(link) ? await linksOf(deps, link.cid) : undefined
+  if (levelLinks) {
+    const newLinks = await changeLevel(deps, levelLinks, changes, depth)
+    const [first] = newLinks
     if (!first) return undefined
 
     // A level with a single entry collapses into its parent's slot.
-    if (after.length === 1 && !isLevel(first)) return { entry: entryOf(deps.profile, first) }
-    return { part: await putLevel(deps, after) }
+    if (newLinks.length === 1 && !isLevel(first)) return { entry: entryOf(deps.profile, first) }
+    return { part: await putLevel(deps, newLinks) }
   }
 
   const entries = changedEntries(deps, link, changes)
@@ -125,7 +129,7 @@ async function changeSlot(
 }
 
 /** Applies changes to a slot that has one entry or none, and adds to `grownBytes`. */
-function changedEntries(deps: Changing, existing: Link | undefined, changes: Change[]): Hashed[] {
+function changedEntries(deps: ChangeContext, existing: Link | undefined, changes: Change[]): Hashed[] {
   const entries = new Map<string, Hashed>()
   if (existing) {
     const before = entryOf(deps.profile, existing)
@@ -173,18 +177,19 @@ function entryOf(profile: Profile, { name: slotAndName, cid, tsize }: Link): Has
  */
 async function isLarge(deps: ChangeHamtDeps, links: Link[]): Promise<boolean> {
   let bytes = 0
-  const levels: CID[] = []
-  const count = (level: Link[]) => {
+  const unreadLevels: CID[] = []
+  const addLevel = (level: Link[]) => {
     for (const link of level) {
-      if (isLevel(link)) levels.push(link.cid)
+      if (isLevel(link)) unreadLevels.push(link.cid)
       else bytes += Buffer.byteLength(link.name) - digits + link.cid.bytes.byteLength
     }
   }
 
-  count(links)
-  for (const cid of levels) {
+  addLevel(links)
+  // The list grows while the loop runs.
+  for (const cid of unreadLevels) {
     if (bytes > deps.profile.shardAboveBytes) return true
-    count((await linksOf(deps, cid)) ?? [])
+    addLevel((await linksOf(deps, cid)) ?? [])
   }
 
   return bytes > deps.profile.shardAboveBytes

@@ -50,11 +50,11 @@ export function encodePb(data: Uint8Array, links: Link[]): Uint8Array {
  */
 export function decodePb(bytes: Uint8Array, begins = ''): PbNode {
   const cursor = new Cursor(bytes)
-  const beginning = Buffer.from(begins)
+  const namePrefix = Buffer.from(begins)
   const links: Link[] = []
 
   const data = readNode(cursor, (cidAt, cidEnd, nameAt, nameEnd, tsize) => {
-    if (!cursor.has(beginning, nameAt, nameEnd)) return
+    if (!cursor.has(namePrefix, nameAt, nameEnd)) return
     const cid = cidFrom(cursor.piece(cidAt, cidEnd))
     links.push({ cid, name: cursor.text(nameAt, nameEnd), tsize })
   })
@@ -78,6 +78,7 @@ type OnLink = (cidAt: number, cidEnd: number, nameAt: number, nameEnd: number, t
 /** Parses a node, calls `onLink` for each of its links, and returns its data field. */
 function readNode(cursor: Cursor, onLink: OnLink): Uint8Array | undefined {
   let data: Uint8Array | undefined
+  // The links may come before or after the data, but not on both sides of it.
   let linksBegun = false
   let linksEnded = false
 
@@ -93,7 +94,7 @@ function readNode(cursor: Cursor, onLink: OnLink): Uint8Array | undefined {
     } else {
       if (linksEnded) throw new Error('its links are not together')
       linksBegun = true
-      linkAt(cursor, end, onLink)
+      readLink(cursor, end, onLink)
     }
     cursor.at = end
   }
@@ -101,6 +102,7 @@ function readNode(cursor: Cursor, onLink: OnLink): Uint8Array | undefined {
   return data
 }
 
+/** The protobuf tags of the fields of a node, and of the fields of a link. */
 const dataTag = 0x0a
 const linkTag = 0x12
 const hashTag = 0x0a
@@ -108,7 +110,8 @@ const nameTag = 0x12
 const tsizeTag = 0x18
 
 /** Parses a link into offsets only, so that nothing is allocated for the many links that a caller skips. */
-function linkAt(cursor: Cursor, end: number, onLink: OnLink): void {
+function readLink(cursor: Cursor, end: number, onLink: OnLink): void {
+  // An end of 0 means that the field has not appeared yet.
   let cidEnd = 0
   let nameEnd = 0
   let cidAt = 0
@@ -169,9 +172,9 @@ class Cursor {
   }
 
   /** Reads a field's length prefix, and returns the offset at which the field ends. */
-  end(most = this.#bytes.byteLength): number {
+  end(limit = this.#bytes.byteLength): number {
     const length = this.varint()
-    if (this.at + length > most) throw new Error('it ends inside a field')
+    if (this.at + length > limit) throw new Error('it ends inside a field')
     return this.at + length
   }
 

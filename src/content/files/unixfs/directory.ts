@@ -1,4 +1,5 @@
-// The blocks of a directory from its entries: one block, or a HAMT once the profile's threshold is passed. Pure.
+// Builds the blocks of a directory from its entries: one block, or a tree of blocks (a HAMT) once the profile's
+// threshold is passed. Pure.
 
 import { compareByCodePoint } from '../../../base/code-points.ts'
 import type { Block } from '../../../core/block.ts'
@@ -7,14 +8,21 @@ import { shardBlocks } from './hamt.ts'
 import type { Profile } from './profiles.ts'
 import { directoryBlock, type Part, partOf } from './unixfs.ts'
 
-/** Yields the blocks, children first, and returns the root. The entries must have distinct names, in any order. */
-export function* directoryBlocks(profile: Profile, entries: PackedLink[], more?: Uint8Array): Generator<Block, Part> {
-  const namesAndCids = entries.reduce((sum, { name, cid }) => sum + Buffer.byteLength(name) + cid.length, 0)
+/**
+ * Yields the blocks, children first, and returns the root. The entries must have distinct names, in any order.
+ * `attributes` is the directory's encoded mode and time.
+ */
+export function* directoryBlocks(
+  profile: Profile,
+  entries: PackedLink[],
+  attributes?: Uint8Array,
+): Generator<Block, Part> {
+  const nameAndCidBytes = entries.reduce((sum, { name, cid }) => sum + Buffer.byteLength(name) + cid.length, 0)
 
   // A single block would contain all names and CIDs. If those alone exceed the threshold, it need not be built.
-  if (namesAndCids <= profile.shardAboveBytes) {
+  if (nameAndCidBytes <= profile.shardAboveBytes) {
     const links = entries.toSorted(byNameBytes).map(unpacked)
-    const block = directoryBlock(profile, links, more)
+    const block = directoryBlock(profile, links, attributes)
     const fits = profile.shardBy === 'links-bytes' || block.bytes.byteLength <= profile.shardAboveBytes
     if (fits) {
       yield block
@@ -22,7 +30,7 @@ export function* directoryBlocks(profile: Profile, entries: PackedLink[], more?:
     }
   }
 
-  return yield* shardBlocks(profile, entries, more)
+  return yield* shardBlocks(profile, entries, attributes)
 }
 
 /**

@@ -18,15 +18,17 @@ export interface Hashed {
 }
 
 /** Yields the blocks of a directory as a HAMT, children first, and returns the root. */
-export function* shardBlocks(profile: Profile, entries: PackedLink[], more?: Uint8Array): Generator<Block, Part> {
+export function* shardBlocks(profile: Profile, entries: PackedLink[], attributes?: Uint8Array): Generator<Block, Part> {
   const hashed = entries.map((entry) => ({ hash: hashOf(profile, entry.name), entry }))
-  return yield* levelBlocks(profile, hashed, 0, more)
+  return yield* levelBlocks(profile, hashed, 0, attributes)
 }
 
+/** The slots that a name selects at all levels, as a string with one character per level. */
 export function hashOf({ shardBits }: Profile, name: string): string {
   const hash = nameHash(name)
   const slots: number[] = []
   for (let bit = 0; bit + shardBits <= hashBits; bit += shardBits) {
+    // The bits of a slot can span two bytes.
     const twoBytes = (hash[bit >> 3]! << 8) | (hash[(bit >> 3) + 1] ?? 0)
     const unusedLowBits = 16 - shardBits - (bit & 7)
     slots.push((twoBytes >> unusedLowBits) & (2 ** shardBits - 1))
@@ -39,14 +41,19 @@ export function* levelBlocks(
   profile: Profile,
   entries: Hashed[],
   depth: number,
-  more?: Uint8Array,
+  attributes?: Uint8Array,
 ): Generator<Block, Part> {
   const byHash = entries.toSorted((a, b) => (a.hash < b.hash ? -1 : 1))
-  return yield* level(profile, byHash, depth, more)
+  return yield* sortedLevelBlocks(profile, byHash, depth, attributes)
 }
 
 // `entries` must be sorted by hash, so that the entries of each slot are adjacent at every level.
-function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8Array): Generator<Block, Part> {
+function* sortedLevelBlocks(
+  profile: Profile,
+  entries: Hashed[],
+  depth: number,
+  attributes?: Uint8Array,
+): Generator<Block, Part> {
   if (depth === levelsMax(profile.shardBits))
     throw new FilesError(
       'NAME_INVALID',
@@ -56,6 +63,7 @@ function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8
   const links: Link[] = []
   let from = 0
   while (from < entries.length) {
+    // The entries from `from` up to `to` share a slot.
     const slot = entries[from]!.hash.charCodeAt(depth)
     let to = from + 1
     while (to < entries.length && entries[to]!.hash.charCodeAt(depth) === slot) to++
@@ -65,28 +73,28 @@ function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8
       const { name, cid, tsize } = unpacked(entries[from]!.entry)
       links.push({ name: prefix + name, cid, tsize })
     } else {
-      const { cid, tsize } = yield* level(profile, entries.slice(from, to), depth + 1)
+      const { cid, tsize } = yield* sortedLevelBlocks(profile, entries.slice(from, to), depth + 1)
       links.push({ name: prefix, cid, tsize })
     }
     from = to
   }
 
-  const block = levelBlock(profile, links, more)
+  const block = levelBlock(profile, links, attributes)
   yield block
   return partOf(block, 0, links)
 }
 
 /** The block of a level with these links, which are in the order of their slots. */
-export function levelBlock(profile: Profile, links: Link[], more?: Uint8Array): Block {
+export function levelBlock(profile: Profile, links: Link[], attributes?: Uint8Array): Block {
   // A big-endian bit field of the slots in use, without its leading zero bytes.
-  const field = new Uint8Array(2 ** profile.shardBits / 8)
+  const usedSlots = new Uint8Array(2 ** profile.shardBits / 8)
   for (const { name } of links) {
     const slot = slotIn(name)
-    field[field.length - 1 - (slot >> 3)]! |= 1 << (slot & 7)
+    usedSlots[usedSlots.length - 1 - (slot >> 3)]! |= 1 << (slot & 7)
   }
 
-  const firstUsed = field.findIndex((byte) => byte !== 0)
-  return shardBlock(profile, field.subarray(firstUsed), links, more)
+  const firstUsed = usedSlots.findIndex((byte) => byte !== 0)
+  return shardBlock(profile, usedSlots.subarray(firstUsed), links, attributes)
 }
 
 /**

@@ -59,6 +59,7 @@ export function jsonTextOf(block: Block): string {
 
 /** The nesting depth of a JSON text. */
 function levelsIn(json: string): number {
+  // Remove escapes and then strings, so that brackets inside strings are not counted.
   const withoutStrings = json.replace(/\\./g, '').replace(/"[^"]*"/g, '')
 
   let level = 0
@@ -84,18 +85,19 @@ export function decodedAs<T>(block: Block, decode: (bytes: Uint8Array) => T): T 
 // Uses an explicit stack instead of recursion, because untrusted data can be nested to any depth.
 function cidsIn(root: unknown): CID[] {
   const found: CID[] = []
-  const waiting = [root]
+  const stack = [root]
 
-  while (waiting.length > 0) {
-    const value = waiting.pop()
+  while (stack.length > 0) {
+    const value = stack.pop()
     if (typeof value !== 'object' || value === null || value instanceof Uint8Array) continue
 
     const cid = CID.asCID(value)
     if (cid) {
       found.push(cid)
     } else {
-      const inner = Object.values(value)
-      for (let index = inner.length - 1; index >= 0; index--) waiting.push(inner[index])
+      const members = Object.values(value)
+      // Push in reverse, so that the links come out in order.
+      for (let index = members.length - 1; index >= 0; index--) stack.push(members[index])
     }
   }
 

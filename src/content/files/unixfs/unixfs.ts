@@ -34,7 +34,7 @@ export type UnixfsNode =
   /** Data that is not UnixFS; `links` is empty unless it is dag-pb. */
   | { type: 'node'; links: Link[] }
 
-const nothing = new Uint8Array(0)
+const noBytes = new Uint8Array(0)
 /** Field 1, `Type`, with the value `File`. */
 const fileType = Uint8Array.of(0x08, 2)
 /** The tags of field 3, `filesize`, and of field 4, `blocksizes`. */
@@ -54,6 +54,7 @@ export function unixfsOf(block: Block, begins?: string): UnixfsNode {
 
   const { data, links } = decodedAs(block, (bytes) => decodePb(bytes, begins))
   const unixfs = data && (withoutDamagedSize(data, links.length) ?? unmarshal(data))
+  // The prefix applies only to directories. For any other node it may have dropped links, so decode again without it.
   if (begins && !unixfs?.isDirectory()) return unixfsOf(block)
 
   switch (unixfs?.type) {
@@ -65,7 +66,7 @@ export function unixfsOf(block: Block, begins?: string): UnixfsNode {
     case 'hamt-sharded-directory':
       return { type: 'shard', links, slotBits: slotBitsOf(block, unixfs) }
     case 'symlink':
-      return { type: 'symlink', target: unixfs.data ?? nothing }
+      return { type: 'symlink', target: unixfs.data ?? noBytes }
     default:
       return { type: 'node', links }
   }
@@ -90,19 +91,21 @@ function unmarshal(data: Uint8Array): UnixFS | undefined {
  * of potluck wrote five junk bytes as the size of a file of 2 to 4 GiB. The sizes of its links are intact.
  */
 function withoutDamagedSize(data: Uint8Array, linkCount: number): UnixFS | undefined {
+  // The layout is: two bytes of type, the size's tag, five bytes of size, and then the sizes of the links.
   const isFile = data[0] === fileType[0] && data[1] === fileType[1]
   const hasFiveByteSize = data[2] === fileSizeTag && data[8] === blockSizeTag
   if (!isFile || !hasFiveByteSize) return undefined
 
   const unixfs = unmarshal(Buffer.concat([fileType, data.subarray(8)]))
   const sizeBytes = Number(unixfs?.fileSize())
+  // The first junk byte was the lowest byte of the true size.
   const isDamaged = sizeBytes >= 2 ** 31 && sizeBytes < 2 ** 32 && data[3] === sizeBytes % 256
   return isDamaged && unixfs?.blockSizes.length === linkCount ? unixfs : undefined
 }
 
 function fileOf(block: Block, unixfs: UnixFS, links: Link[]): UnixfsNode {
   const linkSizes = unixfs.blockSizes.map(Number)
-  const data = unixfs.data ?? nothing
+  const data = unixfs.data ?? noBytes
   const sizeBytes = linkSizes.reduce((sum, size) => sum + size, data.byteLength)
 
   if (linkSizes.length !== links.length || !Number.isSafeInteger(sizeBytes))
@@ -137,7 +140,7 @@ export function leafBlock(
 export function fileBlock(profile: Profile, parts: Part[], more?: Uint8Array): Block {
   const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
   const linkSizes = parts.flatMap((part) => varintField(4, part.sizeBytes))
-  const data = Buffer.concat([fileType, ...varintField(3, sizeBytes), ...linkSizes, more ?? nothing])
+  const data = Buffer.concat([fileType, ...varintField(3, sizeBytes), ...linkSizes, more ?? noBytes])
 
   const links = parts.map(({ cid, tsize }) => ({ name: '', cid, tsize }))
   return blockOf(profile, codecs.dagPb, encodePb(data, links))

@@ -33,6 +33,7 @@ function requirePlain(value: unknown): void {
   if ('multihash' in value && CID.asCID(value)) return
 
   const prototype = Object.getPrototypeOf(value)
+  // A plain object has `Object.prototype` (of any realm) or no prototype.
   const isPlain = Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null
   if (!isPlain)
     throw new Error(`it has an instance of ${value.constructor?.name}; use plain objects, arrays and Uint8Array`)

@@ -92,11 +92,12 @@ export async function placeLink(path: string, target: Uint8Array, { overwrite = 
 
 /** True if the file system treats names that differ only in case or Unicode normalization as the same name. */
 export async function foldsNames(folder: string, random: Random): Promise<boolean> {
+  // Create a file with É in its name, and look for it with é, and with E followed by a combining accent.
   const probe = temporaryPath(join(folder, '\u00c9'), random)
   await writeWhole({ random }, probe, [])
 
-  const twins = ['\u00e9', 'E\u0301'].map((letter) => probe.replace('\u00c9', letter))
-  const found = await Promise.all(twins.map(describe))
+  const otherSpellings = ['\u00e9', 'E\u0301'].map((letter) => probe.replace('\u00c9', letter))
+  const found = await Promise.all(otherSpellings.map(describe))
 
   await remove(probe)
   return found.some((stats) => stats !== undefined)

@@ -1,6 +1,7 @@
 // Removes files that an earlier `get` wrote to a directory and that the content no longer has, for `get --delete`. A
 // fingerprint of every written file is recorded, and only files that still match theirs are deleted. Files that the
-// user has added, changed or renamed are kept and reported.
+// user has added, changed or renamed are kept and reported. A fingerprint is called a *mark*, and the table row with
+// the marks of one directory is its *note*.
 import type { Abortable } from '../../../base/abort.ts'
 import type { Random } from '../../../base/random.ts'
 import { type Block, sha256Text } from '../../../core/block.ts'
@@ -76,8 +77,8 @@ class Clearing {
   readonly foreign: string[] = []
   readonly #deps: EarlierDeps
   readonly #options: EarlierOptions
-  #notes: TableOperation[] = []
-  #folders = 0
+  #unsavedRows: TableOperation[] = []
+  #folderCount = 0
   #marksRead = 0
 
   constructor(deps: EarlierDeps, options: EarlierOptions) {
@@ -98,30 +99,31 @@ class Clearing {
     const earlierMarks = new Map(notedFiles.map(({ name, mark }) => [name, mark]))
 
     // The files of the content count as ours if this `get` or an earlier one wrote them, and they are unchanged.
-    const files: MarkedFile[] = []
+    const ownFiles: MarkedFile[] = []
     const contentNames = new Set<string>()
     if (directory) {
       for await (const { name, cid } of linksIn(reader, directory, { signal })) {
         contentNames.add(foldedName(name))
         const entryPath = joinNormalized(path, name)
-        const found = await this.#markOf(entryPath)
-        if (!found) continue
+        const current = await this.#markOf(entryPath)
+        if (!current) continue
 
-        if (found.isFolder) {
+        if (current.isFolder) {
           await this.folder(entryPath, await reader.get(cid, { signal }))
-        } else if (earlierMarks.get(name) === found.mark || this.#options.placed.has(found)) {
-          files.push({ name, mark: found.mark })
+        } else if (earlierMarks.get(name) === current.mark || this.#options.placed.has(current)) {
+          ownFiles.push({ name, mark: current.mark })
         }
       }
     }
 
     const needsListing = this.#options.remove || earlierMarks.size > 0
-    const left = needsListing ? await this.#extra(path, { earlierMarks, contentNames }) : []
-    files.push(...left.filter(({ name, mark }) => earlierMarks.get(name) === mark))
+    const remaining = needsListing ? await this.#handleExtraEntries(path, { earlierMarks, contentNames }) : []
+    // Obsolete files that were not removed stay in the note, so that a later `get --delete` can still remove them.
+    ownFiles.push(...remaining.filter(({ name, mark }) => earlierMarks.get(name) === mark))
 
-    const isObsolete = !directory && left.length === 0 && note !== undefined
+    const isObsolete = !directory && remaining.length === 0 && note !== undefined
     const isGone = isObsolete && (await removeFolder(path))
-    await this.#note(isGone ? { delete: key } : { put: key, value: encode({ path, files }) })
+    await this.#queueRow(isGone ? { delete: key } : { put: key, value: encode({ path, files: ownFiles }) })
     return isGone
   }
 
@@ -129,28 +131,29 @@ class Clearing {
    * Handles the entries of a directory that are not in the content. If removal was requested, removes the ones that an
    * earlier `get` wrote and that are unchanged. Returns the entries that remain.
    */
-  async #extra(
+  async #handleExtraEntries(
     path: string,
     { earlierMarks, contentNames }: { earlierMarks: ReadonlyMap<string, string>; contentNames: ReadonlySet<string> },
   ): Promise<MarkedFile[]> {
-    const left: MarkedFile[] = []
+    const remaining: MarkedFile[] = []
     const { entries } = await readFolder(path)
 
     for (const { name } of entries) {
       if (contentNames.has(foldedName(name)) || isTemporary(name)) continue
       const entryPath = joinNormalized(path, name)
-      const found = await this.#markOf(entryPath)
-      if (!found) continue
+      const current = await this.#markOf(entryPath)
+      if (!current) continue
 
-      const isOurs = found.isFolder ? this.#hasNote(entryPath) : earlierMarks.get(name) === found.mark
+      const isOurs = current.isFolder ? this.#hasNote(entryPath) : earlierMarks.get(name) === current.mark
       if (this.#options.remove) {
         if (!isOurs) this.#reportForeign(entryPath)
-        else if (await this.#remove(entryPath, found)) continue
+        const isRemoved = isOurs && (await this.#remove(entryPath, current))
+        if (isRemoved) continue
       }
-      left.push({ name, mark: found.mark })
+      remaining.push({ name, mark: current.mark })
     }
 
-    return left
+    return remaining
   }
 
   #hasNote(path: string): boolean {
@@ -174,25 +177,28 @@ class Clearing {
   async end(): Promise<void> {
     const { table, random } = this.#deps
     const from = Buffer.from(random.bytes(8)).toString('hex')
-    for (const [key, value] of table.range({ from, limit: 2 * this.#folders + 10 })) {
+    // The sample grows with the work of this run, so that the cleanup keeps up with it.
+    const sampleSize = 2 * this.#folderCount + 10
+    for (const [key, value] of table.range({ from, limit: sampleSize })) {
       const stats = await describe(decode(value).path)
-      if (!stats?.isDirectory()) this.#notes.push({ delete: key })
+      if (!stats?.isDirectory()) this.#unsavedRows.push({ delete: key })
     }
 
-    await table.write(this.#notes)
+    await table.write(this.#unsavedRows)
   }
 
-  async #note(operation: TableOperation): Promise<void> {
-    this.#folders++
-    this.#notes.push(operation)
-    if (this.#notes.length < fileIoLimits.folderNotesTogether) return
+  async #queueRow(operation: TableOperation): Promise<void> {
+    this.#folderCount++
+    this.#unsavedRows.push(operation)
+    if (this.#unsavedRows.length < fileIoLimits.folderNotesTogether) return
 
-    await this.#deps.table.write(this.#notes)
-    this.#notes = []
+    await this.#deps.table.write(this.#unsavedRows)
+    this.#unsavedRows = []
   }
 
   async #markOf(path: string): Promise<Mark | undefined> {
     this.#marksRead++
+    // The result is not needed: this call only lets other work run.
     if (this.#marksRead % marksPerTurn === 0) await describe(path)
 
     this.#options.signal?.throwIfAborted()

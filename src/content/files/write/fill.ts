@@ -27,17 +27,20 @@ export async function fillFrom(
   await using lanes = new Lanes(fileIoLimits.leavesInFlightMax, options)
   const { signal } = lanes
 
-  const use = async (cid: CID, work: (block: Block) => Promise<void>) => {
+  // `reader.use`, if there is one, can pass a block on without storing it.
+  const withBlock = async (cid: CID, work: (block: Block) => Promise<void>) => {
     if (reader.use) await reader.use(cid, work, { signal, isKept, skipsLacking })
     else await work(await reader.get(cid, { signal }))
   }
 
-  const write = async (leaf: Leaf) => {
+  // Raw leaves come without their bytes, and are fetched only if a resumed file does not have them yet.
+  const writeLeaf = async (leaf: Leaf) => {
     if (leaf.bytes) await file.write(leaf.offset, leaf.bytes)
-    else if (!(await file.has(leaf))) await use(leaf.cid, (block) => writeRawLeaf(file, leaf, block))
+    else if (!(await file.has(leaf))) await withBlock(leaf.cid, (block) => writeRawLeaf(file, leaf, block))
     onWritten?.(leaf)
   }
 
+  // Knowing its final size lets the file leave holes for runs of zeros.
   if (root.code === codecs.dagPb) {
     const rootBlock = await reader.get(root, { signal })
     file.sizeBytes = fileOf(rootBlock).sizeBytes
@@ -46,7 +49,7 @@ export async function fillFrom(
   const bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
   for await (const leaf of leavesOf(reader, root, { skipRaw: true, signal })) {
     const giveBack = await bytesInFlight.take(leaf.length)
-    await lanes.start(() => write(leaf).finally(giveBack))
+    await lanes.start(() => writeLeaf(leaf).finally(giveBack))
   }
   await lanes.idle()
 }

@@ -1,5 +1,5 @@
 // Writes a file of many blocks as they arrive, and resumes a partial file from an earlier attempt. If the locations of
-// its blocks are recorded (written-pieces.ts), the blocks are not also kept in the store.
+// its blocks, called pieces, are recorded (written-pieces.ts), the blocks are not also kept in the store.
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
@@ -14,6 +14,7 @@ export interface LargeFile {
   cid: CID
   sizeBytes: number
   path: string
+  /** The partial file that an earlier attempt left, if any. */
   earlier: HalfWritten | undefined
 }
 
@@ -22,28 +23,29 @@ export async function writeLarge(
   { reader, random, pieces: writtenPieces }: { reader: BlockReader; random: Random; pieces: WrittenPieces | undefined },
   { cid: root, sizeBytes, path, earlier }: LargeFile,
   options: WholeOptions,
-  filling: FillOptions,
+  fillOptions: FillOptions,
 ): Promise<void> {
   const begun = earlier && { path: earlier.path, sizeBytes }
-  let pieces: PiecesOfFile | undefined
+  // Created by `fill`, once the file's temporary path is known.
+  let recorder: PiecesOfFile | undefined
 
   const fill = async (file: NewFile) => {
     const resumed = file.isBegun ? earlier : undefined
-    pieces = writtenPieces?.begin({ root, path: file.temporary, target: path }, resumed)
+    recorder = writtenPieces?.begin({ root, path: file.temporary, target: path }, resumed)
 
     const onWritten = (leaf: Leaf) => {
-      pieces?.wrote(leaf)
-      filling.onWritten?.(leaf)
+      recorder?.wrote(leaf)
+      fillOptions.onWritten?.(leaf)
     }
-    await fillFrom(reader, root, file, { ...filling, isKept: !pieces, onWritten })
+    await fillFrom(reader, root, file, { ...fillOptions, isKept: !recorder, onWritten })
   }
-  const staysAfter = (error: unknown) => pieces?.areAny === true && isResumableAfter(error)
+  const staysAfter = (error: unknown) => recorder?.areAny === true && isResumableAfter(error)
 
   try {
     await fillWhole({ random }, path, fill, { ...options, begun, staysAfter })
-    await pieces?.placed()
+    await recorder?.placed()
   } catch (error) {
-    await pieces?.end()
+    await recorder?.end()
     throw error
   }
 }

@@ -59,10 +59,10 @@ export class LeafGroups implements AsyncDisposable {
   readonly #lanes: Lanes
   readonly #seen = new Seen()
   readonly #postponed: LeafFile[] = []
-  readonly #over = new AbortController()
-  #fetching: Promise<unknown> = Promise.resolve()
-  #files: LeafFile[] = []
-  #bytes = 0
+  readonly #disposal = new AbortController()
+  #backgroundFetches: Promise<unknown> = Promise.resolve()
+  #groupFiles: LeafFile[] = []
+  #groupBytes = 0
 
   constructor(deps: LeafGroupsDeps, options: Abortable) {
     this.#deps = deps
@@ -71,20 +71,20 @@ export class LeafGroups implements AsyncDisposable {
 
   /** Adds a file to the current group. Returns true if the group is full, and the caller should call `send`. */
   add(file: LeafFile): boolean {
-    this.#files.push(file)
-    this.#bytes += file.sizeBytes
-    return this.#files.length >= fileIoLimits.leafGroupFiles || this.#bytes >= fileIoLimits.leafGroupBytes
+    this.#groupFiles.push(file)
+    this.#groupBytes += file.sizeBytes
+    return this.#groupFiles.length >= fileIoLimits.leafGroupFiles || this.#groupBytes >= fileIoLimits.leafGroupBytes
   }
 
   /** Requests the current group once a lane is free. Throws if an earlier group has failed. */
   async send(): Promise<void> {
-    const files = this.#files
-    this.#files = []
-    this.#bytes = 0
+    const files = this.#groupFiles
+    this.#groupFiles = []
+    this.#groupBytes = 0
     if (files.length === 0) return
 
     await this.#lanes.start(async () => {
-      const missing = await this.#missing(files)
+      const missing = await this.#missingAmong(files)
       await this.#fetchAndWrite(missing)
     })
   }
@@ -109,11 +109,11 @@ export class LeafGroups implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#lanes[Symbol.asyncDispose]()
-    this.#over.abort()
-    await this.#fetching
+    this.#disposal.abort()
+    await this.#backgroundFetches
   }
 
-  async #missing(files: LeafFile[]): Promise<LeafFile[]> {
+  async #missingAmong(files: LeafFile[]): Promise<LeafFile[]> {
     const missing: LeafFile[] = []
     for (const file of files) {
       this.#lanes.signal.throwIfAborted()
@@ -126,32 +126,34 @@ export class LeafGroups implements AsyncDisposable {
     const { reader, isKept, write } = this.#deps
     const { signal } = this.#lanes
 
+    // Duplicates are not requested, so they end up postponed. If too many files are postponed already, all files of
+    // this group are fetched now.
     const mayPostpone = this.#postponed.length < limits.fetchFrontierMax
-    const asked = mayPostpone ? files.filter(({ cid }) => this.#seen.add(cid)) : files
-    const sizes = new Map(asked.map(({ cid, sizeBytes }) => [cid, sizeBytes]))
+    const requested = mayPostpone ? files.filter(({ cid }) => this.#seen.add(cid)) : files
+    const declaredSizes = new Map(requested.map(({ cid, sizeBytes }) => [cid, sizeBytes]))
 
-    const blocks = new Map<CID, Block>()
+    const arrivedBlocks = new Map<CID, Block>()
     const onLeaf = (cid: CID, { bytes, memory }: Block) => {
       // Use the requested CID, because the block may have been fetched under a CID with another codec.
-      if (bytes.byteLength <= sizes.get(cid)!) blocks.set(cid, Block.known(cid, bytes, memory).lasting())
+      if (bytes.byteLength <= declaredSizes.get(cid)!) arrivedBlocks.set(cid, Block.known(cid, bytes, memory).lasting())
     }
 
     try {
-      await reader.fetchAll?.([...sizes.keys()], { signal, isKept, onLeaf, skipsLacking: mayPostpone })
+      await reader.fetchAll?.([...declaredSizes.keys()], { signal, isKept, onLeaf, skipsLacking: mayPostpone })
     } finally {
       // Write the blocks that arrived even if the rest failed, so that they need not be fetched again.
       for (const file of files) {
-        const block = blocks.get(file.cid)
+        const block = arrivedBlocks.get(file.cid)
         if (block) await write(file, block)
       }
     }
 
-    const rest = files.filter(({ cid }) => !blocks.has(cid))
+    const unwritten = files.filter(({ cid }) => !arrivedBlocks.has(cid))
     if (mayPostpone) {
-      this.#postpone(rest)
+      this.#postpone(unwritten)
       return
     }
-    for (const file of rest) await write(file, await reader.get(file.cid, { signal }))
+    for (const file of unwritten) await write(file, await reader.get(file.cid, { signal }))
   }
 
   /** Starts fetching files into the store, from which `end` writes them. */
@@ -161,7 +163,7 @@ export class LeafGroups implements AsyncDisposable {
 
     const cids = files.map(({ cid }) => cid)
     // Errors can be ignored here, because `end` reads these blocks and reports them.
-    const fetching = this.#deps.reader.fetchAll?.(cids, { signal: this.#over.signal }).catch(handledElsewhere)
-    this.#fetching = Promise.all([this.#fetching, fetching])
+    const fetching = this.#deps.reader.fetchAll?.(cids, { signal: this.#disposal.signal }).catch(handledElsewhere)
+    this.#backgroundFetches = Promise.all([this.#backgroundFetches, fetching])
   }
 }

@@ -8,7 +8,7 @@ import { FilesError } from '../errors.ts'
 export function requireEntryName(name: string, platform: NodeJS.Platform): void {
   let problem = problemOf(name)
   if (platform === 'win32') problem ??= windowsProblemOf(name)
-  if (problem) throw new FilesError('NAME_INVALID', `the name ${shown(name)} cannot be used here: ${problem}`)
+  if (problem) throw new FilesError('NAME_INVALID', `the name ${quoted(name)} cannot be used here: ${problem}`)
 }
 
 /** Throws NAME_INVALID unless every segment is a valid name, so that the path cannot leave its directory. */
@@ -33,7 +33,7 @@ function windowsProblemOf(name: string): string | undefined {
   return undefined
 }
 
-function shown(name: string): string {
+function quoted(name: string): string {
   return JSON.stringify(name.length > 80 ? `${name.slice(0, 80)}…` : name)
 }
 

@@ -22,8 +22,10 @@ export class NewFile {
   readonly isBegun: boolean
   /** The file's final size. If it is known and the file is not resumed, long runs of zeros are left as holes. */
   sizeBytes: number | undefined
-  #extended: Promise<void> | undefined
-  #direct: Promise<number | undefined> | undefined
+  /** Sets the file to its final size, once. Otherwise a hole at the end would leave the file too short. */
+  #extension: Promise<void> | undefined
+  /** A second descriptor for direct I/O, opened on first use. Resolves to undefined if that is unsupported. */
+  #directDescriptor: Promise<number | undefined> | undefined
   readonly #writes = new Set<Promise<void>>()
   #ended: Promise<void> | undefined
 
@@ -63,38 +65,38 @@ export class NewFile {
 
   async #end(): Promise<void> {
     await Promise.allSettled(this.#writes)
-    const direct = await this.#direct
-    if (direct !== undefined) await closeFile(direct, this.#path)
+    const directDescriptor = await this.#directDescriptor
+    if (directDescriptor !== undefined) await closeFile(directDescriptor, this.#path)
   }
 
   /** Writes the runs of bytes between the holes. */
   async #write(offset: number, bytes: Uint8Array, mayBeDirect: boolean): Promise<void> {
     const { sizeBytes } = this
-    let start = 0
+    let runStart = 0
 
     if (sizeBytes !== undefined && !this.isBegun) {
       for (let at = 0; at + zeros.byteLength <= bytes.byteLength; at += zeros.byteLength) {
         const isHole = bytes[at] === 0 && zeros.equals(bytes.subarray(at, at + zeros.byteLength))
         if (!isHole) continue
 
-        if (at > start) await this.#writeRun(offset + start, bytes.subarray(start, at), mayBeDirect)
-        start = at + zeros.byteLength
-        this.#extended ??= setLength(this.#descriptor, this.#path, sizeBytes)
-        await this.#extended
+        if (at > runStart) await this.#writeRun(offset + runStart, bytes.subarray(runStart, at), mayBeDirect)
+        runStart = at + zeros.byteLength
+        this.#extension ??= setLength(this.#descriptor, this.#path, sizeBytes)
+        await this.#extension
       }
     }
 
-    await this.#writeRun(offset + start, bytes.subarray(start), mayBeDirect)
+    await this.#writeRun(offset + runStart, bytes.subarray(runStart), mayBeDirect)
   }
 
   async #writeRun(offset: number, bytes: Uint8Array, mayBeDirect: boolean): Promise<void> {
-    if (mayBeDirect) this.#direct ??= openDirect(this.temporary)
-    const direct = mayBeDirect ? await this.#direct : undefined
-    if (direct === undefined) return await writeAt(this.#descriptor, this.#path, offset, bytes)
+    if (mayBeDirect) this.#directDescriptor ??= openDirect(this.temporary)
+    const directDescriptor = mayBeDirect ? await this.#directDescriptor : undefined
+    if (directDescriptor === undefined) return await writeAt(this.#descriptor, this.#path, offset, bytes)
 
     // A partial last page gets a buffered write, since padding it for direct I/O would make the file too long.
     const wholePagesBytes = bytes.byteLength - (bytes.byteLength % pageBytes)
-    await writeAt(direct, this.#path, offset, bytes.subarray(0, wholePagesBytes))
+    await writeAt(directDescriptor, this.#path, offset, bytes.subarray(0, wholePagesBytes))
     await writeAt(this.#descriptor, this.#path, offset + wholePagesBytes, bytes.subarray(wholePagesBytes))
   }
 }

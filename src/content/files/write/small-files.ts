@@ -27,14 +27,14 @@ export interface SmallFilesDeps {
 }
 
 /** The smallest batch that is worth sending to the worker thread (system/file-thread.ts). */
-const manyFiles = 16
+const batchFilesMin = 16
 
 export class SmallFiles {
   readonly #deps: SmallFilesDeps
-  #waiting: Gathered[] = []
-  #waitingBytes = 0
+  #nextBatch: Gathered[] = []
+  #nextBatchBytes = 0
   /** The batches in flight. Two are allowed, so that one is synced while the next is written. */
-  readonly #placing = new Set<Promise<void>>()
+  readonly #runningBatches = new Set<Promise<void>>()
   #failure: { error: unknown } | undefined
 
   constructor(deps: SmallFilesDeps) {
@@ -44,13 +44,13 @@ export class SmallFiles {
   /** Queues a file, which is at its path after the next `place`. Throws if an earlier batch has failed. */
   async write(file: Gathered): Promise<void> {
     while (this.#isFull && !this.#failure) {
-      if (this.#placing.size < 2) this.#begin()
-      else await Promise.race(this.#placing)
+      if (this.#runningBatches.size < 2) this.#startBatch()
+      else await Promise.race(this.#runningBatches)
     }
     this.#throwFailure()
 
-    this.#waiting.push(file)
-    this.#waitingBytes += file.bytes.byteLength
+    this.#nextBatch.push(file)
+    this.#nextBatchBytes += file.bytes.byteLength
   }
 
   /**
@@ -58,27 +58,28 @@ export class SmallFiles {
    * succeeded are kept.
    */
   async place(): Promise<void> {
-    this.#begin()
-    await Promise.all(this.#placing)
+    this.#startBatch()
+    await Promise.all(this.#runningBatches)
     this.#throwFailure()
   }
 
   get #isFull(): boolean {
     return (
-      this.#waiting.length >= fileIoLimits.filesPlacedTogether || this.#waitingBytes >= fileIoLimits.bytesPlacedTogether
+      this.#nextBatch.length >= fileIoLimits.filesPlacedTogether ||
+      this.#nextBatchBytes >= fileIoLimits.bytesPlacedTogether
     )
   }
 
-  #begin(): void {
-    const placing = placeAll(this.#deps, this.#waiting)
+  #startBatch(): void {
+    const placing = placeAll(this.#deps, this.#nextBatch)
       .catch((error) => {
         this.#failure ??= { error }
       })
-      .finally(() => this.#placing.delete(placing))
-    this.#placing.add(placing)
+      .finally(() => this.#runningBatches.delete(placing))
+    this.#runningBatches.add(placing)
 
-    this.#waiting = []
-    this.#waitingBytes = 0
+    this.#nextBatch = []
+    this.#nextBatchBytes = 0
   }
 
   #throwFailure(): void {
@@ -88,11 +89,11 @@ export class SmallFiles {
 
 async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> {
   // A file that fails in the batch, as with too many open files, is retried individually, which reports the error.
-  const left = files.length < manyFiles ? files : await placeTogether(deps, files)
+  const unplaced = files.length < batchFilesMin ? files : await placeTogether(deps, files)
 
   const failures: unknown[] = []
   await using lanes = new Lanes(limits.filesInFlightMax, {})
-  for (const { path, bytes, onPlaced, ...options } of left) {
+  for (const { path, bytes, onPlaced, ...options } of unplaced) {
     await lanes.start(() =>
       writeWhole(deps, path, [bytes], options).then(
         () => onPlaced?.(undefined),
@@ -109,28 +110,29 @@ async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> 
 
 /** Writes a batch in the worker thread, and returns the files that did not reach their paths. */
 async function placeTogether(deps: SmallFilesDeps, files: Gathered[]): Promise<Gathered[]> {
-  const left: Gathered[] = []
+  const unplaced: Gathered[] = []
   await writeAll(deps, files, async (written) => {
     const moves: { file: Gathered; from: string; to: string }[] = []
-    for (const [at, file] of files.entries()) {
-      const from = written[at]
+    for (const [index, file] of files.entries()) {
+      const from = written[index]
       if (typeof from === 'string') moves.push({ file, from, to: file.path })
-      else left.push(file)
+      else unplaced.push(file)
     }
 
     const renames = moves.map(({ from, to }) => ({ from, to }))
     const syncing = syncTogether(moves.map(({ from, to }) => ({ at: from, path: to })))
+    // If the sync or the whole move fails, no file has a result, and all are retried individually.
     const moved = await syncing.then(() => moveAll(renames, deps)).catch(() => [])
 
-    for (const [at, { file, from }] of moves.entries()) {
-      const stats = moved[at]
+    for (const [index, { file, from }] of moves.entries()) {
+      const stats = moved[index]
       if (stats && !(stats instanceof Error)) {
         file.onPlaced?.(stats)
       } else {
         await remove(from).catch(leaveForLater)
-        left.push(file)
+        unplaced.push(file)
       }
     }
   })
-  return left
+  return unplaced
 }

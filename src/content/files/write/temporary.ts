@@ -62,9 +62,9 @@ export async function fillWhole(
   underWay.add(temporary)
 
   try {
-    const earlier = begun === undefined ? undefined : await takeOver(begun, temporary)
-    const descriptor = earlier ?? (await createNew(temporary, path, attributes))
-    const file = new NewFile(descriptor, temporary, path, { isBegun: earlier !== undefined })
+    const resumedDescriptor = begun === undefined ? undefined : await takeOver(begun, temporary)
+    const descriptor = resumedDescriptor ?? (await createNew(temporary, path, attributes))
+    const file = new NewFile(descriptor, temporary, path, { isBegun: resumedDescriptor !== undefined })
 
     try {
       await fill(file)
@@ -119,6 +119,7 @@ async function writeAll(file: NewFile, pieces: AsyncIterable<Uint8Array> | Itera
 
 /** Matches the name of a temporary file, and captures the process ID of its writer. */
 const temporaryName = /^\..*\.potluck-(\d+)-[0-9a-f]{16}$/s
+const randomHexLength = 16
 
 /** A temporary path beside the target. It contains the target's name, shortened to fit, so that users recognize it. */
 export function temporaryPath(path: string, random: Random): string {
@@ -127,6 +128,7 @@ export function temporaryPath(path: string, random: Random): string {
   const nameBytesMax = limits.nameBytesMax - suffix.length - 1
 
   let name = basename(path)
+  // Cut whole characters, a few at a time.
   while (Buffer.byteLength(name) > nameBytesMax) name = [...name].slice(0, -8).join('')
   return joinNormalized(dirname(path), `.${name}${suffix}`)
 }
@@ -146,10 +148,10 @@ export async function removeLeftovers(folder: string, except: ReadonlySet<string
 
   // Recognize the files that this process is writing by their random suffixes alone, because a file system may change
   // the case or Unicode form of the rest of a name.
-  let active: Set<string> | undefined
+  let activeSuffixes: Set<string> | undefined
   const isActive = (name: string): boolean => {
-    active ??= new Set(underWay.values().map((path) => path.slice(-16)))
-    return active.has(name.slice(-16))
+    activeSuffixes ??= new Set(underWay.values().map((path) => path.slice(-randomHexLength)))
+    return activeSuffixes.has(name.slice(-randomHexLength))
   }
 
   for (const entry of entries) {
@@ -175,13 +177,17 @@ export async function removeLeftovers(folder: string, except: ReadonlySet<string
 function isOtherProcess(id: number): boolean {
   if (id === process.pid) return false
   try {
+    // Signal 0 only tests whether the process exists. EPERM means that it does, and belongs to another user.
     return process.kill(id, 0)
   } catch (error) {
     return codeOf(error) === 'EPERM'
   }
 }
 
-/** At the top of a followed directory. It marks the directory, and has the trash and what is being downloaded. */
+/**
+ * The name of potluck's own directory at the top of a directory that follows someone's shared link. It marks that
+ * directory, and contains the trash and unfinished downloads.
+ */
 export const followDirectory = '.potluck-follow'
 
 /** Begins the name of a download's state, which a guest without a home directory keeps beside its target. */

@@ -2,6 +2,10 @@
 // validated, only real directories are entered, symbolic links are created last and never followed, and files are
 // renamed into place, which replaces a link instead of its target. A link may therefore safely point anywhere. Running
 // it again resumes the work, because files with the right content are left alone.
+//
+// Files take one of three routes. Those of one raw block are fetched in batches (`LeafGroups`). All files of one block
+// are written in batches (`SmallFiles`). Larger files are written block by block (`writeLarge`). Files that cannot be
+// fetched now, and files that replace existing ones, may be postponed until all others are written.
 
 import { dirname, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -95,9 +99,10 @@ export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, opt
   try {
     await using lanes = new Lanes(limits.filesInFlightMax, options)
     const root = await deps.reader.get(cid, { signal: lanes.signal })
-    await using writing = new Writing({ ...deps, small, whole }, lanes, options)
-    return await writing.run(root, resolve(targetPath))
+    await using treeWriter = new TreeWriter({ ...deps, small, whole }, lanes, options)
+    return await treeWriter.run(root, resolve(targetPath))
   } catch (error) {
+    // Still write the small files that are waiting in memory, so that a retry need not fetch them again.
     await small.place().catch(keepFirstError)
     throw error
   }
@@ -120,33 +125,33 @@ interface LongNames {
   count: number
 }
 
-class Writing implements AsyncDisposable {
+class TreeWriter implements AsyncDisposable {
   readonly #reader: BlockReader
   readonly #random: Random
-  readonly #small: SmallFiles
+  readonly #smallFiles: SmallFiles
   readonly #pieces: WrittenPieces | undefined
-  readonly #whole: WholeFiles | undefined
+  readonly #wholeFileRecorder: WholeFiles | undefined
   readonly #groups: LeafGroups
   /** The partial files that can be resumed, by `partialFileKey`. */
-  #begun: ReadonlyMap<string, HalfWritten>
+  #partialFiles: ReadonlyMap<string, HalfWritten>
   readonly #lanes: Lanes
   readonly #options: WriteOptions
   readonly #bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
-  readonly #folders: Entry[] = []
+  readonly #foldersToFill: Entry[] = []
   readonly #symlinks: { path: string; target: Uint8Array }[] = []
   #totalBytes: number | undefined
   /** Attributes of directories. They are set last, because writing into a directory changes its time. */
   readonly #folderAttributes: { path: string; attributes: Attributes }[] = []
   /** Files postponed because they replace existing ones; undefined when such files are written at once. */
-  #replacing: Entry[] | undefined
+  #postponedReplacements: Entry[] | undefined
   /** Large files postponed because no peer had one of their blocks; undefined when such files are not postponed. */
-  #lacking: Entry[] | undefined
+  #postponedLacking: Entry[] | undefined
   /** Entries whose names are too long for this disk. They fail the run only after all else is written. */
   #tooLong: LongNames | undefined
   #target = ''
   #sizeBytes = 0
-  #files = 0
-  #kept = 0
+  #fileCount = 0
+  #keptCount = 0
   /** Whether the disk treats names that differ only in case or Unicode form as one. Tested when it first matters. */
   #foldsNames: boolean | undefined
 
@@ -156,18 +161,19 @@ class Writing implements AsyncDisposable {
     options: WriteOptions,
   ) {
     this.#reader = reader
-    this.#small = small
+    this.#smallFiles = small
     this.#pieces = pieces
-    this.#begun = pieces?.halfWritten() ?? new Map()
+    this.#partialFiles = pieces?.halfWritten() ?? new Map()
     this.#random = random
     this.#lanes = lanes
     this.#options = options
-    this.#whole = whole
-    this.#lacking = pieces && []
-    this.#replacing = pieces && options.overwrite ? [] : undefined
+    this.#wholeFileRecorder = whole
+    // Files are postponed only if their blocks bypass the store.
+    this.#postponedLacking = pieces ? [] : undefined
+    this.#postponedReplacements = pieces && options.overwrite ? [] : undefined
 
     const isThere = (file: LeafFile) => this.#skipsFetch(file)
-    const write = (file: LeafFile, block: Block) => this.#file(block, file.path, file)
+    const write = (file: LeafFile, block: Block) => this.#writeFile(block, file.path, file)
     this.#groups = new LeafGroups({ reader, isKept: !pieces, isThere, write }, lanes)
   }
 
@@ -186,50 +192,50 @@ class Writing implements AsyncDisposable {
       const fresh = await makeFolders(path)
       // The sizes in links are unverified, but good enough for reporting progress.
       this.#totalBytes = node.links.reduce((sum, { tsize }) => sum + tsize, 0)
-      await this.#fill(root, path, { fresh })
+      await this.#fillDirectory(root, path, { fresh })
     } else {
       if (node.type === 'file') this.#totalBytes = node.sizeBytes
       await makeFolders(dirname(path))
       await this.#removeLeftovers(dirname(path))
-      await this.#entry(root, node, path, { fresh: false })
+      await this.#writeEntry(root, node, path, { fresh: false })
     }
 
     await this.#fillFolders()
     await this.#groups.end()
     await this.#writeLacking()
-    await this.#replace()
+    await this.#writeReplacements()
 
-    await this.#small.place()
-    for (const { path, target } of this.#symlinks) await this.#symlink(path, target)
+    await this.#smallFiles.place()
+    for (const { path, target } of this.#symlinks) await this.#writeSymlink(path, target)
 
     // Children before parents, because a parent's mode may deny access to its contents.
     for (const { path, attributes } of this.#folderAttributes.reverse()) await setAttributes(path, attributes)
 
     if (this.#tooLong) throw longNamesError(this.#tooLong)
-    return { path, sizeBytes: this.#sizeBytes, files: this.#files, kept: this.#kept }
+    return { path, sizeBytes: this.#sizeBytes, files: this.#fileCount, kept: this.#keptCount }
   }
 
   async #fillFolders(): Promise<void> {
     for (;;) {
-      const folder = this.#folders.pop()
+      const folder = this.#foldersToFill.pop()
       if (folder) {
         const fresh = await this.#enter(folder.path)
         const directory = await this.#reader.get(folder.cid, { signal: this.#lanes.signal })
-        await this.#fill(directory, folder.path, { fresh })
+        await this.#fillDirectory(directory, folder.path, { fresh })
         continue
       }
 
       await this.#groups.send()
       // Wait for the entries in flight before finishing, because they may turn out to be more directories to fill.
       await this.#lanes.idle()
-      if (this.#folders.length === 0) return
+      if (this.#foldersToFill.length === 0) return
     }
   }
 
   async #writeLacking(): Promise<void> {
-    const files = this.#lacking ?? []
-    this.#lacking = undefined
-    if (files.length > 0) this.#begun = this.#pieces!.halfWritten()
+    const files = this.#postponedLacking ?? []
+    this.#postponedLacking = undefined
+    if (files.length > 0) this.#partialFiles = this.#pieces!.halfWritten()
     await this.#writeAll(files)
   }
 
@@ -237,11 +243,11 @@ class Writing implements AsyncDisposable {
    * Replaces existing files last, after copying their new content into the store. A replaced file may be the only
    * source of bytes that another file needs, as when photos are renumbered.
    */
-  async #replace(): Promise<void> {
+  async #writeReplacements(): Promise<void> {
     const { signal } = this.#lanes
-    const files = this.#replacing ?? []
+    const files = this.#postponedReplacements ?? []
     const cids = files.map(({ cid }) => cid)
-    this.#replacing = undefined
+    this.#postponedReplacements = undefined
     await this.#reader.fetchAll?.(cids, { signal, copiesReferences: true })
     await this.#writeAll(files)
   }
@@ -251,7 +257,7 @@ class Writing implements AsyncDisposable {
     for (const { cid, path } of files) {
       await this.#lanes.start(async () => {
         const root = await this.#reader.get(cid, { signal })
-        return this.#file(root, path, { fresh: false })
+        return this.#writeFile(root, path, { fresh: false })
       })
     }
     await this.#lanes.idle()
@@ -272,7 +278,7 @@ class Writing implements AsyncDisposable {
   }
 
   #removeLeftovers(folder: string): Promise<string[]> {
-    const resumable = new Set(Array.from(this.#begun.values(), ({ path }) => path))
+    const resumable = new Set(Array.from(this.#partialFiles.values(), ({ path }) => path))
     return removeLeftovers(folder, resumable)
   }
 
@@ -288,7 +294,7 @@ class Writing implements AsyncDisposable {
     return limitAttributes?.(wanted, entry) ?? wanted
   }
 
-  async #fill(directory: Block, path: string, { fresh }: Place): Promise<void> {
+  async #fillDirectory(directory: Block, path: string, { fresh }: Place): Promise<void> {
     const attributes = await this.#attributesOf(directory, path, { isFolder: true, wasThere: !fresh })
     const hasAttributes = attributes.mode !== undefined || attributes.mtimeMs !== undefined
     if (hasAttributes) this.#folderAttributes.push({ path, attributes })
@@ -303,6 +309,7 @@ class Writing implements AsyncDisposable {
       requireEntryName(name, platform.name)
       const entryPath = joinNormalized(path, name)
 
+      // Whether a long name fits depends on the disk, so ask the disk.
       const mayBeTooLong = Buffer.byteLength(name) > limits.nameBytesMax
       if (mayBeTooLong && (await describe(entryPath).catch(codeOf)) === 'NAME_INVALID') {
         this.#tooLong ??= { first: entryPath, count: 0 }
@@ -328,25 +335,25 @@ class Writing implements AsyncDisposable {
       } else {
         await this.#lanes.start(async () => {
           const block = await this.#reader.get(cid, { signal: this.#lanes.signal })
-          await this.#entry(block, unixfsOf(block), entry.path, entry)
+          await this.#writeEntry(block, unixfsOf(block), entry.path, entry)
         })
       }
     }
   }
 
-  async #entry(block: Block, node: UnixfsNode, path: string, place: Place): Promise<void> {
+  async #writeEntry(block: Block, node: UnixfsNode, path: string, place: Place): Promise<void> {
     switch (node.type) {
       case 'file':
-        return await this.#file(block, path, place)
+        return await this.#writeFile(block, path, place)
 
       case 'directory':
       case 'shard':
-        if (this.#folders.length >= limits.walkItemsMax)
+        if (this.#foldersToFill.length >= limits.walkItemsMax)
           throw new FilesError(
             'DAG_TOO_LARGE',
             `the DAG has more than ${limits.walkItemsMax} directories waiting to be written at one time`,
           )
-        this.#folders.push({ cid: block.cid, path })
+        this.#foldersToFill.push({ cid: block.cid, path })
         return
 
       case 'symlink':
@@ -363,51 +370,52 @@ class Writing implements AsyncDisposable {
     }
   }
 
-  async #file(root: Block, path: string, place: Place): Promise<void> {
+  async #writeFile(root: Block, path: string, place: Place): Promise<void> {
     const { sizeBytes, links, data } = fileOf(root)
     const attributes = await this.#attributesOf(root, path, { isFolder: false, wasThere: false })
 
     // A single-block file is in memory already. A larger one needs a share of the memory budget for its read-ahead.
     const giveBack = links.length > 0 ? await this.#bytesInFlight.take(sizeBytes) : undefined
     try {
-      const moveIntoPlace = (temporary: string) => this.#place(temporary, path, { cid: root.cid, sizeBytes })
+      const moveIntoPlace = (temporary: string) => this.#moveIntoPlace(temporary, path, { cid: root.cid, sizeBytes })
 
       if (!place.fresh && (await this.#isThere(root.cid, path, sizeBytes))) {
         await setAttributes(path, this.#options.limitAttributes?.(attributes, keptFile) ?? attributes)
-        this.#kept++
+        this.#keptCount++
         this.#reportProgress(sizeBytes, path)
-        this.#files++
+        this.#fileCount++
         return
       }
 
-      if (!place.fresh && this.#replacing && (await describe(path))) {
-        this.#replacing.push({ cid: root.cid, path })
+      if (!place.fresh && this.#postponedReplacements && (await describe(path))) {
+        this.#postponedReplacements.push({ cid: root.cid, path })
         return
       }
 
       const file = { cid: root.cid, path, sizeBytes }
       if (links.length > 0) {
-        const isWritten = await this.#fillFile(file, { ...attributes, place: moveIntoPlace })
-        if (isWritten) this.#files++
+        const isWritten = await this.#writeLargeFile(file, { ...attributes, place: moveIntoPlace })
+        if (isWritten) this.#fileCount++
         return
       }
 
       const onPlaced = (placeOnDisk: PlaceOnDisk | undefined) => {
         if (placeOnDisk) this.#options.placed?.add(placeOnDisk)
-        this.#whole?.add(file)
+        this.#wholeFileRecorder?.add(file)
       }
-      await this.#small.write({ path, bytes: data, ...attributes, place: moveIntoPlace, onPlaced })
+      await this.#smallFiles.write({ path, bytes: data, ...attributes, place: moveIntoPlace, onPlaced })
       this.#reportProgress(sizeBytes, path)
-      this.#files++
+      this.#fileCount++
     } finally {
       giveBack?.()
     }
   }
 
   /** Returns false if the file was postponed because no peer has one of its blocks. */
-  async #fillFile(file: Entry & { sizeBytes: number }, options: WholeOptions): Promise<boolean> {
+  async #writeLargeFile(file: Entry & { sizeBytes: number }, options: WholeOptions): Promise<boolean> {
     const { cid, path } = file
-    const lacking = path === this.#target ? undefined : this.#lacking
+    // If the file is the whole target, there is nothing else to write first.
+    const postponed = path === this.#target ? undefined : this.#postponedLacking
     let writtenBytes = 0
     const onWritten = ({ length }: Leaf) => {
       writtenBytes += length
@@ -415,16 +423,16 @@ class Writing implements AsyncDisposable {
     }
 
     const deps = { reader: this.#reader, random: this.#random, pieces: this.#pieces }
-    const filling = { signal: this.#lanes.signal, skipsLacking: lacking !== undefined, onWritten }
+    const filling = { signal: this.#lanes.signal, skipsLacking: postponed !== undefined, onWritten }
     try {
-      const earlier = this.#begun.get(partialFileKey(cid, path))
+      const earlier = this.#partialFiles.get(partialFileKey(cid, path))
       await writeLarge(deps, { ...file, earlier }, options, filling)
       return true
     } catch (error) {
-      const hasRoom = lacking !== undefined && lacking.length < limits.fetchFrontierMax
+      const hasRoom = postponed !== undefined && postponed.length < limits.fetchFrontierMax
       if (!hasRoom || codeOf(error) !== 'NO_PROVIDERS') throw error
 
-      lacking.push(file)
+      postponed.push(file)
       this.#sizeBytes -= writtenBytes
       return false
     }
@@ -434,10 +442,11 @@ class Writing implements AsyncDisposable {
    * Moves a file into place. Without `overwrite`, a file that appeared at the path during the download is kept, and
    * TARGET_EXISTS is thrown if it has other content.
    */
-  async #place(temporary: string, path: string, file: { cid: CID; sizeBytes: number }): Promise<void> {
+  async #moveIntoPlace(temporary: string, path: string, file: { cid: CID; sizeBytes: number }): Promise<void> {
     if (this.#options.overwrite) {
       await rename(temporary, path)
     } else {
+      // If the file that was in the way has disappeared again, retry the move.
       while (!(await moveNew(temporary, path))) {
         if (await this.#isThere(file.cid, path, file.sizeBytes)) return await remove(temporary)
       }
@@ -465,25 +474,27 @@ class Writing implements AsyncDisposable {
   /** True if the file need not be fetched now, because it is already there or its replacement is postponed. */
   async #skipsFetch(file: LeafFile): Promise<boolean> {
     const stats = await describe(file.path)
-    if (!(await hasContent(this.#reader, file, stats, this.#lanes))) {
-      if (stats) this.#replacing?.push(file)
-      return stats !== undefined && this.#replacing !== undefined
+    const hasSameContent = await hasContent(this.#reader, file, stats, this.#lanes)
+    if (!hasSameContent) {
+      if (!stats || !this.#postponedReplacements) return false
+      this.#postponedReplacements.push(file)
+      return true
     }
 
     await setAttributes(file.path, await this.#attributesOf(undefined, file.path, keptFile))
-    if (!this.#pieces?.isRecorded(file)) this.#whole?.add(file)
+    if (!this.#pieces?.isRecorded(file)) this.#wholeFileRecorder?.add(file)
 
-    this.#kept++
-    this.#files++
+    this.#keptCount++
+    this.#fileCount++
     this.#reportProgress(file.sizeBytes, file.path)
     return true
   }
 
-  async #symlink(path: string, target: Uint8Array): Promise<void> {
+  async #writeSymlink(path: string, target: Uint8Array): Promise<void> {
     this.#lanes.signal.throwIfAborted()
     if (await placeLink(path, target, this.#options)) this.#notePlaced(path)
-    else this.#kept++
-    this.#files++
+    else this.#keptCount++
+    this.#fileCount++
   }
 
   #reportProgress(sizeBytes: number, path: string): void {

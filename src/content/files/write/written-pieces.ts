@@ -35,7 +35,7 @@ const { encode, decode } = message(
 
 type Note = ReturnType<typeof decode>
 
-const isWhole = ({ path, target }: Note) => path === target
+const isComplete = ({ path, target }: Note) => path === target
 
 /** A file that `get` has begun to write. */
 export interface HalfWritten {
@@ -48,10 +48,10 @@ export interface HalfWritten {
  * for complete files too. They also wrote a `piece/MULTIHASH` row with the location of each written block: a file ID,
  * an offset, a length and a path suffix.
  */
-const files = 'file/'
-const afterFiles = 'file0'
-const pieces = 'piece/'
-const afterPieces = 'piece0'
+const filePrefix = 'file/'
+const afterFilePrefix = 'file0'
+const piecePrefix = 'piece/'
+const afterPiecePrefix = 'piece0'
 const idCharacters = 12
 
 export interface WrittenPiecesDeps {
@@ -80,7 +80,9 @@ export class WrittenPieces implements Worker {
   async migrate(): Promise<void> {
     const { table, references } = this.#deps
     for (;;) {
-      const rows = [...table.range({ from: pieces, to: afterPieces, limit: fileIoLimits.folderNotesTogether })]
+      const rows = [
+        ...table.range({ from: piecePrefix, to: afterPiecePrefix, limit: fileIoLimits.folderNotesTogether }),
+      ]
       if (rows.length === 0) break
 
       const located = rows.map(([key, value]) => legacyPiece(table, key, value))
@@ -88,7 +90,7 @@ export class WrittenPieces implements Worker {
       await table.write(rows.map(([key]) => ({ delete: key })))
     }
 
-    const complete = this.#notes().filter(isWhole)
+    const complete = this.#notes().filter(isComplete)
     if (complete.length > 0) await table.write(complete.map(({ key }) => ({ delete: key })))
   }
 
@@ -96,8 +98,8 @@ export class WrittenPieces implements Worker {
   halfWritten(): Map<string, HalfWritten> {
     const found = new Map<string, HalfWritten>()
     for (const { key, ...note } of this.#notes()) {
-      if (isWhole(note) || underWay.has(note.path)) continue
-      found.set(partialFileKey(note.root, note.target), { fileId: key.slice(files.length), path: note.path })
+      if (isComplete(note) || underWay.has(note.path)) continue
+      found.set(partialFileKey(note.root, note.target), { fileId: key.slice(filePrefix.length), path: note.path })
     }
     return found
   }
@@ -123,7 +125,7 @@ export class WrittenPieces implements Worker {
   async step(signal?: AbortSignal): Promise<StepResult> {
     const { table, references, clock } = this.#deps
     for (const { key, ...note } of this.#notes()) {
-      if (isWhole(note) || underWay.has(note.path)) continue
+      if (isComplete(note) || underWay.has(note.path)) continue
 
       const isAbandoned = clock.nowMs() - note.wroteMs > times.trashMs
       if (isAbandoned && isTemporary(note.path))
@@ -140,7 +142,7 @@ export class WrittenPieces implements Worker {
   }
 
   #notes(): (Note & { key: string })[] {
-    const rows = this.#deps.table.range({ from: files, to: afterFiles })
+    const rows = this.#deps.table.range({ from: filePrefix, to: afterFilePrefix })
     return Array.from(rows, ([key, value]) => ({ key, ...decode(value) }))
   }
 }
@@ -154,23 +156,23 @@ export class PiecesOfFile {
   readonly #key: string
   readonly #file: Names
   #areAny: boolean
-  #isNoted = false
-  #waiting: Piece[] = []
-  #notedMs: number
-  #noting: Promise<unknown> = Promise.resolve()
+  #hasNote = false
+  #unsaved: Piece[] = []
+  #savedMs: number
+  #lastSave: Promise<unknown> = Promise.resolve()
 
   constructor(deps: WrittenPiecesDeps, file: Names, earlier?: HalfWritten) {
     this.#deps = deps
     this.#file = file
     const fileId = earlier?.fileId ?? Buffer.from(deps.random.bytes(idCharacters / 2)).toString('hex')
-    this.#key = files + fileId
+    this.#key = filePrefix + fileId
     this.#areAny = earlier !== undefined
-    this.#notedMs = deps.clock.monotonicMs()
+    this.#savedMs = deps.clock.monotonicMs()
     if (!earlier) return
 
     // The resumed file has been renamed. Record that now, or a crash in the first second would lose all earlier
     // progress.
-    this.#note()
+    this.#save()
     this.#enqueue(() => deps.references.move(earlier.path, file.path))
   }
 
@@ -181,43 +183,44 @@ export class PiecesOfFile {
 
   wrote({ cid, offset, length }: Piece): void {
     // Only raw blocks are exact byte ranges of the file.
-    if (cid.code === codecs.raw) this.#waiting.push({ cid, offset, length })
+    if (cid.code === codecs.raw) this.#unsaved.push({ cid, offset, length })
     this.#areAny = true
 
     const nowMs = this.#deps.clock.monotonicMs()
-    if (nowMs - this.#notedMs < fileIoTimes.piecesNotedMs) return
-    this.#notedMs = nowMs
-    this.#note()
+    if (nowMs - this.#savedMs < fileIoTimes.piecesNotedMs) return
+    this.#savedMs = nowMs
+    this.#save()
   }
 
   /** Call once the file is complete and renamed. Records its pieces under the final path, and deletes its note. */
   async placed(): Promise<void> {
     const { table, references } = this.#deps
     const { path, target } = this.#file
-    const blocks = this.#waiting.splice(0)
+    const blocks = this.#unsaved.splice(0)
 
     this.#enqueue(async () => {
-      if (this.#isNoted) await references.move(path, target)
+      // Move the locations that were saved under the temporary path. Either call also drops those of a replaced file.
+      if (this.#hasNote) await references.move(path, target)
       else await references.forget([target])
 
       const adding = references.add([{ path: target, blocks }])
-      const deletingNote = this.#isNoted ? table.write([{ delete: this.#key }]) : undefined
+      const deletingNote = this.#hasNote ? table.write([{ delete: this.#key }]) : undefined
       await Promise.all([adding, deletingNote])
     })
-    await this.#noting
+    await this.#lastSave
   }
 
   /** Call if the file stays incomplete. Records the pieces written so far, ignoring errors. */
   async end(): Promise<void> {
-    if (this.#areAny) this.#note()
-    await this.#noting
+    if (this.#areAny) this.#save()
+    await this.#lastSave
   }
 
-  #note(): void {
+  #save(): void {
     const { table, references, clock } = this.#deps
-    const blocks = this.#waiting.splice(0)
+    const blocks = this.#unsaved.splice(0)
     const value = encode({ ...this.#file, pieces: 0, wroteMs: Math.round(clock.nowMs()) })
-    this.#isNoted = true
+    this.#hasNote = true
     this.#enqueue(() =>
       Promise.all([table.write([{ put: this.#key, value }]), references.add([{ path: this.#file.path, blocks }])]),
     )
@@ -225,7 +228,7 @@ export class PiecesOfFile {
 
   // Queues a write after the earlier ones. A failure only causes pieces to be fetched again.
   #enqueue(work: () => Promise<unknown>): void {
-    this.#noting = this.#noting.then(work).catch(logged(this.#deps.log, 'record the locations of written blocks'))
+    this.#lastSave = this.#lastSave.then(work).catch(logged(this.#deps.log, 'record the locations of written blocks'))
   }
 }
 
@@ -234,8 +237,8 @@ export class WholeFiles implements AsyncDisposable {
   readonly #folder: string
   readonly #log: Log
   readonly #references: References
-  #waiting: ReferencedFile[] = []
-  #noting: Promise<void> = Promise.resolve()
+  #unsaved: ReferencedFile[] = []
+  #lastSave: Promise<void> = Promise.resolve()
 
   constructor(folder: string, { references, log }: WrittenPiecesDeps) {
     this.#log = log
@@ -248,36 +251,36 @@ export class WholeFiles implements AsyncDisposable {
     // Skip a block that is not raw, because its bytes differ from the file's. Also skip a download that is a single
     // file, because its root block is in the store anyway.
     if (cid.code !== codecs.raw || path === this.#folder) return
-    this.#waiting.push({ path, blocks: [{ cid, offset: 0, length: sizeBytes }] })
-    if (this.#waiting.length >= fileIoLimits.folderNotesTogether) this.#note()
+    this.#unsaved.push({ path, blocks: [{ cid, offset: 0, length: sizeBytes }] })
+    if (this.#unsaved.length >= fileIoLimits.folderNotesTogether) this.#save()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#note()
-    await this.#noting
+    this.#save()
+    await this.#lastSave
   }
 
-  #note(): void {
-    const files = this.#waiting.splice(0)
+  #save(): void {
+    const files = this.#unsaved.splice(0)
     const record = async () => {
       await this.#references.forget(files.map(({ path }) => path))
       await this.#references.add(files)
     }
-    this.#noting = this.#noting.then(record).catch(logged(this.#log, 'record the locations of written blocks'))
+    this.#lastSave = this.#lastSave.then(record).catch(logged(this.#log, 'record the locations of written blocks'))
   }
 }
 
 /** Decodes the block location in an earlier release's `piece/` row. Undefined if its `file/` row is missing. */
 function legacyPiece(table: Table, key: string, value: Uint8Array): ReferencedFile | undefined {
   const fileId = Buffer.from(value.subarray(0, idCharacters)).toString('latin1')
-  const note = table.get(files + fileId)
+  const note = table.get(filePrefix + fileId)
   if (!note) return undefined
 
   const offset = readVarint(value, idCharacters)
   const length = readVarint(value, offset.next)
   const pathSuffix = Buffer.from(value.subarray(length.next)).toString()
 
-  const multihash = Digest.decode(Buffer.from(key.slice(pieces.length), 'hex'))
+  const multihash = Digest.decode(Buffer.from(key.slice(piecePrefix.length), 'hex'))
   const cid = CID.createV1(codecs.raw, multihash)
   return { path: decode(note).path + pathSuffix, blocks: [{ cid, offset: offset.value, length: length.value }] }
 }
