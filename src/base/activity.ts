@@ -9,11 +9,11 @@ export class Activity implements Disposable {
   readonly #clock: Clock
   readonly #quietMs: number
   readonly #dependents = new Set<Activity>()
-  readonly #listeners = new Set<() => void>()
+  readonly #resumeListeners = new Set<() => void>()
   readonly #pulseListeners = new Set<() => void>()
   #parent: Activity | undefined
   #idleFromMs: number
-  #events = 0
+  #eventCount = 0
 
   /** A new activity is active, and becomes idle after `quietMs` without an event. */
   constructor(clock: Clock, quietMs: number) {
@@ -28,26 +28,26 @@ export class Activity implements Disposable {
 
   /** The number of events that the parent has recorded; 0 without a parent. */
   get parentEvents(): number {
-    return this.#parent ? this.#parent.#events : 0
+    return this.#parent ? this.#parent.#eventCount : 0
   }
 
   /** Records an event, which keeps this part and its dependents active for `activeMs`. */
   note(activeMs: number = this.#quietMs): void {
     const nowMs = this.#clock.monotonicMs()
     const wasIdle = nowMs >= this.#idleFromMs
-    this.#events++
+    this.#eventCount++
     this.#idleFromMs = Math.max(this.#idleFromMs, nowMs + activeMs)
 
     for (const dependent of this.#dependents) dependent.note(activeMs)
     if (wasIdle) {
-      for (const listener of [...this.#listeners]) listener()
+      for (const listener of [...this.#resumeListeners]) listener()
     }
   }
 
   /** Calls the listener whenever this part goes from idle to active. The returned function unsubscribes. */
   onResume(listener: () => void): () => void {
-    this.#listeners.add(listener)
-    return () => this.#listeners.delete(listener)
+    this.#resumeListeners.add(listener)
+    return () => this.#resumeListeners.delete(listener)
   }
 
   /**

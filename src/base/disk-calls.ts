@@ -25,7 +25,7 @@ export function boundedCalls(): DiskCalls {
 }
 
 /** Devices by mount point, and the length of the longest mount point. */
-let table: { devices: ReadonlyMap<string, string>; lengthMax: number } = { devices: new Map(), lengthMax: 0 }
+let mountTable: { devices: ReadonlyMap<string, string>; lengthMax: number } = { devices: new Map(), lengthMax: 0 }
 /**
  * The call limiter of each disk. `waiting`: the number of calls that are queued or running. `sinceMs`: when a call last
  * returned, or when the first call began after the disk was idle.
@@ -33,7 +33,7 @@ let table: { devices: ReadonlyMap<string, string>; lengthMax: number } = { devic
 const byDisk = new Map<string, { calls: DiskCalls; waiting: number; sinceMs: number }>()
 
 export function noteMounts(devices: ReadonlyMap<string, string>): void {
-  table = { devices, lengthMax: devices.keys().reduce((most, { length }) => Math.max(most, length), 0) }
+  mountTable = { devices, lengthMax: devices.keys().reduce((most, { length }) => Math.max(most, length), 0) }
 }
 
 /**
@@ -41,31 +41,33 @@ export function noteMounts(devices: ReadonlyMap<string, string>): void {
  * because nothing runs if it hangs.
  */
 export function diskOf(path: string): string {
-  const { devices, lengthMax } = table
+  const { devices, lengthMax } = mountTable
   // Without a mount table, recognize macOS volumes, Windows network shares and the drives D: to Z: by their paths.
   if (devices.size === 0) return /^(\/Volumes\/[^/]+|\\\\[^\\]+\\[^\\]+|[D-Z]:)/.exec(path)?.[0] ?? ''
 
-  const start = `${path.slice(0, lengthMax + 1)}/`
-  for (let end = start.length - 1; end > 0; end = start.lastIndexOf('/', end - 1)) {
-    const device = devices.get(start.slice(0, end))
+  // Try ever shorter prefixes that end at a slash, to find the longest mount point above the path.
+  const head = `${path.slice(0, lengthMax + 1)}/`
+  for (let end = head.length - 1; end > 0; end = head.lastIndexOf('/', end - 1)) {
+    const device = devices.get(head.slice(0, end))
     if (device !== undefined) return device === devices.get('/') ? '' : device
   }
 
   return ''
 }
 
+/** Runs a file system call within the limit of the path's disk. */
 export function onDisk<T>(path: string, call: () => Promise<T>): Promise<T> {
   const disk = diskOf(path)
   if (disk === '') return call()
 
-  const known = byDisk.get(disk) ?? { calls: boundedCalls(), waiting: 0, sinceMs: 0 }
-  byDisk.set(disk, known)
-  if (known.waiting === 0) known.sinceMs = systemClock.monotonicMs()
-  known.waiting++
+  const state = byDisk.get(disk) ?? { calls: boundedCalls(), waiting: 0, sinceMs: 0 }
+  byDisk.set(disk, state)
+  if (state.waiting === 0) state.sinceMs = systemClock.monotonicMs()
+  state.waiting++
 
-  return known.calls(call).finally(() => {
-    known.waiting--
-    known.sinceMs = systemClock.monotonicMs()
+  return state.calls(call).finally(() => {
+    state.waiting--
+    state.sinceMs = systemClock.monotonicMs()
   })
 }
 

@@ -9,30 +9,30 @@ import { silentMs } from './disk-calls.ts'
  */
 const hangMs = 3_000
 
-let writes = 0
-let end: (() => void) | undefined
+let runningTransactions = 0
+let requestedExit: (() => void) | undefined
 
 /**
  * Runs a transaction, and postpones `exitProcess` until it is done. If an exit has been requested already, the
  * transaction is not started and the promise never settles.
  */
 export async function withExitDeferred<T>(transaction: () => Promise<T>): Promise<T> {
-  if (end) return await new Promise(() => {})
-  writes++
+  if (requestedExit) return await new Promise(() => {})
+  runningTransactions++
   try {
     return await transaction()
   } finally {
-    writes--
+    runningTransactions--
     exitIfRequested()
   }
 }
 
 /** Ends the process, once the transactions that have begun are done; that takes milliseconds. */
 export function exitProcess(exitCode = process.exitCode): void {
-  end = () => (silentMs() < hangMs ? process.exit(exitCode) : process.kill(process.pid, 'SIGKILL'))
+  requestedExit = () => (silentMs() < hangMs ? process.exit(exitCode) : process.kill(process.pid, 'SIGKILL'))
   exitIfRequested()
 }
 
 function exitIfRequested(): void {
-  if (writes === 0) end?.()
+  if (runningTransactions === 0) requestedExit?.()
 }

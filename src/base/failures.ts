@@ -30,6 +30,7 @@ export function logged(log: CountingLog, task: string, signal?: AbortSignal): (e
   return (error) => {
     const level = isDiskFailure(error) ? 'warn' : 'debug'
     const isCancelled = signal?.aborted || log.failures?.isStopping || isCancellation(error)
+    // A disk failure is logged even if the work was cancelled.
     if (isCancelled && level === 'debug') return
 
     const sentence = `cannot ${task}: ${sentenceOf(error)}`
@@ -55,7 +56,7 @@ const diskCodes = new Set(['STORE_FULL', 'STORE_FAILED', 'CATALOG_DAMAGED', 'EIO
 /** True only for the disks of this machine: the errors of other members arrive as CALL_REFUSED. */
 function isDiskFailure(error: unknown): boolean {
   if (!(error instanceof Error) || codeOf(error) === 'CALL_REFUSED') return false
-  return [error, error.cause].some((one) => diskCodes.has(codeOf(one) ?? ''))
+  return [error, error.cause].some((candidate) => diskCodes.has(codeOf(candidate) ?? ''))
 }
 
 function isCancellation(error: unknown): boolean {
@@ -76,7 +77,7 @@ class Failures {
   readonly #log: Log
   readonly #clock: Clock
   /** By level and task, so that routine failures cannot suppress a warning. */
-  readonly #written = new Map<string, { lines: number; quietUntilMs: number }>()
+  readonly #logHistory = new Map<string, { lines: number; quietUntilMs: number }>()
 
   constructor(log: Log, clock: Clock) {
     this.#log = log
@@ -89,11 +90,11 @@ class Failures {
 
     const key = `${level} ${task}`
     const nowMs = this.#clock.monotonicMs()
-    const written = this.#written.get(key)
-    if (written && nowMs < written.quietUntilMs) return
+    const history = this.#logHistory.get(key)
+    if (history && nowMs < history.quietUntilMs) return
 
-    const lines = (written?.lines ?? 0) + 1
-    this.#written.set(key, { lines, quietUntilMs: nowMs + backOffMs(lines, pauses[level]) })
+    const lines = (history?.lines ?? 0) + 1
+    this.#logHistory.set(key, { lines, quietUntilMs: nowMs + backOffMs(lines, pauses[level]) })
     this.#log[level](count === 1 ? sentence : `${sentence} (${count} failures so far)`)
   }
 }

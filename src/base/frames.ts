@@ -10,16 +10,17 @@ export type PullBytes = (options: Abortable) => Promise<Uint8Array[] | undefined
 
 export class ByteReader {
   readonly #pull: PullBytes
-  readonly #frees: boolean
+  readonly #freesChunks: boolean
   #chunks: Uint8Array[] = []
-  #head = 0
+  /** The next byte to read is in the chunk with this index, at `#offset`. */
+  #chunkIndex = 0
   #offset = 0
   #buffered = 0
   #ended = false
 
   /** `frees`: no other code uses the chunks, so the reader frees large ones as soon as they have been read. */
   constructor(pull: PullBytes, { frees = false }: { frees?: boolean | undefined } = {}) {
-    this.#frees = frees
+    this.#freesChunks = frees
     this.#pull = pull
   }
 
@@ -83,6 +84,7 @@ export class ByteReader {
     return await this.exact(length, options)
   }
 
+  /** Pulls chunks until `wanted` bytes are buffered. False if the source ends first. */
   async #fill(wanted: number, options: Abortable): Promise<boolean> {
     while (this.#buffered < wanted && !this.#ended) {
       const chunks = await this.#pull(options)
@@ -91,9 +93,9 @@ export class ByteReader {
         break
       }
 
-      if (this.#head > 0) {
-        this.#chunks = this.#chunks.slice(this.#head)
-        this.#head = 0
+      if (this.#chunkIndex > 0) {
+        this.#chunks = this.#chunks.slice(this.#chunkIndex)
+        this.#chunkIndex = 0
       }
       for (const chunk of chunks) {
         if (chunk.byteLength === 0) continue
@@ -105,10 +107,11 @@ export class ByteReader {
     return this.#buffered >= wanted
   }
 
+  /** Copies buffered bytes into `target` from `at` on, and returns their number. */
   #take(target: Uint8Array, at: number): number {
     let copied = 0
     while (this.#buffered > 0 && at + copied < target.byteLength) {
-      const chunk = this.#chunks[this.#head]!
+      const chunk = this.#chunks[this.#chunkIndex]!
       const piece = chunk.subarray(this.#offset, this.#offset + target.byteLength - at - copied)
       target.set(piece, at + copied)
       copied += piece.byteLength
@@ -119,7 +122,7 @@ export class ByteReader {
   }
 
   #takeByte(): number {
-    const byte = this.#chunks[this.#head]![this.#offset]!
+    const byte = this.#chunks[this.#chunkIndex]![this.#offset]!
     this.#advance(1)
     return byte
   }
@@ -127,11 +130,11 @@ export class ByteReader {
   #advance(length: number): void {
     this.#offset += length
     this.#buffered -= length
-    if (this.#offset < this.#chunks[this.#head]!.byteLength) return
+    if (this.#offset < this.#chunks[this.#chunkIndex]!.byteLength) return
 
-    if (this.#frees) free(this.#chunks[this.#head]!)
-    this.#chunks[this.#head] = empty
-    this.#head++
+    if (this.#freesChunks) free(this.#chunks[this.#chunkIndex]!)
+    this.#chunks[this.#chunkIndex] = empty
+    this.#chunkIndex++
     this.#offset = 0
   }
 }
@@ -180,7 +183,8 @@ export function* inParts(pieces: Uint8Array[], sizeBytes: () => number): Generat
   let room = sizeBytes()
 
   for (const piece of pieces) {
-    for (let at = 0; at < piece.byteLength; ) {
+    let at = 0
+    while (at < piece.byteLength) {
       const fitsWhole = at === 0 && piece.byteLength <= room
       const slice = fitsWhole ? piece : piece.subarray(at, at + room)
       part.push(slice)

@@ -22,36 +22,36 @@ const ranks: Record<LogLevel, number> = { debug: 0, info: 1, warn: 2, error: 3 }
 /** A log that hands lines of at least `level` to `print`. */
 export function lineLog(level: LogLevel, print: (line: string) => void, options: LineOptions = plain): Log {
   const { form, now, reword } = options
-  const lines: Record<LogForm, (own: LogLevel, sentence: string) => string> = {
-    plain: (own, sentence) => `${own === 'info' ? '' : `${own}: `}${sentence}`,
-    text: (own, sentence) => `${now()} ${own.padEnd(5)} ${sentence}`,
-    json: (own, sentence) => JSON.stringify({ at: now(), level: own, sentence }),
+  const formatters: Record<LogForm, (lineLevel: LogLevel, sentence: string) => string> = {
+    plain: (lineLevel, sentence) => `${lineLevel === 'info' ? '' : `${lineLevel}: `}${sentence}`,
+    text: (lineLevel, sentence) => `${now()} ${lineLevel.padEnd(5)} ${sentence}`,
+    json: (lineLevel, sentence) => JSON.stringify({ at: now(), level: lineLevel, sentence }),
   }
-  const at = (own: LogLevel) => (sentence: string) => {
-    if (ranks[own] >= ranks[level]) print(lines[form](own, reword?.(sentence) ?? sentence))
+  const loggerFor = (lineLevel: LogLevel) => (sentence: string) => {
+    if (ranks[lineLevel] >= ranks[level]) print(formatters[form](lineLevel, reword?.(sentence) ?? sentence))
   }
-  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+  return { debug: loggerFor('debug'), info: loggerFor('info'), warn: loggerFor('warn'), error: loggerFor('error') }
 }
 
 export interface AdjustableLog extends Log {
   setLevel(level: LogLevel): void
 }
 
-/** The last step before events reach an operator: drops those below the level, and makes one line of each other. */
+/** The last step before events reach an operator. It drops those below the level, and keeps the others to one line. */
 export function adjustableLog(output: Log, initialLevel: LogLevel): AdjustableLog {
   let level = initialLevel
 
-  const at = (own: LogLevel) => (sentence: string) => {
-    if (ranks[own] >= ranks[level]) output[own](asOneLine(sentence))
+  const loggerFor = (lineLevel: LogLevel) => (sentence: string) => {
+    if (ranks[lineLevel] >= ranks[level]) output[lineLevel](asOneLine(sentence))
   }
 
   return {
-    debug: at('debug'),
-    info: at('info'),
-    warn: at('warn'),
-    error: at('error'),
-    setLevel(changed) {
-      level = changed
+    debug: loggerFor('debug'),
+    info: loggerFor('info'),
+    warn: loggerFor('warn'),
+    error: loggerFor('error'),
+    setLevel(newLevel) {
+      level = newLevel
     },
   }
 }

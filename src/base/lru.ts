@@ -3,7 +3,7 @@
 
 export class Lru<K, V> {
   readonly #entries = new Map<K, V>()
-  readonly #most: number
+  readonly #weightMax: number
   readonly #weigh: (value: V) => number
   #weight = 0
   /** The most recently used key. `get` does not reinsert it, since that costs many times as much as a read. */
@@ -12,12 +12,12 @@ export class Lru<K, V> {
    * An iterator whose next entry is the oldest. It is reused because a new one would first have to skip all deleted
    * entries, which would make each eviction linear in the map's size.
    */
-  #oldest: MapIterator<[K, V]> | undefined
+  #evictionIterator: MapIterator<[K, V]> | undefined
   #appendsSinceEviction = 0
 
   /** `weigh` must always return the same weight for a value. */
   constructor(most: number, weigh: (value: V) => number = () => 1) {
-    this.#most = most
+    this.#weightMax = most
     this.#weigh = weigh
   }
 
@@ -46,10 +46,10 @@ export class Lru<K, V> {
     this.#weight += this.#weigh(value)
 
     const evicted: [K, V][] = []
-    while (this.#weight > this.#most) {
-      this.#oldest ??= this.#entries.entries()
+    while (this.#weight > this.#weightMax) {
+      this.#evictionIterator ??= this.#entries.entries()
       this.#appendsSinceEviction = 0
-      const oldest = this.#oldest.next().value as [K, V]
+      const oldest = this.#evictionIterator.next().value as [K, V]
       this.delete(oldest[0])
       evicted.push(oldest)
     }
@@ -63,7 +63,7 @@ export class Lru<K, V> {
 
     // Drop an iterator that is not being advanced, because it keeps all earlier hash tables of the map in memory.
     this.#appendsSinceEviction++
-    if (this.#appendsSinceEviction > this.#entries.size) this.#oldest = undefined
+    if (this.#appendsSinceEviction > this.#entries.size) this.#evictionIterator = undefined
   }
 
   delete(key: K): boolean {

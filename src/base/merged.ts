@@ -5,21 +5,21 @@ import { abandoned } from './failures.ts'
 
 /** Yields items in order of arrival until all sources have ended. */
 export async function* merged<T>(sources: AsyncGenerator<T>[]): AsyncGenerator<T> {
-  const next = async (source: AsyncGenerator<T>) => ({ source, result: await source.next() })
-  const waiting = new Map(sources.map((source) => [source, next(source)]))
+  const readNext = async (source: AsyncGenerator<T>) => ({ source, result: await source.next() })
+  const pendingReads = new Map(sources.map((source) => [source, readNext(source)]))
 
   try {
-    while (waiting.size > 0) {
-      const { source, result } = await Promise.race(waiting.values())
+    while (pendingReads.size > 0) {
+      const { source, result } = await Promise.race(pendingReads.values())
       if (result.done) {
-        waiting.delete(source)
+        pendingReads.delete(source)
       } else {
-        waiting.set(source, next(source))
+        pendingReads.set(source, readNext(source))
         yield result.value
       }
     }
   } finally {
     // Not awaited: a source with a pending request ends only when its signal aborts.
-    for (const source of waiting.keys()) void source.return(undefined).catch(abandoned)
+    for (const source of pendingReads.keys()) void source.return(undefined).catch(abandoned)
   }
 }

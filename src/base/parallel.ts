@@ -6,10 +6,11 @@ export async function eachOf<T>(
   atATime: number,
   work: (item: T) => Promise<unknown>,
 ): Promise<void> {
-  const waiting = items[Symbol.iterator]()
+  const iterator = items[Symbol.iterator]()
   let hasFailed = false
+  // All lanes take their items from the same iterator.
   const lane = async () => {
-    for (let next = waiting.next(); !next.done && !hasFailed; next = waiting.next()) await work(next.value)
+    for (let next = iterator.next(); !next.done && !hasFailed; next = iterator.next()) await work(next.value)
   }
 
   const lanes = Array.from({ length: atATime }, () =>

@@ -2,6 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { platform } from './platform.ts'
 
+/** The processor's features are on the line `flags` on x86, and `Features` on ARM. */
+const aesFlag = /^(flags|Features)\s*:.* aes\b/m
+
 let hasAes: boolean | undefined
 
 /**
@@ -10,8 +13,7 @@ let hasAes: boolean | undefined
  */
 export function hasAesInstructions(): boolean {
   try {
-    hasAes ??=
-      platform.name === 'darwin' || /^(flags|Features)\s*:.* aes\b/m.test(readFileSync('/proc/cpuinfo', 'utf8'))
+    hasAes ??= platform.name === 'darwin' || aesFlag.test(readFileSync('/proc/cpuinfo', 'utf8'))
   } catch {
     hasAes = false
   }

@@ -26,28 +26,28 @@ export function bytesField(number: number, ...pieces: Uint8Array[]): Uint8Array[
 
 /** The fields of a message, in order. Their `bytes` share memory with `message`. Throws PROTOBUF_INVALID. */
 export function* fields(message: Uint8Array): Generator<Field> {
-  let at = 0
+  let position = 0
   const takeVarint = () => {
-    const { value, next } = wireVarint(message, at)
-    at = next
+    const { value, next } = wireVarint(message, position)
+    position = next
     return value
   }
   const take = (length: number) => {
-    if (at + length > message.byteLength) throw broken()
-    at += length
-    return message.subarray(at - length, at)
+    if (position + length > message.byteLength) throw invalidError()
+    position += length
+    return message.subarray(position - length, position)
   }
 
-  while (at < message.byteLength) {
+  while (position < message.byteLength) {
     const tag = takeVarint()
     const number = Math.floor(tag / 8)
-    if (number === 0) throw broken()
+    if (number === 0) throw invalidError()
 
     switch (tag % 8) {
       case wireTypes.varint: {
-        const from = at
+        const from = position
         const value = takeVarint()
-        yield { number, value, bytes: message.subarray(from, at) }
+        yield { number, value, bytes: message.subarray(from, position) }
         break
       }
       case wireTypes.bytes:
@@ -60,7 +60,7 @@ export function* fields(message: Uint8Array): Generator<Field> {
         take(4)
         break
       default:
-        throw broken()
+        throw invalidError()
     }
   }
 }
@@ -81,10 +81,10 @@ function wireVarint(message: Uint8Array, at: number): { value: number; next: num
       const isLast = (message[at + index] ?? 0x80) < 0x80
       if (isLast) return { value: 0, next: at + index + 1 }
     }
-    throw broken()
+    throw invalidError()
   }
 }
 
-function broken(): BaseError {
+function invalidError(): BaseError {
   return new BaseError('PROTOBUF_INVALID', 'the message is not valid protobuf')
 }

@@ -1,4 +1,5 @@
-// The units in which limits and durations are written in the source. src/core/units.ts parses and formats them for people.
+// The units in which limits and durations are written in the source. src/core/units.ts parses and formats them for
+// people.
 
 export const KiB = 1024
 export const MiB = 1024 * KiB

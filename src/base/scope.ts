@@ -41,7 +41,8 @@ export class Scope implements AsyncDisposable {
 
   async #closeAll(): Promise<void> {
     const failures: unknown[] = []
-    for (let closer = this.#closers.pop(); closer; closer = this.#closers.pop()) {
+    while (this.#closers.length > 0) {
+      const closer = this.#closers.pop()!
       try {
         await closer()
       } catch (error) {

@@ -9,8 +9,16 @@ export function shellWord(text: string): string {
 
 /** Quotes text as one argument, for the value of a flag or where the caller places `--` itself. */
 export function shellQuote(text: string): string {
-  if (/^[\p{L}\p{M}\p{N}_./:@%+,=-]+$/u.test(text)) return text
+  const needsNoQuotes = /^[\p{L}\p{M}\p{N}_./:@%+,=-]+$/u.test(text)
+  if (needsNoQuotes) return text
+
   // cmd has no single quotes, and on Windows a backslash is literal unless a quote follows.
   if (platform.name === 'win32' && !/["$`]|\\$/.test(text)) return `"${text}"`
-  return /["$`\\!]/.test(text) ? `'${text.replaceAll("'", "'\\''")}'` : `"${text}"`
+
+  const isSafeInDoubleQuotes = !/["$`\\!]/.test(text)
+  if (isSafeInDoubleQuotes) return `"${text}"`
+
+  // A single quote is written by closing the quotes, escaping it, and opening them again.
+  const escaped = text.replaceAll("'", "'\\''")
+  return `'${escaped}'`
 }

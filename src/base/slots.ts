@@ -2,20 +2,21 @@
 // signal: cancelled operations release their slots, which ends the wait.
 
 export class Slots {
-  readonly #most: number
+  readonly #capacity: number
   #free: number
   #waiting: { amount: number; wake: () => void }[] = []
 
   constructor(most: number) {
-    this.#most = most
+    this.#capacity = most
     this.#free = most
   }
 
   /** Waits until `amount`, capped at the capacity, is free. Call the returned function exactly once to release it. */
   async take(amount: number): Promise<() => void> {
-    const taken = Math.min(amount, this.#most)
+    const taken = Math.min(amount, this.#capacity)
     if (this.#waiting.length > 0 || this.#free < taken) {
       const { promise, resolve } = Promise.withResolvers<void>()
+      // `#give` subtracts the amount before it wakes this call.
       this.#waiting.push({ amount: taken, wake: resolve })
       await promise
     } else {

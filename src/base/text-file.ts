@@ -48,8 +48,8 @@ export function decodeLines(bytes: Uint8Array): TextLine[] {
 
 /** Converts wide text to UTF-8. A file has some if it begins with a byte order mark or contains a zero byte. */
 function withoutWideText(bytes: Buffer): Buffer {
-  const marked = wideEncodings.find((encoding) => unitAt(bytes, 0, encoding) === byteOrderMark)
-  if (marked) return bestTranscoding(bytes, [marked])
+  const markedEncoding = wideEncodings.find((encoding) => unitAt(bytes, 0, encoding) === byteOrderMark)
+  if (markedEncoding) return bestTranscoding(bytes, [markedEncoding])
 
   return bytes.includes(0) ? bestTranscoding(bytes, wideEncodings) : bytes
 }
@@ -57,7 +57,8 @@ function withoutWideText(bytes: Buffer): Buffer {
 const byteOrderMark = 0xfeff
 const utf8ByteOrderMarks = /^(\xef\xbb\xbf)+/
 const ctrlZ = 0x1a
-const control = /[^\P{Cc}\t\n\f\r]/u
+/** A control character other than a tab, a line end or a form feed. */
+const controlCharacter = /[^\P{Cc}\t\n\f\r]/u
 
 function unreadable(reason: string): SyntaxError {
   return new SyntaxError(`${reason}; save it as plain text in UTF-8`)
@@ -70,9 +71,9 @@ function decodeLine(raw: string, number: number): TextLine {
 
   // Reject the guess of Windows-1252 if the line has four non-ASCII bytes in a row. That is rare in Western text, but
   // usual in Cyrillic, Greek and East Asian encodings.
-  if (isGuessed && (control.test(text) || /[\x80-\xff]{4}/.test(raw)))
+  if (isGuessed && (controlCharacter.test(text) || /[\x80-\xff]{4}/.test(raw)))
     throw unreadable(`line ${number} is in an unknown encoding`)
-  if (control.test(text)) throw unreadable(`line ${number} contains control characters`)
+  if (controlCharacter.test(text)) throw unreadable(`line ${number} contains control characters`)
 
   return { text, isGuessed }
 }
@@ -83,6 +84,7 @@ function bestTranscoding(bytes: Buffer, encodings: readonly WideEncoding[]): Buf
   const readings = encodings.flatMap((encoding) => transcode(bytes, encoding) ?? [])
   const [best] = readings.sort((a, b) => asciiIn(b) - asciiIn(a))
 
+  // Without a byte order mark to name the encoding, a reading that has no ASCII at all is not believed.
   if (best && (encodings.length === 1 || asciiIn(best) > 0)) return best
   throw unreadable('it is not text, or mixes encodings within a line')
 }
@@ -90,14 +92,16 @@ function bestTranscoding(bytes: Buffer, encodings: readonly WideEncoding[]): Buf
 /** Converts wide lines to UTF-8 and keeps 8-bit lines between them. Undefined if the bytes do not fit the encoding. */
 function transcode(bytes: Buffer, encoding: WideEncoding): Buffer | undefined {
   const parts: Buffer[] = []
-  for (let rest = bytes; rest.length > 0; ) {
+  let rest = bytes
+  // Each round takes any number of 8-bit lines, and then one wide line.
+  while (rest.length > 0) {
     const narrowBytes = unitAt(rest, 0, encoding) === byteOrderMark ? 0 : narrowLength(rest, encoding)
-    const isSwitch = narrowBytes > 0 || rest === bytes
+    const isStartOfWideText = narrowBytes > 0 || rest === bytes
     parts.push(rest.subarray(0, narrowBytes))
     rest = rest.subarray(narrowBytes)
 
     const line = wideLine(rest, encoding)
-    if (!line || mayStartNarrow(rest, encoding, isSwitch)) return undefined
+    if (!line || mayStartNarrow(rest, encoding, isStartOfWideText)) return undefined
     parts.push(Buffer.from(line.text))
     rest = rest.subarray(line.sizeBytes)
   }
@@ -113,19 +117,21 @@ function printableRun(bytes: Buffer): Buffer {
 
 /** The length of the whole 8-bit lines at the start. */
 function narrowLength(bytes: Buffer, encoding: WideEncoding): number {
-  const run = printableRun(bytes)
-  if (run.length === bytes.length) {
-    const isNarrow = isLineEnd(run.at(-1)) || run.length % 2 === 1
-    return isNarrow ? run.length : 0
+  const printable = printableRun(bytes)
+  if (printable.length === bytes.length) {
+    // All the rest could be 8-bit text. It is, if it ends with a line end or has an odd length, as wide text cannot.
+    const isNarrow = isLineEnd(printable.at(-1)) || printable.length % 2 === 1
+    return isNarrow ? printable.length : 0
   }
 
   // No shell appends big-endian text, so assume that no 8-bit lines come before it.
   if (!encoding.isLittleEndian) return 0
 
-  const end = run.subarray(0, -1).lastIndexOf(0x0a) + 1
+  // The 8-bit lines end at the last line feed. The run's final byte is ignored, since it begins a wide character.
+  const end = printable.subarray(0, -1).lastIndexOf(0x0a) + 1
   // The byte 0x0A (line feed) also occurs in every wide Gujarati letter, and in some Chinese characters. So reject a
   // run in which every second byte is 0x0A, and below, a split that would leave the next wide line end misaligned.
-  if (end === 0 || /^([^\r\n]\n){2,}$/.test(run.toString('latin1', 0, end))) return 0
+  if (end === 0 || /^([^\r\n]\n){2,}$/.test(printable.toString('latin1', 0, end))) return 0
 
   let next = end
   while (next < bytes.length && !isLineEnd(unitAt(bytes, next, encoding))) next++
@@ -134,19 +140,22 @@ function narrowLength(bytes: Buffer, encoding: WideEncoding): number {
 }
 
 /** True if the bytes may start with an unterminated 8-bit line, which would decode as Chinese characters. */
-function mayStartNarrow(bytes: Buffer, encoding: WideEncoding, isSwitch: boolean): boolean {
+function mayStartNarrow(bytes: Buffer, encoding: WideEncoding, isStartOfWideText: boolean): boolean {
   if (bytes.length === 0 || unitAt(bytes, 0, encoding) === byteOrderMark) return false
 
-  const run = printableRun(bytes)
-  if (run.length === bytes.length) return isUtf8(run)
-  return isSwitch && run.length > 2 && bytes[run.length] === 0
+  const printable = printableRun(bytes)
+  if (printable.length === bytes.length) return isUtf8(printable)
+  // Wide ASCII has a zero byte after every character. Several printable bytes before the first zero are suspicious.
+  return isStartOfWideText && printable.length > 2 && bytes[printable.length] === 0
 }
 
+/** Decodes wide text up to and including a line end or a byte order mark. Undefined if it is invalid. */
 function wideLine(bytes: Buffer, encoding: WideEncoding): { text: string; sizeBytes: number } | undefined {
   let text = ''
   let sizeBytes = 0
   while (sizeBytes < bytes.length) {
     const unit = unitAt(bytes, sizeBytes, encoding)
+    // Reject a truncated unit, a zero, a number beyond Unicode, and a byte order mark in the wrong order.
     if (!unit || unit > 0x10ffff || unit === 0xfffe) return undefined
 
     text += String.fromCodePoint(unit)

@@ -13,13 +13,13 @@ export class TokenBucket {
   readonly #clock: Clock
   readonly #rate: Rate
   #tokens: number
-  #atMs: number
+  #refilledAtMs: number
 
   constructor(clock: Clock, rate: Rate) {
     this.#clock = clock
     this.#rate = rate
     this.#tokens = rate.burst
-    this.#atMs = clock.monotonicMs()
+    this.#refilledAtMs = clock.monotonicMs()
   }
 
   /** Takes tokens, even if that leaves a deficit. Returns the milliseconds until the deficit is refilled, or 0. */
@@ -33,9 +33,9 @@ export class TokenBucket {
   waitMs(count: number): number {
     const { perSecond, burst } = this.#rate
     const nowMs = this.#clock.monotonicMs()
-    const refill = ((nowMs - this.#atMs) * perSecond) / 1_000
+    const refill = ((nowMs - this.#refilledAtMs) * perSecond) / 1_000
     this.#tokens = Math.min(burst, this.#tokens + refill)
-    this.#atMs = nowMs
+    this.#refilledAtMs = nowMs
 
     const missing = count - this.#tokens
     return Math.max(0, (missing * 1_000) / perSecond)
@@ -60,6 +60,6 @@ export class RateLimiter<Client> {
     this.#buckets.set(client, bucket)
 
     const waitMs = bucket.waitMs(1)
-    return waitMs || bucket.take(1)
+    return waitMs > 0 ? waitMs : bucket.take(1)
   }
 }

@@ -1,5 +1,8 @@
 // Runs background tasks. A `Worker` does one step at a time and has a status that people can read. Each has its own
 // `WorkerLoop`, which schedules the steps and backs off when one fails. Stopping aborts the current step and awaits it.
+//
+// A loop may have an `Activity`, which is idle when nothing has happened for a while. Periodic steps can then be
+// postponed. Independently of that, a worker can *rest*: keep a least pause between steps, even if it is woken.
 
 import type { Activity } from './activity.ts'
 import { backOffMs } from './backoff.ts'
@@ -165,8 +168,8 @@ export class WorkerLoop {
     this.#failuresInARow++
     this.#lastError = sentenceOf(error)
 
-    // Warn only at the 2nd, 32nd, 512th, … failure in a row. The first is usually transient, as when other peers are just
-    // joining, and a lasting failure, as on an offline laptop, should not fill the log.
+    // Warn only at the 2nd, 32nd, 512th, … failure in a row. The first is usually transient, as when other peers are
+    // just joining, and a lasting failure, as on an offline laptop, should not fill the log.
     const level = Math.log2(this.#failuresInARow) % 4 === 1 ? 'warn' : 'debug'
     this.#log[level](`${this.#worker.name}: ${this.#lastError}`)
 
@@ -186,6 +189,7 @@ export class WorkerLoop {
     const dueMs = clock.monotonicMs() + delayMs
     const idleDueMs = Number.isFinite(idleMs) ? Math.ceil(dueMs / idleMs) * idleMs : idleMs
 
+    // Wait for the time that fits the activity's state. If that state has changed meanwhile, wait for the other time.
     let wasIdle: boolean
     do {
       wasIdle = activity.isIdle
@@ -194,14 +198,16 @@ export class WorkerLoop {
     } while (activity.isIdle !== wasIdle)
   }
 
-  /** Waits for `delayMs`. Returns early if the worker is woken or stopped, or if `idle` becomes active again. */
-  async #pause(delayMs: number, idle?: Activity): Promise<void> {
+  /**
+   * Waits for `delayMs`. Returns early if the worker is woken or stopped, or if `idleActivity` becomes active again.
+   */
+  async #pause(delayMs: number, idleActivity?: Activity): Promise<void> {
     if (this.#woken || this.#stop.signal.aborted) return
 
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#endPause = resolve
     const cancel = delayMs === Number.POSITIVE_INFINITY ? undefined : this.#clock.timer(delayMs, resolve)
-    const stopListening = idle?.onResume(resolve)
+    const stopListening = idleActivity?.onResume(resolve)
 
     await promise
     cancel?.()

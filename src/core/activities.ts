@@ -1,6 +1,9 @@
-// Tracks the parts of a peer that become idle separately, and raises the two time-driven events: the machine waking
-// from sleep, and the start of a batch of periodic checks. Batches begin at fixed wall-clock times, so other members'
-// audits reach a disk while it is spinning anyway.
+// An *activity* is a part of a peer whose workers become idle together when nothing has happened to it for a while.
+// `note` makes it active, and with it the activities that depend on it.
+//
+// This worker defines the activities, and raises the two time-driven events: the machine waking from sleep, and the
+// start of a *batch* of periodic checks. Batches begin at fixed wall-clock times, so other members' audits reach a disk
+// while it is spinning anyway.
 import { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
 import { SleepWatch } from '../base/sleep.ts'
@@ -36,12 +39,12 @@ export class Activities implements Worker {
   readonly cluster: Activity
   readonly #clock: Clock
   readonly #sleep: SleepWatch
-  #wallMs: number
+  #lastStepWallMs: number
 
   constructor(clock: Clock) {
     this.#clock = clock
     this.#sleep = new SleepWatch(clock, times.sleptMs, { isPolled: true })
-    this.#wallMs = clock.nowMs()
+    this.#lastStepWallMs = clock.nowMs()
     this.machine = new Activity(clock, times.idleAfterMs)
     this.disks = this.machine.dependent()
     this.store = this.disks.dependent()
@@ -54,18 +57,20 @@ export class Activities implements Worker {
   }
 
   async step(): Promise<StepResult> {
-    const beforeMs = this.#wallMs
-    this.#wallMs = this.#clock.nowMs()
+    const beforeMs = this.#lastStepWallMs
+    this.#lastStepWallMs = this.#clock.nowMs()
 
-    if (this.#sleep.take()) this.machine.note()
-    else if (batchAt(this.#wallMs) !== batchAt(beforeMs)) this.#beginBatch()
-    if (pulseAt(this.#wallMs) !== pulseAt(beforeMs)) this.disks.pulse()
+    const hasSlept = this.#sleep.take()
+    if (hasSlept) this.machine.note()
+    else if (batchAt(this.#lastStepWallMs) !== batchAt(beforeMs)) this.#beginBatch()
+
+    if (pulseAt(this.#lastStepWallMs) !== pulseAt(beforeMs)) this.disks.pulse()
 
     return { next: 'later', delayMs: times.sleepCheckMs / 2, idleMs: times.sleepCheckMs }
   }
 
   #beginBatch(): void {
-    const isDaily = this.#wallMs % times.folderForgetEveryMs < times.batchEveryMs
+    const isDaily = this.#lastStepWallMs % times.folderForgetEveryMs < times.batchEveryMs
     const parts = isDaily ? [this.machine] : [this.disks, this.cluster]
     for (const part of parts) part.note(times.batchActiveMs)
   }

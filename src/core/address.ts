@@ -10,6 +10,10 @@ export function isLoopback(address: string): boolean {
   return /^\/ip4\/127\.|^\/ip6\/::1\//.test(address)
 }
 
+/**
+ * Matches `/ip4|ip6|dns/HOST[/tcp/PORT]`, then `/https` or `/tls[/sni/NAME]/http`, then `[/http-path/PATH]`. It
+ * captures the host, port, name and path.
+ */
 const httpsAddress =
   /^\/(?:ip4|ip6|dns[46]?)\/([\w.:-]+)(?:\/tcp\/(\d+))?\/(?:https|tls(?:\/sni\/([\w.-]+))?\/http)(?:\/http-path\/([\w.%~-]+))?$/
 
@@ -18,6 +22,7 @@ export function httpsUrlOf(address: string): string | undefined {
   const [, host, port = '443', name = host, path = ''] = httpsAddress.exec(withoutPeerId(address)) ?? []
   if (!name) return undefined
 
+  // An IPv6 address needs brackets. The slashes in the path are percent-encoded in a multiaddr.
   const authority = name.includes(':') ? `[${name}]` : name
   const origin = `https://${authority}:${port}`
   const relative = path.replaceAll(/%2f/gi, '/').replace(/^\//, '')
@@ -32,6 +37,7 @@ export function clientOf(address: string): string {
   const groups = head.split(':')
   if (tail === undefined) return groups.slice(0, 4).join(':')
 
+  // Expand `::` to the groups of zeros for which it stands.
   const tailGroups = tail.split(':')
   const zeros = Array.from({ length: 8 - groups.length - tailGroups.length }, () => '0')
   return [...groups, ...zeros, ...tailGroups].slice(0, 4).join(':')

@@ -1,16 +1,18 @@
-// Maps blocks to small numbers in 14 to 28 bytes each, so that the blocks of millions of files fit into memory. It keeps a
-// 64-bit fingerprint of each hash, seeded per index so that nobody can prepare two blocks that collide.
+// Maps blocks to small numbers in 14 to 28 bytes each, so that the blocks of millions of files fit into memory. It is a
+// hash table with linear probing. It keeps a 64-bit fingerprint of each hash, seeded per index so that nobody can
+// prepare two blocks that collide.
 import type { CID } from 'multiformats/cid'
 import type { Random } from '../base/random.ts'
 
-const slotsFirst = 256
+const initialSlots = 256
 const loadMax = 0.85
 /** 32-bit words per slot: two for the fingerprint, and one for the value plus 1, so that 0 marks an empty slot. */
-const width = 3
+const wordsPerSlot = 3
 
 export class BlockIndex {
   readonly #seeds: readonly [number, number]
-  #slots = new Int32Array(slotsFirst * width)
+  #slots = new Int32Array(initialSlots * wordsPerSlot)
+  /** The two halves of the fingerprint that `#fingerprint` computed last. */
   #high = 0
   #low = 0
   size = 0
@@ -31,7 +33,7 @@ export class BlockIndex {
   }
 
   set(cid: CID, value = 0): void {
-    const isTooFull = (this.size + 1) * width > this.#slots.length * loadMax
+    const isTooFull = (this.size + 1) * wordsPerSlot > this.#slots.length * loadMax
     if (isTooFull) this.#grow()
 
     this.#fingerprint(cid)
@@ -48,12 +50,12 @@ export class BlockIndex {
     return isNew
   }
 
-  /** The slot with this fingerprint, or the empty one where it belongs. */
+  /** The index in `#slots` of the slot with this fingerprint, or of the empty one where it belongs. */
   #find(high: number, low: number): number {
     const slots = this.#slots
-    const mask = slots.length / width - 1
+    const mask = slots.length / wordsPerSlot - 1
     for (let slot = low & mask; ; slot = (slot + 1) & mask) {
-      const at = slot * width
+      const at = slot * wordsPerSlot
       const isEmpty = slots[at + 2] === 0
       if (isEmpty || (slots[at] === high && slots[at + 1] === low)) return at
     }
@@ -63,7 +65,7 @@ export class BlockIndex {
     const old = this.#slots
     this.#slots = new Int32Array(2 * old.length)
 
-    for (let at = 0; at < old.length; at += width) {
+    for (let at = 0; at < old.length; at += wordsPerSlot) {
       if (old[at + 2] !== 0) this.#put(old[at]!, old[at + 1]!, old[at + 2]!)
     }
   }

@@ -58,9 +58,10 @@ const blakeNames = new Map<number, BlakeName>([
   [0x1e, 'blake3'],
 ])
 
-const nothing = new Uint8Array(0)
+const noBytes = new Uint8Array(0)
+/** The digest of empty input, by multihash code. */
 const emptyDigests = new Map<number, Uint8Array>([
-  ...[...hashNames].map(([code, name]) => [code, hashed(name, nothing)] as const),
+  ...[...hashNames].map(([code, name]) => [code, hashed(name, noBytes)] as const),
   // The BLAKE digests of empty input are constants, since computing them would load the BLAKE code at every start.
   [0xb220, Buffer.from('0e5751c026e543b2e8ab2eb06099daa1d1e5df47778f7787faab45cdf12fe3a8', 'hex')],
   [0x1e, Buffer.from('af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262', 'hex')],
@@ -118,6 +119,8 @@ export class Block {
 
   /** A new block: SHA-256, CIDv1 (or v0, for dag-pb only). */
   static of(codec: number, bytes: Uint8Array, version: 0 | 1 = 1, memory?: LentMemory): Block {
+    // Build the CID as a string with one character per byte. 0x12 is SHA-256, 0x20 its length, and 0x01 the CID
+    // version.
     const multihash = `\x12\x20${sha256Text(bytes)}`
     const prefix = version === 0 ? '' : `\x01${textOf(varintBytes(codec))}`
     return new Block(cidFrom(bytesOfText(prefix + multihash)), bytes, memory)
@@ -193,11 +196,12 @@ export function impliedBytes(cid: CID): Uint8Array | undefined {
   if (code === identityCode) return digest
 
   const emptyDigest = emptyDigests.get(code)
-  if (!emptyDigest || code >= sealedCode) return undefined
+  const isPrivateHash = code >= sealedCode
+  if (!emptyDigest || isPrivateHash) return undefined
 
   // The first byte rules out nearly all CIDs, at less cost than a full comparison.
   const isEmpty = emptyDigest[0] === digest[0] && sameBytes(emptyDigest, digest)
-  return isEmpty ? nothing : undefined
+  return isEmpty ? noBytes : undefined
 }
 
 export function sha256(bytes: Uint8Array): Uint8Array {

@@ -21,7 +21,7 @@ const cidTag = 42
 const headBytesMax = 9
 
 /** Triggers the fallback to the library. It is reused because capturing a stack is most of an error's cost. */
-const unusual = new Error('this is for the library')
+const needsLibrary = new Error('this is for the library')
 
 /** Throws for a value that DAG-CBOR cannot represent. */
 export function encodeCbor(value: unknown): Uint8Array {
@@ -48,6 +48,7 @@ const draft = Buffer.allocUnsafeSlow(128 * 1024)
 function put(value: unknown, at: number): number {
   if (typeof value === 'string') return putText(value, at)
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return putHead(major.count, value, at)
+  // Null and booleans are a single byte, which is the same as a head with a count of 0.
   if (value === null) return putHead(nullByte, 0, at)
   if (typeof value === 'boolean') return putHead(value ? trueByte : falseByte, 0, at)
   if (Array.isArray(value)) return putList(value, at)
@@ -73,14 +74,14 @@ function putCid({ bytes }: CID, at: number): number {
 }
 
 function putMap(map: Record<string, unknown>, at: number): number {
-  if (Object.getPrototypeOf(map) !== Object.prototype || 'asCID' in map) throw unusual
+  if (Object.getPrototypeOf(map) !== Object.prototype || 'asCID' in map) throw needsLibrary
 
   const keys = Object.keys(map).sort(compareKeys)
   let next = putHead(major.map, keys.length, at)
   for (const key of keys) {
     // Leave keys with other than ASCII word characters to the library: their bytes may sort differently than the
     // strings.
-    if (!/^\w+$/.test(key)) throw unusual
+    if (!/^\w+$/.test(key)) throw needsLibrary
     next = put(map[key], putText(key, next))
   }
 
@@ -96,7 +97,7 @@ function compareKeys(a: string, b: string): number {
 function putText(text: string, at: number): number {
   const length = Buffer.byteLength(text)
   const start = putHead(major.text, length, at)
-  if (start + length > draft.length) throw unusual
+  if (start + length > draft.length) throw needsLibrary
 
   const isAscii = length === text.length
   if (isAscii) {
@@ -113,8 +114,9 @@ function putBytes(bytes: Uint8Array, at: number): number {
   return at + bytes.length
 }
 
+/** Writes the head of an item: its major type, with a number or a length. */
 function putHead(kind: number, count: number, at: number): number {
-  if (at + headBytesMax > draft.length) throw unusual
+  if (at + headBytesMax > draft.length) throw needsLibrary
 
   const width = widthOf(count)
   const lowBits = width === 0 ? count : inlineCountLimit + Math.log2(width)
@@ -149,17 +151,17 @@ class Reader {
 
   all(): unknown {
     const value = this.#item()
-    if (this.#at !== this.#bytes.length) throw unusual
+    if (this.#at !== this.#bytes.length) throw needsLibrary
     return value
   }
 
   #item(): unknown {
-    const first = this.#byte()
-    if (first === nullByte) return null
-    if (first === trueByte || first === falseByte) return first === trueByte
+    const firstByte = this.#byte()
+    if (firstByte === nullByte) return null
+    if (firstByte === trueByte || firstByte === falseByte) return firstByte === trueByte
 
-    const count = this.#count(first)
-    switch (first & majorMask) {
+    const count = this.#count(firstByte)
+    switch (firstByte & majorMask) {
       case major.count:
         return count
       case major.bytes:
@@ -173,7 +175,7 @@ class Reader {
       case major.tag:
         return this.#cid(count)
       default:
-        throw unusual
+        throw needsLibrary
     }
   }
 
@@ -198,30 +200,30 @@ class Reader {
     const map: Record<string, unknown> = {}
     for (let index = 0; index < size; index++) {
       const key = this.#item()
-      if (typeof key !== 'string' || key in map) throw unusual
+      if (typeof key !== 'string' || key in map) throw needsLibrary
       map[key] = this.#item()
     }
     return map
   }
 
   #cid(tag: number): CID {
-    const first = this.#byte()
-    const length = this.#count(first)
-    const isTaggedBytes = tag === cidTag && (first & majorMask) === major.bytes
-    if (!isTaggedBytes || length === 0 || this.#byte() !== 0) throw unusual
+    const firstByte = this.#byte()
+    const length = this.#count(firstByte)
+    const isTaggedBytes = tag === cidTag && (firstByte & majorMask) === major.bytes
+    if (!isTaggedBytes || length === 0 || this.#byte() !== 0) throw needsLibrary
 
     return cidFrom(this.#copy(length - 1))
   }
 
-  #count(first: number): number {
-    const lowBits = first & countMask
+  #count(firstByte: number): number {
+    const lowBits = firstByte & countMask
     if (lowBits < inlineCountLimit) return lowBits
 
     const width = 1 << (lowBits - inlineCountLimit)
     let count = 0
     for (let index = 0; index < width; index++) count = count * 256 + this.#byte()
 
-    if (width !== widthOf(count) || count > Number.MAX_SAFE_INTEGER) throw unusual
+    if (width !== widthOf(count) || count > Number.MAX_SAFE_INTEGER) throw needsLibrary
     return count
   }
 
@@ -233,7 +235,7 @@ class Reader {
   #skip(length: number): number {
     const at = this.#at
     this.#at += length
-    if (this.#at > this.#bytes.length) throw unusual
+    if (this.#at > this.#bytes.length) throw needsLibrary
     return at
   }
 }

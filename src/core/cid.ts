@@ -10,12 +10,13 @@ const dagPbCode = 0x70
 
 /** The CID shares the bytes, which must not change afterwards. Throws a plain Error for an invalid CID. */
 export function cidFrom(bytes: Uint8Array): CID {
+  // A CIDv0 is only a multihash. A CIDv1 has a prefix before it: the version, and the codec as a varint.
   const prefixBytes = bytes.byteLength - multihashBytes
-  const isUsual = bytes[prefixBytes] === sha256Code && bytes[prefixBytes + 1] === digestBytes
-  if (isUsual && prefixBytes === 0) return shared(0, dagPbCode, bytes, 0)
+  const isSha256 = bytes[prefixBytes] === sha256Code && bytes[prefixBytes + 1] === digestBytes
+  if (isSha256 && prefixBytes === 0) return cidSharing(0, dagPbCode, bytes, 0)
 
   const isShortV1 = prefixBytes === 2 && bytes[0] === 1 && bytes[1]! < 0x80
-  if (isUsual && isShortV1) return shared(1, bytes[1]!, bytes, 2)
+  if (isSha256 && isShortV1) return cidSharing(1, bytes[1]!, bytes, 2)
 
   return CID.decode(bytes)
 }
@@ -26,13 +27,14 @@ export function cidFrom(bytes: Uint8Array): CID {
  */
 export function firstCid(bytes: Uint8Array): [CID, Uint8Array] {
   const length = 2 + multihashBytes
-  const isUsual = bytes[0] === 1 && bytes[1]! < 0x80 && bytes[2] === sha256Code && bytes[3] === digestBytes
-  if (!isUsual || bytes.byteLength < length) return CID.decodeFirst(bytes)
+  const isSha256 = bytes[0] === 1 && bytes[1]! < 0x80 && bytes[2] === sha256Code && bytes[3] === digestBytes
+  if (!isSha256 || bytes.byteLength < length) return CID.decodeFirst(bytes)
 
-  return [shared(1, bytes[1]!, bytes, 2), bytes.subarray(length)]
+  return [cidSharing(1, bytes[1]!, bytes, 2), bytes.subarray(length)]
 }
 
-function shared(version: 0 | 1, codec: number, { buffer, byteOffset }: Uint8Array, prefixBytes: number): CID {
+/** Builds a SHA-256 CID whose parts are views of the given bytes. The multihash follows `prefixBytes` bytes. */
+function cidSharing(version: 0 | 1, codec: number, { buffer, byteOffset }: Uint8Array, prefixBytes: number): CID {
   const at = byteOffset + prefixBytes
   const multihash = new Uint8Array(buffer, at, multihashBytes)
   const digest = new Digest(sha256Code, digestBytes, new Uint8Array(buffer, at + 2, digestBytes), multihash)

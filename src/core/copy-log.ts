@@ -1,6 +1,9 @@
 // The log of released copies and of changed holders, which `activity --verbose` shows. An entry is written in the
 // transaction of the change that it describes. Entries contain IDs but no names, so they reveal no more to a storage
 // machine than the records do.
+//
+// A *holder* is a member that keeps a copy. *Provers* are the members that had proven their own copies when this one
+// was released. *Custody* and *locks* keep content for a time after its removal (roots.ts).
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../base/clock.ts'
 import { logged } from '../base/failures.ts'
@@ -37,7 +40,7 @@ type Ring = (typeof rings)[number]
 export const entriesPerRing = 4_096
 
 const peer = text<PeerId>('peer', limits.tableKeyBytesMax)
-const entries = message(
+const entryFormat = message(
   row('entry', {
     sequence: count('sequence'),
     atMs: count('time'),
@@ -50,7 +53,7 @@ const entries = message(
   { refuse: (what) => new Error(`the log of copies has ${what}`) },
 )
 
-/** The names of the roots that keep copies. Each pattern captures the subject. */
+/** The names of the roots that keep copies, with the kind of each. The patterns capture the subject. */
 const rootNames: readonly [CopyKind, RegExp][] = [
   ['copy', /^(?:group|pin)\/([^/]+)/],
   ['state', /^folder\/([^/]+)/],
@@ -63,8 +66,9 @@ const rootNames: readonly [CopyKind, RegExp][] = [
 export function releaseOf(name: string | CID, reason: Reason): CopyEvent | undefined {
   if (reason.kind === 'superseded' || reason.kind === 'cache') return undefined
 
+  // The roots of encrypted content have the same names below `vault/`. A pin has a CID instead of a name.
   const path = typeof name === 'string' ? name.replace(/^vault\//, '') : `pin/${name}`
-  const provers = ('provers' in reason && reason.provers) || []
+  const provers = 'provers' in reason ? (reason.provers ?? []) : []
   const isExcluded = reason.kind === 'proven' && reason.isExcluded
 
   for (const [event, pattern] of rootNames) {
@@ -117,7 +121,8 @@ export class CopyLog {
 
   /** Newest first. */
   entries(): CopyLogEntry[] {
-    return rings.flatMap((ring) => this.#read(ring)).sort((a, b) => b.atMs - a.atMs || b.sequence - a.sequence)
+    const all = rings.flatMap((ring) => this.#read(ring))
+    return all.sort((a, b) => b.atMs - a.atMs || b.sequence - a.sequence)
   }
 
   /** Queues rows for the next commit. Never throws, since a failure to log must not stop a repair. */
@@ -127,25 +132,30 @@ export class CopyLog {
 
   #rowOf(event: CopyEvent): { put: string; value: Uint8Array } {
     const ring = ringOf(event)
-    const last = this.#lastSequence.get(ring) ?? Math.max(-1, ...this.#read(ring).map(({ sequence }) => sequence))
-    const sequence = last + 1
+    // The first use of a ring continues after its highest stored sequence number, or starts at 0.
+    const lastSequence =
+      this.#lastSequence.get(ring) ?? Math.max(-1, ...this.#read(ring).map(({ sequence }) => sequence))
+    const sequence = lastSequence + 1
     const atMs = Math.max(0, Math.round(this.#clock.nowMs()))
     this.#lastSequence.set(ring, sequence)
 
     return {
       put: `${ring}/${String(sequence % entriesPerRing).padStart(4, '0')}`,
-      value: entries.encode({ ...event, holder: event.holder, sequence, atMs }),
+      value: entryFormat.encode({ ...event, holder: event.holder, sequence, atMs }),
     }
   }
 
   /** Reads the entries of a ring buffer. A damaged entry is skipped, since it must not prevent a release. */
   #read(ring: Ring): CopyLogEntry[] {
-    return [...this.#table.range({ from: `${ring}/`, to: `${ring}0` })].flatMap(([, value]) => {
+    const found: CopyLogEntry[] = []
+    // '0' is the character after '/'.
+    for (const [, value] of this.#table.range({ from: `${ring}/`, to: `${ring}0` })) {
       try {
-        return entries.decode(value) as CopyLogEntry
+        found.push(entryFormat.decode(value) as CopyLogEntry)
       } catch {
-        return []
+        // Skip it.
       }
-    })
+    }
+    return found
   }
 }

@@ -1,6 +1,6 @@
-// The keys under which the DHT knows a block. The specification and Kubo use the plain multihash. Servers built on js-libp2p,
-// including earlier releases of potluck, accept only SHA-256 multihashes, so content with another hash also has a fallback key:
-// the SHA-256 of its multihash. Only potluck looks up fallback keys.
+// The keys under which the DHT knows a block. The specification and Kubo use the plain multihash. Servers built on
+// js-libp2p, including earlier releases of potluck, accept only SHA-256 multihashes. So content with another hash also
+// has a fallback key: the SHA-256 of its multihash. Only potluck looks up fallback keys.
 import * as Digest from 'multiformats/hashes/digest'
 import { hiddenCode, sealedCode, sha256, sha256Code } from './block.ts'
 
@@ -19,6 +19,6 @@ export function dhtKeys({ code, bytes }: { code: number; bytes: Uint8Array }): U
   const fallback = Digest.create(sha256Code, sha256(bytes)).bytes
   // Blocks of private folders use only the fallback key: no other program knows their multihash codes, and a multihash
   // with `hiddenCode` contains a secret.
-  const isOwn = code === sealedCode || code === hiddenCode
-  return isOwn || bytes.byteLength > dhtKeyBytesMax ? [fallback] : [bytes, fallback]
+  const isPrivate = code === sealedCode || code === hiddenCode
+  return isPrivate || bytes.byteLength > dhtKeyBytesMax ? [fallback] : [bytes, fallback]
 }

@@ -23,8 +23,8 @@ export function requireConclusive<T>(read: Concluded<T>): T {
 }
 
 /**
- * For a caller that concludes nothing from what is missing: it only adds to its knowledge, or it needs a version for a
- * write, which leaves the values that it has not seen as siblings.
+ * For a caller that concludes nothing from what is missing. Either it only adds to its knowledge, or it needs a version
+ * for a write. Such a write is safe, because values that it has not seen are kept beside it as concurrent ones.
  */
 export function acceptPartial<T>(read: Concluded<T>): T {
   return read instanceof Inconclusive ? read.partial : read
@@ -39,8 +39,8 @@ export function mapRead<T, U>(read: Concluded<T>, transform: (found: T) => U): C
 /** Concatenates lists. The result is conclusive only if all of them are. */
 export function joinReads<T>(reads: readonly Concluded<readonly T[]>[]): Concluded<T[]> {
   const items = reads.flatMap((read) => acceptPartial(read))
-  const gap = reads.find((read) => read instanceof Inconclusive)
-  return gap ? new Inconclusive(items, gap.error) : items
+  const inconclusive = reads.find((read) => read instanceof Inconclusive)
+  return inconclusive ? new Inconclusive(items, inconclusive.error) : items
 }
 
 /** Yields what a listing has. Then throws QUORUM_UNAVAILABLE if there may be more, unless `partial` is set. */

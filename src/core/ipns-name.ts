@@ -39,12 +39,12 @@ export function parseIpnsRef(text: string): IpnsRef | undefined {
 export function parseIpnsName(text: string): PeerId {
   const name = text.replace(/^(?:\/ipns\/|ipns:\/\/)/, '').replace(/\/$/, '')
   const multihash = keyMultihashOf(name)
-  if (multihash && isKey(multihash)) return base58btc.baseEncode(multihash) as PeerId
+  if (multihash && isSupportedKey(multihash)) return base58btc.baseEncode(multihash) as PeerId
 
   const shown = name.length > 80 ? `${name.slice(0, 80)}…` : name
   const why = multihash
     ? 'is the name of a key that is neither Ed25519 nor RSA, which potluck does not read'
-    : whatNameIs(name)
+    : whyNotIpnsName(name)
   throw new CoreError('REF_INVALID', `'${shown}' ${why}`)
 }
 
@@ -63,17 +63,18 @@ export function ipnsKeyOf(peer: PeerId): Uint8Array {
 export function ipnsPeerOf(key: Uint8Array): PeerId | undefined {
   const multihash = key.subarray(routingPrefix.byteLength)
   const isIpns = equals(key.subarray(0, routingPrefix.byteLength), routingPrefix)
-  return isIpns && isKey(multihash) ? (base58btc.baseEncode(multihash) as PeerId) : undefined
+  return isIpns && isSupportedKey(multihash) ? (base58btc.baseEncode(multihash) as PeerId) : undefined
 }
 
-function isKey(multihash: Uint8Array): boolean {
+function isSupportedKey(multihash: Uint8Array): boolean {
+  // The prefix is followed by 32 bytes: the Ed25519 key, or the SHA-256.
   return [keyPrefix, hashPrefix].some(
     (prefix) =>
       multihash.byteLength === prefix.byteLength + 32 && equals(multihash.subarray(0, prefix.byteLength), prefix),
   )
 }
 
-function whatNameIs(name: string): string {
+function whyNotIpnsName(name: string): string {
   return name.includes('.')
     ? "is a DNS name that is not in the setting 'dnslinks'; names of keys look like k51…"
     : 'is not an IPNS name; one looks like k51… or 12D3KooW…'

@@ -1,5 +1,6 @@
-// Signs and verifies IPNS records (https://specs.ipfs.tech/ipns/ipns-record/). The `ipns` package, loaded on first use, handles
-// the format. Its validator reads the system clock and has no bounds on key size, so signature and expiry are checked here.
+// Signs and verifies IPNS records (https://specs.ipfs.tech/ipns/ipns-record/). The `ipns` package, loaded on first use,
+// handles the format. Its validator reads the system clock and has no bounds on key size, so signature and expiry are
+// checked here.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import type { IPNSRecord } from 'ipns'
@@ -58,6 +59,7 @@ export async function makeIpnsRecord(claim: IpnsClaim, signer: Signer): Promise<
   const options = { ttlNs: BigInt(ttlMs) * nsPerMs, v1Compatible: true } as const
   const record = await create(key, value, sequence, new Date(validUntilMs).toISOString(), options)
 
+  // The package cannot add custom fields, so add this one to the signed data and sign that again.
   if (publishedAtMs !== undefined) {
     record.data = encode({ ...decode<object>(record.data), [publishedField]: publishedAtMs })
     record.signatureV2 = signer.sign(concat([signaturePrefix, record.data]))
@@ -94,7 +96,7 @@ export async function verifyIpnsRecord(
   const record = {
     value,
     sequence,
-    validUntilNs: timeOf(validity),
+    validUntilNs: parseNanoseconds(validity),
     ttlMs: Number(ttl / nsPerMs),
     bytes,
     ...publishedIn(data),
@@ -132,7 +134,7 @@ function isUnsigned(value: unknown): value is bigint {
 }
 
 // Parses an RFC 3339 time into nanoseconds since 1970. `Date` would keep only three of the nine fractional digits.
-function timeOf(text: string): bigint {
+function parseNanoseconds(text: string): bigint {
   const match = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/.exec(text)
   const wholeMs = match ? Date.parse(`${match[1]}${match[3]}`) : Number.NaN
   if (Number.isNaN(wholeMs)) throw invalid('its expiry time is invalid')

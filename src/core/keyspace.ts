@@ -1,5 +1,6 @@
-// Maps keys to the ring. A key's position, 0 .. 2^64-1, is the first 8 bytes of its SHA-256. That range is divided into
-// equal partitions, which are the unit of ownership, comparison and hand-off. All peers compute the same result.
+// Maps keys to the ring, which assigns keys to members. A key's position, 0 .. 2^64-1, is the first 8 bytes of its
+// SHA-256. That range is divided into equal *partitions*: members own, compare and hand off whole partitions. All peers
+// compute the same result.
 import { sha256Text } from './block.ts'
 import { partitionCount } from './limits.ts'
 
@@ -9,24 +10,24 @@ export function positionOf(key: Uint8Array | string): bigint {
 }
 
 /** Caches the partitions of recent keys, since every step of a read or write needs the partition of its key. */
-const known = new Map<string, number>()
-const knownMost = 1_024
+const partitionCache = new Map<string, number>()
+const cacheSizeMax = 1_024
 
 /** The partition of a key, 0 .. partitionCount-1: the leading bits of its position. */
 export function partitionOf(key: Uint8Array | string): number {
-  if (typeof key !== 'string') return partitionHashed(key)
+  if (typeof key !== 'string') return computePartition(key)
 
-  let partition = known.get(key)
+  let partition = partitionCache.get(key)
   if (partition === undefined) {
-    partition = partitionHashed(key)
-    if (known.size === knownMost) known.clear()
-    known.set(key, partition)
+    partition = computePartition(key)
+    if (partitionCache.size === cacheSizeMax) partitionCache.clear()
+    partitionCache.set(key, partition)
   }
 
   return partition
 }
 
-function partitionHashed(key: Uint8Array | string): number {
+function computePartition(key: Uint8Array | string): number {
   const leadingBits = Number.parseInt(sha256Text(key, 'hex').slice(0, 8), 16)
   return Math.floor((leadingBits / 2 ** 32) * partitionCount)
 }

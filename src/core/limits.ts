@@ -10,7 +10,10 @@
 
 import { KiB, MiB } from '../base/quantities.ts'
 
-/** Partitions of the ring. The fullest of 100 members gets 1.13 times the mean load; with 1,024 it would be 1.46. */
+/**
+ * The number of partitions, the ranges of keys that members own. With this many, the fullest of 100 members gets 1.13
+ * times the mean load. With 1,024 it would get 1.46 times.
+ */
 export const partitionCount = 16_384
 
 /**
@@ -58,9 +61,11 @@ export const limits = {
   /** A name in UTF-16 units, as APFS, NTFS and exFAT limit it. Longer names are kept in DAGs but cannot be exported. */
   nameUnitsMax: 255,
 
-  /** Blocks asked ahead when a file is read in order. */
+  /** Blocks that are requested in advance when a file is read in order. */
   readAheadBlocks: 8,
-  /** Files read or written at the same time: hides the disk's latency, and stays far from the limit of open files. */
+  /**
+   * Files read or written at the same time. This hides the disk's latency, and is far below the limit on open files.
+   */
   filesInFlightMax: 16,
   /** Levels of one file's DAG. With 174 links per node, 2^53 bytes need 6; no other layout comes near this limit. */
   fileDepthMax: 64,
@@ -75,7 +80,7 @@ export const limits = {
    * A transfer that moves this much per `times.stallMs` is slow, but not stalled. The largest block then takes 32 min.
    */
   stallBytes: 16 * KiB,
-  /** Peers that one fetch takes blocks from at a time: more adds connections, not speed. */
+  /** Peers from which one fetch takes blocks at a time. More would add connections but no speed. */
   fetchPeersMax: 8,
   /** Wanted CIDs that a fetch holds in memory; the rest of the DAG is found again when there is room. */
   fetchFrontierMax: 65_536,
@@ -157,7 +162,7 @@ export const limits = {
   /** A name that users set. Longer ones are impractical to type or read. */
   nameKeyBytesMax: 400,
 
-  /** Value of a record, in bytes: names and pins are small, and larger content has an address of its own. */
+  /** The size of a record's value. Names and pins are small, and larger content is referred to by its CID. */
   recordValueBytesMax: 64 * KiB,
   /** Key of a record, in bytes. Keys are paths that people type, and must fit into `tableKeyBytesMax`. */
   recordKeyBytesMax: 512,
@@ -166,9 +171,14 @@ export const limits = {
    * largest size take 1 MiB.
    */
   recordSiblingsMax: 16,
-  /** Siblings of one key that peers exchange. Each side of a network split can have added `recordSiblingsMax`. */
+  /**
+   * The most concurrent values of one key that peers exchange. It exceeds `recordSiblingsMax`, because each side of a
+   * network split can have added that many.
+   */
   recordSiblingsHeldMax: 256,
-  /** Cached rings (a few hundred KB each), for the views that coexist while members join and leave. */
+  /**
+   * Rings (assignments of keys to members) that are cached, at a few hundred KB each. Several coexist during a join.
+   */
   ringsKept: 8,
 
   /** A pin's label, which may be as long as a file name. */
@@ -177,7 +187,7 @@ export const limits = {
   oneSiteListed: 200,
   /** Lost files that a status names. */
   lostPathsNamed: 100,
-  /** Links of one machine: all are read to list them. */
+  /** The most links that one machine can have. Listing them reads them all. */
   linksMax: 10_000,
   /** Addresses at which a machine tests whether its links are reachable. */
   linkPlacesMax: 8,
@@ -189,11 +199,16 @@ export const limits = {
   folderWriterCharactersMax: 64,
   /** Pins up to this size cost more in requests and commits than in bytes, and are handled in batches. */
   smallPinBytesMax: 64 * KiB,
-  /** Settled pins that stay in memory, at some 4 KB each. Also the size from which a table's summary is stored. */
+  /**
+   * Pins that need no work and still stay in memory, at some 4 KB each. A table with this many rows also gets a stored
+   * summary (summary/summarized-table.ts).
+   */
   rowsInMemoryMax: 1_024,
-  /** Blocks that are remembered as complete, and as many whose DAG's size is: some 5 MB for each purpose. */
+  /**
+   * Blocks whose DAGs are remembered as complete. As many have their DAG's size remembered. Each list takes some 5 MB.
+   */
   blocksRememberedMax: 32_768,
-  /** A walk over fewer blocks costs less than remembering its result. */
+  /** The result of a walk is remembered only from this many blocks on. A shorter walk is cheaper to repeat. */
   rememberedFromBlocks: 32,
   /** Rows that a pass over a large table handles without a break: about 10 ms of work. */
   rowsPerSlice: 256,

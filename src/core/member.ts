@@ -1,5 +1,8 @@
 // The types that describe cluster members. A Claim is a member's signed description of itself, and spreads to all
 // peers. Liveness is this peer's local opinion and never affects ownership, which depends only on the View.
+//
+// The *ring* assigns keys to members. A *sleeper* is a member that is often off, and a *voter* is one that counts
+// toward majorities.
 import { sha256 } from './block.ts'
 import type { PeerId } from './peer.ts'
 
@@ -70,8 +73,8 @@ export const defaultZone = 'home'
  */
 export function votersOf<T extends RingMember>(members: readonly T[]): readonly T[] {
   if (!members.some(({ sleeps }) => sleeps)) return members
-  const staying = members.filter(({ sleeps, capacity }) => !sleeps && capacity > 0)
-  return staying.length > 0 ? staying : members
+  const alwaysOn = members.filter(({ sleeps, capacity }) => !sleeps && capacity > 0)
+  return alwaysOn.length > 0 ? alwaysOn : members
 }
 
 /** Equal for views with the same ring, the same sleepers and the same storage machines. */
@@ -103,6 +106,7 @@ export interface View {
  */
 export function epochOf(members: readonly RingMember[]): string {
   const sorted = members.toSorted((a, b) => (a.peer < b.peer ? -1 : 1))
+  // `votersOf` returns the same array unless there are both sleepers and voters that stay on.
   const isMixed = votersOf(members) !== members
   const rows = sorted.map(({ peer, zone, capacity, sleeps }) => {
     const row = [peer, zone, capacity]
@@ -131,7 +135,7 @@ export function sitesOf(members: readonly Placed[]): Set<string> {
   return new Set(members.flatMap((member) => siteOf(member) ?? []))
 }
 
-/** A household asks again at once. In a larger cluster the pause grows with the cost of asking. */
+/** Up to `membersFree` members there is no pause. Beyond that it grows with each member, as the cost of asking does. */
 const surveyRest = { membersFree: 6, perMemberMs: 400, mostMs: 10_000 }
 
 /**

@@ -16,7 +16,7 @@ interface MembersOnlyDeps {
 
 /** Returns a network whose `handle` serves only proven members. All other methods are unchanged. */
 export function membersOnly(network: Network, { membership, admission, clock }: MembersOnlyDeps): Network {
-  const admit = async (peer: PeerId) => {
+  const awaitProof = async (peer: PeerId) => {
     const dueMs = clock.monotonicMs() + times.proofMs
     while (!membership.proven(peer)) {
       const leftMs = dueMs - clock.monotonicMs()
@@ -31,10 +31,11 @@ export function membersOnly(network: Network, { membership, admission, clock }: 
   return {
     ...delegating(network),
     handle: async (protocol, options, handler) => {
+      // A hub has no proof of its own. Register nothing, and return a stop function that does nothing.
       if (!admission.proof()) return async () => {}
 
       return await network.handle(protocol, options, async (channel: Channel) => {
-        await admit(channel.peer)
+        await awaitProof(channel.peer)
         await handler(channel)
       })
     },

@@ -3,14 +3,14 @@
 // remains for the next peer.
 import type { PeerId } from './peer.ts'
 
-interface Waiting {
+interface WaitingRequest {
   amount: number
   admit: () => void
   refuse: (reason: unknown) => void
 }
 
 /** A peer may hold at most the unused budget divided by this. A peer that holds nothing may take all that is unused. */
-const sharesLeft = 4
+const shareDivisor = 4
 
 /** Tracks the budget that one task has taken for a peer. Disposing of it releases the remainder. */
 export class Share implements Disposable {
@@ -47,21 +47,21 @@ export class Share implements Disposable {
 }
 
 export class PeerBudget {
-  readonly #most: number
-  readonly #each: number
+  readonly #totalMax: number
+  readonly #perPeerMax: number
   readonly #taken = new Map<PeerId, number>()
-  readonly #waiting = new Map<PeerId, Set<Waiting>>()
-  #all = 0
+  readonly #waiting = new Map<PeerId, Set<WaitingRequest>>()
+  #totalTaken = 0
 
   /** `most` for all peers together, `each` for one of them. */
   constructor({ most, each }: { most: number; each: number }) {
-    this.#most = most
-    this.#each = each
+    this.#totalMax = most
+    this.#perPeerMax = each
   }
 
   /** What all peers have taken. */
   get taken(): number {
-    return this.#all
+    return this.#totalTaken
   }
 
   takenBy(peer: PeerId): number {
@@ -90,61 +90,63 @@ export class PeerBudget {
     this.#waiting.set(peer, queue)
 
     await new Promise<void>((resolve, reject) => {
-      const end = (how: () => void) => {
+      const end = (settle: () => void) => {
         signal.removeEventListener('abort', onAbort)
-        how()
+        settle()
       }
-      const onAbort = () => waiting.refuse(signal.reason)
-      const waiting: Waiting = {
+      const onAbort = () => request.refuse(signal.reason)
+      const request: WaitingRequest = {
         amount,
         admit: () => end(resolve),
         refuse: (reason) => {
-          this.#leave(peer, waiting)
+          this.#dequeue(peer, request)
           end(() => reject(reason))
-          this.#admit()
+          // The request behind this one may fit now.
+          this.#admitWaiting()
         },
       }
 
       signal.addEventListener('abort', onAbort, { once: true })
-      queue.add(waiting)
+      queue.add(request)
     })
   }
 
   /** Rejects all waiting requests of an uncooperative peer with the reason. */
   refuse(peer: PeerId, reason: unknown): void {
-    for (const waiting of [...(this.#waiting.get(peer) ?? [])]) waiting.refuse(reason)
+    for (const request of [...(this.#waiting.get(peer) ?? [])]) request.refuse(reason)
   }
 
   giveBack(peer: PeerId, amount: number): void {
     this.#add(peer, -amount)
-    this.#admit()
+    this.#admitWaiting()
   }
 
   #fits(peer: PeerId, amount: number): boolean {
-    const free = this.#most - this.#all
+    const free = this.#totalMax - this.#totalTaken
     if (amount > free) return false
 
     const held = this.takenBy(peer)
-    const share = Math.min(this.#each, free / sharesLeft)
+    const share = Math.min(this.#perPeerMax, free / shareDivisor)
     return held === 0 || held + amount <= share
   }
 
   #add(peer: PeerId, amount: number): void {
-    this.#all += amount
+    this.#totalTaken += amount
 
     const held = this.takenBy(peer) + amount
     if (held > 0) this.#taken.set(peer, held)
     else this.#taken.delete(peer)
   }
 
-  // Round-robin: a peer moves to the end of the queue when one of its requests is admitted.
-  #admit(): void {
+  // Round-robin: a peer moves to the end of the map when one of its requests is admitted. The loop then reaches it
+  // again.
+  #admitWaiting(): void {
     for (const [peer, queue] of this.#waiting) {
       const [first] = queue
       if (!first || !this.#fits(peer, first.amount)) continue
 
       this.#add(peer, first.amount)
-      this.#leave(peer, first)
+      this.#dequeue(peer, first)
       if (queue.size > 0) {
         this.#waiting.delete(peer)
         this.#waiting.set(peer, queue)
@@ -153,9 +155,9 @@ export class PeerBudget {
     }
   }
 
-  #leave(peer: PeerId, waiting: Waiting): void {
+  #dequeue(peer: PeerId, request: WaitingRequest): void {
     const queue = this.#waiting.get(peer)
-    queue?.delete(waiting)
+    queue?.delete(request)
     if (queue?.size === 0) this.#waiting.delete(peer)
   }
 }

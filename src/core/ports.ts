@@ -1,5 +1,8 @@
 // The ports: the interfaces through which components use each other. Tests and simulations can substitute their own
 // implementations. Stores are keyed by multihash, so all CIDs with one multihash name the same block.
+//
+// A *held* block is one that this machine keeps for the cluster. To *touch* a stored block is to bring it under a
+// writer's lease. A *root* is a block that garbage collection keeps with everything below it.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Block, LentMemory } from './block.ts'
@@ -7,7 +10,10 @@ import type { Member, View } from './member.ts'
 import type { PeerId, PeerInfo, Provider } from './peer.ts'
 import type { Progress, Reporting } from './progress.ts'
 
-/** The CIDs that a block links to, in order, without duplicates removed. Pure. Throws for a codec it does not know. `skipRaw` allows leaving out raw links. */
+/**
+ * The CIDs that a block links to, in order, including duplicates. `skipRaw` allows leaving out raw links. Throws for an
+ * unknown codec. Pure.
+ */
 export type LinksOf = (block: Block, options?: { skipRaw?: boolean }) => CID[]
 
 /** Read options for a caller that only forwards a block's bytes. */
@@ -32,7 +38,7 @@ export interface Using extends Abortable {
 
 /** A source of verified blocks: a store, or a fetch session that also asks other peers. */
 export interface BlockReader {
-  /** Throws NOT_FOUND, CORRUPT or REFERENCE_CHANGED; never wrong bytes. The bytes are the caller's to read, not to change. */
+  /** Throws NOT_FOUND, CORRUPT or REFERENCE_CHANGED, and never returns wrong bytes. The caller must not change them. */
   get(cid: CID, options?: Abortable & Passing): Promise<Block>
   /**
    * Runs `work` as soon as the block is available, and resolves when it is done. The block's buffer may be reused
@@ -63,8 +69,8 @@ export interface ReferencedFile {
 }
 
 /**
- * Locations of blocks in users' files. They make blocks readable and repairable, but never count as a copy, since an edit can
- * destroy the bytes. They last as long as the file matches. Changes are durable when they resolve.
+ * Locations of blocks in users' files. They make blocks readable and repairable, but never count as a copy, since an
+ * edit can destroy the bytes. They last as long as the file matches. Changes are durable when they resolve.
  */
 export interface References {
   add(files: readonly ReferencedFile[]): Promise<void>
@@ -104,8 +110,8 @@ export interface LeaseOptions {
   /** Blocks written or touched under the lease count as held for the cluster (see HeldBytes). */
   isHeld?: boolean
   /**
-   * For content that is only read. The lease protects nothing, and its writers store blocks only while the cache has room, so a
-   * block that was put may be absent afterwards.
+   * For content that is only read. The lease protects nothing, and its writers store blocks only while the cache has
+   * room, so a block that was put may be absent afterwards.
    */
   isCache?: boolean
   /** With `isCache`: the blocks survive automatic collections until more recently read ones displace them. */
@@ -167,9 +173,9 @@ export interface HeldCount {
 export interface BlockWriter extends AsyncDisposable {
   /** Lends a buffer for a block that will be put; undefined if none is free. The caller holds one reference. */
   lend?(sizeBytes: number): LentMemory | undefined
-  /** Takes a block; waits while too many bytes are on their way to the disk. Not durable before `flush`. Throws STORE_FULL. */
+  /** Adds a block, which is durable after `flush`. Waits while too many bytes are in flight. Throws STORE_FULL. */
   put(block: Block, options?: Abortable): Promise<void>
-  /** Takes a block whose bytes stay in the user's file. It counts as present for pins, and is collected like any other. */
+  /** Adds a block whose bytes stay in the user's file. It counts as present for pins, and is collected like others. */
   putReference(block: Block, reference: BlockReference, options?: Abortable): Promise<void>
   /** Records only a location of a block (see References), whether or not the store has a copy. */
   putLocation?(cid: CID, reference: BlockReference, options?: Abortable): Promise<void>
@@ -194,7 +200,10 @@ export interface BlockWriter extends AsyncDisposable {
 
 export type TableOperation = { put: string; value: Uint8Array } | { delete: string }
 
-/** A durable, ordered map with string keys, compared by code point (as their UTF-8 bytes). Components keep their state in Tables of their own. */
+/**
+ * A durable, ordered map with string keys, compared by code point (as their UTF-8 bytes). Components keep their state
+ * in Tables of their own.
+ */
 export interface Table {
   get(key: string): Uint8Array | undefined
   /** Entries with `from <= key < to`, in key order. Safe while the table changes. */
@@ -207,8 +216,8 @@ export interface Table {
 
 export interface Deferrable {
   /**
-   * The change is visible at once, and becomes durable with the store's next commit. A crash may lose it, so nothing outside the
-   * store may depend on it before a later change is durable.
+   * The change is visible at once, and becomes durable with the store's next commit. A crash may lose it, so nothing
+   * outside the store may depend on it before a later change is durable.
    */
   isDeferred?: boolean | undefined
 }
@@ -242,7 +251,7 @@ export interface Channel {
   read(options?: Abortable): Promise<Uint8Array[] | undefined>
   /** Ends our side, after what was written. */
   close(options?: Abortable): Promise<void>
-  /** From now on only `close` ends our side cleanly. For protocols in which the end of the stream is the end of the message. */
+  /** From now on only `close` ends our side cleanly. For protocols in which the end of the stream ends the message. */
   resetUnlessClosed?(): void
   /**
    * From now on writes wait for the other side's reader without a deadline, and slow readers on this side share a
@@ -401,6 +410,7 @@ export interface DagOptions extends Using {
   copiesReferences?: boolean | undefined
   /** Called for each raw block, with the exact CID that was requested. Its buffer may be reused afterwards. */
   onLeaf?: ((cid: CID, block: Block) => void) | undefined
+  /** Verifies blocks that are already stored, instead of trusting them. */
   rereads?: boolean
   /** Selects the links of a block to follow. The default is all links. */
   linksOf?: LinksOf

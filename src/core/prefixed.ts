@@ -1,5 +1,5 @@
-// A part of a table under a prefix, so that a second instance of a component can keep its rows beside those of the first.
-// The prefix ends with a slash.
+// A part of a table under a prefix, so that a second instance of a component can keep its rows beside those of the
+// first. The prefix ends with a slash.
 import type { Table, TableOperation, TransactionalTable } from './ports.ts'
 
 export function prefixed(table: TransactionalTable, prefix: string): TransactionalTable

@@ -36,17 +36,17 @@ export function pathOf(names: string[], whole: string): string[] {
 }
 
 /** Caches the last parsed CID, since the REFs of all files in a folder or website have the same root. */
-let last: { text: string; cid: CID } | undefined
+let lastParsed: { text: string; cid: CID } | undefined
 
 /** Throws REF_INVALID. */
 function parseCid(text: string, whole = text): CID {
-  if (last?.text === text) return last.cid
+  if (lastParsed?.text === text) return lastParsed.cid
 
   try {
     // Check the length first, because decoding takes quadratic time.
     if (text.length > limits.cidCharactersMax) throw new Error('too long')
-    last = { text, cid: CID.parse(text) }
-    return last.cid
+    lastParsed = { text, cid: CID.parse(text) }
+    return lastParsed.cid
   } catch {
     const shown = whole.length > 80 ? `${whole.slice(0, 80)}…` : whole
     throw new CoreError('REF_INVALID', `'${shown}' is not a CID; one looks like bafybei… or Qm…`)

@@ -1,5 +1,6 @@
-// Parses and formats the rendezvous setting and rendezvous addresses. An address contains the machine's key and the
-// bootstrap nodes, so an invite or a recovery kit needs nothing else to find the machine. Pure.
+// Parses and formats the rendezvous setting and rendezvous addresses. The *rendezvous* is an optional DHT through which
+// machines connect without an open port. An address contains the machine's key and the DHT's bootstrap nodes, so an
+// invite or a recovery kit needs nothing else to find the machine. Pure.
 
 /** `public`, or `HOST:PORT,...`: the bootstrap nodes of a DHT. */
 export type RendezvousNodes = string
@@ -9,7 +10,8 @@ const nodesMax = 16
 const charactersMax = 200
 // Addresses use the `/memory` protocol, which older versions forward but never dial. They cannot parse a new protocol.
 const prefix = '/memory/rendezvous:'
-const form = /^\/memory\/rendezvous:([\w-]{43})@([^/]+)(\/p2p\/[^/]+)?$/
+/** `/memory/rendezvous:KEY@NODES[/p2p/PEER]`, with `+` between the nodes. */
+const addressPattern = /^\/memory\/rendezvous:([\w-]{43})@([^/]+)(\/p2p\/[^/]+)?$/
 
 export const rendezvousForms = `off, public, or up to ${nodesMax} bootstrap nodes as HOST:PORT,HOST:PORT (IPv4 or names)`
 
@@ -24,7 +26,7 @@ export function parseNodes(text: string): RendezvousNodes | undefined {
 
 function isNode(text: string): boolean {
   const [, host = '', port] = /^([a-z\d.-]{1,128}):([1-9]\d{0,4})$/.exec(text) ?? []
-  if (!(Number(port) <= 65_535)) return false
+  if (port === undefined || Number(port) > 65_535) return false
 
   const labels = host.split('.')
   const isNumeric = /^[\d.]+$/.test(host)
@@ -42,13 +44,15 @@ function isOctet(label: string): boolean {
  * since any one that answers is enough to find the rest.
  */
 export function rendezvousAddress(key: string, nodes: RendezvousNodes): string {
-  const whole = `${prefix}${key}@${nodes.replaceAll(',', '+')}`
-  return whole.length <= charactersMax ? whole : whole.slice(0, whole.lastIndexOf('+', charactersMax))
+  const fullAddress = `${prefix}${key}@${nodes.replaceAll(',', '+')}`
+  return fullAddress.length <= charactersMax
+    ? fullAddress
+    : fullAddress.slice(0, fullAddress.lastIndexOf('+', charactersMax))
 }
 
 /** Undefined for any other address. `tail` is `/p2p/…` or empty. */
 export function parseRendezvous(address: string): { key: string; nodes: RendezvousNodes; tail: string } | undefined {
-  const [, key, listed = '', tail = ''] = form.exec(address) ?? []
+  const [, key, listed = '', tail = ''] = addressPattern.exec(address) ?? []
   const nodes = key && parseNodes(listed.replaceAll('+', ','))
   return key && nodes ? { key, nodes, tail } : undefined
 }

@@ -15,8 +15,9 @@ export const reserves = {
   /** Writes to a mount, so that a user can still save while the replicas are being moved away. */
   mount: { part: 0.025, bytesMax: 512 * MiB },
   /**
-   * Writes of ordinary S3 objects, measured against the space that a machine has for a bucket. A full bucket's map, and
-   * a backup program's locks and indexes, may use this reserve: restic's index is far below 1% of its data.
+   * Writes of ordinary S3 objects, measured against the space that a machine has for a bucket. When a bucket is full,
+   * its own list of objects and a backup program's locks and indexes may still use this reserve. That is enough,
+   * because restic's index is far below 1% of its data.
    */
   bucket: { part: 0.02, bytesMax: 256 * MiB },
   /** Optional copies that save traffic while a folder is made private. They leave this in addition to `content`. */

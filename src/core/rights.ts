@@ -1,6 +1,6 @@
 // Roles, and the actions that each role permits. A cluster has no roles until an admin first uses a feature that needs
-// them; until then every member is an admin. src/network/rights implements `Rights` from the signed statements in the
-// ledger.
+// them; until then every member is an admin. src/network/rights implements `Rights` from the *ledger*, the signed
+// history of roles.
 import * as memberAdvice from '../advice/members.ts'
 import { CoreError } from './block.ts'
 import type { PeerId } from './peer.ts'

@@ -2,6 +2,10 @@
 // root, so the decision to delete is the release or replacement of a root. Every such change has a `Reason` and goes
 // through `GcRoots.change`, which refuses a reason that the root does not permit, lets locks and custody take over the
 // blocks first, and logs the release of every copy (copy-log.ts).
+//
+// A *group* is a list of blocks that is replicated as a unit, and changes by *revisions*. A *holder* keeps a copy, and
+// *proves* it in an audit. A *lock* keeps content until a date. *Custody* keeps released content for a retention
+// period, in case the release was not legitimate.
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from './peer.ts'
 import type { BlockWriter, Deferrable, PreparedRows } from './ports.ts'
@@ -15,9 +19,11 @@ export type Reason =
     | { kind: 'proven'; root: CID; provers: readonly PeerId[]; isExcluded?: boolean }
     /** The root's blocks are now in groups, which either have proven copies or are kept here until they do. */
     | { kind: 'grouped'; provers?: readonly PeerId[] }
-    /** The records show that the pin or folder was removed, and its time in the trash is over or its space is needed. */
+    /**
+     * The records show that the pin or folder was removed, and its time in the trash is over or its space is needed.
+     */
     | { kind: 'ended' }
-    /** The period for which the root was kept has passed in proven time. */
+    /** The period for which the root was kept has passed, by a measure that a jump of the clock cannot advance. */
     | { kind: 'expired' }
     /** An admin has released the content. */
     | { kind: 'released' }
@@ -42,15 +48,16 @@ export type Reason =
   }
 
 /** The only reasons for which a root may be released, by the prefix of its name. */
-const permitted: Record<string, readonly Reason['kind'][]> = {
+const permittedReasons: Record<string, readonly Reason['kind'][]> = {
   lock: ['expired', 'released', 'superseded', 'leftover'],
   custody: ['expired', 'released', 'leftover'],
   group: ['proven', 'ended', 'released', 'superseded', 'unfinished', 'leftover'],
 }
 
 export function isPermitted(name: string, { kind }: Reason): boolean {
+  // The roots of encrypted content have the same names below `vault/`.
   const [prefix = ''] = name.replace(/^vault\//, '').split('/', 1)
-  return !Object.hasOwn(permitted, prefix) || permitted[prefix]!.includes(kind)
+  return !Object.hasOwn(permittedReasons, prefix) || permittedReasons[prefix]!.includes(kind)
 }
 
 /** How locks and custody take over the blocks of a copy before its root is released. */
@@ -83,9 +90,10 @@ export function protectionOf(copy: 'replica' | 'own' | 'written', root: CID, rea
   const locks = !areLocksCovered
   if (reason.isVoluntary) return { locks }
 
-  const next = successorIn(reason)
-  if (next && (copy === 'written' || reason.kind === 'superseded'))
-    return { locks, custody: { rule: 'unlessContained', next } }
+  // Decide what custody must keep. If a successor is named, only blocks that it lacks need protection.
+  const successor = successorIn(reason)
+  if (successor && (copy === 'written' || reason.kind === 'superseded'))
+    return { locks, custody: { rule: 'unlessContained', next: successor } }
   if (copy === 'written') return { locks, custody: { rule: 'always' } }
 
   const provers = copy === 'replica' && isProven ? reason.provers : []
@@ -142,11 +150,11 @@ export abstract class NamedRoots {
    * Keeps a root under a name, replacing the previous one. The root named `drops`, if given, is released in the same
    * change.
    */
-  keep(name: string, root: CID, { drops, metadataOnly, ...how }: KeepOptions = {}): Promise<void> {
+  keep(name: string, root: CID, { drops, metadataOnly, ...changeOptions }: KeepOptions = {}): Promise<void> {
     const edits: RootEdit[] = [{ name, root, metadataOnly }]
     if (drops !== undefined) edits.push({ name: drops, root: undefined })
 
-    return this.change({ ...how, edits, reason: superseded })
+    return this.change({ ...changeOptions, edits, reason: superseded })
   }
 
   async release(names: readonly string[], reason: Reason, rows?: PreparedRows): Promise<void> {
@@ -162,20 +170,20 @@ export function releasesOf(names: readonly string[]): RootEdit[] {
 export class RootsView extends NamedRoots {
   readonly #roots: NamedRoots
   readonly #prefix: string
-  readonly #stored: (cid: CID) => CID
-  readonly #shown: (cid: CID) => CID
+  readonly #toStoredCid: (cid: CID) => CID
+  readonly #fromStoredCid: (cid: CID) => CID
 
   constructor(roots: NamedRoots, { prefix = '', stored = (cid: CID): CID => cid, shown = (cid: CID): CID => cid }) {
     super()
     this.#roots = roots
     this.#prefix = prefix
-    this.#stored = stored
-    this.#shown = shown
+    this.#toStoredCid = stored
+    this.#fromStoredCid = shown
   }
 
   kept(name: string): CID | undefined {
     const root = this.#roots.kept(this.#prefix + name)
-    return root && this.#shown(root)
+    return root && this.#fromStoredCid(root)
   }
 
   names(prefix: string): string[] {
@@ -185,7 +193,7 @@ export class RootsView extends NamedRoots {
   change({ edits, ...rest }: RootsChange): Promise<void> {
     const stored = ({ name, root, metadataOnly }: RootEdit): RootEdit => ({
       name: this.#prefix + name,
-      root: root && this.#stored(root),
+      root: root && this.#toStoredCid(root),
       metadataOnly,
     })
     return this.#roots.change({ ...rest, edits: edits.map(stored) })
@@ -196,7 +204,7 @@ export class RootsView extends NamedRoots {
       const isInView = typeof name === 'string' && name.startsWith(this.#prefix)
       if (!isInView) return undefined
 
-      return guard(name.slice(this.#prefix.length), this.#shown(root), reason)
+      return guard(name.slice(this.#prefix.length), this.#fromStoredCid(root), reason)
     })
   }
 }

@@ -8,7 +8,7 @@ export const rowsBelow = (prefix: string): { from: string; to: string } => ({
   to: prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1),
 })
 
-/** The first key that sorts after `row`. Keys have no control characters. */
+/** The first key that sorts after `row`. Keys have no control characters, so a space is the lowest character. */
 export const rowAfter = (row: string): string => `${row} `
 
 /** Each slice is read when it is requested, so no transaction stays open while the caller waits. */
@@ -16,11 +16,12 @@ export function* slicesOf(
   table: Pick<Table, 'range'>,
   { from, to }: { from: string; to: string },
 ): Generator<[row: string, value: Uint8Array][]> {
-  for (let next = from; ; ) {
-    const slice = [...table.range({ from: next, to, limit: limits.rowsPerSlice })]
+  let start = from
+  for (;;) {
+    const slice = [...table.range({ from: start, to, limit: limits.rowsPerSlice })]
     if (slice.length === 0) return
 
-    next = rowAfter(slice.at(-1)![0])
+    start = rowAfter(slice.at(-1)![0])
     yield slice
   }
 }

@@ -8,8 +8,8 @@ import { fields } from '../base/protobuf.ts'
 import { sha256 } from './block.ts'
 import type { PeerId } from './peer.ts'
 
-const numbers = { type: 1, data: 2 } as const
-const rsa = 0
+const fieldNumbers = { type: 1, data: 2 } as const
+const rsaKeyType = 0
 /** The accepted range of key sizes. Shorter keys can be broken, and longer ones are slow to verify. */
 const bitsMin = 2_048
 const bitsMax = 8_192
@@ -21,16 +21,21 @@ export function isHashOfKey(name: PeerId): boolean {
 
 /** True if `key` hashes to `name` and has signed these bytes. */
 export function isSignedWith(key: Uint8Array, name: PeerId, bytes: Uint8Array, signature: Uint8Array): boolean {
+  // Skip the two bytes of the multihash's code and length.
   const hash = base58btc.baseDecode(name).subarray(2)
   if (!equals(sha256(key), hash)) return false
 
   try {
-    const found = new Map([...fields(key)].map((field) => [field.number, field]))
-    const type = found.get(numbers.type)?.value ?? rsa
-    const spki = createPublicKey({ key: Buffer.from(found.get(numbers.data)!.bytes), format: 'der', type: 'spki' })
+    const fieldsByNumber = new Map([...fields(key)].map((field) => [field.number, field]))
+    const type = fieldsByNumber.get(fieldNumbers.type)?.value ?? rsaKeyType
+    const spki = createPublicKey({
+      key: Buffer.from(fieldsByNumber.get(fieldNumbers.data)!.bytes),
+      format: 'der',
+      type: 'spki',
+    })
 
     const bits = spki.asymmetricKeyDetails?.modulusLength ?? 0
-    return type === rsa && bits >= bitsMin && bits <= bitsMax && verify('sha256', bytes, spki, signature)
+    return type === rsaKeyType && bits >= bitsMin && bits <= bitsMax && verify('sha256', bytes, spki, signature)
   } catch {
     return false
   }

@@ -1,6 +1,9 @@
-// The encryption of private folders: convergent encryption under a secret. A block's key is the HMAC of its SHA-256, so equal
-// blocks give equal ciphertext and no key ever encrypts two different texts. docs/internals/cryptography.md has the construction,
-// and docs/reference/security.md its limits. Pure.
+// The encryption of private folders: convergent encryption under a secret. A block's key is the HMAC of its SHA-256, so
+// equal blocks give equal ciphertext and no key ever encrypts two different texts. A fixed nonce is therefore safe.
+// docs/internals/cryptography.md has the construction, and docs/reference/security.md its limits. Pure.
+//
+// A *sealed* block is an encrypted one. The store keeps the plaintext under a *hidden* CID, which includes a local
+// secret so that other peers cannot request it.
 import {
   createCipheriv,
   createDecipheriv,
@@ -33,7 +36,7 @@ const zeroNonce = new Uint8Array(12)
 export class FolderKey {
   readonly id: string
   readonly secret: Uint8Array
-  readonly #head: Uint8Array
+  readonly #versionAndId: Uint8Array
   readonly #labelKey: KeyObject
   readonly #blockKey: KeyObject
 
@@ -44,14 +47,14 @@ export class FolderKey {
 
     this.secret = secret
     this.id = id.toString('base64url')
-    this.#head = Buffer.concat([Uint8Array.of(version), id])
+    this.#versionAndId = Buffer.concat([Uint8Array.of(version), id])
     this.#labelKey = createSecretKey(derive('label key', 32))
     this.#blockKey = createSecretKey(derive('block key', 32))
   }
 
   labelOf(digest: Uint8Array): Uint8Array {
     const wrapping = createCipheriv('aes256-wrap', this.#labelKey, wrapValue)
-    return Buffer.concat([this.#head, wrapping.update(digest), wrapping.final()])
+    return Buffer.concat([this.#versionAndId, wrapping.update(digest), wrapping.final()])
   }
 
   /** The SHA-256 of the plaintext that a label or a sealed block stands for; undefined if this key has not made it. */
@@ -60,7 +63,7 @@ export class FolderKey {
 
     try {
       const unwrapping = createDecipheriv('aes256-wrap', this.#labelKey, wrapValue)
-      const digest = unwrapping.update(sealed.subarray(this.#head.byteLength, labelBytes))
+      const digest = unwrapping.update(sealed.subarray(this.#versionAndId.byteLength, labelBytes))
       return digest.byteLength === digestBytes ? digest : undefined
     } catch {
       return undefined
@@ -69,17 +72,17 @@ export class FolderKey {
 
   /** Encrypts a block. `digest` must be the SHA-256 of `plain`, or one key could encrypt two different texts. */
   seal(plain: Uint8Array, digest: Uint8Array = sha256(plain)): Uint8Array {
-    const { label, text, tag } = this.#partsOf(plain, digest)
-    const sealed = Buffer.concat([label, text, tag])
-    free(text)
+    const { label, ciphertext, tag } = this.#encrypt(plain, digest)
+    const sealed = Buffer.concat([label, ciphertext, tag])
+    free(ciphertext)
     return sealed
   }
 
   /** The CID and label of the block that `seal` would return, without keeping its ciphertext in memory. */
   nameOf(plain: Uint8Array, digest: Uint8Array): { cid: CID; label: Uint8Array } {
-    const { label, text, tag } = this.#partsOf(plain, digest)
-    const cid = sealedCid(createHash('sha256').update(label).update(text).update(tag).digest())
-    free(text)
+    const { label, ciphertext, tag } = this.#encrypt(plain, digest)
+    const cid = sealedCid(createHash('sha256').update(label).update(ciphertext).update(tag).digest())
+    free(ciphertext)
     return { cid, label }
   }
 
@@ -88,7 +91,7 @@ export class FolderKey {
     const digest = sealed.byteLength >= sealingBytes ? this.digestIn(sealed) : undefined
     if (!digest) return undefined
 
-    const cipher = createDecipheriv('aes-256-gcm', this.#keyOf(digest), zeroNonce, { authTagLength: tagBytes })
+    const cipher = createDecipheriv('aes-256-gcm', this.#blockKeyFor(digest), zeroNonce, { authTagLength: tagBytes })
     cipher.setAAD(sealed.subarray(0, labelBytes)).setAuthTag(sealed.subarray(-tagBytes))
     const plain = cipher.update(sealed.subarray(labelBytes, -tagBytes))
     try {
@@ -101,15 +104,15 @@ export class FolderKey {
     return sameBytes(sha256(plain), digest) ? { plain, digest } : undefined
   }
 
-  #partsOf(plain: Uint8Array, digest: Uint8Array): { label: Uint8Array; text: Uint8Array; tag: Uint8Array } {
+  #encrypt(plain: Uint8Array, digest: Uint8Array): { label: Uint8Array; ciphertext: Uint8Array; tag: Uint8Array } {
     const label = this.labelOf(digest)
-    const cipher = createCipheriv('aes-256-gcm', this.#keyOf(digest), zeroNonce).setAAD(label)
-    const text = cipher.update(plain)
+    const cipher = createCipheriv('aes-256-gcm', this.#blockKeyFor(digest), zeroNonce).setAAD(label)
+    const ciphertext = cipher.update(plain)
     cipher.final()
-    return { label, text, tag: cipher.getAuthTag() }
+    return { label, ciphertext, tag: cipher.getAuthTag() }
   }
 
-  #keyOf(digest: Uint8Array): Uint8Array {
+  #blockKeyFor(digest: Uint8Array): Uint8Array {
     return createHmac('sha256', this.#blockKey).update(digest).digest()
   }
 }

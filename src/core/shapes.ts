@@ -158,26 +158,27 @@ export function flat<const F extends Fields>(
   fields: F,
   lengthMax: number,
 ): Shape<readonly ObjectOf<F>[]> {
-  const each = row(what, fields)
+  const rowShape = row(what, fields)
   const width = Object.keys(fields).length
 
   return {
     pack(values) {
       const packed: unknown[] = []
-      for (const value of values) packed.push(...(each.pack(value) as unknown[]))
+      for (const value of values) packed.push(...(rowShape.pack(value) as unknown[]))
       return packed
     },
     read(values, refuse) {
       if (!Array.isArray(values) || values.length > lengthMax * width) throw refuse(`a bad ${what}`)
 
       const objects: ObjectOf<F>[] = []
-      for (let at = 0; at < values.length; at += width) objects.push(each.read(values.slice(at, at + width), refuse))
+      for (let at = 0; at < values.length; at += width)
+        objects.push(rowShape.read(values.slice(at, at + width), refuse))
       return objects
     },
   }
 }
 
-/** A list of a known length whose items have shapes of their own. A longer one is refused: unlike rows, tuples do not grow. */
+/** A list of fixed length whose items have shapes of their own. Unlike a row, it is refused if it is longer. */
 export function tuple<const T extends readonly unknown[]>(
   what: string,
   ...items: { [I in keyof T]: Shape<T[I]> }
@@ -198,29 +199,29 @@ type Variants = Readonly<Record<string, Fields>>
 export function rows<Key extends string, const V extends Variants>(
   what: string,
   key: Key,
-  each: V,
+  variantFields: V,
 ): Shape<VariantOf<Key, V>> {
-  return variants(what, key, each, row, (values) => (Array.isArray(values) ? values[0] : undefined))
+  return variants(what, key, variantFields, row, (values) => (Array.isArray(values) ? values[0] : undefined))
 }
 
 /** A union whose variants are encoded as maps that include the tag: `{ type: 'ask', peer }` is unchanged. */
 export function maps<Key extends string, const V extends Variants>(
   what: string,
   key: Key,
-  each: V,
+  variantFields: V,
 ): Shape<VariantOf<Key, V>> {
-  return variants(what, key, each, map, (values) => (isMap(values) ? values[key] : undefined))
+  return variants(what, key, variantFields, map, (values) => (isMap(values) ? values[key] : undefined))
 }
 
 function variants<T>(
   what: string,
   key: string,
-  each: Variants,
+  variantFields: Variants,
   shapeOf: (what: string, fields: Fields) => Shape<ObjectOf<Fields>>,
-  wordIn: (packed: unknown) => unknown,
+  tagIn: (packed: unknown) => unknown,
 ): Shape<T> {
   const shapes = new Map<unknown, Shape<unknown>>()
-  for (const [name, fields] of Object.entries(each)) {
+  for (const [name, fields] of Object.entries(variantFields)) {
     const tagged = { [key]: word(what, [name]), ...fields }
     shapes.set(name, shapeOf(what, tagged))
   }
@@ -228,9 +229,9 @@ function variants<T>(
   return {
     pack: (value) => shapes.get(value[key as keyof T])!.pack(value),
     read(values, refuse) {
-      const found = shapes.get(wordIn(values))
-      if (!found) throw refuse(`an unknown ${what}`)
-      return found.read(values, refuse) as T
+      const variantShape = shapes.get(tagIn(values))
+      if (!variantShape) throw refuse(`an unknown ${what}`)
+      return variantShape.read(values, refuse) as T
     },
   }
 }
@@ -259,6 +260,7 @@ export function message<T>(
   return {
     encode(value) {
       const packed = shape.pack(value)
+      // Validate only: this throws if a receiver would refuse the value.
       shape.read(packed, refuseOwn)
 
       const bytes = encodeCbor(packed)

@@ -7,7 +7,10 @@ export const times = {
    * minute see the last event first.
    */
   idleAfterMs: 75_000,
-  /** An idle peer runs its checks and bookkeeping together this often, so that disks can sleep. At most `proofEveryMs`. */
+  /**
+   * An idle peer runs its checks and bookkeeping together this often, so that disks can sleep in between. It must not
+   * exceed `proofEveryMs`, the interval between audits.
+   */
   batchEveryMs: 6 * 3_600_000,
   /** How long an idle peer stays active for each batch of checks. Checks that have begun run to their end. */
   batchActiveMs: 15_000,
@@ -37,9 +40,9 @@ export const times = {
   redialFirstMs: 1_000,
   /** Longest wait before a lost peer is dialed again, so that a returning machine is reconnected within a minute. */
   redialMostMs: 60_000,
-  /** A request to a member must be answered by then, unless its caller says otherwise. */
+  /** How long a request to a member may take, unless its caller sets another timeout. */
   callMs: 5_000,
-  /** A connected peer must have proven by then that it is a member, or its streams are dropped. */
+  /** How long a connected peer has to prove that it is a member. After that its streams are dropped. */
   proofMs: 5_000,
   /** How often a waiting stream checks whether its peer has proven membership: a few round trips on a local network. */
   proofPollMs: 20,
@@ -57,7 +60,7 @@ export const times = {
   welcomeMs: 5_000,
   /** How often a leaving peer checks whether all its data has been handed off. */
   drainPollMs: 200,
-  /** How long a sleeper may be offline by default before its copies are rebuilt elsewhere: the length of a holiday. */
+  /** How long a machine that is often off may be offline before its copies are rebuilt elsewhere: a long holiday. */
   sleepGraceMs: 14 * 24 * 3_600_000,
   /** The removal of a record is remembered for at least this long, and until every owner has confirmed the removal. */
   removalsKeptMs: 30 * 24 * 3_600_000,
@@ -76,7 +79,7 @@ export const times = {
   pinsConfirmedMs: 3_600_000,
   /** Delay between the loss of a block and the check of all held content, so that one check covers related losses. */
   recheckAfterMs: 10_000,
-  /** A copy without a successful audit for so long counts as missing, like one on a machine that is away. */
+  /** A copy without a successful audit for this long counts as missing, like one on a machine that is offline. */
   proofCountsMs: 12 * 3_600_000,
   /** How often a stored summary is compared with its rows. Only a fault makes them differ. */
   recountEveryMs: 7 * 24 * 3_600_000,

@@ -3,7 +3,7 @@ import { CoreError } from './block.ts'
 import { numberReadings } from './input/number.ts'
 import { normalizeValue, quoted } from './input/text.ts'
 
-/** Each key lists the spellings of one unit. */
+/** Each key lists the spellings of one unit, separated by `|`. An empty spelling stands for a number without a unit. */
 function unitTable(units: Record<string, number>): Record<string, number> {
   const table: Record<string, number> = {}
   for (const [spellings, value] of Object.entries(units)) {
@@ -54,8 +54,8 @@ function quantity(
   const [value = Number.NaN, other] = numberReadings(number)
   if (other === undefined) return value * units[unit]!
 
-  const shown = new RegExp(unit, 'i').exec(typed)?.[0] ?? unit
-  throw new CoreError(code, `${quoted(typed)} is ambiguous: write ${value}${shown} or ${other}${shown}`)
+  const typedUnit = new RegExp(unit, 'i').exec(typed)?.[0] ?? unit
+  throw new CoreError(code, `${quoted(typed)} is ambiguous: write ${value}${typedUnit} or ${other}${typedUnit}`)
 }
 
 /** Bytes of `10MB`, `1.5GiB` or `1,5 terabytes`. Throws SIZE_INVALID. */
@@ -85,7 +85,8 @@ export function parseTime(text: string): number {
   const terms = durationTerms(text)
 
   // Refuse `1y6m` and `1h30`: they would mean 6 minutes and 30 seconds, which is unlikely to be intended.
-  if (/\d ?(y|yrs?|years?)\|[\d.]+ ?m(\||$)/.test(terms.join('|')))
+  const hasYearsThenM = /\d ?(y|yrs?|years?)\|[\d.]+ ?m(\||$)/.test(terms.join('|'))
+  if (hasYearsThenM)
     throw new CoreError('TIME_INVALID', `${quoted(text)} is ambiguous: write 'mo' for months or 'min' for minutes`)
 
   const lacksUnit = terms.length > 1 && /\d$/.test(terms.at(-1)!)
@@ -101,14 +102,20 @@ function durationTerms(text: string): string[] {
   const isoDuration = /^p((?:[\d.]+[ymwd])*)(?:t((?:[\d.]+[hms])+))?$/
   const wordBeforeUnit = /\b[a-z]+(?= [a-z])/g
   const betweenTerms = /(?<=[a-z])(?:,? and |,? )?(?=\d)/
+  const finalDot = /(?<=[a-z])\.$/
+  const wordAsNumber = (word: string): string => {
+    const index = numberWords.indexOf(word)
+    return index < 0 ? word : String(index + 1)
+  }
 
+  // In the date part of an ISO duration, `m` means months.
   return normalizeValue(text)
     .replace(/^forever$/, '100y')
     .replace(isoDuration, (_, date, time = '') => date.replace('m', 'mo') + time)
     .replace(/^half an? /, '0.5 ')
     .replace(/^an? /, '1 ')
-    .replace(wordBeforeUnit, (word) => String(numberWords.indexOf(word) + 1 || word))
-    .replace(/(?<=[a-z])\.$/, '')
+    .replace(wordBeforeUnit, wordAsNumber)
+    .replace(finalDot, '')
     .split(betweenTerms)
 }
 
@@ -146,6 +153,7 @@ export function exactTime(durationMs: number): string {
 /** Formats a configured size as the user probably typed it: 100 GB instead of 93.1 GiB. */
 export function givenSize(sizeBytes: number): string {
   const exact = exactSize(sizeBytes)
+  // A short exact form is probably what was typed. Put a space before its unit.
   return exact.length <= 7 ? exact.replace(/(?=[a-zA-Z])/, ' ') : formatSize(sizeBytes)
 }
 

@@ -40,17 +40,20 @@ export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, option
   const seen = new BlockIndex(deps.random)
   if (base) await markShared(deps, { base, root, seen, breaks, signal })
 
-  const waiting: CID[] = []
+  const stack: CID[] = []
   const push = async (links: CID[]): Promise<void> => {
     const absent = links.filter((link) => isNode(link) && !seen.has(link) && !deps.readable.has(link))
     if (absent.length > 0) await fetch?.(absent)
-    for (let at = links.length - 1; at >= 0; at--) waiting.push(links[at]!)
+    for (let at = links.length - 1; at >= 0; at--) stack.push(links[at]!)
   }
 
   await push([root])
-  for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
+  while (stack.length > 0) {
+    const cid = stack.pop()!
+    // The bytes of some blocks follow from their CIDs. Those are not stored, and not visited.
     const isStored = !impliedBytes(cid)
     if (!isNode(cid)) {
+      // Await only a real promise, because most blocks are raw and each `await` has a cost.
       const visiting = isStored ? visit(cid, 'data') : undefined
       if (visiting) await visiting
       continue
@@ -76,11 +79,12 @@ export async function hasAllBlocks(
   { verdicts, signal }: Abortable & { verdicts?: Map<string, boolean> },
 ): Promise<boolean> {
   let hasAll = true
-  let blocks = 0
+  let blockCount = 0
   const visit = (cid: CID, kind: Kind | 'unreadable'): undefined => {
     hasAll &&= kind !== 'unreadable' && deps.readable.has(cid)
-    blocks++
+    blockCount++
   }
+  // Skip everything once a block is missing, and any DAG that has a verdict already.
   const skips = (node: CID): boolean => {
     const verdict = verdicts?.get(keyOfNode(node))
     hasAll &&= verdict !== false
@@ -88,11 +92,11 @@ export async function hasAllBlocks(
   }
 
   await walkBlocks(deps, root, visit, { skips, signal })
-  if (blocks >= limits.rememberedFromBlocks) verdicts?.set(keyOfNode(root), hasAll)
+  if (blockCount >= limits.rememberedFromBlocks) verdicts?.set(keyOfNode(root), hasAll)
   return hasAll
 }
 
-/** Equal for both versions of a CID. It includes the codec, because the same bytes have links as a node and none as raw. */
+/** Equal for both versions of a CID. It includes the codec, because the same bytes have links only as a node. */
 export function keyOfNode({ code, multihash }: CID): string {
   return `${code.toString(36)} ${textOf(multihash.bytes)}`
 }
@@ -110,14 +114,14 @@ async function markShared(
   deps: WalkDeps,
   { base, root, seen, breaks, signal }: Abortable & { base: CID; root: CID; seen: BlockIndex; breaks: Breaks },
 ): Promise<void> {
-  const below = async (level: readonly CID[]): Promise<CID[]> => {
-    const found = new BlockIndex(deps.random)
+  const childNodesOf = async (level: readonly CID[]): Promise<CID[]> => {
+    const collected = new BlockIndex(deps.random)
     const nodes: CID[] = []
     for (const cid of level) {
       await breaks.due({ signal })
       for (const link of (await linksAt(deps, cid, signal)) ?? []) {
-        if (!isNode(link) || found.has(link)) continue
-        found.set(link)
+        if (!isNode(link) || collected.has(link)) continue
+        collected.set(link)
         nodes.push(link)
       }
     }
@@ -125,19 +129,19 @@ async function markShared(
     return nodes
   }
 
-  let before = [base]
-  let after = [root]
-  while (before.length > 0 && after.length > 0) {
-    const kept = new BlockIndex(deps.random)
-    for (const cid of after) kept.set(cid)
-    const gone = before.filter((cid) => !kept.has(cid) && !seen.has(cid))
+  let baseLevel = [base]
+  let rootLevel = [root]
+  while (baseLevel.length > 0 && rootLevel.length > 0) {
+    const inRootLevel = new BlockIndex(deps.random)
+    for (const cid of rootLevel) inRootLevel.set(cid)
+    const onlyInBase = baseLevel.filter((cid) => !inRootLevel.has(cid) && !seen.has(cid))
 
-    for (const cid of before) seen.set(cid)
-    const added = after.filter((cid) => !seen.has(cid))
-    if (added.length === 0 || gone.length === 0) return
+    for (const cid of baseLevel) seen.set(cid)
+    const onlyInRoot = rootLevel.filter((cid) => !seen.has(cid))
+    if (onlyInRoot.length === 0 || onlyInBase.length === 0) return
 
-    before = await below(gone)
-    after = await below(added)
+    baseLevel = await childNodesOf(onlyInBase)
+    rootLevel = await childNodesOf(onlyInRoot)
   }
 }
 

@@ -5,6 +5,7 @@
 export function sharedBits(a: Uint8Array, b: Uint8Array): number {
   for (let at = 0; at < a.byteLength; at++) {
     const difference = a[at]! ^ b[at]!
+    // `clz32` counts leading zeros in 32 bits, of which a byte has only the last 8.
     if (difference !== 0) return at * 8 + Math.clz32(difference) - 24
   }
   return a.byteLength * 8

@@ -22,7 +22,9 @@ export interface CallsDeps {
 
 export interface CallsOptions {
   protocol: string
-  /** Runs once for each request, many at a time. Its signal aborts when the stream has ended or the calls are closed. */
+  /**
+   * Runs once for each request, many at a time. Its signal aborts when the stream has ended or the calls are closed.
+   */
   answer: AnswerCall
 }
 
@@ -39,6 +41,7 @@ class StreamCalls implements Calls {
   readonly #deps: CallsDeps
   readonly #options: CallsOptions
   readonly #clients = new Map<PeerId, CallClient>()
+  /** For each incoming stream, a promise that settles when it has ended and its handlers have finished. */
   readonly #served = new Map<Channel, Promise<void>>()
   #stopServing = async () => {}
   #closed: Promise<void> | undefined
@@ -61,7 +64,7 @@ class StreamCalls implements Calls {
   }
 
   async call(peer: PeerId, request: Uint8Array, options: Parameters<Calls['call']>[2] = {}): Promise<Uint8Array> {
-    if (this.#closed) throw stopped()
+    if (this.#closed) throw stoppingError()
     checkPayload(request, 'request')
     return this.#clientFor(peer).call(request, options)
   }
@@ -72,8 +75,8 @@ class StreamCalls implements Calls {
   }
 
   #clientFor(peer: PeerId): CallClient {
-    const known = this.#clients.get(peer)
-    if (known) return known
+    const existingClient = this.#clients.get(peer)
+    if (existingClient) return existingClient
 
     const { network, clock } = this.#deps
     const client: CallClient = new CallClient(
@@ -91,19 +94,19 @@ class StreamCalls implements Calls {
   }
 
   async #close(): Promise<void> {
-    for (const client of [...this.#clients.values()]) client.end(stopped())
+    for (const client of [...this.#clients.values()]) client.end(stoppingError())
     await this.#stopServing()
 
     const serving = [...this.#served]
-    for (const [channel] of serving) channel.abort(stopped())
+    for (const [channel] of serving) channel.abort(stoppingError())
 
-    const limit = new AbortController()
-    const givenUp = sleep(this.#deps.clock, times.stopMs / 2, limit.signal).catch(waitCancelled)
-    await Promise.race([Promise.allSettled(serving.map(([, done]) => done)), givenUp])
-    limit.abort()
+    const timer = new AbortController()
+    const timeout = sleep(this.#deps.clock, times.stopMs / 2, timer.signal).catch(waitCancelled)
+    await Promise.race([Promise.allSettled(serving.map(([, done]) => done)), timeout])
+    timer.abort()
   }
 }
 
-function stopped(): CoreError {
+function stoppingError(): CoreError {
   return new CoreError('STREAM_BROKEN', 'this peer is stopping')
 }

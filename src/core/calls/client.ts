@@ -32,13 +32,13 @@ export class CallClient {
   readonly #calls = new Map<number, OpenCall>()
   /** The calls that have not been sent yet. */
   #unsent: OpenCall[] = []
-  #inFlight = 0
+  #inFlightCount = 0
   #nextId = 0
   #channel: Channel | undefined
   #writer: FrameWriter | undefined
-  #ended: Error | undefined
-  #sweepMs = Number.POSITIVE_INFINITY
-  #cancelSweep: (() => void) | undefined
+  #endReason: Error | undefined
+  #expiryDueMs = Number.POSITIVE_INFINITY
+  #cancelExpiry: (() => void) | undefined
   /** Since when requests have been waiting without any byte from the other peer. */
   #silentSinceMs: number | undefined
 
@@ -56,8 +56,8 @@ export class CallClient {
   call(request: Uint8Array, { signal, timeoutMs = times.callMs }: Abortable & { timeoutMs?: number }) {
     return new Promise<Uint8Array>((resolve, reject) => {
       if (signal?.aborted) return reject(signal.reason)
-      if (this.#ended) return reject(this.#ended)
-      if (this.#unsent.length >= limits.callsWaitingMax) return reject(this.#full())
+      if (this.#endReason) return reject(this.#endReason)
+      if (this.#unsent.length >= limits.callsWaitingMax) return reject(this.#queueFullError())
 
       const nowMs = this.#clock.monotonicMs()
       const id = this.#nextId++
@@ -67,23 +67,23 @@ export class CallClient {
 
       this.#calls.set(id, call)
       this.#unsent.push(call)
-      this.#sweepBy(dueMs)
-      this.#pump()
+      this.#scheduleExpiry(dueMs)
+      this.#sendWaiting()
     })
   }
 
   /** Aborts the stream and rejects all pending calls with the reason. */
   end(reason: Error): void {
-    if (this.#ended) return
+    if (this.#endReason) return
 
-    this.#ended = reason
-    this.#cancelSweep?.()
+    this.#endReason = reason
+    this.#cancelExpiry?.()
     this.#channel?.abort(reason)
 
-    const open = [...this.#calls.values()]
+    const openCalls = [...this.#calls.values()]
     this.#calls.clear()
     this.#unsent = []
-    for (const call of open) {
+    for (const call of openCalls) {
       call.detach?.()
       call.reject(reason)
     }
@@ -95,7 +95,7 @@ export class CallClient {
     try {
       const what = `opening a stream to ${this.#peer}`
       const channel = await withDeadline(this.#clock, times.dialMs, what, (signal) => open({ signal }))
-      if (this.#ended) return channel.abort(this.#ended)
+      if (this.#endReason) return channel.abort(this.#endReason)
 
       this.#channel = channel
       this.#writer = new FrameWriter(channel, { room: () => {}, broken: (reason) => this.end(broken(reason)) })
@@ -104,7 +104,7 @@ export class CallClient {
     }
 
     try {
-      this.#pump()
+      this.#sendWaiting()
       await this.#receive(this.#channel)
     } catch (error) {
       this.end(broken(error))
@@ -128,22 +128,22 @@ export class CallClient {
         else call.reject(refusalOf(payload))
       }
 
-      this.#silentSinceMs = this.#inFlight > 0 ? this.#clock.monotonicMs() : undefined
-      this.#pump()
+      this.#silentSinceMs = this.#inFlightCount > 0 ? this.#clock.monotonicMs() : undefined
+      this.#sendWaiting()
     }
 
     throw new CoreError('STREAM_BROKEN', 'the other peer closed the stream', { retryable: true })
   }
 
-  #pump(): void {
+  #sendWaiting(): void {
     if (!this.#writer) return
 
-    while (this.#inFlight < limits.callsInFlightMax) {
+    while (this.#inFlightCount < limits.callsInFlightMax) {
       const call = this.#unsent.shift()
       if (!call) return
 
       call.sent = true
-      this.#inFlight++
+      this.#inFlightCount++
       this.#silentSinceMs ??= this.#clock.monotonicMs()
       this.#writer.put({ id: call.id, kind: frameKinds.request, payload: call.request })
     }
@@ -152,7 +152,7 @@ export class CallClient {
   #forget(call: OpenCall): void {
     this.#calls.delete(call.id)
     call.detach?.()
-    if (call.sent) this.#inFlight--
+    if (call.sent) this.#inFlightCount--
     else this.#unsent.splice(this.#unsent.indexOf(call), 1)
   }
 
@@ -160,24 +160,24 @@ export class CallClient {
     const onAbort = () => {
       this.#forget(call)
       call.reject(signal.reason)
-      this.#pump()
+      this.#sendWaiting()
     }
     signal.addEventListener('abort', onAbort, { once: true })
     return () => signal.removeEventListener('abort', onAbort)
   }
 
-  #sweepBy(dueMs: number): void {
-    if (dueMs >= this.#sweepMs || this.#ended) return
+  #scheduleExpiry(dueMs: number): void {
+    if (dueMs >= this.#expiryDueMs || this.#endReason) return
 
-    this.#cancelSweep?.()
-    this.#sweepMs = dueMs
-    this.#cancelSweep = this.#clock.timer(dueMs - this.#clock.monotonicMs(), () => this.#sweep())
+    this.#cancelExpiry?.()
+    this.#expiryDueMs = dueMs
+    this.#cancelExpiry = this.#clock.timer(dueMs - this.#clock.monotonicMs(), () => this.#expireCalls())
   }
 
-  #sweep(): void {
+  #expireCalls(): void {
     const nowMs = this.#clock.monotonicMs()
-    this.#sweepMs = Number.POSITIVE_INFINITY
-    this.#cancelSweep = undefined
+    this.#expiryDueMs = Number.POSITIVE_INFINITY
+    this.#cancelExpiry = undefined
 
     let soonestMs = Number.POSITIVE_INFINITY
     let hasTimedOut = false
@@ -189,30 +189,30 @@ export class CallClient {
 
       hasTimedOut = true
       this.#forget(call)
-      call.reject(this.#late(call))
+      call.reject(this.#timeoutError(call))
     }
 
     // A stream that has been silent this long may be dead. End it, so that the next call opens a new one.
     const silentMs = nowMs - (this.#silentSinceMs ?? nowMs)
-    if (hasTimedOut && silentMs >= times.stallMs) this.end(this.#stalled())
+    if (hasTimedOut && silentMs >= times.stallMs) this.end(this.#stalledError())
 
-    if (soonestMs < Number.POSITIVE_INFINITY) this.#sweepBy(soonestMs)
-    this.#pump()
+    if (soonestMs < Number.POSITIVE_INFINITY) this.#scheduleExpiry(soonestMs)
+    this.#sendWaiting()
   }
 
-  #late({ timeoutMs }: OpenCall): BaseError {
+  #timeoutError({ timeoutMs }: OpenCall): BaseError {
     return new BaseError('TIMED_OUT', `${this.#peer} did not answer within ${formatTime(timeoutMs)}`, {
       retryable: true,
     })
   }
 
-  #stalled(): CoreError {
+  #stalledError(): CoreError {
     return new CoreError('STREAM_BROKEN', `${this.#peer} has sent nothing for ${formatTime(times.stallMs)}`, {
       retryable: true,
     })
   }
 
-  #full(): CoreError {
+  #queueFullError(): CoreError {
     const message = `${limits.callsWaitingMax} requests to ${this.#peer} are already waiting; try again`
     return new CoreError('CALLS_FULL', message, { retryable: true })
   }

@@ -33,68 +33,72 @@ export function checkPayload(payload: Uint8Array, what: 'request' | 'answer'): v
 
 /** Extracts frames from the chunks of a stream, wherever the chunk boundaries fall. */
 export class FrameCutter {
-  #held: Uint8Array[] = []
-  #heldBytes = 0
+  #chunks: Uint8Array[] = []
+  #bufferedBytes = 0
   /** Bytes that must be buffered before parsing can continue. */
   #neededBytes = 1
-  #at = 0
+  /** Where the next frame begins in the buffered bytes. */
+  #offset = 0
 
   push(pieces: Uint8Array[]): void {
     for (const piece of pieces) {
-      this.#held.push(piece)
-      this.#heldBytes += piece.byteLength
+      this.#chunks.push(piece)
+      this.#bufferedBytes += piece.byteLength
     }
   }
 
   /** The next frame, or undefined until more bytes arrive. Throws STREAM_BROKEN for an invalid frame. */
   next(): CallFrame | undefined {
-    if (this.#heldBytes - this.#at < this.#neededBytes) return undefined
+    if (this.#bufferedBytes - this.#offset < this.#neededBytes) return undefined
 
-    const bytes = this.#joined()
-    const available = Math.min(bytes.byteLength - this.#at, lengthBytesMax)
-    const hasWholeLength = bytes.subarray(this.#at, this.#at + available).some((byte) => byte < 0x80)
-    if (!hasWholeLength && available < lengthBytesMax) return this.#wait(available + 1)
+    const bytes = this.#joinChunks()
+    const available = Math.min(bytes.byteLength - this.#offset, lengthBytesMax)
+    // The last byte of a varint is the first one below 0x80.
+    const hasWholeLength = bytes.subarray(this.#offset, this.#offset + available).some((byte) => byte < 0x80)
+    if (!hasWholeLength && available < lengthBytesMax) return this.#waitFor(available + 1)
 
     const { value: length, next: start } = this.#lengthAt(bytes)
     const end = start + length
-    if (end > bytes.byteLength) return this.#wait(end - this.#at)
+    if (end > bytes.byteLength) return this.#waitFor(end - this.#offset)
 
     const frame = frameOf(bytes.subarray(start, end))
-    this.#at = end
+    this.#offset = end
     this.#neededBytes = 1
 
     // An idle stream must not keep its last chunk in memory.
-    if (end === this.#heldBytes) this.#drop()
+    if (end === this.#bufferedBytes) this.#drop()
     return frame
   }
 
   #drop(): void {
-    this.#held = []
-    this.#heldBytes = 0
-    this.#at = 0
+    this.#chunks = []
+    this.#bufferedBytes = 0
+    this.#offset = 0
   }
 
   // Pieces are joined once per frame that spans them, not once per piece.
-  #joined(): Uint8Array {
-    if (this.#held.length === 1) return this.#held[0]!
+  #joinChunks(): Uint8Array {
+    if (this.#chunks.length === 1) return this.#chunks[0]!
 
-    const joined = Buffer.concat(this.#held).subarray(this.#at)
-    this.#held = [joined]
-    this.#heldBytes = joined.byteLength
-    this.#at = 0
+    const joined = Buffer.concat(this.#chunks).subarray(this.#offset)
+    this.#chunks = [joined]
+    this.#bufferedBytes = joined.byteLength
+    this.#offset = 0
     return joined
   }
 
-  #wait(neededBytes: number): undefined {
+  /** Drops the bytes that have been parsed, and sets how many are needed for the next attempt. */
+  #waitFor(neededBytes: number): undefined {
     this.#neededBytes = neededBytes
-    const rest = this.#joined().subarray(this.#at)
-    this.#held = rest.byteLength > 0 ? [rest] : []
-    this.#heldBytes = rest.byteLength
-    this.#at = 0
+    const rest = this.#joinChunks().subarray(this.#offset)
+    this.#chunks = rest.byteLength > 0 ? [rest] : []
+    this.#bufferedBytes = rest.byteLength
+    this.#offset = 0
   }
 
   #lengthAt(bytes: Uint8Array): { value: number; next: number } {
-    const length = read(bytes, this.#at)
+    const length = read(bytes, this.#offset)
+    // A frame has at least an ID and a kind.
     if (length.value < 2 || length.value > limits.callBytesMax + headBytesMax)
       throw garbled(`a message of ${length.value} bytes`)
     return length
@@ -136,9 +140,9 @@ export function refusalBytes(error: unknown): Uint8Array {
 /** Decodes a refusal into CALL_REFUSED. Its `cause` has the code of the remote handler's error. */
 export function refusalOf(payload: Uint8Array): CoreError {
   const text = new TextDecoder().decode(payload).slice(0, limits.refusalCharactersMax)
-  const cut = text.indexOf('\n')
-  const sentence = cut === -1 ? 'the other peer refused and did not say why' : text.slice(cut + 1)
-  const code = cut === -1 ? '' : text.slice(1, cut)
+  const lineEnd = text.indexOf('\n')
+  const sentence = lineEnd === -1 ? 'the other peer refused and did not say why' : text.slice(lineEnd + 1)
+  const code = lineEnd === -1 ? '' : text.slice(1, lineEnd)
   const cause = Object.assign(new Error(sentence), { code })
 
   return new CoreError('CALL_REFUSED', sentence, { retryable: text.startsWith('1'), cause })
@@ -158,7 +162,7 @@ export class FrameWriter {
   readonly #room: () => void
   readonly #broken: (reason: unknown) => void
   #frames: CallFrame[] = []
-  #bytes = 0
+  #waitingBytes = 0
   #writing = false
   #stopped = false
 
@@ -170,7 +174,7 @@ export class FrameWriter {
 
   /** Bytes that the channel has not taken yet. */
   get waitingBytes(): number {
-    return this.#bytes
+    return this.#waitingBytes
   }
 
   get idle(): boolean {
@@ -181,7 +185,7 @@ export class FrameWriter {
     if (this.#stopped) return
 
     this.#frames.push(frame)
-    this.#bytes += frame.payload.byteLength
+    this.#waitingBytes += frame.payload.byteLength
     if (!this.#writing) void this.#writeAll()
   }
 
@@ -192,13 +196,13 @@ export class FrameWriter {
         await this.#gather()
         const { frames, sizeBytes } = this.#take()
         await this.#channel.write(encodeFrames(frames, sizeBytes))
-        this.#bytes -= sizeBytes
+        this.#waitingBytes -= sizeBytes
         this.#room()
       }
     } catch (error) {
       this.#stopped = true
       this.#frames = []
-      this.#bytes = 0
+      this.#waitingBytes = 0
       this.#broken(error)
     } finally {
       this.#writing = false
@@ -208,14 +212,15 @@ export class FrameWriter {
   // Yields to the microtask queue until no more frames are added, so that the requests triggered by one packet of
   // answers are sent in one packet. A timer would add a millisecond, which is longer than a round trip.
   async #gather(): Promise<void> {
-    let quiet = 0
-    for (let turn = 0; turn < gatherTurnsMax && quiet < quietTurns; turn++) {
+    let turnsWithoutFrame = 0
+    for (let turn = 0; turn < gatherTurnsMax && turnsWithoutFrame < quietTurns; turn++) {
       const before = this.#frames.length
       await undefined
-      quiet = this.#frames.length === before ? quiet + 1 : 0
+      turnsWithoutFrame = this.#frames.length === before ? turnsWithoutFrame + 1 : 0
     }
   }
 
+  /** Removes the frames for one write: at least one, and more until `limits.callBatchBytes` is reached. */
   #take(): { frames: CallFrame[]; sizeBytes: number } {
     let sizeBytes = 0
     let count = 0

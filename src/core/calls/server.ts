@@ -14,8 +14,8 @@ export class CallServer {
   readonly #answer: AnswerCall
   readonly #writer: FrameWriter
   readonly #ended = new AbortController()
-  readonly #until = { signal: this.#ended.signal }
-  #running = 0
+  readonly #whileOpen = { signal: this.#ended.signal }
+  #runningCount = 0
   /** Bytes of the requests that are being answered. */
   #runningBytes = 0
   #wake = () => {}
@@ -34,13 +34,13 @@ export class CallServer {
   async serve(): Promise<void> {
     try {
       await this.#receive()
-      while (this.#isBusy && !this.#ended.signal.aborted) await this.#change()
+      while (this.#isBusy && !this.#ended.signal.aborted) await this.#nextChange()
       this.#ended.signal.throwIfAborted()
-      await this.#channel.close(this.#until)
+      await this.#channel.close(this.#whileOpen)
     } catch (error) {
       this.#end(error)
       // Wait for running handlers: they use resources that the owner of this stream is about to close.
-      while (this.#running > 0) await this.#change()
+      while (this.#runningCount > 0) await this.#nextChange()
       throw error
     }
   }
@@ -52,36 +52,36 @@ export class CallServer {
       for (let frame = cutter.next(); frame; frame = cutter.next()) {
         const { id, kind, payload } = frame
         if (kind !== frameKinds.request) throw garbled('an answer instead of a request')
-        if (this.#running < limits.callsInFlightMax) void this.#serve(id, payload)
+        if (this.#runningCount < limits.callsInFlightMax) void this.#handleRequest(id, payload)
         else this.#refuse(id, tooMany())
       }
 
-      while (this.#heldBytes > limits.callAnswersBytesMax && !this.#ended.signal.aborted) await this.#change()
+      while (this.#heldBytes > limits.callAnswersBytesMax && !this.#ended.signal.aborted) await this.#nextChange()
       this.#ended.signal.throwIfAborted()
     }
   }
 
   get #isBusy(): boolean {
-    return this.#running > 0 || !this.#writer.idle
+    return this.#runningCount > 0 || !this.#writer.idle
   }
 
   get #heldBytes(): number {
     return this.#runningBytes + this.#writer.waitingBytes
   }
 
-  async #serve(id: number, request: Uint8Array): Promise<void> {
-    this.#running++
+  async #handleRequest(id: number, request: Uint8Array): Promise<void> {
+    this.#runningCount++
     this.#runningBytes += request.byteLength
 
     try {
-      const payload = await this.#answer(request, this.#channel.peer, this.#until)
+      const payload = await this.#answer(request, this.#channel.peer, this.#whileOpen)
       checkPayload(payload, 'answer')
       this.#writer.put({ id, kind: frameKinds.answer, payload })
     } catch (error) {
       this.#refuse(id, error)
     }
 
-    this.#running--
+    this.#runningCount--
     this.#runningBytes -= request.byteLength
     this.#wake()
   }
@@ -93,7 +93,8 @@ export class CallServer {
     this.#writer.put({ id, kind: frameKinds.refusal, payload: refusalBytes(error) })
   }
 
-  #change(): Promise<void> {
+  /** Resolves when a handler ends, a write completes, or the stream ends. Only `serve` waits for it. */
+  #nextChange(): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve
     })

@@ -1,6 +1,6 @@
-// BLAKE2b-256 and BLAKE3, which Kubo offers and Node.js lacks. Nothing is loaded before the first use. Blocks are verified
-// synchronously, but hash-wasm can only be compiled asynchronously, so JavaScript computes the hashes until it is ready, and
-// wherever WebAssembly is unavailable. The JavaScript version is about six times slower.
+// BLAKE2b-256 and BLAKE3, which Kubo offers and Node.js lacks. Nothing is loaded before the first use. Blocks are
+// verified synchronously, but hash-wasm can only be compiled asynchronously. So JavaScript computes the hashes until it
+// is ready, and wherever WebAssembly is unavailable. The JavaScript version is about six times slower.
 import type { blake2b } from '@noble/hashes/blake2.js'
 import type { blake3 } from '@noble/hashes/blake3.js'
 import { useFallback } from '../../base/failures.ts'

@@ -13,11 +13,14 @@ export interface HpkeContext {
 const cipherName = 'chacha20-poly1305'
 const tagBytes = 16
 const empty = new Uint8Array(0)
+/** The `suite_id` values of the RFC: a prefix, and the two-byte IDs of the algorithms named above. */
 const kemSuite = Buffer.from('KEM\x00\x20', 'latin1')
 const hpkeSuite = Buffer.from('HPKE\x00\x20\x00\x01\x00\x03', 'latin1')
 const baseMode = Uint8Array.of(0)
 
-/** Returns the encapsulated key followed by the ciphertext: 48 bytes more than `plain`. Throws for a key of low order. */
+/**
+ * Returns the encapsulated key followed by the ciphertext: 48 bytes more than `plain`. Throws for a key of low order.
+ */
 export function hpkeSeal(
   recipient: Uint8Array,
   plain: Uint8Array,
@@ -82,7 +85,7 @@ function labeledExtract(suite: Uint8Array, salt: Uint8Array, label: string, ikm:
   return createHmac('sha256', salt).update('HPKE-v1').update(suite).update(label).update(ikm).digest()
 }
 
-/** For at most 32 bytes, the first block of HKDF-Expand. */
+/** Gives at most 32 bytes, because it computes only the first block of HKDF-Expand. */
 function labeledExpand(suite: Uint8Array, prk: Uint8Array, label: string, info: Uint8Array, bytes: number): Uint8Array {
   const hmac = createHmac('sha256', prk).update(Uint8Array.of(0, bytes)).update('HPKE-v1').update(suite)
   return hmac.update(label).update(info).update(Uint8Array.of(1)).digest().subarray(0, bytes)

@@ -1,5 +1,5 @@
-// X25519 (RFC 7748) on raw 32-byte keys, and the conversion of Ed25519 keys that libsodium and age also use. It lets a PeerId,
-// which is an Ed25519 public key, receive encrypted messages.
+// X25519 (RFC 7748) on raw 32-byte keys, and the conversion of Ed25519 keys that libsodium and age also use. It lets a
+// PeerId, which is an Ed25519 public key, receive encrypted messages.
 import { createHash, createPrivateKey, createPublicKey, diffieHellman, type KeyObject } from 'node:crypto'
 
 export const x25519KeyBytes = 32
@@ -34,6 +34,7 @@ export function x25519({ privateKey }: X25519KeyPair, publicKey: Uint8Array): Ui
 /** The X25519 private key of an Ed25519 seed: its clamped scalar (RFC 8032, section 5.1.5). */
 export function x25519SecretOfEd25519(seed: Uint8Array): Uint8Array {
   const scalar = new Uint8Array(createHash('sha512').update(seed).digest().subarray(0, x25519KeyBytes))
+  // Clamp: clear the lowest three bits and the highest bit, and set the second highest.
   scalar[0] = scalar[0]! & 248
   scalar[31] = (scalar[31]! & 127) | 64
   return scalar

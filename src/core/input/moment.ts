@@ -1,6 +1,6 @@
-// Reads a point in time: a date, a time of day, a word such as `yesterday`, or a duration from now. The result does not depend
-// on the locale; `3/4`, which could be day-first or month-first, is refused, and `3.4.` is day-first. Times without a
-// time zone are local.
+// Reads a point in time: a date, a time of day, a word such as `yesterday`, or a duration from now. The result does not
+// depend on the locale: `3/4`, which could be day-first or month-first, is refused, and `3.4.` is day-first. Times
+// without a time zone are local.
 import { CoreError } from '../block.ts'
 import { lastDateMs, parseTime } from '../units.ts'
 import { normalizeValue, quoted } from './text.ts'
@@ -25,7 +25,7 @@ const weekdays = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.spli
 export function parseMoment(text: string, direction: Direction, nowMs: number): number {
   const value = normalizeValue(text)
   const atMs = relativeMoment(value, direction, nowMs) ?? absoluteMoment(value, direction, nowMs)
-  if (!(atMs <= lastDateMs)) {
+  if (Number.isNaN(atMs) || atMs > lastDateMs) {
     const examples = direction === 'past' ? '10m, 2 days ago, yesterday' : '12h, 30d, tomorrow'
     throw invalid(text, `is not a time; write ${examples}, or a date such as '2026-12-24 18:00'`)
   }
@@ -47,7 +47,7 @@ function relativeMoment(value: string, direction: Direction, nowMs: number): num
   }
 }
 
-/** `2 days` for `2 days ago`, `2.days.ago`, `-2 days` or `last 2 days`. */
+/** `2 days` for `2 days ago`, `2.days.ago`, `-2 days` or `last 2 days`. `last week` gives `1 week`. */
 function pastDurationIn(value: string): string {
   return value
     .replace(/^last (?=[a-z])/, '1 ')
@@ -60,12 +60,16 @@ function futureDurationIn(value: string): string {
   return value.replace(/^next /, '1 ').replace(/^\+|^in | from now$/, '')
 }
 
-/** Matches a time at the end of a value. Captures hours, minutes, seconds, the `a` or `p` of a.m. or p.m., and the zone. */
+/**
+ * Matches a time at the end of a value, such as ` 18:00`, ` at 6 p.m.` or `t18:00:05+02:00`. Captures hours, minutes,
+ * seconds, the `a` or `p` of a.m. or p.m., and the zone.
+ */
 const timeOfDay =
   /(?:^|,? at |,? |(?<=\d)[t_])(\d\d?)(?=:| ?[ap]\.?m)(?::(\d\d)(?::(\d\d(?:\.\d+)?))?)?(?: ?([ap])\.?m\.?)?(?: ?(z|utc|gmt|[+-]\d\d:?\d\d))?$/
 
 /** NaN if the value is not a date or time. */
 function absoluteMoment(typed: string, direction: Direction, nowMs: number): number {
+  // A Unix time, in seconds.
   if (/^@\d+$/.test(typed)) return Number(typed.slice(1)) * 1000
 
   // Also accept a time with dots after a date, such as `18.05.11`, as in the names of conflict copies.
@@ -94,13 +98,14 @@ function absoluteMoment(typed: string, direction: Direction, nowMs: number): num
 }
 
 function atTime(day: Day, time: RegExpExecArray): number {
-  const [, hours, minutes = '00', seconds = '00', half, zone = ''] = time
+  const [, hours, minutes = '00', seconds = '00', meridiem, zone = ''] = time
 
   let hour = Number(hours)
-  if (half && hour > 12) return Number.NaN
-  if (half) hour %= 12
-  if (half === 'p') hour += 12
+  if (meridiem && hour > 12) return Number.NaN
+  if (meridiem) hour %= 12
+  if (meridiem === 'p') hour += 12
 
+  // `z`, `utc` and `gmt` all become `Z`.
   const offset = zone.replace(/[a-z]+/, 'Z')
   return Date.parse(`${isoDay(day)}T${twoDigits(hour)}:${minutes}:${seconds}${offset}`)
 }
@@ -128,12 +133,13 @@ function dayReadings(date: string, direction: Direction, nowMs: number): Day[] {
     /^(\d\d?)\/(\d\d?)(?:\/(\d{4}|\d\d))?$/.exec(date) ?? /^(\d\d?)-(\d\d?)-(\d{4})$/.exec(date) ?? []
   if (first) return [dayOf(year, Number(second), Number(first)), dayOf(year, Number(first), Number(second))]
 
-  const written = dateInWords(date)
-  return written ? [dayOf(written.year, written.month, written.day)] : []
+  const dateParts = dateInWords(date)
+  return dateParts ? [dayOf(dateParts.year, dateParts.month, dateParts.day)] : []
 }
 
 /** Reads `thursday, 24th of december 2026` or `dec 24`. */
 function dateInWords(date: string): { year: string | undefined; month: number; day: number } | undefined {
+  // Drop the `th` or `th of` after a number.
   const words = date.replace(/(?<=\d)(st|nd|rd|th)( of)?\b/, '').split(/[ ,./-]+/)
   if (indexOfName(weekdays, words[0]) >= 0) words.shift()
 
@@ -164,16 +170,19 @@ function nearestYear({ month, day }: Omit<Day, 'year'>, direction: Direction, no
 
 /** Days from today to `yesterday` or `last friday`. */
 function dayOffset(date: string, direction: Direction, nowMs: number): number | undefined {
-  const near = ['yesterday', 'today', 'tomorrow'].indexOf(date)
-  if (near >= 0) return near - 1
+  const nearDayIndex = ['yesterday', 'today', 'tomorrow'].indexOf(date)
+  if (nearDayIndex >= 0) return nearDayIndex - 1
 
   const weekday = indexOfName(weekdays, date.replace(direction === 'past' ? /^last / : /^next /, ''))
   if (weekday < 0) return undefined
 
-  const ahead = (weekday - new Date(nowMs).getDay() + 7) % 7
-  return direction === 'past' ? ahead - 7 : ahead || 7
+  // Today's own weekday means a week ago or in a week.
+  const daysAhead = (weekday - new Date(nowMs).getDay() + 7) % 7
+  if (direction === 'past') return daysAhead - 7
+  return daysAhead === 0 ? 7 : daysAhead
 }
 
+/** Accepts abbreviations of at least three letters. -1 if no name matches. */
 function indexOfName(names: readonly string[], word = ''): number {
   return word.length < 3 ? -1 : names.findIndex((name) => name.toLowerCase().startsWith(word))
 }
@@ -187,6 +196,7 @@ function dayAfter(nowMs: number, days: number): Day {
 const signOf = (direction: Direction): number => (direction === 'past' ? -1 : 1)
 const startOf = ({ year, month, day }: Day): number => new Date(year, month - 1, day).getTime()
 const endOf = (date: Day): number => startOf({ ...date, day: date.day + 1 }) - 1
+/** A day that does not exist, such as 30 February, rolls over into another month. */
 const exists = (date: Day): boolean => new Date(startOf(date)).getMonth() + 1 === date.month
 const twoDigits = (number: number): string => String(number).padStart(2, '0')
 const isoDay = ({ year, month, day }: Day): string => [year, month, day].map(twoDigits).join('-')

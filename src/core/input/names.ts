@@ -1,10 +1,15 @@
 // Normalizes, validates and compares the names of folders and machines as people type them.
 
+const leadingDotSlashes = /^(\.\/+)+/
+const trailingSlashes = /(?<!\/)\/+$/
+
 /** Removes what shell completion adds to a name: `./photos/` is `photos`. A valid name is never changed. */
 export function folderName(text: string): string {
-  return text.replace(/^(\.\/+)+/, '').replace(/(?<!\/)\/+$/, '') || text
+  const name = text.replace(leadingDotSlashes, '').replace(trailingSlashes, '')
+  return name || text
 }
 
+/** A letter, digit or symbol, followed by those, accents, dashes, spaces and harmless punctuation. */
 const label = /^[\p{L}\p{N}\p{So}][\p{L}\p{M}\p{N}\p{So}\p{Pd} ._'‘’´()[\]&+,#@!:・-]*$/u
 
 /** True for a valid machine or zone name: no control characters, markup or path separators. */

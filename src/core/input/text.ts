@@ -4,15 +4,16 @@ import { limits } from '../limits.ts'
 /** Removes surrounding white space, invisible characters and one pair of quotes or angle brackets. */
 export function unquote(text: string): string {
   const trimmed = text.replace(/\p{Cf}/gu, '').trim()
-  return /^["'`“„‘«<].*["'`”“’»>]$/s.test(trimmed) ? trimmed.slice(1, -1).trim() : trimmed
+  const isQuoted = /^["'`“„‘«<].*["'`”“’»>]$/s.test(trimmed)
+  return isQuoted ? trimmed.slice(1, -1).trim() : trimmed
 }
 
-/** A number, duration or date in lower case, with ASCII digits and single spaces. Empty if the text is too long to be one. */
+/** A number, duration or date in lower case, with ASCII digits and single spaces. Empty if the text is too long. */
 export function normalizeValue(text: string): string {
   if (text.trim().length > limits.typedValueCharactersMax) return ''
   // Only full-width forms are folded: NFKC would also turn 10³ into 103.
-  const narrow = unquote(text).replace(/[！-～]/g, (character) => character.normalize('NFKC'))
-  return narrow.replace(/\s+/g, ' ').toLowerCase()
+  const halfWidth = unquote(text).replace(/[！-～]/g, (character) => character.normalize('NFKC'))
+  return halfWidth.replace(/\s+/g, ' ').toLowerCase()
 }
 
 /** Quotes input for an error message, truncated to 80 characters. */

@@ -10,6 +10,7 @@ export function durationWarning(text: string): string | undefined {
   if (seconds > 0 && seconds < 3_600)
     return `'${seconds}' means ${seconds} second${seconds === 1 ? '' : 's'}; for days write ${seconds}d`
 
+  // A capital M, as in `6M` or `in 6M`. This needs the original text, since `value` is in lower case.
   const [, count] = /^\s*(?:in )?([\d.,]+) ?M(?: ago)?\s*$/.exec(text) ?? []
   if (count) return `'${count}M' means ${count} minute${count === '1' ? '' : 's'}; for months write ${count}mo`
 
@@ -19,11 +20,12 @@ export function durationWarning(text: string): string | undefined {
 /** Checks a point in time. A bare number counts seconds from now, even if it looks like a date or a Unix time. */
 export function momentWarning(text: string): string | undefined {
   const value = normalizeValue(text)
+  // A date without dashes, such as 20261224.
   const date = /^(20\d\d)(0[1-9]|1[0-2])([0-3]\d)$/.exec(value)
   if (date) return `'${value}' means ${value} seconds; for the date write ${date.slice(1).join('-')}`
 
-  if (/^1\d{9}(\d{3})?$/.test(value))
-    return `'${value}' means ${value} seconds; for a Unix time write @${value.slice(0, 10)}`
+  const looksLikeUnixTime = /^1\d{9}(\d{3})?$/.test(value)
+  if (looksLikeUnixTime) return `'${value}' means ${value} seconds; for a Unix time write @${value.slice(0, 10)}`
 
   return durationWarning(text)
 }
@@ -35,6 +37,7 @@ export function sizeWarning(text: string, unit: 'MB' | 'GB'): string | undefined
   const plausibleBytes = unit === 'GB' ? 1e6 : 1e4
   if (bytes > 0 && bytes < plausibleBytes) return `'${bytes}' means ${bytes} bytes; for ${name} write ${bytes}${unit}`
 
+  // A lower-case b, as in `100Mb/s`, usually means bits.
   const [, bits] = /^([\d.,]+ ?[kKMG])b\/s$/.exec(text) ?? []
   return bits ? `'${text}' means ${bits}B/s; for bits write ${bits}bit/s` : decimalPointWarning(text)
 }

@@ -3,6 +3,9 @@
 // write also appends its difference to the tally and updates the index, in the same transaction. The worker merges
 // those differences, and recounts the rows from time to time.
 //
+// The stored summary has three kinds of rows. The *head* says that it is complete. Each *part* is an encoded tally, and
+// their sum is the whole tally. Each *entry* of the index has a row's due time and key as its own key.
+//
 // Before a summary is stored, older releases are excluded from the catalog, since they would change only the rows.
 // Callers must not have two writes of one row in flight.
 import { decode, encode } from '@ipld/dag-cbor'
@@ -49,7 +52,7 @@ interface Change {
   partitions: Set<number>
   /** The number of rows that it adds. */
   added: number
-  /** One row that it changes, by which a failed write is examined. */
+  /** One row that it changes. After a failed write, that row shows whether the write was committed anyway. */
   witness?: { row: string; value: Uint8Array | undefined }
 }
 
@@ -58,15 +61,15 @@ const headRow = 'summary/head-1'
 const partPrefix = 'summary/part/'
 const duePrefix = 'summary/due/'
 /** Twelve hex digits sort by value, and last for 8,900 years. */
-const stampLength = 12
-const stamp = (value: number): string =>
-  Math.min(Math.max(0, Math.floor(value)), 16 ** stampLength - 1)
+const hexLength = 12
+const toSortableHex = (value: number): string =>
+  Math.min(Math.max(0, Math.floor(value)), 16 ** hexLength - 1)
     .toString(16)
-    .padStart(stampLength, '0')
-const dueRow = (row: string, dueMs: number): string => `${duePrefix}${stamp(dueMs)}/${row}`
-const rowOfDue = (entry: string): string => entry.slice(duePrefix.length + stampLength + 1)
+    .padStart(hexLength, '0')
+const dueRow = (row: string, dueMs: number): string => `${duePrefix}${toSortableHex(dueMs)}/${row}`
+const rowOfDue = (entry: string): string => entry.slice(duePrefix.length + hexLength + 1)
 const numberOfPart = (row: string): number => Number.parseInt(row.slice(partPrefix.length), 16)
-const present = new Uint8Array(0)
+const emptyValue = new Uint8Array(0)
 
 /** Include this in a write that changes summarized rows in another way. The next opening then counts them. */
 export const discardSummary: TableOperation = { delete: headRow }
@@ -82,13 +85,13 @@ export class SummarizedTable extends WakeableWorker implements Table {
   #parts = { numbers: [] as number[], cells: 0 }
   #nextPart = 0
   /** True once writes append their differences, which begins before `isStored`. */
-  #appends = false
+  #appendsDifferences = false
   /** The number of rows, until the summary is stored. */
-  #rows = 0
+  #rowCount = 0
   #recountedMs = 0
   readonly #inFlight = new Map<Change, Promise<void>>()
   /** During a recount, the partitions that have changed, and whose count therefore proves nothing. */
-  #changed: Set<number> | undefined
+  #changedPartitions: Set<number> | undefined
 
   private constructor(deps: SummaryDeps, rules: SummaryRules) {
     super()
@@ -102,7 +105,8 @@ export class SummarizedTable extends WakeableWorker implements Table {
     opened.#load()
 
     // On a full disk the table works without a stored summary, and the worker tries again.
-    if (opened.#isWorthStoring) await opened.#store().catch(logged(deps.log, `store the summary of ${rules.subject}`))
+    if (opened.#isWorthStoring)
+      await opened.#storeSummary().catch(logged(deps.log, `store the summary of ${rules.subject}`))
     return opened
   }
 
@@ -121,21 +125,22 @@ export class SummarizedTable extends WakeableWorker implements Table {
   /** Like `write`, for a transaction that has other changes too. `commit` must apply `all` to the underlying table. */
   writeWith(operations: TableOperation[], commit: (all: TableOperation[]) => Promise<unknown>): Promise<void> {
     const change = this.#changeOf(operations)
-    if (!change.witness) return commit(operations) as Promise<void>
+    const changesSummary = change.witness !== undefined
+    if (!changesSummary) return commit(operations) as Promise<void>
 
-    for (const partition of change.partitions) this.#changed?.add(partition)
-    const written = this.#commit(change, (more) => commit([...operations, ...more]))
+    for (const partition of change.partitions) this.#changedPartitions?.add(partition)
+    const written = this.#commit(change, (summaryRows) => commit([...operations, ...summaryRows]))
     this.#inFlight.set(change, written)
     return written.finally(() => this.#inFlight.delete(change))
   }
 
   /** The indexed rows in the order of their times, from `fromMs` on. A caller must expect rows that are gone. */
   *due(fromMs = 0): Generator<{ row: string; dueMs: number }> {
-    const bounds = { ...rowsBelow(duePrefix), from: duePrefix + stamp(fromMs) }
+    const bounds = { ...rowsBelow(duePrefix), from: duePrefix + toSortableHex(fromMs) }
 
     for (const slice of slicesOf(this, bounds)) {
       for (const [entry] of slice) {
-        const time = entry.slice(duePrefix.length, duePrefix.length + stampLength)
+        const time = entry.slice(duePrefix.length, duePrefix.length + hexLength)
         yield { row: rowOfDue(entry), dueMs: Number.parseInt(time, 16) }
       }
     }
@@ -149,7 +154,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
-    if (this.#isWorthStoring) await this.#store(signal)
+    if (this.#isWorthStoring) await this.#storeSummary(signal)
     if (!this.isStored) return whileActive(times.recountEveryMs)
 
     const isRecountDue = Math.abs(clock.nowMs() - this.#recountedMs) >= times.recountEveryMs
@@ -159,7 +164,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
   }
 
   get #isWorthStoring(): boolean {
-    return !this.isStored && this.#rows >= (this.#rules.storedFrom ?? limits.rowsInMemoryMax)
+    return !this.isStored && this.#rowCount >= (this.#rules.storedFrom ?? limits.rowsInMemoryMax)
   }
 
   /** A merge rewrites every cell, so it waits until the differences are a good part of them. */
@@ -170,7 +175,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
   #load(): void {
     const head = this.get(headRow)
     this.isStored = head !== undefined
-    this.#appends = this.isStored
+    this.#appendsDifferences = this.isStored
     this.#recountedMs = head ? Number(decode(head)) : 0
 
     // Without the head, the parts are left over from an interrupted attempt. The next merge deletes them.
@@ -183,14 +188,14 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
     for (const prefix of this.#rules.prefixes) {
       for (const [row, value] of this.range(rowsBelow(prefix))) {
-        this.#count(this.tally, row, value, 1)
-        this.#rows++
+        this.#tallyRow(this.tally, row, value, 1)
+        this.#rowCount++
       }
     }
   }
 
   /** Adds or subtracts a row, and returns its entry in the index. */
-  #count(tally: Tally, row: string, value: Uint8Array | undefined, sign: 1 | -1): string | undefined {
+  #tallyRow(tally: Tally, row: string, value: Uint8Array | undefined, sign: 1 | -1): string | undefined {
     if (!value) return undefined
 
     const partition = this.#rules.partitionOf(row)
@@ -202,6 +207,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   #changeOf(operations: readonly TableOperation[]): Change {
     const change: Change = { difference: new Tally(), index: [], partitions: new Set(), added: 0 }
+    // The final value of each row; undefined for a deletion.
     const values = new Map<string, Uint8Array | undefined>()
     for (const operation of operations) {
       if ('put' in operation) values.set(operation.put, operation.value)
@@ -213,10 +219,10 @@ export class SummarizedTable extends WakeableWorker implements Table {
       const before = this.get(row)
       if (isSame(before, value)) continue
 
-      const oldEntry = this.#count(change.difference, row, before, -1)
-      const newEntry = this.#count(change.difference, row, value, 1)
+      const oldEntry = this.#tallyRow(change.difference, row, before, -1)
+      const newEntry = this.#tallyRow(change.difference, row, value, 1)
       if (oldEntry !== undefined && oldEntry !== newEntry) change.index.push({ delete: oldEntry })
-      if (newEntry !== undefined) change.index.push({ put: newEntry, value: present })
+      if (newEntry !== undefined) change.index.push({ put: newEntry, value: emptyValue })
 
       change.partitions.add(this.#rules.partitionOf(row))
       change.added += Number(value !== undefined) - Number(before !== undefined)
@@ -227,17 +233,17 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   async #commit(change: Change, commit: (more: TableOperation[]) => Promise<unknown>): Promise<void> {
     const { difference, witness } = change
-    const parts = this.#appends ? this.#partsOf(difference) : []
+    const parts = this.#appendsDifferences ? this.#partsOf(difference) : []
     const apply = (): void => {
       this.tally.addAll(difference, 1)
-      this.#rows += change.added
+      this.#rowCount += change.added
       for (const { put } of parts) this.#parts.numbers.push(numberOfPart(put))
       if (parts.length > 0) this.#parts.cells += difference.size
       if (this.#isWorthStoring || this.#isWorthMerging) this.wake()
     }
 
     try {
-      const summaryRows = this.#appends ? [...parts, ...change.index] : []
+      const summaryRows = this.#appendsDifferences ? [...parts, ...change.index] : []
       await commit(summaryRows)
     } catch (error) {
       // A write can fail after its commit, for example in the final flush.
@@ -248,14 +254,14 @@ export class SummarizedTable extends WakeableWorker implements Table {
   }
 
   #partsOf(tally: Tally): { put: string; value: Uint8Array }[] {
-    return tally.encode().map((value) => ({ put: partPrefix + stamp(this.#nextPart++), value }))
+    return tally.encode().map((value) => ({ put: partPrefix + toSortableHex(this.#nextPart++), value }))
   }
 
-  async #store(signal?: AbortSignal): Promise<void> {
+  async #storeSummary(signal?: AbortSignal): Promise<void> {
     await this.#deps.table.excludeOlderReleases?.()
 
     // Writes that began earlier carry neither their differences nor their entries in the index.
-    this.#appends = true
+    this.#appendsDifferences = true
     await Promise.allSettled(this.#inFlight.values())
 
     await this.#recount(async () => signal?.throwIfAborted())
@@ -265,43 +271,44 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   /** Replaces the parts with their sum. The parts of writes in flight stay, since `tally` lacks them. */
   async #merge(): Promise<void> {
-    const merged = this.#parts.numbers.map((number) => partPrefix + stamp(number))
+    const oldPartRows = this.#parts.numbers.map((number) => partPrefix + toSortableHex(number))
     const savedCells = this.#parts.cells - this.tally.size
     const parts = this.#partsOf(this.tally)
     const head = { put: headRow, value: encode(this.#recountedMs) }
 
     // List the new parts first: if the write fails after its commit, the next merge must delete them.
     for (const { put } of parts) this.#parts.numbers.push(numberOfPart(put))
-    await this.#deps.table.write([...merged.map((row) => ({ delete: row })), ...parts, head])
+    await this.#deps.table.write([...oldPartRows.map((row) => ({ delete: row })), ...parts, head])
 
-    this.#parts = { numbers: this.#parts.numbers.slice(merged.length), cells: this.#parts.cells - savedCells }
+    this.#parts = { numbers: this.#parts.numbers.slice(oldPartRows.length), cells: this.#parts.cells - savedCells }
   }
 
   /** Corrects the tally in memory, and the index. A merge must follow. */
   async #recount(pause: () => Promise<void>): Promise<void> {
     const { table, clock, log } = this.#deps
     const changed = new Set(this.#inFlight.keys().flatMap(({ partitions }) => partitions))
-    const fresh = new Tally()
+    const recounted = new Tally()
 
-    this.#changed = changed
+    this.#changedPartitions = changed
     try {
       for (const prefix of this.#rules.prefixes) {
         for (const slice of slicesOf(table, rowsBelow(prefix))) {
-          const entries = slice.flatMap(([row, value]) => this.#count(fresh, row, value, 1) ?? [])
+          const entries = slice.flatMap(([row, value]) => this.#tallyRow(recounted, row, value, 1) ?? [])
           const missing = entries.filter((entry) => !table.get(entry))
-          if (missing.length > 0) await table.write(missing.map((entry) => ({ put: entry, value: present })))
+          if (missing.length > 0) await table.write(missing.map((entry) => ({ put: entry, value: emptyValue })))
           await pause()
         }
       }
     } finally {
-      this.#changed = undefined
+      this.#changedPartitions = undefined
     }
 
-    const error = new Tally()
-    error.addAll(fresh, 1, changed)
-    error.addAll(this.tally, -1, changed)
-    this.tally.addAll(error, 1)
-    if (error.size > 0) log.warn(`the summary of ${this.#rules.subject} was wrong, and has been corrected`)
+    // Compare the recount with the tally, except in partitions that were written meanwhile.
+    const correction = new Tally()
+    correction.addAll(recounted, 1, changed)
+    correction.addAll(this.tally, -1, changed)
+    this.tally.addAll(correction, 1)
+    if (correction.size > 0) log.warn(`the summary of ${this.#rules.subject} was wrong, and has been corrected`)
 
     await this.#dropStaleEntries(pause)
     this.#recountedMs = Math.max(0, Math.round(clock.nowMs()))
@@ -313,7 +320,8 @@ export class SummarizedTable extends WakeableWorker implements Table {
       const partition = this.#rules.partitionOf(row)
       if (this.#inFlight.keys().some(({ partitions }) => partitions.has(partition))) return false
 
-      return this.#count(new Tally(), row, this.get(row), 1) !== entry
+      // The tally is discarded: only the row's current entry is needed.
+      return this.#tallyRow(new Tally(), row, this.get(row), 1) !== entry
     }
 
     for (const slice of slicesOf(this, rowsBelow(duePrefix))) {

@@ -1,5 +1,5 @@
-// Sums over many rows: for each kind of row and each partition, a count, a size and a digest. The digest is the XOR of
-// the rows' hashes, so tallies can be added and subtracted in any order. Pure.
+// Sums over many rows. For each kind of row and each partition (a range of keys) there is a *cell* with a count, a size
+// and a digest. The digest is the XOR of the rows' hashes, so tallies can be added and subtracted in any order. Pure.
 import { bytesOfText } from '../../base/bytes.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { sha256Text } from '../block.ts'
@@ -21,7 +21,7 @@ const cellBytes = offsets.digest + digestBytes
 const cellsPerPart = 56
 
 const noSlots: ReadonlyMap<number, number> = new Map()
-const scratch = Buffer.alloc(cellBytes)
+const scratchCell = Buffer.alloc(cellBytes)
 
 export function digestOf(content: Uint8Array | string): Uint8Array {
   return bytesOfText(sha256Text(content).slice(0, digestBytes))
@@ -82,13 +82,13 @@ export class Tally {
 
   /** Adds or subtracts one row. */
   add({ kind, digest, sizeBytes = 0 }: Share, partition: number, sign: 1 | -1): void {
-    scratch.fill(0)
-    scratch.writeUInt16BE(partition)
-    scratch.writeInt32BE(1, offsets.count)
-    scratch.writeDoubleBE(sizeBytes, offsets.sizeBytes)
-    if (digest) scratch.set(digest, offsets.digest)
+    scratchCell.fill(0)
+    scratchCell.writeUInt16BE(partition)
+    scratchCell.writeInt32BE(1, offsets.count)
+    scratchCell.writeDoubleBE(sizeBytes, offsets.sizeBytes)
+    if (digest) scratchCell.set(digest, offsets.digest)
 
-    this.#addCell(kind, scratch, 0, sign)
+    this.#addCell(kind, scratchCell, 0, sign)
   }
 
   addAll(other: Tally, sign: 1 | -1, except?: ReadonlySet<number>): void {
@@ -108,7 +108,7 @@ export class Tally {
       for (const chunk of chunksOf(slots.values(), cellsPerPart)) runs.push([kind, Buffer.concat(chunk.map(cellAt))])
     }
 
-    // A small tally fits into one part.
+    // A run has the cells of one kind. All runs of a small tally share one part; otherwise each run is a part.
     const runsPerPart = this.size <= cellsPerPart ? cellsPerPart : 1
     return Array.from(chunksOf(runs, runsPerPart), (part) => encodeCbor(part))
   }
@@ -119,11 +119,15 @@ export class Tally {
 
     for (const [kind, bytes] of decodeCbor(part) as [string, Uint8Array][]) {
       const source = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-      for (let at = 0; at < source.length; at += cellBytes, cells++) this.#addCell(kind, source, at, 1)
+      for (let at = 0; at < source.length; at += cellBytes) {
+        this.#addCell(kind, source, at, 1)
+        cells++
+      }
     }
     return cells
   }
 
+  /** Adds or subtracts the encoded cell at offset `at` of `source`. A cell that becomes zero is freed. */
   #addCell(kind: string, source: Buffer, at: number, sign: 1 | -1): void {
     const sums = this.#kinds.get(kind) ?? { slots: new Map<number, number>(), count: 0, sizeBytes: 0 }
     const partition = source.readUInt16BE(at)
@@ -151,6 +155,7 @@ export class Tally {
     this.changes++
   }
 
+  /** Returns the offset of a zeroed cell. This may replace `#cells` with a larger buffer. */
   #allocate(partition: number): number {
     const slot = this.#freeSlots.pop() ?? this.#usedBytes
     this.#usedBytes = Math.max(this.#usedBytes, slot + cellBytes)
