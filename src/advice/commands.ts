@@ -4,8 +4,8 @@ import { shellQuote } from '../base/shell-word.ts'
 
 /** An operand that starts with a dash needs `--` before it. No flag can follow `--`, so the flags then come earlier. */
 function line(name: string, operands: string[], flags: string[] = []): string {
-  const dashed = operands.findIndex((operand) => operand.startsWith('-'))
-  const words = dashed < 0 ? [...operands, ...flags] : operands.toSpliced(dashed, 0, ...flags, '--')
+  const firstDashedIndex = operands.findIndex((operand) => operand.startsWith('-'))
+  const words = firstDashedIndex < 0 ? [...operands, ...flags] : operands.toSpliced(firstDashedIndex, 0, ...flags, '--')
   return [program(), name, ...words.map(shellQuote)].join(' ')
 }
 

@@ -1,4 +1,5 @@
-// Advice for when too few voters are online for a strict operation, or their majority is lost for good.
+// Advice for when too few voters (the members that count toward majorities) are online for a strict operation, or their
+// majority is lost for good.
 import * as commands from './commands.ts'
 
 /**
@@ -18,7 +19,7 @@ export interface Absence {
   count: number
   /** Their names, as a list for people to read. */
   names: string
-  /** The names of those that are still listed as online. */
+  /** The names of those that are still listed as online; empty if there are none. */
   online: string
   presence: PresenceCause | undefined
 }
@@ -26,28 +27,29 @@ export interface Absence {
 export function startAbsent({ count, names, online, presence }: Absence): string {
   if (count === 0) return `try again in a moment; '${commands.recover()}' says whether a majority is lost`
 
-  const forget =
+  const forgetAdvice =
     count === 1
       ? `it is gone for good, run '${commands.forget(names)}'`
       : `they are gone for good, run '${commands.forget('MACHINE')}' for each`
   const hint = presence ? `. ${presenceHints[presence]}` : ''
-  const first =
-    online &&
-    `try again, and check the network and the load: this machine still lists ${online} as online. If that changes, `
+  const firstStep = online
+    ? `try again, and check the network and the load: this machine still lists ${online} as online. If that changes, `
+    : ''
 
-  return `${first}start ${names}, or if ${forget} and then '${commands.recoverAcceptLoss()}'${hint}`
+  return `${firstStep}start ${names}, or if ${forgetAdvice} and then '${commands.recoverAcceptLoss()}'${hint}`
 }
 
 /** The advice when a majority is lost for good. `allSleep`: all members that offer space are often off. */
 export function recover({ allSleep }: { allSleep: boolean }): string {
-  const first = allSleep
+  const firstStep = allSleep
     ? `start all machines, or run '${commands.configPresence('always')}' on one of them; then `
     : ''
-  return `${first}run '${commands.recoverAcceptLoss()}' ('${commands.recover()}' says what may be lost)`
+  return `${firstStep}run '${commands.recoverAcceptLoss()}' ('${commands.recover()}' says what may be lost)`
 }
 
 export const awaitOrForget = `try again when more machines are online, or run '${commands.forget('MACHINE')}' for each that is gone for good`
 
+/** For a new cluster that still expects more members. `met` is the number that it has met, itself included. */
 export function meetCluster(met: number): string {
   return `start the other members ('${commands.doctor()}' checks the connection), or if there are no more, run '${commands.config('cluster.expect', String(met))}' and restart`
 }

@@ -1,4 +1,5 @@
-// Advice about tickets, and about mistaking them for invites. An invite given in place of a ticket gives away a cluster.
+// Advice about tickets, which give another person some files, and about mistaking them for invites. An invite that is
+// sent in place of a ticket gives access to the whole cluster.
 import * as commands from './commands.ts'
 
 export const notAnInvite = `this is a ticket for files, not an invite to a cluster: fetch them with '${commands.get('TICKET')}'`

@@ -39,7 +39,7 @@ export type ProblemInfo = TypeOf<typeof problem>
 
 export const alertChannels = ['url', 'heartbeat', 'desktop'] as const
 
-const tested = object({
+const testResult = object({
   channels: list(
     object({
       channel: word(alertChannels),
@@ -51,7 +51,7 @@ const tested = object({
     }),
   ),
 })
-export type AlertsTested = TypeOf<typeof tested>
+export type AlertsTested = TypeOf<typeof testResult>
 
 export const alertOperations = {
   dismiss: operation({
@@ -65,6 +65,6 @@ export const alertOperations = {
     path: 'alerts/test',
     summary: 'Send a test alert to `alerts.url` and the desktop, and request `alerts.heartbeat`',
     allows: 'manage',
-    result: tested,
+    result: testResult,
   }),
 }

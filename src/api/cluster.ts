@@ -64,15 +64,15 @@ export const member = object({
 })
 export type MemberInfo = TypeOf<typeof member>
 
-const broughtAlong = { folders: list(text()), pins: count(), names: count(), keys: count('access keys') }
+const existingDataFields = { folders: list(text()), pins: count(), names: count(), keys: count('access keys') }
 const visible = object(
-  broughtAlong,
+  existingDataFields,
   'the existing data of this machine, which every admin and member of the cluster can read and change',
 )
 export type Visible = TypeOf<typeof visible>
 
 const joinPreview = object({
-  ...broughtAlong,
+  ...existingDataFields,
   origin: optional(
     word(
       ['own', 'outdated', 'other'],
@@ -134,7 +134,7 @@ const roleChanged = object({
 })
 export type RoleChanged = TypeOf<typeof roleChanged>
 
-const invited = object({
+const inviteResult = object({
   line: text(),
   note: optional(text('where the invite will not work, and how to fix that')),
   disclosure: optional(
@@ -160,7 +160,7 @@ const invited = object({
     list(text<PeerId>(), 'for a friend: members that lack the rendezvous that this machine uses'),
   ),
 })
-export type Invited = TypeOf<typeof invited>
+export type Invited = TypeOf<typeof inviteResult>
 
 const friendPreview = object({
   folders: list(
@@ -177,9 +177,9 @@ const friendPreview = object({
 })
 export type FriendPreview = TypeOf<typeof friendPreview>
 
-const who = object({ peerId: text<PeerId>() })
+const peerIdResult = object({ peerId: text<PeerId>() })
 
-const left = object({
+const leaveResult = object({
   peerId: text<PeerId>(),
   short: optional(count('pins and folders for which too few members are left to hold all wanted copies')),
   unshared: optional(list(finding, 'changes that could not be handed off, and stay on this machine only')),
@@ -188,7 +188,7 @@ const left = object({
   endingUploads,
   keptKeys: optional(list(text(), 'the names of the access keys that another admin has taken over')),
 })
-export type Left = TypeOf<typeof left>
+export type Left = TypeOf<typeof leaveResult>
 
 export const clusterOperations = {
   peers: operation({
@@ -203,7 +203,7 @@ export const clusterOperations = {
     summary: 'Connect to a peer',
     allows: 'manage',
     positional: positional<[address: string]>({ address: text('multiaddr') }),
-    result: who,
+    result: peerIdResult,
   }),
   members: operation({
     path: 'members',
@@ -224,7 +224,7 @@ export const clusterOperations = {
     summary: 'Hand off all data and leave the cluster',
     allows: 'manage',
     options: { keepKeys: optional(flag('hand the access keys that would end to another admin; only on an admin')) },
-    result: left,
+    result: leaveResult,
   }),
   forget: operation({
     path: 'forget',
@@ -278,7 +278,7 @@ export const clusterOperations = {
       ),
       rendezvous: optional(text("with `friend`: change this machine's `rendezvous` setting first")),
     },
-    result: invited,
+    result: inviteResult,
   }),
   friendPreview: operation({
     path: 'invite/preview',

@@ -34,16 +34,19 @@ export const keeping = {
   expiresMs: optional(quantity('future', 'expiry time of the pin, milliseconds since 1970; default: never')),
 }
 
+/** The option that removes an older pin. */
 export const replacing = {
   replaces: optional(text('the CID of a pin to remove once the new pin has its copies and no name points to it')),
 }
 
+/** The option that limits the size of fetched content. */
 export const bounded = {
   maxSize: optional(quantity('size', 'fail once the blocks have proved larger than this, whatever size they claim')),
 }
 
 export type KeepOptions = ObjectOf<typeof keeping>
 
+/** The result fields that say how many copies a new pin has. */
 export const copiesReport = {
   copies: optional(count('requested replicas; present only for cluster pins')),
   held: optional(count('members that hold a complete replica')),
@@ -53,7 +56,7 @@ export const copiesReport = {
   note: optional(text('explanation if the request cannot be fully met yet, or has less effect than it asks for')),
 }
 
-const added = object({
+const addResult = object({
   cid: text(),
   path: text('the path as given; `-` for a stream'),
   size: count('content bytes'),
@@ -63,9 +66,9 @@ const added = object({
   misnamed: count('files and directories left out because their names are not UTF-8'),
   ...copiesReport,
 })
-export type Added = TypeOf<typeof added>
+export type Added = TypeOf<typeof addResult>
 
-const got = object({
+const getResult = object({
   cid: text(),
   path: text('output path'),
   size: count('content bytes'),
@@ -75,7 +78,7 @@ const got = object({
   foreign: optional(list(text(), 'the first paths that are not part of the content and that `delete` kept')),
   setAside: optional(list(text(), 'with `follow`: the new paths of your own files whose places were needed')),
 })
-export type Got = TypeOf<typeof got>
+export type Got = TypeOf<typeof getResult>
 
 const entry = object({
   name: text('name in the directory; with `recursive`, the path below the REF'),
@@ -95,20 +98,20 @@ export type Stat = TypeOf<typeof stat>
 
 export const addresses = (description?: string) => list(text(), description)
 
-const found = object({
+const provider = object({
   peerId: text<PeerId>(),
   addresses: addresses(),
   via: word<FoundVia>(['own', 'ring', 'peers', 'dht', 'hub'], 'how the provider was found'),
 })
-export type Found = TypeOf<typeof found>
+export type Found = TypeOf<typeof provider>
 
-const imported = object({
+const importedRoot = object({
   cid: text('root CID'),
   blocks: count(),
   bytes: count(),
   note: optional(text('explanation if fewer replicas are possible than requested')),
 })
-export type Imported = TypeOf<typeof imported>
+export type Imported = TypeOf<typeof importedRoot>
 
 type Bytes = AsyncIterable<Uint8Array>
 
@@ -134,7 +137,7 @@ export const contentOperations = {
       preserveMode: optional(flag('store permissions; changes the CIDs')),
       preserveMtime: optional(flag('store modification times; changes the CIDs')),
     },
-    result: added,
+    result: addResult,
   }),
   get: operation({
     path: 'get',
@@ -153,7 +156,7 @@ export const contentOperations = {
       follow: optional(flag('with a ticket: keep the directory current from now on')),
       ...bounded,
     },
-    result: got,
+    result: getResult,
   }),
   cat: operation({
     path: 'cat',
@@ -189,7 +192,7 @@ export const contentOperations = {
     allows: 'read',
     positional: byRef,
     gives: 'many',
-    result: found,
+    result: provider,
   }),
   exportCar: operation({
     path: 'export',
@@ -205,7 +208,7 @@ export const contentOperations = {
     positional: positional<[car: Bytes]>({ car: bytes('the CAR data') }),
     body: 'car',
     options: { pin: optional(flag('pin the roots; default: true')) },
-    result: list(imported),
+    result: list(importedRoot),
   }),
 }
 

@@ -30,11 +30,11 @@ export const readers = list(
   'the machines that can read a private folder',
 )
 
-const ofMachine = positional<[name: string, machine: string]>({
+const byNameAndMachine = positional<[name: string, machine: string]>({
   ...byName.fields,
   machine: text('machine name, peer ID or a suffix of the peer ID'),
 })
-const changed = object({
+const accessChangeResult = object({
   name: text(),
   peerId: text<PeerId>(),
   changed: flag('false if nothing needed to change'),
@@ -62,13 +62,13 @@ export const recoveredFields = {
 }
 export type RecoveredFolder = ObjectOf<typeof recoveredFields>
 
-const hidden = object({
+const hiddenFolder = object({
   id: text(),
   name: optional(text('name of the folder; known if it was plain before, or if this machine has had its key')),
   granted: flag('this machine has been granted access, but the keys or the record of the folder have not arrived'),
   writers: list(text(), 'names of the machines that can grant access'),
 })
-export type HiddenFolder = TypeOf<typeof hidden>
+export type HiddenFolder = TypeOf<typeof hiddenFolder>
 
 export const accessOperations = {
   hidden: operation({
@@ -79,22 +79,22 @@ export const accessOperations = {
       name: optional(text('only the folders that may have this name; the members are asked for updates first')),
     },
     gives: 'many',
-    result: hidden,
+    result: hiddenFolder,
   }),
   grant: operation({
     path: 'folder/grant',
     summary: 'Let a machine read a private folder with all its versions, and write to it',
     allows: 'manage',
-    positional: ofMachine,
+    positional: byNameAndMachine,
     options: { readOnly: optional(flag('let the machine read the folder but not change it')) },
-    result: changed,
+    result: accessChangeResult,
   }),
   revoke: operation({
     path: 'folder/revoke',
     summary: 'Revoke the access of a machine to a private folder; it cannot read what is written afterwards',
     allows: 'manage',
-    positional: ofMachine,
-    result: changed,
+    positional: byNameAndMachine,
+    result: accessChangeResult,
   }),
   key: operation({
     path: 'folder/key',

@@ -26,8 +26,8 @@ export type SortKey = (typeof sortKeys)[number]
 export const failure = object({ file: text(), code: text('an error code'), message: text() })
 export type FileFailure = TypeOf<typeof failure>
 
-const someFiles = { ...byName.fields, files: list(inFolder, 'at most 5,000; a directory includes its contents') }
-const batch = {
+const pathListFields = { ...byName.fields, files: list(inFolder, 'at most 5,000; a directory includes its contents') }
+const batchResultFields = {
   done: list(text(), 'the paths that were changed'),
   failed: list(failure, 'the paths that could not be changed'),
 }
@@ -38,9 +38,9 @@ const batchOperations = {
     path: 'folder/delete-many',
     summary: 'Delete several files or directories in one change; they can be restored',
     allows: 'write',
-    positional: positional<[name: string, files: string[]]>(someFiles),
+    positional: positional<[name: string, files: string[]]>(pathListFields),
     result: object({
-      ...batch,
+      ...batchResultFields,
       atMs: count('time of the deletion; pass it to `folder/undelete` as `sinceMs` to undo the deletion'),
     }),
   }),
@@ -48,12 +48,12 @@ const batchOperations = {
     path: 'folder/undelete',
     summary: 'Restore deleted files or directories in one change; nothing is overwritten',
     allows: 'write',
-    positional: positional<[name: string, files: string[]]>(someFiles),
+    positional: positional<[name: string, files: string[]]>(pathListFields),
     options: {
       sinceMs: optional(count("restore what was deleted since this time; default: each path's last deletion")),
     },
     result: object({
-      ...batch,
+      ...batchResultFields,
       remaining: list(
         object({ file: text(), files: count() }),
         'directories with files that were deleted earlier, and stay deleted',
@@ -65,11 +65,11 @@ const batchOperations = {
     summary: 'Move several files or directories into a directory in one change; nothing is overwritten',
     allows: 'write',
     positional: positional<[name: string, files: string[], to: string]>({
-      ...someFiles,
+      ...pathListFields,
       to: text('the directory, which is created if necessary; empty for the top of the folder'),
     }),
     options: { keepBoth: optional(flag('if a name is taken, use a numbered one instead of failing')) },
-    result: object({ ...batch, renamed: list(object({ file: text(), storedAs: text() })) }),
+    result: object({ ...batchResultFields, renamed: list(object({ file: text(), storedAs: text() })) }),
   }),
 }
 

@@ -13,14 +13,14 @@ const identity = {
 type Identity = [name: string, file: string, cid: string, size: number]
 const upload = positional<Identity>({ ...byName.fields, ...identity })
 
-const uploaded = object({
+const uploadedFile = object({
   ...identity,
   modifiedMs: optional(integer('modification time, milliseconds since 1970; default: now')),
   anyName: optional(flag('also skip the file if its directory has the same content under an unrelated name')),
 })
-export type UploadedFile = TypeOf<typeof uploaded>
+export type UploadedFile = TypeOf<typeof uploadedFile>
 
-const placed = object({
+const placedFile = object({
   file: text('the path that was asked for'),
   storedAs: text('the path that has the content now'),
   outcome: word(
@@ -28,7 +28,7 @@ const placed = object({
     'renamed: the name was taken by other content; skipped: the content was there already',
   ),
 })
-export type PlacedFile = TypeOf<typeof placed>
+export type PlacedFile = TypeOf<typeof placedFile>
 
 const offset = count('the byte offset at which to continue; equal to `size` if nothing is left to send')
 
@@ -58,12 +58,12 @@ export const uploadOperations = {
     allows: 'write',
     positional: positional<[name: string, files: UploadedFile[]]>({
       ...byName.fields,
-      files: list(uploaded, 'at most 5,000'),
+      files: list(uploadedFile, 'at most 5,000'),
     }),
     options: { replace: optional(flag('replace other content under the same name, instead of keeping both')) },
     result: object({
       results: list(
-        object({ placed: optional(placed), failed: optional(failure) }),
+        object({ placed: optional(placedFile), failed: optional(failure) }),
         'one for each file, in the same order',
       ),
     }),

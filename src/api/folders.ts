@@ -60,9 +60,9 @@ const missing = list(text(), 'selected paths that are not in the folder now')
 
 const time = quantity('past', 'milliseconds since 1970')
 
-const located = { name: text(), path: text("directory on the peer's machine") }
+const locationFields = { name: text(), path: text("directory on the peer's machine") }
 
-const listed = object({
+const listedFolder = object({
   name: text(),
   path: nullable(text(), "directory on the peer's machine; null if it has none there"),
   files: nullable(count(), 'null if the folder is not open on that machine'),
@@ -74,9 +74,9 @@ const listed = object({
   incomplete,
   readOnly: optional(flag('a private folder that this machine can neither change nor grant access to')),
 })
-export type ListedFolder = TypeOf<typeof listed>
+export type ListedFolder = TypeOf<typeof listedFolder>
 
-const changed = object({
+const folderChange = object({
   path: text(),
   change: word(['added', 'changed', 'deleted']),
   at: text('ISO 8601, by the clock of the machine that made the change'),
@@ -86,7 +86,7 @@ const changed = object({
   renamedFrom: optional(text('the earlier path; only in the versions of one file')),
   suspect: optional(flag('true for content that may be damaged and was never current')),
 })
-export type FolderChange = TypeOf<typeof changed>
+export type FolderChange = TypeOf<typeof folderChange>
 
 const reads = optional(
   word(
@@ -240,7 +240,7 @@ export const folderStatus = object({
     }),
     'conflict copies',
   ),
-  changes: list(changed, 'recent changes, newest first'),
+  changes: list(folderChange, 'recent changes, newest first'),
 })
 export type FolderInfo = TypeOf<typeof folderStatus>
 
@@ -308,7 +308,7 @@ export const folderOperations = {
       yes,
       download,
     },
-    result: object({ ...located, note }),
+    result: object({ ...locationFields, note }),
   }),
   open: operation({
     path: 'folder/open',
@@ -319,7 +319,7 @@ export const folderOperations = {
       path: path('local directory; existing files are merged into the folder'),
     }),
     options: { mode, only, lean, download },
-    result: object({ ...located, missing: optional(missing), ...existingFiles, note }),
+    result: object({ ...locationFields, missing: optional(missing), ...existingFiles, note }),
   }),
   set: operation({
     path: 'folder/set',
@@ -357,7 +357,7 @@ export const folderOperations = {
     allows: 'read',
     options: allowPartial,
     gives: 'many',
-    result: listed,
+    result: listedFolder,
   }),
   status: operation({
     path: 'folder/status',
@@ -385,7 +385,7 @@ export const folderOperations = {
     positional: positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) }),
     options: { most: optional(count('maximum number of results; default: 1,000', { minimum: 1 })) },
     gives: 'many',
-    result: changed,
+    result: folderChange,
   }),
   diff: operation({
     path: 'folder/diff',
@@ -394,7 +394,7 @@ export const folderOperations = {
     positional: positional<[name: string, sinceMs: number]>({ ...byName.fields, sinceMs: optional(time) }),
     options: { snapshot: snapshotLabel },
     gives: 'many',
-    result: changed,
+    result: folderChange,
   }),
   restore: restoreOperation,
   purge: operation({

@@ -29,7 +29,7 @@ const unreached = list(
   text<PeerId>(),
   'members that have not received this change yet; they receive it when they connect',
 )
-const created = object({
+const createResult = object({
   ...fields,
   key: text(
     'the key to print, with the secret and the addresses of holders; it is stored nowhere, and cannot be shown again',
@@ -38,7 +38,7 @@ const created = object({
   localOnly: flag('the key has no address of another machine that is known to work from everywhere'),
   unreached,
 })
-export type KitCreated = TypeOf<typeof created>
+export type KitCreated = TypeOf<typeof createResult>
 
 const holder = object({
   address: text(),
@@ -47,14 +47,14 @@ const holder = object({
 })
 export type KitHolder = TypeOf<typeof holder>
 
-const visited = {
+const holderVisitFields = {
   id: text(),
   others: count('private folders of the cluster that the kit is not meant to open'),
   holders: list(holder),
   trash: optional(list(text(), 'removed folders that a restore with `trash` may still recover')),
 }
-const checked = object({
-  ...visited,
+const checkResult = object({
+  ...holderVisitFields,
   state,
   folders: list(object({ name: text(), holders: list(text<PeerId>(), 'the machines that each have a complete copy') })),
   unshared: optional(
@@ -66,15 +66,15 @@ const checked = object({
     'folders that this machine knows and the kit does not open',
   ),
 })
-export type KitChecked = TypeOf<typeof checked>
+export type KitChecked = TypeOf<typeof checkResult>
 
-const restored = object({ ...visited, folders: list(object(recoveredFields)) })
-export type KitRestored = TypeOf<typeof restored>
+const restoreResult = object({ ...holderVisitFields, folders: list(object(recoveredFields)) })
+export type KitRestored = TypeOf<typeof restoreResult>
 
 const key = text(`the key that \`${commands.kitCreate()}\` printed`)
 const from = optional(text('host, host:port or multiaddr of a holder, asked besides those in the key'))
 const byId = positional<[id: string]>({ id: text('the ID of a kit') })
-const changed = object({ ...fields, changed: flag('false if nothing needed to change'), unreached })
+const changeResult = object({ ...fields, changed: flag('false if nothing needed to change'), unreached })
 
 export const kitOperations = {
   create: operation({
@@ -82,7 +82,7 @@ export const kitOperations = {
     summary: 'Make a recovery kit for all private folders that this machine reads, now and later',
     allows: 'manage',
     options: { preview: optional(flag('do not count the kit as printed until it is confirmed')) },
-    result: created,
+    result: createResult,
   }),
   list: operation({
     path: 'kit/ls',
@@ -98,7 +98,7 @@ export const kitOperations = {
     allows: 'manage',
     positional: positional<[key: string]>({ key }),
     options: { from },
-    result: checked,
+    result: checkResult,
   }),
   confirm: operation({
     path: 'kit/confirm',
@@ -106,14 +106,14 @@ export const kitOperations = {
       'Confirm a recovery kit made by a machine that has lost access; the kit gets the keys of all private folders that this machine can read. Also records a kit made with `preview` as stored',
     allows: 'manage',
     positional: byId,
-    result: changed,
+    result: changeResult,
   }),
   revoke: operation({
     path: 'kit/revoke',
     summary: 'Revoke a recovery kit: holders refuse it, and it gets no new keys',
     allows: 'manage',
     positional: byId,
-    result: changed,
+    result: changeResult,
   }),
   restore: operation({
     path: 'kit/restore',
@@ -131,6 +131,6 @@ export const kitOperations = {
         quantity('past', 'restore the locked state that the holder had at this time, in milliseconds since 1970'),
       ),
     },
-    result: restored,
+    result: restoreResult,
   }),
 }

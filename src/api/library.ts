@@ -12,6 +12,7 @@ export type Kind = 'bytes' | 'block' | 'cid' | 'iterable' | 'entries' | 'value'
 
 const kind = (name: Kind): Schema => ({ 'x-kind': name })
 
+/** Declares a method that has no HTTP route. `fields` are its positional arguments. */
 function method(gives: Gives, fields: Fields, options: Fields = {}): Operation {
   return operation({ path: '', summary: '', allows: 'write', gives, positional: positional(fields), options })
 }

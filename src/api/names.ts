@@ -26,13 +26,13 @@ const name = object({
 })
 export type NameInfo = TypeOf<typeof name>
 
-const past = object({
+const pastValue = object({
   name: text(),
   value: nullable(text(), 'null for a removal, and for a value that was not kept'),
   author: text(),
   at: text("ISO 8601, by the author's clock"),
 })
-export type PastValue = TypeOf<typeof past>
+export type PastValue = TypeOf<typeof pastValue>
 
 const ipnsFields = {
   name: text('/ipns/k51…'),
@@ -47,10 +47,14 @@ const published = object({
   servers: count('DHT servers that accepted the record; if 0, it is published once a server is reachable'),
 })
 
-const level = either([word(['one', 'quorum', 'all']), count(undefined, { minimum: 1 })], 'one, quorum, all or a number')
+/** How many members must answer a read (option `r`) or store a write (option `w`). */
+const quorumLevel = either(
+  [word(['one', 'quorum', 'all']), count(undefined, { minimum: 1 })],
+  'one, quorum, all or a number',
+)
 const strict = { strict: optional(flag('linearizable; needs a majority of the voters')) }
-const writing = {
-  w: optional(level),
+const writeOptions = {
+  w: optional(quorumLevel),
   ...strict,
   ifVersion: optional(text('write only if this is the current version; `none` requires that the name has no value')),
 }
@@ -66,7 +70,7 @@ export const nameOperations = {
     summary: 'Get the value of a name',
     allows: 'read',
     positional: byName,
-    options: { r: optional(level), ...strict },
+    options: { r: optional(quorumLevel), ...strict },
     result: name,
     nullIfUnknown: 'value',
   }),
@@ -75,7 +79,7 @@ export const nameOperations = {
     summary: 'Set a name to a CID or text',
     allows: 'write',
     positional: positional<[name: string, value: string]>({ ...byName.fields, value: text('a CID or text') }),
-    options: { ...writing, merge: optional(flag('replace all conflicting values')) },
+    options: { ...writeOptions, merge: optional(flag('replace all conflicting values')) },
     result: name,
   }),
   remove: operation({
@@ -83,7 +87,7 @@ export const nameOperations = {
     summary: 'Remove a name',
     allows: 'write',
     positional: byName,
-    options: writing,
+    options: writeOptions,
     result: name,
   }),
   list: operation({
@@ -117,7 +121,7 @@ export const nameOperations = {
     positional: byName,
     options: allowStale,
     gives: 'many',
-    result: past,
+    result: pastValue,
   }),
   policy: operation({
     path: 'name/policy',

@@ -21,13 +21,14 @@ export interface Positional<First extends unknown[] = unknown[]> {
 }
 
 /**
- * Declares positional arguments. The type parameter gives them the names and types that editors show: `positional<[ref:
- * string]>({ ref: text('…') })`.
+ * Declares positional arguments. The type parameter gives them the names and types that editors show, as in
+ * `positional<[ref: string]>({ ref: text('…') })`.
  */
 export function positional<First extends unknown[]>(fields: Fields): Positional<First> {
   return { fields }
 }
 
+/** `First`: the positional arguments. `F`: the schemas of the options. `R`: the result. `G`: how it is delivered. */
 export interface Operation<First extends unknown[] = never, F = unknown, R = unknown, G extends Gives = Gives> {
   /** The HTTP route, relative to `/api/v1/`. */
   readonly path: string
@@ -90,9 +91,9 @@ export interface NamedOperation {
 }
 
 /** Lists all operations of a table, including those in nested tables. */
-export function listOperations(table: object, above: readonly string[] = []): NamedOperation[] {
+export function listOperations(table: object, parentNames: readonly string[] = []): NamedOperation[] {
   return Object.entries(table).flatMap(([key, entry]: [string, object]) => {
-    const name = [...above, key]
+    const name = [...parentNames, key]
     return 'path' in entry ? [{ name, operation: entry as Operation }] : listOperations(entry, name)
   })
 }

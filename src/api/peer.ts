@@ -81,7 +81,7 @@ const worker = object({
   lastError: optional(text()),
 })
 
-const checked = object({
+const checkResult = object({
   check: text('short name of the check'),
   ok: flag(),
   message: text('result of the check'),
@@ -89,7 +89,7 @@ const checked = object({
   copying: optional(flag('the check will pass once replication in progress completes')),
   unknown: optional(flag('the evidence is incomplete, so the result is unknown')),
 })
-export type CheckResult = TypeOf<typeof checked>
+export type CheckResult = TypeOf<typeof checkResult>
 
 export const peerStatus = object({
   version: text(),
@@ -105,7 +105,7 @@ export const peerStatus = object({
   }),
   peerId: optional(text<PeerId>('this and the following fields are present only for a running peer')),
   name: optional(text('machine name')),
-  safety: optional(checked),
+  safety: optional(checkResult),
   findings: optional(list(finding, 'the findings that determine `safety`, the most urgent first')),
   offSite: optional(offSite),
   mounts: optional(list(mount, 'the mounts on this machine')),
@@ -213,7 +213,7 @@ export const peerOperations = {
     summary: 'Diagnose this peer and suggest fixes',
     allows: 'read',
     gives: 'many',
-    result: checked,
+    result: checkResult,
   }),
   config: operation({
     path: 'config',

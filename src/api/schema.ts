@@ -2,19 +2,20 @@
 // validation of HTTP input and the documentation. Libraries that do this take 100 to 200 ms of CPU time to load, which
 // would delay every command.
 
-declare const described: unique symbol
-declare const left: unique symbol
+// These keys exist only for the type checker. They attach a value's type, and whether it is optional, to its schema.
+declare const valueType: unique symbol
+declare const optionalMark: unique symbol
 
 /** A JSON schema of values of type T. */
 export interface Schema<out T = unknown> {
-  readonly [described]?: () => T
+  readonly [valueType]?: () => T
   readonly description?: string
   readonly [keyword: string]: unknown
 }
 
 /** The schema of an optional property. */
 export interface OptionalSchema<out T = unknown> extends Schema<T> {
-  readonly [left]: true
+  readonly [optionalMark]: true
 }
 
 export type TypeOf<S> = S extends Schema<infer T> ? T : never
@@ -31,6 +32,7 @@ export type ObjectOf<F> = Flat<
 /** Flattens an intersection type, so that error messages and editors show its properties. */
 export type Flat<T> = { [K in keyof T]: T[K] } & {}
 
+/** The schemas that `optional` has returned. The mark is kept here, so that it does not appear in the JSON. */
 const optionals = new WeakSet<Schema>()
 const absolutePath = 'absolute-path'
 
