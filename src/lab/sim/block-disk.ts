@@ -24,12 +24,12 @@ export class BlockDisk {
   }
 
   #holds(cid: CID): boolean {
-    const name = textOf(cid.multihash.bytes)
-    const bytes = this.#bytesOf(name)
+    const hashText = textOf(cid.multihash.bytes)
+    const bytes = this.#bytesOf(hashText)
     if (!bytes) return false
 
-    const known = this.#isIntact.get(bytes)
-    if (known !== undefined) return known
+    const cachedResult = this.#isIntact.get(bytes)
+    if (cachedResult !== undefined) return cachedResult
 
     const isIntact = matches(cid, bytes)
     this.#isIntact.set(bytes, isIntact)
@@ -43,13 +43,13 @@ export class BlockDisk {
 
   /** All durable, intact blocks, as raw CIDs. `except`: multihashes to leave out, as text. */
   held(except?: ReadonlySet<string>): CID[] {
-    const cidOf = (name: string) => CID.createV1(codecs.raw, Digest.decode(Buffer.from(name, 'latin1')))
-    const names = [...this.#map('index').keys()].filter((name) => !except?.has(name))
+    const cidOf = (hashText: string) => CID.createV1(codecs.raw, Digest.decode(Buffer.from(hashText, 'latin1')))
+    const names = [...this.#table('index').keys()].filter((hashText) => !except?.has(hashText))
     return names.map(cidOf).filter((cid) => this.#holds(cid))
   }
 
   isPinned(root: CID): boolean {
-    const compute = () => this.#map('pins').has(textOf(CID.createV1(root.code, root.multihash).bytes))
+    const compute = () => this.#table('pins').has(textOf(CID.createV1(root.code, root.multihash).bytes))
     return cached(this.#currentCache().pinned, root, compute)
   }
 
@@ -78,7 +78,7 @@ export class BlockDisk {
 
   /** Destroys every block. The catalog still lists them all. */
   loseAll(): void {
-    for (const name of this.#map('index').keys()) this.#garble(name)
+    for (const hashText of this.#table('index').keys()) this.#garble(hashText)
     this.memory.files.clear()
     this.memory.changes++
   }
@@ -110,41 +110,44 @@ export class BlockDisk {
 
   // Inline blocks are corrupted in place, so that a running store, which shares the buffer, sees the damage. A file's
   // bytes are copied first, because the code that wrote them may still use that buffer.
-  #garble(name: string): void {
-    const bytes = this.#bytesOf(name)
+  #garble(hashText: string): void {
+    const bytes = this.#bytesOf(hashText)
     if (!bytes) return
 
-    const { fileId, offset = 0 } = this.#placeOf(name) ?? {}
+    const { fileId, offset = 0 } = this.#placeOf(hashText) ?? {}
     const file = fileId === undefined ? undefined : this.memory.files.get(fileId)
-    const rotten = file ? Uint8Array.from(file.bytes) : bytes
-    for (let at = 0; at < bytes.byteLength; at += 16) rotten[offset + at]! ^= 0xff
+    // `offset` is 0 for an inline block and for one that has a file of its own. Every 16th byte is inverted.
+    const corruptedBytes = file ? Uint8Array.from(file.bytes) : bytes
+    for (let at = 0; at < bytes.byteLength; at += 16) corruptedBytes[offset + at]! ^= 0xff
 
-    this.#isIntact.delete(rotten)
+    this.#isIntact.delete(corruptedBytes)
     this.memory.changes++
-    if (file) this.memory.files.set(file.fileId, { ...file, bytes: rotten })
+    if (file) this.memory.files.set(file.fileId, { ...file, bytes: corruptedBytes })
   }
 
-  #bytesOf(name: string): Uint8Array | undefined {
-    const place = this.#placeOf(name)
+  /** A block's stored bytes, intact or not. They are in a file, in a part of a file, or inline in the catalog. */
+  #bytesOf(hashText: string): Uint8Array | undefined {
+    const place = this.#placeOf(hashText)
     if (place) {
       const file = this.memory.files.get(place.fileId)?.bytes
       if (place.offset === undefined) return file
       return file?.subarray(place.offset, place.offset + place.sizeBytes)
     }
 
-    const stored = this.#map('index').get(name)
+    const stored = this.#table('index').get(hashText)
     const entry = stored && decodeEntry(stored)
     if (entry?.kind !== 'inline') return undefined
-    return this.#map('inline').get(textOf(inlineKey(Buffer.from(name, 'latin1'), entry)))
+    return this.#table('inline').get(textOf(inlineKey(Buffer.from(hashText, 'latin1'), entry)))
   }
 
-  #placeOf(name: string): { fileId: string; sizeBytes: number; offset?: number } | undefined {
-    const entry = this.#map('index').get(name)
+  #placeOf(hashText: string): { fileId: string; sizeBytes: number; offset?: number } | undefined {
+    const entry = this.#table('index').get(hashText)
     const decoded = entry && decodeEntry(entry)
     return decoded && 'fileId' in decoded ? decoded : undefined
   }
 
-  #map(name: string): Map<string, Uint8Array> {
+  /** A table of the store's catalog. `index` lists every block, by its multihash as text. */
+  #table(name: string): Map<string, Uint8Array> {
     return (this.memory.maps.get(name) as Map<string, Uint8Array> | undefined) ?? new Map()
   }
 
@@ -168,11 +171,11 @@ function copyOf(maps: MemoryDisk['maps']): MemoryDisk['maps'] {
   return copy
 }
 
-function cached(known: Map<CID, boolean>, cid: CID, compute: () => boolean): boolean {
-  const before = known.get(cid)
-  if (before !== undefined) return before
+function cached(cache: Map<CID, boolean>, cid: CID, compute: () => boolean): boolean {
+  const earlierResult = cache.get(cid)
+  if (earlierResult !== undefined) return earlierResult
 
   const result = compute()
-  known.set(cid, result)
+  cache.set(cid, result)
   return result
 }

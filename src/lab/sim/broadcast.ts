@@ -11,10 +11,10 @@ import type { Fabric, Host } from './fabric.ts'
 type Listener = (message: { from: PeerId; bytes: Uint8Array }) => void
 
 /** A message is passed on to this many peers: gossipsub's mesh of 6, less the one that it came from. */
-const passedOn = 5
+const forwardCount = 5
 /** The overhead of one message: its author, signature, topic and framing. */
 const envelopeBytes = 180
-const twiceShare = 0.05
+const duplicateShare = 0.05
 
 export class SimulatedGossip {
   readonly #fabric: Fabric
@@ -31,7 +31,8 @@ export class SimulatedGossip {
       publish: async (topic, bytes) => {
         if (bytes.byteLength > networkLimits.gossipBytesMax)
           throw new SimError('GOSSIP_TOO_LARGE', `a message of ${bytes.byteLength} bytes is too large for broadcasts`)
-        return host.machine.host === host ? this.#publish(host, topic, bytes.slice()) : 0
+        const isRunning = host.machine.host === host
+        return isRunning ? this.#publish(host, topic, bytes.slice()) : 0
       },
       subscribe: (topic, listen) => {
         const listeners = topics.get(topic) ?? new Set()
@@ -50,20 +51,20 @@ export class SimulatedGossip {
 
   #publish(from: Host, topic: string, bytes: Uint8Array): number {
     const { random } = this.#fabric
-    const reached = this.#reached(from, topic)
+    const recipients = this.#reachableSubscribers(from, topic)
     const sizeBytes = bytes.byteLength + envelopeBytes
-    from.machine.sentBytes += Math.min(passedOn, reached.size) * sizeBytes
+    from.machine.sentBytes += Math.min(forwardCount, recipients.size) * sizeBytes
 
-    for (const [to, delayMs] of reached) {
+    for (const [to, delayMs] of recipients) {
       to.machine.tap?.(bytes)
-      to.machine.sentBytes += Math.min(passedOn, reached.size - 1) * sizeBytes
+      to.machine.sentBytes += Math.min(forwardCount, recipients.size - 1) * sizeBytes
       if (random.unit() < this.#fabric.loss) continue
 
       const message = { from: from.self, bytes }
       this.#deliver(to, topic, message, delayMs * (1 + random.unit()))
-      if (random.unit() < twiceShare) this.#deliver(to, topic, message, delayMs + random.unit() * 2_000)
+      if (random.unit() < duplicateShare) this.#deliver(to, topic, message, delayMs + random.unit() * 2_000)
     }
-    return reached.size
+    return recipients.size
   }
 
   #deliver(to: Host, topic: string, message: { from: PeerId; bytes: Uint8Array }, delayMs: number): void {
@@ -76,7 +77,8 @@ export class SimulatedGossip {
   }
 
   /** The subscribers that are reachable over any number of hops, each with the total delay. */
-  #reached(from: Host, topic: string): Map<Host, number> {
+  #reachableSubscribers(from: Host, topic: string): Map<Host, number> {
+    // A breadth-first search: the loop also visits the entries that it adds to the map.
     const delays = new Map([[from, 0]])
     for (const [host, delayMs] of delays) {
       for (const connection of this.#fabric.connectionsOf(host)) {

@@ -26,13 +26,13 @@ export class SimulatedStream implements Stream {
     this.protocol = protocol
 
     const other = line.other(opener)
-    const near = new End(this, opener)
-    const far = new End(this, other)
-    near.other = far
-    far.other = near
+    const openerEnd = new End(this, opener)
+    const acceptorEnd = new End(this, other)
+    openerEnd.other = acceptorEnd
+    acceptorEnd.other = openerEnd
     this.#ends = new Map([
-      [opener, near],
-      [other, far],
+      [opener, openerEnd],
+      [other, acceptorEnd],
     ])
 
     line.streams.add(this)
@@ -44,12 +44,12 @@ export class SimulatedStream implements Stream {
     return new Promise((resolve, reject) => {
       if (!line.isOpenAt(opener)) return reject(connectionLost())
 
-      const waiting = new PendingStream(line, opener, reject)
+      const pendingStream = new PendingStream(line, opener, reject)
       line.signal(other, () => {
         const protocol = protocols.find((name) => other.accepts(name))
         const stream = protocol === undefined ? undefined : new SimulatedStream(line, opener, protocol)
         line.signal(opener, () => {
-          waiting.end()
+          pendingStream.end()
           resolve(stream)
         })
         if (stream) other.accepted(stream)
@@ -96,6 +96,10 @@ class PendingStream implements Stream {
   }
 }
 
+/**
+ * One end of a stream. Each end closes its own direction, and the stream is done when both have. An abort or the loss
+ * of the connection instead sets `#failure`, which later calls throw.
+ */
 class End implements Channel {
   readonly #stream: SimulatedStream
   readonly #host: Host
@@ -107,11 +111,12 @@ class End implements Channel {
   #readBytes = 0
   /** Bytes that this end has sent and the other side has not read. */
   #inFlightBytes = 0
-  #isEnded = false
+  #hasOtherClosed = false
   #hasClosed = false
-  #broken: Error | undefined
+  #failure: Error | undefined
   readonly #gone = new AbortController()
-  #onChange: (() => void)[] = []
+  /** Reads that wait for bytes, and writes that wait for room in the send window. */
+  #waiters: (() => void)[] = []
 
   constructor(stream: SimulatedStream, host: Host) {
     this.#stream = stream
@@ -132,7 +137,7 @@ class End implements Channel {
   }
 
   get isDone(): boolean {
-    return this.#broken !== undefined || (this.#hasClosed && this.#isEnded)
+    return this.#failure !== undefined || (this.#hasClosed && this.#hasOtherClosed)
   }
 
   async write(pieces: Uint8Array[], { signal }: Abortable = {}): Promise<void> {
@@ -177,7 +182,7 @@ class End implements Channel {
     for (;;) {
       if (this.#unread.length > 0) return this.#take()
       this.#throwIfBroken()
-      if (this.#isEnded) return undefined
+      if (this.#hasOtherClosed) return undefined
       await this.#nextChange(signal)
     }
   }
@@ -188,12 +193,12 @@ class End implements Channel {
 
     this.#hasClosed = true
     const { other } = this
-    this.#put(0, () => other.#end())
+    this.#transmit(0, () => other.#receiveClose())
     this.#stream.finished()
   }
 
   abort(reason: Error): void {
-    if (this.#broken) return
+    if (this.#failure) return
 
     const { other } = this
     this.#unread = []
@@ -204,13 +209,13 @@ class End implements Channel {
   }
 
   break(reason: Error): void {
-    if (this.#broken) return
+    if (this.#failure) return
     // A stream that has already ended normally is not affected when its connection closes.
     if (this.isDone) return
 
-    this.#broken = reason
+    this.#failure = reason
     this.#gone.abort(reason)
-    this.#changed()
+    this.#wakeWaiters()
     this.#stream.finished()
   }
 
@@ -218,7 +223,7 @@ class End implements Channel {
     this.#inFlightBytes += bytes.byteLength
     const { other } = this
     other.#host.machine.tap?.(bytes)
-    for (const part of this.#partsOf(bytes)) this.#put(part.byteLength, () => other.#arrive(part))
+    for (const part of this.#partsOf(bytes)) this.#transmit(part.byteLength, () => other.#arrive(part))
   }
 
   #partsOf(bytes: Uint8Array): Uint8Array[] {
@@ -227,26 +232,27 @@ class End implements Channel {
       return Array.from({ length: count }, (_, at) => bytes.subarray(at * packetBytes, (at + 1) * packetBytes))
     }
 
+    // One random number decides both whether to split the write, and where.
     const chance = this.#stream.line.chance()
     const at = chance < splitShare ? Math.floor((chance / splitShare) * bytes.byteLength) : 0
     return at > 0 ? [bytes.subarray(0, at), bytes.subarray(at)] : [bytes]
   }
 
-  #put(sizeBytes: number, deliver: () => void): void {
+  #transmit(sizeBytes: number, deliver: () => void): void {
     if (!this.#host.machine.uplink?.isStalled) this.#stream.line.send(this.#lane, sizeBytes, deliver)
   }
 
   #arrive(bytes: Uint8Array): void {
-    if (this.#broken) return
+    if (this.#failure) return
     this.#unread.push(bytes)
     this.#unreadBytes += bytes.byteLength
-    this.#changed()
+    this.#wakeWaiters()
   }
 
-  #end(): void {
-    if (this.#broken) return
-    this.#isEnded = true
-    this.#changed()
+  #receiveClose(): void {
+    if (this.#failure) return
+    this.#hasOtherClosed = true
+    this.#wakeWaiters()
     this.#stream.finished()
   }
 
@@ -259,22 +265,22 @@ class End implements Channel {
 
     // The window reopens at once. The delay of the acknowledgement is not simulated, since nothing depends on it.
     const wasFull = other.#inFlightBytes + this.#unreadBytes > windowBytes
-    if (wasFull && other.#inFlightBytes <= windowBytes) other.#changed()
+    if (wasFull && other.#inFlightBytes <= windowBytes) other.#wakeWaiters()
     this.#unreadBytes = 0
     return taken
   }
 
   #throwIfBroken(): void {
-    if (this.#broken) throw this.#broken
+    if (this.#failure) throw this.#failure
   }
 
   #nextChange(signal: AbortSignal | undefined): Promise<void> {
-    return abortable(new Promise<void>((resolve) => this.#onChange.push(resolve)), signal)
+    return abortable(new Promise<void>((resolve) => this.#waiters.push(resolve)), signal)
   }
 
-  #changed(): void {
-    const waiting = this.#onChange
-    this.#onChange = []
+  #wakeWaiters(): void {
+    const waiting = this.#waiters
+    this.#waiters = []
     for (const resolve of waiting) resolve()
   }
 }

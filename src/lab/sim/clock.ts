@@ -27,18 +27,20 @@ const leastTimerMs = 1
 const longTimerMs = 45_000
 
 /** More events than this at one instant are treated as an infinite loop. */
-const sameTimeMost = 100_000
+const eventsAtSameTimeMax = 100_000
 
 /** Cancelled events are purged once they exceed this number and make up more than half of the queue. */
-const sweepFrom = 1_024
+const purgeThreshold = 1_024
 
+/** A scratch buffer for reading the bits of a floating-point number. */
 const bits = new DataView(new ArrayBuffer(8))
 
 export class SimulatedTime {
   #nowMs = 0
-  #made = 0
-  #fired = 0
-  #cancelled = 0
+  #scheduledCount = 0
+  #firedCount = 0
+  #cancelledCount = 0
+  /** A running hash of the fired events, with the constants of 32-bit FNV. */
   #digest = 0x811c9dc5
   /** A binary heap by due time, then order. */
   #queue: Event[] = []
@@ -49,7 +51,7 @@ export class SimulatedTime {
   }
 
   get fired(): number {
-    return this.#fired
+    return this.#firedCount
   }
 
   /** A digest of every event so far: equal for two runs of one seed. */
@@ -59,14 +61,14 @@ export class SimulatedTime {
 
   /** Calls `fire` once after `delayMs` of simulated time; the returned function cancels. */
   schedule(delayMs: number, fire: () => void): () => void {
-    const event: Event = { dueMs: this.#nowMs + Math.max(0, delayMs), order: this.#made++, fire }
+    const event: Event = { dueMs: this.#nowMs + Math.max(0, delayMs), order: this.#scheduledCount++, fire }
     this.#push(event)
 
     return () => {
       if (!event.fire) return
       event.fire = undefined
-      this.#cancelled++
-      if (this.#cancelled > sweepFrom && this.#cancelled * 2 > this.#queue.length) this.#sweep()
+      this.#cancelledCount++
+      if (this.#cancelledCount > purgeThreshold && this.#cancelledCount * 2 > this.#queue.length) this.#purgeCancelled()
     }
   }
 
@@ -78,7 +80,7 @@ export class SimulatedTime {
   /** Fires events until `isDone()` or for `limitMs`, and returns `isDone()`. Errors thrown by events propagate. */
   async run(limitMs: number, isDone: () => boolean = () => false): Promise<boolean> {
     const untilMs = this.#nowMs + limitMs
-    let sameTime = 0
+    let eventsAtSameTime = 0
     await turn()
 
     for (;;) {
@@ -90,18 +92,20 @@ export class SimulatedTime {
       this.#pop()
       const { fire } = next
       if (!fire) {
-        this.#cancelled--
+        this.#cancelledCount--
         continue
       }
 
       next.fire = undefined
-      sameTime = next.dueMs > this.#nowMs ? 0 : sameTime + 1
-      if (sameTime > sameTimeMost) {
-        throw new Error(`${sameTimeMost} events ran without simulated time advancing; this is probably an endless loop`)
+      eventsAtSameTime = next.dueMs > this.#nowMs ? 0 : eventsAtSameTime + 1
+      if (eventsAtSameTime > eventsAtSameTimeMax) {
+        throw new Error(
+          `${eventsAtSameTimeMax} events ran without simulated time advancing; this is probably an endless loop`,
+        )
       }
 
       this.#nowMs = next.dueMs
-      this.#fired++
+      this.#firedCount++
       this.#addToDigest(next)
       fire()
       await turn()
@@ -136,13 +140,14 @@ export class SimulatedTime {
     this.#digest ^= this.#digest >>> 15
   }
 
-  #sweep(): void {
+  #purgeCancelled(): void {
     const live = this.#queue.filter(({ fire }) => fire)
     this.#queue = []
-    this.#cancelled = 0
+    this.#cancelledCount = 0
     for (const event of live) this.#push(event)
   }
 
+  /** Inserts into the heap: the event rises from the end until its parent is due earlier. */
   #push(event: Event): void {
     const queue = this.#queue
     let at = queue.length
@@ -156,6 +161,7 @@ export class SimulatedTime {
     queue[at] = event
   }
 
+  /** Removes the heap's first event: the last one sinks from the top until its children are due later. */
   #pop(): void {
     const queue = this.#queue
     const last = queue.pop()!
@@ -180,6 +186,7 @@ function isBefore(a: Event, b: Event): boolean {
   return a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.order < b.order)
 }
 
+/** The callers that wait for a turn, and the number of immediates that are scheduled and have not run. */
 const turns = { waiting: [] as (() => void)[], scheduled: 0 }
 /**
  * The number of immediates to schedule at once. Node drains microtasks after each immediate, so each serves as one
@@ -187,6 +194,7 @@ const turns = { waiting: [] as (() => void)[], scheduled: 0 }
  */
 const turnsPerPass = 64
 
+/** Resolves after one turn of the event loop, when all earlier microtasks have run. */
 function turn(): Promise<void> {
   return new Promise((resolve) => {
     turns.waiting.push(resolve)
@@ -217,7 +225,7 @@ export class PeerClock implements Clock {
   readonly #timers = new Set<PeerTimer>()
   #skewMs: number
   /** How far the monotonic clock lags simulated time: the completed periods of sleep, minus the skipped periods. */
-  #sleptMs = 0
+  #monotonicLagMs = 0
   #asleepSinceMs: number | undefined
   #isStopped = false
   /** The processor time that each timer and each received message takes. With 0 the processor is infinitely fast. */
@@ -244,7 +252,7 @@ export class PeerClock implements Clock {
   }
 
   monotonicMs(): number {
-    return (this.#asleepSinceMs ?? this.#time.nowMs) - this.#sleptMs
+    return (this.#asleepSinceMs ?? this.#time.nowMs) - this.#monotonicLagMs
   }
 
   timer(delayMs: number, fire: () => void): () => void {
@@ -295,7 +303,7 @@ export class PeerClock implements Clock {
    */
   skip(byMs: number): void {
     this.#skewMs += byMs
-    this.#sleptMs -= byMs
+    this.#monotonicLagMs -= byMs
     for (const timer of this.#timers) {
       if (timer.delayMs < longTimerMs) {
         timer.dueMs += byMs
@@ -315,7 +323,7 @@ export class PeerClock implements Clock {
 
   wake(): void {
     if (this.#asleepSinceMs === undefined) return
-    this.#sleptMs += this.#time.nowMs - this.#asleepSinceMs
+    this.#monotonicLagMs += this.#time.nowMs - this.#asleepSinceMs
     this.#asleepSinceMs = undefined
     for (const timer of this.#timers) this.#arm(timer)
   }

@@ -53,6 +53,7 @@ export interface MachinePorts {
 
 export type StartProgram<P extends AsyncDisposable> = (ports: MachinePorts) => Promise<P>
 
+/** One run of a machine's program, from its start until it stops or crashes. */
 interface Run<P> {
   clock: PeerClock
   network: SimulatedNetwork
@@ -68,6 +69,7 @@ export interface SimulatedPeer<P> {
   readonly machine: Machine
   readonly disk: SimulatedDisk
   readonly capacity: number
+  /** The addresses that the peer knows for other peers. They survive restarts. */
   readonly book: Map<PeerId, string[]>
   invitedBy: string[]
   skewMs: number
@@ -113,7 +115,7 @@ export class Cluster<P extends AsyncDisposable> {
   readonly #disksLie: boolean
   readonly #capacityOf: () => number
   /** The initial cluster secret, as an invite contains it. Undefined in runs without rotation. */
-  readonly #invited: Uint8Array | undefined
+  readonly #invitedSecret: Uint8Array | undefined
 
   constructor(
     deps: ClusterDeps<P>,
@@ -125,7 +127,7 @@ export class Cluster<P extends AsyncDisposable> {
     this.#disksLie = disksLie
 
     this.random = seededRandom(seed)
-    if (rotates) this.#invited = sha256(Buffer.from(secret))
+    if (rotates) this.#invitedSecret = sha256(Buffer.from(secret))
     this.fabric = new Fabric({ time: this.time, random: fork(this.random) }, { loss })
     this.#gossip = new SimulatedGossip(this.fabric)
   }
@@ -136,7 +138,7 @@ export class Cluster<P extends AsyncDisposable> {
     const place = zone ?? `zone-${index % this.#zones}`
     const peer = base58btc.baseEncode(publicKeyOf(this.random)) as PeerId
 
-    const added: SimulatedPeer<P> = {
+    const newPeer: SimulatedPeer<P> = {
       name: `p${index + 1}`,
       peer,
       machine: this.fabric.machine(`/ip4/10.0.${index >>> 8}.${index & 255}/tcp/4101`, place),
@@ -149,9 +151,9 @@ export class Cluster<P extends AsyncDisposable> {
       run: undefined,
     }
 
-    if (this.#disksLie) Object.assign(added.disk.faults, earlyAckFaults)
-    this.peers.push(added)
-    return added
+    if (this.#disksLie) Object.assign(newPeer.disk.faults, earlyAckFaults)
+    this.peers.push(newPeer)
+    return newPeer
   }
 
   /** Peers whose program runs, asleep or not. */
@@ -178,7 +180,7 @@ export class Cluster<P extends AsyncDisposable> {
     const disk = peer.disk.mount(clock)
 
     const self = peer.peer
-    const invited = this.#invited
+    const invited = this.#invitedSecret
     const secrets = invited && new StoredSecrets({ clock, table: disk.table('home') }, { self, invited })
     const network = new SimulatedNetwork(
       { fabric: this.fabric, machine, clock, book },
@@ -220,6 +222,7 @@ export class Cluster<P extends AsyncDisposable> {
       invitedBy: peer.invitedBy,
     })
 
+    // If the run has ended during the startup, never resolve.
     if (peer.run !== run) return await new Promise(() => {})
     run.program = program
     return program
@@ -239,7 +242,7 @@ export class Cluster<P extends AsyncDisposable> {
     if (peer.run !== run) return
 
     run.network.close()
-    this.#end(peer, run)
+    this.#endRun(peer, run)
   }
 
   /** Kills the program immediately. With `power`, the whole machine loses power. */
@@ -253,7 +256,7 @@ export class Cluster<P extends AsyncDisposable> {
       for (const listener of run.onPowerLoss) listener()
     }
 
-    this.#end(peer, run)
+    this.#endRun(peer, run)
     this.fabric.changed()
   }
 
@@ -263,7 +266,7 @@ export class Cluster<P extends AsyncDisposable> {
     peer.disk.wipe()
   }
 
-  #end(peer: SimulatedPeer<P>, run: Run<P>): void {
+  #endRun(peer: SimulatedPeer<P>, run: Run<P>): void {
     peer.run = undefined
     run.clock.stop()
     peer.disk.crash()

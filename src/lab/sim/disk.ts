@@ -12,7 +12,7 @@ import { SimError } from './errors.ts'
 const commitMs = 0.5
 const syncMs = 2
 
-interface Pending {
+interface PendingWrite {
   table: string
   operations: TableOperation[]
   resolve: () => void
@@ -53,14 +53,14 @@ export class SimulatedDisk {
 
   /** Simulates a crash. A random number of the oldest unsynced writes survive, and the rest are lost. */
   crash(): void {
-    const waiting = this.#mounted?.stop() ?? []
+    const unsyncedWrites = this.#mounted?.stop() ?? []
     this.#mounted = undefined
     this.#blocks.memory.losePower(this.#random)
     // A disk that acknowledges early loses its whole cache.
     if (this.faults.acknowledgesEarly) return
 
-    const survivors = Math.floor(this.#random.unit() * (waiting.length + 1))
-    apply(this.#durable, waiting.slice(0, survivors))
+    const survivorCount = Math.floor(this.#random.unit() * (unsyncedWrites.length + 1))
+    apply(this.#durable, unsyncedWrites.slice(0, survivorCount))
   }
 
   /**
@@ -87,34 +87,34 @@ export class SimulatedDisk {
   }
 }
 
-/** A disk in a running machine. */
+/** A disk in a running machine. A write waits in `#queue`, is visible while in `#syncing`, and is then durable. */
 export class MountedDisk {
   readonly #clock: PeerClock
   readonly #faults: DiskFaults
-  readonly #seen: Map<string, Map<string, Uint8Array>>
-  readonly #sync: (writes: Pending[]) => void
-  readonly #sorted = new Map<string, string[]>()
+  readonly #visibleTables: Map<string, Map<string, Uint8Array>>
+  readonly #makeDurable: (writes: PendingWrite[]) => void
+  readonly #sortedKeysByTable = new Map<string, string[]>()
   /** Called once, when the store begins its next write. */
   onNextWrite: (() => void) | undefined
-  #queue: Pending[] = []
-  #syncing: Pending[] = []
+  #queue: PendingWrite[] = []
+  #syncing: PendingWrite[] = []
   #isStopped = false
 
   constructor(
     clock: PeerClock,
     faults: DiskFaults,
-    seen: Map<string, Map<string, Uint8Array>>,
-    sync: (writes: Pending[]) => void,
+    visibleTables: Map<string, Map<string, Uint8Array>>,
+    makeDurable: (writes: PendingWrite[]) => void,
   ) {
     this.#clock = clock
     this.#faults = faults
-    this.#seen = seen
-    this.#sync = sync
+    this.#visibleTables = visibleTables
+    this.#makeDurable = makeDurable
   }
 
   table(name: string): Table {
     return {
-      get: (key) => this.#seen.get(name)?.get(key)?.slice(),
+      get: (key) => this.#visibleTables.get(name)?.get(key)?.slice(),
       range: (bounds) => this.#range(name, bounds),
       write: (operations) => this.#write(name, operations),
     }
@@ -137,31 +137,31 @@ export class MountedDisk {
   }
 
   /** Stops all writing. Returns the unsynced writes, oldest first. */
-  stop(): Pending[] {
+  stop(): PendingWrite[] {
     this.#isStopped = true
-    const waiting = [...this.#syncing, ...this.#queue]
+    const unsyncedWrites = [...this.#syncing, ...this.#queue]
     this.#syncing = []
     this.#queue = []
-    return waiting
+    return unsyncedWrites
   }
 
   *#range(
     table: string,
     { from = '', to, limit = Number.POSITIVE_INFINITY }: { from?: string; to?: string; limit?: number },
   ): Iterable<[string, Uint8Array]> {
-    const entries = this.#seen.get(table)
+    const entries = this.#visibleTables.get(table)
     if (!entries) return
 
-    const keys = this.#sorted.get(table) ?? [...entries.keys()].sort(compareByCodePoint)
-    this.#sorted.set(table, keys)
+    const keys = this.#sortedKeysByTable.get(table) ?? [...entries.keys()].sort(compareByCodePoint)
+    this.#sortedKeysByTable.set(table, keys)
 
-    let given = 0
-    for (let at = firstAtLeast(keys, from); at < keys.length && given < limit; at++) {
+    let yieldedCount = 0
+    for (let at = firstAtLeast(keys, from); at < keys.length && yieldedCount < limit; at++) {
       const key = keys[at]!
       if (to !== undefined && compareByCodePoint(key, to) >= 0) return
       const value = entries.get(key)
       if (value === undefined) continue
-      given++
+      yieldedCount++
       yield [key, value.slice()]
     }
   }
@@ -174,11 +174,12 @@ export class MountedDisk {
     )
     return new Promise((resolve, reject) => {
       this.#queue.push({ table, operations: copied, resolve, reject })
-      if (this.#queue.length === 1 && this.#syncing.length === 0) this.#clock.timer(commitMs, () => this.#commit())
+      // The first write schedules the commit. During a sync, `#finishSync` commits the queue instead.
+      if (this.#queue.length === 1 && this.#syncing.length === 0) this.#clock.timer(commitMs, () => this.#commitQueue())
     })
   }
 
-  #commit(): void {
+  #commitQueue(): void {
     const writes = this.#queue
     this.#queue = []
     if (this.#faults.isFull) {
@@ -188,32 +189,32 @@ export class MountedDisk {
       return
     }
 
-    for (const { table } of writes) this.#sorted.delete(table)
-    apply(this.#seen, writes)
+    for (const { table } of writes) this.#sortedKeysByTable.delete(table)
+    apply(this.#visibleTables, writes)
 
     const syncAfterMs = syncMs * this.#faults.slowness
     if (this.#faults.acknowledgesEarly) {
       for (const { resolve } of writes) resolve()
-      this.#clock.timer(syncAfterMs, () => this.#sync(writes))
+      this.#clock.timer(syncAfterMs, () => this.#makeDurable(writes))
       return
     }
 
     this.#syncing = writes
-    this.#clock.timer(syncAfterMs, () => this.#synced())
+    this.#clock.timer(syncAfterMs, () => this.#finishSync())
   }
 
-  #synced(): void {
+  #finishSync(): void {
     const writes = this.#syncing
     this.#syncing = []
-    this.#sync(writes)
+    this.#makeDurable(writes)
     for (const { resolve } of writes) resolve()
-    if (this.#queue.length > 0) this.#commit()
+    if (this.#queue.length > 0) this.#commitQueue()
   }
 }
 
 type Tables = Map<string, Map<string, Uint8Array>>
 
-function apply(tables: Tables, writes: Pending[]): void {
+function apply(tables: Tables, writes: PendingWrite[]): void {
   for (const { table, operations } of writes) {
     const entries = tables.get(table) ?? new Map<string, Uint8Array>()
     tables.set(table, entries)

@@ -96,7 +96,7 @@ export class Fabric {
   readonly #cuts = new Set<string>()
   /** Machines without any network link. `heal` does not reconnect them. Call `changed` after modifying the set. */
   readonly unplugged = new Set<Machine>()
-  readonly #delays = new Map<string, number>()
+  readonly #delaysByZonePair = new Map<string, number>()
 
   constructor({ time, random }: { time: SimulatedTime; random: Random }, options: FabricOptions = {}) {
     this.time = time
@@ -142,6 +142,7 @@ export class Fabric {
     if (from.uplink) return from.uplink.delayMs
 
     let delayMs = this.#baseMs(from, to) * (1 + this.random.unit() * 0.5)
+    // Each loss of the segment adds a retransmission timeout, which doubles every time.
     for (let wait = resendMs; this.random.unit() < this.loss && wait < 10_000; wait *= 2) delayMs += wait
     return delayMs
   }
@@ -151,11 +152,11 @@ export class Fabric {
     if (from.zone === to.zone) return 0.5
 
     const pair = from.zone < to.zone ? `${from.zone} ${to.zone}` : `${to.zone} ${from.zone}`
-    const known = this.#delays.get(pair)
-    if (known !== undefined) return known
+    const earlierDelayMs = this.#delaysByZonePair.get(pair)
+    if (earlierDelayMs !== undefined) return earlierDelayMs
 
     const delayMs = 4 + this.random.unit() * 36
-    this.#delays.set(pair, delayMs)
+    this.#delaysByZonePair.set(pair, delayMs)
     return delayMs
   }
 
@@ -243,6 +244,7 @@ export class Fabric {
 interface Lane {
   readonly to: Host
   readonly queue: (() => void)[]
+  /** The arrival time of the last message. No later message may arrive before it. */
   lastAtMs: number
 }
 
@@ -250,27 +252,29 @@ interface Lane {
 export class SimulatedConnection {
   readonly #fabric: Fabric
   readonly #hosts: [Host, Host]
-  readonly #open: Set<Host>
+  readonly #openEnds: Set<Host>
   readonly streams = new Set<Stream>()
   /** Round-trip time, sampled when the connection opened. */
   readonly latencyMs: number
-  #parked: Lane[] = []
-  #givingUp: (() => void)[] | undefined
+  /** One entry for each message that waits for a cut link or a sleeping machine. `reachChanged` resends them. */
+  #blockedLanes: Lane[] = []
+  /** Set while the link is cut: cancels the timers after which the ends close. */
+  #cancelGiveUpTimers: (() => void)[] | undefined
 
   constructor(fabric: Fabric, from: Host, to: Host) {
     this.#fabric = fabric
     this.#hosts = [from, to]
-    this.#open = new Set([from, to])
+    this.#openEnds = new Set([from, to])
     this.latencyMs = 2 * fabric.delayMs(from.machine, to.machine)
   }
 
   /** False once either end has closed the connection. */
   get isWhole(): boolean {
-    return this.#open.size === 2
+    return this.#openEnds.size === 2
   }
 
   isOpenAt(host: Host): boolean {
-    return this.#open.has(host)
+    return this.#openEnds.has(host)
   }
 
   other(host: Host): Host {
@@ -311,7 +315,7 @@ export class SimulatedConnection {
     const from = this.other(lane.to)
     if (!this.isWhole) this.#reset(lane.to)
     else if (this.#fabric.reaches(from.machine, lane.to.machine)) this.#depart(lane, extraMs)
-    else this.#parked.push(lane)
+    else this.#blockedLanes.push(lane)
   }
 
   #depart(lane: Lane, extraMs: number): void {
@@ -327,40 +331,43 @@ export class SimulatedConnection {
 
   #arrive(lane: Lane): void {
     // A cut does not affect segments that are already in transit, but a sleeping machine receives nothing.
-    if (lane.to.clock.asleep) this.#parked.push(lane)
-    else if (this.#open.has(lane.to)) lane.queue.shift()?.()
+    if (lane.to.clock.asleep) this.#blockedLanes.push(lane)
+    else if (this.#openEnds.has(lane.to)) lane.queue.shift()?.()
   }
 
   // Simulates the TCP reset with which a reachable machine answers data for a connection that it has closed.
   #reset(gone: Host): void {
     const from = this.other(gone)
     const isTold = this.#fabric.reachesBothWays(from.machine, gone.machine)
-    if (isTold && this.#open.has(from)) from.clock.timer(this.latencyMs, () => this.#close(from))
+    if (isTold && this.#openEnds.has(from)) from.clock.timer(this.latencyMs, () => this.#close(from))
   }
 
+  /** Starts or stops the timeouts for a cut link, and resends the blocked messages. */
   reachChanged(): void {
     const [a, b] = this.#hosts
     const isCut = !this.#fabric.reachesBothWays(a.machine, b.machine)
     if (isCut) this.#startGivingUp()
     else this.#stopGivingUp()
 
-    const parked = this.#parked
-    this.#parked = []
-    for (const lane of parked) this.#travel(lane, this.#fabric.random.unit() * resendMs * 5)
+    const blockedLanes = this.#blockedLanes
+    this.#blockedLanes = []
+    for (const lane of blockedLanes) this.#travel(lane, this.#fabric.random.unit() * resendMs * 5)
 
     // When the link is restored, a half-open connection is reset.
     if (!isCut && !this.isWhole) {
-      for (const host of this.#open) this.#reset(this.other(host))
+      for (const host of this.#openEnds) this.#reset(this.other(host))
     }
   }
 
   #startGivingUp(): void {
-    this.#givingUp ??= this.#hosts.map((host) => host.clock.timer(this.#drawGiveUpMs(), () => this.#close(host)))
+    this.#cancelGiveUpTimers ??= this.#hosts.map((host) =>
+      host.clock.timer(this.#drawGiveUpMs(), () => this.#close(host)),
+    )
   }
 
   #stopGivingUp(): void {
-    for (const cancel of this.#givingUp ?? []) cancel()
-    this.#givingUp = undefined
+    for (const cancel of this.#cancelGiveUpTimers ?? []) cancel()
+    this.#cancelGiveUpTimers = undefined
   }
 
   #drawGiveUpMs(): number {
@@ -370,9 +377,9 @@ export class SimulatedConnection {
   /** Closes one end immediately. The other closes when the notification arrives, or else after a timeout. */
   endAt(host: Host, { isTold }: { isTold: boolean }): void {
     const other = this.other(host)
-    this.#open.delete(host)
+    this.#openEnds.delete(host)
     this.#fabric.forget(this, host)
-    if (!this.#open.has(other)) return
+    if (!this.#openEnds.has(other)) return
 
     const isNotified = isTold && this.#fabric.reaches(host.machine, other.machine)
     const delayMs = isNotified ? this.#fabric.delayMs(host.machine, other.machine) : this.#drawGiveUpMs()
@@ -380,7 +387,7 @@ export class SimulatedConnection {
   }
 
   #close(host: Host): void {
-    if (!this.#open.delete(host)) return
+    if (!this.#openEnds.delete(host)) return
     this.#fabric.forget(this, host)
     for (const stream of this.streams) stream.connectionClosed(host)
     host.closed(this)

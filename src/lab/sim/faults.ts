@@ -30,8 +30,8 @@ export interface FaultsDeps<P extends Leaving> {
 }
 
 /**
- * The mix of faults. `still` never changes the ring. `all` adds joins, leaves, forgotten members and lost disks.
- * `churn` has frequent joins and leaves, and otherwise only crashes.
+ * The mix of faults. `still` never changes the set of members. `all` adds joins, leaves, forgotten members and lost
+ * disks. `churn` has frequent joins and leaves, and otherwise only crashes.
  */
 export type FaultMix = 'still' | 'all' | 'churn'
 
@@ -70,7 +70,7 @@ export class Faults<P extends Leaving> {
   readonly #lost = new Set<SimulatedPeer<P>>()
   /** The number of scheduled membership changes: members that are yet to be forgotten or to rejoin. */
   #pendingChanges = 0
-  #healings = 0
+  #healCount = 0
   /** Peers that are handing their data off. If a restart interrupts that, the peer is an ordinary member again. */
   readonly leaving = new Set<SimulatedPeer<P>>()
   leavesBegun = 0
@@ -88,7 +88,7 @@ export class Faults<P extends Leaving> {
 
   /** The built-in faults of a mix. A fault that is listed twice is twice as likely. */
   #kindsOf(mix: FaultMix): Inflict<P>[] {
-    const still: Inflict<P>[] = [
+    const stillFaults: Inflict<P>[] = [
       (peer) => this.#crash(peer, { power: false }),
       (peer) => this.#crash(peer, { power: true }),
       () => this.#blackout(),
@@ -100,14 +100,14 @@ export class Faults<P extends Leaving> {
       (peer) => this.#slow(peer),
       (peer) => this.fill(peer),
     ]
-    const moving: Inflict<P>[] = [
+    const membershipFaults: Inflict<P>[] = [
       () => this.#join(),
       () => this.#join(),
       (peer) => this.#leave(peer),
       (peer) => this.#loseMachine(peer),
       (peer) => this.#wipe(peer),
     ]
-    const churn: Inflict<P>[] = [
+    const churnFaults: Inflict<P>[] = [
       () => this.#join(),
       (peer) => this.#leave(peer),
       (peer) => this.#leave(peer),
@@ -115,7 +115,11 @@ export class Faults<P extends Leaving> {
       (peer) => this.#crash(peer, { power: false }),
     ]
 
-    const mixes = { still, all: [...still, ...moving, ...moving], churn }
+    const mixes = {
+      still: stillFaults,
+      all: [...stillFaults, ...membershipFaults, ...membershipFaults],
+      churn: churnFaults,
+    }
     return mixes[mix]
   }
 
@@ -141,7 +145,7 @@ export class Faults<P extends Leaving> {
   /** Ends partitions, sleep, and slow or full disks, and starts every remaining member. */
   heal(): void {
     this.#history.event('all temporary faults end')
-    this.#healings++
+    this.#healCount++
     this.#cluster.healAll()
     for (const peer of this.#cluster.peers) this.start(peer)
 
@@ -155,15 +159,15 @@ export class Faults<P extends Leaving> {
     const { run } = peer
     if (!run) return
 
-    const healings = this.#healings
+    const healCountBefore = this.#healCount
     run.disk.onNextWrite = () =>
       this.#later(this.#random.unit() * writesMs, () => {
-        if (peer.run === run && this.#healings === healings) this.#crash(peer, { power: true })
+        if (peer.run === run && this.#healCount === healCountBefore) this.#crash(peer, { power: true })
       })
   }
 
   #crash(peer: SimulatedPeer<P>, { power }: { power: boolean }): void {
-    const awayMs = this.#between(500, 30_000)
+    const awayMs = this.#drawBetween(500, 30_000)
     this.#history.event(`${peer.name} ${power ? 'loses power' : 'crashes'} for ${seconds(awayMs)} s`)
     this.#cluster.crash(peer, { power })
     this.#clients.abandon(peer)
@@ -173,19 +177,19 @@ export class Faults<P extends Leaving> {
   /** The power goes out in one zone, or everywhere. */
   #blackout(): void {
     const zones = new Set(this.#cluster.peers.map(({ machine }) => machine.zone))
-    const dark = this.#random.unit() < 0.5 ? undefined : pick(this.#random, [...zones])
-    this.#history.event(`the power goes out ${dark === undefined ? 'everywhere' : `in ${dark}`}`)
+    const darkZone = this.#random.unit() < 0.5 ? undefined : pick(this.#random, [...zones])
+    this.#history.event(`the power goes out ${darkZone === undefined ? 'everywhere' : `in ${darkZone}`}`)
 
     for (const peer of this.#cluster.peers) {
-      if (!peer.run || (dark !== undefined && peer.machine.zone !== dark)) continue
+      if (!peer.run || (darkZone !== undefined && peer.machine.zone !== darkZone)) continue
       this.#cluster.crash(peer, { power: true })
       this.#clients.abandon(peer)
-      this.#later(this.#between(500, 15_000), () => this.start(peer))
+      this.#later(this.#drawBetween(500, 15_000), () => this.start(peer))
     }
   }
 
   #stop(peer: SimulatedPeer<P>): void {
-    const awayMs = this.#between(500, 20_000)
+    const awayMs = this.#drawBetween(500, 20_000)
     this.#history.event(`${peer.name} stops for ${seconds(awayMs)} s`)
 
     const stopped = this.#cluster.stop(peer)
@@ -196,7 +200,7 @@ export class Faults<P extends Leaving> {
   }
 
   #sleep(peer: SimulatedPeer<P>): void {
-    const awayMs = this.#between(2_000, 60_000)
+    const awayMs = this.#drawBetween(2_000, 60_000)
     this.#history.event(`${peer.name} sleeps for ${seconds(awayMs)} s`)
     this.#cluster.sleep(peer)
     this.#later(awayMs, () => this.#cluster.wake(peer))
@@ -206,7 +210,7 @@ export class Faults<P extends Leaving> {
     const side = this.#cluster.peers.filter(() => this.#random.unit() < 0.4)
     if (side.length === 0) return
 
-    const forMs = this.#between(1_000, 40_000)
+    const forMs = this.#drawBetween(1_000, 40_000)
     const names = side.map(({ name }) => name).join(' ')
     const effect = oneWay ? 'receive nothing from the other peers' : 'are cut off'
     this.#history.event(`${names} ${effect} for ${seconds(forMs)} s`)
@@ -228,9 +232,9 @@ export class Faults<P extends Leaving> {
   }
 
   #slow(peer: SimulatedPeer<P>): void {
-    const forMs = this.#between(1_000, 20_000)
+    const forMs = this.#drawBetween(1_000, 20_000)
     const { faults } = peer.disk
-    faults.slowness = this.#between(20, 1_000)
+    faults.slowness = this.#drawBetween(20, 1_000)
     this.#history.event(
       `the disk of ${peer.name} is ${Math.round(faults.slowness)} times slower for ${seconds(forMs)} s`,
     )
@@ -240,7 +244,7 @@ export class Faults<P extends Leaving> {
   }
 
   fill(peer: SimulatedPeer<P>): void {
-    const forMs = this.#between(1_000, 20_000)
+    const forMs = this.#drawBetween(1_000, 20_000)
     this.#history.event(`the disk of ${peer.name} is full for ${seconds(forMs)} s`)
     peer.disk.faults.isFull = true
     this.#later(forMs, () => {
@@ -274,12 +278,13 @@ export class Faults<P extends Leaving> {
     this.leaving.delete(peer)
     this.gone.add(peer)
 
+    // This change stays pending until the peer has rejoined, or is known to stay away.
     this.#pendingChanges++
     await this.#cluster.stop(peer)
     this.#clients.abandon(peer)
 
     if (this.#random.unit() < this.#rejoinShare) {
-      this.#later(this.#between(500, 10_000), () => this.#rejoin(peer))
+      this.#later(this.#drawBetween(500, 10_000), () => this.#rejoin(peer))
       return
     }
 
@@ -300,7 +305,7 @@ export class Faults<P extends Leaving> {
       this.#history.event(`${peer.name} cannot leave yet: ${error}`)
     }
 
-    await new Promise<void>((resolve) => this.#later(this.#between(5_000, 20_000), resolve))
+    await new Promise<void>((resolve) => this.#later(this.#drawBetween(5_000, 20_000), resolve))
     await this.#leaveWithRetries(peer, program)
   }
 
@@ -324,7 +329,7 @@ export class Faults<P extends Leaving> {
     this.#clients.abandon(peer)
 
     this.#markLost(peer)
-    this.#scheduleForget(peer, this.#between(2_000, 15_000))
+    this.#scheduleForget(peer, this.#drawBetween(2_000, 15_000))
   }
 
   #markLost(peer: SimulatedPeer<P>): void {
@@ -350,10 +355,10 @@ export class Faults<P extends Leaving> {
 
     for (const peer of side) {
       this.#markLost(peer)
-      this.#scheduleForget(peer, this.#between(500, 5_000))
+      this.#scheduleForget(peer, this.#drawBetween(500, 5_000))
 
       this.#pendingChanges++
-      this.#later(this.#between(15_000, 40_000), () => {
+      this.#later(this.#drawBetween(15_000, 40_000), () => {
         this.#pendingChanges--
         this.#cluster.crash(peer, { power: true })
         this.#clients.abandon(peer)
@@ -389,15 +394,17 @@ export class Faults<P extends Leaving> {
    * guarantees depend on its disk when fewer than three members store data.
    */
   mayLose(peer: SimulatedPeer<P>): boolean {
-    const keeps = (other: SimulatedPeer<P>) =>
+    const isIntactHolder = (other: SimulatedPeer<P>) =>
       other.capacity > 0 && !this.gone.has(other) && !this.wiped.has(other.name)
-    return this.wiped.size < this.#lossesMost && this.#cluster.peers.some((other) => other !== peer && keeps(other))
+    return (
+      this.wiped.size < this.#lossesMost && this.#cluster.peers.some((other) => other !== peer && isIntactHolder(other))
+    )
   }
 
   #wipe(peer: SimulatedPeer<P>): void {
     if (!this.mayLose(peer)) return
 
-    const awayMs = this.#between(500, 10_000)
+    const awayMs = this.#drawBetween(500, 10_000)
     this.#history.event(`${peer.name} loses its disk, and is back after ${seconds(awayMs)} s`)
     this.#cluster.wipe(peer)
 
@@ -435,7 +442,7 @@ export class Faults<P extends Leaving> {
   }
 
   /** A random duration in the range, biased towards the lower end. */
-  #between(leastMs: number, mostMs: number): number {
+  #drawBetween(leastMs: number, mostMs: number): number {
     return leastMs + this.#random.unit() ** 2 * (mostMs - leastMs)
   }
 }

@@ -104,6 +104,7 @@ export class SimulatedNetwork implements Network, Host {
     try {
       return await this.#openOn(line, protocols, options)
     } catch (error) {
+      // If the connection has closed meanwhile, try once more on a new one.
       if (options.signal?.aborted || line.isOpenAt(this)) throw error
       const reconnected = await this.#connectionTo(info, options)
       return await this.#openOn(reconnected, protocols, options)
@@ -194,9 +195,9 @@ export class SimulatedNetwork implements Network, Host {
   accepted(stream: Stream): void {
     const { protocol, line } = stream
     const handler = this.#handlers.get(protocol)
-    const open = [...line.streams].filter((other) => other.protocol === protocol).length
+    const streamCount = [...line.streams].filter((other) => other.protocol === protocol).length
     const channel = (stream as SimulatedStream).endOf(this)
-    if (!handler || open > 2 * handler.streamsMax) {
+    if (!handler || streamCount > 2 * handler.streamsMax) {
       channel.abort(new Error('too many streams'))
       return
     }
@@ -217,12 +218,12 @@ export class SimulatedNetwork implements Network, Host {
     await this.#requireRunning()
     if (peer === this.self) throw new SimError('DIAL_FAILED', `${peer} is this peer itself`)
 
-    const open = this.#connections.get(peer)?.[0]
-    if (open) return open.line
+    const existingConnection = this.#connections.get(peer)?.[0]
+    if (existingConnection) return existingConnection.line
 
-    const tried = [...new Set([...addresses.map(withoutPeerId), ...(this.#book.get(peer) ?? [])])]
+    const candidateAddresses = [...new Set([...addresses.map(withoutPeerId), ...(this.#book.get(peer) ?? [])])]
     let failure: unknown = new SimError('DIAL_FAILED', `no address of ${peer} is known`, { retryable: true })
-    for (const address of tried) {
+    for (const address of candidateAddresses) {
       try {
         return await this.#dial(address, peer, options)
       } catch (error) {
@@ -271,6 +272,7 @@ export class SimulatedNetwork implements Network, Host {
     throw new SimError('PROTOCOL_UNSUPPORTED', `${peer} does not speak ${protocols.join(' or ')}`)
   }
 
+  /** Resolves while the program runs, rejects after a clean stop, and never settles after a kill. */
   #requireRunning(): Promise<void> {
     if (this.#state === 'on') return Promise.resolve()
     if (this.#state === 'dead') return new Promise(() => {})

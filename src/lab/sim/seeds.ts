@@ -51,7 +51,7 @@ const progressEveryMs = 5_000
 export async function runSeeds<R extends Outcome>(options: SeedsOptions<R>): Promise<SeedsReport> {
   const { run, seed, seeds, say, signal, onResult } = options
   const startMs = systemClock.monotonicMs()
-  let saidMs = startMs
+  let lastProgressMs = startMs
   const report: SeedsReport = {
     seeds: 0,
     operations: 0,
@@ -67,22 +67,22 @@ export async function runSeeds<R extends Outcome>(options: SeedsOptions<R>): Pro
   for (let at = seed; at < seed + seeds; at++) {
     signal.throwIfAborted()
     const result = await run(at, { isVerbose: seeds === 1 })
-    count(report, result)
+    addToTotals(report, result)
     onResult?.(result)
 
     const nowMs = systemClock.monotonicMs()
     report.seconds = (nowMs - startMs) / 1000
     if (result.findings.length > 0) reportFailure(report, result, options)
 
-    if (nowMs - saidMs >= progressEveryMs) {
-      saidMs = nowMs
+    if (nowMs - lastProgressMs >= progressEveryMs) {
+      lastProgressMs = nowMs
       say(`ran ${report.seeds} of ${seeds} seeds, ${report.failures.length} failed`)
     }
   }
   return report
 }
 
-function count(report: SeedsReport, { history, events, simulatedMs, judged }: Outcome): void {
+function addToTotals(report: SeedsReport, { history, events, simulatedMs, judged }: Outcome): void {
   for (const [checker, cases] of Object.entries(judged)) report.judged[checker] = (report.judged[checker] ?? 0) + cases
   report.seeds++
   report.operations += history.operations.length
@@ -103,11 +103,11 @@ function reportFailure<R extends Outcome>(
 
   const isFirst = report.failures.length === 1
   const log = seeds === 1 ? result.log : []
-  const lines = isFirst ? [...storyOf(result), ...log] : headOf(result)
+  const lines = isFirst ? [...storyOf(result), ...log] : firstFindingLineOf(result)
   for (const line of lines) say(line)
   say(`seed ${result.seed} failed; run it again with: ${replay}`)
 }
 
-function headOf({ findings }: Outcome): string[] {
+function firstFindingLineOf({ findings }: Outcome): string[] {
   return findings.slice(0, 1).map(({ checker, sentence }) => `${checker}: ${sentence}`)
 }

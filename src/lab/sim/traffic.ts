@@ -10,6 +10,7 @@ import { pingBytesPerSecond } from './fabric.ts'
 
 /** A program that runs only the membership protocol. */
 export interface MemberProgram extends AsyncDisposable {
+  /** A hash of the members that it knows. It is equal on members that agree. */
   epoch(): string
   /** The number of membership updates that it is still gossiping. */
   newsLeft(): number
@@ -63,7 +64,7 @@ export interface TrafficPoint {
 
 const zones = 5
 /** Members that start at the same time. */
-const wave = 50
+const waveSize = 50
 const joinLimitMs = 10 * 60_000
 const restLimitMs = 20 * 60_000
 const countedMs = 60_000
@@ -94,7 +95,7 @@ async function measure(
   members: number,
   { seed, gauge, signal }: Required<Pick<TrafficOptions, 'seed' | 'gauge' | 'signal'>>,
 ): Promise<Omit<TrafficPoint, 'seconds'>> {
-  const emptyBytes = gauge.memoryBytes()
+  const baselineMemoryBytes = gauge.memoryBytes()
   const cluster = new Cluster({ start, log: () => silentLog }, { seed, zones })
   const { time } = cluster
   const until = (limitMs: number, isDone: () => boolean) => pollUntil({ cluster, signal }, limitMs, isDone)
@@ -117,28 +118,30 @@ async function measure(
   const restSeconds = time.nowMs / 1000
 
   // Count the traffic at rest.
-  const before = cluster.peers.map(({ machine }) => machine.sentBytes)
+  const sentBytesBefore = cluster.peers.map(({ machine }) => machine.sentBytes)
   const alarms = new Set<string>()
-  let usedMs = 0
+  let usedCpuMs = 0
   for (let passedMs = 0; passedMs < countedMs; passedMs += alarmsPollMs) {
     signal.throwIfAborted()
     const beforeMs = gauge.cpuMs()
     await time.run(alarmsPollMs)
-    usedMs += gauge.cpuMs() - beforeMs
+    usedCpuMs += gauge.cpuMs() - beforeMs
     for (const alarm of alarmsOf(cluster.peers)) alarms.add(alarm)
   }
-  const usedBytes = gauge.memoryBytes() - emptyBytes
-  const rates = cluster.peers.map(({ machine }, index) => ((machine.sentBytes - before[index]!) / countedMs) * 1000)
-  const lines = cluster.peers.map(({ run }) => [...cluster.fabric.connectionsOf(run!.network)].length)
+  const usedBytes = gauge.memoryBytes() - baselineMemoryBytes
+  const rates = cluster.peers.map(
+    ({ machine }, index) => ((machine.sentBytes - sentBytesBefore[index]!) / countedMs) * 1000,
+  )
+  const connectionCounts = cluster.peers.map(({ run }) => [...cluster.fabric.connectionsOf(run!.network)].length)
 
   // Time how long the others need to notice a loss.
   const lost = cluster.peers.at(-1)!
   cluster.crash(lost, { power: true })
   const lostMs = time.nowMs
-  const dead = () => cluster.running().filter((peer) => programOf(peer).livenessOf(lost.peer) === 'dead').length
-  await until(noticeLimitMs, () => 2 * dead() >= members - 1)
+  const noticedCount = () => cluster.running().filter((peer) => programOf(peer).livenessOf(lost.peer) === 'dead').length
+  await until(noticeLimitMs, () => 2 * noticedCount() >= members - 1)
   const noticedByHalfSeconds = (time.nowMs - lostMs) / 1000
-  await until(noticeLimitMs, () => dead() >= members - 1)
+  await until(noticeLimitMs, () => noticedCount() >= members - 1)
   const noticedByAllSeconds = (time.nowMs - lostMs) / 1000
 
   for (const peer of cluster.peers) cluster.crash(peer, { power: true })
@@ -146,16 +149,16 @@ async function measure(
     members,
     bytesPerSecond: mean(rates),
     bytesPerSecondMost: Math.max(...rates),
-    lines: mean(lines),
-    linesMost: Math.max(...lines),
-    pingBytesPerSecond: mean(lines) * pingBytesPerSecond,
+    lines: mean(connectionCounts),
+    linesMost: Math.max(...connectionCounts),
+    pingBytesPerSecond: mean(connectionCounts) * pingBytesPerSecond,
     joinedSeconds,
     lastJoinedSeconds,
     restSeconds,
     noticedByHalfSeconds,
     noticedByAllSeconds,
     falseAlarms: alarms.size,
-    corePerMember: usedMs / countedMs / members,
+    corePerMember: usedCpuMs / countedMs / members,
     bytesPerMember: usedBytes / members,
   }
 }
@@ -163,7 +166,7 @@ async function measure(
 /** Adds one wave of machines. The running members take turns as inviter, since real invites come from many machines. */
 function newcomers(cluster: Cluster<MemberProgram>, members: number): Peer[] {
   const inviters = cluster.running()
-  return Array.from({ length: Math.min(wave, members - inviters.length) }, (_, index) => {
+  return Array.from({ length: Math.min(waveSize, members - inviters.length) }, (_, index) => {
     const added = cluster.add()
     const { machine, peer } = inviters[index % inviters.length]!
     added.invitedBy = [`${machine.address}/p2p/${peer}`]

@@ -6,22 +6,23 @@ import { type PeerProgram, streamOf } from '../peer/program.ts'
 
 export const grant: Grant = { id: '', name: 'simulated', secret: '', isReadOnly: false, folders: undefined }
 
-type Named = Partial<Grant> & { bucket: string; use?: Use }
+/** A bucket's name, its intended use, and the fields in which the access key differs from `grant`. */
+type BucketAccess = Partial<Grant> & { bucket: string; use?: Use }
 
 export function onBucket<T>(
   program: PeerProgram,
-  { bucket, use = 'write', ...key }: Named,
+  { bucket, use = 'write', ...grantChanges }: BucketAccess,
   work: (bucket: Bucket, options: { signal: AbortSignal }) => Promise<T>,
 ): Promise<T> {
   return program.call(({ served }, options) =>
     served.run(options, async (signal) =>
-      work(await served.buckets.open({ ...grant, ...key }, bucket, use, { signal }), { signal }),
+      work(await served.buckets.open({ ...grant, ...grantChanges }, bucket, use, { signal }), { signal }),
     ),
   )
 }
 
-export function putObject(program: PeerProgram, named: Named, key: string, bytes: Uint8Array): Promise<void> {
-  return onBucket(program, named, async (bucket, options) => {
+export function putObject(program: PeerProgram, access: BucketAccess, key: string, bytes: Uint8Array): Promise<void> {
+  return onBucket(program, access, async (bucket, options) => {
     await using content = await program.peer.served.ingestObject(bucket.folder, streamOf(bytes), options)
     await bucket.write({ key, object: { content, mtimeMs: 0, extension: new Uint8Array() } })
   })

@@ -45,28 +45,31 @@ function checkWinners(requests: readonly Request[], judged: Judged): void {
   }
 }
 
+/** Searches depth-first for a valid order of one key's requests. */
 export function isLinearizable(requests: readonly Request[]): boolean {
-  const tried = new Set<string>()
+  const triedPositions = new Set<string>()
 
   /** True if the requests with the indexes in `left` can be ordered, starting from `value`. */
-  const search = (left: readonly number[], value: string): boolean => {
-    const firstEndMs = Math.min(...left.map((at) => requests[at]!.endMs))
+  const search = (remaining: readonly number[], value: string): boolean => {
+    // Writes with an unknown outcome need not take effect, so the search succeeds once only those remain.
+    const firstEndMs = Math.min(...remaining.map((at) => requests[at]!.endMs))
     if (firstEndMs === Infinity) return true
 
-    const position = `${left} ${value}`
-    if (tried.has(position)) return false
-    tried.add(position)
+    const position = `${remaining} ${value}`
+    if (triedPositions.has(position)) return false
+    triedPositions.add(position)
 
-    const possible = left.filter((at) => {
+    // A request can come next if no other ended before it started, and if it agrees with the current value.
+    const candidates = remaining.filter((at) => {
       const { startMs, found = value, notFound } = requests[at]!
       return startMs <= firstEndMs && found === value && notFound !== value
     })
 
     // If a read can come next, try only that order. A read leaves the value unchanged, so placing it first cannot make
     // another request impossible.
-    const read = possible.find((at) => requests[at]!.written === undefined)
-    const without = (taken: number): number[] => left.filter((at) => at !== taken)
-    const choices = read === undefined ? possible : [read]
+    const readIndex = candidates.find((at) => requests[at]!.written === undefined)
+    const without = (taken: number): number[] => remaining.filter((at) => at !== taken)
+    const choices = readIndex === undefined ? candidates : [readIndex]
     return choices.some((at) => search(without(at), requests[at]!.written ?? value))
   }
 

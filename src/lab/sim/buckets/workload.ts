@@ -11,7 +11,7 @@ import { pick } from '../random.ts'
 import { grant, onBucket } from './client.ts'
 import { absent, type Request } from './linearizable.ts'
 
-const name = 'bucket'
+const bucketName = 'bucket'
 const keys = ['a', 'a/b']
 const refusal = new Error('the precondition failed')
 const checkers = {
@@ -27,15 +27,15 @@ export class BucketWorkload implements Workload {
   readonly #stage: Stage
   readonly #requests = new Set<Request>()
   /** By key, the last value that a client has read or written. */
-  readonly #known = new Map<string, string>()
-  #written = 0
+  readonly #lastSeenValues = new Map<string, string>()
+  #writeCount = 0
 
   constructor(stage: Stage) {
     this.#stage = stage
   }
 
   prepare(first: Peer): Promise<void> {
-    return programOf(first).call(({ served }, options) => served.create(grant, name, options))
+    return programOf(first).call(({ served }, options) => served.create(grant, bucketName, options))
   }
 
   step(awake: readonly Peer[]): void {
@@ -46,7 +46,7 @@ export class BucketWorkload implements Workload {
     const roll = random.unit()
     const key = pick(random, keys)
     const peer = pick(random, servers)
-    const found = this.#known.get(key) ?? absent
+    const found = this.#lastSeenValues.get(key) ?? absent
 
     if (roll < 0.45) {
       // Two conditional writes race.
@@ -81,9 +81,13 @@ export class BucketWorkload implements Workload {
     return [...this.#requests]
   }
 
+  /**
+   * Sets `key` to `written`, which defaults to a new value; `absent` deletes the object. If `found` is given, the write
+   * is conditional on the key having that value. Afterwards, reads the key through another member.
+   */
   async #write(peer: Peer, given: Pick<Request, 'key' | 'found' | 'written'>): Promise<void> {
     const { history, random, ledger } = this.#stage
-    const { key, found, written = `o${++this.#written}` } = given
+    const { key, found, written = `o${++this.#writeCount}` } = given
     const request: Request = { key, found, written, peer: peer.name, startMs: history.nowMs, endMs: Infinity }
     const bytes = Buffer.from(`${written} `.padEnd(pick(random, [300, 300, 35_000]), '.'))
     const check = (current: ObjectInfo | undefined): void => {
@@ -107,7 +111,7 @@ export class BucketWorkload implements Workload {
         })
 
         request.endMs = history.nowMs
-        this.#known.set(key, written)
+        this.#lastSeenValues.set(key, written)
         if (stored && 'cid' in stored) this.#checkDurable(peer, stored)
       },
     )
@@ -116,7 +120,10 @@ export class BucketWorkload implements Workload {
     if (isDone && others.length > 0) await this.#read(pick(random, others), key)
   }
 
-  /** A refused write has only observed the key. Some errors mean that nothing was written; after others it is unknown. */
+  /**
+   * Corrects the logged request after its write has failed. A refused write has only observed the key. Some errors mean
+   * that nothing was written; after others the outcome is unknown, and the request stays as it is.
+   */
   #recordFailure(request: Request, error: unknown): void {
     if (error === refusal) {
       const endMs = this.#stage.history.nowMs
@@ -156,10 +163,10 @@ export class BucketWorkload implements Workload {
     return this.#use(peer, what, 'read', async (bucket, { served }, options) => {
       const query = { prefix: '', delimiter: '', after: '', limit: keys.length }
       const objects = key ? [(await bucket.head(key)) as ObjectInfo | undefined] : (await bucket.list(query)).items
-      for (const each of keysRead) {
-        const found = valueIn(objects.find((object) => object?.key === each))
-        this.#requests.add({ key: each, found, peer: peer.name, startMs, endMs: history.nowMs })
-        this.#known.set(each, found)
+      for (const readKey of keysRead) {
+        const found = valueIn(objects.find((object) => object?.key === readKey))
+        this.#requests.add({ key: readKey, found, peer: peer.name, startMs, endMs: history.nowMs })
+        this.#lastSeenValues.set(readKey, found)
       }
 
       const [object] = objects
@@ -179,7 +186,7 @@ export class BucketWorkload implements Workload {
     work: (bucket: Bucket, local: LocalPeer, options: { signal: AbortSignal }) => Promise<void>,
   ): Promise<boolean> {
     return this.#stage.users.run(peer, what, (program) =>
-      onBucket(program, { bucket: name, use }, (bucket, options) => work(bucket, program.peer, options)),
+      onBucket(program, { bucket: bucketName, use }, (bucket, options) => work(bucket, program.peer, options)),
     )
   }
 }

@@ -85,10 +85,10 @@ function escaped(words: string): string {
   return words.replaceAll('&', '&amp;').replaceAll('<', '&lt;')
 }
 
-function wrapped(words: string, most: number): string[] {
+function wrapped(words: string, lineLengthMax: number): string[] {
   const lines = ['']
   for (const word of words.split(' ')) {
-    if (lines.at(-1)!.length + word.length > most) lines.push('')
+    if (lines.at(-1)!.length + word.length > lineLengthMax) lines.push('')
     lines.push(`${lines.pop()} ${word}`.trim())
   }
   return lines

@@ -32,15 +32,17 @@ export interface LineChart extends Heading {
 type Point = readonly [x: number, y: number]
 
 export function lineChart({ x, y, series, ...heading }: LineChart): string {
-  const all = series.flatMap(({ points, theory = [] }) => [...points, ...theory])
-  const xs = all.map(([value]) => value)
-  const ys = all.map(([, value]) => value)
-  const across = scaleOf(x, xs, [plot.left, plot.right])
-  const up = scaleOf(y, ys, [plot.bottom, plot.top + 26])
-  const place = ([x, y]: Point): Point => [across.at(x), up.at(y)]
+  const allPoints = series.flatMap(({ points, theory = [] }) => [...points, ...theory])
+  const xs = allPoints.map(([value]) => value)
+  const ys = allPoints.map(([, value]) => value)
+  const xScale = scaleOf(x, xs, [plot.left, plot.right])
+  const yScale = scaleOf(y, ys, [plot.bottom, plot.top + 26])
+  const place = ([x, y]: Point): Point => [xScale.at(x), yScale.at(y)]
 
-  const lines = series.flatMap(({ points, theory, colour = 0 }) => drawn(points.map(place), theory?.map(place), colour))
-  const labelPlaces = namesOf(
+  const lines = series.flatMap(({ points, theory, colour = 0 }) =>
+    drawSeries(points.map(place), theory?.map(place), colour),
+  )
+  const labelPlaces = labelPlacesOf(
     series.map(({ points, isNamedOnTop = false }) => ({ points: points.map(place), isNamedOnTop })),
   )
   const labels = series.map(({ name, colour = 0 }, index) =>
@@ -48,9 +50,9 @@ export function lineChart({ x, y, series, ...heading }: LineChart): string {
   )
 
   return svg(heading, [
-    ...gridOf(y, up),
+    ...gridOf(y, yScale),
     line([plot.left, plot.bottom], [plot.right, plot.bottom], 'axis'),
-    ...ticksOf(x, across),
+    ...ticksOf(x, xScale),
     text(x.name, { x: (plot.left + plot.right) / 2, y: plot.bottom + 44, anchor: 'middle' }),
     text(y.name, { x: 24, y: plot.top + 10 }),
     ...lines,
@@ -74,7 +76,7 @@ function ticksOf({ write = numeral }: Axis, scale: Scale): string[] {
   return scale.ticks.map((value) => text(write(value), { x: scale.at(value), y: plot.bottom + 20, anchor: 'middle' }))
 }
 
-function drawn(points: readonly Point[], theory: readonly Point[] | undefined, colour: number): string[] {
+function drawSeries(points: readonly Point[], theory: readonly Point[] | undefined, colour: number): string[] {
   const dots = points.length <= 24 ? points : []
   return [
     `<path class="line c${colour}" d="${pathOf(theory ?? points)}"/>`,
@@ -83,9 +85,10 @@ function drawn(points: readonly Point[], theory: readonly Point[] | undefined, c
 }
 
 /** Positions each label at the end or the peak of its line, without overlaps. */
-function namesOf(series: readonly Pick<Series, 'points' | 'isNamedOnTop'>[]): TextPlace[] {
+function labelPlacesOf(series: readonly Pick<Series, 'points' | 'isNamedOnTop'>[]): TextPlace[] {
   const wanted = series.map(({ points, isNamedOnTop }) => {
     if (isNamedOnTop) {
+      // In SVG, the highest point has the smallest y.
       const [x, y] = points.reduce((top, point) => (point[1] < top[1] ? point : top))
       return { x: x + 13, y: y - 5 }
     }
@@ -100,25 +103,25 @@ function pathOf(points: readonly Point[]): string {
   return points.map(([x, y], index) => `${index === 0 ? 'M' : 'L'}${short(x)} ${short(y)}`).join('')
 }
 
-const nameWidth = 150
-const nameHeight = 18
+const labelWidth = 150
+const labelHeight = 18
 
 /** Moves labels vertically, as little as necessary, until none overlap. */
 export function apart(wanted: readonly { x: number; y: number }[]): { x: number; y: number }[] {
-  const names = wanted.map((name) => ({ ...name }))
-  const order = names.toSorted((a, b) => a.y - b.y)
+  const movedPlaces = wanted.map((name) => ({ ...name }))
+  const topToBottom = movedPlaces.toSorted((a, b) => a.y - b.y)
 
   for (let pass = 0; pass < 100; pass++) {
-    for (const [place, upper] of order.entries()) {
-      for (const lower of order.slice(place + 1)) {
-        const missing = nameHeight - (lower.y - upper.y)
-        if (missing <= 0 || Math.abs(lower.x - upper.x) > nameWidth) continue
-        upper.y -= missing / 2
-        lower.y += missing / 2
+    for (const [place, upper] of topToBottom.entries()) {
+      for (const lower of topToBottom.slice(place + 1)) {
+        const overlap = labelHeight - (lower.y - upper.y)
+        if (overlap <= 0 || Math.abs(lower.x - upper.x) > labelWidth) continue
+        upper.y -= overlap / 2
+        lower.y += overlap / 2
       }
     }
   }
-  return names
+  return movedPlaces
 }
 
 interface Scale {
@@ -128,11 +131,12 @@ interface Scale {
 
 /** Maps values to coordinates between `start` and `end`, with round numbers as bounds and ticks. */
 export function scaleOf(axis: Axis, values: readonly number[], [start, end]: [number, number]): Scale {
-  const known = [...values, axis.from, axis.to].filter((value) => value !== undefined)
-  const low = Math.min(...known)
-  const high = Math.max(...known)
+  const includedValues = [...values, axis.from, axis.to].filter((value) => value !== undefined)
+  const low = Math.min(...includedValues)
+  const high = Math.max(...includedValues)
 
   if (axis.isLogarithmic) {
+    // `from` and `to` are exponents. The margins keep a value just beyond a power of ten from adding a whole decade.
     const from = Math.floor(Math.log10(low) + 0.05)
     const to = Math.max(Math.ceil(Math.log10(high) - 1e-9), 1)
     const step = Math.ceil((to - from) / 8)
@@ -140,6 +144,7 @@ export function scaleOf(axis: Axis, values: readonly number[], [start, end]: [nu
     return { at: (value) => start + ((Math.log10(value) - from) / (to - from)) * (end - start), ticks }
   }
 
+  // Aim at five steps. The fallbacks after `||` apply if all values are equal, or if the upper bound would be 0.
   const step = roundStep((high - low) / 5 || 1)
   const from = Math.floor(low / step) * step
   const to = Math.ceil(high / step - 1e-9) * step || step

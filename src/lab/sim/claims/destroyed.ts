@@ -1,13 +1,15 @@
-// In a lean folder, an edit destroys the previous content if it has not been replicated yet. That version stays listed,
-// and a restore reports it as missing, but this does not disprove a peer's assurance that the loss of a machine would
-// be survived. This module finds such versions by inspecting the stores, independently of the code under test.
+// A lean folder keeps content only as files, without a second copy in the store. There, an edit destroys the previous
+// content if it has not been replicated yet. That version stays listed, and a restore reports it as missing, but this
+// does not disprove a peer's assurance that the loss of a machine would be survived. This module finds such versions by
+// inspecting the stores, independently of the code under test.
 import { Breaks } from '../../../base/breaks.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { keptIn } from '../../../folders/map/contents.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import { type ClaimsWorkload, folder } from './workload.ts'
 
-const onlyVersions =
+/** Matches the error of a restore that lacks earlier versions, but no current file. */
+const lacksOnlyVersionsPattern =
   /^the restore is incomplete: \w+: \d+ earlier versions? could not be recovered(; no answer|\. Restored)/
 
 /**
@@ -16,14 +18,15 @@ const onlyVersions =
  */
 export function destroyedTexts({ stage, leanTexts }: ClaimsWorkload, claimant: Peer): Set<string> {
   const programs = stage.cluster.running().map(programOf)
-  const open = programOf(claimant).folderOf(folder)
-  if (!open || programs.length < stage.cluster.peers.length) return new Set()
+  const openFolder = programOf(claimant).folderOf(folder)
+  if (!openFolder || programs.length < stage.cluster.peers.length) return new Set()
 
-  const keys = programOf(claimant).components.keys.held(open.options.id)
+  const keys = programOf(claimant).components.keys.held(openFolder.options.id)
   const isStored = ({ cid, bytes }: Block): boolean => {
-    const names = [cid, ...keys.map(({ key }) => key.nameOf(bytes, cid.multihash.digest).cid)]
+    const plainAndEncryptedCids = [cid, ...keys.map(({ key }) => key.nameOf(bytes, cid.multihash.digest).cid)]
     return programs.some(
-      (program) => program.folderOf(folder)?.store.has(cid) || names.some((name) => program.store.has(name)),
+      (program) =>
+        program.folderOf(folder)?.store.has(cid) || plainAndEncryptedCids.some((name) => program.store.has(name)),
     )
   }
 
@@ -37,12 +40,12 @@ export async function lacksOnlyDestroyed(
   failure: string,
   destroyed: ReadonlySet<string>,
 ): Promise<boolean> {
-  const open = programOf(peer).folderOf(folder)
-  if (!open || !onlyVersions.test(failure)) return false
+  const openFolder = programOf(peer).folderOf(folder)
+  if (!openFolder || !lacksOnlyVersionsPattern.test(failure)) return false
 
-  const { nodes, state } = open.state
+  const { nodes, state } = openFolder.state
   for await (const { cid, isCurrent } of keptIn(nodes, state, new Breaks(peer.run!.clock), {})) {
-    if (open.store.has(cid)) continue
+    if (openFolder.store.has(cid)) continue
     if (isCurrent || !destroyed.has(`${cid}`)) return false
   }
   return true

@@ -45,21 +45,23 @@ export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: Cl
   return await asking.catch(() => false)
 }
 
+/** Destroys the machines that the claim is about, and checks that all files can be read afterwards. */
 export async function testClaim(world: World, claims: ClaimsWorkload, claimant: Peer, kind: ClaimKind): Promise<void> {
   const { cluster, faults, history, judged } = world
-  const call = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
+  const runUntilDone = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
 
-  const lost = kind === 'risk home' || kind === 'kit check' ? claims.house : [claimant]
+  const lostPeers = kind === 'risk home' || kind === 'kit check' ? claims.house : [claimant]
   const files = claims.expected(kind === 'kit check' ? [claimant] : claims.house)
   const destroyed = destroyedTexts(claims, claimant)
-  const reader = claims.house.find((peer) => !lost.includes(peer) && canRead(claims, claimant, peer))
-  const lostNames = lost.map((peer) => peer.name).join(' and ')
+  // A surviving machine of the house that can read the folder. Without one, a new machine restores from a printed key.
+  const reader = claims.house.find((peer) => !lostPeers.includes(peer) && canRead(claims, claimant, peer))
+  const lostNames = lostPeers.map((peer) => peer.name).join(' and ')
   history.event(`'${kind}' on ${claimant.name} reports that losing ${lostNames} is safe`)
 
   const triesTrash = claims.features.trash !== undefined && !reader && kind === 'risk home'
-  const isInTrash = triesTrash && (await trash(world, claims, claimant))
+  const isInTrash = triesTrash && (await moveToTrash(world, claims, claimant))
 
-  for (const peer of lost) {
+  for (const peer of lostPeers) {
     faults.gone.add(peer)
     cluster.crash(peer, { power: true })
     world.users.abandon(peer)
@@ -70,17 +72,19 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
   // Wait less if the folder is in the trash, because the simulator's trash keeps it for only a minute.
   await cluster.time.run(isInTrash ? 30_000 : 60_000)
   const hasFiles = files.values().some((texts) => !texts.has(undefined))
-  if (reader && claims.features.trash && hasFiles) await throughTrash(world, claims, reader)
+  if (reader && claims.features.trash && hasFiles) await trashAndRestore(world, claims, reader)
 
   const survivor = reader ?? (await newMachine(world))
   const restoring = reader ? reopen(reader) : restore(claims, survivor, isInTrash)
-  const failure = await call(restoring.then(() => undefined, sentenceOf))
+  const failure = await runUntilDone(restoring.then(() => undefined, sentenceOf))
   await cluster.time.run(reader ? 30_000 : 0)
 
-  const hasFailed = failure !== undefined && !(await call(lacksOnlyDestroyed(survivor, failure, destroyed)))
+  const hasFailed = failure !== undefined && !(await runUntilDone(lacksOnlyDestroyed(survivor, failure, destroyed)))
   const hasSnapshots = kind !== 'kit check'
-  const lacking = hasFailed ? failure : await call(lackingOn(claims, survivor, files, hasSnapshots).catch(sentenceOf))
-  judged.check(checkerOf(kind), !lacking, `on ${survivor.name}: ${lacking}`)
+  const defect = hasFailed
+    ? failure
+    : await runUntilDone(lackingOn(claims, survivor, files, hasSnapshots).catch(sentenceOf))
+  judged.check(checkerOf(kind), !defect, `on ${survivor.name}: ${defect}`)
   for (const pair of pairsOf(claims.used)) judged.add(pair)
 }
 
@@ -94,7 +98,7 @@ export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer
  * Moves the folder to the trash. Returns false if that fails, for example because of a lock. Only a recovery kit can
  * restore from the trash, so this returns false at once if the last printed key is not a kit.
  */
-async function trash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<boolean> {
+async function moveToTrash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<boolean> {
   if (claims.papers.at(-1)?.kind !== 'kit') return false
 
   const removing = users.call(peer, 'removes the folder', ({ folders }, options) => folders.remove(name, options))
@@ -105,13 +109,13 @@ async function trash({ cluster, users }: World, claims: ClaimsWorkload, peer: Pe
   return isRemoved
 }
 
-async function throughTrash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<void> {
-  const both = users.run(peer, 'removes the folder and restores it from the trash', async ({ peer: local }) => {
+async function trashAndRestore({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<void> {
+  const roundTrip = users.run(peer, 'removes the folder and restores it from the trash', async ({ peer: local }) => {
     claims.used.add('trash')
     await local.folders.remove(name)
     await local.pinRestore(name)
   })
-  await cluster.time.until(both, 600_000)
+  await cluster.time.until(roundTrip, 600_000)
 }
 
 export async function newMachine({ cluster }: World): Promise<Peer> {
@@ -126,6 +130,7 @@ export async function reopen(peer: Peer): Promise<void> {
   if (!programOf(peer).folderOf(folder)) await programOf(peer).open(folder, 'whole')
 }
 
+/** Restores the folder on `fresh` with the newest printed kit or key. `holder` is the machine to restore from. */
 export async function restore(
   { papers, friend }: ClaimsWorkload,
   fresh: Peer,
@@ -153,14 +158,14 @@ export async function lackingOn(
   files: Expected,
   hasSnapshots: boolean,
 ): Promise<string | undefined> {
-  const open = programOf(peer).folderOf(folder)
-  if (!open) return 'the folder is not open after the restore'
+  const openFolder = programOf(peer).folderOf(folder)
+  if (!openFolder) return 'the folder is not open after the restore'
 
-  const { nodes, state } = open.state
+  const { nodes, state } = openFolder.state
   const trees = [{ where: 'the folder', top: state.top, expected: files }]
   if (hasSnapshots) {
     for (const [label, expected] of claims.snapshots) {
-      const { top } = await open.kept.snapshots.open(label, {})
+      const { top } = await openFolder.kept.snapshots.open(label, {})
       trees.push({ where: `the snapshot ${label}`, top, expected })
     }
   }
@@ -176,8 +181,8 @@ export async function lackingOn(
       }
       if (!cid) continue
 
-      await programOf(peer).call((_, { signal }) => open.state.fetchAll([cid], { linksOf: () => [], signal }))
-      await open.store.get(cid)
+      await programOf(peer).call((_, { signal }) => openFolder.state.fetchAll([cid], { linksOf: () => [], signal }))
+      await openFolder.store.get(cid)
     }
   }
   return undefined

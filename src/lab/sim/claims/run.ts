@@ -25,13 +25,13 @@ const checkers = {
 
 const calmMs = 30_000
 /** The number of fault-free waits of `calmMs` after which a remaining finding counts as permanent. */
-const patience = 8
+const calmRoundsMax = 8
 const roomyBytes = 100e9
 
 export class ClaimsRun {
   readonly #world: World
   readonly #claims: ClaimsWorkload
-  readonly #work: (steps: number) => Promise<void>
+  readonly #runUserSteps: (steps: number) => Promise<void>
   #hasLostDisk = false
   /** True if the friend stopped providing space while it stored a private folder. */
   #hasLapsed = false
@@ -39,7 +39,7 @@ export class ClaimsRun {
   constructor(world: World, claims: ClaimsWorkload, work: (steps: number) => Promise<void>) {
     this.#world = world
     this.#claims = claims
-    this.#work = work
+    this.#runUserSteps = work
 
     const names = [
       ...claimKinds.map(checkerOf),
@@ -54,22 +54,22 @@ export class ClaimsRun {
   async live(steps: number): Promise<void> {
     const { random, cluster, faults } = this.#world
     const { features } = this.#claims
-    const third = Math.ceil(steps / 3)
+    const stepsPerPhase = Math.ceil(steps / 3)
 
     if (features.disks === 'several disks') {
       for (const peer of cluster.peers) await this.#runUntilDone(addDisks(this.#world, peer))
     }
-    await this.#work(third)
+    await this.#runUserSteps(stepsPerPhase)
     if (features.second) await addSecondLaptop(this.#world, this.#claims)
 
     await this.#injectFaults()
     for (let part = 0; part < 2; part++) {
-      await this.#work(third)
+      await this.#runUserSteps(stepsPerPhase)
       if (features.ending) continue
 
       const asksNow = random.unit() < 0.4
       if (!asksNow) continue
-      const isTested = await this.#claim(pick(random, [0, 2_000, 20_000]))
+      const isTested = await this.#askAndTestClaim(pick(random, [0, 2_000, 20_000]))
       if (isTested) return
     }
 
@@ -84,7 +84,7 @@ export class ClaimsRun {
     if (!isResolved || this.#world.judged.findings.length > 0) return
 
     const isTested = features.ending && (await testSurvivor(this.#world, this.#claims))
-    if (!isTested) await this.#claim(0)
+    if (!isTested) await this.#askAndTestClaim(0)
   }
 
   /** Checks that snapshots keep their files. Skipped after the loss of a disk, which may have had the only copy. */
@@ -93,9 +93,9 @@ export class ClaimsRun {
     if (this.#hasLostDisk || snapshots.size === 0) return
 
     const listing = programOf(laptop).peer.folders.snapshots(folder.name)
-    const listed = (await this.#runUntilDone(Array.fromAsync(listing))) ?? []
+    const listedSnapshots = (await this.#runUntilDone(Array.fromAsync(listing))) ?? []
     for (const label of snapshots.keys()) {
-      const found = listed.find((snapshot) => snapshot.label === label)
+      const found = listedSnapshots.find((snapshot) => snapshot.label === label)
       const isIntact = found !== undefined && (!found.lostFiles || incomplete.has(label))
       const what = found ? `lacks ${found.lostFiles} files` : 'is gone'
       this.#world.judged.check(checkers.snapshots, isIntact, `the snapshot ${label} ${what}`)
@@ -140,15 +140,16 @@ export class ClaimsRun {
    * After `afterMs`, asks a random machine whether a loss would be survived. If it says so, tests that and returns
    * true.
    */
-  async #claim(afterMs: number): Promise<boolean> {
+  async #askAndTestClaim(afterMs: number): Promise<boolean> {
     const { cluster, random, users } = this.#world
     await cluster.time.run(afterMs)
     await cluster.time.run(60_000, () => this.#claims.isIdle)
 
-    const able = users.awake().filter((peer) => programOf(peer).folderOf(folder))
-    if (able.length === 0 || !this.#claims.isIdle) return false
+    const candidates = users.awake().filter((peer) => programOf(peer).folderOf(folder))
+    if (candidates.length === 0 || !this.#claims.isIdle) return false
 
-    const peer = pick(random, able)
+    const peer = pick(random, candidates)
+    // Try every kind of claim, starting with a random one.
     const first = Math.floor(random.unit() * claimKinds.length)
     const kinds = [...claimKinds.slice(first), ...claimKinds.slice(0, first)]
     for (const kind of kinds) {
@@ -166,7 +167,7 @@ export class ClaimsRun {
   /** Follows the advice of `status`. False if a finding remains, for example because content is permanently lost. */
   async #followAdvice(): Promise<boolean> {
     const { cluster, judged } = this.#world
-    const followed = new Map<string, number>()
+    const roundsByCause = new Map<string, number>()
     const { laptop, features } = this.#claims
 
     for (;;) {
@@ -179,25 +180,25 @@ export class ClaimsRun {
         judged.check(checkers.lapse, isProblem, sentence)
       }
 
-      const [first] = findings
-      if (!first) break
+      const [firstFinding] = findings
+      if (!firstFinding) break
 
       // Accept permanently lost content if a disk was lost, or if the folder is lean or partial. In such a folder, an
       // edit destroys the previous content if it has not been replicated yet.
       const mayLose = this.#hasLostDisk || features.use === 'lean' || features.use === 'partial'
-      const rounds = followed.get(first.cause) ?? 0
-      if (rounds >= patience) {
-        if (mayLose && first.loss === 'none') return false
-        return judged.check(checkers.advice, false, `${first.message}; ${first.mend ?? 'no advice'}`)
+      const rounds = roundsByCause.get(firstFinding.cause) ?? 0
+      if (rounds >= calmRoundsMax) {
+        if (mayLose && firstFinding.loss === 'none') return false
+        return judged.check(checkers.advice, false, `${firstFinding.message}; ${firstFinding.mend ?? 'no advice'}`)
       }
 
-      followed.set(first.cause, rounds + 1)
+      roundsByCause.set(firstFinding.cause, rounds + 1)
       // If the finding persists, skip ahead an hour, because some work is retried only hourly.
-      if (rounds >= patience / 2) cluster.skip(hourMs)
-      if (first.remedy) await this.#follow(first)
+      if (rounds >= calmRoundsMax / 2) cluster.skip(hourMs)
+      if (firstFinding.remedy) await this.#follow(firstFinding)
     }
 
-    judged.add(checkers.advice, followed.size)
+    judged.add(checkers.advice, roundsByCause.size)
     await this.#checkQuiet()
     return true
   }
@@ -218,7 +219,7 @@ export class ClaimsRun {
     const isExpected = (problem: string): boolean => this.#hasLostDisk && (problem === 'disk' || problem === 'rot')
     let alarms: string[] = []
 
-    for (let round = 0; round < patience; round++) {
+    for (let round = 0; round < calmRoundsMax; round++) {
       const { peer } = programOf(laptop)
       const { problems = [] } = (await this.#runUntilDone(peer.status()))!
       const { findings } = (await this.#runUntilDone(peer.overview.risk(undefined, { zone: laptop.machine.zone })))!

@@ -1,5 +1,5 @@
-// Adds a second laptop to a household that is in use. It redeems a real ticket at the first laptop's door, and gets a
-// private folder only through that ticket.
+// Adds a second laptop to a household that is in use. It redeems a real ticket at the first laptop's door (the listener
+// for peers that lack the cluster secret), and gets a private folder only through that ticket.
 import { sentenceOf } from '../../../base/errors.ts'
 import { decodeInvite, type Ticket } from '../../../network/p2p/secrets/invite.ts'
 import { type Redeemed, redeemOver } from '../../../peer/node/access/redeem.ts'
@@ -19,6 +19,7 @@ export async function addSecondLaptop(world: World, claims: ClaimsWorkload): Pro
   const peer = cluster.add({ zone: claims.laptop.machine.zone })
   history.event(`${claims.laptop.name} invites ${peer.name} with all private folders`)
   const ticket = await cluster.time.until(redeemInvite(claims, peer).catch(sentenceOf), 600_000)
+  // After a failure, `ticket` is the error message or undefined.
   if (typeof ticket !== 'object') {
     faults.gone.add(peer)
     judged.check(inviteChecker, false, `the second laptop could not join: ${ticket}`)

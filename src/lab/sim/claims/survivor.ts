@@ -20,8 +20,9 @@ export const survivorChecker = 'a single survivor gives back every acknowledged 
 export async function testSurvivor(world: World, claims: ClaimsWorkload): Promise<boolean> {
   const { cluster, faults, history, judged, random, users } = world
   const { laptop, house, papers } = claims
-  const call = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
+  const runUntilDone = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
 
+  // With more machines than copies, the survivor need not have everything.
   const others = house.filter((peer) => peer !== laptop)
   if (others.length === 0 || house.length > claims.settingsOf(laptop).copies!) return false
   const survivor = pick(random, others)
@@ -53,11 +54,11 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
 
   const reader = way === 'paper' ? await newMachine(world) : survivor
   const recovering = way === 'paper' ? restore(claims, reader, false, survivor) : recover(claims, survivor)
-  const failure = await call(recovering.then(() => undefined, sentenceOf))
+  const failure = await runUntilDone(recovering.then(() => undefined, sentenceOf))
   await cluster.time.run(way === 'paper' ? 0 : 30_000)
 
-  const lacking = failure ?? (await call(lackingOn(claims, reader, files, true).catch(sentenceOf)))
-  judged.check(survivorChecker, !lacking, `on ${reader.name} (recovery method: ${way}): ${lacking}`)
+  const defect = failure ?? (await runUntilDone(lackingOn(claims, reader, files, true).catch(sentenceOf)))
+  judged.check(survivorChecker, !defect, `on ${reader.name} (recovery method: ${way}): ${defect}`)
   claims.used.add('single survivor')
   for (const pair of pairsOf(claims.used)) judged.add(pair)
   return true
@@ -67,9 +68,9 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
 async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, survivor: Peer): Promise<boolean> {
   const { laptop, house, features } = claims
   const { voters } = programOf(laptop).components.records.votes.status()
-  const isVoted = features.use === 'bucket' && voters.includes(survivor.peer)
+  const isSurvivorVoting = features.use === 'bucket' && voters.includes(survivor.peer)
 
-  if (isVoted && voters.length > 2) {
+  if (isSurvivorVoting && voters.length > 2) {
     // Unplug the other machines, so that every majority includes the survivor.
     for (const peer of house) {
       if (peer !== laptop && peer !== survivor) cluster.fabric.unplugged.add(peer.machine)
@@ -80,12 +81,12 @@ async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, sur
 
   const edits = pick(random, [1, 2, 4])
   for (let count = 0; count < edits; count++) {
-    await cluster.time.until(claims.edit(laptop, { isCommit: isVoted }), 600_000)
+    await cluster.time.until(claims.edit(laptop, { isCommit: isSurvivorVoting }), 600_000)
   }
 
   // Writes that did not need the survivor's vote are guaranteed only once `wait` returns.
   try {
-    if (!isVoted) await cluster.time.until(programOf(laptop).peer.wait(), 600_000)
+    if (!isSurvivorVoting) await cluster.time.until(programOf(laptop).peer.wait(), 600_000)
     return true
   } catch (error) {
     if (codeOf(error) === 'UNSETTLED' && features.friend === 'friend full') return false

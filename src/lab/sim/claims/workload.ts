@@ -29,7 +29,7 @@ import type { Feature, Features } from './features.ts'
 export const restoredInto = '/households'
 export const folder: FolderSpec = { name: 'files', root: `${restoredInto}/files` }
 const { name } = folder
-const fullBytes = 60_000
+const fullFriendCapacityBytes = 60_000
 
 /**
  * Maps each path to the texts that the file may have. There can be several, because a write that failed may still have
@@ -54,8 +54,9 @@ export class ClaimsWorkload implements Workload {
   readonly leanTexts: string[] = []
   /** The second laptop, once it is admitted. */
   second: { peer: Peer; ticket: Ticket } | undefined
-  readonly #files = new Map<Peer, Expected>()
-  readonly #busy = new Set<PeerProgram>()
+  readonly #expectedByAuthor = new Map<Peer, Expected>()
+  readonly #busyPrograms = new Set<PeerProgram>()
+  /** Numbers the texts and the snapshots. */
   #count = 0
 
   constructor(stage: Stage, features: Features) {
@@ -73,6 +74,7 @@ export class ClaimsWorkload implements Workload {
     return [...this.stage.storage.keys()][0]!
   }
 
+  /** All machines but the friend's: those that were added before it, and the second laptop. */
   get house(): Peer[] {
     const { peers } = this.stage.cluster
     const house = peers.slice(0, peers.indexOf(this.friend))
@@ -81,7 +83,7 @@ export class ClaimsWorkload implements Workload {
   }
 
   get isIdle(): boolean {
-    return this.stage.cluster.running().every((peer) => !this.#busy.has(programOf(peer)))
+    return this.stage.cluster.running().every((peer) => !this.#busyPrograms.has(programOf(peer)))
   }
 
   settingsOf(peer: Peer): Partial<Config> {
@@ -96,7 +98,7 @@ export class ClaimsWorkload implements Workload {
 
   async prepare(laptop: Peer): Promise<void> {
     const { secrecy, use, nas, friend, disks, sleepers, paper } = this.features
-    const capacity = friend === 'friend full' ? fullBytes : 100e9
+    const capacity = friend === 'friend full' ? fullFriendCapacityBytes : 100e9
     await addStorageMachines(this.stage, laptop, 1, { zone: 'cabin', capacity })
 
     const laptopRole: Role = use === 'mounted' || use === 'bucket' ? 'bare' : use
@@ -125,14 +127,16 @@ export class ClaimsWorkload implements Workload {
 
   step(awake: readonly Peer[]): void {
     const { random } = this.stage
-    const able = awake.filter((peer) => programOf(peer).folderOf(folder) && !this.#busy.has(programOf(peer)))
-    if (able.length === 0) return
+    const idlePeers = awake.filter(
+      (peer) => programOf(peer).folderOf(folder) && !this.#busyPrograms.has(programOf(peer)),
+    )
+    if (idlePeers.length === 0) return
 
-    const prefersLaptop = able.includes(this.laptop) && random.unit() < 0.6
-    const peer = prefersLaptop ? this.laptop : pick(random, able)
+    const prefersLaptop = idlePeers.includes(this.laptop) && random.unit() < 0.6
+    const peer = prefersLaptop ? this.laptop : pick(random, idlePeers)
     const program = programOf(peer)
-    this.#busy.add(program)
-    void this.#act(peer, random.unit()).finally(() => this.#busy.delete(program))
+    this.#busyPrograms.add(program)
+    void this.#act(peer, random.unit()).finally(() => this.#busyPrograms.delete(program))
   }
 
   /**
@@ -143,7 +147,7 @@ export class ClaimsWorkload implements Workload {
     const expected: Expected = new Map()
     for (const peer of peers) {
       const { role, disk } = this.machines.get(peer.name)
-      for (const [path, texts] of this.#files.get(peer) ?? []) {
+      for (const [path, texts] of this.#expectedByAuthor.get(peer) ?? []) {
         const bytes = disk.bytesAt(`${folder.root}/${path}`)
         const onDisk = bytes && Buffer.from(bytes).toString()
         expected.set(path, new Set(hasDirectory(role) ? [onDisk] : texts))
@@ -173,8 +177,8 @@ export class ClaimsWorkload implements Workload {
    */
   async edit(peer: Peer, { isCommit = false } = {}): Promise<void> {
     const { random, users, history } = this.stage
-    const files: Expected = this.#files.get(peer) ?? new Map()
-    this.#files.set(peer, files)
+    const files: Expected = this.#expectedByAuthor.get(peer) ?? new Map()
+    this.#expectedByAuthor.set(peer, files)
 
     const { path, isLong } = this.#pickPath(peer, { isCommit })
     const isDeleted = !isCommit && files.has(path) && random.unit() < 0.2
@@ -182,8 +186,8 @@ export class ClaimsWorkload implements Workload {
     const what = text ? `writes ${text.split(' .')[0]} to ${path}` : `deletes ${path}`
 
     const { role, disk } = this.machines.get(peer.name)
-    const possible = files.get(path) ?? new Set([undefined])
-    files.set(path, possible.add(text))
+    const possibleTexts = files.get(path) ?? new Set([undefined])
+    files.set(path, possibleTexts.add(text))
     if (peer === this.laptop) this.used.add(this.features.use)
     if (text && isLean(role)) this.leanTexts.push(text)
 
@@ -225,6 +229,7 @@ export class ClaimsWorkload implements Workload {
     return `text ${this.#count} `.padEnd(length, '.')
   }
 
+  /** Performs the action that `roll`, a random number in [0, 1), selects. Most are edits. */
   #act(peer: Peer, roll: number): Promise<unknown> {
     const { secrecy, snapshots, locks, paper } = this.features
     const isPrivate = programOf(peer).folderOf(folder)!.isPrivate

@@ -1,6 +1,6 @@
 // Checks the conversion of a plain folder to a private one. Every machine that had the folder open must use the private
-// one, no acknowledged write may be lost, the plain copies must be deleted unless they are in custody, and no plaintext
-// may have leaked.
+// one, no acknowledged write may be lost, and no plaintext may have leaked. The plain copies must be deleted, unless
+// they are in custody, that is, kept by a holder for the retention period after their release.
 import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from '../peer/dags.ts'
@@ -30,20 +30,21 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
   for (const peer of members) checkPlainFolderIsGone(workload, peer, judged)
 
   const users = members.filter(({ name }) => machines.get(name).role !== 'holder')
-  const open = users.map((peer) => programOf(peer).folderOf(converted))
-  const isSame = open.every((folder) => folder?.isPrivate && folder.state.root === open[0]!.state.root)
-  const roots = open.map((folder) => folder?.state.root)
+  const openFolders = users.map((peer) => programOf(peer).folderOf(converted))
+  const isSame = openFolders.every((folder) => folder?.isPrivate && folder.state.root === openFolders[0]!.state.root)
+  const roots = openFolders.map((folder) => folder?.state.root)
   if (!judged.check('all go on in one private folder', isSame, `states: ${roots}`)) return
 
-  const files = await new Dags((cid) => disks.get(cid)?.bytes).filesOf(open[0]!.state.state.top)
+  const files = await new Dags((cid) => disks.get(cid)?.bytes).filesOf(openFolders[0]!.state.state.top)
   for (const { name, text, block, author, isOnDisk, isAcknowledged } of writes) {
+    // A write to a directory need not be kept if the user replaced it before the sync engine saw it.
     const isOwed = isAcknowledged && (!isOnDisk || machines.get(author.name).disk.owed.has(text))
     if (!isOwed) continue
     const isKept = files.some(({ cid }) => cid.equals(block.cid))
     judged.check('conversion loses no write', isKept, `${name}, written by ${author.name}, is not in the folder`)
   }
 
-  const snapshots = await open[0]!.kept.snapshots.list()
+  const snapshots = await openFolders[0]!.kept.snapshots.list()
   const labels = snapshots.map(({ snapshot }) => snapshot.label)
   for (const label of workload.snapshots) {
     judged.check('conversion loses no snapshot', labels.includes(label), `the snapshot ${label} is missing`)
@@ -51,7 +52,7 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
 
   for (const [at, peer] of users.entries()) {
     const { role, disk } = machines.get(peer.name)
-    const wrong = hasDirectory(role) ? [...(await differencesOf(open[at]!, disk)), ...disk.inventions] : []
+    const wrong = hasDirectory(role) ? [...(await differencesOf(openFolders[at]!, disk)), ...disk.inventions] : []
     judged.check('directories go on as they were', wrong.length === 0, `${peer.name}: ${wrong.join('; ')}`)
 
     const failure = await programOf(peer).readAll(converted, files)
@@ -63,8 +64,8 @@ function checkPlainFolderIsGone({ writes }: ConversionWorkload, peer: Peer, judg
   const { online, store } = programOf(peer)
   const { conversions, plain, private: folders } = online.folders!
   const obstacles = folders.all().flatMap(({ id }) => conversions.obstacleOf(id) ?? [])
-  const left = [...obstacles, ...plain.all().map(() => 'open')]
-  judged.check('the conversion ends', left.length === 0, () => `${peer.name}: ${JSON.stringify(left)}`)
+  const leftovers = [...obstacles, ...plain.all().map(() => 'open')]
+  judged.check('the conversion ends', leftovers.length === 0, () => `${peer.name}: ${JSON.stringify(leftovers)}`)
 
   // Skip the check if this peer has plain copies in custody. That is allowed, because a holder ignores a release that,
   // by its own clock, is more than an hour older than the copy.
@@ -81,11 +82,11 @@ function checkPlainFolderIsGone({ writes }: ConversionWorkload, peer: Peer, judg
  * before the conversion, but no later ones.
  */
 export function searchPlaintext({ stage, writes, messages }: ConversionWorkload, judged: Judged): void {
-  const all = new Needles<string>()
-  const later = new Needles<string>()
-  all.add(mark, 'a name or content')
+  const allNeedles = new Needles<string>()
+  const laterNeedles = new Needles<string>()
+  allNeedles.add(mark, 'a name or content')
   for (const { name, text, block, isPrivate } of writes) {
-    const needleSets = isPrivate ? [all, later] : [all]
+    const needleSets = isPrivate ? [allNeedles, laterNeedles] : [allNeedles]
     for (const needles of needleSets) {
       needles.add(text.slice(0, 40), name)
       needles.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
@@ -99,10 +100,10 @@ export function searchPlaintext({ stage, writes, messages }: ConversionWorkload,
 
   const onStorage = 'storage machines see nothing of a converted folder'
   for (const { to, bytes } of messages) {
-    search('no message shows a write after the conversion', later, `a message to ${to.name}`, bytes)
-    if (stage.storage.has(to)) search(onStorage, all, `a message to ${to.name}`, bytes)
+    search('no message shows a write after the conversion', laterNeedles, `a message to ${to.name}`, bytes)
+    if (stage.storage.has(to)) search(onStorage, allNeedles, `a message to ${to.name}`, bytes)
   }
   for (const peer of stage.storage.keys()) {
-    for (const [where, bytes] of bytesOn(peer)) search(onStorage, all, `${peer.name}: ${where}`, bytes)
+    for (const [where, bytes] of bytesOn(peer)) search(onStorage, allNeedles, `${peer.name}: ${where}`, bytes)
   }
 }

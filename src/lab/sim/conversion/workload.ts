@@ -74,14 +74,15 @@ export class ConversionWorkload implements Workload {
 
     const { cluster, judged } = this.stage
     // Do not count lean machines towards `wasReplicated`, because they store blocks only temporarily.
-    const able = cluster.peers.filter(({ name }) => !isLean(this.machines.get(name).role))
+    const storingPeers = cluster.peers.filter(({ name }) => !isLean(this.machines.get(name).role))
     for (const write of this.writes) {
       const { cid } = write.block
-      const plainCopies = able.filter(({ disk }) => disk.blocks.holds(cid)).length
+      const plainCopies = storingPeers.filter(({ disk }) => disk.blocks.holds(cid)).length
       if (plainCopies >= 3) write.wasReplicated = true
       if (!write.wasReplicated) continue
 
-      const holders = cluster.peers.filter((peer) => peer.disk.blocks.holds(cid) || this.disks.namesOn(peer, cid)[0])
+      const hasCopy = (peer: Peer): boolean => peer.disk.blocks.holds(cid) || Boolean(this.disks.namesOn(peer, cid)[0])
+      const holders = cluster.peers.filter(hasCopy)
       const sentence = (): string => `${write.name} is only on [${holders.map(({ name }) => name)}]`
       judged.check('plain copies outlast the making of encrypted ones', holders.length >= 3, sentence)
     }
@@ -117,27 +118,29 @@ export class ConversionWorkload implements Workload {
   edit(peer: Peer): void {
     const { random, users, history } = this.stage
     const { role, disk } = this.machines.get(peer.name)
-    const open = peer.run?.clock.asleep ? undefined : peer.run?.program?.folderOf(converted)
+    const openFolder = peer.run?.clock.asleep ? undefined : peer.run?.program?.folderOf(converted)
     const name = `s${this.writes.length + 1}`
     const roll = random.unit()
-    const isOnDisk = hasDirectory(role) && disk.checked > 0 && (!open || random.unit() < 0.85)
-    if (role === 'holder' || !(isOnDisk || open)) return
+    // Write to the directory only once it has been synced, and otherwise through the peer's API.
+    const isOnDisk = hasDirectory(role) && disk.checked > 0 && (!openFolder || random.unit() < 0.85)
+    if (role === 'holder' || !(isOnDisk || openFolder)) return
 
     // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.
     const isNewPath = roll < 0.5 || (isOnDisk && isLean(role))
-    const short = isNewPath ? name : pick(random, commonPaths)
-    const path = short.replace(/[^/]+/g, (part) => `${mark}-${part}`)
+    const shortPath = isNewPath ? name : pick(random, commonPaths)
+    // Put the marker in front of every name in the path.
+    const path = shortPath.replace(/[^/]+/g, (part) => `${mark}-${part}`)
     const log = (what: string): void => history.end(history.begin(peer.name, what))
 
     if (roll > 0.9 && isOnDisk && !isNewPath) {
-      if (disk.remove(path)) log(`deletes ${short}`)
+      if (disk.remove(path)) log(`deletes ${shortPath}`)
       return
     }
 
     const length = random.unit() < 0.15 ? 20_000 : 300
     const text = `${mark} ${name} `.padEnd(length, '.')
     const block = Block.of(codecs.raw, Buffer.from(text))
-    const isPrivate = open?.isPrivate === true
+    const isPrivate = openFolder?.isPrivate === true
     const write: Write = {
       name,
       text,
@@ -151,11 +154,11 @@ export class ConversionWorkload implements Workload {
     this.writes.push(write)
 
     if (isOnDisk) {
-      if (disk.write(path, text, { isPrivate: false })) log(`writes ${name} to ${short}`)
+      if (disk.write(path, text, { isPrivate: false })) log(`writes ${name} to ${shortPath}`)
       return
     }
 
-    void users.run(peer, `puts ${name} to ${short}`, async (program) => {
+    void users.run(peer, `puts ${name} to ${shortPath}`, async (program) => {
       await program.put(converted, path, block.bytes)
       write.isAcknowledged = true
     })

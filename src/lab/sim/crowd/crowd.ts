@@ -92,8 +92,8 @@ export async function playCrowd(
 
   const startMs = time.nowMs
   const fetching = fetchers.map(async (peer, at): Promise<Fetched> => {
-    const own = plan.fetchers[at]!
-    const ending = await Promise.race([fetchBlocks(peer, own, content), strike(peer, own)])
+    const fetcherPlan = plan.fetchers[at]!
+    const ending = await Promise.race([fetchBlocks(peer, fetcherPlan, content), injectFault(peer, fetcherPlan)])
     return { ...ending, endMs: time.nowMs - startMs, sentBytes: peer.network.machine.sentBytes }
   })
   const fetched = await time.until(Promise.all(fetching), limitMs)
@@ -153,15 +153,15 @@ async function fetchBlocks(peer: Participant, { startMs, ahead }: FetcherPlan, c
   try {
     if (!ahead) await session.fetchAll(content.map(({ cid }) => cid))
 
-    const reading: Promise<unknown>[] = []
+    const pendingReads: Promise<unknown>[] = []
     for (const block of content) {
       const read = compare(block)
       read.catch(handledElsewhere)
-      reading.push(read)
-      if (reading.length === ahead) await reading.shift()
+      pendingReads.push(read)
+      if (pendingReads.length === ahead) await pendingReads.shift()
     }
 
-    await Promise.all(reading)
+    await Promise.all(pendingReads)
     return { outcome: 'ok' }
   } catch (error) {
     return { outcome: 'failed', error: sentenceOf(error) }
@@ -169,7 +169,7 @@ async function fetchBlocks(peer: Participant, { startMs, ahead }: FetcherPlan, c
 }
 
 /** Injects the fault of a fetcher. Resolves only if that ends its fetch. */
-function strike({ network }: Participant, { fault }: FetcherPlan): Promise<Ending> {
+function injectFault({ network }: Participant, { fault }: FetcherPlan): Promise<Ending> {
   const { promise, resolve } = Promise.withResolvers<Ending>()
   const uplink = network.machine.uplink!
 

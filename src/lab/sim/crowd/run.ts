@@ -41,16 +41,21 @@ export async function runCrowd({ seed, peers, steps, isVerbose }: RunOptions): P
 }
 
 function drawCrowd(random: Random, peers: number, steps: number): CrowdPlan {
+  // Draws uniformly on a logarithmic scale.
   const between = (least: number, most: number): number => Math.round(least * (most / least) ** random.unit())
   const blockBytes = pick(random, [stepBytes / 8, stepBytes / 2, stepBytes])
+  // The time in which the seeder can send one copy of the content.
   const copyMs = between(8_000, 30_000)
-  const rate = Math.round((steps * stepBytes * 1_000) / copyMs)
+  const seederBytesPerSecond = Math.round((steps * stepBytes * 1_000) / copyMs)
   const faultShare = pick(random, [0, 0.15, 0.3])
 
   const drawFetcher = (): FetcherPlan => {
     const kind = random.unit() < faultShare ? pick(random, ['weak', 'lies', 'leaves', 'freezes'] as const) : undefined
     return {
-      bytesPerSecond: kind === 'weak' ? between(rate / 25, rate / 2) : between(rate * 2, rate * 50),
+      bytesPerSecond:
+        kind === 'weak'
+          ? between(seederBytesPerSecond / 25, seederBytesPerSecond / 2)
+          : between(seederBytesPerSecond * 2, seederBytesPerSecond * 50),
       delayMs: between(1, 40),
       isLimit: random.unit() < 0.5,
       startMs: between(1, 3_000),
@@ -59,7 +64,7 @@ function drawCrowd(random: Random, peers: number, steps: number): CrowdPlan {
     }
   }
 
-  const seeder = { bytesPerSecond: rate, delayMs: between(1, 40), isLimit: random.unit() < 0.5 }
+  const seeder = { bytesPerSecond: seederBytesPerSecond, delayMs: between(1, 40), isLimit: random.unit() < 0.5 }
   const fetchers = Array.from({ length: peers }, drawFetcher)
   return { blocks: (steps * stepBytes) / blockBytes, blockBytes, seeder, fetchers }
 }
@@ -70,23 +75,28 @@ function isFaulty({ fault, bytesPerSecond }: FetcherPlan, { seeder }: CrowdPlan)
 
 function judge(plan: CrowdPlan, { fetched, copies, bystanderBytes }: Played): Judged {
   const judged = new Judged()
-  const faults = plan.fetchers.filter((fetcher) => isFaulty(fetcher, plan)).length
-  const areFew = copies <= copiesMax.healthy + faults * copiesMax.perFault
-  judged.check('the seeder is spared', areFew, `the seeder sent ${copies.toFixed(2)} copies, with ${faults} faults`)
+  const faultCount = plan.fetchers.filter((fetcher) => isFaulty(fetcher, plan)).length
+  const isSeederSpared = copies <= copiesMax.healthy + faultCount * copiesMax.perFault
+  judged.check(
+    'the seeder is spared',
+    isSeederSpared,
+    `the seeder sent ${copies.toFixed(2)} copies, with ${faultCount} faults`,
+  )
   judged.check('bystanders learn nothing', bystanderBytes === 0, `a bystander was sent ${bystanderBytes} bytes`)
 
   const sendingMs = (copies * plan.blocks * plan.blockBytes * 1_000) / plan.seeder.bytesPerSecond
-  const dueMs = sendingMs + (faults + 1) * delayPerFaultMs
+  const dueMs = sendingMs + (faultCount + 1) * delayPerFaultMs
   for (const [at, { outcome, error, endMs, sentBytes }] of fetched.entries()) {
-    const own = plan.fetchers[at]!
+    const fetcherPlan = plan.fetchers[at]!
     judged.check('every fetch is complete', outcome !== 'failed', `p${at} failed: ${error}`)
 
-    const late = `p${at} took ${seconds(endMs)} s; the seeder was busy for ${seconds(sendingMs)} s`
-    if (!isFaulty(own, plan)) judged.check('delays are brief', endMs <= dueMs, late)
+    const lateSentence = `p${at} took ${seconds(endMs)} s; the seeder was busy for ${seconds(sendingMs)} s`
+    if (!isFaulty(fetcherPlan, plan)) judged.check('delays are brief', endMs <= dueMs, lateSentence)
 
     // The limit does not count packet headers.
-    const allowedBytes = 1.2 * own.bytesPerSecond * (endMs / 1_000 + 1)
-    if (own.isLimit) judged.check('upload limits hold', sentBytes <= allowedBytes, `p${at} sent ${sentBytes} bytes`)
+    const allowedBytes = 1.2 * fetcherPlan.bytesPerSecond * (endMs / 1_000 + 1)
+    if (fetcherPlan.isLimit)
+      judged.check('upload limits hold', sentBytes <= allowedBytes, `p${at} sent ${sentBytes} bytes`)
   }
   return judged
 }

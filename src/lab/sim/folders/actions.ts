@@ -30,7 +30,7 @@ export class UserActions {
   readonly #random: Random
   readonly #time: SimulatedTime
   readonly #names: string[]
-  #written = 0
+  #writeCount = 0
 
   constructor(random: Random, time: SimulatedTime) {
     this.#random = random
@@ -45,19 +45,19 @@ export class UserActions {
   readonly #actions: Action[] = [
     (disk) => this.#write(disk, this.#newPath()),
     (disk) => this.#write(disk, this.#newPath()),
-    (disk) => this.#write(disk, this.#existing(disk, 'file')),
-    (disk) => this.#rename(disk, this.#existing(disk, 'file'), this.#newPath()),
-    (disk) => this.#rename(disk, this.#existing(disk, 'folder'), this.#newPath()),
-    (disk) => this.#respell(disk, this.#existing(disk)),
-    (disk) => this.#remove(disk, this.#existing(disk)),
-    (disk) => this.#saveAtomically(disk, this.#existing(disk, 'file')),
+    (disk) => this.#write(disk, this.#pickExisting(disk, 'file')),
+    (disk) => this.#rename(disk, this.#pickExisting(disk, 'file'), this.#newPath()),
+    (disk) => this.#rename(disk, this.#pickExisting(disk, 'folder'), this.#newPath()),
+    (disk) => this.#respell(disk, this.#pickExisting(disk)),
+    (disk) => this.#remove(disk, this.#pickExisting(disk)),
+    (disk) => this.#saveAtomically(disk, this.#pickExisting(disk, 'file')),
     (disk) => this.#unpack(disk, this.#newPath()),
-    (disk) => this.#reuseId(disk, this.#existing(disk, 'file')),
-    (disk) => this.#open(disk, this.#existing(disk, 'file')),
+    (disk) => this.#reuseId(disk, this.#pickExisting(disk, 'file')),
+    (disk) => this.#open(disk, this.#pickExisting(disk, 'file')),
   ]
 
   #write(disk: UserDisk, path: string, mtimeMs?: number): string | false {
-    const text = `text ${String(++this.#written).padStart(5, '0')}`
+    const text = `text ${String(++this.#writeCount).padStart(5, '0')}`
     const isPrivate = this.#random.unit() < 0.2
     return disk.write(path, text, { isPrivate, mtimeMs }) && `writes '${text}' to ${path}`
   }
@@ -78,20 +78,20 @@ export class UserActions {
 
   #saveAtomically(disk: UserDisk, path: string): string | false {
     const temporary = pathIn(parentOf(path), 'saving')
-    return all(this.#write(disk, temporary), this.#rename(disk, temporary, path))
+    return describeAll(this.#write(disk, temporary), this.#rename(disk, temporary, path))
   }
 
   /** Like unpacking an archive, creates files with adjacent IDs and the same timestamp. */
   #unpack(disk: UserDisk, directory: string): string | false {
-    return all(...['1', '2', '3'].map((name) => this.#write(disk, `${directory}/${name}`)))
+    return describeAll(...['1', '2', '3'].map((name) => this.#write(disk, `${directory}/${name}`)))
   }
 
   /** Deletes a file, and creates another with the same size and timestamp. Some disks give it the same file ID too. */
   #reuseId(disk: UserDisk, path: string): string | false {
     const mtimeMs = disk.files.nodeAt(`${disk.root}/${path}`)?.mtimeMs
     const removed = this.#remove(disk, path)
-    const written = this.#write(disk, pathIn(parentOf(path), `new ${this.#written}`), mtimeMs)
-    return all(removed, written)
+    const written = this.#write(disk, pathIn(parentOf(path), `new ${this.#writeCount}`), mtimeMs)
+    return describeAll(removed, written)
   }
 
   #open({ files, root }: UserDisk, path: string): string | false {
@@ -109,7 +109,7 @@ export class UserActions {
     return Array.from({ length: depth }, () => pick(this.#random, this.#names)).join('/')
   }
 
-  #existing(disk: UserDisk, kind?: 'file' | 'folder'): string {
+  #pickExisting(disk: UserDisk, kind?: 'file' | 'folder'): string {
     const paths: string[] = []
     for (const [path, cid] of disk.tree) {
       if (path === 'keep' || isTemporary(path)) continue
@@ -120,4 +120,5 @@ export class UserActions {
   }
 }
 
-const all = (...done: (string | false)[]): string | false => done.filter(Boolean).join(', ') || false
+/** Joins the descriptions of the actions that were possible. False if none was. */
+const describeAll = (...done: (string | false)[]): string | false => done.filter(Boolean).join(', ') || false

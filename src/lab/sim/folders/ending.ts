@@ -11,16 +11,16 @@ import { programOf } from '../peer/program.ts'
 import type { UserDisk } from './user-disk.ts'
 import type { DisksWorkload } from './workload.ts'
 
-const same = 'all have the same'
+const sameChecker = 'all have the same'
 
 export async function checkDisks({ stage, machines }: DisksWorkload, judged: Judged): Promise<void> {
   const members = stage.ledger.members()
   const roots = new Set(members.map((peer) => programOf(peer).folderOf(machines.folder)?.state.root))
   const isSame = roots.size === 1 && !roots.has(undefined)
   const sentence = `the folder is not open with the same state on all members (${roots.size} distinct states)`
-  if (!judged.check(same, isSame, sentence)) return
+  if (!judged.check(sameChecker, isSame, sentence)) return
 
-  const owed = new Set(members.flatMap(({ name }) => [...machines.get(name).disk.owed]))
+  const owedTexts = new Set(members.flatMap(({ name }) => [...machines.get(name).disk.owed]))
   for (const peer of members) {
     const { name } = peer
     const program = programOf(peer)
@@ -28,9 +28,10 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
     const { disk } = machines.get(name)
 
     const isApplied = folder.state.done === folder.state.root
-    judged.check(same, isApplied, `${name} has not applied the folder's state to its directory`)
-    judged.add(same, disk.tree.size)
-    for (const difference of await differencesOf(folder, disk)) judged.check(same, false, `${name} ${difference}`)
+    judged.check(sameChecker, isApplied, `${name} has not applied the folder's state to its directory`)
+    judged.add(sameChecker, disk.tree.size)
+    for (const difference of await differencesOf(folder, disk))
+      judged.check(sameChecker, false, `${name} ${difference}`)
 
     // Expect one proven copy per member, because every machine here is a preferred holder of the folder.
     const [status] = await Array.fromAsync(program.peer.folders.status(machines.folder.name))
@@ -38,12 +39,12 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
     const isProven = state === 'safe' && copies >= members.length
     judged.check('all copies are proven', isProven, `${name} reports '${state}' with ${copies} copies`)
 
-    const kept = new Set<string>()
+    const keptTexts = new Set<string>()
     for await (const cid of contentsSince(folder.state.nodes, undefined, folder.state.state)) {
-      kept.add(Buffer.from(peer.disk.blocks.read(cid) ?? []).toString())
+      keptTexts.add(Buffer.from(peer.disk.blocks.read(cid) ?? []).toString())
     }
-    for (const text of owed) {
-      judged.check('no text is lost', kept.has(text), `${name} has no file or version with '${text}'`)
+    for (const text of owedTexts) {
+      judged.check('no text is lost', keptTexts.has(text), `${name} has no file or version with '${text}'`)
     }
   }
 }
@@ -61,34 +62,34 @@ export async function differencesOf(
 ): Promise<string[]> {
   const { missing, why } = disk.status()
   const { tree, files } = user
-  const extra = new Set(tree.keys())
-  const all = await Array.fromAsync(wantedBetween(state.nodes, undefined, state.state.top))
+  const extraPaths = new Set(tree.keys())
+  const wantedEntries = await Array.fromAsync(wantedBetween(state.nodes, undefined, state.state.top))
 
   const isThere = ({ path, item }: Wanted): boolean => {
     const expected = item?.type === 'folder' ? null : `${item?.cid}`
     return tree.get(user.normalized(path)) === expected
   }
-  const occupied = new Set(all.filter(isThere).map(({ path }) => files.keyOf(path)))
-  const unstorable = new Set<string>()
+  const occupiedKeys = new Set(wantedEntries.filter(isThere).map(({ path }) => files.keyOf(path)))
+  const unstorablePaths = new Set<string>()
   const isUnstorable = (path: string): boolean =>
-    occupied.has(files.keyOf(path)) ||
+    occupiedKeys.has(files.keyOf(path)) ||
     Boolean(files.personality.refusalOf(nameOf(path))) ||
-    unstorable.has(parentOf(path))
+    unstorablePaths.has(parentOf(path))
 
   const sentences: string[] = []
   let lacksFiles = false
-  for (const wanted of all) {
+  for (const wanted of wantedEntries) {
     const { path, item } = wanted
     const onDisk = user.normalized(path)
-    extra.delete(onDisk)
+    extraPaths.delete(onDisk)
     if (isThere(wanted)) continue
 
     lacksFiles = true
     const isLost = item?.type === 'file' && lost.has(`${item.cid}`)
-    if (isUnstorable(path)) unstorable.add(path)
+    if (isUnstorable(path)) unstorablePaths.add(path)
     else if (!isLost) sentences.push(tree.has(onDisk) ? `has the wrong content at ${path}` : `lacks ${path}`)
   }
-  for (const path of extra) sentences.push(`has ${path} on disk, but not in the folder's state`)
+  for (const path of extraPaths) sentences.push(`has ${path} on disk, but not in the folder's state`)
 
   const reportsMissing = missing.files > 0
   if (lacksFiles !== reportsMissing || why)

@@ -65,11 +65,11 @@ export class MemoryFiles implements MemoryTree {
   /** All files, symbolic links and directories, by absolute path. Nodes are replaced, never changed. */
   #nodes: ReadonlyMap<string, MemoryNode> = new Map()
   /** The states that a power cut may restore: one from before each change since the last sync. */
-  #unsynced: { nodes: ReadonlyMap<string, MemoryNode>; atMs: number }[] = []
+  #unsyncedStates: { nodes: ReadonlyMap<string, MemoryNode>; atMs: number }[] = []
   /** Bytes that are visible and not durable, with the time of their write. */
-  #cached = new WeakMap<Uint8Array, number>()
+  #unsyncedBytes = new WeakMap<Uint8Array, number>()
   readonly #ids: FileIds
-  readonly #keys = new Map<string, string>()
+  readonly #keyCache = new Map<string, string>()
 
   constructor({
     clock,
@@ -92,14 +92,14 @@ export class MemoryFiles implements MemoryTree {
     const old = this.nodeAt(path)
     if (old?.kind === 'folder') this.delete(path)
 
-    const { id, bornMs } = old?.kind === kind ? old : this.#identity()
-    this.#cached.set(bytes, this.#clock.nowMs())
+    const { id, bornMs } = old?.kind === kind ? old : this.#newIdentity()
+    this.#unsyncedBytes.set(bytes, this.#clock.nowMs())
     this.#set(path, { kind, bytes, mode, ...this.#times(), id, bornMs, device: this.deviceOf(path) })
   }
 
   /** Simulates a write through a memory map, which changes no timestamp and sends no event. */
   putUnseen(path: string, bytes: Uint8Array): void {
-    this.#nodes = new Map(this.#nodes).set(this.#spelt(path), { ...this.nodeAt(path)!, bytes })
+    this.#nodes = new Map(this.#nodes).set(this.#storedSpelling(path), { ...this.nodeAt(path)!, bytes })
   }
 
   makeFolder(path: string, device = this.deviceOf(path)): void {
@@ -109,7 +109,7 @@ export class MemoryFiles implements MemoryTree {
       mode: 0o755,
       ...this.#times(),
       device,
-      ...this.#identity(),
+      ...this.#newIdentity(),
     })
   }
 
@@ -127,21 +127,21 @@ export class MemoryFiles implements MemoryTree {
 
   /** Removes a path recursively. */
   delete(given: string): void {
-    const path = this.#spelt(given)
+    const path = this.#storedSpelling(given)
     this.#change(new Map([...this.#nodes].filter(([other]) => !isWithin(other, path))), [path])
   }
 
   /** Renames a file or directory, replacing the target. */
   rename(source: string, target: string): void {
-    const from = this.#spelt(source)
-    const replaced = this.#spelt(target)
+    const from = this.#storedSpelling(source)
+    const replaced = this.#storedSpelling(target)
     const to = this.#newPath(target)
     const { changedMs } = this.#times()
-    const moved = this.personality.fileIds === 'positional' ? { id: this.#identity().id } : {}
+    const changedId = this.personality.fileIds === 'positional' ? { id: this.#newIdentity().id } : {}
 
     const renamed = new Map<string, MemoryNode>()
     for (const [path, node] of this.#nodes) {
-      if (path === from) renamed.set(to, { ...node, ...moved, changedMs })
+      if (path === from) renamed.set(to, { ...node, ...changedId, changedMs })
       else if (isWithin(path, from)) renamed.set(to + path.slice(from.length), node)
       else if (!isWithin(path, replaced)) renamed.set(path, node)
     }
@@ -150,8 +150,8 @@ export class MemoryFiles implements MemoryTree {
 
   /** Swaps the entries at two paths atomically. */
   exchange(first: string, second: string): void {
-    const a = this.#spelt(first)
-    const b = this.#spelt(second)
+    const a = this.#storedSpelling(first)
+    const b = this.#storedSpelling(second)
     const { changedMs } = this.#times()
 
     const swapped = new Map<string, MemoryNode>()
@@ -180,7 +180,7 @@ export class MemoryFiles implements MemoryTree {
   }
 
   nodeAt(path: string): MemoryNode | undefined {
-    return this.#nodes.get(this.#spelt(path))
+    return this.#nodes.get(this.#storedSpelling(path))
   }
 
   statAt(path: string): FileStat | undefined {
@@ -227,7 +227,7 @@ export class MemoryFiles implements MemoryTree {
   }
 
   namesIn(given: string): string[] {
-    const folder = this.#spelt(given)
+    const folder = this.#storedSpelling(given)
     return [...this.#nodes.keys()].filter((path) => parentOf(path) === folder).map(nameOf)
   }
 
@@ -244,28 +244,28 @@ export class MemoryFiles implements MemoryTree {
   /** Makes all directory entries and one file's content durable, except for the parts that `liesAbout` names. */
   sync(path: string, liesAbout = this.liesAbout): void {
     const node = this.nodeAt(path)
-    if (node && liesAbout === 'nothing') this.#cached.delete(node.bytes)
-    if (liesAbout !== 'bytes and names') this.#unsynced = []
+    if (node && liesAbout === 'nothing') this.#unsyncedBytes.delete(node.bytes)
+    if (liesAbout !== 'bytes and names') this.#unsyncedStates = []
   }
 
   losePower(random: Random): void {
-    const recent = this.#unsynced.filter(({ atMs }) => this.#isRecent(atMs))
+    const recent = this.#unsyncedStates.filter(({ atMs }) => this.#isRecent(atMs))
     const restored = pick(random, [...recent.map(({ nodes }) => nodes), this.#nodes])
 
     const survivors = new Map<string, MemoryNode>()
     for (const [path, node] of restored) survivors.set(path, this.#afterPowerCut(node, random))
 
     this.#nodes = survivors
-    this.#unsynced = []
-    this.#cached = new WeakMap()
+    this.#unsyncedStates = []
+    this.#unsyncedBytes = new WeakMap()
   }
 
   /** A node may get a new ID. Content that was not durable yet may be intact, empty, zeroed or truncated. */
   #afterPowerCut(node: MemoryNode, random: Random): MemoryNode {
     const { kind, bytes } = node
     const keepsId = this.capabilities.stableInodes || this.personality.fileIds !== 'counted'
-    const { id } = keepsId ? node : this.#identity()
-    if (kind !== 'file' || !this.#isRecent(this.#cached.get(bytes))) return { ...node, id }
+    const { id } = keepsId ? node : this.#newIdentity()
+    if (kind !== 'file' || !this.#isRecent(this.#unsyncedBytes.get(bytes))) return { ...node, id }
 
     const zeroed = new Uint8Array(bytes.byteLength)
     const truncated = bytes.slice(0, bytes.byteLength >> 1)
@@ -281,8 +281,8 @@ export class MemoryFiles implements MemoryTree {
     const nodes = this.#nodes
     return () => {
       this.#nodes = nodes
-      this.#unsynced = []
-      this.#cached = new WeakMap()
+      this.#unsyncedStates = []
+      this.#unsyncedBytes = new WeakMap()
     }
   }
 
@@ -293,8 +293,8 @@ export class MemoryFiles implements MemoryTree {
 
   /** A key that is equal for all spellings that this disk treats as one path. */
   keyOf(path: string): string {
-    if (!this.#keys.has(path)) this.#keys.set(path, this.#fold(path))
-    return this.#keys.get(path)!
+    if (!this.#keyCache.has(path)) this.#keyCache.set(path, this.#fold(path))
+    return this.#keyCache.get(path)!
   }
 
   #fold(path: string): string {
@@ -315,7 +315,7 @@ export class MemoryFiles implements MemoryTree {
     return this.openFiles.values().some((open) => isWithin(this.keyOf(open), this.keyOf(path)))
   }
 
-  #identity(): Pick<MemoryNode, 'id' | 'bornMs'> {
+  #newIdentity(): Pick<MemoryNode, 'id' | 'bornMs'> {
     return {
       id: this.#ids.next(this.#nodes.values()),
       bornMs: this.personality === ideal ? 0 : this.#times().changedMs,
@@ -323,7 +323,7 @@ export class MemoryFiles implements MemoryTree {
   }
 
   /** The spelling under which the disk stores, or would store, a path. */
-  #spelt(path: string): string {
+  #storedSpelling(path: string): string {
     const { foldsCase, unicode } = this.capabilities
     const hasOneSpelling = !foldsCase && unicode === 'distinct'
     if (path === '' || hasOneSpelling || this.#nodes.has(path)) return path
@@ -334,7 +334,7 @@ export class MemoryFiles implements MemoryTree {
 
   #newPath(path: string): string {
     const name = this.capabilities.unicode === 'rewritten' ? nameOf(path).normalize('NFD') : nameOf(path)
-    return `${this.#spelt(parentOf(path))}/${name}`
+    return `${this.#storedSpelling(parentOf(path))}/${name}`
   }
 
   #times(): Pick<MemoryNode, 'mtimeMs' | 'changedMs'> {
@@ -344,10 +344,11 @@ export class MemoryFiles implements MemoryTree {
   }
 
   #set(given: string, node: MemoryNode): void {
-    const path = this.#spelt(given)
+    const path = this.#storedSpelling(given)
     this.#change(new Map(this.#nodes).set(path, node), [path])
   }
 
+  /** Makes `nodes` the current state. Updates the times of the parents of `paths`, and notifies the watchers. */
   #change(nodes: Map<string, MemoryNode>, paths: readonly string[]): void {
     for (const path of paths) {
       const parent = nodes.get(parentOf(path))
@@ -355,7 +356,7 @@ export class MemoryFiles implements MemoryTree {
       if (parent && isAddedOrRemoved) nodes.set(parentOf(path), { ...parent, ...this.#times() })
     }
 
-    this.#unsynced.push({ nodes: this.#nodes, atMs: this.#clock.nowMs() })
+    this.#unsyncedStates.push({ nodes: this.#nodes, atMs: this.#clock.nowMs() })
     this.#nodes = nodes
 
     for (const path of paths) {

@@ -70,9 +70,9 @@ interface NameChange {
 
 export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
   return {
-    ...writing(tree, gate),
-    ...naming(tree, gate),
-    ...inspecting(tree),
+    ...writingMethods(tree, gate),
+    ...namingMethods(tree, gate),
+    ...inspectingMethods(tree),
     capabilities: async () => tree.capabilities,
     exchange: async (a, b) => {
       await gate()
@@ -107,7 +107,7 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
   }
 }
 
-function inspecting(tree: MemoryTree): Inspecting {
+function inspectingMethods(tree: MemoryTree): Inspecting {
   return {
     stat: async (path) => {
       const refusal = nameRefusal(tree, path)
@@ -116,24 +116,24 @@ function inspecting(tree: MemoryTree): Inspecting {
     },
     statAll: async (paths) => paths.map((path) => nameRefusal(tree, path) ?? tree.statAt(path)),
     list: async (folder) => {
-      need(tree, folder, 'folder')
+      requireNode(tree, folder, 'folder')
       return { names: tree.namesIn(folder), misnamed: [] }
     },
     open: async (path) => {
-      const { bytes } = need(tree, path, 'file')
+      const { bytes } = requireNode(tree, path, 'file')
       return {
         read: async (offset, length) => bytes.subarray(offset, offset + length),
         [Symbol.asyncDispose]: async () => {},
       }
     },
-    read: async (path) => need(tree, path).bytes,
-    readLink: async (path) => need(tree, path).bytes,
+    read: async (path) => requireNode(tree, path).bytes,
+    readLink: async (path) => requireNode(tree, path).bytes,
   }
 }
 
-function writing(tree: MemoryTree, gate: Gate): Writing {
-  const underWay = new Set<string>()
-  let count = 0
+function writingMethods(tree: MemoryTree, gate: Gate): Writing {
+  const ownTemporaries = new Set<string>()
+  let temporaryCount = 0
 
   const write = async (path: string, bytes: Uint8Array, attributes: Attributes): Promise<string> => {
     await gate()
@@ -142,11 +142,11 @@ function writing(tree: MemoryTree, gate: Gate): Writing {
     const usedBytes = tree.nodes.values().reduce((sum, node) => sum + node.bytes.byteLength, bytes.byteLength)
     if (usedBytes > tree.capacityBytes) throw new FilesError('DISK_FULL', 'the disk is full')
 
-    count++
-    const temporary = `${parentOf(path)}/.new.potluck-1-${String(count).padStart(16, '0')}`
+    temporaryCount++
+    const temporary = `${parentOf(path)}/.new.potluck-1-${String(temporaryCount).padStart(16, '0')}`
     tree.put(temporary, new Uint8Array(bytes))
     tree.setAttributes(temporary, attributes)
-    underWay.add(temporary)
+    ownTemporaries.add(temporary)
     return temporary
   }
 
@@ -175,12 +175,12 @@ function writing(tree: MemoryTree, gate: Gate): Writing {
     removeLeftovers: async (folder) => {
       for (const name of tree.namesIn(folder)) {
         const path = `${folder}/${name}`
-        if (isTemporary(path) && !underWay.has(path)) tree.delete(path)
+        if (isTemporary(path) && !ownTemporaries.has(path)) tree.delete(path)
       }
     },
     setAttributes: async (path, attributes) => {
       await gate()
-      need(tree, path)
+      requireNode(tree, path)
       tree.setAttributes(path, attributes)
     },
     sync: (path) => syncAll([path]),
@@ -188,7 +188,7 @@ function writing(tree: MemoryTree, gate: Gate): Writing {
   }
 }
 
-function naming(tree: MemoryTree, gate: Gate): Naming {
+function namingMethods(tree: MemoryTree, gate: Gate): Naming {
   const change = async ({ paths, isPossible, apply }: NameChange): Promise<boolean> => {
     await gate()
     if (!isPossible()) return false
@@ -202,7 +202,7 @@ function naming(tree: MemoryTree, gate: Gate): Naming {
   }
 
   const mayRename = (from: string, to: string): boolean => {
-    const source = need(tree, from)
+    const source = requireNode(tree, from)
     if (source.device !== tree.deviceOf(to)) return false
     const target = tree.nodeAt(to)
     return source.kind !== 'folder' || target === undefined || target === source
@@ -211,13 +211,14 @@ function naming(tree: MemoryTree, gate: Gate): Naming {
   const move = (from: string, to: string): Promise<boolean> =>
     change({
       paths: [from, to],
-      isPossible: () => need(tree, from) && !tree.nodeAt(to),
+      isPossible: () => requireNode(tree, from) && !tree.nodeAt(to),
       apply: () => tree.rename(from, to),
     })
 
   return {
     move,
     moveAll: async (moves) => {
+      // For each move: the new stat (null if there is none), undefined if the target existed, or the error.
       const moved: (FileStat | null | undefined | Error)[] = []
       for (const { from, to } of moves) {
         const outcome = await move(from, to).then(
@@ -231,14 +232,14 @@ function naming(tree: MemoryTree, gate: Gate): Naming {
     rename: (from, to) =>
       change({ paths: [from, to], isPossible: () => mayRename(from, to), apply: () => tree.rename(from, to) }),
     remove: async (path) => {
-      await change({ paths: [path], isPossible: () => need(tree, path), apply: () => tree.delete(path) })
+      await change({ paths: [path], isPossible: () => requireNode(tree, path), apply: () => tree.delete(path) })
     },
     makeFolder: (path) =>
       change({ paths: [path], isPossible: () => !tree.nodeAt(path), apply: () => tree.makeFolder(path) }),
     removeFolder: (path) =>
       change({
         paths: [path],
-        isPossible: () => need(tree, path, 'folder') && tree.namesIn(path).length === 0,
+        isPossible: () => requireNode(tree, path, 'folder') && tree.namesIn(path).length === 0,
         apply: () => tree.delete(path),
       }),
     makeLink: async (target, path) => {
@@ -250,11 +251,12 @@ function naming(tree: MemoryTree, gate: Gate): Naming {
 }
 
 async function add(tree: MemoryTree, run: AddRun, path: string): Promise<Part> {
-  const node = need(tree, path, 'file')
+  const node = requireNode(tree, path, 'file')
   const clone = await run.clone(path, node.bytes.byteLength)
   const layout = new FileLayout(run.profile)
   const { chunkBytes } = run.profile
 
+  // An empty file has one empty leaf.
   for (let at = 0; at === 0 || at < node.bytes.byteLength; at += chunkBytes) {
     const leaf = await run.putLeaf(node.bytes.slice(at, at + chunkBytes), at, path, { clone })
     await run.putAll(layout.add(leaf))
@@ -270,7 +272,7 @@ function isOpen(tree: MemoryTree, path: string): boolean {
   return tree.openFiles.values().some((open) => tree.keyOf(open) === tree.keyOf(path))
 }
 
-function need(tree: MemoryTree, path: string, kind?: MemoryNode['kind']): MemoryNode {
+function requireNode(tree: MemoryTree, path: string, kind?: MemoryNode['kind']): MemoryNode {
   const node = tree.nodeAt(path)
   if (!node || (kind && node.kind !== kind))
     throw new FilesError('NOT_FOUND_PATH', `there is no ${kind ?? 'entry'} '${path}'`)
@@ -301,7 +303,7 @@ function requireWritable(tree: MemoryTree, path: string): void {
   if (refusal) throw refusal
   if (tree.refusalOf(nameOf(path)) === 'EINVAL') throw systemError('EINVAL', path)
 
-  const parent = need(tree, parentOf(path), 'folder')
+  const parent = requireNode(tree, parentOf(path), 'folder')
   const isReadOnly = tree.capabilities.modes && (parent.mode & 0o200) === 0
   if (isReadOnly) throw new FilesError('PERMISSION', `the directory of '${path}' is read-only`)
 }

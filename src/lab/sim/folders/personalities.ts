@@ -32,12 +32,14 @@ export interface Personality {
 const upcase = (name: string): string =>
   name.replace(/./gs, (unit) => (unit.toUpperCase().toLowerCase() === unit ? unit.toUpperCase() : unit))
 
-const byBytes: Personality['refusalOf'] = (name) => (Buffer.byteLength(name) > 255 ? 'ENAMETOOLONG' : undefined)
-const byUnits: Personality['refusalOf'] = (name) => (name.length > 255 ? 'ENAMETOOLONG' : undefined)
+const refuseOver255Bytes: Personality['refusalOf'] = (name) =>
+  Buffer.byteLength(name) > 255 ? 'ENAMETOOLONG' : undefined
+const refuseOver255Units: Personality['refusalOf'] = (name) => (name.length > 255 ? 'ENAMETOOLONG' : undefined)
 const hasForbiddenCharacter = (name: string): boolean =>
   /[\\:*?"<>|]/.test(name) || [...name].some((character) => character < ' ')
-const byCharacters: Personality['refusalOf'] = (name) =>
-  byUnits(name) ?? (hasForbiddenCharacter(name) ? 'EINVAL' : undefined)
+const refuseLongOrForbidden: Personality['refusalOf'] = (name) =>
+  refuseOver255Units(name) ?? (hasForbiddenCharacter(name) ? 'EINVAL' : undefined)
+/** Windows refuses names that end in a dot or a space, and device names with or without an extension. */
 const isReservedByWindows = (name: string): boolean => /[. ]$|^(con|prn|aux|nul|com[1-9]|lpt[1-9])(\.|$)/i.test(name)
 
 /** An idealized file system, which accepts every name and never reuses an ID. */
@@ -49,12 +51,17 @@ export const ideal: Personality = {
   exchanges: true,
 }
 
-const ext4: Personality = { ...ideal, capabilities: { clones: false }, refusalOf: byBytes, fileIds: 'reused' }
+const ext4: Personality = {
+  ...ideal,
+  capabilities: { clones: false },
+  refusalOf: refuseOver255Bytes,
+  fileIds: 'reused',
+}
 
 const APFS: Personality = {
   capabilities: { type: 'unknown', bulkSync: false, foldsCase: true, unicode: 'equivalent' },
   foldCase: (name) => name.toUpperCase().toLowerCase(),
-  refusalOf: byUnits,
+  refusalOf: refuseOver255Units,
   fileIds: 'counted',
   tickMs: 1,
   exchanges: false,
@@ -66,7 +73,7 @@ const withoutUnix = { foldsCase: true, modes: false, symlinks: false, clones: fa
 const NTFS: Personality = {
   capabilities: { ...withoutUnix, type: 'unknown', bulkSync: false, earliestMs: Date.UTC(1601, 0) },
   foldCase: upcase,
-  refusalOf: (name) => byCharacters(name) ?? (isReservedByWindows(name) ? 'EINVAL' : undefined),
+  refusalOf: (name) => refuseLongOrForbidden(name) ?? (isReservedByWindows(name) ? 'EINVAL' : undefined),
   fileIds: 'sequenced',
   tickMs: 16,
   exchanges: false,
@@ -87,7 +94,7 @@ const exFAT: Personality = {
   },
   // The case table of exFAT also maps the Greek final sigma.
   foldCase: (name) => upcase(name.replaceAll('\u03c2', '\u03c3')),
-  refusalOf: byCharacters,
+  refusalOf: refuseLongOrForbidden,
   fileIds: 'positional',
   tickMs: 10,
   exchanges: false,
@@ -99,7 +106,11 @@ export const personalities = {
   NTFS,
   exFAT,
   'HFS+': { ...APFS, capabilities: { ...APFS.capabilities, unicode: 'rewritten', timeStepMs: 1_000 } },
-  FUSE: { ...ideal, refusalOf: byBytes, capabilities: { remote: true, stableInodes: false, birthTimes: false } },
+  FUSE: {
+    ...ideal,
+    refusalOf: refuseOver255Bytes,
+    capabilities: { remote: true, stableInodes: false, birthTimes: false },
+  },
 } satisfies Record<string, Personality>
 
 export type PersonalityName = keyof typeof personalities

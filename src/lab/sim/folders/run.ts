@@ -68,8 +68,8 @@ export async function runFileSystems({
 
   for (let step = 0; step < steps; step++) {
     const machine = pick(random, machines)
-    const done = actions.step(machine.disk)
-    if (done) history.end(history.begin(machine.peer.name, legible(done)))
+    const description = actions.step(machine.disk)
+    if (description) history.end(history.begin(machine.peer.name, legible(description)))
     await time.run(pick(random, pausesMs))
     await disturb(engines, random, history)
   }
@@ -92,6 +92,7 @@ export async function runFileSystems({
   }
 }
 
+/** Starts a random machine if it is stopped. Otherwise may stop it, cut its power, or merge another state into it. */
 async function disturb(engines: Engines, random: Random, history: PeerHistory): Promise<void> {
   const machine = pick(random, engines.machines)
   const other = pick(random, engines.machines)
@@ -132,11 +133,11 @@ async function settle(engines: Engines): Promise<Judged> {
 async function judge(engines: Engines, judged: Judged): Promise<void> {
   const { nodes, state } = engines.machines[0]!.folder!.state
   const textOf = (cid: CID): string => Buffer.from(engines.bytesOf(cid) ?? []).toString()
-  const kept = new Set(await Array.fromAsync(contentsSince(nodes, undefined, state), textOf))
+  const keptTexts = new Set(await Array.fromAsync(contentsSince(nodes, undefined, state), textOf))
 
   for (const { peer, disk, folder } of engines.machines) {
-    const report = (checker: string, cases: number, faults: readonly string[]): void => {
-      judged.add(checker, cases)
+    const report = (checker: string, caseCount: number, faults: readonly string[]): void => {
+      judged.add(checker, caseCount)
       for (const fault of faults) judged.check(checker, false, `${peer.name} ${fault}`)
     }
 
@@ -146,7 +147,7 @@ async function judge(engines: Engines, judged: Judged): Promise<void> {
     const inventions = disk.inventions.map((what) => `reported ${what}`)
     report('only changes of users are reported', disk.checked, inventions)
 
-    const losses = Array.from(disk.owed.difference(kept), (text) => `has lost '${text}'`)
+    const losses = Array.from(disk.owed.difference(keptTexts), (text) => `has lost '${text}'`)
     report('no text is lost', disk.owed.size, losses)
 
     const holds = (held?.paths ?? []).map(({ path, reason }) => `holds ${path} as ${reason}`)

@@ -19,7 +19,18 @@ export const sharedPath = '/shared'
 const home = '/home'
 
 /** The file systems to choose from. Repeated ones are twice as likely. */
-const drawn: PersonalityName[] = ['ext4', 'ext4', 'APFS', 'APFS', 'NTFS', 'NTFS', 'exFAT', 'exFAT', 'HFS+', 'FUSE']
+const fileSystemChoices: PersonalityName[] = [
+  'ext4',
+  'ext4',
+  'APFS',
+  'APFS',
+  'NTFS',
+  'NTFS',
+  'exFAT',
+  'exFAT',
+  'HFS+',
+  'FUSE',
+]
 
 type Ports = Pick<MachinePorts, 'clock' | 'random' | 'log'>
 
@@ -52,9 +63,9 @@ export class UserDisk {
   readonly #files: MemoryFiles
   readonly #random: Random
   readonly #writings: Writings
-  readonly #reported = new Set<string>()
+  readonly #reportedTexts = new Set<string>()
   /** The user's actions: `path` for a removal, and `path cid` for a write. */
-  readonly #done = new Set<string>()
+  readonly #userActions = new Set<string>()
   #ports: Ports
 
   constructor(
@@ -68,7 +79,7 @@ export class UserDisk {
     this.#ports = ports
     this.#writings = writings
 
-    const candidates = isPlain ? [undefined] : drawn
+    const candidates = isPlain ? [undefined] : fileSystemChoices
     this.personality = personality ?? pick(random, candidates)
     const lostShare = isPlain ? 0 : pick(random, [0, 0, 0.3, 1])
     this.#files = new MemoryFiles({
@@ -108,7 +119,7 @@ export class UserDisk {
 
   /** By CID, the paths of the user's own files that the program has never reported. */
   get unreported(): Map<string, string> {
-    const isUnreported = (text = ''): boolean => this.owed.has(text) && !this.#reported.has(text)
+    const isUnreported = (text = ''): boolean => this.owed.has(text) && !this.#reportedTexts.has(text)
     const files = [...this.tree].filter(([, cid]) => isUnreported(this.#writings.get(cid ?? '')?.text))
     return new Map(files.map(([path, cid]) => [cid!, path]))
   }
@@ -135,45 +146,45 @@ export class UserDisk {
     text: string,
     { isPrivate, mtimeMs }: { isPrivate: boolean; mtimeMs?: number | undefined },
   ): boolean {
-    if (!this.#mayCreate(path) || this.#files.nodeAt(this.#at(path))?.kind === 'folder') return false
+    if (!this.#mayCreate(path) || this.#files.nodeAt(this.#absolute(path))?.kind === 'folder') return false
 
     const bytes = Buffer.from(text)
     this.#writings.set(cidOf(bytes), { text, isPrivate: isPrivate && this.#files.capabilities.modes })
-    this.#act(path, () => {
-      this.#files.put(this.#at(path), bytes, { mode: isPrivate ? 0o600 : 0o644 })
-      if (mtimeMs !== undefined) this.#files.setAttributes(this.#at(path), { mtimeMs })
+    this.#applyUserChange(path, () => {
+      this.#files.put(this.#absolute(path), bytes, { mode: isPrivate ? 0o600 : 0o644 })
+      if (mtimeMs !== undefined) this.#files.setAttributes(this.#absolute(path), { mtimeMs })
     })
     this.owed.add(text)
     return true
   }
 
   rename(from: string, to: string): boolean {
-    const node = this.#files.nodeAt(this.#at(from))
-    const target = this.#files.nodeAt(this.#at(to))
+    const node = this.#files.nodeAt(this.#absolute(from))
+    const target = this.#files.nodeAt(this.#absolute(to))
     const isBelow = (path: string): boolean => this.#files.keyOf(path).startsWith(this.#files.keyOf(`${from}/`))
     if (!node || from === to) return false
     if (isBelow(to) || !this.#mayCreate(to)) return false
 
     const replacesOther = target !== undefined && target !== node
     if (replacesOther && (node.kind === 'folder' || target.kind === 'folder')) return false
-    if (this.#files.isLocked(this.#at(from)) || this.#files.isLocked(this.#at(to))) return false
+    if (this.#files.isLocked(this.#absolute(from)) || this.#files.isLocked(this.#absolute(to))) return false
 
     // Refuse to move a file that a power cut has damaged. The rename would make the damaged content look like a file
     // that the user created.
     const moved = [...this.tree].filter(([path]) => isBelow(`${path}/`))
     if (moved.some(([, cid]) => cid !== null && !this.#writings.has(cid))) return false
 
-    this.#act(to, () => {
-      this.#files.makeFoldersAbove(this.#at(to))
-      this.#files.rename(this.#at(from), this.#at(to))
+    this.#applyUserChange(to, () => {
+      this.#files.makeFoldersAbove(this.#absolute(to))
+      this.#files.rename(this.#absolute(from), this.#absolute(to))
     })
     return true
   }
 
   /** Removes a path recursively. */
   remove(path: string): boolean {
-    if (!this.#files.nodeAt(this.#at(path)) || this.#files.isLocked(this.#at(path))) return false
-    this.#act(path, () => this.#files.delete(this.#at(path)))
+    if (!this.#files.nodeAt(this.#absolute(path)) || this.#files.isLocked(this.#absolute(path))) return false
+    this.#applyUserChange(path, () => this.#files.delete(this.#absolute(path)))
     return true
   }
 
@@ -185,10 +196,11 @@ export class UserDisk {
     const restore = this.#files.snapshot()
     return () => {
       restore()
-      for (const text of this.owed.difference(this.#reported)) this.owed.delete(text)
+      for (const text of this.owed.difference(this.#reportedTexts)) this.owed.delete(text)
     }
   }
 
+  /** Opens the sync engine on this disk. Wraps `state.edit`, so that every edit that the engine reports is checked. */
   async open(deps: Pick<DiskDeps, 'state' | 'store' | 'table'>, options: DiskOptions): Promise<FolderDisk> {
     const { clock, random, log } = this.#ports
     const { state } = deps
@@ -197,7 +209,7 @@ export class UserDisk {
       const onTags = await this.onEdits?.(state, edits)
       const tags = await edit(edits, how)
       onTags?.(tags)
-      for (const reported of edits) this.#check(reported)
+      for (const reported of edits) this.#checkReportedEdit(reported)
       return tags
     }
 
@@ -205,69 +217,70 @@ export class UserDisk {
     const files = this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit()))
 
     // When the program renames a directory, the user's unreported changes in it move too. Copy the user's logged
-    // actions to the new paths, so that `#check` accepts reports of them there.
+    // actions to the new paths, so that `#checkReportedEdit` accepts reports of them there.
     const rename: typeof files.rename = (from, to) => {
       const before = `${this.#relative(from)}/`
       const after = `${this.#relative(to)}/`
-      const moved = [...this.#done].filter((action) => action.startsWith(before))
-      for (const action of moved) this.#done.add(after + action.slice(before.length))
+      const moved = [...this.#userActions].filter((action) => action.startsWith(before))
+      for (const action of moved) this.#userActions.add(after + action.slice(before.length))
       return files.rename(from, to)
     }
 
     return await Disk.open({ ...deps, files: { ...files, rename }, home, asides: home, clock, random, log }, options)
   }
 
-  #check({ path: stored, now, copyOfMs }: Edit): void {
+  #checkReportedEdit({ path: stored, now: item, copyOfMs }: Edit): void {
     const path = this.normalized(stored)
-    if (now?.type === 'folder') return
+    if (item?.type === 'folder') return
     this.checked++
 
-    if (!now) {
-      if (!this.#done.has(path)) this.inventions.push(`the deletion of ${path}`)
+    if (!item) {
+      if (!this.#userActions.has(path)) this.inventions.push(`the deletion of ${path}`)
       return
     }
 
-    const written = this.#writings.get(`${now.cid}`)
+    const written = this.#writings.get(`${item.cid}`)
     if (!written) {
-      this.inventions.push(`${now.sizeBytes} damaged bytes at ${path}`)
+      this.inventions.push(`${item.sizeBytes} damaged bytes at ${path}`)
       return
     }
 
-    this.#reported.add(written.text)
+    this.#reportedTexts.add(written.text)
     this.owed.add(written.text)
-    const isExplained = copyOfMs !== undefined || this.#done.has(`${path} ${now.cid}`)
+    const isExplained = copyOfMs !== undefined || this.#userActions.has(`${path} ${item.cid}`)
     if (!isExplained) this.inventions.push(`'${written.text}' at ${path}`)
 
-    if (now.type !== 'file') return
-    const isExecutable = (now.mode & 0o111) !== 0
-    const isExposed = written.isPrivate && now.mode !== 0o600
-    if (isExecutable || isExposed) this.inventions.push(`mode ${now.mode.toString(8)} of '${written.text}' at ${path}`)
+    if (item.type !== 'file') return
+    const isExecutable = (item.mode & 0o111) !== 0
+    const isExposed = written.isPrivate && item.mode !== 0o600
+    if (isExecutable || isExposed) this.inventions.push(`mode ${item.mode.toString(8)} of '${written.text}' at ${path}`)
   }
 
   /** Applies and records a user's change. It is durable at once, so a power cut damages only the program's writes. */
-  #act(path: string, change: () => void): void {
+  #applyUserChange(path: string, change: () => void): void {
     const before = this.tree
     change()
     const after = this.tree
 
-    for (const [each, cid] of after) {
-      if (before.get(each) === cid) continue
-      this.#done.add(`${each} ${cid}`)
-      this.#files.sync(this.#at(each), 'nothing')
+    for (const [entryPath, cid] of after) {
+      if (before.get(entryPath) === cid) continue
+      this.#userActions.add(`${entryPath} ${cid}`)
+      this.#files.sync(this.#absolute(entryPath), 'nothing')
     }
-    this.#files.sync(this.#at(path), 'nothing')
+    this.#files.sync(this.#absolute(path), 'nothing')
 
-    for (const [each, cid] of before) {
-      if (!after.has(each)) this.#done.add(each)
+    // Log the removals. A text that is gone before the engine has reported it need not be kept.
+    for (const [entryPath, cid] of before) {
+      if (!after.has(entryPath)) this.#userActions.add(entryPath)
 
       const text = this.#writings.get(cid ?? '')?.text
-      if (!text || this.#reported.has(text)) continue
+      if (!text || this.#reportedTexts.has(text)) continue
       const isStillThere = after.values().some((other) => other === cid)
       if (!isStillThere) this.owed.delete(text)
     }
   }
 
-  #at(path: string): string {
+  #absolute(path: string): string {
     return `${this.root}/${path}`
   }
 
@@ -278,7 +291,7 @@ export class UserDisk {
 
   #mayCreate(path: string): boolean {
     for (let above = parentOf(path); above !== ''; above = parentOf(above)) {
-      if (this.#files.nodeAt(this.#at(above))?.kind === 'file') return false
+      if (this.#files.nodeAt(this.#absolute(above))?.kind === 'file') return false
     }
     return !path.split('/').some((name) => this.#files.personality.refusalOf(name))
   }

@@ -1,5 +1,7 @@
 // Compares a folder with the checker's own log of its versions (record.ts). Every version that must be retained is
 // listed and readable, a version that was never replaced is current, and restoring to a version's time brings it back.
+// A dot identifies one write, a vector lists the writes that a state has seen, and a row holds the versions of one
+// path.
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
 import { times } from '../../../core/times.ts'
@@ -20,7 +22,7 @@ const finalRestores = 4
 const isEntryOf = ({ cid }: SharedVersion, { item }: Entry): boolean => item.type === 'file' && item.cid.equals(cid)
 export const isCurrentIn = (row: Row | undefined, version: SharedVersion): boolean =>
   row?.live.some((entry) => isEntryOf(version, entry)) === true
-const named = ({ text, path }: SharedVersion): string => `'${text}' of ${path}`
+const describe = ({ text, path }: SharedVersion): string => `'${text}' of ${path}`
 
 function endOf(version: Version | undefined): string {
   if (!version) return 'it is not in the version history'
@@ -45,8 +47,10 @@ function usersOf({ stage, machines }: HistoryView): Peer[] {
 export async function checkVersions(view: HistoryView, judged: Judged): Promise<void> {
   const { record, machines, realMs } = view
   const users = usersOf(view)
-  const timely = users.filter((peer) => view.momentAt(peer).clockMs > startWallMs + realMs - times.folderClockSlackMs)
-  if (!checkSameState(view, { users, timely }, judged)) return
+  const timelyPeers = users.filter(
+    (peer) => view.momentAt(peer).clockMs > startWallMs + realMs - times.folderClockSlackMs,
+  )
+  if (!checkSameState(view, { users, timelyPeers }, judged)) return
 
   const isStored = (cid: CID): boolean => users.some((peer) => view.folderAt(peer)!.store.has(cid))
   const lost = record.all.filter(({ cid, wasRolledBack }) => wasRolledBack && !isStored(cid))
@@ -56,40 +60,44 @@ export async function checkVersions(view: HistoryView, judged: Judged): Promise<
     judged.check('all have the same', difference === undefined, `${peer.name} ${difference}`)
   }
 
-  const reference = timely[0] ?? users[0]!
+  const reference = timelyPeers[0] ?? users[0]!
   const folder = view.folderAt(reference)!
   const onDisk = new Set(machines.get(reference.name).disk.tree.values())
-  const owed = record.all.filter((version) => record.isOwed(version, realMs))
-  for (const version of owed) {
+  const owedVersions = record.all.filter((version) => record.isOwed(version, realMs))
+  for (const version of owedVersions) {
     const { live = [], past = [] } = (await rowOf(folder.state, version.path)) ?? {}
     const superseded = past.find((entry) => isEntryOf(version, entry))
 
     // Also search the disk: an edit of a version that became a conflict copy ends up under the copy's name.
     const isLive = live.some((entry) => isEntryOf(version, entry)) || onDisk.has(`${version.cid}`)
     if (!version.endedMs) {
-      const sentence = () => `${named(version)} is not current: ${endOf(superseded)}`
+      const sentence = () => `${describe(version)} is not current: ${endOf(superseded)}`
       judged.check('a file stays until it is replaced', isLive, sentence)
     }
 
     const isListed = isLive || superseded !== undefined
     const lack = isListed ? 'stored' : 'listed'
-    judged.check('every shared version is kept', isListed && isStored(version.cid), `${named(version)} is not ${lack}`)
+    judged.check(
+      'every shared version is kept',
+      isListed && isStored(version.cid),
+      `${describe(version)} is not ${lack}`,
+    )
   }
 
   await view.name.check(users[0]!, judged)
 }
 
 /**
- * Compares full states only among the `timely` machines, whose clocks are not behind. A machine with a slow clock still
+ * Compares full states only among the `timelyPeers`, whose clocks are not behind. A machine with a slow clock still
  * keeps versions that have expired for the others, so only its current files must match.
  */
 function checkSameState(
   view: HistoryView,
-  { users, timely }: { users: Peer[]; timely: Peer[] },
+  { users, timelyPeers }: { users: Peer[]; timelyPeers: Peer[] },
   judged: Judged,
 ): boolean {
   const unixfsRoots = new Set(users.map((peer) => `${view.folderAt(peer)?.state.state.top?.unixfsRoot}`))
-  const roots = new Set(timely.map((peer) => view.folderAt(peer)?.state.root))
+  const roots = new Set(timelyPeers.map((peer) => view.folderAt(peer)?.state.root))
   const count = Math.max(unixfsRoots.size, roots.size)
 
   const isSame = count === 1 && !unixfsRoots.has('undefined')
@@ -120,36 +128,40 @@ export async function restoreAndCheck(
   if (!version) return
   const { path } = version
 
-  await stage.users.call(peer, `restores ${named(version)}`, async ({ folders }, options) => {
-    const before = await rowOf(folder.state, path)
-    const { vector } = folder.state.state
+  await stage.users.call(peer, `restores ${describe(version)}`, async ({ folders }, options) => {
+    const rowBefore = await rowOf(folder.state, path)
+    const { vector: vectorBefore } = folder.state.state
     const wasOwed = record.isOwed(version, view.realMs)
-    record.changing(path, (other) => isCurrentIn(before, other), view.momentAt(peer))
-    const changes = record.changes.get(path)
-    const began = view.momentAt(peer)
+    record.changing(path, (other) => isCurrentIn(rowBefore, other), view.momentAt(peer))
+    const changeCount = record.changes.get(path)
+    const startMoment = view.momentAt(peer)
 
-    const restoring = folders.restore(folder.options.name, restoreTimeOf(version, before), { ...options, file: path })
+    const restoring = folders.restore(folder.options.name, restoreTimeOf(version, rowBefore), {
+      ...options,
+      file: path,
+    })
     const failure = await restoring.then(() => undefined, sentenceOf)
 
+    // The result is checked only if no other change of the path and no other machine's write came during the restore.
     const isOwnOrOld = ([writer, count]: [string, number]): boolean =>
-      machineOf({ writer }) === peer.name || hasSeen(vector, { writer, count })
-    const isAlone = changes === record.changes.get(path) && [...folder.state.state.vector].every(isOwnOrOld)
+      machineOf({ writer }) === peer.name || hasSeen(vectorBefore, { writer, count })
+    const isUndisturbed = changeCount === record.changes.get(path) && [...folder.state.state.vector].every(isOwnOrOld)
 
     // Log the change again, because the restore may also have replaced versions that arrived while it ran.
     const hasArrived = ({ dot }: SharedVersion): boolean =>
-      !hasSeen(vector, dot) && hasSeen(folder.state.state.vector, dot)
-    const moment = { ...view.momentAt(peer), clockMs: began.clockMs }
-    record.changing(path, (other) => hasArrived(other) || isCurrentIn(before, other), moment)
+      !hasSeen(vectorBefore, dot) && hasSeen(folder.state.state.vector, dot)
+    const moment = { ...view.momentAt(peer), clockMs: startMoment.clockMs }
+    record.changing(path, (other) => hasArrived(other) || isCurrentIn(rowBefore, other), moment)
 
-    const after = await rowOf(folder.state, path)
-    const live = after?.live ?? []
+    const rowAfter = await rowOf(folder.state, path)
+    const live = rowAfter?.live ?? []
     record.restored(path, live.length)
-    if (!isAlone || (failure && !isHealed)) return
+    if (!isUndisturbed || (failure && !isHealed)) return
 
     const outcome = failure ?? `${live.length} other versions are current`
-    const sentence = `${peer.name} restored ${named(version)}: ${outcome}`
-    if (wasOwed) judged.check('a restore brings a version back', isCurrentIn(after, version), sentence)
-    else judged.check('a restore takes no gap for a deletion', live.length > 0 || !before?.live.length, sentence)
+    const sentence = `${peer.name} restored ${describe(version)}: ${outcome}`
+    if (wasOwed) judged.check('a restore brings a version back', isCurrentIn(rowAfter, version), sentence)
+    else judged.check('a restore takes no gap for a deletion', live.length > 0 || !rowBefore?.live.length, sentence)
   })
 }
 
@@ -162,12 +174,12 @@ function pickVersion(view: HistoryView, folder: OpenFolder): SharedVersion | und
     if (version.wasRolledBack || record.hasExpired(version, view.realMs)) return false
     return version.atMs < version.untilMs && !record.isAmbiguous(version)
   }
-  const known = record.all.filter((version) => hasSeen(folder.state.state.vector, version.dot) && isTimed(version))
-  if (known.length === 0) return undefined
+  const candidates = record.all.filter((version) => hasSeen(folder.state.state.vector, version.dot) && isTimed(version))
+  if (candidates.length === 0) return undefined
 
-  const paths = new Set(known.map((version) => version.path))
+  const paths = new Set(candidates.map((version) => version.path))
   const path = pick(stage.random, [...paths])
-  const versions = known.filter((version) => version.path === path)
+  const versions = candidates.filter((version) => version.path === path)
   return versions[Math.floor(versions.length * stage.random.unit() ** 3)]
 }
 

@@ -16,27 +16,28 @@ export class GrowingName {
   /** Words that must survive: they were acknowledged, and no rollback has destroyed their last copy. */
   readonly owed = new Set<string>()
   readonly #stage: Stage
-  #count = 0
-  #rollbacks = 0
+  #wordCount = 0
+  #rollbackCount = 0
 
   constructor(stage: Stage) {
     this.#stage = stage
   }
 
   async add(peer: Peer): Promise<void> {
-    const word = `w${++this.#count}`
-    const rollbacks = this.#rollbacks
+    const word = `w${++this.#wordCount}`
+    const rollbackCountBefore = this.#rollbackCount
     const isDone = await this.#stage.users.run(peer, `adds ${word} to a name`, async ({ components: { records } }) => {
       const found = acceptPartial(await records.get(key))
       await records.put(key, Buffer.from([...wordsIn(found), word].join(' ')), { context: found.context })
     })
 
+    // A rollback during the write may have destroyed the word, so then it is owed only if some machine still has it.
     const isStored = (): boolean => this.#stage.cluster.running().some((other) => this.storedAt(other).includes(word))
-    if (isDone && (rollbacks === this.#rollbacks || isStored())) this.owed.add(word)
+    if (isDone && (rollbackCountBefore === this.#rollbackCount || isStored())) this.owed.add(word)
   }
 
   rolledBack(remains: (word: string) => boolean): void {
-    this.#rollbacks++
+    this.#rollbackCount++
     for (const word of this.owed) {
       if (!remains(word)) this.owed.delete(word)
     }

@@ -1,6 +1,7 @@
 // The checker's own log of every version that a machine has reported, timed independently of the machines' clocks. It
 // decides which versions the folder "owes", that is, must retain: all except those whose last copy a rollback
-// destroyed, that thinning may drop, or whose retention period has passed.
+// destroyed, that thinning may drop, or whose retention period has passed. A dot identifies one write: it is a writer's
+// ID and that writer's count of edits.
 import type { CID } from 'multiformats/cid'
 import { hourMs } from '../../../base/quantities.ts'
 import { times } from '../../../core/times.ts'
@@ -37,7 +38,7 @@ export class VersionRecord {
   /** By path, the number of calls to `changing`. */
   readonly changes = new Map<string, number>()
   /** By path, the number of versions that restores may have created. */
-  readonly #restored = new Map<string, number>()
+  readonly #restoredCounts = new Map<string, number>()
   readonly #keepMs: number
 
   constructor(keepMs: number) {
@@ -83,7 +84,7 @@ export class VersionRecord {
   }
 
   restored(path: string, entries: number): void {
-    this.#restored.set(path, (this.#restored.get(path) ?? 0) + entries)
+    this.#restoredCounts.set(path, (this.#restoredCounts.get(path) ?? 0) + entries)
   }
 
   /**
@@ -117,7 +118,7 @@ export class VersionRecord {
       return other.endedMs.last >= endedMs.first || (!isAncestorOfNewest && other.datedMs >= untilMs)
     }
     const later = this.all.filter((other) => other !== version && other.path === path && isLater(other))
-    return later.length + (this.#restored.get(path) ?? 0) >= mapLimits.versionsLast
+    return later.length + (this.#restoredCounts.get(path) ?? 0) >= mapLimits.versionsLast
   }
 
   /**

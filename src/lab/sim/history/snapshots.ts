@@ -17,6 +17,7 @@ export type Part = 'machine' | 'home' | 'files'
 interface Snapshot {
   restoreHome: () => void
   restoreFiles: () => void
+  /** The file versions, and the words of the growing name (name.ts), that the machine had. */
   kept: ReadonlySet<SharedVersion | string>
   atMs: number
   /** True if the disk matched the folder's state when the snapshot was taken. */
@@ -27,9 +28,9 @@ const checker = 'an older disk is not shared'
 
 export class Snapshots {
   readonly #workload: HistoryView
-  readonly #taken = new Map<Peer, Snapshot[]>()
+  readonly #snapshotsByPeer = new Map<Peer, Snapshot[]>()
   /** For each machine whose folder's disk was rolled back, the outdated entries that it must not report as edits. */
-  readonly #outdated = new Map<Peer, ReadonlyMap<string, string | null | undefined>>()
+  readonly #outdatedEntries = new Map<Peer, ReadonlyMap<string, string | null | undefined>>()
   /** Machines that have been rolled back. */
   readonly #rolledBack = new Set<Peer>()
 
@@ -52,7 +53,7 @@ export class Snapshots {
       wasInStep: false,
     }
     stage.history.event(`a snapshot of ${peer.name} is taken`)
-    this.#taken.set(peer, [...(this.#taken.get(peer) ?? []), snapshot])
+    this.#snapshotsByPeer.set(peer, [...(this.#snapshotsByPeer.get(peer) ?? []), snapshot])
 
     if (!folder || folder.state.done !== folder.state.root) return
     differencesOf(folder, disk).then((differences) => {
@@ -68,18 +69,19 @@ export class Snapshots {
     const { stage, machines, record, name, kept } = this.#workload
     const { cluster, random, history, users } = stage
 
-    const taken = this.#taken.get(peer)!
-    const snapshot = pick(random, taken)
-    taken.length = taken.indexOf(snapshot) + 1
+    const snapshots = this.#snapshotsByPeer.get(peer)!
+    const snapshot = pick(random, snapshots)
+    // Discard the snapshots that were taken after the chosen one.
+    snapshots.length = snapshots.indexOf(snapshot) + 1
 
     this.#workload.observe(cluster.running())
     const { disk } = machines.get(peer.name)
-    const before = disk.tree
+    const treeBefore = disk.tree
     history.event(`${peer.name} (${part}) is rolled back to its snapshot from ${(snapshot.atMs / 1000).toFixed(3)} s`)
     cluster.crash(peer, { power: false })
     users.abandon(peer)
 
-    this.#outdated.delete(peer)
+    this.#outdatedEntries.delete(peer)
     if (part !== 'home') snapshot.restoreFiles()
     if (part !== 'files') {
       snapshot.restoreHome()
@@ -88,7 +90,7 @@ export class Snapshots {
       record.rolledBack(remains)
       name.rolledBack(remains)
     } else if (snapshot.wasInStep && !this.#rolledBack.has(peer) && this.#hasRightClock(peer)) {
-      this.#outdated.set(peer, changedEntries(before, disk.tree))
+      this.#outdatedEntries.set(peer, changedEntries(treeBefore, disk.tree))
     }
 
     this.#rolledBack.add(peer)
@@ -106,16 +108,17 @@ export class Snapshots {
   awaitsScan(peer: Peer): boolean {
     const status = this.#workload.folderAt(peer)?.disk.status()
     const isScanned = status?.scannedAtMs !== undefined && status.state !== 'scanning'
-    const outdated = this.#outdated.get(peer)
+    const outdated = this.#outdatedEntries.get(peer)
     if (outdated && isScanned) {
       this.#workload.stage.judged.add(checker, outdated.size)
-      this.#outdated.delete(peer)
+      this.#outdatedEntries.delete(peer)
     }
-    return this.#outdated.has(peer)
+    return this.#outdatedEntries.has(peer)
   }
 
+  /** Checks that an edit which the program has reported is not an outdated entry of its rolled-back disk. */
   reported(peer: Peer, { path, now }: Edit): void {
-    const outdated = this.#outdated.get(peer)
+    const outdated = this.#outdatedEntries.get(peer)
     if (!outdated?.has(path) || !this.#hasRightClock(peer)) return
 
     const content = now && (now.type === 'folder' ? null : `${now.cid}`)
@@ -124,10 +127,12 @@ export class Snapshots {
     }
   }
 
+  /** Checks that there is a reason for the held files on which the user is about to decide. */
   deciding(peer: Peer, { reasons }: Held): void {
     const areAllSuspect = reasons.every(({ reason }) => reason === 'suspect')
     const isExpected = areAllSuspect || this.#rolledBack.has(peer) || !this.#hasRightClock(peer)
     this.#workload.stage.judged.check('files are held for a reason', isExpected, `${peer.name} has held files`)
+    // The call also ends the check of outdated entries, if the disk has been scanned.
     this.awaitsScan(peer)
   }
 

@@ -1,6 +1,6 @@
 // Users who save files, sometimes in bursts, and append to a record (see name.ts), on machines that are rolled back to
 // disk snapshots. They restore earlier versions at random times. No file is renamed or purged, so every version keeps
-// its path.
+// its path. A dot identifies one write, and a file's tag lists the dots of the writes that made its content.
 import { Block, codecs } from '../../../core/block.ts'
 import { hasSeen, keyOfDot } from '../../../folders/map/entries.ts'
 import { mapLimits } from '../../../folders/map/limits.ts'
@@ -28,10 +28,12 @@ export class HistoryWorkload implements Workload, HistoryView {
   readonly record: VersionRecord
   readonly name: GrowingName
   readonly snapshots: Snapshots
+  /** By machine name, the file versions and the words of the name that it had when it was last observed. */
   readonly kept = new Map<string, ReadonlySet<SharedVersion | string>>()
   readonly #shape: NonNullable<Shape['history']>
-  readonly #texts = new Map<string, string>()
-  readonly #deciding = new Set<OpenFolder>()
+  readonly #textsByCid = new Map<string, string>()
+  readonly #foldersBeingDecided = new Set<OpenFolder>()
+  /** The remaining saves of the burst in `saveOften`. Undefined until the burst begins. */
   #savesLeft: number | undefined
 
   constructor(stage: Stage, shape: NonNullable<Shape['history']>) {
@@ -86,12 +88,12 @@ export class HistoryWorkload implements Workload, HistoryView {
   observe(members: readonly Peer[]): void {
     for (const peer of members) {
       const folder = this.folderAt(peer)
-      const has = ({ dot, cid }: SharedVersion): boolean =>
+      const hasVersion = ({ dot, cid }: SharedVersion): boolean =>
         hasSeen(folder!.state.state.vector, dot) && folder!.store.has(cid)
-      const versions = folder ? this.record.all.filter(has) : []
+      const versions = folder ? this.record.all.filter(hasVersion) : []
       this.kept.set(peer.name, new Set([...versions, ...this.name.storedAt(peer)]))
 
-      if (folder?.disk.status().held) void this.#decide(peer, folder)
+      if (folder?.disk.status().held) void this.#acceptOrRevertHeldFiles(peer, folder)
     }
   }
 
@@ -125,12 +127,12 @@ export class HistoryWorkload implements Workload, HistoryView {
     history.event(`${peer.name} begins to save ${path} ${burst.saves} times`)
     this.#savesLeft = burst.saves
 
-    const next = (): void => {
+    const saveNext = (): void => {
       if (this.#mayEdit(peer)) this.#save(peer, path)
       this.#savesLeft!--
-      if (this.isBusy) cluster.time.schedule(burst.everyMs, next)
+      if (this.isBusy) cluster.time.schedule(burst.everyMs, saveNext)
     }
-    next()
+    saveNext()
   }
 
   #mayEdit(peer: Peer): boolean {
@@ -138,8 +140,8 @@ export class HistoryWorkload implements Workload, HistoryView {
   }
 
   #save({ name }: Peer, path: string): string {
-    const text = `text ${String(this.#texts.size + 1).padStart(3, '0')} of ${name}`
-    this.#texts.set(`${Block.of(codecs.raw, Buffer.from(text)).cid}`, text)
+    const text = `text ${String(this.#textsByCid.size + 1).padStart(3, '0')} of ${name}`
+    this.#textsByCid.set(`${Block.of(codecs.raw, Buffer.from(text)).cid}`, text)
     this.machines.get(name).disk.write(path, text, { isPrivate: false })
     return text
   }
@@ -155,7 +157,7 @@ export class HistoryWorkload implements Workload, HistoryView {
 
     // Paths at which the folder has already replaced the version that was on this disk. Deleting such a file does not
     // change the folder, so the deletion is not passed to `snapshots.reported`.
-    const overtaken = new Set<string>()
+    const overtakenPaths = new Set<string>()
     for (const { path, before: tag } of edits.filter(({ isSuspect }) => !isSuspect)) {
       const row = await rowOf(shared, path)
       this.record.changing(path, (version) => isCurrentIn(row, version), before)
@@ -166,7 +168,7 @@ export class HistoryWorkload implements Workload, HistoryView {
       for (const copy of copies) this.record.changing(copy.path, (version) => version === copy, before)
 
       const isCurrent = row?.live.some(({ dot }) => tag && parseTag(tag).dots.has(keyOfDot(dot)))
-      if (!isCurrent) overtaken.add(path)
+      if (!isCurrent) overtakenPaths.add(path)
     }
 
     return (tags) => {
@@ -179,9 +181,9 @@ export class HistoryWorkload implements Workload, HistoryView {
         // Skip suspect edits, whose files are held for the user to decide. They occur here because a save looks like
         // corruption if it coincides with the program setting the file's time.
         if (isSuspect) continue
-        if (now || !overtaken.has(path)) this.snapshots.reported(peer, edits[at]!)
+        if (now || !overtakenPaths.has(path)) this.snapshots.reported(peer, edits[at]!)
 
-        const text = now?.type === 'file' && this.#texts.get(`${now.cid}`)
+        const text = now?.type === 'file' && this.#textsByCid.get(`${now.cid}`)
         const atMs = isTimed ? Math.ceil(after.clockMs) : Number.POSITIVE_INFINITY
         const [replaced] = this.record.tagged(tag)
         if (text) this.record.written({ path, cid: now.cid, text, atMs, replaced }, peer.name, tags[at]!, vector)
@@ -189,15 +191,15 @@ export class HistoryWorkload implements Workload, HistoryView {
     }
   }
 
-  async #decide(peer: Peer, folder: OpenFolder): Promise<void> {
-    if (this.#deciding.has(folder) || folder.disk.status().state === 'scanning') return
+  async #acceptOrRevertHeldFiles(peer: Peer, folder: OpenFolder): Promise<void> {
+    if (this.#foldersBeingDecided.has(folder) || folder.disk.status().state === 'scanning') return
 
     const decision = pick(this.stage.random, ['accept', 'revert'] as const)
     this.snapshots.deciding(peer, folder.disk.status().held!)
-    this.#deciding.add(folder)
+    this.#foldersBeingDecided.add(folder)
     await this.stage.users.call(peer, `runs ${decision}`, ({ folders }, options) =>
       folders[decision](folder.options.name, options),
     )
-    this.#deciding.delete(folder)
+    this.#foldersBeingDecided.delete(folder)
   }
 }

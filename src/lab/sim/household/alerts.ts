@@ -8,16 +8,16 @@ import type { Stage } from '../peer/stage.ts'
 export class AlertChecker {
   readonly #stage: Stage
   /** Active alerts, by machine and ID. */
-  readonly #open = new Map<string, { peer: Peer; alert: Alert }>()
+  readonly #activeAlerts = new Map<string, { peer: Peer; alert: Alert }>()
   /** The alerts raised during the current failure; undefined while there is no failure. */
-  #begun: Set<string> | undefined
+  #raisedDuringFailure: Set<string> | undefined
 
   constructor(stage: Stage) {
     this.#stage = stage
   }
 
   get isQuiet(): boolean {
-    return this.#open.size === 0
+    return this.#activeAlerts.size === 0
   }
 
   receive(peer: Peer, alert: Alert): void {
@@ -27,31 +27,35 @@ export class AlertChecker {
 
     const key = `${peer.name} ${id}`
     if (event === 'end') {
-      this.#open.delete(key)
+      this.#activeAlerts.delete(key)
       return
     }
-    this.#open.set(key, { peer, alert })
+    this.#activeAlerts.set(key, { peer, alert })
 
     const sentence = `${peer.name} raised the alert '${title}'`
-    if (this.#begun) {
-      judged.check('no alert is repeated', !this.#begun.has(sentence), sentence)
-      this.#begun.add(sentence)
+    if (this.#raisedDuringFailure) {
+      judged.check('no alert is repeated', !this.#raisedDuringFailure.has(sentence), sentence)
+      this.#raisedDuringFailure.add(sentence)
     } else {
       judged.check('sleep raises no alert', false, sentence)
     }
   }
 
   failureBegins(): void {
-    this.#begun = new Set()
+    this.#raisedDuringFailure = new Set()
   }
 
   has(peer: Peer, kind: Alert['kind']): boolean {
-    return this.#open.values().some((open) => open.peer === peer && open.alert.kind === kind)
+    return this.#activeAlerts.values().some((active) => active.peer === peer && active.alert.kind === kind)
   }
 
   failureEnds(): void {
-    const [open] = this.#open.values()
-    this.#stage.judged.check('alerts end', !open, `${open?.peer.name} still has the alert '${open?.alert.message}'`)
-    this.#begun = undefined
+    const [active] = this.#activeAlerts.values()
+    this.#stage.judged.check(
+      'alerts end',
+      !active,
+      `${active?.peer.name} still has the alert '${active?.alert.message}'`,
+    )
+    this.#raisedDuringFailure = undefined
   }
 }

@@ -16,7 +16,7 @@ import { fork } from '../random.ts'
 import { AlertChecker } from './alerts.ts'
 
 const bucket = 'backup'
-const kept = 'no acknowledged write is lost'
+const keptChecker = 'no acknowledged write is lost'
 
 export class HouseholdWorkload implements Workload {
   readonly machines: FolderMachines
@@ -26,7 +26,7 @@ export class HouseholdWorkload implements Workload {
   /** The expected text of each file by path, and of each object by key. Each is written once. */
   readonly #files = new Map<string, string>()
   readonly #objects = new Map<string, string>()
-  readonly #blocks: CID[] = []
+  readonly #writtenCids: CID[] = []
 
   constructor(stage: Stage, { copies }: NonNullable<Shape['household']>) {
     this.#stage = stage
@@ -75,8 +75,8 @@ export class HouseholdWorkload implements Workload {
   /** Saves a new file, and shares it. */
   async save(peer: Peer): Promise<void> {
     const { users, judged } = this.#stage
-    const path = `f${this.#blocks.length}`
-    const text = this.#textOf(path)
+    const path = `f${this.#writtenCids.length}`
+    const text = this.#newText(path)
     this.machines.get(peer.name).disk.write(path, text, { isPrivate: false })
 
     const { name } = this.machines.folder
@@ -86,8 +86,8 @@ export class HouseholdWorkload implements Workload {
 
   async backUp(): Promise<void> {
     const { users, judged } = this.#stage
-    const key = `o${this.#blocks.length}`
-    const text = this.#textOf(key)
+    const key = `o${this.#writtenCids.length}`
+    const text = this.#newText(key)
 
     const isDone = await users.run(this.nas, `backs up ${key}`, (program) =>
       putObject(program, { bucket }, key, Buffer.from(text)),
@@ -100,7 +100,7 @@ export class HouseholdWorkload implements Workload {
   holdings(peers: readonly Peer[] = this.#stage.cluster.peers): Set<string> {
     const holdings = new Set<string>()
     for (const { name, disk } of peers) {
-      for (const [at, cid] of this.#blocks.entries()) {
+      for (const [at, cid] of this.#writtenCids.entries()) {
         if (disk.blocks.holds(cid)) holdings.add(`${name} has block ${at}`)
       }
     }
@@ -110,7 +110,7 @@ export class HouseholdWorkload implements Workload {
   /** The indexes of the written blocks that fewer than `least` of these machines have. */
   shortOn(peers: readonly Peer[], least: number): number[] {
     const copiesOf = (cid: CID): number => peers.filter(({ disk }) => disk.blocks.holds(cid)).length
-    return [...this.#blocks.keys()].filter((at) => copiesOf(this.#blocks[at]!) < least)
+    return [...this.#writtenCids.keys()].filter((at) => copiesOf(this.#writtenCids[at]!) < least)
   }
 
   checkFiles(): void {
@@ -118,7 +118,7 @@ export class HouseholdWorkload implements Workload {
       const { disk } = this.machines.get(name)
       const textAt = (path: string): string => Buffer.from(disk.bytesAt(`${disk.root}/${path}`) ?? []).toString()
       for (const [path, text] of this.#files) {
-        this.#stage.judged.check(kept, textAt(path) === text, `${name} lacks ${path}`)
+        this.#stage.judged.check(keptChecker, textAt(path) === text, `${name} lacks ${path}`)
       }
     }
   }
@@ -132,16 +132,17 @@ export class HouseholdWorkload implements Workload {
           const pieces = object
             ? await Array.fromAsync(program.peer.served.read(opened.folder, object.cid, options))
             : []
-          judged.check(kept, Buffer.concat(pieces).toString() === text, `${peer.name} does not have ${key}`)
+          judged.check(keptChecker, Buffer.concat(pieces).toString() === text, `${peer.name} does not have ${key}`)
         }
       }),
     )
-    judged.check(kept, isRead, `${peer.name} cannot read the backup`)
+    judged.check(keptChecker, isRead, `${peer.name} cannot read the backup`)
   }
 
-  #textOf(name: string): string {
+  /** Makes the content of a file or an object, and records its CID. */
+  #newText(name: string): string {
     const text = `${name} `.padEnd(3_000, '.')
-    this.#blocks.push(Block.of(codecs.raw, Buffer.from(text)).cid)
+    this.#writtenCids.push(Block.of(codecs.raw, Buffer.from(text)).cid)
     return text
   }
 }

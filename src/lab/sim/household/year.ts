@@ -34,22 +34,24 @@ export class Year {
   async live(days: number): Promise<void> {
     const { random, judged } = this.#world
     const events = [() => this.#holiday(), () => this.#deadNas(), () => this.#deadDisk()]
-    const dayOf = events.map(() => Math.floor(random.unit() * days))
+    const eventDays = events.map(() => Math.floor(random.unit() * days))
 
-    await this.#until(addDisks(this.#world, this.#home.nas))
+    await this.#runUntilDone(addDisks(this.#world, this.#home.nas))
     await this.#settle()
 
     for (let day = 0; day < days; day++) {
       await this.#day()
       for (const [at, event] of events.entries()) {
-        if (dayOf[at] === day) await event()
+        if (eventDays[at] === day) await event()
       }
       if (judged.findings.length > 0) return
 
+      // Skip ahead to this day's place in the year, in several skips if necessary.
       const elapsedMs = ((day + 1) / days) * 365 * dayMs
       const behindMs = elapsedMs - this.#cluster.skippedMs
-      if (behindMs > dayMs) await this.#rest()
-      for (let leftMs = behindMs; leftMs > dayMs; leftMs -= skipMostMs) await this.#pass(Math.min(leftMs, skipMostMs))
+      if (behindMs > dayMs) await this.#settleForSkip()
+      for (let leftMs = behindMs; leftMs > dayMs; leftMs -= skipMostMs)
+        await this.#skipAndRun(Math.min(leftMs, skipMostMs))
     }
     await this.#checkAll()
   }
@@ -61,27 +63,27 @@ export class Year {
     const awake = home.sleepers.filter(() => random.unit() < 0.6)
     await this.#onlyAwake(awake)
     for (const peer of home.laptops) {
-      if (awake.includes(peer)) await this.#until(home.save(peer))
+      if (awake.includes(peer)) await this.#runUntilDone(home.save(peer))
     }
 
-    await this.#pass(14 * hourMs)
+    await this.#skipAndRun(14 * hourMs)
     await this.#onlyAwake([])
-    await this.#pass(10 * hourMs)
+    await this.#skipAndRun(10 * hourMs)
 
-    await this.#until(home.backUp())
-    if (random.unit() < 0.3) await this.#until(home.checkObjects(home.nas))
+    await this.#runUntilDone(home.backUp())
+    if (random.unit() < 0.3) await this.#runUntilDone(home.checkObjects(home.nas))
     this.#world.judged.add('sleep raises no alert')
   }
 
   /** Nobody writes for 13 days. One machine is off all that time, and the others come and go. */
   async #holiday(): Promise<void> {
     const { random, judged, history } = this.#world
-    await this.#rest()
+    await this.#settleForSkip()
     const before = this.#home.holdings()
     const absent = pick(random, this.#home.sleepers)
 
-    const compare = async (): Promise<void> => {
-      await this.#collect()
+    const checkNothingMoved = async (): Promise<void> => {
+      await this.#collectGarbage()
       const after = this.#home.holdings()
       const [moved] = after.symmetricDifference(before)
       const change = after.has(moved!) ? 'copy added' : 'copy dropped'
@@ -92,19 +94,19 @@ export class Year {
     for (const days of [1, 5, 7]) {
       const awake = this.#home.sleepers.filter((peer) => peer !== absent && random.unit() < 0.6)
       await this.#onlyAwake(awake)
-      await this.#pass(days * dayMs)
-      await compare()
+      await this.#skipAndRun(days * dayMs)
+      await checkNothingMoved()
     }
 
     await this.#settle()
-    await compare()
+    await checkNothingMoved()
   }
 
   /** The NAS's power supply fails, and is replaced after two days. */
   async #deadNas(): Promise<void> {
     const { random, judged, history } = this.#world
     const home = this.#home
-    await this.#rest()
+    await this.#settleForSkip()
 
     history.event('the NAS is dead')
     home.alerts.failureBegins()
@@ -112,21 +114,21 @@ export class Year {
     await this.#expectAlerts(home.sleepers, 'absent')
 
     const before = home.holdings(home.sleepers)
-    await this.#until(home.save(pick(random, home.laptops)))
-    await this.#pass(2 * dayMs)
+    await this.#runUntilDone(home.save(pick(random, home.laptops)))
+    await this.#skipAndRun(2 * dayMs)
 
     const wanted = Math.min(home.settingsOf(home.nas).copies!, home.sleepers.length)
     await this.#cluster.time.run(limitMs, () => home.shortOn(home.sleepers, wanted).length === 0)
-    await this.#collect()
+    await this.#collectGarbage()
 
-    const [short] = home.shortOn(home.sleepers, wanted)
+    const [shortBlock] = home.shortOn(home.sleepers, wanted)
     const [dropped] = before.difference(home.holdings())
-    judged.check('without voters, copies are added', short === undefined, `block ${short} lacks copies`)
+    judged.check('without voters, copies are added', shortBlock === undefined, `block ${shortBlock} lacks copies`)
     judged.check('without voters, no copy is dropped', !dropped, `copy dropped: ${dropped}`)
     home.checkFiles()
 
     history.event('the NAS is back')
-    await this.#recover()
+    await this.#checkRecovery()
   }
 
   /**
@@ -142,9 +144,9 @@ export class Year {
     await this.#expectAlerts(this.#cluster.peers, 'disk')
 
     await this.#checkAll()
-    await this.#until(programOf(nas).peer.disks.remove(path, { lost: true }))
-    await this.#until(addDisks(this.#world, nas))
-    await this.#recover()
+    await this.#runUntilDone(programOf(nas).peer.disks.remove(path, { lost: true }))
+    await this.#runUntilDone(addDisks(this.#world, nas))
+    await this.#checkRecovery()
   }
 
   async #expectAlerts(peers: readonly Peer[], kind: Alert['kind']): Promise<void> {
@@ -156,7 +158,7 @@ export class Year {
     }
   }
 
-  async #recover(): Promise<void> {
+  async #checkRecovery(): Promise<void> {
     const { alerts } = this.#home
     await this.#checkAll()
     await this.#cluster.time.run(limitMs, () => alerts.isQuiet)
@@ -168,7 +170,7 @@ export class Year {
     await this.#settle()
     home.checkFiles()
 
-    await this.#until(home.checkObjects(pick(this.#world.random, this.#cluster.peers)))
+    await this.#runUntilDone(home.checkObjects(pick(this.#world.random, this.#cluster.peers)))
     await this.#cluster.time.run(limitMs, () => home.shortOn([home.nas], 1).length === 0)
     const [missing] = home.shortOn([home.nas], 1)
     const sentence = `the NAS lacks block ${missing}`
@@ -186,7 +188,7 @@ export class Year {
         await this.#wake(peer)
       } else if (peer.run && !peer.run.clock.asleep) {
         if (random.unit() < 0.7) this.#cluster.sleep(peer)
-        else await this.#until(this.#cluster.stop(peer))
+        else await this.#runUntilDone(this.#cluster.stop(peer))
       }
     }
     await this.#cluster.time.run(noticeMs)
@@ -206,32 +208,32 @@ export class Year {
 
     for (const peer of peers) {
       const waiting = programOf(peer).peer.wait({ timeoutMs: limitMs / 2 })
-      const failure = await this.#until(waiting.then(() => undefined).catch((error: Error) => error.message))
+      const failure = await this.#runUntilDone(waiting.then(() => undefined).catch((error: Error) => error.message))
       this.#world.judged.check('the household catches up', !failure, `${peer.name}: ${failure}`)
     }
   }
 
   /** Settles, and also runs the hourly work, so that days can be skipped afterwards. */
-  async #rest(): Promise<void> {
+  async #settleForSkip(): Promise<void> {
     await this.#settle()
-    await this.#pass(2 * hourMs)
-    await this.#collect()
+    await this.#skipAndRun(2 * hourMs)
+    await this.#collectGarbage()
   }
 
-  async #pass(ms: number): Promise<void> {
+  async #skipAndRun(ms: number): Promise<void> {
     this.#cluster.skip(ms)
     // After a skip of days, all proofs are outdated. Allow time to renew them, or they would appear outdated throughout
     // the next skip.
     await this.#cluster.time.run(ms < dayMs ? 15_000 : noticeMs)
   }
 
-  async #collect(): Promise<void> {
+  async #collectGarbage(): Promise<void> {
     for (const peer of this.#cluster.running()) {
-      if (!peer.run!.clock.asleep) await this.#until(programOf(peer).peer.gc())
+      if (!peer.run!.clock.asleep) await this.#runUntilDone(programOf(peer).peer.gc())
     }
   }
 
-  #until<T>(work: Promise<T>): Promise<T> {
+  #runUntilDone<T>(work: Promise<T>): Promise<T> {
     return this.#cluster.time.until(work, limitMs)
   }
 }

@@ -52,21 +52,22 @@ export class Doors {
       const handler = this.#handlers.get(`${holder.peer} ${service}`)
       if (!handler) throw new NetError('PROTOCOL_UNSUPPORTED', `${address} has no such service`)
 
-      const [inner, outer] = this.#pair(service, identity, holder.peer)
-      handler(inner, () => {}, identity).then(() => inner.close(), inner.abort)
-      return outer
+      const [holderEnd, visitorEnd] = this.#connectedChannels(service, identity, holder.peer)
+      handler(holderEnd, () => {}, identity).then(() => holderEnd.close(), holderEnd.abort)
+      return visitorEnd
     }
     return { identity, envelopes: simulatedEnvelopes(identity), knock }
   }
 
-  #pair(protocol: string, first: PeerId, second: PeerId): [Channel, Channel] {
+  /** The two ends of a stream. The remote peer of the first end is `first`, and that of the second is `second`. */
+  #connectedChannels(protocol: string, first: PeerId, second: PeerId): [Channel, Channel] {
     const broken = new AbortController()
 
-    const endOf = (peer: PeerId, own: Inbox, other: Inbox): Channel => {
+    const endOf = (peer: PeerId, ownInbox: Inbox, otherInbox: Inbox): Channel => {
       const push = (pieces: Uint8Array[] | undefined): void => {
         broken.signal.throwIfAborted()
-        other.messages.push(pieces)
-        other.wakeReader()
+        otherInbox.messages.push(pieces)
+        otherInbox.wakeReader()
       }
 
       return {
@@ -78,13 +79,13 @@ export class Doors {
           push([Buffer.concat(pieces)])
         },
         async read({ signal } = {}) {
-          if (own.messages.length === 0) {
+          if (ownInbox.messages.length === 0) {
             const arrival = new Promise<void>((resolve) => {
-              own.wakeReader = resolve
+              ownInbox.wakeReader = resolve
             })
             await abortable(abortable(arrival, broken.signal), signal)
           }
-          return own.messages.shift()
+          return ownInbox.messages.shift()
         },
         close: async () => {
           if (!broken.signal.aborted) push(undefined)

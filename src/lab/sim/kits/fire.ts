@@ -24,7 +24,7 @@ const checkers = {
 const troubles = ['none', 'none', 'interrupted', 'rot', 'stale'] as const
 const lateText = `${marks.private} late`
 
-interface Before {
+interface StateBeforeFire {
   files: FileEntry[]
   ledger: State
   /** True if the storage machines have every block of the folder, undamaged. */
@@ -39,33 +39,34 @@ export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<voi
   const { ledger } = programOf(holders[0]!).components
   const isWriter = (peer: Peer): boolean => programOf(holders[0]!).levelOf(peer.peer) === 'write'
   const writer = cluster.peers.find((peer) => isWriter(peer) && programOf(peer).folderOf(privateFolder))
+  // Skip the test if no writer has the folder open, or if a storage machine no longer has a role.
   if (!writer || !holders.every(({ peer }) => ledger.roleOf(peer))) return
 
   const trouble = pick(random, troubles)
   const write = (): Promise<void> =>
     programOf(writer).put(privateFolder, `${marks.private}-late`, Buffer.from(lateText))
-  const pass = (ms: number): Promise<void> => new Promise((resolve) => cluster.time.schedule(ms, resolve))
+  const sleepMs = (ms: number): Promise<void> => new Promise((resolve) => cluster.time.schedule(ms, resolve))
 
-  const stale = trouble === 'stale' && holders.length > 1 ? holders.at(-1) : undefined
-  if (stale) {
-    await cluster.stop(stale)
+  const staleHolder = trouble === 'stale' && holders.length > 1 ? holders.at(-1) : undefined
+  if (staleHolder) {
+    await cluster.stop(staleHolder)
     await write()
-    await pass(60_000)
+    await sleepMs(60_000)
   }
 
   const before = await stateOf(kits, writer, holders)
   if (trouble === 'interrupted') {
     write().catch(mayFailUnderFaults)
-    await pass(1_500 * random.unit())
+    await sleepMs(1_500 * random.unit())
   }
 
   history.event(`the house burns down; additional fault: ${trouble}`)
   for (const peer of cluster.peers) {
     if (!storage.has(peer)) cluster.crash(peer, { power: true })
   }
-  if (stale) {
-    cluster.partition([stale])
-    await cluster.start(stale)
+  if (staleHolder) {
+    cluster.partition([staleHolder])
+    await cluster.start(staleHolder)
   }
   if (trouble === 'rot') {
     for (const { disk } of holders) {
@@ -73,14 +74,18 @@ export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<voi
       disk.blocks.lose(rotten)
     }
   }
-  await pass(30_000)
+  await sleepMs(30_000)
 
   const isHeld = before.isHeld && trouble !== 'rot' && trouble !== 'interrupted'
   for (const paper of kits.papers) await restore(kits, paper, { ...before, isHeld }, judged)
   kits.rights.witness.searchSent(kits.doors.sent.map((bytes) => ['a message of the recovery protocol', bytes]))
 }
 
-async function stateOf({ rights: { witness } }: KitsWorkload, writer: Peer, holders: readonly Peer[]): Promise<Before> {
+async function stateOf(
+  { rights: { witness } }: KitsWorkload,
+  writer: Peer,
+  holders: readonly Peer[],
+): Promise<StateBeforeFire> {
   witness.disks.update()
   const dags = new Dags((cid) => witness.disks.get(cid)?.bytes)
   const { cid: root, state } = programOf(writer).folderOf(privateFolder)!.state
@@ -92,7 +97,8 @@ async function stateOf({ rights: { witness } }: KitsWorkload, writer: Peer, hold
   }
 }
 
-async function restore(kits: KitsWorkload, paper: Paper, before: Before, judged: Judged): Promise<void> {
+/** Restores one kit on a new machine, and checks that the outcome is the one that the kit's access calls for. */
+async function restore(kits: KitsWorkload, paper: Paper, before: StateBeforeFire, judged: Judged): Promise<void> {
   const { cluster, history } = kits.stage
   const fresh = cluster.add()
   fresh.invitedBy = []
@@ -104,19 +110,21 @@ async function restore(kits: KitsWorkload, paper: Paper, before: Before, judged:
     (error: unknown) => error,
   )
   const outcome = error ? `fails: ${sentenceOf(error)}` : 'succeeds'
-  const said = `the kit ${paper.id} ${outcome}`
-  history.event(`on ${fresh.name}, ${said}`)
+  const outcomeSentence = `the kit ${paper.id} ${outcome}`
+  history.event(`on ${fresh.name}, ${outcomeSentence}`)
 
   const kit = before.ledger.kits.values().find(({ key }) => key === paper.identity)
   const folder = program.folderOf(privateFolder)
-  if (kit?.isRevoked) judged.check(checkers.refused, codeOf(error) === 'RECOVERY_REFUSED' && !folder, said)
-  if (isServed(before.ledger, paper) && before.isHeld) judged.check(checkers.works, !error && !!folder, said)
+  if (kit?.isRevoked) judged.check(checkers.refused, codeOf(error) === 'RECOVERY_REFUSED' && !folder, outcomeSentence)
+  if (isServed(before.ledger, paper) && before.isHeld) judged.check(checkers.works, !error && !!folder, outcomeSentence)
 
   // Check for missing files only if the folder was restored, or if the ledger gives this kit the folder's keys.
-  const isMeant = folder !== undefined || isServed(before.ledger, paper)
-  const lacking = isMeant ? await lackingOn(kits, fresh, before.files) : undefined
-  if (lacking) judged.check(checkers.fails, error !== undefined, `${said}, and ${lacking} is missing`)
-  if (isMeant && !error) judged.check(checkers.whole, !lacking, `${said}, and ${lacking} is missing`)
+  const shouldHaveFiles = folder !== undefined || isServed(before.ledger, paper)
+  const missingFile = shouldHaveFiles ? await lackingOn(kits, fresh, before.files) : undefined
+  if (missingFile)
+    judged.check(checkers.fails, error !== undefined, `${outcomeSentence}, and ${missingFile} is missing`)
+  if (shouldHaveFiles && !error)
+    judged.check(checkers.whole, !missingFile, `${outcomeSentence}, and ${missingFile} is missing`)
 
   await cluster.stop(fresh)
 }

@@ -1,5 +1,6 @@
 // Extends the rights workload with users who create, test, confirm and revoke recovery kits, and revoke the access of
-// the machines that created the kits. Checks that a kit which has lost access cannot decrypt later writes.
+// the machines that created the kits. Checks that a kit which has lost access cannot decrypt later writes. The ledger
+// is the signed history of roles, readers and folder keys, and consists of statements.
 import type { PeerId } from '../../../core/peer.ts'
 import { parseKitKey } from '../../../folders/private/kit-key.ts'
 import { seedOf } from '../../../folders/private/recovery-key.ts'
@@ -29,7 +30,7 @@ export interface Paper {
 }
 
 const kitsMost = 3
-const cutOff = 'a kit that is cut off opens nothing newer'
+const cutOffChecker = 'a kit that is cut off opens nothing newer'
 
 /** Whether a ledger gives the private folder's new keys to a kit; undefined if it does not know the kit. */
 export function isServed(state: State, { id }: Pick<Paper, 'id'>): boolean | undefined {
@@ -47,7 +48,7 @@ export class KitsWorkload implements Workload {
   readonly papers: Paper[] = []
   /** Every state that the ledger of some machine has had. */
   readonly #states: { ids: ReadonlySet<string>; state: State }[] = []
-  #begun = 0
+  #kitsBegunCount = 0
 
   constructor(stage: Stage, rights: RightsWorkload) {
     this.stage = stage
@@ -55,7 +56,7 @@ export class KitsWorkload implements Workload {
     this.doors = new Doors(stage.cluster)
     const folder = { name: 'restored', root: `${restoredInto}/${privateFolder.name}` }
     this.machines = new FolderMachines(fork(stage.random), { folder, roles: ['whole'] })
-    stage.judged.add(cutOff, 0)
+    stage.judged.add(cutOffChecker, 0)
   }
 
   async prepare(): Promise<void> {
@@ -65,22 +66,22 @@ export class KitsWorkload implements Workload {
   }
 
   started(_peer: Peer, { ledger }: Components): void {
-    const note = (): void => {
+    const noteState = (): void => {
       const ids = new Set(ledger.all().map(({ id }) => id))
       this.#states.push({ ids, state: ledger.state })
     }
-    note()
-    ledger.onChange(note)
+    noteState()
+    ledger.onChange(noteState)
   }
 
   step(awake: readonly Peer[]): void {
     const { random, storage, users } = this.stage
-    const able = awake.filter((peer) => !storage.has(peer))
-    if (able.length === 0) return
+    const candidates = awake.filter((peer) => !storage.has(peer))
+    if (candidates.length === 0) return
 
-    const peer = pick(random, able)
+    const peer = pick(random, candidates)
     const roll = random.unit()
-    const makesKit = this.papers.length === 0 || (roll < 0.12 && this.#begun < kitsMost)
+    const makesKit = this.papers.length === 0 || (roll < 0.12 && this.#kitsBegunCount < kitsMost)
     if (makesKit) {
       void this.#create(peer)
       return
@@ -106,31 +107,36 @@ export class KitsWorkload implements Workload {
     const { statements } = disks
 
     for (const paper of this.papers) {
-      const ring = new KeyRing(paper.identity, simulatedEnvelopes(paper.identity))
-      ring.read(statements)
+      const keyRing = new KeyRing(paper.identity, simulatedEnvelopes(paper.identity))
+      keyRing.read(statements)
 
-      for (const { name, author, block, known } of writes) {
+      for (const { name, author, block, known: knownIds } of writes) {
+        // Rebuild the ledger as the author knew it.
         const graph = new Graph()
         for (const statement of statements) {
-          if (known.has(statement.id)) graph.add(statement)
+          if (knownIds.has(statement.id)) graph.add(statement)
         }
         if (isServed(graph.state, paper) !== false) continue
 
         // Skip the write if the kit may have regained access since, by being admitted again or because its revocation
         // was overruled. The kit then rightly gets the keys of the whole history.
-        const unknown = statements.filter(({ id }) => !known.has(id))
-        if (unknown.some((statement) => mayAdmit(statement, paper, graph.state))) continue
-        if (this.#states.some(({ ids, state }) => known.isSubsetOf(ids) && isServed(state, paper))) continue
+        const unknownStatements = statements.filter(({ id }) => !knownIds.has(id))
+        if (unknownStatements.some((statement) => mayAdmit(statement, paper, graph.state))) continue
+        if (this.#states.some(({ ids, state }) => knownIds.isSubsetOf(ids) && isServed(state, paper))) continue
 
         for (const keyId of disks.get(block.cid)?.keyIds ?? []) {
-          judged.check(cutOff, !ring.byId(keyId), `the kit ${paper.id} decrypts ${name}, written by ${author.name}`)
+          judged.check(
+            cutOffChecker,
+            !keyRing.byId(keyId),
+            `the kit ${paper.id} decrypts ${name}, written by ${author.name}`,
+          )
         }
       }
     }
   }
 
   #create(maker: Peer): Promise<boolean> {
-    this.#begun++
+    this.#kitsBegunCount++
     return this.stage.users.call(maker, 'makes a kit', async ({ kits }, options) => {
       const { id, key } = await kits.create(options)
       const { secret } = parseKitKey(key)
@@ -144,6 +150,7 @@ export class KitsWorkload implements Workload {
   }
 }
 
+/** True if the statement confirms the kit, or grants access or a role to one of the kit's sponsors. */
 function mayAdmit({ content }: Statement, { id }: Paper, { kits }: State): boolean {
   if (content.kind === 'confirm') return kitIdOf(content.kit) === id
 

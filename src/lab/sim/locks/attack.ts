@@ -33,18 +33,18 @@ const settleMs = 3_000
 export async function checkAttack(workload: LocksWorkload, judged: Judged): Promise<void> {
   const { cluster, random, history } = workload.stage
   const [thief, ...holders] = cluster.peers as [Peer, ...Peer[]]
-  const pass = async (skipMs: number, runMs = settleMs): Promise<void> => {
+  const skipRunAndCollect = async (skipMs: number, runMs = settleMs): Promise<void> => {
     cluster.skip(skipMs)
     await new Promise<void>((resolve) => cluster.time.schedule(runMs, resolve))
     for (const peer of cluster.running()) await programOf(peer).peer.gc()
   }
 
   await workload.lock(thief)
-  await pass(0, 3 * settleMs)
-  await attack(workload, thief, () => pass(0))
+  await skipRunAndCollect(0, 3 * settleMs)
+  await attack(workload, thief, () => skipRunAndCollect(0))
   const firstLockedMs = Math.min(cluster.skippedMs, ...workload.locked.map(({ skippedMs }) => skippedMs))
   const endMs = firstLockedMs + lockMs
-  await pass(8 * dayMs)
+  await skipRunAndCollect(8 * dayMs)
 
   cluster.crash(thief, { power: true })
   for (const peer of holders) {
@@ -57,24 +57,25 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
   }
 
   // Read an hour before the first lock expires.
-  await pass(Math.max(0, endMs - cluster.skippedMs - dayMs / 24))
+  await skipRunAndCollect(Math.max(0, endMs - cluster.skippedMs - dayMs / 24))
   for (const peer of holders) {
     const { components, store } = programOf(peer)
-    const found = await readableIn(lockedFolders(components, store, name, {}))
+    const readableKeys = await readableIn(lockedFolders(components, store, name, {}))
     for (const { path, block } of workload.locked) {
-      const isReadable = found.has(keyOfBlock(block.cid))
+      const isReadable = readableKeys.has(keyOfBlock(block.cid))
       judged.check('each holder alone can read what is locked', isReadable, `${peer.name} cannot read ${path}`)
     }
   }
 
   // Skip past `lock.max`. A wrong clock may have set an expiry far in the future, and only that limit ends such a lock.
-  await pass(programOf(holders[0]!).peer.settings['lock.max'] + 2 * dayMs)
+  await skipRunAndCollect(programOf(holders[0]!).peer.settings['lock.max'] + 2 * dayMs)
 
   // If locks remain, reconnect the machines and allow more time. A folder that survived the attack copies its locks
   // into new groups, which can delay their end.
   const hasLocks = (peer: Peer): boolean => lockedHere(programOf(peer).components).length > 0
   if (holders.some(hasLocks)) cluster.fabric.heal()
-  for (let count = 0; count < 3 && holders.some(hasLocks); count++) await pass(times.lockForeverMs / 5, 10 * settleMs)
+  for (let count = 0; count < 3 && holders.some(hasLocks); count++)
+    await skipRunAndCollect(times.lockForeverMs / 5, 10 * settleMs)
   for (const peer of holders) judged.check('locks end', !hasLocks(peer), `${peer.name} still has locks`)
 }
 
@@ -85,6 +86,7 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
   const { copies, capacity } = peer.settings
   components.changePins({ copies, capacity, graceMs: 0, concurrency: 1, lockMaxMs: 0 })
 
+  // Rewrites the record of every group: declares its locks over, applies `change`, and forges a release of the locks.
   const forge = async (change: (pin: GroupPin) => Pin): Promise<void> => {
     for (const record of acceptPartial(await records.list(groupPrefix)).entries) {
       const pin = pinOf(record)
@@ -103,7 +105,7 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
   await writer.put(empty.blocks[0]!)
   await writer.flush()
 
-  const deeds: Record<string, (program: PeerProgram) => Promise<unknown>> = {
+  const attacks: Record<string, (program: PeerProgram) => Promise<unknown>> = {
     'purges everything': (program) =>
       program.call(async ({ folders }, options) => {
         for await (const { label } of folders.snapshots(name, options)) {
@@ -124,29 +126,30 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
     'forgets a holder': (program) => program.forget(cluster.peers.at(-1)!.peer),
   }
 
-  for (const [what, deed] of Object.entries(deeds)) {
-    if (random.unit() < 0.6) await users.run(thief, what, deed).then(pause)
+  for (const [what, attempt] of Object.entries(attacks)) {
+    if (random.unit() < 0.6) await users.run(thief, what, attempt).then(pause)
   }
 }
 
 /** The blocks that can be reached from a locked state. */
 async function readableIn(folders: readonly LockedFolder[]): Promise<Set<string>> {
-  const found = new Set<string>()
+  const readableKeys = new Set<string>()
   for (const folder of folders) {
     const snapshots = await folder.snapshots()
-    const waiting: CID[] = snapshots.map(({ snapshot }) => snapshot.top.unixfsRoot)
+    const unvisitedCids: CID[] = snapshots.map(({ snapshot }) => snapshot.top.unixfsRoot)
     for (const state of folder.states) {
       const names = (await folder.read(state))?.state.bucket?.names
-      if (names) waiting.push(names)
+      if (names) unvisitedCids.push(names)
     }
 
-    for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
-      if (found.has(keyOfBlock(cid))) continue
+    while (unvisitedCids.length > 0) {
+      const cid = unvisitedCids.pop()!
+      if (readableKeys.has(keyOfBlock(cid))) continue
       const block = await folder.get(cid).catch(missingBlock)
       if (!block) continue
-      found.add(keyOfBlock(cid))
-      waiting.push(...linksOf(block))
+      readableKeys.add(keyOfBlock(cid))
+      unvisitedCids.push(...linksOf(block))
     }
   }
-  return found
+  return readableKeys
 }

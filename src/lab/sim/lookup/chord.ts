@@ -17,39 +17,39 @@ export class Chord implements Method {
 
   knows(node: number): number {
     const { population } = this.#world
-    const known = new Set<number>()
+    const knownNodes = new Set<number>()
     const successors = Math.min(copies, population.size - 1)
-    for (let step = 1; step <= successors; step++) known.add((node + step) % population.size)
+    for (let step = 1; step <= successors; step++) knownNodes.add((node + step) % population.size)
     if (this.#hasFingers) {
-      for (let bit = 0; bit < 32; bit++) known.add(this.#finger(node, bit))
+      for (let bit = 0; bit < 32; bit++) knownNodes.add(this.#finger(node, bit))
     }
 
-    known.delete(node)
-    return known.size
+    knownNodes.delete(node)
+    return knownNodes.size
   }
 
   lookUp(asker: number, key: number, path?: number[]): LookupResult {
     const { size } = this.#world.population
-    const first = this.#world.population.firstFrom(key) % size
+    const firstHolder = this.#world.population.firstFrom(key) % size
     const distance = (from: number, to: number) => (to - from + size) % size
-    const trip: LookupResult = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
-    if (distance(first, asker) < copies) return { ...trip, isFound: true }
+    const result: LookupResult = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
+    if (distance(firstHolder, asker) < copies) return { ...result, isFound: true }
 
     let at = asker
-    while (distance(at, first) > copies) {
-      const next = this.#step(asker, at, first, trip)
-      if (next === undefined) return trip
+    while (distance(at, firstHolder) > copies) {
+      const next = this.#step(asker, at, firstHolder, result)
+      if (next === undefined) return result
       at = next
       path?.push(at)
     }
 
     // The first holder is in the current node's successor list, and the other holders follow it on the ring.
-    for (let copy = 0; copy < Math.min(copies, size) && !trip.isFound; copy++) {
-      trip.isFound = this.#ask(asker, (first + copy) % size, trip)
+    for (let copy = 0; copy < Math.min(copies, size) && !result.isFound; copy++) {
+      result.isFound = this.#ask(asker, (firstHolder + copy) % size, result)
     }
-    path?.push(first)
-    trip.hops++
-    return trip
+    path?.push(firstHolder)
+    result.hops++
+    return result
   }
 
   /** How many nodes there are on the way from this one to the key. */
@@ -62,11 +62,13 @@ export class Chord implements Method {
    * Returns the next hop: the farthest node that `at` knows, that does not pass the key, and that responds. Undefined
    * if none responds.
    */
-  #step(asker: number, at: number, first: number, trip: LookupResult): number | undefined {
+  #step(asker: number, at: number, firstHolder: number, result: LookupResult): number | undefined {
     const { size } = this.#world.population
 
     if (this.#hasFingers) {
-      let limit = (first - at + size) % size
+      // Try the fingers from the farthest to the nearest, each node once. `limit` is the distance of the last one
+      // tried.
+      let limit = (firstHolder - at + size) % size
       for (let bit = 31; bit >= 0; bit--) {
         const finger = this.#finger(at, bit)
         const ahead = (finger - at + size) % size
@@ -74,28 +76,29 @@ export class Chord implements Method {
         if (ahead >= limit) continue
 
         limit = ahead
-        if (this.#ask(asker, finger, trip)) return this.#arrive(finger, trip)
+        if (this.#ask(asker, finger, result)) return this.#countHop(finger, result)
       }
     }
 
+    // Fall back on the successors.
     for (let ahead = copies; ahead > 0; ahead--) {
       const follower = (at + ahead) % size
-      if (this.#ask(asker, follower, trip)) return this.#arrive(follower, trip)
+      if (this.#ask(asker, follower, result)) return this.#countHop(follower, result)
     }
     return undefined
   }
 
-  #arrive(node: number, trip: LookupResult): number {
-    trip.hops++
+  #countHop(node: number, result: LookupResult): number {
+    result.hops++
     return node
   }
 
-  #ask(asker: number, node: number, trip: LookupResult): boolean {
+  #ask(asker: number, node: number, result: LookupResult): boolean {
     const isGone = this.#world.isGone(node)
-    trip.asked++
-    trip.messages += isGone ? 1 : 2
-    if (isGone) trip.failed++
-    trip.tookMs += this.#world.questionMs(asker, node, trip.hops === 0)
+    result.asked++
+    result.messages += isGone ? 1 : 2
+    if (isGone) result.failed++
+    result.tookMs += this.#world.questionMs(asker, node, result.hops === 0)
     return !isGone
   }
 

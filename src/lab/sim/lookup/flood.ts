@@ -20,8 +20,8 @@ export class Flood implements Method {
   /** Floods one query. The record is on random nodes, with as many copies as in the other methods. */
   lookUp(asker: number, key: number): LookupResult {
     const { population } = this.#world
-    const holders = new Set(Array.from({ length: copies }, (_, copy) => this.#pick(key, copy)))
-    const trip: LookupResult = { isFound: holders.has(asker), hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
+    const holders = new Set(Array.from({ length: copies }, (_, copy) => this.#pickNode(key, copy)))
+    const result: LookupResult = { isFound: holders.has(asker), hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
     const visited = new NodeSet(population.size)
     visited.add(asker)
 
@@ -31,36 +31,37 @@ export class Flood implements Method {
       for (const nodes of frontier) {
         for (const node of nodes) {
           for (let neighbour = 0; neighbour < neighbours; neighbour++) {
-            const other = this.#pick(node, neighbour + copies)
-            trip.messages++
+            const other = this.#pickNode(node, neighbour + copies)
+            result.messages++
             if (visited.has(other)) continue
 
             visited.add(other)
-            trip.asked++
+            result.asked++
             if (this.#world.isGone(other)) {
-              trip.failed++
+              result.failed++
               continue
             }
 
             next.add(other)
-            if (!trip.isFound && holders.has(other)) this.#found(trip, { asker, holder: other, hops })
+            if (!result.isFound && holders.has(other)) this.#recordHit(result, { asker, holder: other, hops })
           }
         }
       }
       frontier = next.parts()
     }
-    return trip
+    return result
   }
 
   /** Records a hit. The response returns along the path of the query. */
-  #found(trip: LookupResult, { asker, holder, hops }: { asker: number; holder: number; hops: number }): void {
-    trip.isFound = true
-    trip.hops = hops
-    trip.messages += hops
-    for (let hop = 0; hop < hops; hop++) trip.tookMs += this.#world.roundTripMs(asker + hop, holder)
+  #recordHit(result: LookupResult, { asker, holder, hops }: { asker: number; holder: number; hops: number }): void {
+    result.isFound = true
+    result.hops = hops
+    result.messages += hops
+    for (let hop = 0; hop < hops; hop++) result.tookMs += this.#world.roundTripMs(asker + hop, holder)
   }
 
-  #pick(node: number, which: number): number {
+  /** A pseudorandom node that is always the same for these arguments. This stands in for stored neighbour lists. */
+  #pickNode(node: number, which: number): number {
     return Math.floor(this.#world.population.chance(node, which, 5) * this.#world.population.size)
   }
 }

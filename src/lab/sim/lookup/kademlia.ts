@@ -40,14 +40,14 @@ export class Kademlia implements Method {
   }
 
   knows(node: number): number {
-    let known = 0
-    let left = this.#world.population.size
-    for (let bits = 0; bits < 32 && left > 1; bits++) {
+    let knownCount = 0
+    let remainingCount = this.#world.population.size
+    for (let bits = 0; bits < 32 && remainingCount > 1; bits++) {
       const [from, to] = this.#rangeOfBucket(node, bits)
-      known += Math.min(to - from, networkLimits.dhtServersPerDistance)
-      left -= to - from
+      knownCount += Math.min(to - from, networkLimits.dhtServersPerDistance)
+      remainingCount -= to - from
     }
-    return known
+    return knownCount
   }
 
   lookUp(asker: number, key: number, path?: number[]): LookupResult {
@@ -55,45 +55,51 @@ export class Kademlia implements Method {
     const nearest = population.nearest(key, copies)
     // A thorough lookup queries all of the nearest nodes, and counts the hops to the very nearest.
     const holders = this.#isThorough ? nearest.filter((node) => node !== asker).slice(0, 1) : nearest
-    const trip: LookupResult = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
-    if (holders.includes(asker)) return { ...trip, isFound: true }
+    const result: LookupResult = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
+    if (holders.includes(asker)) return { ...result, isFound: true }
 
-    const list = new Shortlist()
+    const shortlist = new Shortlist()
     for (const node of this.#answer(asker, key)) {
-      list.add(node, { distance: population.distance(node, key), hops: 1, from: asker })
+      shortlist.add(node, { distance: population.distance(node, key), hops: 1, from: asker })
     }
 
+    // Each pass starts as many queries as are allowed, and then handles the one that ends first.
     const underWay: Query[] = []
     for (;;) {
-      for (let next = list.next(); next !== undefined && underWay.length < this.#questions; next = list.next()) {
-        const isConnected = list.hopsTo(next) === 1
-        underWay.push({ node: next, endMs: trip.tookMs + this.#world.questionMs(asker, next, isConnected) })
-        list.mark(next, 'asked')
-        trip.asked++
-        trip.messages++
+      for (
+        let next = shortlist.next();
+        next !== undefined && underWay.length < this.#questions;
+        next = shortlist.next()
+      ) {
+        const isConnected = shortlist.hopsTo(next) === 1
+        underWay.push({ node: next, endMs: result.tookMs + this.#world.questionMs(asker, next, isConnected) })
+        shortlist.mark(next, 'asked')
+        result.asked++
+        result.messages++
       }
-      if (underWay.length === 0) return trip
+      if (underWay.length === 0) return result
 
       const { node, endMs } = takeEarliest(underWay)
-      trip.tookMs = endMs
+      result.tookMs = endMs
       if (this.#world.isGone(node)) {
-        list.mark(node, 'silent')
-        trip.failed++
+        shortlist.mark(node, 'silent')
+        result.failed++
         continue
       }
 
-      trip.messages++
-      const hops = list.hopsTo(node)
-      list.mark(node, 'answered')
-      if (!trip.isFound && holders.includes(node)) {
-        trip.isFound = true
-        trip.hops = hops
-        path?.push(...list.pathTo(node, asker))
-        if (!this.#isThorough) return trip
+      result.messages++
+      const hops = shortlist.hopsTo(node)
+      shortlist.mark(node, 'answered')
+      if (!result.isFound && holders.includes(node)) {
+        result.isFound = true
+        result.hops = hops
+        path?.push(...shortlist.pathTo(node, asker))
+        if (!this.#isThorough) return result
       }
 
       for (const other of this.#answer(node, key)) {
-        if (other !== asker) list.add(other, { distance: population.distance(other, key), hops: hops + 1, from: node })
+        if (other !== asker)
+          shortlist.add(other, { distance: population.distance(other, key), hops: hops + 1, from: node })
       }
     }
   }
@@ -106,23 +112,24 @@ export class Kademlia implements Method {
   /** The nodes nearest to the key that a node knows. */
   #answer(node: number, key: number): number[] {
     const { population } = this.#world
-    const shared = sharedBits(population.ids[node]!, key)
+    const sharedBitCount = sharedBits(population.ids[node]!, key)
 
     // The nearest contacts are in the bucket of the first bit in which the node and the key differ.
-    const found = shared < 32 ? this.#bucket(node, shared) : []
+    const found = sharedBitCount < 32 ? this.#bucket(node, sharedBitCount) : []
     if (found.length >= copies) return found.slice(0, copies)
 
     // If that bucket has too few, add the buckets that share a longer prefix with the node. Then add buckets with ever
     // shorter prefixes until there are enough contacts.
-    for (let bits = shared + 1; bits < 32 && this.#hasOthers(node, bits); bits++) {
+    for (let bits = sharedBitCount + 1; bits < 32 && this.#hasOthers(node, bits); bits++) {
       found.push(...this.#bucket(node, bits))
     }
-    for (let bits = shared - 1; bits >= 0 && found.length < copies; bits--) {
+    for (let bits = sharedBitCount - 1; bits >= 0 && found.length < copies; bits--) {
       found.push(...this.#bucket(node, bits))
     }
     return found.sort((a, b) => population.distance(a, key) - population.distance(b, key)).slice(0, copies)
   }
 
+  /** True if some other node's ID shares at least `bits` leading bits with this node's. */
   #hasOthers(node: number, bits: number): boolean {
     const [from, to] = this.#world.population.within(this.#world.population.ids[node]!, bits)
     return to - from > 1
@@ -135,12 +142,12 @@ export class Kademlia implements Method {
     const count = to - from
     if (count <= networkLimits.dhtServersPerDistance) return Array.from({ length: count }, (_, index) => from + index)
 
-    const known: number[] = []
-    for (let draw = 0; known.length < networkLimits.dhtServersPerDistance; draw++) {
+    const contacts: number[] = []
+    for (let draw = 0; contacts.length < networkLimits.dhtServersPerDistance; draw++) {
       const other = from + Math.floor(population.chance(node, bits, draw) * count)
-      if (!known.includes(other)) known.push(other)
+      if (!contacts.includes(other)) contacts.push(other)
     }
-    return known
+    return contacts
   }
 
   /** The range of all nodes whose IDs share exactly `bits` leading bits with this node's. */
@@ -185,11 +192,11 @@ class Shortlist {
 
   /** The nearest unqueried node, if it is among the k nearest that have not failed. */
   next(): number | undefined {
-    let ahead = 0
+    let nearerCount = 0
     for (const { node, state } of this.#entries) {
       if (state === 'unasked') return node
-      if (state !== 'silent') ahead++
-      if (ahead === copies) return undefined
+      if (state !== 'silent') nearerCount++
+      if (nearerCount === copies) return undefined
     }
     return undefined
   }

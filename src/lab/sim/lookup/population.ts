@@ -25,6 +25,7 @@ export class Population {
     this.ids = ids
     this.#seed = seed
 
+    // Count the IDs with each prefix, and then sum the counts up, so that each entry is the index of the first such ID.
     this.#startBits = Math.min(22, Math.max(1, Math.floor(Math.log2(size))))
     this.#starts = new Uint32Array(2 ** this.#startBits + 1)
     for (const id of this.ids) this.#starts[(id >>> (idBits - this.#startBits)) + 1]!++
@@ -80,6 +81,7 @@ export class Population {
 
   /** A pseudorandom number in [0, 1), determined by the seed and the arguments. */
   chance(a: number, b: number, c = 0): number {
+    // An integer hash: combine the arguments, and then mix the bits.
     let mixed = Math.imul(a ^ this.#seed, 0x9e3779b1) ^ Math.imul(b + 0x7f4a7c15, 0x85ebca6b) ^ Math.imul(c, 0xc2b2ae35)
     mixed = Math.imul(mixed ^ (mixed >>> 16), 0x21f0aaad)
     mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97)

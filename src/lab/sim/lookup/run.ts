@@ -79,13 +79,13 @@ export function checkSizes({ sizes, freeBytes }: Pick<LookupOptions, 'sizes' | '
     }
 
     if (size > populationMax) {
-      const message = `at most ${count(populationMax)} nodes can be simulated, not ${count(size)}`
+      const message = `at most ${formatCount(populationMax)} nodes can be simulated, not ${formatCount(size)}`
       throw new NodeError('REQUEST_INVALID', message)
     }
 
     const neededBytes = size * bytesPerNode
     if (neededBytes > freeBytes) {
-      const need = `${count(size)} nodes need ${formatSize(neededBytes)} of memory`
+      const need = `${formatCount(size)} nodes need ${formatSize(neededBytes)} of memory`
       const message = `${need}, but this machine has ${formatSize(freeBytes)} free; simulate fewer nodes`
       throw new NodeError('REQUEST_INVALID', message)
     }
@@ -107,7 +107,7 @@ export async function simulateLookups(options: LookupOptions): Promise<LookupRow
         await sleep(systemClock, 0, signal)
         const row = { ...measure(world, method, { seed, messagesPerRow }), expectedHops: expected(size) }
         rows.push(row)
-        say(`${count(size)} nodes, ${method.name}, median steps per lookup: ${count(row.hops.median)}`)
+        say(`${formatCount(size)} nodes, ${method.name}, median steps per lookup: ${formatCount(row.hops.median)}`)
       }
     }
   }
@@ -122,6 +122,7 @@ export function closingIn(rows: readonly LookupRow[], { nodes, seed }: { nodes: 
 
   return methods.map((method) => {
     const median = rows.find((row) => row.nodes === nodes && row.method === method.name)?.hops.median
+    // Try random lookups until one has the median length.
     for (;;) {
       const asker = Math.floor(random.unit() * nodes)
       const key = Math.floor(random.unit() * 2 ** 32)
@@ -150,34 +151,34 @@ export function measure(
 ): Omit<LookupRow, 'expectedHops'> {
   const random = seededRandom(seed)
   const nodes = world.population.size
-  const trips: LookupResult[] = []
+  const results: LookupResult[] = []
   let messages = 0
-  let known = 0
+  let tableSizeSum = 0
 
-  while (trips.length < lookupsLeast || (trips.length < lookupsMost && messages < messagesPerRow)) {
+  while (results.length < lookupsLeast || (results.length < lookupsMost && messages < messagesPerRow)) {
     let asker = Math.floor(random.unit() * nodes)
     while (world.isGone(asker)) asker = (asker + 1) % nodes
 
-    const trip = method.lookUp(asker, Math.floor(random.unit() * 2 ** 32))
-    trips.push(trip)
-    messages += trip.messages
-    known += method.knows(asker)
+    const result = method.lookUp(asker, Math.floor(random.unit() * 2 ** 32))
+    results.push(result)
+    messages += result.messages
+    tableSizeSum += method.knows(asker)
   }
 
-  const found = trips.filter(({ isFound }) => isFound)
+  const found = results.filter(({ isFound }) => isFound)
   const hops = found.map(({ hops }) => hops)
   return {
     nodes,
     method: method.name,
     gone: world.gone,
-    lookups: trips.length,
-    found: found.length / trips.length,
+    lookups: results.length,
+    found: found.length / results.length,
     hops: spreadOf(hops),
     byHops: countsOf(hops),
-    asked: trips.reduce((sum, { asked }) => sum + asked, 0) / trips.length,
-    messages: messages / trips.length,
+    asked: results.reduce((sum, { asked }) => sum + asked, 0) / results.length,
+    messages: messages / results.length,
     tookMs: spreadOf(found.map(({ tookMs }) => tookMs)),
-    knows: known / trips.length,
+    knows: tableSizeSum / results.length,
   }
 }
 
@@ -194,11 +195,11 @@ function countsOf(hops: readonly number[]): number[] {
 
 function spreadOf(values: readonly number[]): Spread {
   const sorted = values.toSorted((a, b) => a - b)
-  const at = (part: number) => sorted[Math.min(sorted.length - 1, Math.floor(part * sorted.length))] ?? Number.NaN
+  const quantile = (part: number) => sorted[Math.min(sorted.length - 1, Math.floor(part * sorted.length))] ?? Number.NaN
   const mean = values.reduce((sum, value) => sum + value, 0) / values.length
-  return { mean, median: at(0.5), p99: at(0.99), most: at(1) }
+  return { mean, median: quantile(0.5), p99: quantile(0.99), most: quantile(1) }
 }
 
-function count(value: number): string {
+function formatCount(value: number): string {
   return value.toLocaleString('en')
 }

@@ -4,16 +4,18 @@ import { networkLimits } from '../../../network/p2p/limits.ts'
 import { neighbours } from './flood.ts'
 import { copies } from './world.ts'
 
-const places = (nodes: number) => Math.max(1, nodes / copies)
+const regionCount = (nodes: number) => Math.max(1, nodes / copies)
 
 /**
  * Each step gains one bit by choosing the bucket on the key's side. The nearest of the k random nodes in that bucket
  * shares 4.7 more bits with the key on average. So each step divides the number of nearer nodes by about 50.
  */
 export function kademliaSteps(nodes: number): number {
-  let bits = 1
-  for (let more = 1; more <= 32; more++) bits += 1 - (1 - 2 ** -more) ** networkLimits.dhtServersPerDistance
-  return Math.max(1, Math.log2(places(nodes)) / bits)
+  let bitsPerStep = 1
+  // Add, for each number of extra bits, the probability that at least one of the k nodes shares that many.
+  for (let extraBits = 1; extraBits <= 32; extraBits++)
+    bitsPerStep += 1 - (1 - 2 ** -extraBits) ** networkLimits.dhtServersPerDistance
+  return Math.max(1, Math.log2(regionCount(nodes)) / bitsPerStep)
 }
 
 /**
@@ -21,15 +23,15 @@ export function kademliaSteps(nodes: number): number {
  * final hop goes to a successor.
  */
 export function chordSteps(nodes: number): number {
-  return 1 + Math.log2(places(nodes)) / 2
+  return 1 + Math.log2(regionCount(nodes)) / 2
 }
 
 /** A lookup crosses half of the ring on average, one successor list at a time. */
 export function ringSteps(nodes: number): number {
-  return Math.max(1, places(nodes) / 2)
+  return Math.max(1, regionCount(nodes) / 2)
 }
 
 /** Each step multiplies the number of nodes reached by `neighbours`. */
 export function floodSteps(nodes: number): number {
-  return Math.max(1, Math.log2(places(nodes)) / Math.log2(neighbours))
+  return Math.max(1, Math.log2(regionCount(nodes)) / Math.log2(neighbours))
 }

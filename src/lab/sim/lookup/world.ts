@@ -62,6 +62,7 @@ export class LookupWorld {
   roundTripMs(a: number, b: number): number {
     const [low, high] = a < b ? [a, b] : [b, a]
     const { population } = this
+    // The sum of three uniform numbers, centred on 0, approximates a normal distribution.
     const bell =
       population.chance(low, high, 1) + population.chance(low, high, 2) + population.chance(low, high, 3) - 1.5
     return medianRoundTripMs * Math.exp(1.2 * bell)

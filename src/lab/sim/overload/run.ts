@@ -17,7 +17,7 @@ export class OverloadRun {
   readonly #world: World
   readonly #overload: Overload
   /** How often a member has declared another one dead. */
-  #deaths = 0
+  #deathCount = 0
 
   constructor(world: World, overload: Overload) {
     this.#world = world
@@ -26,12 +26,12 @@ export class OverloadRun {
 
   /** Call this at each start of a machine. */
   watch({ members }: Components): void {
-    let before = new Set<PeerId>()
+    let deadBefore = new Set<PeerId>()
     members.onChange(() => {
       const deadMembers = members.members().filter(({ liveness }) => liveness === 'dead')
       const dead = new Set(deadMembers.map(({ peer }) => peer))
-      this.#deaths += dead.difference(before).size
-      before = dead
+      this.#deathCount += dead.difference(deadBefore).size
+      deadBefore = dead
     })
   }
 
@@ -47,9 +47,9 @@ export class OverloadRun {
     if (obstacle !== undefined) return
 
     const hadOtherFaults = Number.isFinite(shape.faultEverySteps)
-    const areFew = this.#deaths <= cluster.peers.length
+    const areFew = this.#deathCount <= cluster.peers.length
     if (!hadOtherFaults)
-      judged.check('slow is not dead', areFew, `running members were declared dead ${this.#deaths} times`)
+      judged.check('slow is not dead', areFew, `running members were declared dead ${this.#deathCount} times`)
 
     cluster.healAll()
     users.isWorking = false
@@ -98,14 +98,14 @@ export class OverloadRun {
   #obstacleOf(peer: Peer): string | undefined {
     if (!peer.run?.program) return `${peer.name} does not run`
 
-    const { length } = this.#world.cluster.peers
+    const { length: peerCount } = this.#world.cluster.peers
     const { members, records } = programOf(peer).components
-    const alive = members.members().filter(({ liveness }) => liveness === 'alive').length
-    if (alive < length) return `${peer.name} sees ${alive} of ${length} members alive`
+    const aliveCount = members.members().filter(({ liveness }) => liveness === 'alive').length
+    if (aliveCount < peerCount) return `${peer.name} sees ${aliveCount} of ${peerCount} members alive`
 
     const status = records.status()
     if (status.partitionsToHandOver > 0 || status.ringsUnsettled > 0) return `${peer.name} waits for a hand-off`
-    if (records.votes.status().voters.length < length) return `the layout of ${peer.name} lacks members`
+    if (records.votes.status().voters.length < peerCount) return `the layout of ${peer.name} lacks members`
     return undefined
   }
 }

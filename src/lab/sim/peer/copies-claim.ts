@@ -12,6 +12,6 @@ export function copiesClaimOf({ safety, findings = [] }: Status): { isSafe: bool
   const { ok, copying, message } = safety!
   if (ok || findings.length === 0) return { isSafe: ok && !copying, message }
 
-  const lack = findings.find(({ level, cause }) => level !== 'note' && !otherCauses.includes(cause))
-  return { isSafe: !lack, message: lack?.message ?? message }
+  const copiesFinding = findings.find(({ level, cause }) => level !== 'note' && !otherCauses.includes(cause))
+  return { isSafe: !copiesFinding, message: copiesFinding?.message ?? message }
 }

@@ -20,7 +20,7 @@ export interface FileEntry {
 export class Dags {
   readonly #read: (cid: CID) => Uint8Array | undefined
   readonly #nodes = new Map<string, { block: Block; links: CID[] }>()
-  readonly #map: Nodes
+  readonly #folderMap: Nodes
   /** By block key, the readable name used in a history. */
   readonly names = new Map<string, string>()
   /** The keys of the inner nodes of pinned DAGs. */
@@ -35,7 +35,7 @@ export class Dags {
     this.#read = read
     const get = async (cid: CID): Promise<Block> =>
       this.#node(cid)?.block ?? Promise.reject(new Error(`${cid} is gone`))
-    this.#map = new Nodes({ reader: { get }, writer: { put: async () => {} } })
+    this.#folderMap = new Nodes({ reader: { get }, writer: { put: async () => {} } })
   }
 
   /** True for a block of a file or a pin, and false for metadata. */
@@ -57,17 +57,18 @@ export class Dags {
    * The given roots and their known descendants, each once, even if lost. Omits blocks that need no storage because
    * their bytes can be derived from the CID.
    */
-  blocksOf(...waiting: CID[]): CID[] {
+  blocksOf(...unvisitedCids: CID[]): CID[] {
     const found = new Map<string, CID>()
-    for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
+    while (unvisitedCids.length > 0) {
+      const cid = unvisitedCids.pop()!
       const key = keyOfBlock(cid)
       // A manifest links to inner nodes by raw CIDs, so visit a block again when it appears with its real codec.
-      const known = found.get(key)
-      const isNew = !known || (known.code === codecs.raw && cid.code !== codecs.raw)
+      const earlierCid = found.get(key)
+      const isNew = !earlierCid || (earlierCid.code === codecs.raw && cid.code !== codecs.raw)
       if (!isNew || impliedBytes(cid)) continue
 
       found.set(key, cid)
-      if (cid.code !== codecs.raw) waiting.push(...(this.#node(cid)?.links ?? []))
+      if (cid.code !== codecs.raw) unvisitedCids.push(...(this.#node(cid)?.links ?? []))
     }
     return [...found.values()]
   }
@@ -82,7 +83,7 @@ export class Dags {
     if (!directory) return []
 
     const files: FileEntry[] = []
-    for (const [name, { live, past, below }] of await this.#map.rows(directory.names)) {
+    for (const [name, { live, past, below }] of await this.#folderMap.rows(directory.names)) {
       for (const [at, { item, dot, isCopy }] of [...live, ...past].entries()) {
         if (item.type === 'folder') continue
         files.push({ path: above + name, dot, cid: item.cid, isCurrent: at < live.length, isCopy })
@@ -94,8 +95,8 @@ export class Dags {
 
   #node(cid: CID): { block: Block; links: CID[] } | undefined {
     const key = keyOfBlock(cid)
-    const known = this.#nodes.get(key)
-    if (known) return known
+    const cachedNode = this.#nodes.get(key)
+    if (cachedNode) return cachedNode
 
     const bytes = impliedBytes(cid) ?? this.#read(cid)
     if (!bytes) return undefined

@@ -65,7 +65,7 @@ export const noDht: Dht = {
 
 const diskBytes = 1e12
 const firstSecrets = secretsOf({ kind: 'member', bytes: sha256(Buffer.from('a simulated cluster')) })
-const nothing = async (): Promise<undefined> => undefined
+const resolveUndefined = async (): Promise<undefined> => undefined
 
 export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOptions): Promise<Started> {
   const { name, zone, capacity, invitedBy: bootstrap, clock, random, log } = ports
@@ -75,17 +75,18 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
   const userFile = (path: string): Uint8Array | undefined => disks.find((disk) => disk.bytesAt(path))?.bytesAt(path)
   const store = scope.use(await ports.openStore(linksOf, userFile))
 
-  const rows = ledgerRows(ticket?.statements ?? []).filter(([key]) => !store.table('members').get(key))
-  if (rows.length > 0) await store.table('members').write(rows.map(([put, value]) => ({ put, value })))
+  const missingLedgerRows = ledgerRows(ticket?.statements ?? []).filter(([key]) => !store.table('members').get(key))
+  if (missingLedgerRows.length > 0)
+    await store.table('members').write(missingLedgerRows.map(([put, value]) => ({ put, value })))
 
   const home = new SimulatedHome(ports)
-  const kept = await home.readSecret('cluster.key')
-  const secrets = kept ? decodeSecrets(kept) : (ticket?.secrets ?? firstSecrets)
+  const storedSecrets = await home.readSecret('cluster.key')
+  const secrets = storedSecrets ? decodeSecrets(storedSecrets) : (ticket?.secrets ?? firstSecrets)
   const isStorage = ticket?.secrets.current.kind === 'storage'
   const host = hostOf(isStorage ? withoutSecret(ports) : ports, secrets, doors)
 
-  const openDisk: OnlinePorts['openDisk'] = (parts, state, opened) =>
-    disks.find(({ root }) => root === opened.path)!.open({ ...parts, state }, opened)
+  const openDisk: OnlinePorts['openDisk'] = (parts, state, diskOptions) =>
+    disks.find(({ root }) => root === diskOptions.path)!.open({ ...parts, state }, diskOptions)
   let online: Online | undefined
   const environment: Environment = {
     async openOnline(deps, config) {
@@ -95,33 +96,40 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
     },
     alerts: alertPortsOf(ports, options),
     withReserve: (work) => work(),
-    makeReserve: nothing,
+    makeReserve: resolveUndefined,
     realPath: async (path) => path,
     futurePath: async (path) => path,
     isDirectory: async () => true,
-    makeDirectory: nothing,
+    makeDirectory: resolveUndefined,
     visitor: (_, seed) => doors!.visitorOf(seed),
   }
 
   const pieces = new WrittenPieces({ clock, random, log, table: store.table('pieces'), references: store.references })
-  const thumbnailCache = { get: nothing, put: nothing, keepOnly: nothing, settled: nothing }
+  const thumbnailCache = {
+    get: resolveUndefined,
+    put: resolveUndefined,
+    keepOnly: resolveUndefined,
+    settled: resolveUndefined,
+  }
   const deps = { home, store, pieces, environment, thumbnailCache, linksOf, clock, random, log }
-  const invited = bootstrap.length > 0 ? { 'cluster.expect': expectedByInvite } : {}
-  const config = mergeConfig({ ...options.settings, name, zone, capacity, bootstrap }, invited)
+  const invitedDefaults = bootstrap.length > 0 ? { 'cluster.expect': expectedByInvite } : {}
+  const config = mergeConfig({ ...options.settings, name, zone, capacity, bootstrap }, invitedDefaults)
 
-  const opened = scope.move()
-  const peer = createLocalPeer({ ...deps, readable: store.readable, hubPort: { port: undefined } }, config, opened)
+  // The peer takes over the store. The emptied `scope` then closes the peer if going online fails.
+  const peerScope = scope.move()
+  const peer = createLocalPeer({ ...deps, readable: store.readable, hubPort: { port: undefined } }, config, peerScope)
   await scope.use(peer).goOnline()
-  opened.defer(meetInviters(ports))
+  peerScope.defer(meetInviters(ports))
 
+  // The start has succeeded, so leave the peer open.
   scope.move()
   return { peer, online: online!, store }
 }
 
 function alertPortsOf(ports: MachinePorts, { onAlert }: LocalPeerOptions): AlertPorts {
   return {
-    post: nothing,
-    heartbeat: nothing,
+    post: resolveUndefined,
+    heartbeat: resolveUndefined,
     async notify(alert) {
       onAlert?.(alert)
       return 'sent'
@@ -206,11 +214,11 @@ function hostOf(
       mapped: false,
       why: 'it is simulated',
     }),
-    relayRate: { take: nothing },
-    door: { handle: () => () => {}, receive: nothing, ...doors?.doorOf(signer.self) },
+    relayRate: { take: resolveUndefined },
+    door: { handle: () => () => {}, receive: resolveUndefined, ...doors?.doorOf(signer.self) },
     hubTokens: () => undefined,
-    findPeer: nothing,
-    change: nothing,
+    findPeer: resolveUndefined,
+    change: resolveUndefined,
     onOwnCopy: () => () => {},
     suspectCopyAt() {},
     stayConnected() {},

@@ -1,4 +1,5 @@
-// Faults that a preset can add to the generic ones in ../faults.ts. Each function receives a running machine.
+// Faults that a preset can add to the generic ones in ../faults.ts. Each function receives a running machine. "Rot" is
+// bit rot: silent corruption of stored blocks. `versions` is the workload of ../history/.
 import type { CID } from 'multiformats/cid'
 import { dayMs } from '../../../base/quantities.ts'
 import { reveal } from '../../../core/sealed.ts'
@@ -12,11 +13,11 @@ import type { World } from './world.ts'
 export type FaultName = keyof typeof faultTable
 
 export const faultTable = {
-  rotFew: (world, peer) => rot(world, peer, heldShare(world, peer, 0.03)),
-  rotSome: (world, peer) => rot(world, peer, heldShare(world, peer, 0.1)),
-  rotAll: (world, peer) => rot(world, peer, heldShare(world, peer, 1)),
+  rotFew: (world, peer) => rot(world, peer, sampleOfHeldBlocks(world, peer, 0.03)),
+  rotSome: (world, peer) => rot(world, peer, sampleOfHeldBlocks(world, peer, 0.1)),
+  rotAll: (world, peer) => rot(world, peer, sampleOfHeldBlocks(world, peer, 1)),
   rotContent(world, peer) {
-    const content = heldShare(world, peer, 0.5).filter((cid) => world.pool?.dags.isContent(cid))
+    const content = sampleOfHeldBlocks(world, peer, 0.5).filter((cid) => world.pool?.dags.isContent(cid))
     rot(world, peer, content)
   },
   /** Corrupts all copies of one block of a file or a pin. */
@@ -105,12 +106,12 @@ export const faultTable = {
   /** Shifts a clock by years. Most clocks are corrected later, some only after the run's last fault. */
   jumpYears({ history, cluster, random }, peer) {
     const years = pick(random, [-10, -1, 1, 10])
-    const set = (by: number): void => {
+    const jump = (by: number): void => {
       history.event(`the clock of ${peer.name} jumps by ${by} years`)
       cluster.skew(peer, by * 365 * dayMs)
     }
-    set(years)
-    if (random.unit() < 0.8) cluster.time.schedule(2_000 + 90_000 * random.unit() ** 2, () => set(-years))
+    jump(years)
+    if (random.unit() < 0.8) cluster.time.schedule(2_000 + 90_000 * random.unit() ** 2, () => jump(-years))
   },
   saveOften: ({ versions }, peer) => versions!.saveOften(peer),
   /** Fills the folder's disk for a while, and half of the time also the disk of the home directory. */
@@ -120,12 +121,12 @@ export const faultTable = {
     const also = withHome ? ', as is the disk of its home directory' : ''
     history.event(`the folder's disk on ${peer.name} is full${also}`)
 
-    const set = (isFull: boolean): void => {
+    const setDisksFull = (isFull: boolean): void => {
       disk.isFull = isFull
       if (withHome) peer.disk.faults.isFull = isFull
     }
-    set(true)
-    cluster.time.schedule(2_000 + 18_000 * random.unit(), () => set(false))
+    setDisksFull(true)
+    cluster.time.schedule(2_000 + 18_000 * random.unit(), () => setDisksFull(false))
   },
   /** Starts making the folder private. Some machines lose power or run out of space during the conversion. */
   convert({ conversion, cluster, faults, random }) {
@@ -153,7 +154,7 @@ function rollBack({ versions, faults }: World, peer: Peer, part: Part): void {
   })
 }
 
-function heldShare({ random }: World, { disk }: Peer, share: number): CID[] {
+function sampleOfHeldBlocks({ random }: World, { disk }: Peer, share: number): CID[] {
   return disk.blocks.held().filter(() => random.unit() < share)
 }
 
@@ -163,12 +164,12 @@ function heldShare({ random }: World, { disk }: Peer, share: number): CID[] {
  * `rotsAnything` is set.
  */
 function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, peer: Peer, cids: readonly CID[]): void {
-  const sealed = rights?.witness.disks
-  sealed?.update()
+  const privateBlocks = rights?.witness.disks
+  privateBlocks?.update()
 
   const others = cluster.peers.filter((other) => other !== peer && !faults.gone.has(other))
   const holds = (other: Peer, cid: CID): boolean =>
-    other.disk.blocks.holds(cid) || (sealed?.namesOn(other, reveal(cid)).length ?? 0) > 0
+    other.disk.blocks.holds(cid) || (privateBlocks?.namesOn(other, reveal(cid)).length ?? 0) > 0
   const mayRot = (cid: CID): boolean =>
     shape.rotsAnything || pool?.dags.isContent(cid) || others.filter((other) => holds(other, cid)).length >= 2
 

@@ -14,8 +14,10 @@ import type { Components, Ports } from '../../../peer/node/assemble.ts'
 import { mayFailUnderFaults } from '../expected-failure.ts'
 import { overriding } from '../overriding.ts'
 
+/** Replaces dependencies of the pins component. */
 type Spoil = NonNullable<Ports['spoil']>
 type Deps = ReturnType<Spoil>
+/** Modifies or wraps a peer's components. */
 type Tamper = (real: Components) => Components
 
 export interface Bug {
@@ -189,6 +191,7 @@ export function bugNamed(name: BugName): Bug {
   return { pins: pins[name], components: components[name], folder: folders[name], ...claims[name] }
 }
 
+/** A ledger state in which every read-only reader is a writer. */
 function withWriters(state: State): State {
   const folders = Array.from(state.folders, ([id, folder]) => {
     const readers = new Map(folder.readers)
@@ -200,6 +203,7 @@ function withWriters(state: State): State {
   return { ...state, folders: new Map(folders) }
 }
 
+/** Overrides methods of every fetch session. */
 function withSessions(real: Deps, spoil: (session: FetchSession) => Partial<FetchSession>): Deps {
   const session: Deps['fetcher']['session'] = (...given) => {
     const opened = real.fetcher.session(...given)
@@ -208,6 +212,7 @@ function withSessions(real: Deps, spoil: (session: FetchSession) => Partial<Fetc
   return { ...real, fetcher: { session } }
 }
 
+/** Rewrites every edit of the garbage collection roots. `spoil` drops an edit by returning `[]`. */
 function withEdits(real: Deps, spoil: (edit: RootEdit) => RootEdit | []): Deps {
   const pins = new RootsView(real.store.pins, {})
   pins.change = (change) => real.store.pins.change({ ...change, edits: change.edits.flatMap(spoil) })

@@ -43,7 +43,7 @@ export class CopyLedger {
   /** The disk that each member was last seen with. */
   readonly #disks = new Map<Peer, BlockDisk>()
   readonly #losses: Loss[] = []
-  readonly #byBlock = new Map<string, Loss[]>()
+  readonly #lossesByBlock = new Map<string, Loss[]>()
 
   constructor(deps: LedgerDeps) {
     this.#cluster = deps.cluster
@@ -86,7 +86,7 @@ export class CopyLedger {
     this.update()
     const held = cids.filter((cid) => peer.disk.blocks.holds(cid))
     peer.disk.blocks.lose(held)
-    this.#add(held, { peer, kind: 'destroyed', sinceMs: undefined })
+    this.#addLoss(held, { peer, kind: 'destroyed', sinceMs: undefined })
     return held
   }
 
@@ -96,7 +96,7 @@ export class CopyLedger {
     const before = peer.disk.blocks.held()
     fault()
     const lost = before.filter((cid) => !peer.disk.blocks.holds(cid))
-    this.#add(lost, { peer, kind: 'destroyed', sinceMs: this.#nowMs })
+    this.#addLoss(lost, { peer, kind: 'destroyed', sinceMs: this.#nowMs })
     return lost
   }
 
@@ -106,7 +106,7 @@ export class CopyLedger {
    */
   giveUp(peer: Peer, cids: readonly CID[]): void {
     const held = cids.filter((cid) => peer.disk.blocks.holds(cid))
-    this.#add(held, { peer, kind: 'left', sinceMs: this.#nowMs }, this.#cluster.time.nowMs)
+    this.#addLoss(held, { peer, kind: 'left', sinceMs: this.#nowMs }, this.#cluster.time.nowMs)
   }
 
   /** Runs a scrub. Corruption that existed when the scrub started counts as detectable once it ends. */
@@ -129,21 +129,22 @@ export class CopyLedger {
     }
   }
 
+  /** If the machine has gone or has a new disk, records the loss of all blocks on its previous disk. */
   #trackDisk(peer: Peer): void {
     const { gone, wiped } = this.#deps.faults
-    const before = this.#disks.get(peer)
-    const current = gone.has(peer) ? undefined : peer.disk.blocks
-    if (before === current) return
+    const previousDisk = this.#disks.get(peer)
+    const currentDisk = gone.has(peer) ? undefined : peer.disk.blocks
+    if (previousDisk === currentDisk) return
 
-    if (current) this.#disks.set(peer, current)
+    if (currentDisk) this.#disks.set(peer, currentDisk)
     else this.#disks.delete(peer)
-    if (!before) return
+    if (!previousDisk) return
 
     for (const loss of this.#losses) {
       if (loss.peer === peer) loss.sinceMs ??= this.#nowMs
     }
     const kind = wiped.has(peer.name) ? 'destroyed' : 'left'
-    this.#add(before.held(), { peer, kind, sinceMs: this.#nowMs })
+    this.#addLoss(previousDisk.held(), { peer, kind, sinceMs: this.#nowMs })
   }
 
   get #nowMs(): number {
@@ -151,13 +152,13 @@ export class CopyLedger {
   }
 
   #lossesOf(cid: CID): readonly Loss[] {
-    return this.#byBlock.get(keyOfBlock(cid)) ?? []
+    return this.#lossesByBlock.get(keyOfBlock(cid)) ?? []
   }
 
-  #add(cids: readonly CID[], what: Omit<Loss, 'untilMs'>, untilMs = Number.POSITIVE_INFINITY): void {
+  #addLoss(cids: readonly CID[], what: Omit<Loss, 'untilMs'>, untilMs = Number.POSITIVE_INFINITY): void {
     if (cids.length === 0) return
     const loss = { ...what, untilMs }
     this.#losses.push(loss)
-    for (const cid of cids) this.#byBlock.set(keyOfBlock(cid), [...this.#lossesOf(cid), loss])
+    for (const cid of cids) this.#lossesByBlock.set(keyOfBlock(cid), [...this.#lossesOf(cid), loss])
   }
 }

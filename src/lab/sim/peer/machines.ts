@@ -30,7 +30,7 @@ export const isLean = (role: Role): boolean => role === 'lean' || role === 'part
 
 export class FolderMachines {
   readonly folder: FolderSpec
-  readonly #all = new Map<string, Machine & { blocks: BlockDisk }>()
+  readonly #machinesByName = new Map<string, Machine & { blocks: BlockDisk }>()
   readonly #writings: Writings = new Map()
   readonly #opening = new Set<PeerProgram>()
   readonly #random: Random
@@ -43,7 +43,7 @@ export class FolderMachines {
   }
 
   get(name: string): Machine {
-    return this.#all.get(name)!
+    return this.#machinesByName.get(name)!
   }
 
   /**
@@ -54,14 +54,14 @@ export class FolderMachines {
     const { folder, roles, hasQuirks } = this.#options
     const newDisk = (): UserDisk => new UserDisk(ports, this.#writings, { isPlain: !hasQuirks, root: folder.root })
 
-    let machine = this.#all.get(ports.name)
+    let machine = this.#machinesByName.get(ports.name)
     if (!machine) {
       // The first machine shares the folder, so it cannot be a mere holder.
-      const mayBeHolder = this.#all.size > 0 || roles.length === 1
-      const possible = roles.filter((role) => mayBeHolder || role !== 'holder')
-      const role = isStorage ? 'holder' : pick(this.#random, possible)
+      const mayBeHolder = this.#machinesByName.size > 0 || roles.length === 1
+      const possibleRoles = roles.filter((role) => mayBeHolder || role !== 'holder')
+      const role = isStorage ? 'holder' : pick(this.#random, possibleRoles)
       machine = { role, disk: newDisk(), wasLean: isLean(role), added: new Set(), blocks }
-      this.#all.set(ports.name, machine)
+      this.#machinesByName.set(ports.name, machine)
     }
 
     if (machine.blocks !== blocks && this.#random.unit() < 0.5) machine.disk = newDisk()

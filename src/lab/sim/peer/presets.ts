@@ -51,10 +51,10 @@ const paceOf = (random: Random): Pick<Shape, 'zones' | 'stepMs' | 'faultEverySte
   faultEverySteps: 9,
 })
 
-const poolOf = (random: Random, longAbsences: number): NonNullable<Shape['pool']> => ({
+const poolOf = (random: Random, longAbsenceShare: number): NonNullable<Shape['pool']> => ({
   roles: pick(random, poolRoles),
   keepMs: pick(random, [1, 1, 30]) * dayMs,
-  hasLongAbsence: random.unit() < longAbsences,
+  hasLongAbsence: random.unit() < longAbsenceShare,
 })
 
 const historyFaults: FaultName[] = [
@@ -106,6 +106,7 @@ export const presets = {
     bugs: [...bugNames, ...claimBugs],
     shapeOf(random) {
       const common = { ...paceOf(random), faultEverySteps: 7, bucket: true, lossesMost: 1 } as const
+      // 30 % of the runs test the pool, 30 % the history, and the rest the pool together with rights.
       const kind = random.unit()
       if (kind >= 0.5 && kind < 0.8) return historyOf(random)
 

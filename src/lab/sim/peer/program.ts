@@ -29,8 +29,8 @@ export type Level = ReturnType<typeof levelIn>
 
 /**
  * How a machine uses a folder, which is unrelated to its role as a member. `whole`: all files are in a directory and in
- * the store. `partial`: only the subdirectory `selected` is synced. `bare`: the folder is open without a directory.
- * `holder`: the machine only stores copies, and never opens the folder.
+ * the store. `lean`: the files are only in the directory. `partial`: only the subdirectory `selected` is synced.
+ * `bare`: the folder is open without a directory. `holder`: the machine only stores copies, and never opens the folder.
  */
 export type Role = 'whole' | 'lean' | 'partial' | 'bare' | 'holder'
 
@@ -112,7 +112,7 @@ export class PeerProgram implements Leaving {
 
     const program = new PeerProgram(started, components!, ports.clock)
     program.#bug = bug
-    program.#spoilFolders()
+    program.#injectFolderBug()
     return program
   }
 
@@ -167,7 +167,7 @@ export class PeerProgram implements Leaving {
     }
 
     await folders.share(root, { ...options, name, lean: role === 'lean' })
-    this.#spoilFolders()
+    this.#injectFolderBug()
     if (role === 'partial') await folders.select(name, { only: [selected] })
   }
 
@@ -179,7 +179,7 @@ export class PeerProgram implements Leaving {
         ? this.online.folders!.join({ ...options, name, path: undefined, mode: 'both' })
         : folders.open(name, root, { ...options, ...local }),
     )
-    this.#spoilFolders()
+    this.#injectFolderBug()
   }
 
   /** Changes the machine's role, in an order that never makes it `whole` in between. */
@@ -217,7 +217,7 @@ export class PeerProgram implements Leaving {
     for (const block of blocks) await writer.put(block)
     await writer.flush()
 
-    if (request.offload) await pinContent(this.#pinning, root, request, { dagBytes: sizeBytes })
+    if (request.offload) await pinContent(this.#pinningDeps, root, request, { dagBytes: sizeBytes })
     else await this.peer.pinAdd(`${root}`, request)
   }
 
@@ -226,19 +226,19 @@ export class PeerProgram implements Leaving {
     using lease = this.store.lease('add')
     await using writer = this.store.writer(lease)
     for (const block of blocks) await writer.put(block)
-    await pinContent(this.#pinning, root, { copies }, { dagBytes, writer })
+    await pinContent(this.#pinningDeps, root, { copies }, { dagBytes, writer })
   }
 
   /** The first half of `add --offload`: publishes each group as soon as it is full, and keeps no copy. */
   async stream({ root, blocks, sizeBytes: dagBytes }: Dag, copies: number): Promise<void> {
     const builder = this.components.pins.pool.builder({ copies, offload: true, setBytes: () => dagBytes })
-    const writer = new OffloadingWriter({ ...this.#pinning, builder, collect: () => this.peer.gc() })
+    const writer = new OffloadingWriter({ ...this.#pinningDeps, builder, collect: () => this.peer.gc() })
     try {
       for (const block of blocks) await writer.put(block)
       await writer.flush()
       await writer.finish()
       const streamed = writer.isStreaming ? builder : undefined
-      await pinContent(this.#pinning, root, { copies, offload: true }, { dagBytes, streamed })
+      await pinContent(this.#pinningDeps, root, { copies, offload: true }, { dagBytes, streamed })
     } catch (error) {
       await builder.abandon()
       throw error
@@ -249,7 +249,7 @@ export class PeerProgram implements Leaving {
 
   /** The second half of `add --offload`: releases this machine's copy once others have theirs. */
   async offload(root: CID, copies: number): Promise<void> {
-    await this.call((_, options) => waitForCopies(this.#pinning, root, { copies, offload: true }, options))
+    await this.call((_, options) => waitForCopies(this.#pinningDeps, root, { copies, offload: true }, options))
   }
 
   /**
@@ -269,11 +269,11 @@ export class PeerProgram implements Leaving {
     return this.peer[Symbol.asyncDispose]()
   }
 
-  #spoilFolders(): void {
+  #injectFolderBug(): void {
     for (const open of this.online.folders?.all() ?? []) this.#bug?.folder?.(open)
   }
 
-  get #pinning(): PinningDeps & { store: Store } {
+  get #pinningDeps(): PinningDeps & { store: Store } {
     return {
       store: this.store,
       sizes: this.#sizes,

@@ -1,6 +1,6 @@
-// Checks every release of a root against the disks. No release may expose the only copy of a needed block to garbage
-// collection. If the reason for a release is `proven` (other holders have proven their copies) or `ended` (the pin was
-// removed), that reason must also be true at the time of the release.
+// Checks every release of a root against the disks. A root protects its blocks from garbage collection, and a release
+// removes it. No release may expose the only copy of a needed block. If the reason for a release is `proven` (other
+// holders have proven their copies) or `ended` (the pin was removed), that reason must be true at that time.
 import type { CID } from 'multiformats/cid'
 import { readManifest } from '../../../content/pins/groups/manifest.ts'
 import { groupPrefix } from '../../../content/pins/pin.ts'
@@ -47,7 +47,7 @@ export class ReleaseWatch {
    * The IDs of folders that were removed or made private. Their blocks no longer count as needed here; ../conversion/
    * checks converted folders.
    */
-  readonly #ended = new Set<string>()
+  readonly #endedFolderIds = new Set<string>()
 
   constructor(world: World) {
     this.#world = world
@@ -73,11 +73,13 @@ export class ReleaseWatch {
 
   /** The blocks below `root` that only `peer` has, and that its garbage collection would still keep. */
   #onlyCopiesBelow(peer: Peer, root: CID): CID[] {
-    const here = this.#dags.blocksOf(root).filter((cid) => !this.#isExcused(peer, cid) && peer.disk.blocks.holds(cid))
-    if (here.length === 0) return []
+    const unexcusedBlocks = this.#dags
+      .blocksOf(root)
+      .filter((cid) => !this.#isExcused(peer, cid) && peer.disk.blocks.holds(cid))
+    if (unexcusedBlocks.length === 0) return []
 
-    const rooted = new Set(this.#rootedOn(peer))
-    return here.filter((cid) => rooted.has(keyOfBlock(cid)))
+    const rooted = new Set(this.#rootedKeysOn(peer))
+    return unexcusedBlocks.filter((cid) => rooted.has(keyOfBlock(cid)))
   }
 
   #checkEnded(root: CID, release: string): void {
@@ -105,11 +107,11 @@ export class ReleaseWatch {
     }
     if (watched.size === 0) return
 
-    const rooted = new Set(this.#rootedOn(peer))
+    const rooted = new Set(this.#rootedKeysOn(peer))
     const dropped = [...watched].filter(([key]) => !rooted.has(key))
     if (dropped.length === 0) return
 
-    const needed = new Set(this.#needed())
+    const needed = new Set(this.#neededKeys())
     for (const [key, { cid, release }] of dropped) {
       watched.delete(key)
       const sentence = `${release}, but it has the only copy of ${this.#dags.nameOf(cid)}`
@@ -117,17 +119,20 @@ export class ReleaseWatch {
     }
   }
 
+  /**
+   * Records the states of the peer's plain folders. A folder that it has closed has ended, unless its disk was wiped.
+   */
   #noteStates(peer: Peer): void {
-    const open = programOf(peer).online.folders?.plain.all() ?? []
-    for (const { options, state } of open) {
+    const openFolders = programOf(peer).online.folders?.plain.all() ?? []
+    for (const { options, state } of openFolders) {
       const byPeer = this.#states.get(options.id) ?? new Map<Peer, State>()
       this.#states.set(options.id, byPeer.set(peer, state.state))
     }
 
     for (const [id, byPeer] of this.#states) {
-      if (open.some(({ options }) => options.id === id)) continue
+      if (openFolders.some(({ options }) => options.id === id)) continue
       const wasOpen = byPeer.delete(peer)
-      if (wasOpen && !this.#world.faults.wiped.has(peer.name)) this.#ended.add(id)
+      if (wasOpen && !this.#world.faults.wiped.has(peer.name)) this.#endedFolderIds.add(id)
     }
   }
 
@@ -146,7 +151,7 @@ export class ReleaseWatch {
   }
 
   /** The keys of the blocks that garbage collection would keep. */
-  #rootedOn(peer: Peer): string[] {
+  #rootedKeysOn(peer: Peer): string[] {
     const roots = [...(peer.run?.program?.store.pins.all() ?? [])]
     const whole = roots.filter(({ metadataOnly }) => !metadataOnly).map(({ cid }) => cid)
     const partial = roots.filter(({ metadataOnly }) => metadataOnly).map(({ cid }) => cid)
@@ -160,18 +165,19 @@ export class ReleaseWatch {
    * The keys of the blocks of live pins and current files. If machines have concurrent states of a folder, a block
    * counts only if all of that folder's states contain it.
    */
-  #needed(): string[] {
+  #neededKeys(): string[] {
     const pinned = this.#world.pool?.pinned ?? []
     const livePins = pinned.filter((dag) => !mayHaveEnded(dag))
     const needed = this.#keysBelow(livePins.map(({ root }) => root))
 
     for (const [id, byPeer] of this.#states) {
-      if (this.#ended.has(id) || byPeer.size === 0) continue
+      if (this.#endedFolderIds.has(id) || byPeer.size === 0) continue
       needed.push(...this.#currentInAll([...byPeer.values()]))
     }
     return needed
   }
 
+  /** The keys of the current files' blocks: in the state that includes all others, or else in every state. */
   #currentInAll(states: State[]): Set<string> {
     const latest = states.find((state) => states.every((other) => includes(state, other)))
     const relevant = latest ? [latest] : states
@@ -183,19 +189,26 @@ export class ReleaseWatch {
     return this.#dags.blocksOf(...roots).map(keyOfBlock)
   }
 
+  /** Checks that a release as `proven` does not give up the last copy of a block. */
   async #checkProven(peer: Peer, name: string, { root, provers }: Proven, release: string): Promise<void> {
     const { cluster, ledger, judged, faults } = this.#world
-    const proving = cluster.peers.filter((other) => provers.includes(other.peer))
+    const provenHolders = cluster.peers.filter((other) => provers.includes(other.peer))
 
     // Readers store the blocks of a private folder under other CIDs, so ask the provers' stores instead of the disks.
     if (name.startsWith(vaultPrefix)) {
       const { live } = await readManifest(programOf(peer).components.sealed.store, root)
       const isUnreliable = (prover: Peer): boolean =>
         !prover.run?.program || faults.wiped.has(prover.name) || programOf(prover).store.hasLosses
-      if (proving.some(isUnreliable)) return
+      if (provenHolders.some(isUnreliable)) return
 
-      const last = live.find(({ cid }) => !proving.some((prover) => programOf(prover).components.sealed.store.has(cid)))
-      judged.check(checkers.proven, !last, `${release}, but none of the proven holders has ${last?.cid}`)
+      const unbackedBlock = live.find(
+        ({ cid }) => !provenHolders.some((prover) => programOf(prover).components.sealed.store.has(cid)),
+      )
+      judged.check(
+        checkers.proven,
+        !unbackedBlock,
+        `${release}, but none of the proven holders has ${unbackedBlock?.cid}`,
+      )
       return
     }
 
@@ -207,14 +220,18 @@ export class ReleaseWatch {
 
     // Find the machines whose copies remain after the release. That includes this one if it releases only the
     // `manifest/` root that it had as the group's creator, and is also a proven holder.
-    const keepsOwnCopy = name.startsWith('manifest/') && proving.includes(peer)
+    const keepsOwnCopy = name.startsWith('manifest/') && provenHolders.includes(peer)
     const staying = cluster.peers.filter((other) => other !== peer || keepsOwnCopy)
     const isLast = (cid: CID): boolean =>
       peer.disk.blocks.holds(cid) && ledger.count(cid) === 0 && !staying.some(({ disk }) => disk.blocks.holds(cid))
 
     ledger.update()
     const released = manifest?.live.map(({ cid }) => cid) ?? this.#dags.blocksOf(root)
-    const last = released.find(isLast)
-    judged.check(checkers.proven, !last, () => `${release} with the only copy of ${this.#dags.nameOf(last!)}`)
+    const unbackedBlock = released.find(isLast)
+    judged.check(
+      checkers.proven,
+      !unbackedBlock,
+      () => `${release} with the only copy of ${this.#dags.nameOf(unbackedBlock!)}`,
+    )
   }
 }

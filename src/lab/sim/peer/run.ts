@@ -54,7 +54,7 @@ const monthsOfAbsence = Math.ceil((365 * dayMs) / monthMs)
  * A machine that causes more simulator events per second is in a busy loop. An idle one stays below a tenth of this.
  */
 const eventsPerSecondMax = 200
-const atRest = 'the cluster comes to rest'
+const atRestChecker = 'the cluster comes to rest'
 
 type PeerOptions = RunOptions & { bug?: BugName | undefined }
 type PresetShape = ReturnType<Preset['shapeOf']>
@@ -81,6 +81,7 @@ export async function runPeers(preset: PresetName, { bug, peers, ...options }: P
   // Forwarded writes are committed by one member, so they hardly ever race for the register.
   const commitsRace = preset === 'peer' && options.seed % 4 === 0
 
+  // `runModel` creates the model before it starts the first program.
   let model!: PeerModel
   const result = await runModel(
     {
@@ -217,6 +218,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     this.#releases.observe(this.members())
   }
 
+  /** Runs the users' steps. Some shapes have a course of their own, which wraps or replaces the plain steps. */
   override async work(steps: number): Promise<void> {
     const { pool, shape, versions, household, claims } = this.#world
     const { time } = this.cluster
@@ -237,8 +239,8 @@ class PeerModel extends Model<PeerProgram, Operation> {
     if (!pool || !shape.pool?.hasLongAbsence) return await super.work(steps)
 
     // A writer is away for a year during the middle third of the steps.
-    const third = Math.ceil(steps / 3)
-    await super.work(third)
+    const stepsPerPhase = Math.ceil(steps / 3)
+    await super.work(stepsPerPhase)
 
     const writers = this.members().filter((peer) => programOf(peer).folderOf(pool.machines.folder))
     if (writers.length > 0) {
@@ -247,7 +249,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
 
       for (let month = 0; month < monthsOfAbsence; month++) {
         if (this.members().includes(writer) && this.random.unit() < 0.6) pool.edit(writer)
-        await super.work(stepsInMonth(month, third))
+        await super.work(stepsInMonth(month, stepsPerPhase))
         // The other members need time to detect the writer's absence.
         await time.run(month === 0 ? roundRunMs : 1_500)
         this.cluster.skip(monthMs)
@@ -257,7 +259,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
       this.#endAbsence(writer)
     }
 
-    await super.work(Math.max(0, steps - 2 * third))
+    await super.work(Math.max(0, steps - 2 * stepsPerPhase))
   }
 
   #beginAbsence(writer: Peer): void {
@@ -275,6 +277,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     this.judged.add('years of absence')
   }
 
+  /** Runs the four phases of checks.ts in order: `healed`, `running`, `atRest` and `last`. */
   async judge(): Promise<Finding[]> {
     const { history, shape } = this.#world
     this.clients.isWorking = false
@@ -292,10 +295,10 @@ class PeerModel extends Model<PeerProgram, Operation> {
 
     // Repeat the checks at rest until they pass. Only the last attempt counts.
     let lastAttempt = new Judged()
-    let unrest: string[] = []
+    let unrestSentences: string[] = []
     for (let round = 1; round <= roundsMax; round++) {
-      unrest = await this.#runRound(this.#skipMsOf(round))
-      if (!this.#isReadyForChecks(round, unrest)) continue
+      unrestSentences = await this.#runRound(this.#skipMsOf(round))
+      if (!this.#isReadyForChecks(round, unrestSentences)) continue
 
       lastAttempt = await this.#check('atRest', new Judged())
       if (lastAttempt.findings.length === 0) break
@@ -303,12 +306,12 @@ class PeerModel extends Model<PeerProgram, Operation> {
 
     history.event('the results are evaluated')
     for (const [checker, cases] of Object.entries(lastAttempt.counts)) this.judged.add(checker, cases)
-    this.judged.add(atRest)
+    this.judged.add(atRestChecker)
 
     const unfinished = this.unfinished({ mayStay: true })
     if (this.faults.areAllUp) await this.#check('last', this.judged)
-    const changing = unrest.map((sentence) => ({ checker: atRest, sentence }))
-    return [...this.judged.findings, ...lastAttempt.findings, ...unfinished, ...changing]
+    const unrestFindings = unrestSentences.map((sentence) => ({ checker: atRestChecker, sentence }))
+    return [...this.judged.findings, ...lastAttempt.findings, ...unfinished, ...unrestFindings]
   }
 
   #skipMsOf(round: number): number {
@@ -321,9 +324,9 @@ class PeerModel extends Model<PeerProgram, Operation> {
   }
 
   /** The checks at rest wait for a calm cluster, except in the last round. */
-  #isReadyForChecks(round: number, unrest: readonly string[]): boolean {
+  #isReadyForChecks(round: number, unrestSentences: readonly string[]): boolean {
     const { ledger, pool, shape } = this.#world
-    const isQuiet = unrest.length === 0 && this.clients.isIdle
+    const isQuiet = unrestSentences.length === 0 && this.clients.isIdle
     const isCalm = isQuiet && (shape.rights?.expels || this.agree())
 
     if (!this.faults.areAllUp) return false
@@ -364,17 +367,18 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const firedBefore = time.fired
     await time.run(roundRunMs)
     const eventsPerSecond = (time.fired - firedBefore) / (roundRunMs / 1000)
-    const rate = Math.round(eventsPerSecond / peers.length)
+    const eventsPerSecondPerPeer = Math.round(eventsPerSecond / peers.length)
 
     await this.onAll((_, { peer }) => peer.gc(), roundRunMs)
 
-    const unrest: string[] = []
+    const unrestSentences: string[] = []
     for (const peer of this.members()) {
       const [changed] = this.#stateOf(peer).symmetricDifference(before.get(peer) ?? new Set())
-      if (changed !== undefined) unrest.push(`${peer.name} has not settled; still changing: ${changed}`)
+      if (changed !== undefined) unrestSentences.push(`${peer.name} has not settled; still changing: ${changed}`)
     }
-    if (rate > eventsPerSecondMax) unrest.push(`a worker is in a busy loop: ${rate} events/s per machine`)
-    return unrest
+    if (eventsPerSecondPerPeer > eventsPerSecondMax)
+      unrestSentences.push(`a worker is in a busy loop: ${eventsPerSecondPerPeer} events/s per machine`)
+    return unrestSentences
   }
 
   /**

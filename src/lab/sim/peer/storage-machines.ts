@@ -1,5 +1,5 @@
 // Admits storage machines to a simulated cluster, which turns roles on. Each machine gets what it would get by
-// redeeming a ticket, but does not connect to the admin's door.
+// redeeming a ticket, but does not connect to the admin's door (the listener for peers that lack the cluster secret).
 import { keysOf, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
 import { type Peer, programOf } from './program.ts'
 import type { Stage } from './stage.ts'
@@ -22,6 +22,7 @@ export async function addStorageMachines(
     await cluster.start(peer)
   }
 
+  // An epoch is a hash of the members that a machine knows.
   const epochs = (): Set<string> => new Set(cluster.peers.map((peer) => programOf(peer).epoch))
   while (epochs().size > 1) await new Promise<void>((resolve) => cluster.time.schedule(100, resolve))
 }

@@ -14,7 +14,8 @@ import { type Peer, programOf } from './program.ts'
 import { checkWaitEnds } from './waiting.ts'
 import type { World } from './world.ts'
 
-interface Content {
+/** How well one folder or pin is replicated on the disks. */
+interface ContentCopies {
   name: string
   wanted: number
   /** The number of copies of the least-replicated block of the current files. */
@@ -25,7 +26,7 @@ interface Content {
   isInOneZone?: boolean
 }
 
-const zonesOf = (peers: readonly Peer[]): number => new Set(peers.map(({ machine }) => machine.zone)).size
+const zoneCountOf = (peers: readonly Peer[]): number => new Set(peers.map(({ machine }) => machine.zone)).size
 const currentCids = (files: readonly FileEntry[]): CID[] =>
   files.filter(({ isCurrent }) => isCurrent).map(({ cid }) => cid)
 
@@ -40,27 +41,27 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
 
   // Lean machines hold no copy of the private folder. If leaving them out reduces the cluster from several zones to
   // one, do not require a safe verdict.
-  const able = ledger.members().filter(({ name }) => !rights || !isLean(rights.machines.get(name).role))
-  const lacksZone = zonesOf([...able, ...world.storage.keys()]) < Math.min(2, zonesOf(ledger.members()))
+  const storingPeers = ledger.members().filter(({ name }) => !rights || !isLean(rights.machines.get(name).role))
+  const lacksZone = zoneCountOf([...storingPeers, ...world.storage.keys()]) < Math.min(2, zoneCountOf(ledger.members()))
 
   const check = async (peer: Peer, at: number): Promise<void> => {
     const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
-    const exposed = contents[at]!.find(({ current, wanted }) => current < Math.min(2, wanted))
-    const said = `${peer.name} reports '${message}'`
+    const exposedContent = contents[at]!.find(({ current, wanted }) => current < Math.min(2, wanted))
+    const reportSentence = `${peer.name} reports '${message}'`
     if (isSafe) {
-      const sentence = `${said}, but ${exposed?.name} has ${exposed?.current} copies`
-      judged.check('what status calls safe is safe', !exposed, sentence)
+      const sentence = `${reportSentence}, but ${exposedContent?.name} has ${exposedContent?.current} copies`
+      judged.check('what status calls safe is safe', !exposedContent, sentence)
     }
 
     if (!isReplicated || lacksZone || shape.isTight) return
-    judged.check('status calls safe what is safe', isSafe, said)
+    judged.check('status calls safe what is safe', isSafe, reportSentence)
     await checkWaitEnds(world, peer, judged)
   }
   await Promise.all(ledger.members().map(check))
 }
 
 /** Counts the copies of the history workload's private folder. A file counts as replicated if any reader has it. */
-async function privateContentOf({ versions, ledger }: World, peer: Peer): Promise<Content[]> {
+async function privateContentOf({ versions, ledger }: World, peer: Peer): Promise<ContentCopies[]> {
   const folder = versions?.machines.folder.isPrivate ? versions.folderAt(peer) : undefined
   if (!versions || !folder) return []
 
@@ -81,7 +82,7 @@ async function privateContentOf({ versions, ledger }: World, peer: Peer): Promis
  * Counts the copies of a folder that was made private, whether encrypted or not. Lean machines are left out, since they
  * store blocks only temporarily.
  */
-async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Promise<Content[]> {
+async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Promise<ContentCopies[]> {
   const folder = conversion && programOf(peer).folderOf(converted)
   if (!conversion || !folder?.isPrivate || !folder.state.cid) return []
 
@@ -89,8 +90,9 @@ async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Pr
   disks.update()
   const dags = new Dags((cid) => disks.get(cid)?.bytes)
   const all = [...ledger.members(), ...conversion.stage.storage.keys()]
-  const able = all.filter(({ name }) => !isLean(machines.get(name).role))
-  const copiesOfBlock = (cid: CID): number => able.filter((holder) => disks.namesOn(holder, cid).length > 0).length
+  const storingPeers = all.filter(({ name }) => !isLean(machines.get(name).role))
+  const copiesOfBlock = (cid: CID): number =>
+    storingPeers.filter((holder) => disks.namesOn(holder, cid).length > 0).length
   const copiesOf = (roots: readonly CID[]): number => {
     const blocks = roots.flatMap((root) => dags.blocksOf(root))
     return Math.min(...blocks.map(copiesOfBlock))
@@ -101,7 +103,8 @@ async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Pr
   return [{ name: converted.name, wanted, current: copiesOf(current), all: copiesOf([folder.state.cid]) }]
 }
 
-async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
+/** The copies of every folder that `peer` has open, and of every pin. */
+async function contentsOf(world: World, peer: Peer): Promise<ContentCopies[]> {
   const { ledger, cluster, pool } = world
   const dags = pool?.dags ?? Dags.onDisks(cluster.peers)
   const copiesOf = (roots: readonly CID[]): number => {
@@ -109,12 +112,12 @@ async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
     return Math.min(...blocks.map((cid) => ledger.holdersOf(cid).length))
   }
 
-  const hasZones = zonesOf(ledger.members().filter(({ capacity }) => capacity > 0)) > 1
+  const hasZones = zoneCountOf(ledger.members().filter(({ capacity }) => capacity > 0)) > 1
   const isInOneZone = (root: CID, wanted: number): boolean =>
-    hasZones && wanted > 1 && dags.blocksOf(root).some((cid) => zonesOf(ledger.holdersOf(cid)) < 2)
+    hasZones && wanted > 1 && dags.blocksOf(root).some((cid) => zoneCountOf(ledger.holdersOf(cid)) < 2)
 
   const { online, peer: local } = programOf(peer)
-  const folders = online.folders!.plain.all().map(async ({ options: { name }, state }): Promise<Content> => {
+  const folders = online.folders!.plain.all().map(async ({ options: { name }, state }): Promise<ContentCopies> => {
     const current = currentCids(await dags.filesOf(state.state.top))
     return {
       name,

@@ -23,7 +23,7 @@ export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged
     () => undefined,
     (error: UnsettledError) => error,
   )
-  const kinds = failure?.reasons?.map(({ kind }) => kind)
+  const reasonKinds = failure?.reasons?.map(({ kind }) => kind)
   const folders = programOf(peer).online.folders!.all()
 
   // Accept unshareable files on a partial machine: the user may have written one before the selection excluded it.
@@ -31,17 +31,17 @@ export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged
 
   // Accept held files on a machine that lost its home directory. It reopens the folder over its existing files, and any
   // that the folder has replaced or deleted meanwhile are held for the user to decide.
-  const holds = folders.flatMap(({ disk }) => disk.status().held?.reasons ?? [])
+  const holdReasons = folders.flatMap(({ disk }) => disk.status().held?.reasons ?? [])
   const isReopened =
-    faults.wiped.has(peer.name) && holds.every(({ reason }) => ['outdated', 'deleted'].includes(reason))
+    faults.wiped.has(peer.name) && holdReasons.every(({ reason }) => ['outdated', 'deleted'].includes(reason))
 
   const isExcused = (kind: string): boolean => {
     if (kind === 'held') return isReopened
     if (kind === 'unshareable') return isPartial
-    if (kind === 'unwritten') return shape.disks || kinds!.includes('localChanges')
+    if (kind === 'unwritten') return shape.disks || reasonKinds!.includes('localChanges')
     return kind === 'localChanges' || kind === 'revoked'
   }
-  const isAcceptable = !failure || kinds?.every(isExcused) === true
+  const isAcceptable = !failure || reasonKinds?.every(isExcused) === true
   judged.check('wait returns in a healthy cluster', isAcceptable, `${peer.name}: ${failure?.message}`)
 }
 
@@ -56,6 +56,7 @@ export async function checkWait(world: World, judged: Judged): Promise<void> {
   await Promise.all(staying.map((peer) => checkReturn(world, peer, judged)))
 }
 
+/** Calls `wait`. If it returns, compares its reported copies and the machine's directories with the disks. */
 async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): Promise<void> {
   // Ignore a failure of `wait`, which is legitimate if content is lost or members are full.
   const waiting = programOf(peer)
@@ -65,7 +66,7 @@ async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): 
   const folder = pool && programOf(peer).folderOf(pool.machines.folder)
   const copiesIn = ({ folders }: Settled): number =>
     folders.find(({ name }) => name === folder!.options.name)?.copies ?? 0
-  const claiming =
+  const claimCheck =
     folder &&
     pool.claims.ofCurrent(peer, folder, async () => {
       const settled = await waiting
@@ -73,10 +74,10 @@ async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): 
     })
 
   const settled = await waiting
-  const checking = users.workloads.map(
+  const directoryChecks = users.workloads.map(
     ({ machines }) => settled && machines && checkDirectory(peer, machines, settled, judged),
   )
-  await Promise.all([claiming, ...checking])
+  await Promise.all([claimCheck, ...directoryChecks])
 }
 
 async function checkDirectory(peer: Peer, machines: FolderMachines, settled: Settled, judged: Judged): Promise<void> {

@@ -35,24 +35,25 @@ export interface World extends Stage {
 
 export function worldOf(stage: Stage, faults: World['faults']): World {
   const { shape, users } = stage
-  const own = (): Stage => ({ ...stage, random: fork(stage.random) })
+  // Each workload gets a random generator of its own.
+  const forkStage = (): Stage => ({ ...stage, random: fork(stage.random) })
 
-  const rights = shape.rights && new RightsWorkload(own(), shape.rights)
+  const rights = shape.rights && new RightsWorkload(forkStage(), shape.rights)
   const workloads = {
     rights,
-    kits: shape.kits && rights && new KitsWorkload(own(), rights),
-    pool: shape.pool && new PoolWorkload(own(), shape.pool),
-    disks: shape.disks && new DisksWorkload(own()),
-    bucket: shape.bucket && new BucketWorkload(own()),
-    versions: shape.history && new HistoryWorkload(own(), shape.history),
-    household: shape.household && new HouseholdWorkload(own(), shape.household),
-    conversion: shape.conversion && new ConversionWorkload(own(), shape.conversion),
-    locks: shape.locks && new LocksWorkload(own(), shape.locks),
-    claims: shape.claims && new ClaimsWorkload(own(), shape.claims),
-    reads: shape.reads && new ReadsWorkload(own()),
+    kits: shape.kits && rights && new KitsWorkload(forkStage(), rights),
+    pool: shape.pool && new PoolWorkload(forkStage(), shape.pool),
+    disks: shape.disks && new DisksWorkload(forkStage()),
+    bucket: shape.bucket && new BucketWorkload(forkStage()),
+    versions: shape.history && new HistoryWorkload(forkStage(), shape.history),
+    household: shape.household && new HouseholdWorkload(forkStage(), shape.household),
+    conversion: shape.conversion && new ConversionWorkload(forkStage(), shape.conversion),
+    locks: shape.locks && new LocksWorkload(forkStage(), shape.locks),
+    claims: shape.claims && new ClaimsWorkload(forkStage(), shape.claims),
+    reads: shape.reads && new ReadsWorkload(forkStage()),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
 
   const pins = shape.pins && workloads.pool && new PinsWatch(stage, workloads.pool)
-  return { ...own(), ...workloads, pins, faults }
+  return { ...forkStage(), ...workloads, pins, faults }
 }

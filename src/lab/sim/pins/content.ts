@@ -26,7 +26,7 @@ const sharedShare = 0.15
 const versionShare = 0.3
 /** The number of recent leaves that a new DAG may reuse. */
 const sharedMost = 30
-/** A feed needs some length before its blocks are remembered. */
+/** The number of nodes that one append adds. Some are long, since a peer remembers only the blocks of long feeds. */
 const nodesPerAppend = [1, 1, 2, 32]
 
 /** The minimal UnixFS data field, which only gives the type as "file". */
@@ -35,9 +35,9 @@ const fileData = Uint8Array.of(8, 2)
 export class ContentMaker {
   readonly #random: Random
   readonly #noise: Uint8Array
-  readonly #leaves: Block[] = []
-  readonly #contents: (readonly Block[])[] = []
-  #made = 0
+  readonly #recentLeaves: Block[] = []
+  readonly #leavesOfDags: (readonly Block[])[] = []
+  #dagCount = 0
 
   constructor(random: Random) {
     this.#random = random
@@ -46,18 +46,18 @@ export class ContentMaker {
 
   /** Creates a DAG. With `isFile`, its root lists the sizes of its leaves, which the peer's operations require. */
   make({ leavesMost = usualLeavesMost, isFile = false } = {}): Dag {
-    const isVersion = this.#contents.length > 0 && this.#random.unit() < versionShare
-    const before = isVersion ? pick(this.#random, this.#contents).slice(1) : this.#someLeaves(leavesMost)
+    const isVersion = this.#leavesOfDags.length > 0 && this.#random.unit() < versionShare
+    const otherLeaves = isVersion ? pick(this.#random, this.#leavesOfDags).slice(1) : this.#someLeaves(leavesMost)
     // Always include a new leaf, so that no two DAGs are identical.
-    const leaves = new Map([this.#newLeaf(), ...before].map((leaf) => [leaf.cid.toString(), leaf]))
+    const leaves = new Map([this.#newLeaf(), ...otherLeaves].map((leaf) => [leaf.cid.toString(), leaf]))
     const blocks = [...leaves.values()]
-    this.#contents.push(blocks)
+    this.#leavesOfDags.push(blocks)
 
     const parts = blocks.map((block) => partOf(block, block.bytes.byteLength))
     const root = isFile ? fileBlock(unixfsV1, parts) : nodeOf(blocks.map(({ cid }) => cid))
     const all = [...blocks, root]
     const sizeBytes = all.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
-    return { name: `d${++this.#made}`, root: root.cid, blocks: all, sizeBytes }
+    return { name: `d${++this.#dagCount}`, root: root.cid, blocks: all, sizeBytes }
   }
 
   /** The next head of a feed: some new nodes, each linking to the one before, over an earlier DAG. */
@@ -69,13 +69,13 @@ export class ContentMaker {
     }
 
     const sizeBytes = blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
-    return { name: `d${++this.#made}`, root: blocks.at(-1)!.cid, blocks, sizeBytes }
+    return { name: `d${++this.#dagCount}`, root: blocks.at(-1)!.cid, blocks, sizeBytes }
   }
 
   /** A DAG of one small block. */
   small(): Dag {
     const block = Block.of(codecs.raw, this.#random.bytes(leafLeastBytes))
-    return { name: `d${++this.#made}`, root: block.cid, blocks: [block], sizeBytes: leafLeastBytes }
+    return { name: `d${++this.#dagCount}`, root: block.cid, blocks: [block], sizeBytes: leafLeastBytes }
   }
 
   #someLeaves(leavesMost: number): Block[] {
@@ -83,8 +83,8 @@ export class ContentMaker {
   }
 
   #leaf(): Block {
-    const isShared = this.#leaves.length > 0 && this.#random.unit() < sharedShare
-    return isShared ? pick(this.#random, this.#leaves) : this.#newLeaf()
+    const isShared = this.#recentLeaves.length > 0 && this.#random.unit() < sharedShare
+    return isShared ? pick(this.#random, this.#recentLeaves) : this.#newLeaf()
   }
 
   #newLeaf(): Block {
@@ -94,14 +94,15 @@ export class ContentMaker {
     bytes.set(this.#random.bytes(16))
 
     const leaf = Block.of(codecs.raw, bytes)
-    this.#leaves.push(leaf)
-    if (this.#leaves.length > sharedMost) this.#leaves.shift()
+    this.#recentLeaves.push(leaf)
+    if (this.#recentLeaves.length > sharedMost) this.#recentLeaves.shift()
     return leaf
   }
 }
 
 /** A dag-pb node with these links. Format: https://ipld.io/specs/codecs/dag-pb/spec/ */
 function nodeOf(children: CID[]): Block {
+  // Field 2 of a node is a link, which has a hash (1) and a name (2). Field 1 of a node is its data.
   const links = children.flatMap((cid) =>
     bytesField(2, ...bytesField(1, cid.bytes), ...bytesField(2, new Uint8Array())),
   )

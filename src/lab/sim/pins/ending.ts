@@ -23,25 +23,27 @@ const namesOf = (peers: readonly Peer[]): string => peers.map(({ name }) => name
 export async function checkPins(world: World, { pinned }: PoolWorkload, judged: Judged): Promise<void> {
   const members = world.ledger.members()
   const records = new Map(members.flatMap((peer) => [...pinsKnownTo(peer)]))
-  const live = new Map<Pinned, Pin>()
+  const livePins = new Map<Pinned, Pin>()
   for (const dag of pinned) {
     const pin = records.get(`${dag.root}`)
-    if (pin && isWanted(pin)) live.set(dag, pin)
-    checkRequests(world, dag, live.get(dag), judged)
+    if (pin && isWanted(pin)) livePins.set(dag, pin)
+    checkRequests(world, dag, livePins.get(dag), judged)
   }
 
-  const lost = [...live.keys()].filter(({ blocks }) => blocks.some(({ cid }) => !world.ledger.holdersOf(cid).length))
+  const lostDags = [...livePins.keys()].filter(({ blocks }) =>
+    blocks.some(({ cid }) => !world.ledger.holdersOf(cid).length),
+  )
   for (const dag of pinned) {
-    if (lost.includes(dag)) continue
-    const pin = live.get(dag)
+    if (lostDags.includes(dag)) continue
+    const pin = livePins.get(dag)
     checkKeepers(members, dag, pin, judged)
-    if (pin) await checkPlacement(members, dag, pin, { judged, mayCount: lost.length === 0 })
+    if (pin) await checkPlacement(members, dag, pin, { judged, mayCount: lostDags.length === 0 })
   }
 
   // Skip the last check if a pin is lost, since its remaining blocks also take space.
-  if (lost.length > 0) return
+  if (lostDags.length > 0) return
   for (const peer of members) {
-    if (!programOf(peer).isLeaving) checkUsedBytes(peer, live, judged)
+    if (!programOf(peer).isLeaving) checkUsedBytes(peer, livePins, judged)
   }
 }
 
@@ -55,9 +57,9 @@ function checkKeepers(members: readonly Peer[], dag: Pinned, pin: Pin | undefine
   }
 }
 
-function checkUsedBytes(peer: Peer, live: ReadonlyMap<Pinned, Pin>, judged: Judged): void {
+function checkUsedBytes(peer: Peer, livePins: ReadonlyMap<Pinned, Pin>, judged: Judged): void {
   const sizes = new Map<string, number>()
-  for (const [dag, pin] of live) {
+  for (const [dag, pin] of livePins) {
     if (!pin.holders.includes(peer.peer)) continue
     for (const { cid, bytes } of dag.blocks) sizes.set(keyOfBlock(cid), bytes.byteLength)
   }
@@ -87,15 +89,15 @@ function checkRequests(
 
   // Find the requests that must still be in force. Leave out requests from machines that lost their disk: one durable
   // copy of the record suffices for an acknowledgement, and it may have been on that disk.
-  const standing = requests.filter(
+  const standingRequests = requests.filter(
     ({ peer, isDone, expires, startMs }) =>
       isDone && !expires && !faults.wiped.has(peer.name) && removals.every(({ endMs }) => endMs < startMs),
   )
   // A machine's later request replaces its earlier one.
-  const latest = standing.filter(
+  const latestRequests = standingRequests.filter(
     (request) => !requests.some(({ peer, endMs }) => peer === request.peer && endMs > request.endMs),
   )
-  const copies = Math.max(0, ...latest.map((request) => request.copies))
+  const copies = Math.max(0, ...latestRequests.map((request) => request.copies))
   if (copies > 0) {
     const sentence = `${name} has a request for ${copies} copies, but its record asks for ${wanted}`
     judged.check('a pin stays', wanted >= copies, sentence)
@@ -122,37 +124,38 @@ async function checkPlacement(
   const staying = members.filter((peer) => !programOf(peer).isLeaving)
   const holders = staying.filter(({ peer }) => pin.holders.includes(peer))
   const others = staying.filter(({ peer }) => !pin.holders.includes(peer))
-  const able = others.filter(
+  const peersWithRoom = others.filter(
     (peer) => mayCount && !offloadersOf(pin).has(peer.peer) && peer.capacity - usedBytesOf(peer) >= dag.sizeBytes,
   )
 
-  const inZoneOf = ({ machine }: Peer): number =>
+  const holderCountInZoneOf = ({ machine }: Peer): number =>
     holders.filter((holder) => holder.machine.zone === machine.zone).length
-  const crowded = Math.max(0, ...holders.map(inZoneOf))
+  const mostHoldersInOneZone = Math.max(0, ...holders.map(holderCountInZoneOf))
 
   const faults = {
     'is incomplete or unpinned on a holder': holders.some(
       (peer) => !hasAllBlocks(peer, dag) || !peer.disk.blocks.isPinned(dag.root),
     ),
     'has too many copies': holders.length > copiesOf(pin),
-    'has too few copies': able.length > 0 && holders.length < copiesOf(pin),
-    'could be in more zones': able.some((peer) => inZoneOf(peer) + 1 < crowded),
+    'has too few copies': peersWithRoom.length > 0 && holders.length < copiesOf(pin),
+    'could be in more zones': peersWithRoom.some((peer) => holderCountInZoneOf(peer) + 1 < mostHoldersInOneZone),
     'has a recorded holder that is not a member':
-      able.length > 0 && pin.holders.some((holder) => !members.some(({ peer }) => peer === holder)),
+      peersWithRoom.length > 0 && pin.holders.some((holder) => !members.some(({ peer }) => peer === holder)),
   }
   const [fault] = Object.entries(faults).find(([, isFound]) => isFound) ?? []
   const sentence = `${dag.name} is on ${namesOf(holders)}, and ${fault}`
   judged.check('every pin has its copies where it should', !fault, sentence)
 
   const info = await programOf(members[0]!).components.pins.status(dag.root)
-  const shown = members.filter(({ peer }) =>
+  const reportedHolders = members.filter(({ peer }) =>
     info?.places.some((place) => place.peerId === peer && place.state === 'held'),
   )
-  const real = members.filter((peer) => pin.holders.includes(peer.peer) && hasAllBlocks(peer, dag))
+  const actualHolders = members.filter((peer) => pin.holders.includes(peer.peer) && hasAllBlocks(peer, dag))
 
-  const isConsistent = info !== undefined && info.held === shown.length && hasFittingState(info, copiesOf(pin))
-  const what = `${dag.name} is shown as ${info?.state} with ${info?.held} copies on ${namesOf(shown)}, but is on ${namesOf(real)}`
-  judged.check('a status is true', isConsistent && namesOf(shown) === namesOf(real), what)
+  const isConsistent =
+    info !== undefined && info.held === reportedHolders.length && hasFittingState(info, copiesOf(pin))
+  const what = `${dag.name} is shown as ${info?.state} with ${info?.held} copies on ${namesOf(reportedHolders)}, but is on ${namesOf(actualHolders)}`
+  judged.check('a status is true', isConsistent && namesOf(reportedHolders) === namesOf(actualHolders), what)
 }
 
 /** A pin is shown as held exactly if it has its copies, and a waiting pin has a reason. */

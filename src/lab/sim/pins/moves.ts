@@ -27,7 +27,7 @@ export interface PinMoves {
 }
 
 /** The allowed ratio of fetched to needed bytes, and a fixed allowance for a few interrupted transfers. */
-const factor = 1.5
+const fetchedRatioMax = 1.5
 const slackBytes = 200_000
 
 /**
@@ -35,15 +35,15 @@ const slackBytes = 200_000
  * or join of a holder. The total is capped at the number of transfers that completed.
  */
 export function neededBytesOf({ sizeBytes, copies, holders, gains }: PinMoves): number {
-  const placed = copies - holders.slice(0, copies).filter(({ hasAdded }) => hasAdded).length
-  const changes = holders.reduce(
+  const initialTransfers = copies - holders.slice(0, copies).filter(({ hasAdded }) => hasAdded).length
+  const laterTransfers = holders.reduce(
     (sum, { losses, absences, isNewcomer }) => sum + losses + absences + Number(isNewcomer),
     0,
   )
-  return sizeBytes * Math.min(gains, placed + changes)
+  return sizeBytes * Math.min(gains, initialTransfers + laterTransfers)
 }
 
 export function checkMoves({ bytes, needed }: Moved, judged: Judged): void {
   const what = `${bytes} bytes were transferred, but only ${needed} were necessary`
-  judged.check('little is moved in vain', bytes <= factor * needed + slackBytes, what)
+  judged.check('little is moved in vain', bytes <= fetchedRatioMax * needed + slackBytes, what)
 }

@@ -1,4 +1,5 @@
-// Checks that a machine's stored summaries equal its rows. It runs at each start, and so after every power cut.
+// Checks that a machine's stored summaries (counts over the rows of a table) equal a fresh count of those rows. It runs
+// at each start, and so after every power cut.
 import type { Clock } from '../../../base/clock.ts'
 import { silentLog } from '../../../base/log.ts'
 import { copyRules } from '../../../content/pins/holder/copy-rows.ts'
@@ -24,7 +25,7 @@ export async function checkSummaries(
     const open = (table: Table) =>
       SummarizedTable.open({ table, clock, log: silentLog }, { ...rules, storedFrom: Number.POSITIVE_INFINITY })
 
-    // A table whose single rows cannot be read has no stored summary, and is counted.
+    // Hide the stored summary by making `get` find nothing. Opening such a table counts its rows instead.
     const table = store.table(name)
     const withoutSummary: Table = {
       get: () => undefined,
@@ -34,6 +35,7 @@ export async function checkSummaries(
     const [stored, counted] = await Promise.all([open(table), open(withoutSummary)])
     if (!stored.isStored) continue
 
+    // Subtract the stored counts from the fresh ones. Nothing remains if they are equal.
     counted.tally.addAll(stored.tally, -1)
     const what = `the summary of ${rules.subject} on ${machine} is wrong for '${counted.tally.kinds()}'`
     judged.check('summaries equal their rows', counted.tally.size === 0, what)

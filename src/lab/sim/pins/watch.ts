@@ -1,5 +1,6 @@
 // Observes the `pins` preset after every step. Checks that coordinators that are cut off from the majority record no
-// new holders and that no member reserves more than its capacity, and counts fetched and needed bytes.
+// new holders and that no member reserves more than its capacity, and counts fetched and needed bytes. A coordinator is
+// the member that chooses a pin's holders, which keep its copies.
 
 import { type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import type { FetchSession } from '../../../core/ports.ts'
@@ -17,7 +18,7 @@ interface Minority {
   recorded: Set<string>
 }
 
-const isolation = 'an isolated peer names no new holders'
+const isolationChecker = 'an isolated peer names no new holders'
 /** Time to detect a partition. A member that has just started or woken distrusts its measurements, and needs longer. */
 const noticeMs = 20_000
 const noticeAfterStartMs = 60_000
@@ -47,7 +48,7 @@ export class PinsWatch {
   #upSinceMs = new Map<PeerProgram, number>()
   #minorities = new Map<string, Minority>()
   /** By CID, every member that a record has listed as a holder. */
-  readonly #listed = new Map<string, Set<string>>()
+  readonly #listedHolders = new Map<string, Set<string>>()
   /** Lists a member once for each absence longer than the grace period. */
   readonly #absences: Peer[] = []
   /** The blocks on the disks after the previous step, as `MEMBER CID`. */
@@ -59,7 +60,7 @@ export class PinsWatch {
   constructor(stage: Stage, pool: PoolWorkload) {
     this.#stage = stage
     this.#pool = pool
-    stage.judged.add(isolation, 0)
+    stage.judged.add(isolationChecker, 0)
   }
 
   /** Records a member's fetch sessions. Those without a lease, such as audits, store nothing and are ignored. */
@@ -98,7 +99,7 @@ export class PinsWatch {
     const { root, requests, blocks, sizeBytes } = dag
     const countIn = (peers: readonly Peer[], peer: Peer): number => peers.filter((other) => other === peer).length
 
-    const ids = [...(this.#listed.get(`${root}`) ?? [])]
+    const ids = [...(this.#listedHolders.get(`${root}`) ?? [])]
     const listed = ids.flatMap((id) => cluster.peers.filter(({ peer }) => peer === id))
     const holders = listed.map((peer) => ({
       hasAdded: hasAdded(peer, dag),
@@ -119,8 +120,8 @@ export class PinsWatch {
 
   #noteListedHolders(peer: Peer): void {
     for (const [cid, { holders }] of pinsKnownTo(peer)) {
-      const earlier = this.#listed.get(cid) ?? []
-      this.#listed.set(cid, new Set([...earlier, ...holders]))
+      const earlier = this.#listedHolders.get(cid) ?? []
+      this.#listedHolders.set(cid, new Set([...earlier, ...holders]))
     }
   }
 
@@ -181,11 +182,12 @@ export class PinsWatch {
     for (const peer of members) {
       const sinceMs = this.#awaySinceMs.get(peer) ?? nowMs
       // Count the absence a little early, since the other members measure from their last contact with the peer.
-      const isReplaced = nowMs - sinceMs >= graceMs - 5_000
-      if (isReplaced) this.#absences.push(peer)
+      const exceedsGrace = nowMs - sinceMs >= graceMs - 5_000
+      if (exceedsGrace) this.#absences.push(peer)
 
+      // An infinite start time ensures that each absence is counted only once.
       if (majority.includes(peer)) this.#awaySinceMs.delete(peer)
-      else this.#awaySinceMs.set(peer, isReplaced ? Number.POSITIVE_INFINITY : sinceMs)
+      else this.#awaySinceMs.set(peer, exceedsGrace ? Number.POSITIVE_INFINITY : sinceMs)
     }
   }
 
@@ -201,14 +203,15 @@ export class PinsWatch {
       pins.flatMap(({ cid, holders }) => holders.map((holder) => `${holder} as a holder of ${cid}`)),
     )
 
-    const known = upMs === 0 ? undefined : before.get(name)
-    if (known && nowMs > known.knownAtMs) {
-      const [added] = recorded.difference(known.recorded)
-      judged.check(isolation, !added, `${name} recorded ${added} while isolated`)
+    // Start over if a member of this side has only just started or woken.
+    const earlierMinority = upMs === 0 ? undefined : before.get(name)
+    if (earlierMinority && nowMs > earlierMinority.knownAtMs) {
+      const [added] = recorded.difference(earlierMinority.recorded)
+      judged.check(isolationChecker, !added, `${name} recorded ${added} while isolated`)
     }
 
     const detectionMs = upMs < noticeAfterStartMs ? noticeAfterStartMs : noticeMs
-    this.#minorities.set(name, { knownAtMs: known?.knownAtMs ?? nowMs + detectionMs, recorded })
+    this.#minorities.set(name, { knownAtMs: earlierMinority?.knownAtMs ?? nowMs + detectionMs, recorded })
   }
 }
 
@@ -216,16 +219,16 @@ export class PinsWatch {
 function sidesOf({ cluster: { fabric } }: Stage, peers: Peer[]): Peer[][] {
   const areLinked = (a: Peer, b: Peer): boolean =>
     fabric.reaches(a.machine, b.machine) || fabric.reaches(b.machine, a.machine)
-  const left = new Set(peers)
+  const unassignedPeers = new Set(peers)
   const sides: Peer[][] = []
 
-  for (const first of left) {
-    left.delete(first)
+  for (const first of unassignedPeers) {
+    unassignedPeers.delete(first)
     const side = [first]
     // This loop also visits the peers that it appends.
     for (const peer of side) {
-      const neighbors = [...left].filter((other) => areLinked(peer, other))
-      for (const neighbor of neighbors) left.delete(neighbor)
+      const neighbors = [...unassignedPeers].filter((other) => areLinked(peer, other))
+      for (const neighbor of neighbors) unassignedPeers.delete(neighbor)
       side.push(...neighbors)
     }
     sides.push(side)

@@ -17,7 +17,7 @@ import type { Dag } from '../pins/content.ts'
 type ClaimsDeps = Stage & { dags: Dags }
 
 /** The replication of the folder, as a status reports it. */
-type Said = { state: string; copies: number; wanted: number; lost?: { versions: number } | undefined }
+type ReportedReplication = { state: string; copies: number; wanted: number; lost?: { versions: number } | undefined }
 
 /** The guarantee for a block: it may be lost only after `losses` of its copies have been lost in the run. */
 export interface Promised {
@@ -34,9 +34,10 @@ interface Claim {
 }
 
 const checker = 'claimed copies exist'
-const afterDamage = `${checker}, after damage that had to be noticed`
-const ofVerdicts = `${checker}, when status says that all is safe`
+const afterDamageChecker = `${checker}, after damage that had to be noticed`
+const verdictChecker = `${checker}, when status says that all is safe`
 
+/** Names the write that made a file's version, by its dot: the writer's ID and that writer's count of edits. */
 export const ownerOf = ({ dot }: FileEntry): string => `${dot.writer} ${dot.count}`
 
 export class Claims {
@@ -47,25 +48,25 @@ export class Claims {
    * The guarantees by owner, then by block key. In this file, an owner is the pin, write or state that needs the
    * blocks.
    */
-  readonly #promises = new Map<string, Map<string, Promised>>()
+  readonly #guarantees = new Map<string, Map<string, Promised>>()
 
   constructor(deps: ClaimsDeps) {
     this.#deps = deps
-    for (const name of [checker, afterDamage, ofVerdicts]) deps.judged.add(name, 0)
+    for (const name of [checker, afterDamageChecker, verdictChecker]) deps.judged.add(name, 0)
   }
 
   promised(owner: string, cid: CID): Promised | undefined {
-    return this.#promises.get(owner)?.get(keyOfBlock(cid))
+    return this.#guarantees.get(owner)?.get(keyOfBlock(cid))
   }
 
   /** Drops the guarantees for a removed pin, since the trash may be evicted to make space. */
   withdraw({ name }: Dag): void {
-    this.#promises.delete(name)
+    this.#guarantees.delete(name)
   }
 
   async ofPin(peer: Peer, { name, root, blocks }: Dag): Promise<PinInfo | undefined> {
     const cids = blocks.map(({ cid }) => cid)
-    const before = this.#holders(cids)
+    const before = this.#holdersByBlock(cids)
 
     const asking = programOf(peer).peer.status(`${root}`)
     const info = await asking.catch((error: unknown) =>
@@ -78,12 +79,12 @@ export class Claims {
     const sentence = `${peer.name} claims ${info.held} copies of ${name} at ${seconds(this.#deps.history.nowMs)}`
     const claim = { sentence, copies: info.held, wanted: info.copies, before }
     this.#deps.ledger.update()
-    if (this.#judge(claim, [cids])) this.#promise(name, cids, claim)
+    if (this.#judge(claim, [cids])) this.#recordGuarantees(name, cids, claim)
     return info
   }
 
   ofFolder(peer: Peer, folder: OpenFolder): Promise<Replication> {
-    return this.#of(peer, folder, async () => {
+    return this.#checkFolderClaim(peer, folder, async () => {
       const [status] = await Array.fromAsync(programOf(peer).peer.folders.status(folder.options.name))
       return status!.replication!
     })
@@ -95,7 +96,7 @@ export class Claims {
     return this.ofCurrent(peer, folder, async () => {
       const { isSafe: isClaimed, message } = copiesClaimOf(await program.peer.status())
       const isSafe = isClaimed && program.folderOf(folder.options) === folder
-      this.#deps.judged.add(ofVerdicts, Number(isSafe))
+      this.#deps.judged.add(verdictChecker, Number(isSafe))
       return { said: `status: ${message}`, copies: isSafe ? 2 : 0 }
     })
   }
@@ -103,16 +104,22 @@ export class Claims {
   /** Checks a claim about the current files only, for responses that do not report lost versions. */
   async ofCurrent(peer: Peer, folder: OpenFolder, ask: () => Promise<{ said: string; copies: number }>): Promise<void> {
     const about = { wanted: programOf(peer).peer.settings.copies, lost: { versions: Number.POSITIVE_INFINITY } }
-    await this.#of(peer, folder, () => ask().then(({ said, copies }) => ({ ...about, state: said, copies })))
+    await this.#checkFolderClaim(peer, folder, () =>
+      ask().then(({ said, copies }) => ({ ...about, state: said, copies })),
+    )
   }
 
-  async #of<T extends Said>(peer: Peer, { state }: OpenFolder, ask: () => Promise<T>): Promise<T> {
+  async #checkFolderClaim<T extends ReportedReplication>(
+    peer: Peer,
+    { state }: OpenFolder,
+    ask: () => Promise<T>,
+  ): Promise<T> {
     const { dags, history, ledger } = this.#deps
-    const first = state.cid
-    const before = this.#holders(first ? dags.blocksOf(first) : [])
+    const firstState = state.cid
+    const before = this.#holdersByBlock(firstState ? dags.blocksOf(firstState) : [])
 
     // The answer may be about any state that the folder had during the call.
-    const roots = first ? [first] : []
+    const roots = firstState ? [firstState] : []
     const stop = state.onChange(() => {
       if (state.cid) roots.push(state.cid)
     })
@@ -120,7 +127,7 @@ export class Claims {
 
     const impliedCopies = status.state === 'safe' ? Math.min(2, status.wanted) : 0
     const copies = Math.max(status.copies, impliedCopies)
-    if (!first || copies === 0) return status
+    if (!firstState || copies === 0) return status
 
     const sentence = `${peer.name} claims ${copies} copies of the folder (${status.state}) at ${seconds(history.nowMs)}`
     const claim = { sentence, copies, wanted: status.wanted, before }
@@ -129,12 +136,12 @@ export class Claims {
     const candidateBlocks = candidates.map(({ blocks }) => blocks)
     if (!this.#judge(claim, candidateBlocks)) return status
 
-    this.states.set(first.toString(), first)
-    this.#promise(first.toString(), [first], claim)
+    this.states.set(firstState.toString(), firstState)
+    this.#recordGuarantees(firstState.toString(), [firstState], claim)
     // Record guarantees only for files of the first state that have the claimed copies. If a file lacks them, the
     // status described a later state without that file.
-    const files = candidates[0]!.files.filter(({ cid }) => this.#counted(cid, claim).size >= copies)
-    for (const file of files) this.#promise(ownerOf(file), dags.blocksOf(file.cid), claim)
+    const files = candidates[0]!.files.filter(({ cid }) => this.#countableHolders(cid, claim).size >= copies)
+    for (const file of files) this.#recordGuarantees(ownerOf(file), dags.blocksOf(file.cid), claim)
     return status
   }
 
@@ -144,18 +151,18 @@ export class Claims {
     const blocks = dags.blocksOf(root)
     const files = await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])
 
-    const short = files.filter(({ cid }) => this.#counted(cid, claim).size < claim.copies)
-    if (short.length > lostVersions || short.some(({ isCurrent }) => isCurrent)) return { blocks, files }
+    const shortFiles = files.filter(({ cid }) => this.#countableHolders(cid, claim).size < claim.copies)
+    if (shortFiles.length > lostVersions || shortFiles.some(({ isCurrent }) => isCurrent)) return { blocks, files }
 
     // If the status reports any lost version, guarantee only current files. The lost version cannot be identified for
-    // certain, since `#counted` may still include its missing copies.
+    // certain, since `#countableHolders` may still include its missing copies.
     return {
-      blocks: blocks.filter((cid) => !short.some((file) => file.cid.equals(cid))),
+      blocks: blocks.filter((cid) => !shortFiles.some((file) => file.cid.equals(cid))),
       files: files.filter(({ isCurrent }) => isCurrent || lostVersions === 0),
     }
   }
 
-  #holders(cids: readonly CID[]): Map<string, Peer[]> {
+  #holdersByBlock(cids: readonly CID[]): Map<string, Peer[]> {
     return new Map(cids.map((cid) => [keyOfBlock(cid), this.#deps.ledger.holdersOf(cid)]))
   }
 
@@ -163,7 +170,7 @@ export class Claims {
    * The members that a claim may count as holders of the block: they had it at the start or end of the status call, or
    * lost it but need not have detected that yet.
    */
-  #counted(cid: CID, { before }: Claim): Set<Peer> {
+  #countableHolders(cid: CID, { before }: Claim): Set<Peer> {
     const { ledger } = this.#deps
     return new Set([...ledger.holdersOf(cid), ...(before.get(keyOfBlock(cid)) ?? []), ...ledger.excusedFor(cid)])
   }
@@ -171,20 +178,24 @@ export class Claims {
   /** True if all blocks of one of the candidates have the claimed copies. */
   #judge(claim: Claim, candidates: CID[][]): boolean {
     const { ledger, dags, judged } = this.#deps
-    const short = candidates.map((cids) => cids.find((cid) => this.#counted(cid, claim).size < claim.copies))
+    // For each candidate, its first block with too few copies; undefined if it has none.
+    const firstShortBlocks = candidates.map((cids) =>
+      cids.find((cid) => this.#countableHolders(cid, claim).size < claim.copies),
+    )
     const wasDamaged = candidates[0]!.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)
-    if (wasDamaged) judged.add(afterDamage)
+    if (wasDamaged) judged.add(afterDamageChecker)
 
-    return judged.check(checker, short.includes(undefined), () => {
-      const where = Array.from(this.#counted(short[0]!, claim), ({ name }) => name).join(' ') || 'no machine'
-      return `${claim.sentence}, but ${dags.nameOf(short[0]!)} is on ${where}`
+    return judged.check(checker, firstShortBlocks.includes(undefined), () => {
+      const where =
+        Array.from(this.#countableHolders(firstShortBlocks[0]!, claim), ({ name }) => name).join(' ') || 'no machine'
+      return `${claim.sentence}, but ${dags.nameOf(firstShortBlocks[0]!)} is on ${where}`
     })
   }
 
-  #promise(owner: string, cids: readonly CID[], { copies, wanted, sentence: claim }: Claim): void {
+  #recordGuarantees(owner: string, cids: readonly CID[], { copies, wanted, sentence: claim }: Claim): void {
     const { ledger } = this.#deps
-    const promises = this.#promises.get(owner) ?? new Map<string, Promised>()
-    this.#promises.set(owner, promises)
+    const guarantees = this.#guarantees.get(owner) ?? new Map<string, Promised>()
+    this.#guarantees.set(owner, guarantees)
 
     for (const cid of cids) {
       // Add the guaranteed copies to the losses so far. Leave out losses that may still be undetected, since the claim
@@ -193,8 +204,8 @@ export class Claims {
       const losses = noticedLosses + Math.min(copies, wanted)
 
       const key = keyOfBlock(cid)
-      const earlierLosses = promises.get(key)?.losses ?? 0
-      if (losses > earlierLosses) promises.set(key, { losses, claim })
+      const earlierLosses = guarantees.get(key)?.losses ?? 0
+      if (losses > earlierLosses) guarantees.set(key, { losses, claim })
     }
   }
 }

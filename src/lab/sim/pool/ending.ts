@@ -1,6 +1,6 @@
 // Checks a settled cluster against its disks: nothing is lost without a fault, surviving content has its copies, the
 // status reports exactly the lost content, removed content is deleted, and no member exceeds its capacity. By now, all
-// damage must have been detected.
+// damage must have been detected. A lean machine keeps a folder only as files, without a second copy in its store.
 import { CID } from 'multiformats/cid'
 import type { Replication } from '../../../api/pins.ts'
 import { groupPrefix, pinSetPrefix, prefixOfSet } from '../../../content/pins/pin.ts'
@@ -34,9 +34,9 @@ export class PoolEnding {
   readonly #deps: Stage & Pick<PoolWorkload, 'machines' | 'dags' | 'claims'> & { workload: PoolWorkload }
   readonly #members: Peer[]
   /** The keys of the blocks that the folder needs. */
-  readonly #ofFolder = new Set<string>()
+  readonly #folderBlockKeys = new Set<string>()
   /** By block key, the blocks that the folder or a pin needs. */
-  readonly #wanted = new Map<string, CID>()
+  readonly #neededBlocks = new Map<string, CID>()
 
   constructor(workload: PoolWorkload, judged: Judged) {
     const { stage, machines, dags, claims } = workload
@@ -58,10 +58,11 @@ export class PoolEnding {
     if (isFolderKnown || this.#deps.shape.pins) this.#checkStores()
   }
 
-  #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): void {
-    this.#judged.check(checkers[checker], isKept, sentence)
+  #check(checker: keyof typeof checkers, isSatisfied: boolean, sentence: () => string): void {
+    this.#judged.check(checkers[checker], isSatisfied, sentence)
   }
 
+  /** Returns true if all users have the same state of the folder, so that its needed blocks are known. */
   async #checkFolder(): Promise<boolean> {
     const { machines, claims, dags, workload } = this.#deps
     const users = this.#members.filter(({ name }) => machines.get(name).role !== 'holder')
@@ -75,8 +76,8 @@ export class PoolEnding {
     const blocks = dags.blocksOf(root)
     const files = await dags.filesOf(state.top)
     for (const cid of blocks) {
-      this.#ofFolder.add(keyOfBlock(cid))
-      this.#wanted.set(keyOfBlock(cid), cid)
+      this.#folderBlockKeys.add(keyOfBlock(cid))
+      this.#neededBlocks.set(keyOfBlock(cid), cid)
     }
 
     for (const [name, cid] of claims.states) {
@@ -84,22 +85,25 @@ export class PoolEnding {
       if (earlier && !includes(state, earlier)) this.#checkLoss(name, cid, { what: 'a state', wasStored: true })
     }
 
-    const gone = files.filter((file) => !this.#fileExists(file))
-    const readable = files.filter((file) => file.isCurrent && !gone.includes(file))
+    const lostFiles = files.filter((file) => !this.#fileExists(file))
+    const readable = files.filter((file) => file.isCurrent && !lostFiles.includes(file))
     workload.readable.push(...readable.map(({ cid }) => cid))
 
-    const areCurrentFilesIntact = !gone.some(({ isCurrent }) => isCurrent)
+    const areCurrentFilesIntact = !lostFiles.some(({ isCurrent }) => isCurrent)
     if (areCurrentFilesIntact) {
       for (const [at, folder] of folders.entries()) this.#checkDirectory(users[at]!, folder!)
     }
 
     const statuses = await Promise.all(users.map((peer, at) => claims.ofFolder(peer, folders[at]!)))
     const isSafe = this.#checkFolderCopies(blocks, statuses[0]!.wanted)
-    for (const [at, status] of statuses.entries()) this.#checkStatus(users[at]!, status, { gone, isSafe })
+    for (const [at, status] of statuses.entries()) this.#checkStatus(users[at]!, status, { gone: lostFiles, isSafe })
     return true
   }
 
-  /** Like `#exists`. No store need ever have had a file whose writer was lean, or copied or moved it without reading. */
+  /**
+   * Like `#exists`, for a file. Its content may never have been in any store if its writer was lean, or copied or moved
+   * it without reading it.
+   */
   #fileExists(file: FileEntry): boolean {
     const { machines, dags, workload } = this.#deps
     const writer = machineOf(file.dot)
@@ -112,12 +116,12 @@ export class PoolEnding {
   #checkFolderCopies(blocks: readonly CID[], wanted: number): boolean {
     const { ledger } = this.#deps
     const keeps = (peer: Peer) => folderAt(peer)?.state.roots.keeps
-    const whole = this.#members.filter((peer) => keeps(peer) === 'all' && !peer.run!.program!.isLeaving)
-    const withRoom = this.#members.filter((peer) => keeps(peer) !== 'files' && this.#hasRoom(peer))
-    const able = [...whole, ...withRoom]
+    const wholeKeepers = this.#members.filter((peer) => keeps(peer) === 'all' && !peer.run!.program!.isLeaving)
+    const membersWithRoom = this.#members.filter((peer) => keeps(peer) !== 'files' && this.#hasRoom(peer))
+    const able = [...wholeKeepers, ...membersWithRoom]
 
     this.#checkCopies('the folder', blocks, { wanted, able })
-    this.#checkCopies('the folder', blocks, { wanted: this.#members.length, able: whole })
+    this.#checkCopies('the folder', blocks, { wanted: this.#members.length, able: wholeKeepers })
 
     const isComplete = blocks.every((cid) => ledger.holdersOf(cid).length > 0)
     return isComplete && new Set(able).size >= wanted
@@ -131,7 +135,11 @@ export class PoolEnding {
     this.#check('written', state.done === state.root, sentence)
   }
 
-  #checkStatus({ name }: Peer, status: Replication, { gone, isSafe }: { gone: FileEntry[]; isSafe: boolean }): void {
+  #checkStatus(
+    { name }: Peer,
+    status: Replication,
+    { gone: lostFiles, isSafe }: { gone: FileEntry[]; isSafe: boolean },
+  ): void {
     const { state, copies, why = '', lost } = status
     if (isSafe) {
       this.#check('copies', state === 'safe', () => `${name} reports '${state}' with ${copies} copies: ${why}`)
@@ -140,13 +148,13 @@ export class PoolEnding {
     // Do not expect content to be reported as lost while a lean machine can serve it from its user's file. That happens
     // when no store has room for it.
     const isServed = ({ cid }: FileEntry) => this.#members.some(({ run }) => run!.program!.store.readable.has(cid))
-    const unserved = gone.filter((file) => !isServed(file))
+    const unserved = lostFiles.filter((file) => !isServed(file))
     const current = unserved.filter(({ isCurrent }) => isCurrent)
     const pastCount = unserved.length - current.length
 
     const expected = `[${current.map(({ path }) => path).sort()}] and ${pastCount} versions`
     const reported = `[${lost?.paths ?? []}] and ${lost?.versions ?? 0} versions`
-    const names = gone.map(({ cid }) => this.#deps.dags.nameOf(cid))
+    const names = lostFiles.map(({ cid }) => this.#deps.dags.nameOf(cid))
     const sentence = () => `${name} reports ${reported} as lost ('${state}'); expected ${expected}: ${names}`
     this.#check('lost', reported === expected, sentence)
     this.#judged.add(`${checkers.lost}, when something is`, Number(unserved.length > 0))
@@ -167,16 +175,16 @@ export class PoolEnding {
     }
 
     workload.kept.push({ dag, wanted: info.copies })
-    for (const cid of cids) this.#wanted.set(keyOfBlock(cid), cid)
+    for (const cid of cids) this.#neededBlocks.set(keyOfBlock(cid), cid)
     const exists = this.#exists(dag.name, cids, { what: dag.name, wasStored })
 
     const losses = await programOf(peer).components.pins.losses(dag.root)
     const absent = (await losses?.absent(cids)) ?? []
-    const gone = cids.filter((cid) => this.#deps.ledger.holdersOf(cid).length === 0)
+    const lostCids = cids.filter((cid) => this.#deps.ledger.holdersOf(cid).length === 0)
     this.#check(
       'lost',
-      `${absent}` === `${gone}`,
-      () => `${peer.name} reports ${absent.length} lost blocks of ${dag.name}; actually lost: ${gone.length}`,
+      `${absent}` === `${lostCids}`,
+      () => `${peer.name} reports ${absent.length} lost blocks of ${dag.name}; actually lost: ${lostCids.length}`,
     )
     this.#judged.add(`${checkers.lost}, when something is`, Number(!exists))
 
@@ -199,16 +207,17 @@ export class PoolEnding {
    */
   #exists(owner: string, cids: readonly CID[], how: { what: string; wasStored: boolean }): boolean {
     const { ledger, claims } = this.#deps
-    const gone = cids.filter((cid) => ledger.holdersOf(cid).length === 0)
-    for (const cid of gone) this.#checkLoss(owner, cid, how)
+    const lostCids = cids.filter((cid) => ledger.holdersOf(cid).length === 0)
+    for (const cid of lostCids) this.#checkLoss(owner, cid, how)
 
-    const here = cids.filter((cid) => !gone.includes(cid))
-    this.#judged.add(checkers.kept, how.wasStored ? here.length : 0)
-    const survivors = here.filter((cid) => claims.promised(owner, cid) && ledger.count(cid) > 0)
+    const survivingCids = cids.filter((cid) => !lostCids.includes(cid))
+    this.#judged.add(checkers.kept, how.wasStored ? survivingCids.length : 0)
+    const survivors = survivingCids.filter((cid) => claims.promised(owner, cid) && ledger.count(cid) > 0)
     this.#judged.add(checkers.safe, survivors.length)
-    return gone.length === 0
+    return lostCids.length === 0
   }
 
+  /** Checks that faults explain the loss of a block, and that it survived as many of them as a status had promised. */
   #checkLoss(owner: string, cid: CID, { what, wasStored }: { what: string; wasStored: boolean }): void {
     const { ledger, claims, dags } = this.#deps
     const promised = claims.promised(owner, cid)
@@ -271,17 +280,17 @@ export class PoolEnding {
     const { workload, ledger, dags } = this.#deps
     const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
     const blocks = new Map(all.map((block) => [keyOfBlock(block.cid), block]))
-    const exempt = this.#losersOfInnerNodes()
+    const exemptPeers = this.#losersOfInnerNodes()
 
     for (const [key, { cid }] of blocks) {
-      if (this.#wanted.has(key)) continue
-      const holders = ledger.holdersOf(cid).filter((peer) => !exempt.has(peer))
+      if (this.#neededBlocks.has(key)) continue
+      const holders = ledger.holdersOf(cid).filter((peer) => !exemptPeers.has(peer))
       this.#check('removed', holders.length === 0, () => `${dags.nameOf(cid)} is still on ${namesOf(holders)}`)
       for (const peer of holders) this.#settleOrphans(peer, cid)
     }
 
     for (const peer of this.#members) {
-      if (!exempt.has(peer)) this.#checkCapacity(peer, blocks)
+      if (!exemptPeers.has(peer)) this.#checkCapacity(peer, blocks)
     }
   }
 
@@ -299,7 +308,7 @@ export class PoolEnding {
       return names.flatMap((name) => dags.blocksOf(pins.kept(name)!))
     })
 
-    const needed = [...this.#wanted.values(), ...manifests]
+    const needed = [...this.#neededBlocks.values(), ...manifests]
     const lostNodes = needed.filter((cid) => cid.code !== codecs.raw && ledger.holdersOf(cid).length === 0)
     return new Set(lostNodes.flatMap((cid) => ledger.losersOf(cid)))
   }
@@ -310,7 +319,7 @@ export class PoolEnding {
     // Do not count the folder's blocks against the capacity of a machine that keeps them for itself. Even a lean
     // machine keeps its directory's files, including any from before it became lean, until others have them.
     const hasFiles = role !== 'holder' && run!.program!.folderOf(poolFolder)?.state.roots.keeps !== 'nothing'
-    const isOwn = (key: string): boolean => added.has(key) || (hasFiles && this.#ofFolder.has(key))
+    const isOwn = (key: string): boolean => added.has(key) || (hasFiles && this.#folderBlockKeys.has(key))
 
     let allBytes = 0
     let heldBytes = 0

@@ -63,9 +63,9 @@ export class PoolWorkload implements Workload {
   readonly #keepMs: number
   readonly #content: ContentMaker
   /** By path, the texts written since the path was last purged, and the text that was current at that purge. */
-  readonly #written = new Map<string, Text[]>()
+  readonly #textsByPath = new Map<string, Text[]>()
   /** The texts that the last purge may have removed. */
-  #purged: Text[] = []
+  #purgedTexts: Text[] = []
 
   constructor(stage: Stage, { roles, keepMs }: NonNullable<Shape['pool']>) {
     this.stage = stage
@@ -85,17 +85,17 @@ export class PoolWorkload implements Workload {
     this.machines.open(members)
   }
 
-  step(all: readonly Peer[]): void {
+  step(allAwake: readonly Peer[]): void {
     const { random, storage } = this.stage
-    const awake = all.filter((peer) => !storage.has(peer))
+    const awake = allAwake.filter((peer) => !storage.has(peer))
     if (awake.length === 0) return
 
     this.#act(pick(random, awake))
 
-    const asked = pick(random, awake)
+    const askedPeer = pick(random, awake)
     const isAboutPin = random.unit() < 0.5 && this.pinned.length > 0
     const dag = isAboutPin ? pick(random, this.pinned) : undefined
-    this.#checkStatus(asked, dag)
+    this.#checkStatus(askedPeer, dag)
   }
 
   #act(peer: Peer): void {
@@ -130,10 +130,10 @@ export class PoolWorkload implements Workload {
     const { role } = this.machines.get(peer.name)
     if (role === 'holder') return
 
-    const own = paths.filter((path) => role !== 'partial' || path.startsWith(`${selected}/`))
+    const usablePaths = paths.filter((path) => role !== 'partial' || path.startsWith(`${selected}/`))
     const roll = random.unit()
-    const path = pick(random, own)
-    const to = pick(random, own)
+    const path = pick(random, usablePaths)
+    const to = pick(random, usablePaths)
     const isOnDisk = hasDirectory(role) && random.unit() < 0.9
 
     if (roll < 0.55) this.#write(peer, path, isOnDisk)
@@ -163,7 +163,7 @@ export class PoolWorkload implements Workload {
   #write(peer: Peer, path: string, isOnDisk: boolean): void {
     const { disk, added } = this.machines.get(peer.name)
     const written = this.#pickText()
-    this.#written.set(path, [...(this.#written.get(path) ?? []), written])
+    this.#textsByPath.set(path, [...(this.#textsByPath.get(path) ?? []), written])
     added.add(keyOfBlock(written.block.cid))
 
     const verb = isOnDisk ? 'writes' : 'puts'
@@ -194,7 +194,7 @@ export class PoolWorkload implements Workload {
   #pickText(): Text {
     const { random } = this.stage
     const roll = random.unit()
-    const earlier = roll < 0.3 ? this.#purged : this.texts
+    const earlier = roll < 0.3 ? this.#purgedTexts : this.texts
     if (roll < 0.45 && earlier.length > 0) return pick(random, earlier)
     return this.#newText()
   }
@@ -207,21 +207,21 @@ export class PoolWorkload implements Workload {
     const sizeBytes = isLarge ? leafMostBytes * (1 - random.unit() / 6) : 200 * 50 ** random.unit()
     const text = `${name} `.padEnd(Math.round(sizeBytes), '.')
 
-    const made = { name, text, block: Block.of(codecs.raw, Buffer.from(text)) }
-    this.dags.names.set(keyOfBlock(made.block.cid), name)
-    this.texts.push(made)
-    return made
+    const newText = { name, text, block: Block.of(codecs.raw, Buffer.from(text)) }
+    this.dags.names.set(keyOfBlock(newText.block.cid), name)
+    this.texts.push(newText)
+    return newText
   }
 
   #purge(peer: Peer, path: string): void {
     const purgedPaths = path === '' ? paths : [path]
     const purged: Text[] = []
-    for (const each of purgedPaths) {
-      const texts = this.#written.get(each) ?? []
+    for (const purgedPath of purgedPaths) {
+      const texts = this.#textsByPath.get(purgedPath) ?? []
       const allButCurrent = texts.splice(0, texts.length - 1)
       purged.push(...allButCurrent)
     }
-    if (purged.length > 0) this.#purged = purged
+    if (purged.length > 0) this.#purgedTexts = purged
 
     void this.stage.users.call(peer, `purges ${path || 'all versions'}`, ({ folders }, options) =>
       folders.purge(poolFolder.name, path, options),
@@ -292,10 +292,11 @@ export class PoolWorkload implements Workload {
   /** True if all members are running, and those that have the pin's record have the same version of it. */
   #doAllAgreeOn(dag: Pinned): boolean {
     const key = pinKey(dag.root)
+    // A member that is not running contributes this marker instead of its versions.
     const unknown = `${key} is unknown`
-    const all = this.stage.ledger.members().flatMap(({ run }) => run?.program?.recordVersions ?? unknown)
-    const versions = new Set(all.filter((version) => version.startsWith(`${key} at `)))
-    return versions.size === 1 && !all.includes(unknown)
+    const allVersions = this.stage.ledger.members().flatMap(({ run }) => run?.program?.recordVersions ?? unknown)
+    const versions = new Set(allVersions.filter((version) => version.startsWith(`${key} at `)))
+    return versions.size === 1 && !allVersions.includes(unknown)
   }
 
   /** Runs `work`, and adds it to `calls` with its start, end and outcome. */

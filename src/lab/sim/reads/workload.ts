@@ -22,7 +22,7 @@ interface Question {
   ask(peer: LocalPeer, options: Options): Promise<(string | null)[]>
 }
 
-const prepared = { names: 12, pins: 3, folders: 1 }
+const preparedCounts = { names: 12, pins: 3, folders: 1 }
 /** Time for the prepared records to reach all their owners. */
 const settleMs = 6_000
 const writeShare = 0.2
@@ -31,10 +31,10 @@ export class ReadsWorkload implements Workload {
   readonly #stage: Stage
   readonly #names: string[] = []
   /** For each name that was written during the faults, the members that acknowledged it. */
-  readonly #recent = new Map<string, readonly PeerId[]>()
+  readonly #recentHolders = new Map<string, readonly PeerId[]>()
   readonly #pins: string[] = []
   readonly #folders: string[] = []
-  #writes = 0
+  #writeCount = 0
 
   constructor(stage: Stage) {
     this.#stage = stage
@@ -44,12 +44,12 @@ export class ReadsWorkload implements Workload {
     const program = programOf(first)
     await sleep(first.run!.clock, settleMs)
 
-    for (let at = 0; at < prepared.names; at++) await this.#write(first)
-    for (let at = 0; at < prepared.pins; at++) {
+    for (let at = 0; at < preparedCounts.names; at++) await this.#write(first)
+    for (let at = 0; at < preparedCounts.pins; at++) {
       const { cid } = await program.peer.add(streamOf(Buffer.from(`pin ${at}`)))
       this.#pins.push(cid)
     }
-    for (let at = 0; at < prepared.folders; at++) {
+    for (let at = 0; at < preparedCounts.folders; at++) {
       const folder = await program.peer.folders.create(`folder${at}`)
       await program.put(folder, 'file', Buffer.from(folder.name))
       this.#folders.push(folder.name)
@@ -80,39 +80,40 @@ export class ReadsWorkload implements Workload {
     }
   }
 
-  /** A name is owed once `copies` members have it, among them a majority of its owners. */
+  /** Sets a new name. Reads must find it once `copies` members have it, among them a majority of its owners. */
   async #write(peer: Peer): Promise<void> {
-    const name = `n${++this.#writes}`
+    const name = `n${++this.#writeCount}`
     await this.#stage.users.run(peer, `sets the name ${name}`, async ({ components, peer: { settings } }) => {
       const { acks, from } = await components.records.put(`name/${name}`, Buffer.from(name), { w: 'all' })
       if (acks < settings.copies || from.owners.length <= acks / 2) return
 
       this.#names.push(name)
-      if (this.#stage.users.isWorking) this.#recent.set(name, [...from.owners, ...from.standIns])
+      if (this.#stage.users.isWorking) this.#recentHolders.set(name, [...from.owners, ...from.standIns])
     })
   }
 
   #read(peer: Peer, { what, expected, ask }: Question, judged: Judged): Promise<boolean> {
     return this.#stage.users.call(peer, what, async (local, options) => {
       const { components } = programOf(peer)
-      const owed = expected.filter((item) => !this.#mayMiss(components, item))
+      const requiredItems = expected.filter((item) => !this.#mayMiss(components, item))
       const answer = await ask(local, options).catch((error: unknown) => {
         const claimsAbsence = describeError(error).http === 404
         judged.check('unknown is never absent', !claimsAbsence, `${peer.name} ${what}, and gets ${codeOf(error)}`)
         throw error
       })
 
-      const missing = owed.filter((item) => !answer.includes(item) && !this.#mayMiss(components, item))
+      const missing = requiredItems.filter((item) => !answer.includes(item) && !this.#mayMiss(components, item))
       judged.check('a part is never the whole', missing.length === 0, `${peer.name} ${what}, and misses ${missing}`)
     })
   }
 
   /**
-   * The two limits of the promise, both for writes made during the faults: a member that owns every record answers
-   * from its replica, and nobody notices the silence of a member whose join it has not heard of.
+   * True if an answer may lack a name that was written during the faults. The guarantee has two limits. A member that
+   * owns every record answers from its own replica, without asking others. And a member cannot notice that a holder is
+   * silent if it has not heard of that holder's join.
    */
   #mayMiss({ records, members }: Components, name: string): boolean {
-    const holders = this.#recent.get(name)
+    const holders = this.#recentHolders.get(name)
     if (!holders || !this.#stage.users.isWorking) return false
 
     return records.ownsAll() || holders.some((peer) => (members.member(peer)?.state ?? 'left') === 'left')

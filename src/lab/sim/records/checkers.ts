@@ -1,5 +1,8 @@
 // Checks the guarantees of records against the clients' history and the final state of the replicas. Causality comes
-// from the clients' own log of what they read, not from the cluster, so a wrong version vector is detected.
+// from the clients' own log of what they read, not from the cluster, so a wrong version vector is detected. Siblings
+// are the concurrent values of one key, and a strict operation is a linearizable one.
+//
+// Each checker calls `judge` once for each case: with a sentence if the guarantee is violated, else with a falsy value.
 
 import type { Judged } from '../judged.ts'
 import { isWrite, type Operation, type RecordHistory, type WriteName } from './history.ts'
@@ -68,6 +71,7 @@ export class Past {
   /** These writes and all their causal predecessors. */
   closure(writes: Iterable<WriteName>): Set<WriteName> {
     const all = new Set(writes)
+    // The loop also visits the writes that it adds to the set.
     for (const write of all) {
       for (const earlier of this.#byName.get(write)?.saw ?? []) all.add(earlier)
     }
@@ -93,10 +97,10 @@ export function lostWrites(judged: Judged, past: Past, { replicas, wiped }: Endi
     const { id, key, write, outcome, acknowledgedBy, kind } = operation
     if (outcome !== 'done' || kind === 'remove' || isWiped(operation, wiped)) continue
 
-    const known = past.closure(replicas.flatMap(({ owned }) => owned.get(key)?.values ?? []))
+    const survivingWrites = past.closure(replicas.flatMap(({ owned }) => owned.get(key)?.values ?? []))
     const isRemoved = removals.some((removal) => removal.key === key && past.before(removal.write).has(write))
     const sentence = `#${id}: ${write} of ${key} was acknowledged by ${acknowledgedBy.join(' ')}; no owner has it or a write that replaced it`
-    judge(!known.has(write) && !isRemoved && sentence, key)
+    judge(!survivingWrites.has(write) && !isRemoved && sentence, key)
   }
 }
 
@@ -122,32 +126,36 @@ function faultOf({ peer, key, write, values }: Sibling, past: Past): string | un
 /** A value that an acknowledged write or removal has replaced never reappears. */
 export function resurrections(judged: Judged, past: Past, { replicas, wiped }: Ending): void {
   const judge = judged.checker('what was replaced or deleted stays so')
-  const gone = new Map<WriteName, Operation>()
+  const replacerByWrite = new Map<WriteName, Operation>()
   const siblings = siblingsIn(replicas)
   for (const operation of past.writes) {
     if (operation.outcome !== 'done' || isWiped(operation, wiped)) continue
-    for (const write of past.before(operation.write)) gone.set(write, operation)
+    for (const write of past.before(operation.write)) replacerByWrite.set(write, operation)
   }
 
-  for (const [write, by] of gone) {
+  for (const [write, replacer] of replacerByWrite) {
     const { peer, key } = siblings.find((sibling) => sibling.write === write) ?? {}
-    judge(peer && `${peer} has ${write} of ${key} again, which #${by.id} (${by.kind} ${by.write}) had replaced`, key)
+    judge(
+      peer &&
+        `${peer} has ${write} of ${key} again, which #${replacer.id} (${replacer.kind} ${replacer.write}) had replaced`,
+      key,
+    )
   }
 }
 
 /** Of two strict compare-and-sets that expect the same version, at most one succeeds. */
 export function lostUpdates(judged: Judged, past: Past): void {
   const judge = judged.checker('no lost update among strict callers')
-  const first = new Map<string, number>()
-  const read = new Set(past.operations.filter(isStrictRead).flatMap(({ values }) => values))
+  const firstIdByBase = new Map<string, number>()
+  const readValues = new Set(past.operations.filter(isStrictRead).flatMap(({ values }) => values))
 
   for (const { id, kind, outcome, write, key, saw } of past.writes) {
     // A write whose answer was lost has succeeded if somebody has read it.
-    if (kind !== 'cas' || (outcome !== 'done' && !read.has(write))) continue
+    if (kind !== 'cas' || (outcome !== 'done' && !readValues.has(write))) continue
 
     const base = `${key} over ${[...saw].sort().join(' ')}`
-    judge(first.has(base) && `#${first.get(base)} and #${id} both succeeded in setting ${base}`, key)
-    first.set(base, id)
+    judge(firstIdByBase.has(base) && `#${firstIdByBase.get(base)} and #${id} both succeeded in setting ${base}`, key)
+    firstIdByBase.set(base, id)
   }
 }
 
@@ -174,13 +182,13 @@ export function reversedReads(judged: Judged, past: Past): void {
   const judge = judged.checker('strict reads never go back')
   for (const { id, key, values, startMs, endMs } of past.operations.filter(isStrictRead)) {
     const earlier = past.operations.filter((other) => isStrictBefore(other, key, startMs))
-    const settled = [...new Set(earlier.flatMap((other) => other.write ?? other.values))]
-    const replaced = new Set(settled.flatMap((write) => [...past.before(write)]))
+    const observedWrites = [...new Set(earlier.flatMap((other) => other.write ?? other.values))]
+    const replaced = new Set(observedWrites.flatMap((write) => [...past.before(write)]))
 
     const wrong = values.find((write) => replaced.has(write) || past.operation(write)?.outcome === 'failed')
-    const isDenied = values.length === 0 && settled.length > 0 && !mayBeRemoved(past, key, endMs)
+    const isDenied = values.length === 0 && observedWrites.length > 0 && !mayBeRemoved(past, key, endMs)
     if (wrong) judge(`#${id} read ${wrong} at ${key}, which had failed or been replaced`, key)
-    else judge(isDenied && `#${id} read nothing at ${key} after ${settled.at(-1)}`, key)
+    else judge(isDenied && `#${id} read nothing at ${key} after ${observedWrites.at(-1)}`, key)
   }
 }
 
@@ -220,13 +228,13 @@ function isWiped({ acknowledgedBy }: Operation, wiped: Ending['wiped']): boolean
 /** Once the cluster has settled, all owners of a key have the same siblings. */
 export function divergences(judged: Judged, { replicas }: Ending): void {
   const judge = judged.checker('replicas converge')
-  const first = new Map<string, { peer: string; shown: string }>()
+  const firstCopyByKey = new Map<string, { peer: string; shown: string }>()
   for (const { peer, owned } of replicas) {
     for (const [key, held] of owned) {
       const shown = describe(held)
-      const other = first.get(key)
+      const other = firstCopyByKey.get(key)
       if (other) judge(other.shown !== shown && `${other.peer} has ${other.shown} at ${key}, ${peer} has ${shown}`, key)
-      else first.set(key, { peer, shown })
+      else firstCopyByKey.set(key, { peer, shown })
     }
   }
 }

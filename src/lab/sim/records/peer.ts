@@ -80,8 +80,8 @@ export async function startMember(ports: MachinePorts): Promise<MemberProgram> {
     epoch: () => components.members.view().epoch,
     newsLeft: () => components.members.pendingUpdates,
     notAlive() {
-      const doubted = components.members.members().filter(({ liveness }) => liveness !== 'alive')
-      return doubted.map(({ peer }) => peer)
+      const doubtedMembers = components.members.members().filter(({ liveness }) => liveness !== 'alive')
+      return doubtedMembers.map(({ peer }) => peer)
     },
     livenessOf: (peer) => components.members.member(peer)?.liveness,
     async [Symbol.asyncDispose]() {
@@ -116,7 +116,7 @@ class RecordsProgram implements Program {
   readonly #ports: MachinePorts
   readonly #rotations: Rotations | undefined
   #copies: number
-  readonly #opened: Scope
+  readonly #scope: Scope
 
   constructor(
     components: ClusterComponents,
@@ -125,7 +125,7 @@ class RecordsProgram implements Program {
   ) {
     this.#rotations = rotations
     this.#copies = copies
-    this.#opened = opened
+    this.#scope = opened
     this.#components = components
     this.#ports = ports
   }
@@ -197,11 +197,11 @@ class RecordsProgram implements Program {
 
   inspect(): Inspected {
     const { records, members } = this.#components
-    let all: Map<string, LocalRecord> | undefined
+    let recordsByKey: Map<string, LocalRecord> | undefined
     return {
       held: (key) => {
-        all ??= new Map([...records.local()].map((record) => [record.key, record]))
-        const siblings = all.get(key)?.siblings
+        recordsByKey ??= new Map([...records.local()].map((record) => [record.key, record]))
+        const siblings = recordsByKey.get(key)?.siblings
         if (!siblings) return undefined
         return { values: valuesOf(siblings), removed: siblings.some(({ value }) => value === undefined) }
       },
@@ -213,7 +213,7 @@ class RecordsProgram implements Program {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#opened.close()
+    await this.#scope.close()
   }
 }
 

@@ -86,8 +86,11 @@ class RecordsModel extends Model<Program, Operation> {
 
     const { strictShare, trouble } = shape
     this.clients = new Workload({ cluster, history, random: fork(random) }, { hotKeys: 2, coldKeys: 20, strictShare })
-    const more = this.#extraFaults()
-    this.faults = new Faults({ cluster, history, random: fork(random), clients: this.clients }, { trouble, more })
+    const extraFaults = this.#extraFaults()
+    this.faults = new Faults(
+      { cluster, history, random: fork(random), clients: this.clients },
+      { trouble, more: extraFaults },
+    )
     this.#watchers = new WatcherLog(cluster)
   }
 
@@ -128,8 +131,8 @@ class RecordsModel extends Model<Program, Operation> {
   async #stuckKeys(): Promise<Finding[]> {
     const checker = 'strict operations resume'
     const program = pick(this.random, this.members()).run!.program!
-    const swaps = this.#history.operations.filter(({ kind }) => kind === 'cas')
-    const keys = new Set(swaps.map(({ key }) => key))
+    const compareAndSets = this.#history.operations.filter(({ kind }) => kind === 'cas')
+    const keys = new Set(compareAndSets.map(({ key }) => key))
     this.judged.add(checker, keys.size)
 
     try {
@@ -242,7 +245,7 @@ class RecordsModel extends Model<Program, Operation> {
 
 export function recordsStoryOf({ findings, history }: RecordsResult): string[] {
   const keys = new Set(findings.flatMap(({ key }) => key ?? []))
-  const concerned = history.operations.filter(({ key }) => keys.has(key))
-  const lines = concerned.map((operation) => ({ atMs: operation.startMs, line: lineOf(operation) }))
+  const affectedOperations = history.operations.filter(({ key }) => keys.has(key))
+  const lines = affectedOperations.map((operation) => ({ atMs: operation.startMs, line: lineOf(operation) }))
   return failureReportOf(findings, history.events, lines)
 }

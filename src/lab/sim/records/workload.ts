@@ -34,6 +34,7 @@ interface WriteRequest {
   kind: 'put' | 'remove' | 'cas'
   key: string
   strict: boolean
+  /** The read whose values the write replaces. `unread` replaces whatever the peer finds, and undefined nothing. */
   seen: Seen | 'unread' | undefined
 }
 
@@ -41,8 +42,9 @@ export class Workload extends Clients<Program, Operation> {
   readonly #history: RecordHistory
   readonly #random: Random
   readonly #options: WorkloadOptions
-  readonly #seen = new Map<string, Seen>()
-  #writes = 0
+  /** By peer name and key. */
+  readonly #lastReads = new Map<string, Seen>()
+  #writeCount = 0
 
   constructor({ cluster, history, random }: ModelDeps<Program, RecordHistory>, options: WorkloadOptions) {
     super(cluster, { patienceMs })
@@ -59,12 +61,12 @@ export class Workload extends Clients<Program, Operation> {
     const strict = this.#random.unit() < this.#options.strictShare
     const roll = this.#random.unit()
 
-    if (roll < 0.2) void this.#count(peer)
+    if (roll < 0.2) void this.#updateCounter(peer)
     else if (roll < 0.3) void this.#overwrite(peer, strict)
-    else if (roll < 0.38) void this.#get(peer, this.#writtenKey(), false, 'quorum get')
-    else if (roll < 0.5) void this.#get(peer, this.#key(), strict)
-    else if (roll < 0.9) void this.#put(peer, this.#key(), strict)
-    else if (roll < 0.97) void this.#remove(peer, this.#key(), strict)
+    else if (roll < 0.38) void this.#get(peer, this.#pickWrittenKey(), false, 'quorum get')
+    else if (roll < 0.5) void this.#get(peer, this.#pickKey(), strict)
+    else if (roll < 0.9) void this.#put(peer, this.#pickKey(), strict)
+    else if (roll < 0.97) void this.#remove(peer, this.#pickKey(), strict)
     else void this.#list(peer)
   }
 
@@ -72,15 +74,15 @@ export class Workload extends Clients<Program, Operation> {
     this.#history.end(operation, { outcome: 'unknown', error })
   }
 
-  #key(): string {
+  #pickKey(): string {
     const { hotKeys, coldKeys } = this.#options
     if (this.#random.unit() < 0.6) return `hot/${Math.floor(this.#random.unit() * hotKeys)}`
     return `cold/${Math.floor(this.#random.unit() * coldKeys)}`
   }
 
-  #writtenKey(): string {
+  #pickWrittenKey(): string {
     const written = this.#history.operations.filter(({ write, strict }) => write && strict)
-    if (written.length === 0) return this.#key()
+    if (written.length === 0) return this.#pickKey()
 
     const keys = new Set(written.map(({ key }) => key))
     return pick(this.#random, [...keys])
@@ -94,7 +96,7 @@ export class Workload extends Clients<Program, Operation> {
     try {
       const shown = await program.get(key, { strict, quorum: kind === 'quorum get' })
       this.#history.end(operation, { outcome: 'done', values: shown.values })
-      this.#seen.set(`${peer.name} ${key}`, shown)
+      this.#lastReads.set(`${peer.name} ${key}`, shown)
       return shown
     } catch (error) {
       this.#history.end(operation, { outcome: 'failed', error: describe(error) })
@@ -121,7 +123,7 @@ export class Workload extends Clients<Program, Operation> {
   }
 
   /** Updates a counter with a strict read and a compare-and-set. */
-  async #count(peer: Peer): Promise<void> {
+  async #updateCounter(peer: Peer): Promise<void> {
     const key = `count/${Math.floor(this.#random.unit() * this.#options.hotKeys)}`
     // Sometimes repeat, since a write that closely follows another skips the prepare phase of the consensus.
     do {
@@ -141,15 +143,15 @@ export class Workload extends Clients<Program, Operation> {
     if (roll < 0.15) return undefined
     if (roll < 0.6) return await this.#get(peer, key, false)
     const other = roll < 0.8 ? peer : pick(this.#random, this.cluster.peers)
-    return this.#seen.get(`${other.name} ${key}`)
+    return this.#lastReads.get(`${other.name} ${key}`)
   }
 
   async #write(peer: Peer, { kind, key, strict, seen }: WriteRequest): Promise<void> {
     const program = peer.run?.program
     if (!program) return
 
-    this.#writes++
-    const write = `w${this.#writes}`
+    this.#writeCount++
+    const write = `w${this.#writeCount}`
     const isGuess = seen === 'unread'
     const saw = isGuess ? [] : (seen?.values ?? [])
     const context = isGuess ? seen : seen?.context

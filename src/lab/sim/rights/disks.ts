@@ -24,7 +24,8 @@ export class PrivateBlocks {
   /** All blocks seen so far, by the multihash of their plaintext. */
   readonly blocks = new Map<string, PlainBlock>()
   readonly #peers: readonly Peer[]
-  readonly #seen = new Map<Peer, { changes: number; names: Set<string>; ring: KeyRing }>()
+  /** For each machine: its disk's change count at the last `update`, the blocks read so far, and its folder keys. */
+  readonly #progressByPeer = new Map<Peer, { changes: number; names: Set<string>; ring: KeyRing }>()
   readonly #statements = new Map<string, Statement>()
 
   constructor(peers: readonly Peer[]) {
@@ -42,7 +43,7 @@ export class PrivateBlocks {
 
   /** The folder keys that a machine could decrypt if it had the ledger statements of all machines. */
   ringOf(peer: Peer): KeyRing {
-    const { ring } = this.#seenOn(peer)
+    const { ring } = this.#progressOf(peer)
     ring.read(this.statements)
     return ring
   }
@@ -71,40 +72,41 @@ export class PrivateBlocks {
   update(): void {
     let keys: FolderKey[] | undefined
     for (const peer of this.#peers) {
-      const seen = this.#seenOn(peer)
+      const progress = this.#progressOf(peer)
       const { blocks } = peer.disk
-      if (seen.changes === blocks.memory.changes) continue
-      seen.changes = blocks.memory.changes
+      if (progress.changes === blocks.memory.changes) continue
+      progress.changes = blocks.memory.changes
 
-      for (const name of blocks.held(seen.names)) {
-        seen.names.add(keyOfBlock(name))
-        const bytes = blocks.read(name)!
-        if (secretIn(name)) this.#note(reveal(name), bytes, { peer, name })
-        if (!isSealed(name)) continue
+      for (const storedCid of blocks.held(progress.names)) {
+        progress.names.add(keyOfBlock(storedCid))
+        const bytes = blocks.read(storedCid)!
+        // A reader stores plaintext under a CID that hides the real one. A sealed block is ciphertext.
+        if (secretIn(storedCid)) this.#note(reveal(storedCid), bytes, { peer, name: storedCid })
+        if (!isSealed(storedCid)) continue
 
         keys ??= this.keys()
         const key = keys.find(({ id }) => id === keyIdIn(bytes))
         const opened = key?.open(bytes)
         if (!key || !opened) continue
-        const block = this.#note(plainCid(opened.digest), opened.plain, { peer, name })
+        const block = this.#note(plainCid(opened.digest), opened.plain, { peer, name: storedCid })
         block.keyIds.add(key.id)
       }
     }
   }
 
-  #note(cid: CID, bytes: Uint8Array, { peer, name }: { peer: Peer; name: CID }): PlainBlock {
+  #note(cid: CID, bytes: Uint8Array, { peer, name: storedCid }: { peer: Peer; name: CID }): PlainBlock {
     const block = this.get(cid) ?? { cid, bytes, names: new Map(), keyIds: new Set() }
     this.blocks.set(keyOfBlock(cid), block)
-    block.names.set(peer, [...(block.names.get(peer) ?? []), name])
+    block.names.set(peer, [...(block.names.get(peer) ?? []), storedCid])
     return block
   }
 
-  #seenOn(peer: Peer): { changes: number; names: Set<string>; ring: KeyRing } {
-    if (!this.#seen.has(peer)) {
+  #progressOf(peer: Peer): { changes: number; names: Set<string>; ring: KeyRing } {
+    if (!this.#progressByPeer.has(peer)) {
       const ring = new KeyRing(peer.peer, simulatedEnvelopes(peer.peer))
-      this.#seen.set(peer, { changes: -1, names: new Set(), ring })
+      this.#progressByPeer.set(peer, { changes: -1, names: new Set(), ring })
     }
-    return this.#seen.get(peer)!
+    return this.#progressByPeer.get(peer)!
   }
 }
 

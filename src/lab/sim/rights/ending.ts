@@ -1,6 +1,6 @@
 // Checks the rights workload after the faults have ended: the ledgers agree, the readers have one state with every
 // writer's changes, edits made without write access are still on their authors' disks, and the copies that the status
-// reports exist.
+// reports exist. A ledger is a machine's copy of the signed history of roles, readers and folder keys.
 import type { CID } from 'multiformats/cid'
 import type { FolderInfo } from '../../../api/folders.ts'
 import { isSealed, sha256 } from '../../../core/block.ts'
@@ -57,8 +57,8 @@ export class RightsEnding {
     if (members) await this.#checkFolder(members)
   }
 
-  #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): boolean {
-    return this.#judged.check(checkers[checker], isKept, sentence)
+  #check(checker: keyof typeof checkers, isSatisfied: boolean, sentence: () => string): boolean {
+    return this.#judged.check(checkers[checker], isSatisfied, sentence)
   }
 
   /**
@@ -118,13 +118,13 @@ export class RightsEnding {
     await Promise.all(readers.map((peer) => this.#checkVersions(peer, files)))
 
     const weakest = root && this.#weakestBlock(members, root)
-    const changed = readers.filter((peer) => folderAt(peer)!.disk.status().localChanges?.length)
+    const readersWithChanges = readers.filter((peer) => folderAt(peer)!.disk.status().localChanges?.length)
     // Count the members that can hold a copy. A lean machine cannot, since it keeps the folder only as files.
-    const able = members.filter((peer) => folderAt(peer)?.state.roots.keeps !== 'files').length
+    const holderCountMax = members.filter((peer) => folderAt(peer)?.state.roots.keeps !== 'files').length
 
     for (const peer of readers) {
       const [status] = await Array.fromAsync(programOf(peer).peer.folders.status(privateFolder.name))
-      this.#checkInStep(peer, status!, changed)
+      this.#checkInStep(peer, status!, readersWithChanges)
       if (!weakest) continue
 
       const replication = status!.replication!
@@ -136,7 +136,7 @@ export class RightsEnding {
       const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
       this.#check('verdict', !isSafe || holders.length > 1, () => `${peer.name} reports '${message}', but ${truth}`)
 
-      const hasAllPossibleCopies = able < replication.wanted && holders.length >= able
+      const hasAllPossibleCopies = holderCountMax < replication.wanted && holders.length >= holderCountMax
       const isReplicated = replication.state === 'safe' || hasAllPossibleCopies
       this.#check('safe', isReplicated, () => `${claim} (${replication.why}); ${truth}`)
     }
@@ -150,12 +150,12 @@ export class RightsEnding {
   }
 
   /** `changed`: the readers that have local changes. */
-  #checkInStep(peer: Peer, { state, why, behind }: FolderInfo, changed: readonly Peer[]): void {
+  #checkInStep(peer: Peer, { state, why, behind }: FolderInfo, readersWithChanges: readonly Peer[]): void {
     // A read-only machine reports the files that its user has changed as missing. That is not a sync failure, so do not
     // count such a machine as late.
-    const hasChanges = (id: string): boolean => changed.some((reader) => reader.peer === id)
-    const late = behind.filter(({ peerId = peer.peer, files }) => !(files && hasChanges(peerId)))
-    const reasons = [why, ...late.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
+    const hasChanges = (id: string): boolean => readersWithChanges.some((reader) => reader.peer === id)
+    const lateMachines = behind.filter(({ peerId = peer.peer, files }) => !(files && hasChanges(peerId)))
+    const reasons = [why, ...lateMachines.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
 
     const isExcused = behind.length > 0 && reasons === ''
     const isInStep = state === 'in step' || state === 'conflicts' || isExcused
@@ -168,15 +168,16 @@ export class RightsEnding {
    */
   #keepsRejected(peer: Peer): boolean {
     const { cluster, machines } = this.#deps
-    const own = folderAt(peer)?.state.state
-    if (!own || programOf(peer).levelOf() !== 'read' || hasDirectory(machines.get(peer.name).role)) return false
+    const ownState = folderAt(peer)?.state.state
+    if (!ownState || programOf(peer).levelOf() !== 'read' || hasDirectory(machines.get(peer.name).role)) return false
 
     const writer = cluster.peers.find((other) => programOf(peer).levelOf(other.peer) === 'write')
-    const shared = writer && folderAt(writer)?.state.state
+    const sharedState = writer && folderAt(writer)?.state.state
 
+    // A version vector counts edits by writer ID, and a writer ID starts with its machine's name.
     const isRejected = ([id, count]: [string, number]): boolean =>
-      id.startsWith(`${peer.name}~`) && count > (shared?.vector.get(id) ?? 0)
-    return shared !== undefined && includes(own, shared) && [...own.vector].some(isRejected)
+      id.startsWith(`${peer.name}~`) && count > (sharedState?.vector.get(id) ?? 0)
+    return sharedState !== undefined && includes(ownState, sharedState) && [...ownState.vector].some(isRejected)
   }
 
   #checkWrites(writers: readonly Peer[], files: readonly FileEntry[]): void {

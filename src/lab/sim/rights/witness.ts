@@ -1,5 +1,6 @@
 // Checks secrecy and revocations by inspecting disks and messages. It records the author's ledger at each write,
-// because a machine must honor a revocation only after receiving the revocation.
+// because a machine must honor a revocation only after receiving the revocation. The ledger is the signed history of
+// roles and access rights. `Needles` are byte patterns to search for.
 import { type Block, isSealed } from '../../../core/block.ts'
 import type { Ledger } from '../../../network/rights/ledger.ts'
 import { levelIn } from '../../../network/rights/state.ts'
@@ -38,6 +39,7 @@ export interface Write {
   mayBePurged: boolean
 }
 
+/** The UnixFS node of an empty directory. */
 const emptyDirectory = Buffer.from([0x0a, 0x02, 0x08, 0x01])
 
 const checkers = {
@@ -130,24 +132,24 @@ export class Witness {
     const trees = new Map(
       this.#cluster.peers.map((peer) => [peer, new Set(this.#machines.get(peer.name).disk.tree.values())]),
     )
-    const rings = new Map(this.#readersEver().map((peer) => [peer, this.disks.ringOf(peer)]))
+    const keyRings = new Map(this.#readersEver().map((peer) => [peer, this.disks.ringOf(peer)]))
 
     for (const { name, block, author, barred, isRejected } of this.writes) {
       const stored = this.disks.get(block.cid)
-      const inFile = (peer: Peer): boolean => trees.get(peer)!.has(block.cid.toString())
+      const hasAsFile = (peer: Peer): boolean => trees.get(peer)!.has(block.cid.toString())
 
-      for (const [peer, ring] of rings) {
+      for (const [peer, keyRing] of keyRings) {
         if (!barred.has(peer)) continue
         const what = `${name}, which ${author.name} wrote after its revocation`
-        const isHere = inFile(peer) || stored?.names.get(peer)?.some((cid) => !isSealed(cid))
+        const isHere = hasAsFile(peer) || stored?.names.get(peer)?.some((cid) => !isSealed(cid))
         this.#check('revoked', !isHere, `${peer.name} has ${what}`)
         for (const keyId of stored?.keyIds ?? []) {
-          this.#check('keys', !ring.byId(keyId), `${peer.name} has the key of ${what}`)
+          this.#check('keys', !keyRing.byId(keyId), `${peer.name} has the key of ${what}`)
         }
       }
 
       if (!isRejected) continue
-      const other = this.#cluster.peers.find((peer) => peer !== author && (inFile(peer) || stored?.names.has(peer)))
+      const other = this.#cluster.peers.find((peer) => peer !== author && (hasAsFile(peer) || stored?.names.has(peer)))
       this.#check('rejected', !other, `${other?.name} has ${name}, which ${author.name} wrote without write access`)
     }
   }
@@ -155,7 +157,7 @@ export class Witness {
   /** Searches for leaks in all messages sent so far, and in the current contents of the stores. */
   search(): void {
     this.observe()
-    const hidden = this.searchSent(this.#messages.map(({ to, bytes }) => [`a message to ${to.name}`, bytes]))
+    const privateNeedles = this.searchSent(this.#messages.map(({ to, bytes }) => [`a message to ${to.name}`, bytes]))
     for (const { to, bytes } of this.#messages) {
       if (this.#storage.has(to)) this.#search('storage', this.plain, `a message to ${to.name}`, bytes)
     }
@@ -167,7 +169,7 @@ export class Witness {
 
       for (const [place, bytes] of bytesOn(peer)) {
         const where = `${peer.name}: ${place}`
-        if (isOutsider) this.#search('outsiders', hidden, where, bytes)
+        if (isOutsider) this.#search('outsiders', privateNeedles, where, bytes)
         if (this.#storage.has(peer)) this.#search('storage', this.plain, where, bytes)
         if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, where, bytes)
       }
@@ -176,19 +178,20 @@ export class Witness {
 
   /** Searches messages for leaks, and returns the patterns that identify the private folder's content. */
   searchSent(messages: readonly [where: string, bytes: Uint8Array][]): Needles<string> {
-    const hidden = new Needles<string>()
-    hidden.add(marks.private, 'a private name or content')
-    for (const { name, block } of this.writes) hidden.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
+    const privateNeedles = new Needles<string>()
+    privateNeedles.add(marks.private, 'a private name or content')
+    for (const { name, block } of this.writes)
+      privateNeedles.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
     // The hash of the empty directory is not a leak, since a plain folder may have one too.
     for (const { cid, bytes } of this.disks.blocks.values()) {
-      if (!emptyDirectory.equals(bytes)) hidden.addDigest(cid.multihash.digest, `the hash of ${cid}`)
+      if (!emptyDirectory.equals(bytes)) privateNeedles.addDigest(cid.multihash.digest, `the hash of ${cid}`)
     }
 
     for (const [where, bytes] of messages) {
-      this.#search('wire', hidden, where, bytes)
+      this.#search('wire', privateNeedles, where, bytes)
       if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, where, bytes)
     }
-    return hidden
+    return privateNeedles
   }
 
   #search(checker: keyof typeof checkers, needles: Needles<string>, where: string, bytes: Uint8Array): void {
@@ -218,8 +221,8 @@ export class Witness {
     }
   }
 
-  #check(checker: keyof typeof checkers, isKept: boolean, sentence: string): void {
-    this.#judged.check(checkers[checker], isKept, sentence)
+  #check(checker: keyof typeof checkers, isSatisfied: boolean, sentence: string): void {
+    this.#judged.check(checkers[checker], isSatisfied, sentence)
   }
 }
 

@@ -16,7 +16,8 @@ import { marks, Witness } from './witness.ts'
 export const privateFolder: FolderSpec = { name: `${marks.private}-folder`, root: '/private', isPrivate: true }
 const plainFolder = { name: `${marks.plain}-folder` }
 const commonPaths = ['a', 'b', 'd/a']
-const pathOf = (short: string): string => short.replace(/[^/]+/g, (name) => `${marks.private}-${name}`)
+/** Puts the marker in front of every name in a path. */
+const pathOf = (shortPath: string): string => shortPath.replace(/[^/]+/g, (name) => `${marks.private}-${name}`)
 
 export class RightsWorkload implements Workload {
   readonly stage: Stage
@@ -87,9 +88,9 @@ export class RightsWorkload implements Workload {
     else if (roll < 0.86) this.#purge(this.#pickPreferring(users, isAdmin))
     else if (roll < 0.92) void this.#addPlain(peer, pick(random, ['file', 'pin', 'name'] as const))
     else {
-      const any = pick(random, awake)
-      if (roll < 0.94) void this.stage.users.run(any, 'verifies', (program) => ledger.scrub(any, program))
-      else void this.stage.users.run(any, 'collects', (program) => program.peer.gc())
+      const anyPeer = pick(random, awake)
+      if (roll < 0.94) void this.stage.users.run(anyPeer, 'verifies', (program) => ledger.scrub(anyPeer, program))
+      else void this.stage.users.run(anyPeer, 'collects', (program) => program.peer.gc())
     }
   }
 
@@ -105,16 +106,16 @@ export class RightsWorkload implements Workload {
     const isOnDisk = hasDirectory(role) && random.unit() < 0.85
     // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.
     const isNewPath = roll < 0.5 || (isOnDisk && isLean(role))
-    const short = isNewPath ? name : pick(random, commonPaths)
-    const path = pathOf(short)
+    const shortPath = isNewPath ? name : pick(random, commonPaths)
+    const path = pathOf(shortPath)
 
-    const replaced = isOnDisk ? disk.tree.get(path) : undefined
+    const replacedCid = isOnDisk ? disk.tree.get(path) : undefined
     for (const write of witness.writes) {
-      if (write.author === peer && `${write.block.cid}` === replaced) write.isReplaced = true
+      if (write.author === peer && `${write.block.cid}` === replacedCid) write.isReplaced = true
     }
 
     if (roll > 0.9) {
-      void users.call(peer, `deletes ${short} in the private folder`, async ({ folders }, options) =>
+      void users.call(peer, `deletes ${shortPath} in the private folder`, async ({ folders }, options) =>
         isOnDisk ? disk.remove(path) : folders.delete(privateFolder.name, path, options),
       )
       return
@@ -125,7 +126,7 @@ export class RightsWorkload implements Workload {
     const write = witness.add(peer, { name, path, text, block: Block.of(codecs.raw, Buffer.from(text)), isOnDisk })
 
     const verb = isOnDisk ? 'writes' : 'puts'
-    const what = `${verb} ${name} to ${short} (access: ${peer.run.program.levelOf()})`
+    const what = `${verb} ${name} to ${shortPath} (access: ${peer.run.program.levelOf()})`
     void this.stage.users.run(peer, what, async (program) => {
       if (isOnDisk) disk.write(path, text, { isPrivate: false })
       else await program.put(privateFolder, path, write.block.bytes)
@@ -146,7 +147,7 @@ export class RightsWorkload implements Workload {
   }
 
   #setAccess(peer: Peer, other: Peer, level: Level): Promise<boolean> {
-    return this.#inPrivate(peer, `sets the access of ${other.name} to ${level}`, ({ folders }, options) =>
+    return this.#callIfFolderIsKnown(peer, `sets the access of ${other.name} to ${level}`, ({ folders }, options) =>
       level === 'none'
         ? folders.revoke(privateFolder.name, other.peer, options)
         : folders.grant(privateFolder.name, other.peer, { ...options, readOnly: level === 'read' }),
@@ -163,20 +164,20 @@ export class RightsWorkload implements Workload {
    * Runs an operation only if the machine knows the private folder. Otherwise the machine would ask others for a plain
    * folder of that name, which would reveal the name.
    */
-  async #inPrivate(...[peer, what, work]: Parameters<Stage['users']['call']>): Promise<boolean> {
+  async #callIfFolderIsKnown(...[peer, what, work]: Parameters<Stage['users']['call']>): Promise<boolean> {
     const isKnown = peer.run!.program!.online.folders!.private.all().length > 0
     return isKnown && (await this.stage.users.call(peer, what, work))
   }
 
-  #roleAmong(roles: readonly Role[]): Role {
+  #pickRole(roles: readonly Role[]): Role {
     return pick(this.stage.random, this.#options.expels ? [...roles, 'storage'] : roles)
   }
 
   #pickPreferring(peers: readonly Peer[], isFit: (peer: Peer) => boolean): Peer {
     const { random } = this.stage
-    const fit = peers.filter(isFit)
-    const prefersFit = fit.length > 0 && random.unit() < 0.9
-    return pick(random, prefersFit ? fit : peers)
+    const fitPeers = peers.filter(isFit)
+    const prefersFit = fitPeers.length > 0 && random.unit() < 0.9
+    return pick(random, prefersFit ? fitPeers : peers)
   }
 
   #changeAccess(peer: Peer): void {
@@ -193,18 +194,18 @@ export class RightsWorkload implements Workload {
     const { random, storage } = this.stage
     const users = this.stage.cluster.peers.filter((candidate) => !storage.has(candidate))
     const other = pick(random, users)
-    void this.#assign(peer, other, this.#roleAmong(['admin', 'admin', 'member', 'member']))
+    void this.#assign(peer, other, this.#pickRole(['admin', 'admin', 'member', 'member']))
   }
 
   /** Two admins or two writers revoke each other's rights during a partition. */
   #dispute(users: readonly Peer[]): void {
     const { random, history, cluster } = this.stage
     const isAboutRoles = random.unit() < 0.5
-    const able = users.filter(isAboutRoles ? isAdmin : isWriter)
-    if (able.length < 2) return
+    const candidates = users.filter(isAboutRoles ? isAdmin : isWriter)
+    if (candidates.length < 2) return
 
-    const first = pick(random, able)
-    const rivals = able.filter((peer) => peer !== first)
+    const first = pick(random, candidates)
+    const rivals = candidates.filter((peer) => peer !== first)
     const second = pick(random, rivals)
     const bystanders = cluster.peers.filter((peer) => peer !== first && peer !== second)
     const side = [first, ...bystanders.filter(() => random.unit() < 0.5)]
@@ -219,7 +220,7 @@ export class RightsWorkload implements Workload {
     const revoke = (peer: Peer, other: Peer): void => {
       if (!isAboutRoles) void this.#setAccess(peer, other, pick(random, ['none', 'none', 'read'] as const))
       else if (random.unit() < 0.2) this.#forget(peer, other, { isRepeatable: true })
-      else void this.#assign(peer, other, this.#roleAmong(['member', 'member']))
+      else void this.#assign(peer, other, this.#pickRole(['member', 'member']))
     }
     revoke(first, second)
     revoke(second, first)
@@ -240,15 +241,16 @@ export class RightsWorkload implements Workload {
   #purge(peer: Peer): void {
     const { writes } = this.witness
     const common = commonPaths.map(pathOf)
-    const mark = (): void => {
+    const markAsMaybePurged = (): void => {
       for (const write of writes) write.mayBePurged ||= common.includes(write.path)
     }
 
+    // Mark the writes before and after the call, since the purge may also hit those that are made while it runs.
     const wasAdmin = isAdmin(peer)
-    if (wasAdmin) mark()
-    void this.#inPrivate(peer, 'purges all private versions', ({ folders }, options) =>
+    if (wasAdmin) markAsMaybePurged()
+    void this.#callIfFolderIsKnown(peer, 'purges all private versions', ({ folders }, options) =>
       folders.purge(privateFolder.name, '', options).finally(() => {
-        if (wasAdmin) mark()
+        if (wasAdmin) markAsMaybePurged()
       }),
     )
   }

@@ -1,5 +1,5 @@
-// Computes how evenly the ring distributes records, and how many copies move when a member joins or is lost. It queries
-// the real ring for every partition of the key space, without running any peers.
+// Computes how evenly the ring (the assignment of keys to members) distributes records, and how many copies move when a
+// member joins or is lost. It queries the real ring for every partition of the key space, without running any peers.
 import { base58btc } from 'multiformats/bases/base58'
 import { type Random, seededRandom } from '../../../base/random.ts'
 import { placementLimits } from '../../../content/placement/limits.ts'
@@ -40,25 +40,25 @@ export function balanceOf(
 ): Balance {
   const random = seededRandom(seed)
   const all = Array.from({ length: members }, (_, index) => newMember(random, index))
-  const whole = viewOf(all)
-  const before = viewOf(all.slice(0, -1))
-  const after = viewOf(all.slice(1))
+  const fullView = viewOf(all)
+  const viewBeforeJoin = viewOf(all.slice(0, -1))
+  const viewAfterLoss = viewOf(all.slice(1))
 
-  const kept = Math.min(copies, members)
+  const copyCount = Math.min(copies, members)
   const names = perPartition.reduce((sum, count) => sum + count, 0)
-  const mean = (names * kept) / members
-  const moved = (from: View, to: View): number => {
-    const movedCopies = movesBetween(from, to, kept).reduce((sum, { gained }) => sum + gained.length, 0)
-    return movedCopies / (partitionCount * kept)
+  const mean = (names * copyCount) / members
+  const movedShare = (from: View, to: View): number => {
+    const movedCopies = movesBetween(from, to, copyCount).reduce((sum, { gained }) => sum + gained.length, 0)
+    return movedCopies / (partitionCount * copyCount)
   }
 
   return {
     members,
     names,
     records: mean,
-    greatest: Math.max(...countsOf(ringOf(whole), perPartition, kept).values()) / mean,
-    movedByJoin: moved(before, whole),
-    movedByLoss: moved(whole, after),
+    greatest: Math.max(...countsOf(ringOf(fullView), perPartition, copyCount).values()) / mean,
+    movedByJoin: movedShare(viewBeforeJoin, fullView),
+    movedByLoss: movedShare(fullView, viewAfterLoss),
   }
 }
 
@@ -80,10 +80,10 @@ export function loadByTokens(tokens: number, seed: number): number {
   return Math.max(...members.map(({ peer }) => ring.share(peer))) * members.length
 }
 
-function countsOf(ring: Ring, perPartition: Uint32Array, kept: number): Map<PeerId, number> {
+function countsOf(ring: Ring, perPartition: Uint32Array, copyCount: number): Map<PeerId, number> {
   const counts = new Map<PeerId, number>()
   for (const [partition, names] of perPartition.entries()) {
-    for (const owner of ring.owners(partition, kept)) counts.set(owner, (counts.get(owner) ?? 0) + names)
+    for (const owner of ring.owners(partition, copyCount)) counts.set(owner, (counts.get(owner) ?? 0) + names)
   }
   return counts
 }

@@ -1,5 +1,7 @@
 // Measures the cost of planning, audits and metadata for very many full groups. It uses the real coordinators, auditor,
 // manifests and block index. All groups share one manifest, and a short block stands in for each block of 1 MiB.
+// A group is a list of blocks that is replicated as a unit, and its manifest is that list. Its coordinator chooses its
+// holders, and audits their copies.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
 import { silentLog } from '../../../base/log.ts'
@@ -61,7 +63,7 @@ const blockBytes = 1024 * 1024
 const blocksInGroup = groupLimits.bytesMax / blockBytes
 const setId = 'pin.0123456789abcdef'
 /** The members are filled to this share of their capacity. */
-const fill = 0.75
+const fillShare = 0.75
 /**
  * The index is measured with at most this many blocks. For more blocks, the result is multiplied by a power of two,
  * since the index grows by doubling.
@@ -71,33 +73,33 @@ const indexedMost = 1_000_000
 export async function simulateGroups({ groups, members, seed, signal, gauge }: GroupsOptions): Promise<GroupsCost> {
   const random = seededRandom(seed)
   const contentBytes = groups * groupLimits.bytesMax
-  const capacity = Math.ceil((contentBytes * copies) / members / fill)
-  const all = Array.from({ length: members }, (_, at): Member => {
+  const capacity = Math.ceil((contentBytes * copies) / members / fillShare)
+  const allMembers = Array.from({ length: members }, (_, at): Member => {
     return { ...newMember(random, at), capacity, incarnation: 1, state: 'joined', addresses: [], liveness: 'alive' }
   })
 
   const leaf = Block.of(codecs.raw, random.bytes(32))
   const manifest = buildManifest({ ...noContents, live: Array(blocksInGroup).fill(entryOf(leaf.cid, blockBytes)) })
   const clock = new SteppedClock()
-  const world = new GroupWorld(all, { clock, answer: (request) => answerTo(request, { manifest, leaf, clock }) })
-  const value = encodePin(groupOf(manifest.root, { groups, contentBytes, by: all[0]!.peer }))
+  const world = new GroupWorld(allMembers, { clock, answer: (request) => answerTo(request, { manifest, leaf, clock }) })
+  const value = encodePin(groupOf(manifest.root, { groups, contentBytes, by: allMembers[0]!.peer }))
 
-  const timed = async (change: () => void): Promise<number> => {
+  const cpuSecondsToSettle = async (change: () => void): Promise<number> => {
     const startMs = gauge.cpuMs()
     change()
     await world.settle(signal)
     return (gauge.cpuMs() - startMs) / 1_000
   }
 
-  const planCpuSeconds = await timed(() => {
+  const planCpuSeconds = await cpuSecondsToSettle(() => {
     for (let at = 0; at < groups; at++) world.write(prefixOfSet(setId) + at, value)
   })
   const before = holdersIn(world)
   const recordBytes = world.records.entries().reduce((sum, [key, bytes]) => sum + key.length + bytes.byteLength, 0)
 
-  const lost = all.at(-1)!.peer
+  const lost = allMembers.at(-1)!.peer
   clock.elapsedMs += 60_000
-  const replanCpuSeconds = await timed(() => world.forget(lost))
+  const replanCpuSeconds = await cpuSecondsToSettle(() => world.forget(lost))
 
   const manifestBytes = manifest.blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
   const meanCopies = (groups * copies) / members
@@ -107,7 +109,7 @@ export async function simulateGroups({ groups, members, seed, signal, gauge }: G
     contentBytes,
     planCpuSeconds,
     replanCpuSeconds,
-    fullest: mostOf([...before.values()].flat()) / meanCopies,
+    fullest: highestFrequencyOf([...before.values()].flat()) / meanCopies,
     repair: repairOf(before, holdersIn(world), lost),
     audit: await auditsOfDay(world, { manifest, leaf, clock, random, signal }),
     recordBytes: (recordBytes * copies) / members,
@@ -173,7 +175,7 @@ function holdersIn({ records }: GroupWorld): Map<string, readonly PeerId[]> {
 }
 
 /** How often the most frequent peer occurs. */
-function mostOf(peers: readonly PeerId[]): number {
+function highestFrequencyOf(peers: readonly PeerId[]): number {
   const byPeer = Map.groupBy(peers, (peer) => peer)
   return Math.max(0, ...byPeer.values().map(({ length }) => length))
 }
@@ -183,14 +185,14 @@ function repairOf(
   after: ReturnType<typeof holdersIn>,
   lost: PeerId,
 ): GroupsCost['repair'] {
-  const added = [...after].flatMap(([key, holders]) => holders.filter((peer) => !before.get(key)!.includes(peer)))
-  const damaged = [...before.values()].filter((holders) => holders.includes(lost))
+  const newHolders = [...after].flatMap(([key, holders]) => holders.filter((peer) => !before.get(key)!.includes(peer)))
+  const damagedHolderLists = [...before.values()].filter((holders) => holders.includes(lost))
   return {
-    lostCopies: damaged.length,
-    newCopies: added.length,
-    targets: new Set(added).size,
-    sources: new Set(damaged.flat().filter((peer) => peer !== lost)).size,
-    mostCopies: mostOf(added),
+    lostCopies: damagedHolderLists.length,
+    newCopies: newHolders.length,
+    targets: new Set(newHolders).size,
+    sources: new Set(damagedHolderLists.flat().filter((peer) => peer !== lost)).size,
+    mostCopies: highestFrequencyOf(newHolders),
   }
 }
 

@@ -26,19 +26,19 @@ export function sweepLines(results: readonly SweepResult[]): string[] {
 
 function rowOf({ cids, servers, lookups, streams, firstSweepMs }: SweepResult): string[] {
   const counts = [cids, servers, lookups[0]!, Math.max(...lookups), streams[0]!, Math.max(...streams)]
-  return [...counts.map(grouped), formatTime(firstSweepMs)]
+  return [...counts.map(formatCount), formatTime(firstSweepMs)]
 }
 
 function newRootsLine({ newRoots }: SweepResult): string {
   const first = newRoots.map(({ firstMs }) => firstMs)
   const all = newRoots.map(({ lastMs }) => lastMs)
-  const toFirst = `to the first server after ${formatTime(middle(first))} (${formatTime(Math.max(...first))} at most)`
-  const toAll = `to all ${limits.dhtReplicas} after ${formatTime(middle(all))}`
+  const toFirst = `to the first server after ${formatTime(medianOf(first))} (${formatTime(Math.max(...first))} at most)`
+  const toAll = `to all ${limits.dhtReplicas} after ${formatTime(medianOf(all))}`
   return `a root added during a sweep: announced ${toFirst}, ${toAll}`
 }
 
 function searchesLine({ replaced, found, searches }: SweepResult): string {
-  const outcome = `${grouped(found)} of ${grouped(searches)} searches found the record (${percent(found / searches)})`
+  const outcome = `${formatCount(found)} of ${formatCount(searches)} searches found the record (${percent(found / searches)})`
   return `with ${percent(replaced)} of the servers replaced in a cycle: ${outcome}`
 }
 
@@ -87,11 +87,11 @@ function holdersChart({ servers, replaced, holders }: SweepResult): string {
   })
 }
 
-function grouped(count: number): string {
+function formatCount(count: number): string {
   return count.toLocaleString('en')
 }
 
-function middle(values: readonly number[]): number {
+function medianOf(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN
 }
 

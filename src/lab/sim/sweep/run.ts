@@ -8,7 +8,7 @@ import { silentLog } from '../../../base/log.ts'
 import { hourMs, minuteMs } from '../../../base/quantities.ts'
 import { type Random, seededRandom } from '../../../base/random.ts'
 import { WorkerLoop } from '../../../base/worker.ts'
-import { sha256Code } from '../../../core/block.ts'
+import { codecs, sha256Code } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Table } from '../../../core/ports.ts'
 import { formatSize } from '../../../core/units.ts'
@@ -108,9 +108,10 @@ class SweepSimulation {
   readonly #result: SweepResult
   /** How many servers had a sampled root's provider record, by hours since the root's last announcement. */
   readonly #holders = new Map<number, { sum: number; count: number; least: number }>()
-  readonly #emptyBytes: number
+  readonly #baselineMemoryBytes: number
   #announcer: Announcer | undefined
   #loops: WorkerLoop[] = []
+  /** The fraction of a server whose replacement is carried over to the next step. */
   #replacedOwed = 0
 
   constructor(options: SweepOptions) {
@@ -130,13 +131,13 @@ class SweepSimulation {
     this.#self = '12D3KooWEyoppNCUx8Yx66oV9fJnriXwCcXwDDUA2kj6vnc6iDEp' as PeerId
     const none = { firstSweepMs: 0, memoryBytesPerCid: 0, searches: 0, found: 0 }
     this.#result = { cids, servers, replaced, seed, lookups: [], streams: [], ...none, newRoots: [], holders: [] }
-    this.#emptyBytes = options.memoryBytes()
+    this.#baselineMemoryBytes = options.memoryBytes()
   }
 
   /** Adds roots while no peer runs, as an import does. */
   async add(count: number): Promise<void> {
-    const nobody = { ...this.#port(), size: () => 0 }
-    const announcer = await openAnnouncer({ ...this.#deps(), dht: nobody })
+    const emptyDht = { ...this.#dhtPort(), size: () => 0 }
+    const announcer = await openAnnouncer({ ...this.#deps(), dht: emptyDht })
 
     for (let added = 0; added < count; added += addedAtOnce) {
       this.#options.signal.throwIfAborted()
@@ -152,18 +153,19 @@ class SweepSimulation {
     const startedMs = this.#time.nowMs
     await this.#open()
 
-    const announced = () => Number(/^announced (\d+)/.exec(this.#announcer!.worker.status())![1])
+    // The announcer's status line begins with `announced N`.
+    const announcedCount = () => Number(/^announced (\d+)/.exec(this.#announcer!.worker.status())![1])
     const { cids } = this.#options
-    await this.#run(firstSweepLimitMs, () => 2 * announced() >= cids)
+    await this.#run(firstSweepLimitMs, () => 2 * announcedCount() >= cids)
 
     await this.#stop()
     await this.#open()
     await this.#announceNewRoot()
-    await this.#run(firstSweepLimitMs, () => announced() >= cids)
+    await this.#run(firstSweepLimitMs, () => announcedCount() >= cids)
 
     this.#result.firstSweepMs = this.#time.nowMs - startedMs
-    this.#result.memoryBytesPerCid = Math.max(0, this.#options.memoryBytes() - this.#emptyBytes) / cids
-    this.#count()
+    this.#result.memoryBytesPerCid = Math.max(0, this.#options.memoryBytes() - this.#baselineMemoryBytes) / cids
+    this.#recordCycleCosts()
     this.#options.say(`the first pass of announcements took ${this.#result.lookups[0]} lookups`)
   }
 
@@ -180,7 +182,7 @@ class SweepSimulation {
       if (passedMs % (4 * hourMs) === 0) await this.#announceNewRoot()
     }
 
-    this.#count()
+    this.#recordCycleCosts()
     say(`one cycle of repeated announcements took ${this.#result.lookups.at(-1)} lookups`)
   }
 
@@ -192,10 +194,11 @@ class SweepSimulation {
     return this.#result
   }
 
-  #count(): void {
-    const before = (counts: number[]) => counts.reduce((sum, count) => sum + count, 0)
-    this.#result.lookups.push(this.#servers.lookups - before(this.#result.lookups))
-    this.#result.streams.push(this.#servers.streams - before(this.#result.streams))
+  /** The servers count from the start of the run, so subtract what earlier cycles have recorded. */
+  #recordCycleCosts(): void {
+    const sumOf = (counts: number[]) => counts.reduce((sum, count) => sum + count, 0)
+    this.#result.lookups.push(this.#servers.lookups - sumOf(this.#result.lookups))
+    this.#result.streams.push(this.#servers.streams - sumOf(this.#result.streams))
   }
 
   /** Records for each sampled root whether a search would find it now, and how many servers have it. */
@@ -208,6 +211,7 @@ class SweepSimulation {
       if (holders > 0) this.#result.found++
 
       const hours = Math.floor((nowMs - Math.max(...announcedAtMs)) / hourMs)
+      // The age is infinite if no server has the record.
       if (!Number.isFinite(hours)) continue
       const seen = this.#holders.get(hours) ?? { sum: 0, count: 0, least: Number.POSITIVE_INFINITY }
       this.#holders.set(hours, { sum: seen.sum + holders, count: seen.count + 1, least: Math.min(seen.least, holders) })
@@ -230,7 +234,7 @@ class SweepSimulation {
   }
 
   #newCid(): CID {
-    const cid = CID.createV1(0x55, Digest.create(sha256Code, this.#random.bytes(32)))
+    const cid = CID.createV1(codecs.raw, Digest.create(sha256Code, this.#random.bytes(32)))
     if (isSampled(cid.multihash.bytes)) this.#sample.push(cid.multihash.bytes)
     return cid
   }
@@ -246,6 +250,7 @@ class SweepSimulation {
     await Promise.all(this.#loops.map((loop) => loop.stop()))
   }
 
+  /** Runs simulated time, and pauses it whenever a write to the real table is pending. */
   async #run(limitMs: number, isDone: () => boolean = () => false): Promise<void> {
     const untilMs = this.#time.nowMs + limitMs
     while (this.#time.nowMs < untilMs && !isDone()) {
@@ -256,7 +261,7 @@ class SweepSimulation {
     await Promise.allSettled(this.#writes)
   }
 
-  #port() {
+  #dhtPort() {
     const servers = this.#servers
     return {
       size: () => servers.size(),
@@ -267,6 +272,6 @@ class SweepSimulation {
 
   #deps() {
     const random = fork(this.#random)
-    return { dht: this.#port(), table: this.#table, clock: this.#clock, random, log: silentLog, self: this.#self }
+    return { dht: this.#dhtPort(), table: this.#table, clock: this.#clock, random, log: silentLog, self: this.#self }
   }
 }

@@ -97,10 +97,10 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
    * entry is undefined if the server has no record, or an expired one.
    */
   announcedAtMs(key: Uint8Array): (number | undefined)[] {
-    const aliveMs = this.#clock.nowMs() - recordLifeMs
+    const oldestValidMs = this.#clock.nowMs() - recordLifeMs
     return this.#nearest(idOf(positionOf(key))).map((server) => {
       const atMs = server.announcedAtMs.get(textOf(key))
-      return atMs !== undefined && atMs >= aliveMs ? atMs : undefined
+      return atMs !== undefined && atMs >= oldestValidMs ? atMs : undefined
     })
   }
 
@@ -109,6 +109,7 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
   }
 
   #add(): void {
+    // The format of a real PeerId: the identity multihash of an Ed25519 public key.
     const publicKey = Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20, ...this.#random.bytes(32))
     const peer = base58btc.baseEncode(publicKey) as PeerId
     const server = { peer, id: idOf(positionOfPeer(peer)), announcedAtMs: new Map() }
@@ -125,6 +126,7 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
   }
 }
 
+/** Decides by the key's last three bytes, read as a number. */
 export function isSampled(key: Uint8Array): boolean {
   const end = key.byteLength
   return (key[end - 1]! + 256 * key[end - 2]! + 65_536 * key[end - 3]!) % sampledOneIn === 0
