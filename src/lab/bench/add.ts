@@ -8,16 +8,16 @@ import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside 
 import { copySeconds, largeFile, smallFiles } from './workload.ts'
 
 export async function benchAdd({ directory, runs, sizeBytes, files, signal, say }: BenchOptions): Promise<BenchResult> {
-  const large = figureBeside('add one file, durable', 'MB/s', 'cp + sync')
-  const small = figureBeside('add 4 KiB files, durable', 'files/s', 'cp + sync')
-  const running = figure('add 4 KiB files by a running peer, durable', 'files/s')
+  const largeFileRate = figureBeside('add one file, durable', 'MB/s', 'cp + sync')
+  const smallFilesRate = figureBeside('add 4 KiB files, durable', 'files/s', 'cp + sync')
+  const runningPeerRate = figure('add 4 KiB files by a running peer, durable', 'files/s')
   const hasOpenssl = await succeeds('openssl', ['version'])
-  const hashed = { what: 'openssl dgst -sha256', values: [] as number[] }
-  const referenced: Figure = {
+  const hashingRate = { what: 'openssl dgst -sha256', values: [] as number[] }
+  const byReferenceRate: Figure = {
     what: 'add one file by reference',
     unit: 'MB/s',
     values: [],
-    others: hasOpenssl ? [hashed] : [],
+    others: hasOpenssl ? [hashingRate] : [],
   }
 
   const file = await largeFile(directory, sizeBytes)
@@ -27,20 +27,24 @@ export async function benchAdd({ directory, runs, sizeBytes, files, signal, say 
   for (let run = 0; run < runs; run++) {
     signal.throwIfAborted()
     say(`run ${run + 1} of ${runs}`)
-    const at = (name: string) => join(directory, `${name}-${run}`)
+    const outputPath = (name: string) => join(directory, `${name}-${run}`)
 
-    large.ceiling.values.push(megabytes / (await copySeconds(file, at('copied-large'))))
-    large.values.push(megabytes / (await addSeconds(file, at('home-large'), signal)))
+    largeFileRate.ceiling.values.push(megabytes / (await copySeconds(file, outputPath('copied-large'))))
+    largeFileRate.values.push(megabytes / (await addSeconds(file, outputPath('home-large'), signal)))
 
-    small.ceiling.values.push(files / (await copySeconds(folder, at('copied-small'))))
-    small.values.push(files / (await addSeconds(folder, at('home-small'), signal)))
-    running.values.push(files / (await addSeconds(folder, at('home-running'), signal, { online: true })))
+    smallFilesRate.ceiling.values.push(files / (await copySeconds(folder, outputPath('copied-small'))))
+    smallFilesRate.values.push(files / (await addSeconds(folder, outputPath('home-small'), signal)))
+    runningPeerRate.values.push(
+      files / (await addSeconds(folder, outputPath('home-running'), signal, { online: true })),
+    )
 
     if (hasOpenssl) {
       const seconds = await secondsOf(() => runProgram('openssl', ['dgst', '-sha256', file]))
-      hashed.values.push(megabytes / seconds)
+      hashingRate.values.push(megabytes / seconds)
     }
-    referenced.values.push(megabytes / (await addSeconds(file, at('home-by'), signal, { reference: true })))
+    byReferenceRate.values.push(
+      megabytes / (await addSeconds(file, outputPath('home-by'), signal, { reference: true })),
+    )
   }
 
   const peak: Figure = {
@@ -48,7 +52,7 @@ export async function benchAdd({ directory, runs, sizeBytes, files, signal, say 
     unit: 'MB',
     values: [process.resourceUsage().maxRSS / 1024],
   }
-  return { bench: 'add', figures: [large, small, running, referenced, peak] }
+  return { bench: 'add', figures: [largeFileRate, smallFilesRate, runningPeerRate, byReferenceRate, peak] }
 }
 
 async function addSeconds(

@@ -65,6 +65,7 @@ interface Contender {
   values: number[]
 }
 
+/** Times the fetch with potluck and with each installed program. Returns the rate, peak memory and CPU time. */
 async function compareFetch(
   { directory, runs, signal, say }: BenchOptions,
   { what, unit, units, source }: Work,
@@ -72,11 +73,15 @@ async function compareFetch(
 ): Promise<Figure[]> {
   await using scope = new Scope()
 
-  const own: Figure = { what, unit, values: [], others: [] }
-  const cpu: Figure = { what: `${what}: CPU time of both sides`, unit: 's', values: [], others: [] }
-  const peak = (who: string): Figure => ({ what: `${what}: peak memory of who ${who}`, unit: 'MB', values: [] })
-  const memory = peak('fetches')
-  const served = peak('serves')
+  const ownRate: Figure = { what, unit, values: [], others: [] }
+  const cpuTime: Figure = { what: `${what}: CPU time of both sides`, unit: 's', values: [], others: [] }
+  const peakMemoryFigure = (who: string): Figure => ({
+    what: `${what}: peak memory of who ${who}`,
+    unit: 'MB',
+    values: [],
+  })
+  const fetcherMemory = peakMemoryFigure('fetches')
+  const serverMemory = peakMemoryFigure('serves')
 
   const server = scope.use(new Role<FetchCommand, RoleAnswer>('fetch-role', signal))
   const fetcher = scope.use(new Role<FetchCommand, RoleAnswer>('fetch-role', signal))
@@ -87,15 +92,15 @@ async function compareFetch(
     const request = { ...common, home: `${to}-home`, output: to, settleMs, serverPid: server.pid }
     const { seconds, peakRssBytes, cpuSeconds = 0 } = await fetcher.ask(request)
 
-    cpu.values.push(cpuSeconds)
+    cpuTime.values.push(cpuSeconds)
     // Record the peak memory of the first run only. Each run opens a new store in the same process, which still holds
     // the memory of earlier runs.
-    if (memory.values.length === 0) memory.values.push(peakRssBytes / 1e6)
+    if (fetcherMemory.values.length === 0) fetcherMemory.values.push(peakRssBytes / 1e6)
     return seconds
   }
 
-  // A program that fails leaves a gap, so that the others keep their directories.
-  const contenders: (Contender | undefined)[] = [{ fetch, values: own.values }]
+  // A program that fails is replaced by undefined, so that the others keep their indexes, which name their directories.
+  const contenders: (Contender | undefined)[] = [{ fetch, values: ownRate.values }]
 
   for (const [name, start] of Object.entries(programs)) {
     const command = await findProgram(name)
@@ -103,10 +108,10 @@ async function compareFetch(
 
     const values: number[] = []
     const program = name === 'syncthing' ? await syncthingName(command) : name
-    own.others?.push({ what: program, values })
+    ownRate.others?.push({ what: program, values })
 
     const other = scope.use(await start(command, `${source}-${name}`, source))
-    if (other.cpuSeconds) cpu.others?.push({ what: program, values: other.cpuSeconds })
+    if (other.cpuSeconds) cpuTime.others?.push({ what: program, values: other.cpuSeconds })
     contenders.push({ fetch: (to) => other.fetch(to), values })
   }
 
@@ -123,7 +128,8 @@ async function compareFetch(
 
       // Another program may time out on a busy machine. Drop it from the comparison and keep the other results.
       const seconds = await fetch(to).catch((error: unknown) => {
-        if (values === own.values || signal.aborted) throw error
+        const isPotluck = values === ownRate.values
+        if (isPotluck || signal.aborted) throw error
         say(`one of the other programs failed and is left out of the comparison: ${sentenceOf(error)}`)
       })
 
@@ -131,17 +137,18 @@ async function compareFetch(
         values.push(units / seconds)
       } else {
         contenders[at] = undefined
-        own.others = own.others?.filter((other) => other.values !== values) ?? []
+        ownRate.others = ownRate.others?.filter((other) => other.values !== values) ?? []
       }
     }
   }
 
+  // A fetch without a CID does nothing, and only reports the process's peak memory.
   const { peakRssBytes } = await server.ask({ role: 'fetch', home: '', line: '', rawAddress: '' })
-  served.values.push(peakRssBytes / 1e6)
-  cpu.others = cpu.others?.filter(({ values }) => values.length === runs) ?? []
+  serverMemory.values.push(peakRssBytes / 1e6)
+  cpuTime.others = cpuTime.others?.filter(({ values }) => values.length === runs) ?? []
 
-  const hasCpuTimes = !cpu.values.includes(0)
-  return hasCpuTimes ? [own, memory, served, cpu] : [own, memory, served]
+  const hasCpuTimes = !cpuTime.values.includes(0)
+  return hasCpuTimes ? [ownRate, fetcherMemory, serverMemory, cpuTime] : [ownRate, fetcherMemory, serverMemory]
 }
 
 export async function benchEtcd(options: BenchOptions): Promise<BenchResult> {
@@ -155,11 +162,11 @@ async function compareRecords({ directory, runs, signal, say }: BenchOptions): P
     return { what, unit, values: [] as number[], others: command === undefined ? [] : [beside], beside }
   }
 
-  const many = figure(`quorum writes, ${inFlight} in flight`, 'writes/s')
-  const alone = figure('quorum writes, one at a time', 'writes/s')
+  const parallelWrites = figure(`quorum writes, ${inFlight} in flight`, 'writes/s')
+  const serialWrites = figure('quorum writes, one at a time', 'writes/s')
   const swaps = figure('compare-and-set on one name, one at a time', 'writes/s')
   const creations = figure('compare-and-set on new names, one at a time', 'writes/s')
-  const slowest = figure('quorum writes at half that load, p99', 'ms')
+  const writeLatency = figure('quorum writes at half that load, p99', 'ms')
 
   for (let run = 0; run < runs; run++) {
     say(`records: run ${run + 1} of ${runs}`)
@@ -167,38 +174,40 @@ async function compareRecords({ directory, runs, signal, say }: BenchOptions): P
       using cluster = startCluster(join(directory, `records-${run}`), signal)
       for (const name of ['a', 'b', 'c']) await cluster.join(name, capacity)
       const { role } = cluster.members[0]!
-      const closed = async (lanes: number, work: RecordsWork = 'write') =>
+      const closedLoopRate = async (lanes: number, work: RecordsWork = 'write') =>
         (await role.ask({ do: 'closed', work, inFlight: lanes, durationMs })).perSecond!
 
-      await closed(inFlight)
-      const perSecond = await closed(inFlight)
-      many.values.push(perSecond)
-      alone.values.push(await closed(1))
+      // The first loop warms up.
+      await closedLoopRate(inFlight)
+      const perSecond = await closedLoopRate(inFlight)
+      parallelWrites.values.push(perSecond)
+      serialWrites.values.push(await closedLoopRate(1))
 
-      const half = { do: 'open-loop', work: 'write', perSecond: perSecond / 2, durationMs } as const
-      slowest.values.push(p99((await role.ask(half)).tookMs!))
-      swaps.values.push(await closed(1, 'swap'))
-      creations.values.push(await closed(1, 'create'))
+      const halfLoad = { do: 'open-loop', work: 'write', perSecond: perSecond / 2, durationMs } as const
+      writeLatency.values.push(p99((await role.ask(halfLoad)).tookMs!))
+      swaps.values.push(await closedLoopRate(1, 'swap'))
+      creations.values.push(await closedLoopRate(1, 'create'))
     }
 
     if (command === undefined) continue
     await using etcd = await startEtcd(command, join(directory, `etcd-${run}`))
 
-    let written = 0
-    const write = () => etcd.write(`key-${written++}`, new Uint8Array(100))
+    let writeCount = 0
+    const write = () => etcd.write(`key-${writeCount++}`, new Uint8Array(100))
+    // The first loop warms up.
     await closedLoop(systemClock, { inFlight, durationMs }, write)
     const perSecond = await closedLoop(systemClock, { inFlight, durationMs }, write)
-    many.beside.values.push(perSecond)
-    alone.beside.values.push(await closedLoop(systemClock, { inFlight: 1, durationMs }, write))
-    slowest.beside.values.push(p99(await openLoop(systemClock, { perSecond: perSecond / 2, durationMs }, write)))
+    parallelWrites.beside.values.push(perSecond)
+    serialWrites.beside.values.push(await closedLoop(systemClock, { inFlight: 1, durationMs }, write))
+    writeLatency.beside.values.push(p99(await openLoop(systemClock, { perSecond: perSecond / 2, durationMs }, write)))
 
     let version = 0
     const serial = { inFlight: 1, durationMs }
     const swap = () => etcd.swap('lock', version++, new Uint8Array(100))
-    const create = () => etcd.swap(`key-${written++}`, 0, new Uint8Array(100))
+    const create = () => etcd.swap(`key-${writeCount++}`, 0, new Uint8Array(100))
     swaps.beside.values.push(await closedLoop(systemClock, serial, swap))
     creations.beside.values.push(await closedLoop(systemClock, serial, create))
   }
 
-  return [many, alone, slowest, swaps, creations]
+  return [parallelWrites, serialWrites, writeLatency, swaps, creations]
 }

@@ -25,6 +25,7 @@ export type FetchCommand =
   | ({ role: 'serve'; home: string; paths: string[] } & Place)
   /** Joins the cluster with the invite `line`, then pins and serves `cids`. */
   | ({ role: 'hold'; home: string; line: string; cids: string[] } & Place)
+  /** Times a bare stream of `rawBytes`, or else a fetch of `cid`. With neither, it only reports the peak memory. */
   | {
       role: 'fetch'
       home: string
@@ -48,7 +49,7 @@ export interface RoleAnswer {
   cids?: string[]
 }
 
-const quiet = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
+const loopbackFlags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
 /** The fetcher offers no space. Otherwise it would be sent a replica of the content before the timed fetch. */
 const givesNothing = { capacity: 0 }
 let rawHost: Host | undefined
@@ -56,13 +57,14 @@ let rawHost: Host | undefined
 countBuffersAsHeap()
 
 answerParent<FetchCommand, RoleAnswer>(async (command) => {
-  const answer = await { serve, hold, fetch }[command.role](command as never)
+  const handlers = { serve, hold, fetch }
+  const answer = await handlers[command.role](command as never)
   return { seconds: 0, peakRssBytes: process.resourceUsage().maxRSS * 1024, ...answer }
 })
 
 async function serve(command: FetchCommand & { role: 'serve' }): Promise<Partial<RoleAnswer>> {
   const { home, paths } = command
-  const peer = await online(home, at(command))
+  const peer = await openOnlinePeer(home, addressFlagsOf(command))
   const cids: string[] = []
   for (const path of paths) cids.push((await peer.add(path)).cid)
   const { line } = await peer.invite()
@@ -76,13 +78,13 @@ async function serve(command: FetchCommand & { role: 'serve' }): Promise<Partial
 }
 
 async function hold(command: FetchCommand & { role: 'hold' }): Promise<Partial<RoleAnswer>> {
-  const peer = await online(command.home, { ...givesNothing, ...at(command) })
+  const peer = await openOnlinePeer(command.home, { ...givesNothing, ...addressFlagsOf(command) })
   await peer.join(command.line)
   for (const cid of command.cids) await peer.pinAdd(cid)
   return {}
 }
 
-function at({ listen, announce }: Place): Partial<Config> {
+function addressFlagsOf({ listen, announce }: Place): Partial<Config> {
   return { ...(listen !== undefined && { listen: [listen] }), ...(announce !== undefined && { announce: [announce] }) }
 }
 
@@ -92,7 +94,7 @@ async function fetch(command: FetchCommand & { role: 'fetch' }): Promise<Partial
     return { seconds: await secondsOf(() => readRaw(command.home, command.rawAddress, rawBytes)) }
   if (cid === undefined) return {}
 
-  await using peer = await online(command.home, givesNothing)
+  await using peer = await openOnlinePeer(command.home, givesNothing)
   await peer.join(command.line)
   await sleep(systemClock, command.settleMs ?? 0)
 
@@ -108,13 +110,13 @@ async function readRaw(home: string, address: string, sizeBytes: number): Promis
   await receiveRaw(await rawHost.network.open(server, [rawProtocol]), sizeBytes, 'the bare stream')
 }
 
-const online = (home: string, flags: Partial<Config> = {}) =>
-  openPeer({ home: new Home(home), online: true, doing: 'start', flags: { ...quiet, ...flags } })
+const openOnlinePeer = (home: string, flags: Partial<Config> = {}) =>
+  openPeer({ home: new Home(home), online: true, doing: 'start', flags: { ...loopbackFlags, ...flags } })
 
 async function bareHost(home: string): Promise<Host> {
   const common = { clock: systemClock, random: systemRandom, log: silentLog }
   const store = await openStore({ ...common, linksOf }, { directory: `${home}-raw` })
   const deps = { ...common, datastore: store.table('libp2p') }
   const identity = await newIdentity()
-  return await openHost(deps, { identity, ...quiet, bootstrap: [], network: { kind: 'open' } })
+  return await openHost(deps, { identity, ...loopbackFlags, bootstrap: [], network: { kind: 'open' } })
 }

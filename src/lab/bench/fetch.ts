@@ -38,6 +38,7 @@ export async function benchFetch({
     small.values.push(files / smallRun.seconds)
   }
 
+  // A fetch without a CID does nothing, and only reports the process's peak memory.
   const { peakRssBytes } = await fetcher.ask({ ...common, home: '' })
   const peak: Figure = { what: 'peak memory of the fetcher', unit: 'MB', values: [peakRssBytes / 1e6] }
   return { bench: 'fetch', figures: [large, small, peak] }

@@ -15,7 +15,10 @@ import { Role } from './role.ts'
 
 /** Two machines that synchronize folders. */
 interface Pair {
-  /** Opens a folder on machine `at`. Call it for machine 0 first. In potluck, a folder named `lean` is lean. */
+  /**
+   * Opens a folder on machine `at`. Call it for machine 0 first. In potluck, a folder named `lean` is kept only as
+   * files, without a second copy in the store.
+   */
   open(at: 0 | 1, name: string, path: string): Promise<void>
   /** True once the machine has scanned the folder and is idle. */
   isReady(at: 0 | 1, name: string): Promise<boolean>
@@ -25,7 +28,7 @@ const pollMs = 5
 const smallBytes = 4 << 10
 const filesInFolder = 100
 /** The number of timed edits per run. Syncthing gets fewer, because it delays each by ten seconds. */
-const changes = 10
+const changeCount = 10
 
 export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
   const { directory, runs, sizeBytes, files, signal, say } = options
@@ -33,10 +36,10 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
   const command = await findProgram('syncthing')
   const hasSyncthing = command !== undefined
   if (!hasSyncthing) say('Syncthing is not installed, so only potluck is measured')
-  const other = hasSyncthing ? await syncthingName(command) : ''
+  const syncthingLabel = hasSyncthing ? await syncthingName(command) : ''
 
   const comparedFigure = (what: string, unit: Figure['unit']): Figure =>
-    hasSyncthing ? figureBeside(what, unit, other) : figure(what, unit)
+    hasSyncthing ? figureBeside(what, unit, syncthingLabel) : figure(what, unit)
   const figures = {
     many: comparedFigure(`first copy of ${files} files of 4 KiB`, 's'),
     large: comparedFigure(`first copy of ${formatSize(sizeBytes)}`, 's'),
@@ -52,14 +55,15 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
     await potluck.start(join(directory, `potluck-${run}`))
     await measure(potluck, join(directory, `own-${run}`), options, (name, value) => figures[name].values.push(value))
 
+    // `measure` keeps the two copies of each folder in the subdirectories `0` and `1`.
     const path = join(directory, `own-${run}`, 'large', '0', 'file')
     const received = path.replace('/0/', '/1/')
-    figures.moved.values.push(await potluck.movedBy(() => overwrite(path, sizeBytes), received))
+    figures.moved.values.push(await potluck.movedBy(() => flipMiddleByte(path, sizeBytes), received))
 
     if (!hasSyncthing) continue
-    say(`repeating the measurements with ${other}`)
+    say(`repeating the measurements with ${syncthingLabel}`)
     await using scope = new Scope()
-    const pair = await syncthing(command, join(directory, `syncthing-${run}`), scope)
+    const pair = await startSyncthingPair(command, join(directory, `syncthing-${run}`), scope)
     await measure(pair, join(directory, `its-${run}`), { ...options, isSlow: true }, (name, value) =>
       figures[name].ceiling!.values.push(value),
     )
@@ -68,7 +72,7 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
   return { bench: 'folder', figures: Object.values(figures) }
 }
 
-async function syncthing(command: string, directory: string, scope: Scope): Promise<Pair> {
+async function startSyncthingPair(command: string, directory: string, scope: Scope): Promise<Pair> {
   const nodes = await startPair(command, directory, scope)
   const devices = nodes.map(({ id }) => ({ deviceID: id }))
 
@@ -89,46 +93,46 @@ async function measure(
   { files, sizeBytes, signal, isSlow = false }: BenchOptions & { isSlow?: boolean },
   report: (name: 'many' | 'large' | 'lean' | 'change', value: number) => void,
 ): Promise<void> {
-  const many = Array.from({ length: files }, (_, at) => `${Math.floor(at / filesInFolder)}/${at % filesInFolder}`)
+  const smallPaths = Array.from({ length: files }, (_, at) => `${Math.floor(at / filesInFolder)}/${at % filesInFolder}`)
   const workloads = [
-    { name: 'many', paths: many, bytes: smallBytes },
+    { name: 'many', paths: smallPaths, bytes: smallBytes },
     { name: 'large', paths: ['file'], bytes: sizeBytes },
     { name: 'lean', paths: ['file'], bytes: sizeBytes },
   ] as const
 
   for (const { name, paths, bytes } of workloads) {
-    const here = join(directory, name, '0')
-    const there = join(directory, name, '1')
-    const parents = new Set(paths.map((path) => join(here, path, '..')))
+    const sourceRoot = join(directory, name, '0')
+    const targetRoot = join(directory, name, '1')
+    const parents = new Set(paths.map((path) => join(sourceRoot, path, '..')))
     for (const parent of parents) await mkdir(parent, { recursive: true })
-    await mkdir(there, { recursive: true })
-    for (const path of paths) await writeFile(join(here, path), randomBytes(bytes))
+    await mkdir(targetRoot, { recursive: true })
+    for (const path of paths) await writeFile(join(sourceRoot, path), randomBytes(bytes))
 
-    await pair.open(0, name, here)
+    await pair.open(0, name, sourceRoot)
     await until(() => pair.isReady(0, name), signal, 200)
 
     const startedMs = systemClock.monotonicMs()
-    await pair.open(1, name, there)
+    await pair.open(1, name, targetRoot)
     // Poll less often for many files, because counting them takes CPU time from the measured processes.
     const everyMs = name === 'many' ? 250 : 25
-    await until(async () => (await countOf(there)) >= paths.length, signal, everyMs)
+    await until(async () => (await countOf(targetRoot)) >= paths.length, signal, everyMs)
     report(name, (systemClock.monotonicMs() - startedMs) / 1_000)
   }
 
-  const here = join(directory, 'many', '0')
-  const there = join(directory, 'many', '1')
+  const sourceRoot = join(directory, 'many', '0')
+  const targetRoot = join(directory, 'many', '1')
   await until(() => pair.isReady(1, 'many'), signal, 200)
 
   const delays: number[] = []
-  const editCount = isSlow ? 2 : changes
+  const editCount = isSlow ? 2 : changeCount
   for (let change = 0; change < editCount; change++) {
     await sleep(systemClock, 1_000 + 100 * change, signal)
     const text = `change ${change}`
     await writeFile(join(directory, 'new'), text)
 
     const startedMs = systemClock.monotonicMs()
-    await rename(join(directory, 'new'), join(here, '0', '0'))
-    const hasArrived = async () => (await readFile(join(there, '0', '0'), 'utf8').catch(() => '')) === text
+    await rename(join(directory, 'new'), join(sourceRoot, '0', '0'))
+    const hasArrived = async () => (await readFile(join(targetRoot, '0', '0'), 'utf8').catch(() => '')) === text
     await until(hasArrived, signal, pollMs)
     delays.push(systemClock.monotonicMs() - startedMs)
   }
@@ -146,7 +150,7 @@ export async function countOf(folder: string): Promise<number> {
   return visible.filter((entry) => !entry.parentPath.endsWith('.stfolder')).length
 }
 
-async function overwrite(path: string, sizeBytes: number): Promise<void> {
+async function flipMiddleByte(path: string, sizeBytes: number): Promise<void> {
   await using file = await open(path, 'r+')
   const middle = Math.floor(sizeBytes / 2)
   const { buffer } = await file.read(Buffer.alloc(1), 0, 1, middle)

@@ -49,21 +49,22 @@ export interface GrowthAnswer {
   counters?: { sentBytes: number; receivedBytes: number; cpuMs: number; collections: number; commits: number }
 }
 
-const name = 'growth'
+const defaultFolderName = 'growth'
 const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
 const sockets = new Set<Socket>()
-let collections = 0
+let collectionCount = 0
 let peer: LocalPeer
 let skipToBatch: () => Promise<void>
 
 countBuffersAsHeap()
+// Collect every socket of this process, for `counters`.
 for (const channel of ['net.client.socket', 'net.server.socket'])
   subscribe(channel, (message) => sockets.add((message as { socket: Socket }).socket))
 
 // Count garbage collections by wrapping `gc`, because the peer reports automatic ones only in its log.
 const { gc } = Store.prototype
 Store.prototype.gc = function (this: Store, options) {
-  collections++
+  collectionCount++
   return gc.call(this, options)
 }
 
@@ -87,20 +88,20 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
       await share(command)
       break
     case 'open':
-      await peer.folders.open(command.name ?? name, command.path)
+      await peer.folders.open(command.name ?? defaultFolderName, command.path)
       break
     case 'wait':
       await peer.wait()
       break
     case 'pause':
     case 'resume':
-      await peer.folders[command.do](name)
+      await peer.folders[command.do](defaultFolderName)
       break
     case 'addUnpinned':
       await peer.add(command.path, { pin: false })
       break
     case 'put':
-      await peer.folders.put(name, command.file, new Blob(['x']).stream())
+      await peer.folders.put(defaultFolderName, command.file, new Blob(['x']).stream())
       break
     case 'fillLocked':
       await fillLocked(peer, command.count)
@@ -112,7 +113,7 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
     case 'invite':
       return { line: (await peer.invite()).line }
     case 'read': {
-      const content = await buffer(peer.cat(`${name}/${command.file}`))
+      const content = await buffer(peer.cat(`${defaultFolderName}/${command.file}`))
       return { digest: Buffer.from(sha256(content)).toString('hex') }
     }
     case 'status':
@@ -136,7 +137,7 @@ async function start({ home, copies, line }: GrowthCommand & { do: 'start' }): P
 }
 
 async function share(command: GrowthCommand & { do: 'share' }): Promise<void> {
-  const folder = command.name ?? name
+  const folder = command.name ?? defaultFolderName
   await peer.folders.share(command.path, { name: folder, private: command.isPrivate, lean: command.lean })
   if (!command.isPrivate) return
 
@@ -146,7 +147,9 @@ async function share(command: GrowthCommand & { do: 'share' }): Promise<void> {
 }
 
 async function status(): Promise<GrowthAnswer> {
-  for await (const { cid, state, why, files, conflicts, replication, lastScan = null } of peer.folders.status(name)) {
+  for await (const { cid, state, why, files, conflicts, replication, lastScan = null } of peer.folders.status(
+    defaultFolderName,
+  )) {
     const safeCopies = replication?.state === 'safe' ? replication.copies : 0
     const reasons = [state, why, replication?.state, replication?.why].filter(Boolean).join(', ')
     const isSyncing = state === 'syncing'
@@ -169,7 +172,7 @@ function counters(): GrowthAnswer {
       sentBytes: sum('bytesWritten'),
       receivedBytes: sum('bytesRead'),
       cpuMs,
-      collections,
+      collections: collectionCount,
       commits: CommitQueue.commits,
     },
   }

@@ -18,24 +18,24 @@ import { largeFile } from './workload.ts'
 const connections = 32
 const smallBytes = 4_096
 /** About as many files as a website has, and few enough that the directory lookup does not affect the result. */
-const smallFiles = 500
+const smallFileCount = 500
 const remoteBytes = 4 << 20
 const durationMs = 4_000
 
 export async function benchHttp({ directory, runs, sizeBytes, signal, say }: BenchOptions): Promise<BenchResult> {
   await using scope = new Scope()
-  const served = join(directory, 'served')
-  await mkdir(served)
-  await largeFile(served, sizeBytes)
-  for (let at = 0; at < smallFiles; at++)
-    await writeFile(join(served, `${at}`), randomFillSync(new Uint8Array(smallBytes)))
+  const servedDirectory = join(directory, 'served')
+  await mkdir(servedDirectory)
+  await largeFile(servedDirectory, sizeBytes)
+  for (let at = 0; at < smallFileCount; at++)
+    await writeFile(join(servedDirectory, `${at}`), randomFillSync(new Uint8Array(smallBytes)))
 
   const server = join(directory, 'server')
   const reader = join(directory, 'reader')
   const { gateway } = scope.use(await startPeer(server, signal))
-  const cid = await add(server, served)
+  const cid = await add(server, servedDirectory)
   const nginx = await findNginx()
-  const beside = nginx === undefined ? undefined : scope.use(await startNginx(nginx, directory, served))
+  const nginxServer = nginx === undefined ? undefined : scope.use(await startNginx(nginx, directory, servedDirectory))
 
   const figure = (what: string, unit: Figure['unit'], other: string) => {
     const others = [{ what: other, values: [] as number[] }]
@@ -43,14 +43,18 @@ export async function benchHttp({ directory, runs, sizeBytes, signal, say }: Ben
   }
   const large = figure('one large file', 'MB/s', 'nginx')
   const small = figure(`4 KiB files, ${connections} connections`, 'files/s', 'nginx')
-  const first = figure('first byte of a file that another machine has', 'ms', 'cat')
+  const firstByteTime = figure('first byte of a file that another machine has', 'ms', 'cat')
 
   const servers = [{ address: `${gateway}/ipfs/${cid}`, largeRates: large.values, smallRates: small.values }]
-  if (beside)
-    servers.push({ address: beside.address, largeRates: large.others[0]!.values, smallRates: small.others[0]!.values })
+  if (nginxServer)
+    servers.push({
+      address: nginxServer.address,
+      largeRates: large.others[0]!.values,
+      smallRates: small.others[0]!.values,
+    })
 
   await joinCluster(server, reader)
-  const other = scope.use(await startPeer(reader, signal))
+  const readerPeer = scope.use(await startPeer(reader, signal))
 
   for (let at = 0; at < runs; at++) {
     say(`run ${at + 1} of ${runs}`)
@@ -61,16 +65,19 @@ export async function benchHttp({ directory, runs, sizeBytes, signal, say }: Ben
       smallRates.push(await filesPerSecond(address))
     }
 
-    const viaCat = await remoteFile(server, directory)
-    const viaGateway = await remoteFile(server, directory)
-    const catSeconds = await secondsOf(() => firstByte(`${other.api}/api/v1/cat`, { ref: viaCat }, other.token))
-    const gatewaySeconds = await secondsOf(() => firstByte(`${other.gateway}/ipfs/${viaGateway}`))
-    first.others[0]!.values.push(catSeconds * 1_000)
-    first.values.push(gatewaySeconds * 1_000)
+    const viaCat = await addRandomFile(server, directory)
+    const viaGateway = await addRandomFile(server, directory)
+    const catSeconds = await secondsOf(() =>
+      firstByte(`${readerPeer.api}/api/v1/cat`, { ref: viaCat }, readerPeer.token),
+    )
+    const gatewaySeconds = await secondsOf(() => firstByte(`${readerPeer.gateway}/ipfs/${viaGateway}`))
+    firstByteTime.others[0]!.values.push(catSeconds * 1_000)
+    firstByteTime.values.push(gatewaySeconds * 1_000)
   }
 
-  const shown = ({ others, ...rest }: ReturnType<typeof figure>): Figure => (beside ? { ...rest, others } : rest)
-  return { bench: 'http', figures: [shown(large), shown(small), first] }
+  const withNginxIfRun = ({ others, ...rest }: ReturnType<typeof figure>): Figure =>
+    nginxServer ? { ...rest, others } : rest
+  return { bench: 'http', figures: [withNginxIfRun(large), withNginxIfRun(small), firstByteTime] }
 }
 
 interface RunningPeer extends AsyncDisposable {
@@ -96,7 +103,7 @@ async function joinCluster(server: string, reader: string): Promise<void> {
   await potluck(reader, 'join', line)
 }
 
-async function remoteFile(home: string, directory: string): Promise<string> {
+async function addRandomFile(home: string, directory: string): Promise<string> {
   const path = join(directory, 'remote')
   await writeFile(path, randomFillSync(new Uint8Array(remoteBytes)))
   return await add(home, path)
@@ -127,5 +134,7 @@ async function firstByte(url: string, body?: object, token?: string): Promise<vo
 
 function filesPerSecond(address: string): Promise<number> {
   let next = 0
-  return closedLoop(systemClock, { inFlight: connections, durationMs }, () => read(`${address}/${next++ % smallFiles}`))
+  return closedLoop(systemClock, { inFlight: connections, durationMs }, () =>
+    read(`${address}/${next++ % smallFileCount}`),
+  )
 }

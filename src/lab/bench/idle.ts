@@ -31,21 +31,21 @@ export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
   const machines = Array.from({ length: 3 }, () => stack.use(new Machine(signal)))
   await setUp(machines, options)
 
-  const rest = (): Promise<void> => sleep(systemClock, periodMs, signal)
+  const sleepOnePeriod = (): Promise<void> => sleep(systemClock, periodMs, signal)
   say('waiting one period for the peers to become idle')
-  await rest()
+  await sleepOnePeriod()
 
   const periods: Usage[][] = []
   while (periods.length < runs) {
     say(`idle: run ${periods.length + 1} of ${runs}`)
-    periods.push(await usageDuring(machines, rest))
+    periods.push(await usageDuring(machines, sleepOnePeriod))
   }
 
-  const batches = await usageDuring(machines, async () => {
+  const batchUsages = await usageDuring(machines, async () => {
     for (let batch = 1; batch <= batchesPerDay; batch++) {
       say(`idle: measuring a day's periodic checks, batch ${batch} of ${batchesPerDay}`)
       await Promise.all(machines.map((machine) => machine.ask({ do: 'skipToBatch' })))
-      await rest()
+      await sleepOnePeriod()
     }
   })
 
@@ -54,13 +54,15 @@ export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
     { what: 'sent, without TCP headers', unit: 'kB/h', key: 'sentBytes', factor: hourMs / 1e3 },
     { what: 'written to files', unit: 'kB/h', key: 'writtenBytes', factor: hourMs / 1e3 },
   ] as const
+  // A day consists of the measured batches, and the time between them, which costs as much as an idle period.
   const betweenMs = Math.max(0, dayMs - batchesPerDay * periodMs)
   const perMachine: Figure[] = []
   const overDay: Figure[] = []
   for (const { what, unit, key, factor } of costs) {
-    const mean = (all: Usage[]): number => (factor * all.reduce((sum, usage) => sum + usage[key], 0)) / all.length
-    const rates = periods.map((all) => mean(all) / periodMs)
-    const dayRates = rates.map((rate) => (rate * betweenMs + mean(batches)) / dayMs)
+    const mean = (usages: Usage[]): number =>
+      (factor * usages.reduce((sum, usage) => sum + usage[key], 0)) / usages.length
+    const rates = periods.map((usages) => mean(usages) / periodMs)
+    const dayRates = rates.map((rate) => (rate * betweenMs + mean(batchUsages)) / dayMs)
 
     perMachine.push({ what: `${what}, per machine`, unit, values: rates })
     overDay.push({ what: `${what}, over a day with its batches`, unit, values: dayRates })

@@ -31,5 +31,7 @@ export function launch(...args: string[]): AsyncDisposable & { pid: number; stdo
 export async function cpuMsOf(pid: number): Promise<number> {
   // Skip past the program's name, which is in parentheses and may contain spaces.
   const fields = (await readFile(`/proc/${pid}/stat`, 'utf8')).split(') ').at(-1)!.split(' ')
-  return (Number(fields[11]) + Number(fields[12])) * msPerTick
+  const userTicks = Number(fields[11])
+  const systemTicks = Number(fields[12])
+  return (userTicks + systemTicks) * msPerTick
 }

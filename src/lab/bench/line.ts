@@ -19,7 +19,7 @@ const fileBytes = 4_096
 /** Caps the file size, so that one transfer over the link takes well under ten seconds. */
 const sizeMost = 64 << 20
 /** The index of each workload in the list that the peers serve. */
-const served = { large: 0, flat: 1, deep: 2 }
+const workloadIndexes = { large: 0, flat: 1, deep: 2 }
 
 type Fetching = Role<FetchCommand, RoleAnswer>
 
@@ -28,8 +28,8 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
   const sizeBytes = Math.min(options.sizeBytes, sizeMost)
   const files = Math.min(options.files, filesInDeep)
   const large = await largeFile(directory, sizeBytes)
-  const flat = await folder(directory, 'flat', files, 1)
-  const deep = await folder(directory, 'deep', files, levels)
+  const flat = await writeFolder(directory, 'flat', files, 1)
+  const deep = await writeFolder(directory, 'deep', files, levels)
 
   const delayed = figureBeside(
     `get one file over a line of 100 Mbit/s, ${delayMs} ms there and back`,
@@ -37,70 +37,78 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
     'no delay',
   )
   const deeper = figureBeside(`get ${files} files ${levels} levels deep over that line`, 'files/s', 'all in one folder')
-  const three = figureBeside('get one file from three machines with such a line each', 'MB/s', 'from one')
+  const fromThree = figureBeside('get one file from three machines with such a line each', 'MB/s', 'from one')
 
   for (let run = 0; run < runs; run++) {
     say(`a link with latency: run ${run + 1} of ${runs}`)
     const link = { roundTripMs: 0, bytesPerSecond }
     using machines = new SlowLinkPeers(join(directory, `run-${run}`), link, signal)
     await machines.serve([large, flat, deep])
-    const largeRate = async () => sizeBytes / 1e6 / (await machines.fetchSeconds(served.large))
+    const largeRate = async () => sizeBytes / 1e6 / (await machines.fetchSeconds(workloadIndexes.large))
 
     delayed.ceiling.values.push(await largeRate())
+    // The proxies read `link` for every piece of data, so this takes effect at once.
     link.roundTripMs = delayMs
     const fromOne = await largeRate()
     delayed.values.push(fromOne)
 
-    deeper.ceiling.values.push(files / (await machines.fetchSeconds(served.flat)))
-    deeper.values.push(files / (await machines.fetchSeconds(served.deep)))
+    deeper.ceiling.values.push(files / (await machines.fetchSeconds(workloadIndexes.flat)))
+    deeper.values.push(files / (await machines.fetchSeconds(workloadIndexes.deep)))
 
-    for (let more = 0; more < 2; more++) await machines.hold(served.large)
-    three.ceiling.values.push(fromOne)
-    three.values.push(await largeRate())
+    for (let more = 0; more < 2; more++) await machines.hold(workloadIndexes.large)
+    fromThree.ceiling.values.push(fromOne)
+    fromThree.values.push(await largeRate())
   }
 
-  return { bench: 'line', figures: [delayed, deeper, three] }
+  return { bench: 'line', figures: [delayed, deeper, fromThree] }
 }
 
 /** Peers that serve content, each behind its own slow link, and one peer that fetches from them. */
 class SlowLinkPeers implements Disposable {
   readonly #scope = new DisposableStack()
-  readonly #place: string
+  readonly #directory: string
   readonly #link: SlowLinkOptions
   readonly #signal: AbortSignal
   readonly #fetcher: Fetching
-  #line = ''
+  #inviteLine = ''
   #cids: string[] = []
-  #fetches = 0
+  #fetchCount = 0
 
   constructor(place: string, link: SlowLinkOptions, signal: AbortSignal) {
-    this.#place = place
+    this.#directory = place
     this.#link = link
     this.#signal = signal
     this.#fetcher = this.#scope.use(new Role('fetch-role', signal))
   }
 
   async serve(paths: string[]): Promise<void> {
-    await mkdir(this.#place, { recursive: true })
+    await mkdir(this.#directory, { recursive: true })
     const { line = '', cids = [] } = await this.#start((given) => ({ role: 'serve', paths, ...given }))
-    this.#line = line
+    this.#inviteLine = line
     this.#cids = cids
   }
 
   /** Starts another provider for the path at this index of the list given to `serve`. */
   async hold(index: number): Promise<void> {
-    const line = this.#line
+    const line = this.#inviteLine
     const cids = [this.#cids[index]!]
     await this.#start((given) => ({ role: 'hold', line, cids, ...given }))
   }
 
   async fetchSeconds(index: number): Promise<number> {
-    const home = join(this.#place, `home-${this.#fetches}`)
-    const output = join(this.#place, `got-${this.#fetches}`)
-    this.#fetches++
+    const home = join(this.#directory, `home-${this.#fetchCount}`)
+    const output = join(this.#directory, `got-${this.#fetchCount}`)
+    this.#fetchCount++
 
     const cid = this.#cids[index]!
-    const { seconds } = await this.#fetcher.ask({ role: 'fetch', home, line: this.#line, rawAddress: '', cid, output })
+    const { seconds } = await this.#fetcher.ask({
+      role: 'fetch',
+      home,
+      line: this.#inviteLine,
+      rawAddress: '',
+      cid,
+      output,
+    })
     return seconds
   }
 
@@ -110,7 +118,7 @@ class SlowLinkPeers implements Disposable {
     const proxy = this.#scope.use(await SlowLink.open(port, this.#link))
 
     const at = (where: number) => `/ip4/127.0.0.1/tcp/${where}`
-    const home = join(this.#place, `server-${port}`)
+    const home = join(this.#directory, `server-${port}`)
     return await role.ask(command({ home, listen: at(port), announce: at(proxy.port) }))
   }
 
@@ -119,12 +127,18 @@ class SlowLinkPeers implements Disposable {
   }
 }
 
-async function folder(directory: string, name: string, files: number, deep: number): Promise<string> {
+/** Writes `files` small files, spread evenly over a chain of `levelCount` nested directories. */
+async function writeFolder(directory: string, name: string, files: number, levelCount: number): Promise<string> {
   const top = join(directory, name)
   const buffer = new Uint8Array(fileBytes)
-  for (let level = 0, at = top; level < deep; level++, at = join(at, 'deeper')) {
-    await mkdir(at, { recursive: true })
-    for (let index = level; index < files; index += deep) await writeFile(join(at, `${index}`), randomFillSync(buffer))
+
+  let levelPath = top
+  for (let level = 0; level < levelCount; level++) {
+    await mkdir(levelPath, { recursive: true })
+    for (let index = level; index < files; index += levelCount) {
+      await writeFile(join(levelPath, `${index}`), randomFillSync(buffer))
+    }
+    levelPath = join(levelPath, 'deeper')
   }
   return top
 }

@@ -15,16 +15,16 @@ export async function closedLoop(
   work: () => Promise<unknown>,
 ): Promise<number> {
   const startedMs = clock.monotonicMs()
-  let done = 0
+  let doneCount = 0
   const lane = async () => {
     while (clock.monotonicMs() - startedMs < durationMs) {
       await work()
-      done++
+      doneCount++
     }
   }
 
   await Promise.all(Array.from({ length: inFlight }, lane))
-  return done / ((clock.monotonicMs() - startedMs) / 1_000)
+  return doneCount / ((clock.monotonicMs() - startedMs) / 1_000)
 }
 
 /**
@@ -39,10 +39,10 @@ export async function openLoop(
   const startedMs = clock.monotonicMs()
   const count = Math.ceil((perSecond * durationMs) / 1_000)
   const tookMs: number[] = []
-  const all: Promise<void>[] = []
+  const operations: Promise<void>[] = []
 
-  while (all.length < count) {
-    const dueMs = startedMs + (all.length * 1_000) / perSecond
+  while (operations.length < count) {
+    const dueMs = startedMs + (operations.length * 1_000) / perSecond
     if (dueMs > clock.monotonicMs()) {
       await sleep(clock, paceMs)
       continue
@@ -53,13 +53,13 @@ export async function openLoop(
     })
     // Prevent an unhandled rejection. `Promise.all` below reports the failure.
     operation.catch(handledElsewhere)
-    all.push(operation)
+    operations.push(operation)
 
-    if (all.length - tookMs.length > unansweredMax)
+    if (operations.length - tookMs.length > unansweredMax)
       throw new Error(`too many requests are unanswered at ${perSecond.toFixed(0)} per second`)
   }
 
-  await Promise.all(all)
+  await Promise.all(operations)
   return tookMs
 }
 

@@ -97,14 +97,16 @@ export async function mountRclone(command: string, pair: Pair): Promise<string> 
 /** The sum of a field of `/proc/PID/status` over the laptop's programs and their children. */
 export async function megabytesOf({ programs }: Pair, field: 'VmHWM' | 'VmRSS'): Promise<number> {
   const pids = programs.map(({ pid }) => pid).join('|')
-  const isCounted = new RegExp(`^P?Pid:\\s*(${pids})$`, 'm')
+  // Matches the status of a process whose own ID (`Pid`) or whose parent's (`PPid`) is one of these.
+  const countedProcessPattern = new RegExp(`^P?Pid:\\s*(${pids})$`, 'm')
 
   const fieldPattern = new RegExp(`^${field}:\\s*(\\d+)`, 'm')
 
   let kibibytes = 0
+  // The entries with numeric names are the processes.
   for (const pid of (await readdir('/proc')).filter(Number)) {
     const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '')
-    if (isCounted.test(status)) kibibytes += Number(fieldPattern.exec(status)?.[1] ?? 0)
+    if (countedProcessPattern.test(status)) kibibytes += Number(fieldPattern.exec(status)?.[1] ?? 0)
   }
 
   return (kibibytes * 1024) / 1e6

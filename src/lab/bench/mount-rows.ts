@@ -50,9 +50,9 @@ export async function entryOf(home: string, file: string): Promise<FolderEntry |
 
 /** Measures the bytes fetched for one read in the middle of a file. It waits until all read-ahead has arrived. */
 async function seek({ pair, large, sizeBytes, signal }: Trial, mount: string): Promise<Measured[]> {
-  const received = async (): Promise<number> =>
+  const receivedBytes = async (): Promise<number> =>
     (await call<{ bytesReceived: number }>(pair.laptop, 'status')).bytesReceived
-  const before = await received()
+  const before = await receivedBytes()
 
   await using original = await open(large)
   await using file = await open(join(mount, 'large'))
@@ -63,9 +63,9 @@ async function seek({ pair, large, sizeBytes, signal }: Trial, mount: string): P
 
   let after: number
   do {
-    after = await received()
+    after = await receivedBytes()
     await sleep(systemClock, quietMs, signal)
-  } while (after !== (await received()))
+  } while (after !== (await receivedBytes()))
 
   const what = `fetched for 1 MiB from the middle of ${formatSize(sizeBytes)}`
   return [{ what, unit: 'MB', value: (after - before) / 1e6 }]
@@ -96,13 +96,14 @@ function readRate(sizeBytes: number, seconds: number): Measured[] {
 async function requireSame(original: string, copy: string, signal: AbortSignal): Promise<void> {
   await using expected = await open(original)
   await using actual = await open(copy)
-  const left = Buffer.alloc(seekBytes)
-  const right = Buffer.alloc(seekBytes)
+  const expectedBuffer = Buffer.alloc(seekBytes)
+  const actualBuffer = Buffer.alloc(seekBytes)
 
   for (;;) {
     signal.throwIfAborted()
-    const [wanted, got] = await Promise.all([expected.read(left), actual.read(right)])
-    if (wanted.bytesRead !== got.bytesRead || !left.equals(right)) throw new Error(`${copy} has the wrong content`)
+    const [wanted, got] = await Promise.all([expected.read(expectedBuffer), actual.read(actualBuffer)])
+    if (wanted.bytesRead !== got.bytesRead || !expectedBuffer.equals(actualBuffer))
+      throw new Error(`${copy} has the wrong content`)
     if (wanted.bytesRead === 0) return
   }
 }
@@ -111,6 +112,7 @@ async function requireSame(original: string, copy: string, signal: AbortSignal):
 async function requireFiles(count: number, command: string, args: string[], signal: AbortSignal): Promise<void> {
   const env = { ...process.env, LC_ALL: 'C' }
   const { stdout } = await run(command, args, { env, signal, maxBuffer: Number.POSITIVE_INFINITY })
+  // In a long listing, the line of a readable regular file starts with `-r`.
   const found = stdout.match(/^-r/gm)?.length ?? 0
   if (found !== count) throw new Error(`${command} found ${found} of ${count} files`)
 }
@@ -124,11 +126,12 @@ async function write({ pair, signal }: Trial, mount: string, count: number): Pro
   const contents = Array.from({ length: count }, () => randomBytes(smallBytes))
   await mkdir(join(mount, 'new'))
 
-  const closed = await secondsOf(async () => {
+  const closedSeconds = await secondsOf(async () => {
     for (const [index, bytes] of contents.entries()) await writeFile(join(mount, `new/${index}`), bytes, { signal })
   })
 
   const isShared = async (): Promise<boolean> => {
+    // On an abort, end the polling. The abort is thrown after it.
     if (signal.aborted) return true
 
     const entry = await entryOf(pair.laptop, 'new')
@@ -137,7 +140,8 @@ async function write({ pair, signal }: Trial, mount: string, count: number): Pro
     await sleep(systemClock, pollMs)
     return false
   }
-  const shared = closed + (await secondsOf(() => until('all files are in the folder', isShared, patienceMs)))
+  const sharedSeconds =
+    closedSeconds + (await secondsOf(() => until('all files are in the folder', isShared, patienceMs)))
   signal.throwIfAborted()
 
   const copy = join(pair.directory, 'fetched')
@@ -149,8 +153,8 @@ async function write({ pair, signal }: Trial, mount: string, count: number): Pro
   }
 
   return [
-    { what: `writing ${count} files of 4 KiB, until the last close`, unit: 's', value: closed },
-    { what: `writing ${count} files of 4 KiB, until all are in the folder`, unit: 's', value: shared },
+    { what: `writing ${count} files of 4 KiB, until the last close`, unit: 's', value: closedSeconds },
+    { what: `writing ${count} files of 4 KiB, until all are in the folder`, unit: 's', value: sharedSeconds },
   ]
 }
 

@@ -18,29 +18,30 @@ type Setting = Omit<Trial, 'pair'>
 type Measure = (trial: Trial) => Promise<Measured[]>
 
 export async function benchMount(options: BenchOptions & { rows?: string[] | undefined }): Promise<BenchResult> {
-  const all = mountRows(options.files)
-  const { rows = Object.keys(all), directory, sizeBytes, say } = options
+  const rowsByName = mountRows(options.files)
+  const { rows = Object.keys(rowsByName), directory, sizeBytes, say } = options
 
-  const unknown = rows.find((row) => !Object.hasOwn(all, row))
+  const unknown = rows.find((row) => !Object.hasOwn(rowsByName, row))
   if (unknown !== undefined)
     throw new NodeError(
       'REQUEST_INVALID',
-      `unknown scenario '${unknown}' in --rows; choose from ${Object.keys(all).join(', ')}`,
+      `unknown scenario '${unknown}' in --rows; choose from ${Object.keys(rowsByName).join(', ')}`,
     )
   if (!platform.hasLinuxCalls) throw new NodeError('REQUEST_INVALID', "'bench mount' needs Linux")
 
   const rclone = await findProgram(process.env.RCLONE, 'rclone')
   if (!rclone) say('rclone is not installed; to compare with it, put rclone on the PATH, or set RCLONE')
-  const needsLarge = rows.some((row) => all[row]!.content === 'large')
+  const needsLarge = rows.some((row) => rowsByName[row]!.content === 'large')
   const large = await largeFile(directory, needsLarge ? sizeBytes : 0)
 
   const figures: Figure[] = []
   for (const name of rows) {
-    const row = all[name]!
-    const contenders: Record<string, Measure> = { 'potluck mount': through(mountPotluck, row) }
+    const row = rowsByName[name]!
+    const contenders: Record<string, Measure> = { 'potluck mount': measureThroughMount(mountPotluck, row) }
     if (name === 'read') contenders['potluck get'] = get
     // Skip rclone for `change`: it notices a change only when its directory cache expires, after five minutes.
-    if (rclone && name !== 'change') contenders['rclone mount'] = through((pair) => mountRclone(rclone, pair), row)
+    if (rclone && name !== 'change')
+      contenders['rclone mount'] = measureThroughMount((pair) => mountRclone(rclone, pair), row)
 
     const setting = { ...options, large, say: (text: string) => say(`${name}: ${text}`) }
     figures.push(...(await compare(setting, row, contenders)))
@@ -49,7 +50,7 @@ export async function benchMount(options: BenchOptions & { rows?: string[] | und
   return { bench: 'mount', figures }
 }
 
-function through(mounter: Mounter, { measure }: Row): Measure {
+function measureThroughMount(mounter: Mounter, { measure }: Row): Measure {
   return async (trial) => {
     const mount = await mounter(trial.pair)
     await until('the mount shows the folder', async () => (await readdir(mount)).length > 0)
@@ -67,6 +68,7 @@ async function compare(setting: Setting, row: Row, contenders: Record<string, Me
     }
   }
 
+  // Every run returns the same measurements in the same order, so the first run supplies the names and units.
   return columns[0]!.runs[0]!.map(({ what, unit }, at) => {
     const [own, ...others] = columns.map(({ what, runs }) => ({ what, values: runs.map((run) => run[at]!.value) }))
     return { what, unit, values: own!.values, others }
@@ -84,9 +86,14 @@ async function onNewPeers(setting: Setting, { content }: Row, measure: Measure):
   const pair = await startPair(scope, directory, server)
   if (content === 'large') await potluck(server, 'folder', 'put', benchBucket, setting.large, 'large')
 
-  const last = pathOf(count - 1).split('/')[0]!
-  const { cid } = (await entryOf(server, last))!
-  await until('the laptop lists the folder', async () => (await entryOf(pair.laptop, last))?.cid === cid, 120_000)
+  // Wait until the laptop sees the entry that was written last. For `large`, `pathOf` ignores its argument.
+  const lastTopEntry = pathOf(count - 1).split('/')[0]!
+  const { cid } = (await entryOf(server, lastTopEntry))!
+  await until(
+    'the laptop lists the folder',
+    async () => (await entryOf(pair.laptop, lastTopEntry))?.cid === cid,
+    120_000,
+  )
 
   return await measure({ ...setting, pair })
 }

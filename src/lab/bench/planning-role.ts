@@ -40,19 +40,20 @@ const pinBytes = 1_000_000
 const capacity = 100e9
 const clock = systemClock
 
+// Get V8's `gc` function without a command-line flag: it appears in contexts that are created after the flag is set.
 setFlagsFromString('--expose-gc')
-const collect = runInNewContext('gc') as () => void
+const collectGarbage = runInNewContext('gc') as () => void
 
 answerParent(measure)
 
 async function measure({ pins, members: count }: PlanningCommand): Promise<PlanningAnswer> {
-  const world = new FakeCluster(count)
-  const before = usedBytes()
-  const coordinator = world.coordinator()
-  for (let pin = 0; pin < pins; pin++) coordinator.follow(world.requested(pin))
+  const cluster = new FakeCluster(count)
+  const baselineBytes = usedBytes()
+  const coordinator = cluster.coordinator()
+  for (let pin = 0; pin < pins; pin++) coordinator.follow(cluster.requested(pin))
   await settle(coordinator)
 
-  world.loseOne()
+  cluster.loseOne()
   const startedMs = clock.monotonicMs()
   let moves = 0
   for (const tracked of coordinator.coordinated()) moves += coordinator.plan(tracked).toAdd.length
@@ -62,11 +63,12 @@ async function measure({ pins, members: count }: PlanningCommand): Promise<Plann
   const settledMs = clock.monotonicMs()
 
   // Run again, to measure memory during a round.
-  let heapBytes = usedBytes() - before
-  world.loseOne()
-  world.onCall = () => {
-    world.onCall = () => {}
-    heapBytes = Math.max(heapBytes, usedBytes() - before)
+  let heapBytes = usedBytes() - baselineBytes
+  cluster.loseOne()
+  // Sample once, at the round's first message.
+  cluster.onCall = () => {
+    cluster.onCall = () => {}
+    heapBytes = Math.max(heapBytes, usedBytes() - baselineBytes)
   }
   await settle(coordinator)
 
@@ -92,6 +94,7 @@ class CoordinatorOfAll extends Coordinator {
   }
 
   override coordinates(tracked: TrackedPin): boolean {
+    // Ignore the result, but keep the cost of the real check in the measurement.
     super.coordinates(tracked)
     return true
   }
@@ -107,7 +110,7 @@ async function settle(coordinator: Coordinator): Promise<void> {
 }
 
 function usedBytes(): number {
-  collect()
+  collectGarbage()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return heapUsed + arrayBuffers
 }

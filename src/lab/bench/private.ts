@@ -34,9 +34,11 @@ export async function benchPrivate(options: BenchOptions): Promise<BenchResult> 
     for (let run = 0; run < runs; run++) {
       say(`${what}: run ${run + 1} of ${runs}`)
       for (const kind of ['plain', 'private'] as const) {
-        const work = join(directory, kind)
-        costs[kind].push(await measure({ source, work, files: tree.files, isPrivate: kind === 'private', signal }))
-        await rm(work, { recursive: true, force: true, maxRetries: 5 })
+        const workDirectory = join(directory, kind)
+        costs[kind].push(
+          await measure({ source, workDirectory, files: tree.files, isPrivate: kind === 'private', signal }),
+        )
+        await rm(workDirectory, { recursive: true, force: true, maxRetries: 5 })
       }
     }
 
@@ -60,47 +62,47 @@ export async function benchPrivate(options: BenchOptions): Promise<BenchResult> 
 
 interface Run {
   source: string
-  work: string
+  workDirectory: string
   files: number
   isPrivate: boolean
   signal: AbortSignal
 }
 
-async function measure({ source, work, files, isPrivate, signal }: Run): Promise<Cost> {
+async function measure({ source, workDirectory, files, isPrivate, signal }: Run): Promise<Cost> {
   using stack = new DisposableStack()
   const writer = stack.use(new Machine(signal))
   const reader = stack.use(new Machine(signal))
   const holder = stack.use(new Machine(signal))
   const waiting = { everyMs: 100, forMs: setUpMs, signal }
 
-  await writer.ask({ do: 'start', home: join(work, 'writer') })
+  await writer.ask({ do: 'start', home: join(workDirectory, 'writer') })
   const { line } = await writer.ask({ do: 'invite' })
-  await reader.ask({ do: 'start', home: join(work, 'reader'), line })
-  await mkdir(join(work, 'copy'))
+  await reader.ask({ do: 'start', home: join(workDirectory, 'reader'), line })
+  await mkdir(join(workDirectory, 'copy'))
 
   const startedMs = systemClock.monotonicMs()
   await writer.ask({ do: 'share', path: source, isPrivate })
-  const open = () => reader.ask({ do: 'open', path: join(work, 'copy') }).then(() => undefined, String)
+  const open = () => reader.ask({ do: 'open', path: join(workDirectory, 'copy') }).then(() => undefined, String)
   await waitFor('the second peer to open the folder', open, { ...waiting, everyMs: 20 })
-  const lacking = async () => {
-    const copied = await filesIn(join(work, 'copy'))
+  const copyObstacle = async () => {
+    const copied = await filesIn(join(workDirectory, 'copy'))
     return copied.length >= files ? undefined : 'files are missing'
   }
   const everyMs = files > 1_000 ? 250 : 25
-  await waitFor('the first copy', lacking, { ...waiting, everyMs })
+  await waitFor('the first copy', copyObstacle, { ...waiting, everyMs })
   const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
 
-  await holder.ask({ do: 'start', home: join(work, 'holder'), line })
-  const unproven = async () => {
+  await holder.ask({ do: 'start', home: join(workDirectory, 'holder'), line })
+  const proofObstacle = async () => {
     const folder = await reader.folder()
     return folder.safeCopies >= 3 && !folder.isSyncing ? undefined : folder.why
   }
-  await waitFor('three proven copies', unproven, { ...waiting, everyMs: 500 })
+  await waitFor('three proven copies', proofObstacle, { ...waiting, everyMs: 500 })
 
   return {
     seconds,
-    readerMb: await megabytesIn(join(work, 'reader')),
-    holderMb: await megabytesIn(join(work, 'holder')),
+    readerMb: await megabytesIn(join(workDirectory, 'reader')),
+    holderMb: await megabytesIn(join(workDirectory, 'holder')),
   }
 }
 

@@ -6,10 +6,11 @@ export const rawProtocol = '/potluck/bench-raw/1.0.0'
 const pieceBytes = 1 << 20
 
 export async function sendRaw(channel: Channel, newPiece: (length: number) => Uint8Array): Promise<void> {
-  const asked = await channel.read()
+  const request = await channel.read()
   const piece = newPiece(pieceBytes)
-  for (let left = Number(Buffer.concat(asked ?? []).toString()); left > 0; left -= pieceBytes)
-    await channel.write([piece])
+  const requestedBytes = Number(Buffer.concat(request ?? []).toString())
+
+  for (let sentBytes = 0; sentBytes < requestedBytes; sentBytes += pieceBytes) await channel.write([piece])
   await channel.close()
 }
 

@@ -51,23 +51,23 @@ let store: Store | undefined
 answerParent<ReachCommand, ReachAnswer>(async (command) => {
   if (command.do === 'open') return await open(command)
 
-  const own = host!
-  if (command.do === 'relayed') return { relayedBytes: own.status().relaying.relayedBytes }
+  const openedHost = host!
+  if (command.do === 'relayed') return { relayedBytes: openedHost.status().relaying.relayedBytes }
   if (command.do === 'close') {
-    await own[Symbol.asyncDispose]()
+    await openedHost[Symbol.asyncDispose]()
     return {}
   }
 
   const startedMs = clock.monotonicMs()
   if (command.do === 'place') {
-    while (own.reach().relays.length === 0) await sleep(clock, pollMs)
+    while (openedHost.reach().relays.length === 0) await sleep(clock, pollMs)
   }
-  if (command.do === 'connect') await own.network.connect(command.address)
-  if (command.do === 'block') await firstBlock(own, command)
-  if (command.do === 'transfer') await transfer(own, command, command.bytes)
+  if (command.do === 'connect') await openedHost.network.connect(command.address)
+  if (command.do === 'block') await firstBlock(openedHost, command)
+  if (command.do === 'transfer') await transfer(openedHost, command, command.bytes)
   const seconds = (clock.monotonicMs() - startedMs) / 1000
 
-  return { seconds, peer: own.network.self, addresses: own.network.addresses().map(withoutPeerId) }
+  return { seconds, peer: openedHost.network.self, addresses: openedHost.network.addresses().map(withoutPeerId) }
 })
 
 async function open(command: ReachCommand & { do: 'open' }): Promise<ReachAnswer> {
@@ -75,11 +75,11 @@ async function open(command: ReachCommand & { do: 'open' }): Promise<ReachAnswer
   const common = { clock, random: systemRandom, log: silentLog }
   store ??= await openStore({ ...common, linksOf }, { directory })
 
-  const own = identity ? new Uint8Array(Buffer.from(identity, 'base64')) : newIdentity()
+  const identityBytes = identity ? new Uint8Array(Buffer.from(identity, 'base64')) : newIdentity()
   host = await openHost(
     { ...common, datastore: store.table('libp2p') },
     {
-      identity: own,
+      identity: identityBytes,
       listen,
       bootstrap,
       network: { kind: 'private', secrets: secretsOf({ kind: 'member', bytes: new Uint8Array(32).fill(1) }) },
@@ -106,11 +106,11 @@ async function open(command: ReachCommand & { do: 'open' }): Promise<ReachAnswer
   await host.network.handle(rawProtocol, { streamsMax: 4 }, (channel) => sendRaw(channel, randomBytes))
 
   const addresses = host.network.addresses().map(withoutPeerId)
-  return { peer: host.network.self, addresses, identity: Buffer.from(own).toString('base64') }
+  return { peer: host.network.self, addresses, identity: Buffer.from(identityBytes).toString('base64') }
 }
 
-async function firstBlock(own: Host, { peer, addresses }: PeerInfo): Promise<void> {
-  const channel = await own.network.open({ peer, addresses }, [blocksProtocol])
+async function firstBlock(openedHost: Host, { peer, addresses }: PeerInfo): Promise<void> {
+  const channel = await openedHost.network.open({ peer, addresses }, [blocksProtocol])
 
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const onAnswer = (cid: CID, bytes: Uint8Array | undefined) => {
@@ -124,6 +124,6 @@ async function firstBlock(own: Host, { peer, addresses }: PeerInfo): Promise<voi
   supplier.close()
 }
 
-async function transfer(own: Host, { peer, addresses }: PeerInfo, bytes: number): Promise<void> {
-  await receiveRaw(await own.network.open({ peer, addresses }, [rawProtocol]), bytes, 'the transfer')
+async function transfer(openedHost: Host, { peer, addresses }: PeerInfo, bytes: number): Promise<void> {
+  await receiveRaw(await openedHost.network.open({ peer, addresses }, [rawProtocol]), bytes, 'the transfer')
 }

@@ -23,7 +23,7 @@ export async function benchReach(options: BenchOptions): Promise<BenchResult> {
   const cold = figure('the same through a relay that is not connected yet', 'round trips')
   const loopback = figure('connection to first block on loopback', 'ms')
   const relayed = figureBeside('transfer through a relay', 'MB/s', 'direct')
-  const again = figure('its only relay killed and started again, to first block', 's')
+  const restartTime = figure('its only relay killed and started again, to first block', 's')
 
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
@@ -37,10 +37,10 @@ export async function benchReach(options: BenchOptions): Promise<BenchResult> {
     loopback.values.push(near.firstBlockMs)
     relayed.ceiling.values.push(near.direct)
     relayed.values.push(near.relayed)
-    again.values.push(near.againSeconds)
+    restartTime.values.push(near.againSeconds)
   }
 
-  return { bench: 'reach', figures: [warm, cold, loopback, relayed, again] }
+  return { bench: 'reach', figures: [warm, cold, loopback, relayed, restartTime] }
 }
 
 const anyPort = ['/ip4/127.0.0.1/tcp/0']
@@ -51,9 +51,10 @@ async function openRelay(relay: Peer, directory: string, listen = anyPort, ident
   return { address, port: portOf(address), peer: opened.peer!, identity: opened.identity! }
 }
 
+/** The round trips until the first block of a peer that does not listen, with and without a connection to its relay. */
 async function overSlowLinks({ directory, signal }: BenchOptions): Promise<{ warm: number; cold: number }> {
   using relay: Peer = new Role('reach-role', signal)
-  using hidden: Peer = new Role('reach-role', signal)
+  using hiddenPeer: Peer = new Role('reach-role', signal)
 
   const port = await freePort()
   const link = { roundTripMs: roundTripMs / 2, handshakeMs: roundTripMs / 2, bytesPerSecond: Infinity }
@@ -68,16 +69,22 @@ async function overSlowLinks({ directory, signal }: BenchOptions): Promise<{ war
     bootstrap: [],
     announce: [`/ip4/127.0.0.1/tcp/${near.port}`],
   })
-  const by = (line: { port: number }) => `/ip4/127.0.0.1/tcp/${line.port}/p2p/${peer}`
+  const relayAddressVia = (line: { port: number }) => `/ip4/127.0.0.1/tcp/${line.port}/p2p/${peer}`
 
-  await hidden.ask({ do: 'open', directory: join(directory, 'slow-hidden'), listen: [], bootstrap: [by(far)] })
-  const placed = await hidden.ask({ do: 'place' })
-  const target = { peer: placed.peer!, addresses: [`${by(near)}/p2p-circuit`] }
+  await hiddenPeer.ask({
+    do: 'open',
+    directory: join(directory, 'slow-hidden'),
+    listen: [],
+    bootstrap: [relayAddressVia(far)],
+  })
+  // `place` waits until the peer has a reservation at the relay.
+  const reservation = await hiddenPeer.ask({ do: 'place' })
+  const target = { peer: reservation.peer!, addresses: [`${relayAddressVia(near)}/p2p-circuit`] }
 
   using dialer: Peer = new Role('reach-role', signal)
-  const measure = async (name: string, connects: boolean) => {
+  const measure = async (name: string, isRelayConnected: boolean) => {
     await dialer.ask({ do: 'open', directory: join(directory, name), listen: [], bootstrap: [] })
-    if (connects) await dialer.ask({ do: 'connect', address: by(near) })
+    if (isRelayConnected) await dialer.ask({ do: 'connect', address: relayAddressVia(near) })
     const { seconds = 0 } = await dialer.ask({ do: 'block', ...target })
     await dialer.ask({ do: 'close' })
     return (seconds * 1000) / roundTripMs
@@ -96,23 +103,24 @@ interface LoopbackResult {
 }
 
 async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promise<LoopbackResult> {
-  using hidden: Peer = new Role('reach-role', signal)
+  using hiddenPeer: Peer = new Role('reach-role', signal)
   using dialer: Peer = new Role('reach-role', signal)
-  using killed: Peer = new Role('reach-role', signal)
-  const at = (name: string) => join(directory, name)
+  using firstRelay: Peer = new Role('reach-role', signal)
+  const pathOf = (name: string) => join(directory, name)
 
-  const relay = await openRelay(killed, at('relay'))
+  const relay = await openRelay(firstRelay, pathOf('relay'))
   const bootstrap = [`${relay.address}/p2p/${relay.peer}`]
-  await hidden.ask({ do: 'open', directory: at('hidden'), listen: [], bootstrap })
-  const { peer } = await hidden.ask({ do: 'place' })
+  await hiddenPeer.ask({ do: 'open', directory: pathOf('hidden'), listen: [], bootstrap })
+  const { peer } = await hiddenPeer.ask({ do: 'place' })
 
-  await dialer.ask({ do: 'open', directory: at('dialer'), listen: anyPort, bootstrap: [] })
+  await dialer.ask({ do: 'open', directory: pathOf('dialer'), listen: anyPort, bootstrap: [] })
   const toRelay = { peer: relay.peer, addresses: [relay.address] }
-  const through = { peer: peer!, addresses: [`${relay.address}/p2p/${relay.peer}/p2p-circuit`] }
+  const viaRelay = { peer: peer!, addresses: [`${relay.address}/p2p/${relay.peer}/p2p-circuit`] }
 
+  // The first fetch warms up. The second is timed, on a new connection.
   await dialer.ask({ do: 'block', ...toRelay })
   await dialer.ask({ do: 'close' })
-  await dialer.ask({ do: 'open', directory: at('dialer-warm'), listen: anyPort, bootstrap: [] })
+  await dialer.ask({ do: 'open', directory: pathOf('dialer-warm'), listen: anyPort, bootstrap: [] })
   const first = await dialer.ask({ do: 'block', ...toRelay })
 
   // Warm up, because the first transfer is slower on either route.
@@ -122,18 +130,18 @@ async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promi
 
   // Reopen the dialer without a listen address, and start the transfer immediately. Otherwise the peers would upgrade
   // to a direct connection and bypass the relay.
-  await dialer.ask({ do: 'open', directory: at('dialer-hidden'), listen: [], bootstrap: [] })
-  const relayed = await dialer.ask({ do: 'transfer', ...through, bytes: sizeBytes })
-  const { relayedBytes = 0 } = await killed.ask({ do: 'relayed' })
+  await dialer.ask({ do: 'open', directory: pathOf('dialer-hidden'), listen: [], bootstrap: [] })
+  const relayed = await dialer.ask({ do: 'transfer', ...viaRelay, bytes: sizeBytes })
+  const { relayedBytes = 0 } = await firstRelay.ask({ do: 'relayed' })
   if (relayedBytes < sizeBytes) throw new Error(`only ${relayedBytes} of ${sizeBytes} bytes went through the relay`)
   await dialer.ask({ do: 'close' })
 
-  killed[Symbol.dispose]()
+  firstRelay[Symbol.dispose]()
   const startedMs = systemClock.monotonicMs()
-  using again: Peer = new Role('reach-role', signal)
+  using restartedRelay: Peer = new Role('reach-role', signal)
   const listen = [`/ip4/127.0.0.1/tcp/${relay.port}`]
-  await openRelay(again, at('relay-again'), listen, relay.identity)
-  await reach(dialer, at('dialer-again'), through, signal)
+  await openRelay(restartedRelay, pathOf('relay-again'), listen, relay.identity)
+  await dialUntilReached(dialer, pathOf('dialer-again'), viaRelay, signal)
   const againSeconds = (systemClock.monotonicMs() - startedMs) / 1000
 
   const rate = ({ seconds = 0 }: ReachAnswer) => sizeBytes / 1e6 / seconds
@@ -141,7 +149,7 @@ async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promi
 }
 
 // Retries until a block arrives, because the dialer is not notified when the relay is back.
-async function reach(
+async function dialUntilReached(
   dialer: Peer,
   directory: string,
   target: { peer: ReachAnswer['peer']; addresses: string[] },

@@ -63,21 +63,21 @@ const valueBytes = 100
 const value = new Uint8Array(valueBytes).fill(120)
 const newsPrefix = 'news/'
 
-let own: BenchMember | undefined
-const counts: Record<Work, number> = { write: 0, swap: 0, create: 0, read: 0, news: 0, table: 0, echo: 0 }
+let openedMember: BenchMember | undefined
+const operationCounts: Record<Work, number> = { write: 0, swap: 0, create: 0, read: 0, news: 0, table: 0, echo: 0 }
 let lockVersion = 'none'
-const newsMs: number[] = []
+const notificationDelaysMs: number[] = []
 
 countBuffersAsHeap()
 answerParent(answer)
 
 async function answer(command: RecordsCommand): Promise<RecordsAnswer> {
   if (command.do === 'open') {
-    own = await openMember(command)
-    return { peer: own.membership.self, address: own.address }
+    openedMember = await openMember(command)
+    return { peer: openedMember.membership.self, address: openedMember.address }
   }
 
-  const member = own!
+  const member = openedMember!
   switch (command.do) {
     case 'gather':
       await until(`${command.members} members know each other`, async () => haveMet(member, command.members))
@@ -89,7 +89,7 @@ async function answer(command: RecordsCommand): Promise<RecordsAnswer> {
     case 'watch':
       member.records.watch(newsPrefix, ({ winner }) => {
         const writtenMs = Number(Buffer.from(winner?.value ?? []).toString())
-        newsMs.push(systemClock.nowMs() - writtenMs)
+        notificationDelaysMs.push(systemClock.nowMs() - writtenMs)
       })
       return {}
     case 'watched':
@@ -151,7 +151,7 @@ function haveMet({ membership, records }: BenchMember, count: number): boolean {
 }
 
 async function work({ membership, records, table, echo }: BenchMember, what: Work): Promise<unknown> {
-  const index = counts[what]++
+  const index = operationCounts[what]++
   switch (what) {
     case 'write':
       return await records.put(`bench/${index}`, value, { w: 'quorum' })
@@ -161,7 +161,7 @@ async function work({ membership, records, table, echo }: BenchMember, what: Wor
     case 'create':
       return await records.put(`name/lock-${index}`, value, { ifVersion: 'none' })
     case 'read':
-      return await records.get(`bench/${index % counts.write}`, { r: 'quorum' })
+      return await records.get(`bench/${index % operationCounts.write}`, { r: 'quorum' })
     case 'news': {
       const text = String(systemClock.nowMs()).padEnd(valueBytes)
       return await records.put(`${newsPrefix}${index}`, Buffer.from(text), { w: 'quorum' })
@@ -178,8 +178,8 @@ async function work({ membership, records, table, echo }: BenchMember, what: Wor
 /** The latency of each watch notification. A missing notification counts as `waitMs`. */
 async function watched(count: number, waitMs: number): Promise<number[]> {
   // Updates that are still missing are counted below.
-  await until('all updates have arrived', async () => newsMs.length >= count, waitMs).catch(() => {})
+  await until('all updates have arrived', async () => notificationDelaysMs.length >= count, waitMs).catch(() => {})
 
-  const missing = Math.max(0, count - newsMs.length)
-  return [...newsMs, ...Array.from({ length: missing }, () => waitMs)]
+  const missing = Math.max(0, count - notificationDelaysMs.length)
+  return [...notificationDelaysMs, ...Array.from({ length: missing }, () => waitMs)]
 }

@@ -60,12 +60,13 @@ function emptyFigures() {
 type Figures = ReturnType<typeof emptyFigures>
 
 async function measureLoad(member: MemberRole, figures: Figures): Promise<void> {
-  const closed = async (work: Work, lanes: number, forMs = durationMs) =>
+  const closedLoopRate = async (work: Work, lanes: number, forMs = durationMs) =>
     (await member.ask({ do: 'closed', work, inFlight: lanes, durationMs: forMs })).perSecond!
-  const slowest = async (work: Work, perSecond: number) =>
+  const p99LatencyMs = async (work: Work, perSecond: number) =>
     p99((await member.ask({ do: 'open-loop', work, perSecond, durationMs })).tookMs!)
 
-  for (const work of ['write', 'read'] as const) await closed(work, inFlight, warmUpMs)
+  // Warm up.
+  for (const work of ['write', 'read'] as const) await closedLoopRate(work, inFlight, warmUpMs)
 
   const { writes, reads, writesAlone, readsAlone, writesSlowest, readsSlowest } = figures
   const loads = [
@@ -73,29 +74,29 @@ async function measureLoad(member: MemberRole, figures: Figures): Promise<void> 
     { work: 'read', baseline: 'echo', parallel: reads, serial: readsAlone, latency: readsSlowest },
   ] as const
   for (const { work, baseline, parallel, serial, latency } of loads) {
-    parallel.ceiling.values.push(await closed(baseline, inFlight))
-    const perSecond = await closed(work, inFlight)
+    parallel.ceiling.values.push(await closedLoopRate(baseline, inFlight))
+    const perSecond = await closedLoopRate(work, inFlight)
     parallel.values.push(perSecond)
 
-    latency.values.push(await slowest(work, perSecond / 2))
+    latency.values.push(await p99LatencyMs(work, perSecond / 2))
 
-    serial.ceiling.values.push(await closed(baseline, 1))
-    serial.values.push(await closed(work, 1))
+    serial.ceiling.values.push(await closedLoopRate(baseline, 1))
+    serial.values.push(await closedLoopRate(work, 1))
   }
 }
 
 async function measureWatchDelay(cluster: Cluster, figures: Figures): Promise<void> {
   const [writer, ...owners] = cluster.members as [Member, ...Member[]]
-  const other = await cluster.join('d', 0)
+  const nonOwner = await cluster.join('d', 0)
 
-  for (const { role } of [...owners, other]) await role.ask({ do: 'watch' })
+  for (const { role } of [...owners, nonOwner]) await role.ask({ do: 'watch' })
   const { tookMs } = await writer.role.ask({ do: 'open-loop', work: 'news', ...news })
 
-  const heard = ({ role }: Member) =>
+  const notificationDelaysOf = ({ role }: Member) =>
     role.ask({ do: 'watched', count: tookMs!.length, waitMs: news.waitMs }).then(({ tookMs: took }) => took!)
-  const atOwners = await Promise.all(owners.map(heard))
+  const atOwners = await Promise.all(owners.map(notificationDelaysOf))
   figures.newsAtOwners.values.push(p99(atOwners.flat()))
-  figures.newsAtOthers.values.push(p99(await heard(other)))
+  figures.newsAtOthers.values.push(p99(await notificationDelaysOf(nonOwner)))
 }
 
 async function measureFailureDetection({ members }: Cluster, figures: Figures): Promise<void> {

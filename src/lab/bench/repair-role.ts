@@ -55,36 +55,36 @@ answerParent(answer)
 async function answer(command: RepairCommand): Promise<RepairAnswer> {
   if (command.do === 'open') return await open(command)
 
-  const own = peer!
+  const localPeer = peer!
   switch (command.do) {
     case 'gather':
       await until('the members see each other', () =>
-        statusOf(own).then(({ membersAlive }) => membersAlive === command.alive),
+        statusOf(localPeer).then(({ membersAlive }) => membersAlive === command.alive),
       )
       return {}
     case 'give':
-      await give(own, command)
+      await give(localPeer, command)
       return {}
     case 'serve': {
       const cids: string[] = []
       while (cids.length < command.files) {
-        const { cid } = await own.add(randomBytes(command.sizeBytes), { pin: false })
+        const { cid } = await localPeer.add(randomBytes(command.sizeBytes), { pin: false })
         cids.push(cid)
       }
       return { cids }
     }
     case 'fetch':
-      return { seconds: await secondsOf(() => fetched(own, command.cid)) }
+      return { seconds: await secondsOf(() => fetchIntoStore(localPeer, command.cid)) }
     case 'get':
-      return { seconds: await secondsOf(() => own.get(command.cid, { output: command.output })) }
+      return { seconds: await secondsOf(() => localPeer.get(command.cid, { output: command.output })) }
     case 'look':
-      return { look: countersOf(await statusOf(own)) }
+      return { look: countersOf(await statusOf(localPeer)) }
     case 'list': {
-      const held: number[] = []
-      for await (const pin of own.pinList()) {
-        if (pin.size !== null) held.push(pin.held)
+      const heldCounts: number[] = []
+      for await (const pin of localPeer.pinList()) {
+        if (pin.size !== null) heldCounts.push(pin.held)
       }
-      return { pins: held.length, copies: Math.min(...held) }
+      return { pins: heldCounts.length, copies: Math.min(...heldCounts) }
     }
   }
 }
@@ -106,22 +106,22 @@ async function open({ home, line, zone, capacity, bytesPerSecond, graceMs }: Rep
   return { line: (await peer.invite()).line }
 }
 
-async function give(own: LocalPeer, { pins, pinBytes, copies }: RepairCommand & { do: 'give' }): Promise<void> {
-  let left = pins
+async function give(localPeer: LocalPeer, { pins, pinBytes, copies }: RepairCommand & { do: 'give' }): Promise<void> {
+  let remainingPins = pins
   const lane = async () => {
-    while (left > 0) {
-      left--
-      await own.add(randomBytes(pinBytes), { copies, wait: copies })
+    while (remainingPins > 0) {
+      remainingPins--
+      await localPeer.add(randomBytes(pinBytes), { copies, wait: copies })
     }
   }
 
   await Promise.all(Array.from({ length: addedAtATime }, lane))
-  await own.leave()
+  await localPeer.leave()
 }
 
 /** Fetches a DAG into the store by starting an export, which fetches everything before it yields its first bytes. */
-async function fetched(own: LocalPeer, cid: string): Promise<void> {
-  for await (const _bytes of own.exportCar(cid)) return
+async function fetchIntoStore(localPeer: LocalPeer, cid: string): Promise<void> {
+  for await (const _bytes of localPeer.exportCar(cid)) return
 }
 
 async function* randomBytes(sizeBytes: number): AsyncGenerator<Uint8Array> {
@@ -129,8 +129,8 @@ async function* randomBytes(sizeBytes: number): AsyncGenerator<Uint8Array> {
     yield randomFillSync(new Uint8Array(Math.min(left, pieceBytes)))
 }
 
-async function statusOf(own: LocalPeer): Promise<Status> {
-  return (await own.status()) as Status
+async function statusOf(localPeer: LocalPeer): Promise<Status> {
+  return (await localPeer.status()) as Status
 }
 
 function countersOf({ replicas, bytesReceived = 0 }: Status): ReplicaCounters {

@@ -39,7 +39,7 @@ const names = Object.keys(zoneByName) as Name[]
 
 const copies = 2
 const capacity = 100e9
-const reads = 3
+const readCount = 3
 const pollMs = 50
 const repairMs = 1_800_000
 const plannedMembers = [20, 500]
@@ -62,7 +62,7 @@ export async function benchRepair(options: RepairOptions): Promise<BenchResult> 
 
 function emptyFigures({ pins, pinnedBytes, sizeBytes, budget }: RepairOptions) {
   const size = formatSize(sizeBytes)
-  const get = `get of ${size} from one peer while others repair at ${formatSize(budget)}/s`
+  const getText = `get of ${size} from one peer while others repair at ${formatSize(budget)}/s`
   return {
     rate: figureBeside('repair, durable', 'MB/s', `fetch of ${size} from one peer, durable`),
     replacing: figure(
@@ -71,9 +71,9 @@ function emptyFigures({ pins, pinnedBytes, sizeBytes, budget }: RepairOptions) {
     ),
     killed: figure('the same from the kill', 's'),
     copied: figureBeside('copied for that', 'MB', 'what the killed member held'),
-    serving: figureBeside(`${get}, by one that serves them`, 's', 'without'),
+    serving: figureBeside(`${getText}, by one that serves them`, 's', 'without'),
     servingLoss: figure('speed that it loses', '%'),
-    repairing: figureBeside(`${get}, by one that repairs`, 's', 'without'),
+    repairing: figureBeside(`${getText}, by one that repairs`, 's', 'without'),
     repairingLoss: figure('speed that it loses', '%'),
   }
 }
@@ -82,13 +82,13 @@ type Figures = ReturnType<typeof emptyFigures>
 
 async function measureRepair(cluster: RepairCluster, options: RepairOptions, figures: Figures): Promise<void> {
   const { sizeBytes, pins, say } = options
-  const { cids = [] } = await cluster.ask('a', { do: 'serve', files: reads, sizeBytes })
-  const fetched: number[] = []
-  for (const cid of cids) fetched.push((await cluster.ask('d', { do: 'fetch', cid })).seconds!)
+  const { cids = [] } = await cluster.ask('a', { do: 'serve', files: readCount, sizeBytes })
+  const fetchSeconds: number[] = []
+  for (const cid of cids) fetchSeconds.push((await cluster.ask('d', { do: 'fetch', cid })).seconds!)
 
   say('killing one member, to time the repair of its copies')
   const before = await cluster.look()
-  const lost = requireHolder(before, 'c')
+  const killedCounters = requireHolder(before, 'c')
   before.delete('c')
   const killedMs = systemClock.monotonicMs()
   cluster.kill('c')
@@ -106,14 +106,14 @@ async function measureRepair(cluster: RepairCluster, options: RepairOptions, fig
   for (const [name, { bytesReceived }] of after)
     say(`${name} received ${formatSize(bytesReceived - before.get(name)!.bytesReceived)}`)
 
-  const copied = received(after) - received(before)
+  const copiedBytes = totalReceivedBytes(after) - totalReceivedBytes(before)
   const seconds = (endedMs - startedMs) / 1_000
-  figures.rate.values.push(copied / 1e6 / seconds)
-  figures.rate.ceiling.values.push(sizeBytes / 1e6 / median(fetched))
+  figures.rate.values.push(copiedBytes / 1e6 / seconds)
+  figures.rate.ceiling.values.push(sizeBytes / 1e6 / median(fetchSeconds))
   figures.replacing.values.push(seconds)
   figures.killed.values.push((endedMs - killedMs) / 1_000)
-  figures.copied.values.push(copied / 1e6)
-  figures.copied.ceiling.values.push(lost.heldBytes / 1e6)
+  figures.copied.values.push(copiedBytes / 1e6)
+  figures.copied.ceiling.values.push(killedCounters.heldBytes / 1e6)
 }
 
 async function measureReading(cluster: RepairCluster, options: RepairOptions, figures: Figures): Promise<void> {
@@ -121,11 +121,11 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
   say(`limiting each member's repair rate to ${formatSize(budget)}/s`)
   await cluster.reopen(budget)
   const readers = ['b', 'd'] as const
-  const { cids = [] } = await cluster.ask('a', { do: 'serve', files: 2 * readers.length * reads, sizeBytes })
+  const { cids = [] } = await cluster.ask('a', { do: 'serve', files: 2 * readers.length * readCount, sizeBytes })
 
   const readAll = async () => {
     const seconds = { b: [] as number[], d: [] as number[] }
-    for (let read = 0; read < reads; read++) {
+    for (let read = 0; read < readCount; read++) {
       for (const name of readers) {
         const cid = cids.pop()!
         const output = join(cluster.directory, cid)
@@ -135,7 +135,7 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
     return seconds
   }
 
-  const alone = await readAll()
+  const withoutRepair = await readAll()
 
   say('killing a second member, to time reads during the repair')
   const before = await cluster.look()
@@ -150,14 +150,15 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
   if (isReplicated(await cluster.look(), options.pins))
     throw new Error('the repair finished before the reads did; pin more data, or use a smaller --budget')
 
+  // `b` only serves copies during this repair, while `d` takes over the pins.
   const comparisons = [
     { name: 'b', figure: figures.serving, loss: figures.servingLoss },
     { name: 'd', figure: figures.repairing, loss: figures.repairingLoss },
   ] as const
   for (const { name, figure, loss } of comparisons) {
     figure.values.push(...duringRepair[name])
-    figure.ceiling.values.push(...alone[name])
-    loss.values.push(100 * (1 - median(alone[name]) / median(duringRepair[name])))
+    figure.ceiling.values.push(...withoutRepair[name])
+    loss.values.push(100 * (1 - median(withoutRepair[name]) / median(duringRepair[name])))
   }
 }
 
@@ -167,7 +168,7 @@ function requireHolder(counters: ReadonlyMap<Name, ReplicaCounters>, name: Name)
   return holder
 }
 
-function received(counters: ReadonlyMap<Name, ReplicaCounters>): number {
+function totalReceivedBytes(counters: ReadonlyMap<Name, ReplicaCounters>): number {
   return [...counters.values()].reduce((sum, { bytesReceived }) => sum + bytesReceived, 0)
 }
 
@@ -187,10 +188,10 @@ async function measurePlanning({
 }: Pick<RepairOptions, 'runs' | 'plannedPins' | 'signal' | 'say'>): Promise<Figure[]> {
   const figures: Figure[] = []
   for (const members of plannedMembers) {
-    const of = `${plannedPins} pins of ${members} members`
-    const planning: Figure = { what: `planning a change of ${of}`, unit: 's', values: [] }
+    const sizeText = `${plannedPins} pins of ${members} members`
+    const planning: Figure = { what: `planning a change of ${sizeText}`, unit: 's', values: [] }
     const round: Figure = { what: `a round of a driver after it, messages and records included`, unit: 's', values: [] }
-    const heap: Figure = { what: `memory of ${of}`, unit: 'MB', values: [] }
+    const heap: Figure = { what: `memory of ${sizeText}`, unit: 'MB', values: [] }
 
     for (let run = 0; run < runs; run++) {
       say(`timing the planning of a repair for ${members} members, run ${run + 1} of ${runs}`)

@@ -22,23 +22,27 @@ export function signedHeaders(
   target: string,
   given: Record<string, string> = {},
 ): Record<string, string> {
+  // The date has the form 20300101T000000Z.
   const date = given['x-amz-date'] ?? new Date(systemClock.nowMs()).toISOString().replace(/[-:]|\.\d+/g, '')
   const scope = `${date.slice(0, 8)}/${benchRegion}/s3/aws4_request`
   const host = address.slice(address.indexOf('//') + 2)
   const headers = { host, 'x-amz-date': date, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', ...given }
 
-  const sorted = Object.entries(headers).sort(([a], [b]) => (a < b ? -1 : 1))
-  const names = sorted.map(([name]) => name).join(';')
+  const sortedHeaders = Object.entries(headers).sort(([a], [b]) => (a < b ? -1 : 1))
+  const signedNames = sortedHeaders.map(([name]) => name).join(';')
   const [path, query = ''] = target.split('?')
-  const lines = [method, path, query, ...sorted.map((pair) => pair.join(':')), '', names]
-  const canonical = hash('sha256', Buffer.from([...lines, headers['x-amz-content-sha256']].join('\n'), 'latin1'))
+  const lines = [method, path, query, ...sortedHeaders.map((pair) => pair.join(':')), '', signedNames]
+  const canonicalRequestHash = hash(
+    'sha256',
+    Buffer.from([...lines, headers['x-amz-content-sha256']].join('\n'), 'latin1'),
+  )
 
   let key = Buffer.from(`AWS4${secret}`)
   for (const part of scope.split('/')) key = createHmac('sha256', key).update(part).digest()
-  const stringToSign = `AWS4-HMAC-SHA256\n${date}\n${scope}\n${canonical}`
+  const stringToSign = `AWS4-HMAC-SHA256\n${date}\n${scope}\n${canonicalRequestHash}`
   const signature = createHmac('sha256', key).update(stringToSign).digest('hex')
 
-  const authorization = `AWS4-HMAC-SHA256 Credential=${id}/${scope},SignedHeaders=${names},Signature=${signature}`
+  const authorization = `AWS4-HMAC-SHA256 Credential=${id}/${scope},SignedHeaders=${signedNames},Signature=${signature}`
   return { ...headers, authorization }
 }
 

@@ -64,21 +64,21 @@ export async function startGarage(scope: Scope, directory: string, command: stri
 
   const garage = async (config: string, ...args: string[]): Promise<string> =>
     (await run(command, ['-c', config, ...args])).stdout.trim()
-  const { config: first, address } = nodes[0]!
+  const { config: firstConfig, address } = nodes[0]!
   for (const { config } of nodes) await until('Garage is ready', () => garage(config, 'status').then(Boolean))
 
   for (const [index, { config }] of nodes.entries()) {
     const node = await garage(config, 'node', 'id', '--quiet')
-    if (config !== first) await garage(first, 'node', 'connect', node)
-    await garage(first, 'layout', 'assign', '--zone', `zone${index}`, '--capacity', '100G', node.split('@')[0]!)
+    if (config !== firstConfig) await garage(firstConfig, 'node', 'connect', node)
+    await garage(firstConfig, 'layout', 'assign', '--zone', `zone${index}`, '--capacity', '100G', node.split('@')[0]!)
   }
-  await garage(first, 'layout', 'apply', '--version', '1')
+  await garage(firstConfig, 'layout', 'apply', '--version', '1')
 
   const id = `GK${randomBytes(12).toString('hex')}`
   const secret = randomBytes(32).toString('hex')
-  await until('Garage has a layout', () => garage(first, 'bucket', 'create', benchBucket).then(() => true))
-  await garage(first, 'key', 'import', '--yes', id, secret)
-  await garage(first, 'bucket', 'allow', '--read', '--write', benchBucket, '--key', id)
+  await until('Garage has a layout', () => garage(firstConfig, 'bucket', 'create', benchBucket).then(() => true))
+  await garage(firstConfig, 'key', 'import', '--yes', id, secret)
+  await garage(firstConfig, 'bucket', 'allow', '--read', '--write', benchBucket, '--key', id)
 
   return { endpoint: { address, id, secret }, programs }
 }

@@ -1,5 +1,5 @@
 // `bench s3`: compares a potluck cluster of three members with three-node clusters of MinIO and Garage, run one at a
-// time. It also times one page of a listing at two bucket sizes.
+// time. It also times one page of a listing at two bucket sizes. The `rows` option selects the scenarios to run.
 import { randomBytes } from 'node:crypto'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -20,10 +20,10 @@ import { benchBucket, type S3Cluster, startGarage, startPotluck, startPotluckPee
 import { type Measured, measureRclone } from './s3-rclone.ts'
 
 const smallBytes = 4_096
-const largeObjects = 4
+const largeObjectCount = 4
 /** The number of objects in the listing comparison's smaller bucket. If `files` is no larger, `files / 10` is used. */
 const fewObjects = 10_000
-const pagesTimed = 21
+const timedPageCount = 21
 const fillBatch = 10_000
 
 const usualRows = ['small', 'large', 'listing']
@@ -34,6 +34,7 @@ type S3Options = BenchOptions & { durationMs?: number; rows?: string[] | undefin
 interface Contender {
   what: string
   start: (scope: Scope, directory: string) => Promise<S3Cluster>
+  /** The results of each run. Every run has the same measurements in the same order. */
   runs: Measured[][]
 }
 
@@ -52,30 +53,34 @@ export async function benchS3(options: S3Options): Promise<BenchResult> {
 
 async function compareClusters(options: S3Options): Promise<Figure[]> {
   const { directory, runs, signal, say } = options
-  const own: Contender = { what: 'potluck', start: startPotluck, runs: [] }
-  const others = new Set(await installedOthers(options))
+  const potluckContender: Contender = { what: 'potluck', start: startPotluck, runs: [] }
+  const otherContenders = new Set(await installedOthers(options))
 
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
-    for (const contender of [own, ...others]) {
+    for (const contender of [potluckContender, ...otherContenders]) {
       try {
         await using scope = new Scope()
         const cluster = await contender.start(scope, join(directory, `${contender.what}-${run}`))
         contender.runs.push(await measure(options, cluster))
       } catch (error) {
-        if (contender === own || signal.aborted) throw error
+        if (contender === potluckContender || signal.aborted) throw error
         say(`${contender.what} failed and is left out of the comparison: ${sentenceOf(error)}`)
-        others.delete(contender)
+        otherContenders.delete(contender)
       }
     }
   }
 
-  const column = ({ what, runs }: Contender, at: number) => ({ what, values: runs.map((run) => run[at]!.value) })
-  const figures = own.runs[0]!.map(({ what, unit }, at) => ({
+  // Turn the results by run into one figure per measurement. potluck's first run supplies the names and units.
+  const valuesOfMeasurement = ({ what, runs }: Contender, at: number) => ({
+    what,
+    values: runs.map((run) => run[at]!.value),
+  })
+  const figures = potluckContender.runs[0]!.map(({ what, unit }, at) => ({
     what,
     unit,
-    values: column(own, at).values,
-    others: [...others].map((other) => column(other, at)),
+    values: valuesOfMeasurement(potluckContender, at).values,
+    others: [...otherContenders].map((other) => valuesOfMeasurement(other, at)),
   }))
 
   // Drop the memory figure where it is 0: it is measured only on Linux.
@@ -83,16 +88,17 @@ async function compareClusters(options: S3Options): Promise<Figure[]> {
 }
 
 async function installedOthers({ signal, say }: S3Options): Promise<Contender[]> {
-  const found: Contender[] = []
+  const contenders: Contender[] = []
   for (const [what, start] of Object.entries({ Garage: startGarage, MinIO: startMinio })) {
     const name = what.toLowerCase()
     const variable = what.toUpperCase()
     const command = await findProgram(process.env[variable], name)
 
-    if (command) found.push({ what, start: (scope, directory) => start(scope, directory, command, signal), runs: [] })
+    if (command)
+      contenders.push({ what, start: (scope, directory) => start(scope, directory, command, signal), runs: [] })
     else say(`${what} is not installed; to compare with it, put ${name} on the PATH, or set ${variable}`)
   }
-  return found
+  return contenders
 }
 
 /** Runs the selected measurements on one cluster. Every object has different content, so nothing is deduplicated. */
@@ -101,7 +107,7 @@ async function measure(options: S3Options, { endpoint, programs }: S3Cluster): P
   using client = new BenchClient(endpoint, signal)
 
   const small = rows.includes('small') ? await measureSmall(client, options) : []
-  const copied = rows.includes('rclone') ? await measureRclone(endpoint, options) : []
+  const rcloneResults = rows.includes('rclone') ? await measureRclone(endpoint, options) : []
   const large = rows.includes('large') ? await measureLarge(client, options) : []
 
   const peaks = await Promise.all(programs.map(({ pid }) => peakMegabytes(pid)))
@@ -110,19 +116,20 @@ async function measure(options: S3Options, { endpoint, programs }: S3Cluster): P
     unit: 'MB',
     value: Math.max(...peaks),
   }
-  return [...small, ...large, ...copied, memory]
+  return [...small, ...large, ...rcloneResults, memory]
 }
 
 async function measureSmall(client: BenchClient, { durationMs = 5_000 }: S3Options): Promise<Measured[]> {
   const rateOf = async (inFlight: number, work: () => Promise<unknown>): Promise<number> => {
+    // The first loop warms up.
     await closedLoop(systemClock, { inFlight, durationMs: durationMs / 2 }, work)
     return await closedLoop(systemClock, { inFlight, durationMs }, work)
   }
 
-  let written = 0
-  let read = 0
-  const putNext = () => client.send('PUT', `/${benchBucket}/small/${written++}`, randomBytes(smallBytes))
-  const getNext = () => get(client, `small/${read++ % written}`, smallBytes)
+  let writtenCount = 0
+  let readCount = 0
+  const putNext = () => client.send('PUT', `/${benchBucket}/small/${writtenCount++}`, randomBytes(smallBytes))
+  const getNext = () => get(client, `small/${readCount++ % writtenCount}`, smallBytes)
 
   return [
     { what: 'PUT of 4 KiB, 32 in flight', unit: 'writes/s', value: await rateOf(32, putNext) },
@@ -134,16 +141,16 @@ async function measureSmall(client: BenchClient, { durationMs = 5_000 }: S3Optio
 
 async function measureLarge(client: BenchClient, { sizeBytes }: S3Options): Promise<Measured[]> {
   let putSeconds = 0
-  for (let index = 0; index < largeObjects; index++) {
+  for (let index = 0; index < largeObjectCount; index++) {
     const body = randomBytes(sizeBytes)
     putSeconds += await secondsOf(() => client.send('PUT', `/${benchBucket}/large/${index}`, body))
   }
 
   let getSeconds = 0
-  for (let index = 0; index < largeObjects; index++)
+  for (let index = 0; index < largeObjectCount; index++)
     getSeconds += await secondsOf(() => get(client, `large/${index}`, sizeBytes))
 
-  const megabytes = (largeObjects * sizeBytes) / 1e6
+  const megabytes = (largeObjectCount * sizeBytes) / 1e6
   return [
     { what: `PUT of ${formatSize(sizeBytes)}`, unit: 'MB/s', value: megabytes / putSeconds },
     { what: `GET of ${formatSize(sizeBytes)}`, unit: 'MB/s', value: megabytes / getSeconds },
@@ -155,11 +162,17 @@ async function get(client: BenchClient, key: string, expectedBytes: number): Pro
     throw new Error(`the download of ${key} has the wrong size`)
 }
 
+/** Times a listing page in a bucket of `files` objects. The baseline (`ceiling`) is the same in a smaller bucket. */
 async function measureListing(options: BenchOptions): Promise<Figure> {
   const { files } = options
-  const few = files > fewObjects ? fewObjects : Math.ceil(files / 10)
-  const ceiling = { what: `of ${few} objects`, values: await pageMs(options, few) }
-  return { what: `a listing page of ${files} objects`, unit: 'ms', values: await pageMs(options, files), ceiling }
+  const smallerObjectCount = files > fewObjects ? fewObjects : Math.ceil(files / 10)
+  const ceiling = { what: `of ${smallerObjectCount} objects`, values: await measurePageMs(options, smallerObjectCount) }
+  return {
+    what: `a listing page of ${files} objects`,
+    unit: 'ms',
+    values: await measurePageMs(options, files),
+    ceiling,
+  }
 }
 
 async function peakMegabytes(pid: number | undefined): Promise<number> {
@@ -172,14 +185,17 @@ async function peakMegabytes(pid: number | undefined): Promise<number> {
  * The key of an object. Each directory gets a thousand objects, so that filling takes linear time. Listings use a flat
  * index of the keys, which directories do not affect.
  */
-function nameOf(index: number): string {
+function objectKeyOf(index: number): string {
   const directory = String(Math.floor(index / 1_000)).padStart(6, '0')
   const number = String(index).padStart(9, '0')
   return `${directory}/object-${number}`
 }
 
 /** For each run, the median time to list one page, over several start keys in a bucket of `objects` objects. */
-async function pageMs({ directory, runs, files, signal, say }: BenchOptions, objects: number): Promise<number[]> {
+async function measurePageMs(
+  { directory, runs, files, signal, say }: BenchOptions,
+  objects: number,
+): Promise<number[]> {
   const home = join(directory, `listing-${objects}`)
   say(`filling a bucket with ${objects} objects`)
   await fill(home, objects, signal)
@@ -188,35 +204,37 @@ async function pageMs({ directory, runs, files, signal, say }: BenchOptions, obj
   scope.defer(() => rm(home, { recursive: true, force: true, maxRetries: 3 }))
   using client = new BenchClient((await startPotluckPeer(scope, home)).endpoint, signal)
 
-  const keys = Math.min(1_000, Math.ceil(files / 10))
-  const page = async (index: number): Promise<number> => {
-    const after = nameOf(Math.floor((index * (objects - keys)) / pagesTimed))
-    const target = `/${benchBucket}?list-type=2&max-keys=${keys}&start-after=${encodeURIComponent(after)}`
+  const keysPerPage = Math.min(1_000, Math.ceil(files / 10))
+  // The start keys are spread evenly over the bucket, and each leaves room for a full page.
+  const timePageMs = async (index: number): Promise<number> => {
+    const after = objectKeyOf(Math.floor((index * (objects - keysPerPage)) / timedPageCount))
+    const target = `/${benchBucket}?list-type=2&max-keys=${keysPerPage}&start-after=${encodeURIComponent(after)}`
     return 1_000 * (await secondsOf(() => client.send('GET', target)))
   }
 
-  const firstMs = await page(0)
+  const firstMs = await timePageMs(0)
   say(`the first page of the bucket listing, which builds the index, took ${Math.round(firstMs)} ms`)
 
   const medians: number[] = []
   for (let run = 0; run <= runs; run++) {
     const times: number[] = []
-    for (let index = 0; index < pagesTimed; index++) times.push(await page(index))
+    for (let index = 0; index < timedPageCount; index++) times.push(await timePageMs(index))
     medians.push(median(times))
   }
 
-  // The first run warms up.
+  // Drop the extra first run, which warms up.
   return medians.slice(1)
 }
 
 /** Creates a home directory with a bucket of `objects` identical objects. */
-export async function fill(home: string, objects: number, signal: AbortSignal, keyOf = nameOf): Promise<void> {
+export async function fill(home: string, objects: number, signal: AbortSignal, keyOf = objectKeyOf): Promise<void> {
   const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
   await using peer = await openPeer({ home: new Home(home), online: true, doing: 'start', flags, signal })
   await peer.folders.create(benchBucket, { signal })
   const key = await peer.keys.create('fill')
   const grant = (await peer.keys.byId(key.id))!
 
+  // Store the content once, and write its entries straight into the folder's state, which is much faster than PUTs.
   await peer.served.change(grant, benchBucket, { signal }, async (folder) => {
     await using content = await peer.served.ingest(folder, Readable.from([randomBytes(100)]), { signal })
     const { cid, sizeBytes, dagBytes } = content

@@ -25,6 +25,7 @@ export function useSkippingClock(zeroMs: number): () => Promise<void> {
     timer: (delayMs, fire) => clock.timer(delayMs, fire),
   } satisfies Clock)
 
+  // Capture the peer's scheduler when it runs a step, so that `tick` can run further steps on demand.
   const { step } = Activities.prototype
   let tick: typeof step | undefined
   Activities.prototype.step = function (this: Activities) {

@@ -55,34 +55,35 @@ export class SlowLink implements Disposable {
 }
 
 function forward(from: Socket, to: Socket, link: SlowLinkOptions): void {
-  // Only the head of the queue has a timer, because separate timers could fire out of order.
-  const waiting: { dueMs: number; piece: Buffer | undefined }[] = []
-  let freeMs = systemClock.monotonicMs() + (link.handshakeMs ?? 0)
+  // An entry without a `piece` marks the end of the stream. Only the head of the queue has a timer, because separate
+  // timers could fire out of order.
+  const queue: { dueMs: number; piece: Buffer | undefined }[] = []
+  let linkFreeAtMs = systemClock.monotonicMs() + (link.handshakeMs ?? 0)
   let bufferedBytes = 0
 
   const deliver = () => {
     const nowMs = systemClock.monotonicMs()
-    while (waiting.length > 0 && waiting[0]!.dueMs <= nowMs) {
-      const { piece } = waiting.shift()!
+    while (queue.length > 0 && queue[0]!.dueMs <= nowMs) {
+      const { piece } = queue.shift()!
       bufferedBytes -= piece?.byteLength ?? 0
       if (!piece) to.end()
       else if (!to.destroyed) to.write(piece)
     }
 
     if (bufferedBytes <= bufferedBytesMax / 2) from.resume()
-    if (waiting.length > 0) systemClock.timer(waiting[0]!.dueMs - nowMs, deliver)
+    if (queue.length > 0) systemClock.timer(queue[0]!.dueMs - nowMs, deliver)
   }
 
-  const take = (piece?: Buffer) => {
+  const enqueue = (piece?: Buffer) => {
     const bytes = piece?.byteLength ?? 0
-    freeMs = Math.max(freeMs, systemClock.monotonicMs()) + (bytes / link.bytesPerSecond) * 1_000
+    linkFreeAtMs = Math.max(linkFreeAtMs, systemClock.monotonicMs()) + (bytes / link.bytesPerSecond) * 1_000
     bufferedBytes += bytes
     if (bufferedBytes > bufferedBytesMax) from.pause()
 
-    waiting.push({ dueMs: freeMs + link.roundTripMs / 2, piece })
-    if (waiting.length === 1) systemClock.timer(waiting[0]!.dueMs - systemClock.monotonicMs(), deliver)
+    queue.push({ dueMs: linkFreeAtMs + link.roundTripMs / 2, piece })
+    if (queue.length === 1) systemClock.timer(queue[0]!.dueMs - systemClock.monotonicMs(), deliver)
   }
 
-  from.on('data', take)
-  from.on('end', () => take())
+  from.on('data', enqueue)
+  from.on('end', () => enqueue())
 }

@@ -71,12 +71,12 @@ export class SwarmPeers implements AsyncDisposable {
   readonly #hosts = new Map<PeerId, Host>()
   readonly #closing = new Set<Promise<unknown>>()
   readonly #emptyRssBytes = process.memoryUsage.rss()
-  readonly #late = monitorEventLoopDelay({ resolution: lateResolutionMs })
+  readonly #eventLoopDelays = monitorEventLoopDelay({ resolution: lateResolutionMs })
 
   constructor({ secrets, seed }: { secrets: Secrets; seed: number }) {
     this.#secrets = secrets
     this.#seed = seed
-    this.#late.enable()
+    this.#eventLoopDelays.enable()
   }
 
   /** Starts each step on schedule without waiting for earlier ones, and resolves when all are done. */
@@ -87,7 +87,7 @@ export class SwarmPeers implements AsyncDisposable {
       const waitMs = startedMs + step.atMs - systemClock.monotonicMs()
       if (waitMs > 0) await sleep(systemClock, waitMs)
 
-      const outcome = this.#do(step)
+      const outcome = this.#runStep(step)
       outcome.catch(handledElsewhere)
       running.push(outcome)
     }
@@ -96,8 +96,9 @@ export class SwarmPeers implements AsyncDisposable {
 
   /** Samples resource use, and resets the histogram of event loop delays. */
   gauge(): Gauge {
-    const lateMs = Math.max(0, this.#late.percentile(99) / 1e6 - lateResolutionMs)
-    this.#late.reset()
+    // The histogram is in nanoseconds, and its values include the sampling interval.
+    const lateMs = Math.max(0, this.#eventLoopDelays.percentile(99) / 1e6 - lateResolutionMs)
+    this.#eventLoopDelays.reset()
 
     const hosts = [...this.#hosts.values()]
     const { user, system } = process.cpuUsage()
@@ -117,12 +118,12 @@ export class SwarmPeers implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#late.disable()
+    this.#eventLoopDelays.disable()
     for (const peer of this.#hosts.keys()) this.#kill(peer)
     await Promise.all(this.#closing)
   }
 
-  async #do(step: Step): Promise<Outcome> {
+  async #runStep(step: Step): Promise<Outcome> {
     if (step.do === 'start') return await this.#start(step.bootstrap)
     if (step.do === 'kill') {
       this.#kill(step.peer)
@@ -169,8 +170,8 @@ export class SwarmPeers implements AsyncDisposable {
     const { signal } = options
     const results = await Promise.allSettled(servers.map((server) => dht.addProviders(server, [key], { signal })))
     const failures = results.filter((result) => result.status === 'rejected')
-    const enough = failures.length * 2 <= servers.length
-    return enough ? { ok: true } : { ok: false, why: sentenceOf(failures[0]!.reason) }
+    const hasReachedEnough = failures.length * 2 <= servers.length
+    return hasReachedEnough ? { ok: true } : { ok: false, why: sentenceOf(failures[0]!.reason) }
   }
 
   async #start(bootstrap: string[]): Promise<Outcome> {

@@ -37,53 +37,59 @@ const bootstrapCount = 3
 
 /** Returns one list of steps per process. The steps of each kind are spread evenly over the round. */
 export function planRound(
-  { roll, contents, processes, random }: { roll: RunningPeers; contents: Contents; processes: number; random: Random },
+  {
+    roll: runningPeers,
+    contents,
+    processes,
+    random,
+  }: { roll: RunningPeers; contents: Contents; processes: number; random: Random },
   { durationMs, kills, starts, asks }: Round,
 ): Step[][] {
   const plan: Step[][] = Array.from({ length: processes }, () => [])
-  const put = (peer: PeerId, step: Step) => plan[roll.get(peer)!.process]!.push(step)
+  const addStep = (peer: PeerId, step: Step) => plan[runningPeers.get(peer)!.process]!.push(step)
+  // Calls `take` `count` times, each with a random time in its own equal part of the round.
   const spread = (count: number, take: (atMs: number) => void) => {
     for (let index = 0; index < count; index++) take(((index + random.unit()) * durationMs) / count)
   }
 
-  const order = shuffled([...roll.keys()], random)
+  const order = shuffled([...runningPeers.keys()], random)
   const killed = order.slice(0, kills)
   const staying = order.slice(kills)
   const stayingSet = new Set(staying)
-  const sought = [...contents].filter(([, announcer]) => stayingSet.has(announcer))
-  const anyone = () => pick(random, staying)
+  const findableContents = [...contents].filter(([, announcer]) => stayingSet.has(announcer))
+  const pickStayingPeer = () => pick(random, staying)
 
   spread(killed.length, (atMs) => {
     const peer = killed.pop()!
-    put(peer, { atMs, do: 'kill', peer })
+    addStep(peer, { atMs, do: 'kill', peer })
   })
 
-  let started = 0
+  let startCount = 0
   spread(starts, (atMs) => {
     const contacts = shuffled(staying, random).slice(0, bootstrapCount)
-    const bootstrap = contacts.map((peer) => roll.get(peer)!.address)
-    plan[started % processes]!.push({ atMs, do: 'start', bootstrap })
-    started++
+    const bootstrap = contacts.map((peer) => runningPeers.get(peer)!.address)
+    plan[startCount % processes]!.push({ atMs, do: 'start', bootstrap })
+    startCount++
   })
 
   let content = contents.size === 0 ? 0 : Math.max(...contents.keys()) + 1
   spread(asks.announce, (atMs) => {
-    const peer = anyone()
-    put(peer, { atMs, do: 'announce', peer, content: content++ })
+    const peer = pickStayingPeer()
+    addStep(peer, { atMs, do: 'announce', peer, content: content++ })
   })
 
-  if (sought.length > 0) {
+  if (findableContents.length > 0) {
     spread(asks.find, (atMs) => {
-      const [found, announcer] = pick(random, sought)
+      const [soughtContent, announcer] = pick(random, findableContents)
       const others = staying.filter((other) => other !== announcer)
       const peer = pick(random, others)
-      put(peer, { atMs, do: 'find', peer, content: found, announcer })
+      addStep(peer, { atMs, do: 'find', peer, content: soughtContent, announcer })
     })
   }
 
   spread(asks.closest, (atMs) => {
-    const peer = anyone()
-    put(peer, { atMs, do: 'closest', peer, content: Math.floor(random.unit() * 2 ** 32) })
+    const peer = pickStayingPeer()
+    addStep(peer, { atMs, do: 'closest', peer, content: Math.floor(random.unit() * 2 ** 32) })
   })
 
   return plan.map((steps) => steps.sort((a, b) => a.atMs - b.atMs))
@@ -94,6 +100,7 @@ export function contentKey(seed: number, content: number): Uint8Array {
   return Digest.create(sha256Code, sha256(new TextEncoder().encode(`swarm ${seed} content ${content}`))).bytes
 }
 
+/** A Fisher-Yates shuffle of a copy. */
 function shuffled<T>(list: readonly T[], random: Random): T[] {
   const copy = [...list]
   for (let left = copy.length; left > 1; left--) {

@@ -18,7 +18,7 @@ import { median } from './report.ts'
 import type { AskOutcome, Gauge } from './swarm-peers.ts'
 
 /** The statistics that are available for both real and simulated networks. */
-interface Counted {
+interface LookupCounts {
   lookups: number
   /** The fraction of lookups that succeeded. */
   succeeded: number
@@ -30,7 +30,7 @@ interface Counted {
   failedMean: number
 }
 
-export interface LookupStatistics extends Counted {
+export interface LookupStatistics extends LookupCounts {
   medianMs: number
   p99Ms: number
   /** For `closest` lookups, the fraction of the truly nearest servers that they returned. */
@@ -65,7 +65,7 @@ export interface Phase {
 
 export interface SimulatedPhase {
   phase: string
-  asks: { find?: Counted; closest?: Counted; announce?: Counted }
+  asks: { find?: LookupCounts; closest?: LookupCounts; announce?: LookupCounts }
 }
 
 const MB = 1e6
@@ -122,7 +122,7 @@ export function recallOf(
   key: Uint8Array,
   { found, asker, steady, passing }: { found: PeerId[]; asker: PeerId; steady: PeerId[]; passing: ReadonlySet<PeerId> },
 ): number {
-  const given = new Set(found)
+  const foundPeers = new Set(found)
   const candidates = [...steady, ...found.filter((peer) => passing.has(peer))].filter((peer) => peer !== asker)
 
   const position = positionOf(key)
@@ -132,7 +132,7 @@ export function recallOf(
     .slice(0, limits.dhtReplicas)
   if (nearest.length === 0) return 1
 
-  return nearest.filter(({ peer }) => given.has(peer)).length / nearest.length
+  return nearest.filter(({ peer }) => foundPeers.has(peer)).length / nearest.length
 }
 
 /** The results of `sim lookup` for a network of this size, with the settings of a private DHT. */
@@ -178,7 +178,7 @@ export function swarmLines(phases: readonly Phase[], simulated: readonly Simulat
     cost.lateMs.toFixed(0),
   ])
 
-  const why = phases.flatMap(({ phase, asks }) =>
+  const failureLines = phases.flatMap(({ phase, asks }) =>
     Object.entries(asks).flatMap(([kind, { failures }]) =>
       Object.entries(failures).map(([sentence, times]) => `${phase}: ${kind} failed ${times} times: ${sentence}`),
     ),
@@ -194,11 +194,11 @@ export function swarmLines(phases: readonly Phase[], simulated: readonly Simulat
       ['phase', 'seconds', 'peers', 'churn', 'MB/peer', 'connections', 'known', 'files', 'CPU/peer', 'lag ms'],
       ...costs,
     ]),
-    ...why,
+    ...failureLines,
   ]
 }
 
-function cellsOf(asked: Counted & Partial<LookupStatistics>): string[] {
+function cellsOf(asked: LookupCounts & Partial<LookupStatistics>): string[] {
   return [
     `${asked.lookups}`,
     `${(asked.succeeded * 100).toFixed(1)} %`,

@@ -108,14 +108,14 @@ class Swarm {
   async grow(): Promise<Phase> {
     const { nodes, processes, settleMs, say } = this.#options
     const startedMs = systemClock.monotonicMs()
-    const outcomes: Judged[] = []
-    const none = { announce: 0, find: 0, closest: 0 }
+    const outcomes: OutcomeWithRecall[] = []
+    const noAsks = { announce: 0, find: 0, closest: 0 }
 
     while (this.#running.size < nodes) {
       // A batch at most doubles the number of peers. The first peer must start alone, or peers without addresses would
       // form separate networks.
       const starts = Math.min(Math.max(this.#running.size, 1), startedAtOnce * processes, nodes - this.#running.size)
-      outcomes.push(...(await this.#round({ durationMs: 0, kills: 0, starts, asks: none })))
+      outcomes.push(...(await this.#round({ durationMs: 0, kills: 0, starts, asks: noAsks })))
       await this.#waitUntilCalm()
       say(`${this.#running.size} of ${nodes} peers are running`)
     }
@@ -125,7 +125,7 @@ class Swarm {
 
     const contents = Math.min(nodes, contentsMost)
     const durationMs = (contents / this.#options.asksPerSecond) * 1_000
-    const asks = { ...none, announce: contents }
+    const asks = { ...noAsks, announce: contents }
     outcomes.push(...(await this.#round({ durationMs, kills: 0, starts: 0, asks })))
 
     return await this.#endPhase('warm-up', startedMs, outcomes)
@@ -135,7 +135,7 @@ class Swarm {
   async phase(name: string, durationMs: number, churnPerMinute: number): Promise<Phase> {
     const { asksPerSecond, say } = this.#options
     const startedMs = systemClock.monotonicMs()
-    const outcomes: Judged[] = []
+    const outcomes: OutcomeWithRecall[] = []
 
     for (let leftMs = durationMs; leftMs > 0; leftMs -= roundMs) {
       const lengthMs = Math.min(leftMs, roundMs)
@@ -154,24 +154,27 @@ class Swarm {
     return await this.#endPhase(name, startedMs, outcomes)
   }
 
-  async #round(round: Round): Promise<Judged[]> {
+  async #round(round: Round): Promise<OutcomeWithRecall[]> {
     const before = [...this.#running.keys()]
     const { processes } = this.#options
     const plan = planRound({ roll: this.#running, contents: this.#contents, processes, random: this.#random }, round)
     const answers = await Promise.all(this.#roles.map((role, index) => role.ask({ do: 'run', steps: plan[index]! })))
 
     for (const [process, { outcomes = [] }] of answers.entries()) {
-      for (const outcome of outcomes) this.#note(outcome, process)
+      for (const outcome of outcomes) this.#applyOutcome(outcome, process)
     }
 
+    // Steady peers ran for the whole round. Passing peers started or died during it.
     const steady = before.filter((peer) => this.#running.has(peer))
     const passing = new Set([...before, ...this.#running.keys()])
     for (const peer of steady) passing.delete(peer)
 
-    return answers.flatMap(({ outcomes = [] }) => outcomes).map((outcome) => this.#judge(outcome, { steady, passing }))
+    return answers
+      .flatMap(({ outcomes = [] }) => outcomes)
+      .map((outcome) => this.#withRecall(outcome, { steady, passing }))
   }
 
-  #note(outcome: Outcome, process: number): void {
+  #applyOutcome(outcome: Outcome, process: number): void {
     if (outcome.do === 'start') this.#running.set(outcome.peer, { process, address: outcome.address })
     if (outcome.do === 'announce' && outcome.ok) this.#contents.set(outcome.content, outcome.peer)
     if (outcome.do !== 'kill') return
@@ -182,21 +185,21 @@ class Swarm {
     }
   }
 
-  #judge(outcome: Outcome, there: { steady: PeerId[]; passing: ReadonlySet<PeerId> }): Judged {
+  #withRecall(outcome: Outcome, roundPeers: { steady: PeerId[]; passing: ReadonlySet<PeerId> }): OutcomeWithRecall {
     if (outcome.do !== 'closest' || !outcome.found) return outcome
     const key = contentKey(this.#options.seed, outcome.content)
-    return { ...outcome, recall: recallOf(key, { found: outcome.found, asker: outcome.peer, ...there }) }
+    return { ...outcome, recall: recallOf(key, { found: outcome.found, asker: outcome.peer, ...roundPeers }) }
   }
 
-  async #endPhase(phase: string, startedMs: number, outcomes: Judged[]): Promise<Phase> {
+  async #endPhase(phase: string, startedMs: number, outcomes: OutcomeWithRecall[]): Promise<Phase> {
     const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
     const before = this.#gauges
     this.#gauges = await this.#gauge()
 
     const asks: Phase['asks'] = {}
     for (const kind of ['find', 'closest', 'announce'] as const) {
-      const own = outcomes.filter((outcome): outcome is JudgedAsk => outcome.do === kind)
-      if (own.length > 0) asks[kind] = lookupStatisticsOf(own)
+      const outcomesOfKind = outcomes.filter((outcome): outcome is AskWithRecall => outcome.do === kind)
+      if (outcomesOfKind.length > 0) asks[kind] = lookupStatisticsOf(outcomesOfKind)
     }
 
     const count = (kind: Outcome['do']) => outcomes.filter((outcome) => outcome.do === kind).length
@@ -220,5 +223,5 @@ class Swarm {
   }
 }
 
-type JudgedAsk = AskOutcome & { recall?: number }
-type Judged = Exclude<Outcome, AskOutcome> | JudgedAsk
+type AskWithRecall = AskOutcome & { recall?: number }
+type OutcomeWithRecall = Exclude<Outcome, AskOutcome> | AskWithRecall

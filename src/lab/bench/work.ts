@@ -11,11 +11,11 @@ import { Machine, type Usage, usageDuring } from './growth/machine.ts'
 import { writeTree } from './growth/rows.ts'
 import { type BenchOptions, type BenchResult, type Figure, figure } from './report.ts'
 
-const saves = 20
+const saveCount = 20
 const saveBytes = 20_000
 /**
- * The setups to measure. In `lean` the writing machine's folder is lean. In `holder` the third machine does not open
- * the folder.
+ * The setups to measure. In `lean` the writing machine keeps the folder only as files, without a second copy in its
+ * store. In `holder` the third machine does not open the folder.
  */
 const kinds = ['plain', 'private', 'lean', 'holder']
 
@@ -25,7 +25,7 @@ export interface WorkOptions extends BenchOptions {
   periodMs: number
 }
 
-type Note = (what: string, unit: Figure['unit'], value: number) => void
+type RecordValue = (what: string, unit: Figure['unit'], value: number) => void
 
 /** Throws REQUEST_INVALID for invalid options, and on systems other than Linux. */
 export async function benchWork({ rows = kinds, ...options }: WorkOptions): Promise<BenchResult> {
@@ -37,18 +37,18 @@ export async function benchWork({ rows = kinds, ...options }: WorkOptions): Prom
 
   const figures = new Map<string, Figure>()
   for (const kind of new Set(rows)) {
-    const note: Note = (what, unit, value) => {
+    const recordValue: RecordValue = (what, unit, value) => {
       const name = `${kind}: ${what}`
       if (!figures.has(name)) figures.set(name, figure(name, unit))
       figures.get(name)!.values.push(value)
     }
-    await measure(kind, { ...options, directory: join(options.directory, kind) }, note)
+    await measure(kind, { ...options, directory: join(options.directory, kind) }, recordValue)
   }
 
   return { bench: 'work', figures: [...figures.values()] }
 }
 
-async function measure(kind: string, options: WorkOptions, note: Note): Promise<void> {
+async function measure(kind: string, options: WorkOptions, recordValue: RecordValue): Promise<void> {
   const { directory, files, runs, periodMs, signal, say } = options
   using stack = new DisposableStack()
   const machines = [0, 1, 2].map(() => stack.use(new Machine(signal)))
@@ -75,43 +75,44 @@ async function measure(kind: string, options: WorkOptions, note: Note): Promise<
 
   for (let run = 1; run <= runs; run++) {
     say(`${kind}: saves, run ${run} of ${runs}`)
-    const used = await usageDuring(machines, async () => {
-      for (let count = 0; count < saves; count++) {
+    const usages = await usageDuring(machines, async () => {
+      for (let count = 0; count < saveCount; count++) {
         await writeFile(join(path, 'letter'), randomBytes(saveBytes + count))
-        await sleep(systemClock, periodMs / saves, signal)
+        await sleep(systemClock, periodMs / saveCount, signal)
       }
       await author.ask({ do: 'wait' })
     })
 
-    note(`CPU time of ${saves} saves`, 's', total(used, 'cpuMs') / 1e3)
-    note('catalog commits of one save', 'commits', total(used, 'commits') / saves)
-    note('written to files for one save', 'MB', total(used, 'writtenBytes') / saves / 1e6)
-    note('sent for one save, without TCP headers', 'kB', total(used, 'sentBytes') / saves / 1e3)
+    recordValue(`CPU time of ${saveCount} saves`, 's', total(usages, 'cpuMs') / 1e3)
+    recordValue('catalog commits of one save', 'commits', total(usages, 'commits') / saveCount)
+    recordValue('written to files for one save', 'MB', total(usages, 'writtenBytes') / saveCount / 1e6)
+    recordValue('sent for one save, without TCP headers', 'kB', total(usages, 'sentBytes') / saveCount / 1e3)
   }
 
   if (kind !== 'plain') return
 
   for (let run = 1; run <= runs; run++) {
     say(`${kind}: rename and restart, run ${run} of ${runs}`)
+    // Reset the memory peaks.
     for (const machine of machines) machine.takePeakBytes()
     const move = (): Promise<void> => rename(join(path, `tree-${run - 1}`), join(path, `tree-${run}`)).then(waitForAll)
     const renaming = await usageDuring(machines, move)
-    note('CPU time of renaming all files', 's', total(renaming, 'cpuMs') / 1e3)
+    recordValue('CPU time of renaming all files', 's', total(renaming, 'cpuMs') / 1e3)
     const peaks = machines.map((machine) => machine.takePeakBytes())
-    note('peak private memory meanwhile', 'MB', Math.max(...peaks) / 1e6)
+    recordValue('peak private memory meanwhile', 'MB', Math.max(...peaks) / 1e6)
 
     await machines.pop()!.ask({ do: 'stop' })
     const restarted = stack.use(new Machine(signal))
-    const used = await usageDuring(machines, async () => {
+    const usages = await usageDuring(machines, async () => {
       await restarted.ask({ do: 'start', home: homes[2]! })
       await restarted.ask({ do: 'wait' })
     })
 
-    note('CPU time of a restart', 's', total([...used, await restarted.usage()], 'cpuMs') / 1e3)
+    recordValue('CPU time of a restart', 's', total([...usages, await restarted.usage()], 'cpuMs') / 1e3)
     machines.push(restarted)
   }
 }
 
-function total(used: readonly Usage[], key: keyof Usage): number {
-  return used.reduce((sum, usage) => sum + usage[key], 0)
+function total(usages: readonly Usage[], key: keyof Usage): number {
+  return usages.reduce((sum, usage) => sum + usage[key], 0)
 }

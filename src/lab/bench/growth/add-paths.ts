@@ -16,15 +16,15 @@ export async function measureAdd(options: RowOptions): Promise<Measurement[]> {
   return [...(await measureOn(1, options)), ...(await measureOn(3, options))]
 }
 
-async function measureOn(peers: number, options: RowOptions): Promise<Measurement[]> {
+async function measureOn(peerCount: number, options: RowOptions): Promise<Measurement[]> {
   const { signal, say } = options
-  const files = Math.max(2, Math.round(options.files / filesPerPath))
-  const directory = join(options.directory, `${peers}`)
-  const name = peers === 1 ? 'add on one peer' : `add on ${peers} peers`
+  const fileCount = Math.max(2, Math.round(options.files / filesPerPath))
+  const directory = join(options.directory, `${peerCount}`)
+  const name = peerCount === 1 ? 'add on one peer' : `add on ${peerCount} peers`
 
-  say(`${name}: ${files} files`)
+  say(`${name}: ${fileCount} files`)
   for (const tree of ['warm-up', 'folder', 'paths']) {
-    const count = tree === 'warm-up' ? 10 : files
+    const count = tree === 'warm-up' ? 10 : fileCount
     await writeTree(join(directory, tree), { files: count, fileBytes: 4_096, signal })
   }
 
@@ -41,7 +41,7 @@ async function measureOn(peers: number, options: RowOptions): Promise<Measuremen
 
   await using stack = new Scope()
   const pids: number[] = []
-  for (let peer = 0; peer < peers; peer++) {
+  for (let peer = 0; peer < peerCount; peer++) {
     if (peer > 0) {
       const invite = await potluck(0, ['invite'])
       await potluck(peer, ['join', JSON.parse(invite.stdout).line])
@@ -50,20 +50,20 @@ async function measureOn(peers: number, options: RowOptions): Promise<Measuremen
   }
 
   await potluck(0, ['add', 'warm-up'])
-  const rateOf = async (paths: string[]) => files / (await secondsOf(() => potluck(0, ['add', ...paths])))
-  const folder = await rateOf(['folder'])
+  const rateOf = async (paths: string[]) => fileCount / (await secondsOf(() => potluck(0, ['add', ...paths])))
+  const folderRate = await rateOf(['folder'])
   await potluck(0, ['wait'])
 
   const beforeMs = await totalCpuMs(pids)
-  const separate = await rateOf(Array.from({ length: files }, (_, index) => `paths/${pathOf(index)}`))
+  const separateRate = await rateOf(Array.from({ length: fileCount }, (_, index) => `paths/${pathOf(index)}`))
   await potluck(0, ['wait'])
-  const cpuMs = ((await totalCpuMs(pids)) - beforeMs) / peers / files
+  const cpuMs = ((await totalCpuMs(pids)) - beforeMs) / peerCount / fileCount
 
   return [
-    { what: `${name}: files`, unit: '', value: files },
-    { what: `${name}: as one folder`, unit: 'files/s', value: folder },
-    { what: `${name}: as separate paths`, unit: 'files/s', value: separate },
-    { what: `${name}: separate paths / one folder`, unit: '', value: separate / folder },
+    { what: `${name}: files`, unit: '', value: fileCount },
+    { what: `${name}: as one folder`, unit: 'files/s', value: folderRate },
+    { what: `${name}: as separate paths`, unit: 'files/s', value: separateRate },
+    { what: `${name}: separate paths / one folder`, unit: '', value: separateRate / folderRate },
     { what: `${name}: CPU time per path and peer`, unit: 'ms', value: cpuMs },
   ]
 }
@@ -83,6 +83,7 @@ async function startPeer(args: string[], stack: Scope, signal: AbortSignal): Pro
     await ended
   })
 
+  // The peer is ready once it prints its first output.
   const isReady = await Promise.race([once(child.stdout, 'data', { signal }).then(() => true), ended.then(() => false)])
   if (!isReady) throw new Error('a peer of the benchmark did not start')
   return child.pid!

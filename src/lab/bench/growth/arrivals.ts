@@ -16,7 +16,7 @@ const levelsMax = 400
 /** Measuring continues for this long, to include follow-up work such as scans and replication. */
 const afterMs = 3_000
 
-async function clusterOf(size: number, stack: DisposableStack, options: RowOptions): Promise<Cluster> {
+async function startCluster(size: number, stack: DisposableStack, options: RowOptions): Promise<Cluster> {
   const machines = Array.from({ length: size }, () => stack.use(new Machine(options.signal)))
   const cluster = { machines, roots: machines.map((_, at) => join(options.directory, `folder-${at}`)) }
   await writeTree(cluster.roots[0]!, { ...options, files: 1, fileBytes: 100 })
@@ -26,17 +26,18 @@ async function clusterOf(size: number, stack: DisposableStack, options: RowOptio
 }
 
 export async function measureNewFile(options: RowOptions): Promise<Measurement[]> {
-  return [await sentTo(1, options), await sentTo(2, options)]
+  return [await measureBytesSent(1, options), await measureBytesSent(2, options)]
 }
 
-async function sentTo(receivers: number, options: RowOptions): Promise<Measurement> {
+async function measureBytesSent(receivers: number, options: RowOptions): Promise<Measurement> {
   const { scale, edits, signal } = options
   using stack = new DisposableStack()
   const directory = join(options.directory, `${receivers}`)
-  const cluster = await clusterOf(receivers + 1, stack, { ...options, directory })
+  const cluster = await startCluster(receivers + 1, stack, { ...options, directory })
 
   const sizeBytes = Math.round((largeBytes * scale) / 100)
   const ratios: number[] = []
+  // `files` is the number of files in the folder once the new one has arrived. The folder starts with one.
   for (let files = 2; ratios.length < edits; files++) {
     await writeFile(join(directory, 'new'), randomBytes(sizeBytes))
     const usages = await usageDuring(cluster.machines, async () => {
@@ -55,24 +56,24 @@ async function sentTo(receivers: number, options: RowOptions): Promise<Measureme
 export async function measureDeepPath(options: RowOptions): Promise<Measurement[]> {
   const { scale, edits, signal } = options
   using stack = new DisposableStack()
-  const { machines, roots } = await clusterOf(1, stack, options)
+  const { machines, roots } = await startCluster(1, stack, options)
 
   const levels = (levelsMax * scale) / 100
-  const costs: number[] = []
-  while (costs.length < edits) {
-    const file = `${costs.length}/${'d/'.repeat(levels - 1)}file`
-    const missing = async (): Promise<string | undefined> =>
+  const cpuTimesMs: number[] = []
+  while (cpuTimesMs.length < edits) {
+    const file = `${cpuTimesMs.length}/${'d/'.repeat(levels - 1)}file`
+    const obstacle = async (): Promise<string | undefined> =>
       existsSync(join(roots[0]!, file)) ? undefined : 'its file has not been written to the disk'
     const [usage] = await usageDuring(machines, async () => {
       await machines[0]!.ask({ do: 'put', file })
-      await waitFor('the deep path', missing, { everyMs: 100, forMs: setUpMs, signal })
+      await waitFor('the deep path', obstacle, { everyMs: 100, forMs: setUpMs, signal })
       await sleep(systemClock, afterMs, signal)
     })
-    costs.push(usage!.cpuMs)
+    cpuTimesMs.push(usage!.cpuMs)
   }
 
   return [
     { what: 'deep path: levels', unit: '', value: levels },
-    { what: 'deep path: CPU time', unit: 'ms', value: median(costs) },
+    { what: 'deep path: CPU time', unit: 'ms', value: median(cpuTimesMs) },
   ]
 }

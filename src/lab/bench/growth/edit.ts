@@ -1,5 +1,6 @@
 // The cost of a 4 KiB edit in a folder that three peers have open, from the write until three copies are proven. It
 // includes the status requests that detect the end, so the CPU time of one status request is also reported.
+// `waitFor` polls an "obstacle" function, which returns the reason to keep waiting, or undefined when the wait is over.
 import { randomBytes } from 'node:crypto'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -38,7 +39,7 @@ export async function measureEdit(options: RowOptions): Promise<Measurement[]> {
   say('copying the folder to three peers')
   await share(cluster, options)
   await waitUntilSafe(cluster, files, signal)
-  const firstCopy = memory('first copy', machines)
+  const firstCopy = memoryMeasurement('first copy', machines)
 
   say('editing')
   const plain = await measureEdits('edit', cluster, options)
@@ -108,9 +109,10 @@ async function measureEdits(name: string, cluster: Cluster, options: RowOptions)
     }
     await sleep(systemClock, restMs, options.signal)
   })
-  const status = await usageDuring(machines, () => machines[0]!.folder())
+  const statusUsages = await usageDuring(machines, () => machines[0]!.folder())
 
-  const of = (what: string, unit: Measurement['unit'], values: (edit: Edit) => number[]): Measurement => ({
+  // `values` gives one number per machine. The result is the median over the edits, of the sum and for each machine.
+  const measurementOf = (what: string, unit: Measurement['unit'], values: (edit: Edit) => number[]): Measurement => ({
     what: `${name}: ${what}`,
     unit,
     value: median(edits.map((measured) => sum(values(measured)))),
@@ -122,42 +124,45 @@ async function measureEdits(name: string, cluster: Cluster, options: RowOptions)
   const contentBytes = Math.min(Math.max(options.fileBytes, editBytes), 1 << 20)
 
   return [
-    of('read from files', 'kB', kilobytes('readBytes')),
-    of('sent', 'kB', kilobytes('sentBytes')),
-    of('written to files', 'kB', kilobytes('writtenBytes')),
-    of('new metadata', 'kB', ({ storedBytes }) => storedBytes.map((bytes) => Math.max(0, bytes - contentBytes) / 1e3)),
-    of('CPU time', 'ms', ({ usages }) => usages.map(({ cpuMs }) => cpuMs)),
+    measurementOf('read from files', 'kB', kilobytes('readBytes')),
+    measurementOf('sent', 'kB', kilobytes('sentBytes')),
+    measurementOf('written to files', 'kB', kilobytes('writtenBytes')),
+    measurementOf('new metadata', 'kB', ({ storedBytes }) =>
+      storedBytes.map((bytes) => Math.max(0, bytes - contentBytes) / 1e3),
+    ),
+    measurementOf('CPU time', 'ms', ({ usages }) => usages.map(({ cpuMs }) => cpuMs)),
     { what: `${name}: time until proven`, unit: 's', value: median(edits.map(({ seconds }) => seconds)) },
     { what: `${name}: status requests per edit`, unit: '', value: statusRequests / edits.length },
-    { what: `${name}: CPU time of one status request`, unit: 'ms', value: sum(status.map(({ cpuMs }) => cpuMs)) },
+    { what: `${name}: CPU time of one status request`, unit: 'ms', value: sum(statusUsages.map(({ cpuMs }) => cpuMs)) },
     { what: `${name}: garbage collections`, unit: '', value: sum(allUsages.map(({ collections }) => collections)) },
-    memory(name, machines),
+    memoryMeasurement(name, machines),
   ]
 }
 
 /** Waits for background work to end. Periodic rehashing and group compaction would inflate the bytes read. */
 export function untilIdle(machines: Machine[], { signal, say }: RowOptions): Promise<void> {
-  const reading = async () => {
+  const obstacle = async () => {
     const usages = await usageDuring(machines, () => sleep(systemClock, restMs, signal))
     const readBytes = sum(usages.map((usage) => usage.readBytes))
     if (readBytes < idleBytes) return undefined
     say(`waiting for background work, which read ${Math.round(readBytes / 1e6)} MB without an edit`)
     return 'the peers are busy'
   }
-  return waitFor('idle peers', reading, { everyMs: 0, forMs: editMs, signal })
+  return waitFor('idle peers', obstacle, { everyMs: 0, forMs: editMs, signal })
 }
 
 async function edit({ machines, roots }: Cluster, { signal }: RowOptions, onStatus: () => void): Promise<Edit> {
   const paths = roots.map((root) => join(root, pathOf(0)))
-  const stored = () => Promise.all(machines.map(async (machine) => (await machine.ask({ do: 'storedBytes' })).bytes!))
+  const storedBytesByMachine = () =>
+    Promise.all(machines.map(async (machine) => (await machine.ask({ do: 'storedBytes' })).bytes!))
   const { cid } = await machines[0]!.folder()
-  const before = await stored()
+  const before = await storedBytesByMachine()
 
-  const undelivered = async () => {
+  const deliveryObstacle = async () => {
     const [own, ...others] = await Promise.all(paths.map((path) => readFile(path).catch(() => Buffer.alloc(0))))
     return others.every((bytes) => bytes.equals(own!)) ? undefined : 'the files differ'
   }
-  const unproven = async () => {
+  const proofObstacle = async () => {
     onStatus()
     const folder = await machines[0]!.folder()
     return folder.cid !== cid && folder.safeCopies >= copies ? undefined : folder.why
@@ -167,16 +172,16 @@ async function edit({ machines, roots }: Cluster, { signal }: RowOptions, onStat
   const usages = await usageDuring(machines, async () => {
     seconds = await secondsOf(async () => {
       await editFile(paths[0]!)
-      await waitFor('the edit to arrive', undelivered, { everyMs: 20, forMs: editMs, signal })
-      await waitFor('three proven copies of the edit', unproven, { everyMs: 500, forMs: editMs, signal })
+      await waitFor('the edit to arrive', deliveryObstacle, { everyMs: 20, forMs: editMs, signal })
+      await waitFor('three proven copies of the edit', proofObstacle, { everyMs: 500, forMs: editMs, signal })
     })
   })
 
-  const after = await stored()
+  const after = await storedBytesByMachine()
   return { usages, seconds, storedBytes: after.map((bytes, at) => bytes - before[at]!) }
 }
 
-function memory(name: string, machines: Machine[]): Measurement {
+function memoryMeasurement(name: string, machines: Machine[]): Measurement {
   const peaks = machines.map((machine) => machine.takePeakBytes() / 1e6)
   return { what: `${name}: private memory, largest peer`, unit: 'MB', value: Math.max(...peaks), machines: peaks }
 }

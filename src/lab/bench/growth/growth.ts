@@ -56,10 +56,10 @@ export interface GrowthResult {
 
 /** Throws REQUEST_INVALID for invalid options, and on systems other than Linux. */
 export async function benchGrowth(options: GrowthOptions): Promise<GrowthResult> {
-  const { chosen, sizes, fileBytes } = plan(options)
+  const { chosenRows, sizes, fileBytes } = plan(options)
 
-  const measured = new Map<string, Measurement[]>()
-  for (const row of chosen) {
+  const measurementsByName = new Map<string, Measurement[]>()
+  for (const row of chosenRows) {
     for (const { scale, files } of sizes) {
       const directory = join(options.directory, `${row}-${scale}`)
       const say = (sentence: string) => options.say(`${row} at ${scale}x: ${sentence}`)
@@ -68,8 +68,8 @@ export async function benchGrowth(options: GrowthOptions): Promise<GrowthResult>
       const measurements = await rows[row]({ ...options, directory, scale, files, fileBytes, say })
       for (const measurement of measurements) {
         const { what, value, unit } = measurement
-        measured.set(what, [...(measured.get(what) ?? []), measurement])
-        say(`${what}: ${show(value)} ${unit}`.trimEnd())
+        measurementsByName.set(what, [...(measurementsByName.get(what) ?? []), measurement])
+        say(`${what}: ${formatValue(value)} ${unit}`.trimEnd())
       }
 
       // Allow retries, because the processes have just been killed and may still be writing to the directory.
@@ -77,7 +77,7 @@ export async function benchGrowth(options: GrowthOptions): Promise<GrowthResult>
     }
   }
 
-  const figures = [...measured].map(([what, bySize]) => figureOf(what, bySize))
+  const figures = [...measurementsByName].map(([what, bySize]) => figureOf(what, bySize))
   return { bench: 'growth', machine: machine(), sizes, conflicts: options.conflicts, figures }
 }
 
@@ -92,11 +92,11 @@ function figureOf(what: string, bySize: Measurement[]): GrowthResult['figures'][
   return { ...figure, machines: bySize.map(({ machines }) => machines!) }
 }
 
-function plan({ files, sizeBytes, rows: named = Object.keys(rows), scales = allScales }: GrowthOptions) {
+function plan({ files, sizeBytes, rows: requestedRows = Object.keys(rows), scales = allScales }: GrowthOptions) {
   const refuse = (why: string) => new NodeError('REQUEST_INVALID', why)
   if (!platform.hasLinuxCalls) throw refuse('bench growth needs Linux, which counts the bytes that a process reads')
 
-  const unknown = named.find((row) => !Object.hasOwn(rows, row))
+  const unknown = requestedRows.find((row) => !Object.hasOwn(rows, row))
   if (unknown !== undefined)
     throw refuse(`unknown scenario '${unknown}' in --rows; choose from ${Object.keys(rows).join(', ')}`)
   if (!scales.every((scale) => allScales.includes(scale)))
@@ -109,7 +109,7 @@ function plan({ files, sizeBytes, rows: named = Object.keys(rows), scales = allS
     .filter((scale) => scales.includes(scale))
     .map((scale) => ({ scale, files: Math.ceil((files * scale) / 100) }))
     .map((size) => ({ ...size, bytes: size.files * fileBytes }))
-  return { chosen: [...new Set(named)] as Row[], sizes, fileBytes }
+  return { chosenRows: [...new Set(requestedRows)] as Row[], sizes, fileBytes }
 }
 
 /** Formats a table with one column per size. A figure for several machines is followed by its per-machine values. */
@@ -121,8 +121,9 @@ export function growthLines({ machine, sizes, figures }: GrowthResult): string[]
   ]
   for (const { what, unit, values, ratio, machines } of figures) {
     const label = unit ? `${what} (${unit})` : what
-    table.push([label, ...values.map(show), ratio?.toFixed(2) ?? '-'])
-    if (machines) table.push(['  by machine', ...machines.map((each) => each.map(show).join('/')), ''])
+    table.push([label, ...values.map(formatValue), ratio?.toFixed(2) ?? '-'])
+    if (machines)
+      table.push(['  by machine', ...machines.map((machineValues) => machineValues.map(formatValue).join('/')), ''])
   }
 
   const widths = table[0]!.map((_, column) => Math.max(...table.map((cells) => cells[column]!.length)))
@@ -131,7 +132,7 @@ export function growthLines({ machine, sizes, figures }: GrowthResult): string[]
   return [`bench growth: ${machine}`, ...table.map((cells) => cells.map(pad).join('  ').trimEnd())]
 }
 
-function show(value: number): string {
+function formatValue(value: number): string {
   if (value >= 100) return `${Math.round(value)}`
 
   const digits = value >= 10 ? 3 : 2

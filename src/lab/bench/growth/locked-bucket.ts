@@ -12,14 +12,14 @@ import type { Bucket } from '../../../peer/buckets/objects.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { setUpMs } from './rows.ts'
 
-const name = 'locked'
+const bucketName = 'locked'
 const sizeBytes = 4_096
 const batchSize = 10_000
-const grant = { id: '', name, secret: '', isReadOnly: false, folders: undefined }
+const grant = { id: '', name: bucketName, secret: '', isReadOnly: false, folders: undefined }
 const defaultRetention = { mode: 'COMPLIANCE', unit: 'Days', count: 30 } as const
 
 function inBucket({ served }: LocalPeer, work: (bucket: Bucket) => Promise<unknown>): Promise<unknown> {
-  return served.run({}, async (signal) => await work(await served.buckets.open(grant, name, 'write', { signal })))
+  return served.run({}, async (signal) => await work(await served.buckets.open(grant, bucketName, 'write', { signal })))
 }
 
 function newObject(): { key: string; extension: Buffer } {
@@ -29,20 +29,21 @@ function newObject(): { key: string; extension: Buffer } {
 
 /** Builds the state that `count` separate writes would produce, but in a few large batches. */
 export async function fillLocked(peer: LocalPeer, count: number): Promise<void> {
-  await peer.folders.create(name)
+  await peer.folders.create(bucketName)
 
   await inBucket(peer, async ({ folder: { state, store } }) => {
-    const change = async (puts: DraftPut[]): Promise<void> =>
+    const applyPuts = async (puts: DraftPut[]): Promise<void> =>
       await state.adopt(await state.draft(async () => puts, {}), { isUrgent: true })
     using lease = store.lease('a benchmark')
     await using writer = store.writer(lease)
 
+    // Versioning needs the third format version of the folder's map.
     await state.requireForm3('versioning')
-    await change(settingsPuts({ versioning: 'Enabled', hasLock: true, defaultRetention }))
+    await applyPuts(settingsPuts({ versioning: 'Enabled', hasLock: true, defaultRetention }))
 
-    const empty = state.state
-    for (let left = count; left > 0; left -= batchSize) {
-      const length = Math.min(left, batchSize)
+    const emptyState = state.state
+    for (let remainingCount = count; remainingCount > 0; remainingCount -= batchSize) {
+      const length = Math.min(remainingCount, batchSize)
       const blocks = Array.from({ length }, () => Block.of(codecs.raw, randomBytes(sizeBytes)))
       const sinceMs = systemClock.nowMs()
       const retention = { mode: defaultRetention.mode, sinceMs, untilMs: sinceMs + defaultRetention.count * dayMs }
@@ -51,13 +52,13 @@ export async function fillLocked(peer: LocalPeer, count: number): Promise<void> 
       for (const block of blocks) {
         const { key, extension } = newObject()
         const file = { ...noContent, cid: block.cid, sizeBytes, dagBytes: sizeBytes, mode: 0o644, extension }
-        const versions = await KeyVersions.of(state.nodes, empty, key)
+        const versions = await KeyVersions.of(state.nodes, emptyState, key)
         puts.push(...(await versions.add(file, { tags: [], retention, hold: undefined }, sinceMs)))
         await writer.put(block)
       }
 
       await writer.flush()
-      await change(puts)
+      await applyPuts(puts)
       const cids = blocks.map(({ cid }) => cid)
       await state.keepContent(cids, {})
     }

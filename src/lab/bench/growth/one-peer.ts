@@ -9,7 +9,7 @@ import { editFile, type Measurement, pathOf, type RowOptions, setUpMs, writeTree
 /** The unpinned files that the collection deletes. The amount is the same at every scale. */
 const garbage = { files: 500, fileBytes: 4_096 }
 
-const editEverySeconds = 1.5
+const editIntervalSeconds = 1.5
 
 /** Restarts the peer and measures from the creation of its process. */
 export async function measureStart(options: RowOptions): Promise<Measurement[]> {
@@ -28,38 +28,41 @@ export async function measureStart(options: RowOptions): Promise<Measurement[]> 
   const path = join(directory, 'folder', file)
   const startedMs = systemClock.monotonicMs()
   const startedAtMs = systemClock.nowMs()
-  const seconds = () => (systemClock.monotonicMs() - startedMs) / 1_000
+  const elapsedSeconds = () => (systemClock.monotonicMs() - startedMs) / 1_000
   using machine = new Machine(signal)
   await machine.ask({ do: 'start', home: join(directory, 'home') })
 
-  const digests = [await digestOf(path)]
+  const acceptedDigests = [await digestOf(path)]
+  // Reads the file through the peer until it has one of the accepted digests. `waitFor` polls `obstacle` until that
+  // returns undefined; a failed read counts as an obstacle.
   const secondsUntilServed = async (beforeRead: () => Promise<void>) => {
     const check = ({ digest }: { digest?: string }) =>
-      digests.includes(digest!) ? undefined : 'the peer serves unexpected content'
+      acceptedDigests.includes(digest!) ? undefined : 'the peer serves unexpected content'
     const obstacle = () => beforeRead().then(() => machine.ask({ do: 'read', file }).then(check, String))
     await waitFor(`${file} to be served`, obstacle, { everyMs: 50, forMs: setUpMs, signal })
-    return seconds()
+    return elapsedSeconds()
   }
 
   const readSeconds = await secondsUntilServed(async () => {})
 
-  digests.length = 0
+  // From now on, accept only edited content.
+  acceptedDigests.length = 0
   // Repeat the edit until it is served: one made before its directory is watched would have to wait for the scan.
   let editedAtSeconds = Number.NEGATIVE_INFINITY
   const changeSeconds = await secondsUntilServed(async () => {
-    if (seconds() - editedAtSeconds < editEverySeconds) return
-    editedAtSeconds = seconds()
+    if (elapsedSeconds() - editedAtSeconds < editIntervalSeconds) return
+    editedAtSeconds = elapsedSeconds()
     await editFile(path)
-    digests.push(await digestOf(path))
+    acceptedDigests.push(await digestOf(path))
   })
 
-  const unscanned = async () => {
+  const scanObstacle = async () => {
     const { lastScan, isSyncing, why } = await machine.folder()
     const hasScanned = !isSyncing && lastScan !== null && Date.parse(lastScan) >= startedAtMs
     return hasScanned ? undefined : why
   }
-  await waitFor('the scan', unscanned, { everyMs: 500, forMs: setUpMs, signal })
-  const scanSeconds = seconds()
+  await waitFor('the scan', scanObstacle, { everyMs: 500, forMs: setUpMs, signal })
+  const scanSeconds = elapsedSeconds()
 
   const { readBytes, writtenBytes, cpuMs } = await machine.usage()
   return [
@@ -105,6 +108,7 @@ async function collectGarbage(machine: Machine, path: string): Promise<{ usage: 
   for (let tries = 1; ; tries++) {
     await machine.ask({ do: 'gc' })
     await machine.ask({ do: 'addUnpinned', path })
+    // Reset the memory peak.
     machine.takePeakBytes()
 
     let freedBytes = 0

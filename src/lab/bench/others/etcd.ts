@@ -33,7 +33,7 @@ export async function startEtcd(command: string, directory: string): Promise<Oth
   })
 
   const write: OtherRecords['write'] = async (key, value) => {
-    await put(`${members[0]!.client}/v3/kv/put`, agent, entry(key, value))
+    await post(`${members[0]!.client}/v3/kv/put`, agent, entry(key, value))
   }
 
   const swap: OtherRecords['swap'] = async (key, version, value) => {
@@ -42,7 +42,7 @@ export async function startEtcd(command: string, directory: string): Promise<Oth
       compare: [{ key: requestPut.key, target: 'VERSION', result: 'EQUAL', version }],
       success: [{ requestPut }],
     }
-    const { succeeded } = JSON.parse(await put(`${members[0]!.client}/v3/kv/txn`, agent, body))
+    const { succeeded } = JSON.parse(await post(`${members[0]!.client}/v3/kv/txn`, agent, body))
     if (!succeeded) throw new Error('etcd refused a compare-and-set: the key does not have the expected version')
   }
 
@@ -50,7 +50,7 @@ export async function startEtcd(command: string, directory: string): Promise<Oth
   return { write, swap, [Symbol.asyncDispose]: () => scope.close() }
 }
 
-function put(url: string, agent: Agent, body: object): Promise<string> {
+function post(url: string, agent: Agent, body: object): Promise<string> {
   return new Promise((resolve, reject) => {
     const asking = request(url, { method: 'POST', agent }, (answer) => {
       const chunks: Buffer[] = []

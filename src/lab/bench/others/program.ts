@@ -73,6 +73,7 @@ export class Program implements AsyncDisposable {
  * port to another process before the program binds it.
  */
 const ports = { first: 10_100, count: 1_900 }
+/** The start depends on the process ID, so that concurrent benchmarks try different ports. */
 let nextPort = process.pid * 97
 
 /** A port on loopback that is not in use now. */
