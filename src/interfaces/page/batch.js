@@ -35,6 +35,7 @@ export async function runBatch(operation, args, paths) {
     }
 
     result ??= { done: [], failed: files.map((file) => ({ file, message: error?.message ?? '' })) }
+    // Join the lists, and keep the `atMs` of the first request.
     total = { ...result, ...total, done: [...total.done, ...result.done], failed: [...total.failed, ...result.failed] }
   }
 

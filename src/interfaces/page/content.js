@@ -2,7 +2,7 @@
 // and `cid`, which is optional, selects a version and lets the browser cache the content.
 import { load, pass } from './peer.js'
 
-const kinds = {
+const extensionsByKind = {
   image: 'jpg jpeg png gif webp avif bmp ico svg tif tiff heic heif',
   video: 'mp4 m4v webm mov ogv mkv',
   sound: 'mp3 m4a aac ogg oga opus wav flac',
@@ -11,8 +11,8 @@ const kinds = {
 
 /** `image`, `video`, `sound`, `text` or `file`, by the name alone. */
 export function kindOf(name) {
-  const ending = /\.([^.]+)$/.exec(name)?.[1].toLowerCase()
-  return Object.keys(kinds).find((kind) => kinds[kind].split(' ').includes(ending)) ?? 'file'
+  const extension = /\.([^.]+)$/.exec(name)?.[1].toLowerCase()
+  return Object.keys(extensionsByKind).find((kind) => extensionsByKind[kind].split(' ').includes(extension)) ?? 'file'
 }
 
 /** The part of the session credential that permits only reading files; see src/interfaces/http/sessions.ts. */

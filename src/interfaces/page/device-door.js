@@ -28,17 +28,17 @@ export async function enterDevice() {
     )
 
   const code = codeInAddress()
-  const first = await attempt(code)
-  if (!code) return first
+  const firstAttempt = await attempt(code)
+  if (!code) return firstAttempt
 
   // Remove a used or refused code from the URL. After any other failure it stays, so that a reload retries it.
-  if (!first.refusal || first.refusal.code === 'PAIRING_REFUSED') history.replaceState(null, '', '/#/')
-  if (!first.refusal) return first
+  if (!firstAttempt.refusal || firstAttempt.refusal.code === 'PAIRING_REFUSED') history.replaceState(null, '', '/#/')
+  if (!firstAttempt.refusal) return firstAttempt
 
-  const resumed = await attempt()
-  if (!resumed.isIn) return first
-  sayWrong({ message: `${sentence(first.refusal.message)} This device is still paired as before.` })
-  return resumed
+  const attemptWithoutCode = await attempt()
+  if (!attemptWithoutCode.isIn) return firstAttempt
+  sayWrong({ message: `${sentence(firstAttempt.refusal.message)} This device is still paired as before.` })
+  return attemptWithoutCode
 }
 
 /** @type {Record<string, string>} */

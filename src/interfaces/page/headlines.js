@@ -1,5 +1,6 @@
 // The page's own words for each problem and finding of a status: a short headline, advice, and a button from
-// remedies.js. A command is given only for what the page cannot do. Pure.
+// remedies.js (its `way`). A command is given only for what the page cannot do. A problem is a condition that needs a
+// person, and a finding is a reason why content is not safe. Pure.
 import { groupBy } from './group-by.js'
 import { to } from './place.js'
 import { wayForFinding, wayForProblem } from './remedies.js'
@@ -211,8 +212,11 @@ function findingHeadline(alike, viewer) {
       source: first,
     }
 
-  const more = new Set(alike.map(({ folder }) => folder)).size - 1
-  const folders = first.folder && more > 0 ? `${first.folder} and ${counted(more, 'more folder')}` : first.folder
+  const otherFolderCount = new Set(alike.map(({ folder }) => folder)).size - 1
+  const folders =
+    first.folder && otherFolderCount > 0
+      ? `${first.folder} and ${counted(otherFolderCount, 'more folder')}`
+      : first.folder
 
   /** @type {Record<string, Words>} */
   const words = findingWords(folders ?? 'some data')
@@ -235,16 +239,17 @@ export function headlinesOf({ problems = [], findings = [] }, viewer) {
   /** @type {Headline[]} */
   const notes = []
 
-  const verdict = findings.find(({ level }) => level !== 'note')
+  // A pending or unknown finding is shown only if it has the cause of the first finding that is not a note.
+  const decidingFinding = findings.find(({ level }) => level !== 'note')
   const isUndecided = (/** @type {string} */ level) => level === 'pending' || level === 'unknown'
-  const shown = findings.filter(({ level, cause }) => cause === verdict?.cause || !isUndecided(level))
+  const shownFindings = findings.filter(({ level, cause }) => cause === decidingFinding?.cause || !isUndecided(level))
 
-  for (const alike of groupBy(shown, ({ cause, level }) => `${cause} ${level}`).values()) {
+  for (const alike of groupBy(shownFindings, ({ cause, level }) => `${cause} ${level}`).values()) {
     const headline = findingHeadline(alike, viewer)
-    const same = urgent.find(({ title }) => title === headline.title)
+    const sameTitled = urgent.find(({ title }) => title === headline.title)
 
     // On a merge, prefer the finding's advice and button. They come from its `remedy`, so they are more specific.
-    if (same) Object.assign(same, { advice: headline.advice, way: headline.way ?? same.way })
+    if (sameTitled) Object.assign(sameTitled, { advice: headline.advice, way: headline.way ?? sameTitled.way })
     else if (alike[0]?.level === 'note') notes.push(headline)
     else urgent.push(headline)
   }

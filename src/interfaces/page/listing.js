@@ -8,14 +8,15 @@ import { ask } from './peer.js'
 /** @typedef {{ sort: string, descending: boolean }} Order */
 /** @typedef {{ listing?: Listing | undefined, failure?: { code: string, message: string } }} State */
 
-const firstPage = 500
+const firstPageSize = 500
 
 export class Pager {
   /** @type {Listing | undefined} */
   #listing
-  #wanted = firstPage
-  #turn = Promise.resolve()
-  #isQueued = false
+  #wantedCount = firstPageSize
+  /** Loads run one after another: each is chained to this promise. */
+  #lastLoad = Promise.resolve()
+  #isRefreshQueued = false
   /** The earliest time of the next automatic refresh, so that at most about a tenth of the time is spent loading. */
   #restUntilMs = 0
   #stop = new AbortController()
@@ -33,33 +34,35 @@ export class Pager {
 
   /** Never throws. */
   refresh() {
-    this.#turn = this.#turn.then(() => this.#load())
-    return this.#turn
+    this.#lastLoad = this.#lastLoad.then(() => this.#load())
+    return this.#lastLoad
   }
 
+  /** Schedules one refresh, for when the running load and the pause after it have ended. */
   refreshSoon() {
-    if (this.#isQueued) return
-    this.#isQueued = true
+    if (this.#isRefreshQueued) return
+    this.#isRefreshQueued = true
 
-    void this.#turn.then(() =>
+    void this.#lastLoad.then(() =>
       after(this.#restUntilMs - nowMs(), () => {
-        this.#isQueued = false
+        this.#isRefreshQueued = false
         void this.refresh()
       }),
     )
   }
 
+  /** Doubles the number of loaded entries, unless all are loaded or an earlier request for more is unfinished. */
   more() {
     const { entries = [], total = 0 } = this.#listing ?? {}
-    if (entries.length >= total || entries.length < this.#wanted) return
+    if (entries.length >= total || entries.length < this.#wantedCount) return
 
-    this.#wanted = 2 * entries.length
+    this.#wantedCount = 2 * entries.length
     void this.refresh()
   }
 
   /** Loads the remaining entries and returns all of them. If loading fails, the result is incomplete or empty. */
   async all() {
-    this.#wanted = Math.max(this.#wanted, this.#listing?.total ?? 0)
+    this.#wantedCount = Math.max(this.#wantedCount, this.#listing?.total ?? 0)
     await this.refresh()
     return this.#listing?.entries ?? []
   }
@@ -70,14 +73,19 @@ export class Pager {
 
   async #load() {
     const { signal } = this.#stop
-    const { entries: known = [], version } = this.#listing ?? {}
-    const range = { offset: known.length, limit: Math.max(0, this.#wanted - known.length), version }
+    const { entries: loadedEntries = [], version } = this.#listing ?? {}
+    const range = {
+      offset: loadedEntries.length,
+      limit: Math.max(0, this.#wantedCount - loadedEntries.length),
+      version,
+    }
     const startMs = nowMs()
 
     try {
       /** @type {Listing} */
       const page = await ask('folder/browse', { ...this.#args, ...range }, { signal })
-      this.#listing = { ...page, entries: [...known.slice(0, page.offset), ...page.entries] }
+      // `page.offset` is 0 if the directory has changed, so that the page replaces all loaded entries.
+      this.#listing = { ...page, entries: [...loadedEntries.slice(0, page.offset), ...page.entries] }
       if (!signal.aborted) this.#onChange({ listing: this.#listing })
     } catch (error) {
       const failure = /** @type {{ code: string, message: string }} */ (error)
@@ -97,8 +105,8 @@ export class Pager {
 export function useListing({ name, path, order, mark }) {
   const [state, setState] = useState(/** @type {State} */ ({}))
   const file = path.join('/')
-  const { pager, first } = useMemo(
-    () => ({ pager: new Pager({ name, file, ...order }, setState), first: { mark } }),
+  const { pager, lastSeen } = useMemo(
+    () => ({ pager: new Pager({ name, file, ...order }, setState), lastSeen: { mark } }),
     [name, file, order.sort, order.descending],
   )
 
@@ -106,9 +114,10 @@ export function useListing({ name, path, order, mark }) {
     void pager.refresh()
     return () => pager.close()
   }, [pager])
+  // A new pager has just loaded the listing, so refresh only if `mark` has changed since it was created.
   useEffect(() => {
-    if (mark !== first.mark) pager.refreshSoon()
-    first.mark = mark
+    if (mark !== lastSeen.mark) pager.refreshSoon()
+    lastSeen.mark = mark
   }, [mark])
 
   return { ...state, pager }

@@ -24,14 +24,15 @@ function change(part) {
 
 /** A part of the state, such as `useLive((live) => live.folders)`. */
 export function useLive(pick) {
-  const [, draw] = useState(0)
+  const [, setRenderCount] = useState(0)
+  // The listener is added only once, so it reads the `pick` of the latest render, and its result, from this ref.
   const latest = useRef()
   latest.current = { pick, picked: pick(state) }
 
   useEffect(() => {
     const listener = () => {
       const { pick, picked } = latest.current
-      if (pick(state) !== picked) draw((count) => count + 1)
+      if (pick(state) !== picked) setRenderCount((count) => count + 1)
     }
     listeners.add(listener)
     listener()
@@ -57,39 +58,40 @@ export function useNow(everyMs = 30_000) {
   return now
 }
 
-let source
-let since = ''
-let cancelSilence = () => {}
-let cancelHidden = () => {}
+// The connection. `eventSource` is undefined while the page is disconnected.
+let eventSource
+let lastSeenEventId = ''
+let cancelIdleTimer = () => {}
+let cancelHiddenTimer = () => {}
 
 /** Connects, and stays connected. `device` is what `useDevice` gives from then on. */
 export function watch(device) {
   change({ device })
   connect()
   document.addEventListener('visibilitychange', () => {
-    cancelHidden()
-    if (document.hidden) cancelHidden = after(hiddenMs, disconnect)
-    else if (!source) connect()
+    cancelHiddenTimer()
+    if (document.hidden) cancelHiddenTimer = after(hiddenMs, disconnect)
+    else if (!eventSource) connect()
   })
 }
 
 function disconnect() {
-  cancelSilence()
-  source?.close()
-  source = undefined
+  cancelIdleTimer()
+  eventSource?.close()
+  eventSource = undefined
 }
 
 function connect() {
   disconnect()
-  source = new EventSource(`/api/v1/events?${new URLSearchParams({ pass: pass(), since })}`)
+  eventSource = new EventSource(`/api/v1/events?${new URLSearchParams({ pass: pass(), since: lastSeenEventId })}`)
 
   for (const topic of ['status', 'members', 'folders', 'traffic'])
-    source.addEventListener(topic, ({ data, lastEventId }) => {
-      since = lastEventId
+    eventSource.addEventListener(topic, ({ data, lastEventId }) => {
+      lastSeenEventId = lastEventId
       resetIdleTimer()
       applyEvent(topic, JSON.parse(data))
     })
-  source.onerror = () => void onConnectionLost()
+  eventSource.onerror = () => void onConnectionLost()
   resetIdleTimer()
 }
 
@@ -104,8 +106,8 @@ function applyEvent(topic, value) {
  * connection can still appear open after the machine has slept.
  */
 function resetIdleTimer() {
-  cancelSilence()
-  cancelSilence = after(silentMs, () => void onConnectionLost())
+  cancelIdleTimer()
+  cancelIdleTimer = after(silentMs, () => void onConnectionLost())
 }
 
 /**

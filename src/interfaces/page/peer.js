@@ -2,7 +2,7 @@
 // exchanged for two credentials: a cookie, which scripts cannot read, and a pass, which other sites cannot read.
 import { sayWrong } from './parts/notice.js'
 
-const storedPass = 'potluck.pass'
+const passStorageKey = 'potluck.pass'
 
 export class PeerError extends Error {
   constructor({ code, message }) {
@@ -13,7 +13,7 @@ export class PeerError extends Error {
 
 const unreached = () => new PeerError({ code: 'NO_PEER', message: 'potluck does not answer; it may have been stopped' })
 
-export const pass = () => localStorage.getItem(storedPass) ?? ''
+export const pass = () => localStorage.getItem(passStorageKey) ?? ''
 
 /** If the page's URL has a sign-in key, exchanges that key for a pass. Throws PeerError. */
 export async function enter() {
@@ -21,8 +21,8 @@ export async function enter() {
   if (!key) return
 
   history.replaceState(null, '', '/#/')
-  const response = await send('/session', { headers: json, body: JSON.stringify({ key }) })
-  localStorage.setItem(storedPass, (await response.json()).pass)
+  const response = await send('/session', { headers: jsonHeaders, body: JSON.stringify({ key }) })
+  localStorage.setItem(passStorageKey, (await response.json()).pass)
 }
 
 /** Whether the page came from the listener for paired devices. */
@@ -33,13 +33,13 @@ export const isDevicePage = 'device' in document.documentElement.dataset
  * device. Returns the device's `{ name, isReadOnly }`. Throws PeerError.
  */
 export async function enterAsDevice(code) {
-  const response = await send(code ? '/pair' : '/pair/resume', { headers: json, body: JSON.stringify({ code }) })
+  const response = await send(code ? '/pair' : '/pair/resume', { headers: jsonHeaders, body: JSON.stringify({ code }) })
   const { pass, device } = await response.json()
-  localStorage.setItem(storedPass, pass)
+  localStorage.setItem(passStorageKey, pass)
   return device
 }
 
-const json = { 'content-type': 'application/json' }
+const jsonHeaders = { 'content-type': 'application/json' }
 
 async function send(path, { headers, ...options }) {
   const request = { method: 'POST', headers: { ...headers, 'x-potluck-page': pass() }, ...options }
@@ -60,18 +60,18 @@ async function send(path, { headers, ...options }) {
  * operation yields a sequence of results. Throws PeerError, whose message can be shown to the user.
  */
 export async function ask(operation, args = {}, { signal } = {}) {
-  const headers = { ...json, accept: 'application/json' }
+  const headers = { ...jsonHeaders, accept: 'application/json' }
   const response = await send(`/api/v1/${operation}`, { headers, body: JSON.stringify(args), signal })
   return await response.json()
 }
 
-const gapCodes = ['QUORUM_UNAVAILABLE', 'PINS_UNREACHED', 'FOLDER_INCOMPLETE']
+const incompleteListCodes = ['QUORUM_UNAVAILABLE', 'PINS_UNREACHED', 'FOLDER_INCOMPLETE']
 
 /** Like `ask`, for a listing. If it is incomplete, this returns the entries that were found, and shows the reason. */
 export async function askList(operation, args = {}, { signal } = {}) {
   const found = []
   await follow(operation, args, { signal, onResult: (entry) => found.push(entry) }).catch((error) => {
-    if (found.length === 0 || !gapCodes.includes(error.code)) throw error
+    if (found.length === 0 || !incompleteListCodes.includes(error.code)) throw error
     sayWrong(error)
   })
   return found
@@ -85,28 +85,29 @@ export async function load(address, { most, signal }) {
 
 /** Like `ask`, for long operations: streams to `onProgress` and `onResult`, and returns the last result. */
 export async function follow(operation, args = {}, { signal, onProgress, onResult } = {}) {
-  const response = await send(`/api/v1/${operation}`, { headers: json, body: JSON.stringify(args), signal })
+  const response = await send(`/api/v1/${operation}`, { headers: jsonHeaders, body: JSON.stringify(args), signal })
 
-  let text = ''
-  let last
-  const take = (line) => {
+  // The response has one JSON object per line.
+  let unfinishedLine = ''
+  let lastResult
+  const handleLine = (line) => {
     if (line === '') return
     const { progress, result, error } = JSON.parse(line)
     if (error) throw new PeerError(error)
     if (progress) return onProgress?.(progress)
 
-    last = result
+    lastResult = result
     onResult?.(result)
   }
 
   // Safari before 27 cannot iterate over a stream.
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader()
   for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
-    const lines = (text + piece.value).split('\n')
-    text = lines.pop()
-    for (const line of lines) take(line)
+    const lines = (unfinishedLine + piece.value).split('\n')
+    unfinishedLine = lines.pop()
+    for (const line of lines) handleLine(line)
   }
 
-  take(text)
-  return last
+  handleLine(unfinishedLine)
+  return lastResult
 }

@@ -14,17 +14,17 @@ export function fatesOf({ folders = [], findings }) {
   const generalKinds = new Set(findings.filter(({ folder }) => folder === undefined).map(({ kind }) => kind))
 
   return Array.from(names, (name) => {
-    const own = findings.filter(({ folder }) => folder === name)
-    const named = folders.filter((folder) => folder.name === name)
-    const holders = [...new Set(named.flatMap((folder) => folder.holders))]
-    const isComplete = holders.length > 0 && named.every(({ complete }) => complete)
+    const ownFindings = findings.filter(({ folder }) => folder === name)
+    const namesakes = folders.filter((folder) => folder.name === name)
+    const holders = [...new Set(namesakes.flatMap((folder) => folder.holders))]
+    const isComplete = holders.length > 0 && namesakes.every(({ complete }) => complete)
 
     // An `unchecked` finding that names no folder puts every folder in doubt. A `records` finding does so only for
     // plain folders.
-    const isPlain = named.some((folder) => !folder.private)
+    const isPlain = namesakes.some((folder) => !folder.private)
     const isDoubted = generalKinds.has('unchecked') || (generalKinds.has('records') && isPlain)
 
-    return { name, holders, findings: own, fate: fateOf(own, { isComplete, isDoubted }) }
+    return { name, holders, findings: ownFindings, fate: fateOf(ownFindings, { isComplete, isDoubted }) }
   })
 }
 

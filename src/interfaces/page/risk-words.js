@@ -37,53 +37,57 @@ export function describeFinding(finding, isZone = false) {
   const size = bytes > 0 ? ` (${sizeText(bytes)})` : ''
   const amount = (/** @type {string} */ word) => `${counted(count, word)}${size}`
   const elsewhere = isZone ? 'in another zone' : 'on another machine'
-  const lack = severity === 'loss' ? `with no copy ${elsewhere}` : `with no proven copy ${elsewhere}`
+  const lackText = severity === 'loss' ? `with no copy ${elsewhere}` : `with no proven copy ${elsewhere}`
 
+  // An obstacle says why a machine has no proven copy. A lean machine never has one; any other could still get it.
   const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
   const isPlain = folder !== undefined && obstacles.some(({ reason }) => reason === 'plain')
   const link = isPlain ? [`Make ${folder} private …`, to('home', 'private', folder)] : seeMachines
-  const addOne = isZone ? addZone : addMachine
-  const remedy = hasCandidate ? { link } : addOne
-  const open = openFolder(folder)
+  const addRemedy = isZone ? addZone : addMachine
+  const remedy = hasCandidate ? { link } : addRemedy
+  const openLink = openFolder(folder)
 
   const unreadableFiles = {
     title: `${amount('file')} cannot be read even now`,
     ...(!hasCandidate && { advice: 'Add them again from a backup, unless a missing disk has them.' }),
   }
   const descriptions = {
-    files: unreadable ? unreadableFiles : { title: `${amount('file')} ${lack}`, ...remedy },
-    versions: { title: `${amount('earlier version')} ${lack}`, ...remedy },
-    pins: { title: `${amount('pin')} ${lack}`, ...remedy },
-    names: { title: `${amount('name')} ${lack}`, ...remedy },
-    blockstore: { title: `${amount('unpinned block')} ${lack}`, advice: 'The program that stored them must pin them.' },
-    encrypted: { title: `Encrypted data of ${amount('private folder')} ${lack}`, ...remedy },
+    files: unreadable ? unreadableFiles : { title: `${amount('file')} ${lackText}`, ...remedy },
+    versions: { title: `${amount('earlier version')} ${lackText}`, ...remedy },
+    pins: { title: `${amount('pin')} ${lackText}`, ...remedy },
+    names: { title: `${amount('name')} ${lackText}`, ...remedy },
+    blockstore: {
+      title: `${amount('unpinned block')} ${lackText}`,
+      advice: 'The program that stored them must pin them.',
+    },
+    encrypted: { title: `Encrypted data of ${amount('private folder')} ${lackText}`, ...remedy },
     changes: { title: `The latest changes have no proven copy ${elsewhere}`, advice: 'Check again in a moment.' },
     staged: {
       title: 'Changes in a mount are not shared yet',
       advice: 'Close the files in it, and check again.',
-      ...open,
+      ...openLink,
     },
     unscanned: {
       title: 'Not all changes on this disk have been read',
       advice: 'Check again when the folder is up to date.',
-      ...open,
+      ...openLink,
     },
     paused: {
       title: 'Changes on this disk are not being read',
       advice: 'Whatever has changed since exists only here.',
-      ...open,
+      ...openLink,
     },
     unshareable: {
       title: `${amount('file')} cannot be shared`,
       advice: 'The folder gives the reason for each.',
-      ...open,
+      ...openLink,
     },
     localChanges: {
       title: `${amount('local change')} in a receive-only folder`,
       advice: 'They are never sent. Copy these files into a folder that sends.',
-      ...open,
+      ...openLink,
     },
-    records: { title: 'The list of where your data is stored may be lost', ...addOne },
+    records: { title: 'The list of where your data is stored may be lost', ...addRemedy },
     soleReader: soleReader(finding, isZone),
     soleAdmin: soleAdmin(severity, isZone),
     unchecked: { title: 'Not everything could be checked' },

@@ -10,6 +10,7 @@
 export function splitByWeight(items, weigh, most) {
   /** @type {T[][]} */
   const runs = []
+  // The weight that the current run can still take. It starts negative, so that the first item begins a run.
   let room = -1
   for (const item of items) {
     const weight = weigh(item)

@@ -16,6 +16,7 @@ function changed() {
   isDrawn = false
   requestAnimationFrame(() => {
     isDrawn = true
+    // Each listener is a state setter, and a new object makes it render again.
     for (const listener of listeners) listener({})
   })
 }
@@ -34,6 +35,7 @@ export function useUploads() {
 export function uploadTo([folder, ...names], files) {
   if (files.length === 0) return
 
+  // Start a new queue once every file of the last one has been added. A queue with failures stays, for their retry.
   if (!queue || queue.placed.length === queue.files) queue = new UploadQueue(changed)
   queue.add(
     files.map(({ path, file }) => {

@@ -12,12 +12,16 @@ const visible = (text) => text.replace(controls, (control) => `\\u${control.char
 /** Call it once, before the first render. */
 export function showBidiControls() {
   const previous = options.vnode
+  // Preact calls this hook for every node that it creates.
   options.vnode = (/** @type {{ type: unknown, props: any }} */ node) => {
     // The `props` of a text node are its text.
-    if (typeof node.props === 'string') node.props = visible(node.props)
-    else if (typeof node.type === 'string')
-      for (const name of shownAttributes)
+    if (typeof node.props === 'string') {
+      node.props = visible(node.props)
+    } else if (typeof node.type === 'string') {
+      for (const name of shownAttributes) {
         if (typeof node.props[name] === 'string') node.props[name] = visible(node.props[name])
+      }
+    }
     previous?.(/** @type {import('preact').VNode} */ (node))
   }
 }

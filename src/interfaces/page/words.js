@@ -91,6 +91,6 @@ export const compareNames = new Intl.Collator(undefined, { numeric: true, sensit
 
 /** Capitalizes the text, and adds a full stop unless it ends with `.`, `!` or `?`. */
 export function sentence(text) {
-  const first = capital(text)
-  return /[.!?]$/.test(first) ? first : `${first}.`
+  const capitalized = capital(text)
+  return /[.!?]$/.test(capitalized) ? capitalized : `${capitalized}.`
 }

@@ -13,17 +13,18 @@ import { ask } from '../peer.js'
 export function useAnswer(operation, args = {}) {
   const [round, setRound] = useState(0)
   const [answer, setAnswer] = useState(/** @type {{ value?: T, error?: Error, key?: string }} */ ({}))
+  // Identifies the request. An answer with another key belongs to an earlier one.
   const key = JSON.stringify([operation, args, round])
 
   useEffect(() => {
-    const left = new AbortController()
-    ask(operation, args, left).then(
+    const controller = new AbortController()
+    ask(operation, args, { signal: controller.signal }).then(
       (value) => setAnswer({ value, key }),
       (error) => {
-        if (!left.signal.aborted) setAnswer({ error, key })
+        if (!controller.signal.aborted) setAnswer({ error, key })
       },
     )
-    return () => left.abort()
+    return () => controller.abort()
   }, [key])
 
   return { ...answer, isLoading: answer.key !== key, reload: () => setRound((count) => count + 1) }

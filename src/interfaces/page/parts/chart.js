@@ -10,41 +10,42 @@ const dayOf = (seconds) => days.format(seconds * 1000)
 
 /** `points` are `[milliseconds since 1970, value]`, the oldest first; `text` makes a value readable. */
 export function Chart({ points, text, label }) {
-  const place = useRef()
+  const container = useRef()
 
   useLayoutEffect(() => {
     let chart
     let isGone = false
-    const dark = matchMedia('(prefers-color-scheme: dark)')
+    const darkMode = matchMedia('(prefers-color-scheme: dark)')
 
     const draw = async () => {
       const { default: Plot } = await import('uplot')
       if (isGone) return
 
       chart?.destroy()
-      const { clientWidth: width } = place.current
-      const options = optionsOf({ width, text, style: getComputedStyle(place.current) })
-      chart = new Plot(options, dataOf(points), place.current)
+      const { clientWidth: width } = container.current
+      const options = optionsOf({ width, text, style: getComputedStyle(container.current) })
+      chart = new Plot(options, dataOf(points), container.current)
     }
 
-    const watcher = new ResizeObserver(() => chart?.setSize({ width: place.current.clientWidth, height }))
-    watcher.observe(place.current)
-    dark.addEventListener('change', draw)
+    const watcher = new ResizeObserver(() => chart?.setSize({ width: container.current.clientWidth, height }))
+    watcher.observe(container.current)
+    darkMode.addEventListener('change', draw)
     void draw()
 
     return () => {
       isGone = true
       watcher.disconnect()
-      dark.removeEventListener('change', draw)
+      darkMode.removeEventListener('change', draw)
       chart?.destroy()
     }
   }, [points])
 
-  return html`<div class="chart" ref=${place} role="img" aria-label=${`${label}: ${text(points.at(-1)[1])} now`}></div>`
+  return html`<div class="chart" ref=${container} role="img" aria-label=${`${label}: ${text(points.at(-1)[1])} now`}></div>`
 }
 
 const dataOf = (points) => [points.map(([at]) => at / 1000), points.map(([, value]) => value)]
 
+/** The canvas cannot use CSS, so its colours are read from otherwise unused properties of the container's `style`. */
 function optionsOf({ width, text, style }) {
   const axis = { stroke: style.caretColor, font: `12px ${style.fontFamily}`, ticks: { show: false } }
   return {

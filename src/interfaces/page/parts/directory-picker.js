@@ -21,15 +21,16 @@ export function DirectoryPicker({ needsChoice, onChange }) {
   const [failure, setFailure] = useState('')
 
   // Counts the user's actions, so that a late answer does not replace what was typed or opened since.
-  const actions = useRef(0)
+  const actionCount = useRef(0)
 
   const open = (/** @type {string | undefined} */ path) => {
-    actions.current++
-    const action = actions.current
+    actionCount.current++
+    const actionNumber = actionCount.current
 
     ask('folder/places', { path }).then(
       (/** @type {Place} */ found) => {
-        if (action !== actions.current) return setPlace((shown) => shown ?? found)
+        // A late answer is used only if no directory is shown yet.
+        if (actionNumber !== actionCount.current) return setPlace((shown) => shown ?? found)
 
         setPlace(found)
         setTyped(found.path)
@@ -37,14 +38,14 @@ export function DirectoryPicker({ needsChoice, onChange }) {
         if (path !== undefined || !needsChoice) onChange(found.path)
       },
       (error) => {
-        if (action === actions.current) setFailure(error.message)
+        if (actionNumber === actionCount.current) setFailure(error.message)
       },
     )
   }
   useLayoutEffect(() => open(undefined), [])
 
-  const type = (/** @type {{ target: HTMLInputElement }} */ { target: { value } }) => {
-    actions.current++
+  const onType = (/** @type {{ target: HTMLInputElement }} */ { target: { value } }) => {
+    actionCount.current++
     setTyped(value)
     onChange(value === place?.path ? value : undefined)
   }
@@ -60,7 +61,7 @@ export function DirectoryPicker({ needsChoice, onChange }) {
         <button type="button" class="bare" aria-label="Parent directory" disabled=${!place?.above} onClick=${() => open(place?.above ?? undefined)}>
           <${Icon} name="up" />
         </button>
-        <input type="text" aria-label="Directory" spellcheck="false" autocapitalize="off" value=${typed} onInput=${type} />
+        <input type="text" aria-label="Directory" spellcheck="false" autocapitalize="off" value=${typed} onInput=${onType} />
         ${place && typed !== place.path && html`<button>Go</button>`}
       </form>
       ${failure && html`<p class="wrong" role="alert">${sentence(failure)}</p>`}

@@ -6,26 +6,26 @@ import { placeOf } from '../place.js'
 import { droppedFiles, uploadTo } from '../uploads.js'
 import { say, sayWrong } from './notice.js'
 
-const nowhere = 'Drop files on a folder, or open it first'
+const noTargetText = 'Drop files on a folder, or open it first'
 
 export function Dropping() {
   const [text, setText] = useState()
 
   useLayoutEffect(() => {
     // Ignore drags that start within the page, such as of a thumbnail.
-    let isOwn = false
+    let isInternalDrag = false
     const listeners = {
       dragstart: () => {
-        isOwn = true
+        isInternalDrag = true
       },
       dragend: () => {
-        isOwn = false
+        isInternalDrag = false
       },
       dragover: (event) => {
-        if (isOwn || !hasFiles(event)) return
+        if (isInternalDrag || !hasFiles(event)) return
 
         const names = folderUnder(event)
-        setText(names ? `Add to ${names.join(' / ')}` : nowhere)
+        setText(names ? `Add to ${names.join(' / ')}` : noTargetText)
       },
       // This fires for every element. `relatedTarget` is null only when the pointer leaves the page.
       dragleave: ({ relatedTarget }) => {
@@ -33,10 +33,10 @@ export function Dropping() {
       },
       drop: (event) => {
         setText(undefined)
-        if (isOwn || !hasFiles(event)) return
+        if (isInternalDrag || !hasFiles(event)) return
 
         const names = folderUnder(event)
-        if (!names) return say(nowhere)
+        if (!names) return say(noTargetText)
         droppedFiles(event.dataTransfer).then((files) => uploadTo(names, files), sayWrong)
       },
     }

@@ -40,22 +40,22 @@ export function Grid({ entries, onNearEnd, ...props }) {
   }, [])
 
   const columns = Math.max(columnsMin, Math.floor(width / tileWidthMin))
-  const height = Math.round(width / columns)
-  const count = Math.ceil(entries.length / columns)
-  const [first = 0, last = 0] = useVisibleRows(list, { height, count, beyond: 1, onNearEnd })
+  const rowHeight = Math.round(width / columns)
+  const rowCount = Math.ceil(entries.length / columns)
+  const [firstRow = 0, endRow = 0] = useVisibleRows(list, { height: rowHeight, count: rowCount, beyond: 1, onNearEnd })
 
   const style = {
     gridTemplateColumns: `repeat(${columns}, minmax(0, 1fr))`,
-    gridAutoRows: `${height}px`,
-    height: `${count * height}px`,
-    paddingTop: `${first * height}px`,
+    gridAutoRows: `${rowHeight}px`,
+    height: `${rowCount * rowHeight}px`,
+    paddingTop: `${firstRow * rowHeight}px`,
   }
 
   return html`
     <ul ref=${list} class="photo-grid" aria-label="Files" style=${style}>
-      ${entries.slice(first * columns, last * columns).map(
+      ${entries.slice(firstRow * columns, endRow * columns).map(
         (entry, at) => html`
-          <li key=${entry.name} aria-setsize=${entries.length} aria-posinset=${first * columns + at + 1}>
+          <li key=${entry.name} aria-setsize=${entries.length} aria-posinset=${firstRow * columns + at + 1}>
             <${Tile} ...${props} entry=${entry} />
           </li>`,
       )}

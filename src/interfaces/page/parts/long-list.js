@@ -27,6 +27,7 @@ export function useVisibleRows(list, { height, count, beyond, onNearEnd }) {
       const { top } = list.current.getBoundingClientRect()
       const from = Math.max(0, Math.floor(-top / height) - beyond)
       const to = Math.max(1, Math.ceil((innerHeight - top) / height)) + beyond
+      // Keep the same array if nothing has changed, so that the list is not rendered again.
       setRange((range) => (range[0] === from && range[1] === to ? range : [from, to]))
     }
     measure()

@@ -39,6 +39,7 @@ export function SpaceBar({ member }) {
   const held = member.stored ?? member.used
   if (held === null || member.capacity === 0) return null
 
+  // The maximum of a progress bar must be positive.
   const total = held + freeBytes(member) || 1
   // Fill at least 1% of the bar, so that a small amount is visible.
   return html`<progress aria-hidden="true" max=${total} value=${held && Math.max(held, total / 100)}></progress>`

@@ -7,7 +7,10 @@ const quotedCommand = /'(potluck [^']+)'/
 /** @param {string} text */
 export const hasCommand = (text) => quotedCommand.test(text)
 
-/** @param {string} text */
+/**
+ * Splitting at a pattern with a group puts the commands at the odd indexes.
+ * @param {string} text
+ */
 const withCommands = (text) =>
   text.split(quotedCommand).map((piece, index) => (index % 2 === 0 ? piece : html`<code>${piece}</code>`))
 

@@ -10,15 +10,16 @@ const actionShownMs = 20_000
 const shownMost = 4
 
 let notices = []
-let draw = () => {}
-let count = 0
+/** Replaced by the state setter of `Notices` once that is mounted. */
+let renderNotices = () => {}
+let lastId = 0
 
-function set(next) {
+function setNotices(next) {
   notices = next
-  draw(notices)
+  renderNotices(notices)
 }
 
-const dismiss = (id) => set(notices.filter((notice) => notice.id !== id))
+const dismiss = (id) => setNotices(notices.filter((notice) => notice.id !== id))
 
 function dismissAndRun(id, action) {
   dismiss(id)
@@ -27,22 +28,22 @@ function dismissAndRun(id, action) {
 
 /** Shows a notice. `action` is an optional button `{ text, run }`, such as Undo. */
 export function say(text, { action } = {}) {
-  const id = ++count
-  set([...notices, { id, text, action }].slice(-shownMost))
+  const id = ++lastId
+  setNotices([...notices, { id, text, action }].slice(-shownMost))
   after(action ? actionShownMs : shownMs, () => dismiss(id))
 }
 
 /** Shows an error. It replaces a notice with the same text, since several requests may fail for one reason. */
 export function sayWrong({ message: text }) {
-  const id = ++count
+  const id = ++lastId
   const others = notices.filter((notice) => notice.text !== text)
-  set([...others, { id, text, isWrong: true }].slice(-shownMost))
+  setNotices([...others, { id, text, isWrong: true }].slice(-shownMost))
 }
 
 export function Notices() {
   const [shown, show] = useState(notices)
   useLayoutEffect(() => {
-    draw = show
+    renderNotices = show
   }, [])
 
   return html`

@@ -10,22 +10,24 @@ const pollMs = 5_000
 /** Undefined until the first answer. */
 export function useOtherFolders() {
   /** @type {{ name: string }[] | undefined} */
-  const open = useLive((/** @type {{ folders?: { name: string }[] }} */ live) => live.folders)
-  const [known, setKnown] = useState(/** @type {ListedFolder[] | undefined} */ (undefined))
+  const openFolders = useLive((/** @type {{ folders?: { name: string }[] }} */ live) => live.folders)
+  const [listedFolders, setListedFolders] = useState(/** @type {ListedFolder[] | undefined} */ (undefined))
   const now = useNow(pollMs)
 
   useEffect(() => {
-    // Errors are ignored: `Frame` already shows a banner while the peer is unreachable. The verdict says when
-    // too few machines answer to know all content.
-    ask('folder/ls', { partial: true }).then(setKnown, () => {})
-  }, [open?.length, now])
-  if (!known) return undefined
+    // Errors are ignored: `Frame` already shows a banner while the peer is unreachable. `partial` accepts an incomplete
+    // list, because the status already says when too few machines answer to know all content.
+    ask('folder/ls', { partial: true }).then(setListedFolders, () => {})
+  }, [openFolders?.length, now])
+  if (!listedFolders) return undefined
 
-  const isOpen = (/** @type {string} */ name) => open?.some((folder) => folder.name === name)
-  const marked = known.map((folder) => {
-    const hasNamesake = known.some((other) => other !== folder && other.name === folder.name)
+  const isOpen = (/** @type {string} */ name) => openFolders?.some((folder) => folder.name === name)
+  const marked = listedFolders.map((folder) => {
+    const hasNamesake = listedFolders.some((other) => other !== folder && other.name === folder.name)
     return { ...folder, hasNamesake }
   })
+  // Keep the folders without a directory here that are not open. A name cannot tell whether a namesake is open, so keep
+  // those too.
   return marked.filter(({ name, path, hasNamesake }) => path === null && (hasNamesake || !isOpen(name)))
 }
 
@@ -36,10 +38,11 @@ export function useOtherFolders() {
  */
 export async function exactName(name) {
   const all = /** @type {ListedFolder[]} */ (await ask('folder/ls', { partial: true }))
-  const named = all.filter((folder) => folder.name === name)
-  if (named.length <= 1) return name
+  const namesakes = all.filter((folder) => folder.name === name)
+  if (namesakes.length <= 1) return name
 
-  const open = named.filter(({ files }) => files !== null)
-  const shown = open.length > 1 ? open.find(({ path }) => path !== null) : open[0]
-  return shown?.id || name
+  // The page shows the folder that is open here, which has a file count. Of several, it shows the one with a directory.
+  const openFolders = namesakes.filter(({ files }) => files !== null)
+  const shownFolder = openFolders.length > 1 ? openFolders.find(({ path }) => path !== null) : openFolders[0]
+  return shownFolder?.id || name
 }

@@ -41,6 +41,6 @@ export function isAlone(members) {
  * @param {MemberInfo[]} members
  */
 export function isMissed(member, members) {
-  const isOffline = isAlone(members) && members.some(({ self, presence }) => self && presence === 'sometimes')
-  return isAway(member) && member.presence !== 'sometimes' && !isOffline
+  const mayBeOfflineItself = isAlone(members) && members.some(({ self, presence }) => self && presence === 'sometimes')
+  return isAway(member) && member.presence !== 'sometimes' && !mayBeOfflineItself
 }

@@ -97,11 +97,11 @@ function Text({ file }) {
   useEffect(() => {
     if (error) return
 
-    const left = new AbortController()
-    textOf(file, left).then(setLoaded, (error) => {
-      if (!left.signal.aborted) setError(error)
+    const controller = new AbortController()
+    textOf(file, { signal: controller.signal }).then(setLoaded, (error) => {
+      if (!controller.signal.aborted) setError(error)
     })
-    return () => left.abort()
+    return () => controller.abort()
   }, [error])
 
   if (error) return html`<p class="preview none">${sentence(error.message)}</p>`

@@ -5,8 +5,9 @@ import { encode } from 'uqr'
 /** `label` describes the code for screen readers. */
 export function QrCode({ text, label }) {
   const { data, size } = encode(text, { border: 2 })
-  const dark = data.flatMap((row, y) => row.flatMap((isDark, x) => (isDark ? [`M${x} ${y}h1v1h-1z`] : [])))
+  // Each dark module becomes an SVG path for a square of size 1.
+  const darkSquares = data.flatMap((row, y) => row.flatMap((isDark, x) => (isDark ? [`M${x} ${y}h1v1h-1z`] : [])))
   return html`
-    <svg class="qr" viewBox=${`0 0 ${size} ${size}`} role="img" aria-label=${label}><path d=${dark.join('')} /></svg>
+    <svg class="qr" viewBox=${`0 0 ${size} ${size}`} role="img" aria-label=${label}><path d=${darkSquares.join('')} /></svg>
   `
 }

@@ -4,7 +4,7 @@
 /** Opening the cache deletes the oldest thumbnails until at most this many remain. Each is about 15 kB. */
 const keptMax = 4_000
 /** @type {Promise<Cache | undefined> | undefined} */
-let opened
+let openingCache
 
 async function openCache() {
   const cache = await caches.open('thumbnails')
@@ -20,17 +20,17 @@ async function openCache() {
  */
 export async function cachedThumbnail(address, signal) {
   // Browsers may deny the cache, as in a private window.
-  opened ??= openCache().catch(() => undefined)
-  const cache = await opened
+  openingCache ??= openCache().catch(() => undefined)
+  const cache = await openingCache
 
   // The peer supplies what the cache cannot.
-  const known = await cache?.match(address).catch(() => undefined)
-  const response = known ?? (await fetch(address, { signal }))
+  const cachedResponse = await cache?.match(address).catch(() => undefined)
+  const response = cachedResponse ?? (await fetch(address, { signal }))
   if (!response.ok) throw new Error(`status ${response.status}`)
   const picture = await response.blob()
 
   const isImmutable = response.headers.get('cache-control')?.includes('immutable')
-  if (!known && isImmutable) {
+  if (!cachedResponse && isImmutable) {
     // If the cache is full, the thumbnail is fetched again next time.
     await cache?.put(address, new Response(picture)).catch(() => {})
   }

@@ -15,10 +15,11 @@ import { cachedThumbnail } from './thumbnail-cache.js'
 const loadingMax = 4
 /** Pauses before the retries of one thumbnail. */
 const retryPausesMs = [1, 2, 5, 15, 30, 60, 60, 120, 300].map((seconds) => seconds * 1000)
+// The queue of loads. Each is identified by the function that starts it, and keeps its slot until it is released.
 /** @type {Set<() => void>} */
-const waiting = new Set()
+const waitingLoads = new Set()
 /** @type {Set<() => void>} */
-const loading = new Set()
+const runningLoads = new Set()
 
 /** @param {string} name */
 export const mayHaveThumbnail = (name) => /\.(jpe?g|png|gif|webp|avif|tiff?|hei[cf])$/i.test(name)
@@ -61,13 +62,13 @@ export function QueuedImage({ src, alt, fallback }) {
     const element = image.current
     if (!element) return
 
-    const left = new AbortController()
+    const controller = new AbortController()
     const show = (/** @type {string} */ address) => element.setAttribute('src', address)
     const fail = () => {
-      if (!left.signal.aborted) element.dispatchEvent(new Event('error'))
+      if (!controller.signal.aborted) element.dispatchEvent(new Event('error'))
     }
     const start = () => {
-      if (location.protocol === 'https:') cachedThumbnail(src, left.signal).then(show, fail)
+      if (location.protocol === 'https:') cachedThumbnail(src, controller.signal).then(show, fail)
       else show(src)
     }
     const finish = (/** @type {Event | string} */ event) => {
@@ -82,7 +83,7 @@ export function QueuedImage({ src, alt, fallback }) {
     return () => {
       element.onload = null
       element.onerror = null
-      left.abort()
+      controller.abort()
       URL.revokeObjectURL(element.src)
       // This cancels the request.
       element.removeAttribute('src')
@@ -108,10 +109,10 @@ function useRetry(src, hasFailed, onAvailable) {
     const pauseMs = retryPausesMs[retries]
     if (!hasFailed || !isConnected || pauseMs === undefined) return
 
-    const left = new AbortController()
+    const controller = new AbortController()
     const start = async () => {
-      const failure = await load(src, { most: 1, signal: left.signal }).then(onAvailable, (error) => error)
-      if (left.signal.aborted) return
+      const failure = await load(src, { most: 1, signal: controller.signal }).then(onAvailable, (error) => error)
+      if (controller.signal.aborted) return
 
       const isFinal = failure?.code === 'NO_THUMBNAIL'
       setRetries(isFinal ? retryPausesMs.length : retries + 1)
@@ -120,7 +121,7 @@ function useRetry(src, hasFailed, onAvailable) {
 
     return () => {
       cancel()
-      left.abort()
+      controller.abort()
       release(start)
     }
   }, [hasFailed, isConnected, retries])
@@ -128,23 +129,23 @@ function useRetry(src, hasFailed, onAvailable) {
 
 /** @param {() => void} start */
 function enqueue(start) {
-  waiting.add(start)
-  advance()
+  waitingLoads.add(start)
+  startWaitingLoads()
 }
 
 /** @param {() => void} start */
 function release(start) {
-  waiting.delete(start)
-  loading.delete(start)
+  waitingLoads.delete(start)
+  runningLoads.delete(start)
   // Deferred, so that removing many tiles at once starts no requests for tiles that are about to be removed.
-  queueMicrotask(advance)
+  queueMicrotask(startWaitingLoads)
 }
 
-function advance() {
-  for (const start of waiting) {
-    if (loading.size >= loadingMax) return
-    waiting.delete(start)
-    loading.add(start)
+function startWaitingLoads() {
+  for (const start of waitingLoads) {
+    if (runningLoads.size >= loadingMax) return
+    waitingLoads.delete(start)
+    runningLoads.add(start)
     start()
   }
 }

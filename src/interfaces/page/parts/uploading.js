@@ -15,6 +15,7 @@ const listedMost = 100
 
 export function Uploading() {
   const queue = useUploads()
+  // The time at which this queue was first shown.
   const startMs = useMemo(nowMs, [queue])
   if (!queue) return undefined
 
@@ -62,12 +63,12 @@ function Outcomes({ queue }) {
   const byOutcome = groupBy(queue.placed, ({ outcome }) => outcome)
   const { skipped = [], renamed = [], replaced = [] } = Object.fromEntries(byOutcome)
   const line = ({ file, storedAs }) => (file === storedAs ? [file] : [file, `as ${storedAs.split('/').at(-1)}`])
-  const were = (files) => `${counted(files.length, 'file')} ${files.length === 1 ? 'was' : 'were'}`
+  const filesWere = (files) => `${counted(files.length, 'file')} ${files.length === 1 ? 'was' : 'were'}`
 
   return html`
-    <${Listed} title=${`${were(skipped)} already there`} lines=${skipped.map(line)} />
-    <${Listed} title=${`${were(renamed)} renamed, because the name was taken`} lines=${renamed.map(line)} />
-    <${Listed} title=${`${were(replaced)} replaced`} lines=${replaced.map(line)} />
+    <${Listed} title=${`${filesWere(skipped)} already there`} lines=${skipped.map(line)} />
+    <${Listed} title=${`${filesWere(renamed)} renamed, because the name was taken`} lines=${renamed.map(line)} />
+    <${Listed} title=${`${filesWere(replaced)} replaced`} lines=${replaced.map(line)} />
     ${queue.replaceable().length > 0 && html`<${Replace} queue=${queue} />`}
   `
 }
@@ -109,6 +110,7 @@ function Failures({ failed, onRetry }) {
   const areNamesInvalid = failed.every(({ code }) => code === 'NAME_INVALID')
   const subject = failed.length === 1 && !areNamesInvalid ? upload.path : counted(failed.length, 'file')
   const line = (failure) => [failure.upload.path, failure.why === why ? '' : failure.why]
+  // One line more than is shown makes `Listed` add "and more".
   const lines = failed.slice(0, listedMost + 1).map(line)
 
   return html`

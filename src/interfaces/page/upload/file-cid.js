@@ -15,6 +15,7 @@ const codecs = { raw: 0x55, dagPb: 0x70 }
 export async function fileCid(file, { signal, chunkBytes = 2 ** 20, linksMax = 1024 } = {}) {
   /** @type {Part[]} */
   let level = []
+  // An empty file has one empty leaf.
   for (let at = 0; at === 0 || at < file.size; at += chunkBytes) {
     signal?.throwIfAborted()
     const bytes = new Uint8Array(await file.slice(at, at + chunkBytes).arrayBuffer())
@@ -27,6 +28,7 @@ export async function fileCid(file, { signal, chunkBytes = 2 ** 20, linksMax = 1
     level = parents
   }
 
+  // The prefix `b` marks base32.
   return `b${base32(level[0]?.cid ?? [])}`
 }
 
@@ -44,11 +46,14 @@ async function nodeOver(parts) {
   return { cid: await cidOf(codecs.dagPb, bytes), size, dagSize }
 }
 
-/** @type {(codec: number, bytes: Uint8Array<ArrayBuffer>) => Promise<number[]>} */
+/**
+ * The bytes of a CID: version 1, the codec, the code of SHA-256, the digest's length, and the digest.
+ * @type {(codec: number, bytes: Uint8Array<ArrayBuffer>) => Promise<number[]>}
+ */
 const cidOf = async (codec, bytes) => [1, codec, 0x12, 32, ...(await sha256(bytes))]
 
 /**
- * A protobuf field.
+ * A protobuf field: a varint (wire type 0) for a number, and length-prefixed bytes (wire type 2) for an array.
  * @type {(number: number, value: number | number[]) => number[]}
  */
 const field = (number, value) =>

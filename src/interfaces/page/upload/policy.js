@@ -23,8 +23,8 @@ export const uploadLimits = {
   restartsMax: 2,
 }
 
-const temporary = ['STOPPING', 'NO_PEER', 'TIMED_OUT', 'CLIENT_GONE', 'CLOSED']
-const ofOneFile = ['NAME_INVALID', 'TARGET_EXISTS', 'REQUEST_INVALID', 'UNREADABLE', 'MISMATCH', 'UPLOAD_UNKNOWN']
+const temporaryCodes = ['STOPPING', 'NO_PEER', 'TIMED_OUT', 'CLIENT_GONE', 'CLOSED']
+const singleFileCodes = ['NAME_INVALID', 'TARGET_EXISTS', 'REQUEST_INVALID', 'UNREADABLE', 'MISMATCH', 'UPLOAD_UNKNOWN']
 
 /**
  * Decides how to handle a failure: `retry` after a pause, `skip` this file, or `stop` all uploads to the folder.
@@ -34,9 +34,9 @@ const ofOneFile = ['NAME_INVALID', 'TARGET_EXISTS', 'REQUEST_INVALID', 'UNREADAB
  */
 export function reactionTo({ status, code }, failures) {
   if (status === 401 || status === 403) return 'stop'
-  if (code !== undefined && ofOneFile.includes(code)) return 'skip'
+  if (code !== undefined && singleFileCodes.includes(code)) return 'skip'
   // A failure without a code comes from a proxy or from the network.
-  const isTemporary = code === undefined ? [0, 408, 429, 502, 503, 504].includes(status) : temporary.includes(code)
+  const isTemporary = code === undefined ? [0, 408, 429, 502, 503, 504].includes(status) : temporaryCodes.includes(code)
   return isTemporary && failures < uploadLimits.failuresMax ? 'retry' : 'stop'
 }
 

@@ -1,5 +1,6 @@
-// One run of uploads: a few files are sent at a time, and those that have arrived are added to their folder in batches. A file
-// that fails is kept for another try.
+// One run of uploads: a few files are sent at a time, and those that have arrived are added to their folder in batches.
+// An upload moves from `#waiting` through `#send` to `#arrived`, and from there through `#finish` to `placed`. One that
+// fails at any step moves to `failed`, and is kept for another try.
 import { after } from '../clock.js'
 import { groupBy } from '../group-by.js'
 import { ask } from '../peer.js'
@@ -25,11 +26,12 @@ export class UploadQueue {
   failed = []
   /** @type {Upload[]} The uploads that have not started. The last entry starts next. */
   #waiting = []
-  /** @type {Upload[]} */
+  /** @type {Upload[]} The uploads whose content the peer has, and that are not in their folder yet. */
   #arrived = []
-  #sending = 0
+  #sendingCount = 0
+  /** True while a batch is being added. Only one is added at a time. */
   #isFinishing = false
-  #isDue = false
+  #hasGatheredEnough = false
   /** @type {(() => void) | undefined} */
   #cancelGathering
   #stop = new AbortController()
@@ -82,9 +84,9 @@ export class UploadQueue {
 
   /** Gives renamed uploads their original names, replacing the files there. The peer already has the content. */
   async replaceOlder() {
-    for (const [name, all] of groupBy(this.replaceable(), ({ upload }) => upload.folder)) {
-      for (let at = 0; at < all.length; at += uploadLimits.finishedTogether) {
-        const batch = all.slice(at, at + uploadLimits.finishedTogether)
+    for (const [name, renamedFiles] of groupBy(this.replaceable(), ({ upload }) => upload.folder)) {
+      for (let at = 0; at < renamedFiles.length; at += uploadLimits.finishedTogether) {
+        const batch = renamedFiles.slice(at, at + uploadLimits.finishedTogether)
         const uploads = batch.map(({ upload }) => upload)
         const { results } = await finish(name, uploads, { ...this.#context, replace: true })
 
@@ -99,16 +101,17 @@ export class UploadQueue {
     }
   }
 
+  /** Starts as many uploads as are allowed, and adds the next batch when it is ready. Called after every change. */
   #advance() {
     if (this.#stop.signal.aborted) return
 
     const isFull = this.#arrived.length >= uploadLimits.finishedTogether
-    while (!isFull && this.#sending < uploadLimits.parallelFiles && this.#waiting.length > 0)
+    while (!isFull && this.#sendingCount < uploadLimits.parallelFiles && this.#waiting.length > 0)
       void this.#send(/** @type {Upload} */ (this.#waiting.pop()))
 
     const [first] = this.#arrived
     if (first && !this.#isFinishing) {
-      const isReady = isFull || this.#isDue || this.#sending === 0
+      const isReady = isFull || this.#hasGatheredEnough || this.#sendingCount === 0
       if (isReady) void this.#finish(first.folder)
       else this.#gather()
     }
@@ -119,14 +122,14 @@ export class UploadQueue {
   /** Waits a moment for more files to arrive before the batch is added. */
   #gather() {
     this.#cancelGathering ??= after(uploadLimits.gatherMs, () => {
-      this.#isDue = true
+      this.#hasGatheredEnough = true
       this.#advance()
     })
   }
 
   /** @param {Upload} upload */
   async #send(upload) {
-    this.#sending++
+    this.#sendingCount++
 
     /** @type {(offset: number, isSent: boolean) => void} */
     const onProgress = (offset, isSent) => {
@@ -141,7 +144,7 @@ export class UploadQueue {
       (failure) => this.#fail(upload, failure),
     )
 
-    this.#sending--
+    this.#sendingCount--
     this.#advance()
   }
 
@@ -149,7 +152,7 @@ export class UploadQueue {
   async #finish(folder) {
     this.#cancelGathering?.()
     this.#cancelGathering = undefined
-    this.#isDue = false
+    this.#hasGatheredEnough = false
     this.#isFinishing = true
 
     const uploads = this.#arrived.filter((upload) => upload.folder === folder)
@@ -166,6 +169,7 @@ export class UploadQueue {
   }
 
   /**
+   * Records the result of adding one file. If the peer has lost or rejected its content, the upload may start again.
    * @param {Upload} upload
    * @param {import('./requests.js').Result} result
    * @param {boolean} wasRepeated
@@ -188,6 +192,7 @@ export class UploadQueue {
   }
 
   /**
+   * Records a failure. Unless it concerns only this file, the waiting uploads to the same folder fail too.
    * @param {Upload} upload
    * @param {Failure} failure
    */

@@ -28,6 +28,7 @@ function throwUnreadable() {
   throw { status: 0, code: 'UNREADABLE', message }
 }
 
+/** The size of one request. It is shared by all uploads, and stays reduced once a proxy has refused a large body. */
 let requestBytes = uploadLimits.requestBytes
 
 /**
@@ -42,29 +43,30 @@ export async function transfer(upload, context) {
 
   const cid = upload.cid ?? (await fileCid(file, { signal }).catch(throwUnreadable))
   upload.cid = cid
-  const claim = { name, file: path, cid, size: file.size }
+  const fileDescription = { name, file: path, cid, size: file.size }
 
-  let furthest = 0
-  let vainWrites = 0
+  let furthestOffset = 0
+  let writesWithoutProgress = 0
   await withRetries(context, async (attempts) => {
-    const { offset: start } = await post('check', JSON.stringify(claim), { signal, attempts })
+    const { offset: start } = await post('check', JSON.stringify(fileDescription), { signal, attempts })
     onConnection(true)
 
+    // Each pass sends one request, and continues at the offset in its answer.
     for (let offset = start; ; ) {
-      if (offset > furthest) {
-        furthest = offset
+      if (offset > furthestOffset) {
+        furthestOffset = offset
         attempts.failures = 0
-        vainWrites = 0
+        writesWithoutProgress = 0
       }
 
       // Without progress, use smaller requests: a proxy may refuse a large body by just closing the connection.
-      if (vainWrites >= uploadLimits.vainWritesMax) requestBytes = uploadLimits.requestBytesMin
-      vainWrites++
+      if (writesWithoutProgress >= uploadLimits.vainWritesMax) requestBytes = uploadLimits.requestBytesMin
+      writesWithoutProgress++
 
       onProgress(offset, false)
       if (offset >= file.size) return
 
-      const query = new URLSearchParams({ ...claim, size: String(file.size), offset: String(offset) })
+      const query = new URLSearchParams({ ...fileDescription, size: String(file.size), offset: String(offset) })
       const body = file.slice(offset, offset + requestBytes)
       const onSent = (/** @type {number} */ bytes) => onProgress(offset + bytes, true)
       upload.wasSent = true
@@ -80,6 +82,8 @@ export async function transfer(upload, context) {
 }
 
 /**
+ * Throws the failure of a write, or a more accurate one. After a 413, it throws a temporary failure, so that the write
+ * is retried with a smaller request.
  * @param {Failure} failure
  * @param {Blob} body
  * @returns {Promise<never>}

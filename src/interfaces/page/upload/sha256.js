@@ -5,6 +5,7 @@ export async function sha256(bytes) {
   return crypto.subtle ? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)) : scriptedSha256(bytes)
 }
 
+// The standard derives its constants from the fractional parts of the roots of the first 64 primes, which end at 311.
 const numbers = Array.from({ length: 310 }, (_, index) => index + 2)
 const primes = numbers.filter((number) => numbers.every((other) => other >= number || number % other !== 0))
 const fraction = (/** @type {number} */ root) => (root % 1) * 2 ** 32
@@ -41,21 +42,22 @@ export function scriptedSha256(bytes) {
     let [a = 0, b = 0, c = 0, d = 0, e = 0, f = 0, g = 0, h = 0] = state
     for (let i = 0; i < 64; i++) {
       const choice = (e & f) ^ (~e & g)
-      const first = h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + choice + (constants[i] ?? 0) + word(i)
-      const second = (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + ((a & b) ^ (a & c) ^ (b & c))
+      const temp1 = h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + choice + (constants[i] ?? 0) + word(i)
+      const temp2 = (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + ((a & b) ^ (a & c) ^ (b & c))
       h = g
       g = f
       f = e
-      e = (d + first) | 0
+      e = (d + temp1) | 0
       d = c
       c = b
       b = a
-      a = (first + second) | 0
+      a = (temp1 + temp2) | 0
     }
 
     state.set([a, b, c, d, e, f, g, h].map((value, index) => value + (state[index] ?? 0)))
   }
 
+  // Reuse the start of the padded buffer for the digest.
   for (const [index, value] of state.entries()) view.setInt32(4 * index, value)
   return padded.slice(0, 32)
 }

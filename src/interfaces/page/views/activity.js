@@ -12,27 +12,28 @@ import { to } from '../place.js'
 import { dayText, timeText } from '../words.js'
 
 const icons = { folder: 'folder', content: 'file', machine: 'machine' }
-const atFirst = 60
-const most = 1_000
+const initialCount = 60
+const countMax = 1_000
 
 export function Activity() {
   const now = useNow()
-  const mark = useLive(({ folders }) => folders?.map(({ changes }) => changes[0]?.at).join())
-  const [count, setCount] = useState(atFirst)
-  const [all, receiver] = useNewest()
+  const latestChangeTimes = useLive(({ folders }) => folders?.map(({ changes }) => changes[0]?.at).join())
+  const [count, setCount] = useState(initialCount)
+  // `receiver()` returns a setter that ignores its answer if a later request's answer has arrived first.
+  const [entries, receiver] = useNewest()
 
   useEffect(() => {
     askList('activity', { most: count }).then(receiver(), sayWrong)
-  }, [now, mark, count])
+  }, [now, latestChangeTimes, count])
 
-  if (!all) return html`<p class="quiet" role="status">Loading the activity …</p>`
+  if (!entries) return html`<p class="quiet" role="status">Loading the activity …</p>`
 
-  const days = groupBy(all, ({ at }) => dayText(at, now))
-  const mayHaveMore = all.length >= count && count < most
+  const days = groupBy(entries, ({ at }) => dayText(at, now))
+  const mayHaveMore = entries.length >= count && count < countMax
 
   return html`
     <header class="title"><h1>Activity</h1></header>
-    ${all.length === 0 && html`<${Nothing} />`}
+    ${entries.length === 0 && html`<${Nothing} />`}
     ${Array.from(
       days,
       ([day, happenings]) => html`
@@ -43,7 +44,7 @@ export function Activity() {
           </ol>
         </section>`,
     )}
-    ${mayHaveMore && html`<p class="more"><button onClick=${() => setCount(most)}>Show more</button></p>`}
+    ${mayHaveMore && html`<p class="more"><button onClick=${() => setCount(countMax)}>Show more</button></p>`}
   `
 }
 

@@ -10,7 +10,7 @@ import { ask } from '../peer.js'
 import { counted, momentText, sizeText } from '../words.js'
 
 export function Conflicts({ folder: { name, conflicts, keepMs }, isReadOnly }) {
-  const [path, open] = useState()
+  const [path, setPath] = useState()
   const conflict = conflicts.find((candidate) => candidate.path === path)
 
   const [first] = conflicts
@@ -19,21 +19,25 @@ export function Conflicts({ folder: { name, conflicts, keepMs }, isReadOnly }) {
   return html`
     <p class="banner care">
       <span>${which} ${conflicts.length === 1 ? 'was' : 'were'} changed on two machines at once. Both versions were kept.</span>
-      ${!isReadOnly && html`<button onClick=${() => open(first.path)}>Compare</button>`}
+      ${!isReadOnly && html`<button onClick=${() => setPath(first.path)}>Compare</button>`}
     </p>
-    ${conflict && html`<${Compare} key=${path} name=${name} keepMs=${keepMs} conflict=${conflict} onClose=${() => open(undefined)} />`}
+    ${conflict && html`<${Compare} key=${path} name=${name} keepMs=${keepMs} conflict=${conflict} onClose=${() => setPath(undefined)} />`}
   `
 }
 
+/** `file` is the path of the current file, and `path` that of the conflict copy, which is in the same directory. */
 function Compare({ name, keepMs, conflict: { path, file, machine, at }, onClose }) {
   const [sides, setSides] = useState()
   useEffect(() => {
-    const above = path.split('/').slice(0, -1).join('/')
+    const parentPath = path.split('/').slice(0, -1).join('/')
     const find = (entries, path) => entries.find((entry) => entry.name === path.split('/').at(-1))
 
-    ask('folder/files', { name, file: above }).then(
+    ask('folder/files', { name, file: parentPath }).then(
       (entries) => setSides({ current: find(entries, file), copy: find(entries, path) }),
-      (error) => sayWrong(error) ?? onClose(),
+      (error) => {
+        sayWrong(error)
+        onClose()
+      },
     )
   }, [path])
   if (!sides) return undefined

@@ -14,17 +14,17 @@ const shownMost = 200
 
 export function Deleted({ name, path, isReadOnly }) {
   const now = useNow()
-  const mark = useLive(({ folders }) => folders?.find((folder) => folder.name === name)?.changes[0]?.at)
+  const latestChangeTime = useLive(({ folders }) => folders?.find((folder) => folder.name === name)?.changes[0]?.at)
   const [deleted, receiver, setDeleted] = useNewest()
 
-  const place = path.join('/')
+  const directory = path.join('/')
   useEffect(() => {
-    const asked = { name, most: 5_000, ...(place && { file: place }) }
-    const isHere = (change) => !place || `${change.path}/`.startsWith(`${place}/`)
-    ask('folder/versions', asked)
-      .then((changes) => goneOf(changes.filter(isHere)))
+    const request = { name, most: 5_000, ...(directory && { file: directory }) }
+    const isHere = (change) => !directory || `${change.path}/`.startsWith(`${directory}/`)
+    ask('folder/versions', request)
+      .then((changes) => currentDeletions(changes.filter(isHere)))
       .then(receiver(), sayWrong)
-  }, [name, place, mark])
+  }, [name, directory, latestChangeTime])
 
   if (!deleted) return html`<p class="quiet" role="status">Loading the deleted files …</p>`
   if (deleted.length === 0)
@@ -66,7 +66,7 @@ export function Deleted({ name, path, isReadOnly }) {
 }
 
 /** Returns the deletions that are the latest change of their path. `changes` must be sorted newest first. */
-function goneOf(changes) {
+function currentDeletions(changes) {
   const seen = new Set()
   const gone = []
 

@@ -14,7 +14,8 @@ import { CreateKey, PairDevice, scopeText } from './key-dialogs.js'
 
 export function Devices() {
   const [{ keys, failure }, setLoaded] = useState(/** @type {{ keys?: Key[], failure?: Error }} */ ({}))
-  const [dialog, open] = useState(/** @type {'pair' | 'key' | Key | undefined} */ (undefined))
+  // The open dialog. A key stands for the dialog that revokes it.
+  const [dialog, setDialog] = useState(/** @type {'pair' | 'key' | Key | undefined} */ (undefined))
 
   // No event reports a new key, so poll. Poll faster while the user waits for a device to pair.
   const now = useNow(dialog === 'pair' ? 1_000 : 10_000)
@@ -25,27 +26,27 @@ export function Devices() {
     )
   useEffect(() => void load(), [now, dialog])
 
-  const close = () => open(undefined)
+  const close = () => setDialog(undefined)
   const devices = keys?.filter(({ device }) => device) ?? []
 
   return html`
     <header class="title">
       <h1>Phones</h1>
-      ${keys && html`<button class="main" onClick=${() => open('pair')}><${Icon} name="plus" />Pair a phone</button>`}
+      ${keys && html`<button class="main" onClick=${() => setDialog('pair')}><${Icon} name="plus" />Pair a phone</button>`}
     </header>
     ${!keys && html`<p class="quiet" role="status">${failure ? sentence(failure.message) : 'Loading devices …'}</p>`}
     ${
       keys &&
       html`
-        ${devices.length === 0 ? html`<${NoDevices} />` : html`<${Keys} keys=${devices} label="Paired devices" onRevoke=${open} />`}
+        ${devices.length === 0 ? html`<${NoDevices} />` : html`<${Keys} keys=${devices} label="Paired devices" onRevoke=${setDialog} />`}
         <header class="title subtitle">
           <div>
             <h2>Access keys</h2>
             <p class="quiet">For programs that use S3, WebDAV or the IPFS APIs.</p>
           </div>
-          <button onClick=${() => open('key')}><${Icon} name="key" />Create a key</button>
+          <button onClick=${() => setDialog('key')}><${Icon} name="key" />Create a key</button>
         </header>
-        <${Keys} keys=${keys.filter(({ device }) => !device)} label="Access keys" onRevoke=${open} />
+        <${Keys} keys=${keys.filter(({ device }) => !device)} label="Access keys" onRevoke=${setDialog} />
       `
     }
     ${dialog === 'pair' && html`<${PairDevice} keys=${keys} now=${now} onClose=${close} />`}
@@ -64,14 +65,14 @@ const NoDevices = () => html`
 
 /** @param {{ keys: Key[], label: string, onRevoke: (key: Key) => void }} props */
 function Keys({ keys, label, onRevoke }) {
-  const own = useLive((/** @type {{ status?: { peerId: string } }} */ { status }) => status?.peerId)
+  const ownPeerId = useLive((/** @type {{ status?: { peerId: string } }} */ { status }) => status?.peerId)
   /** @type {{ peerId: string, name: string }[] | undefined} */
   const members = useLive((/** @type {{ members?: object[] }} */ live) => live.members)
   if (keys.length === 0) return undefined
 
   /** @param {Key} key */
   const where = ({ maker }) => {
-    if (maker === own) return ''
+    if (maker === ownPeerId) return ''
 
     const member = members?.find(({ peerId }) => peerId === maker)
     return ` on ${member?.name ?? 'another machine'}`

@@ -42,6 +42,7 @@ function Subdirectories({ name, path, hidden, enter }) {
 
   const { entries = [], total = 0 } = listing ?? {}
   const directories = entries.filter((entry) => entry.type === 'folder' && !hidden.has(entry.name))
+  // Directories are sorted before files, so more of them can follow only if the last loaded entry is one.
   const hasMore = entries.length < total && entries.at(-1)?.type === 'folder'
 
   const emptyNote = listing ? 'No directories here' : 'Loading …'

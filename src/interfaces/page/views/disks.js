@@ -25,11 +25,12 @@ const isAbsent = (/** @type {DiskInfo} */ { state }) => state === 'missing' || s
 export function Disks() {
   /** @type {ReturnType<typeof useAnswer<DiskInfo[]>>} */
   const { value: disks, error, isLoading, reload } = useAnswer('disk/ls')
-  const [asked, setAsked] = useState(/** @type {DiskInfo | 'add' | undefined} */ (undefined))
+  // The open dialog. A disk stands for the dialog that removes it.
+  const [dialog, setDialog] = useState(/** @type {DiskInfo | 'add' | undefined} */ (undefined))
 
-  const hasAdded = disks !== undefined && disks.length > 1
+  const hasAddedDisks = disks !== undefined && disks.length > 1
   useEffect(() => {
-    const shouldRefresh = !isLoading && (hasAdded || error)
+    const shouldRefresh = !isLoading && (hasAddedDisks || error)
     return shouldRefresh ? after(refreshMs, reload) : undefined
   }, [isLoading])
 
@@ -37,18 +38,18 @@ export function Disks() {
   if (!disks) return html`<p class="quiet" role="status">Checking the disks …</p>`
 
   const close = () => {
-    setAsked(undefined)
+    setDialog(undefined)
     reload()
   }
 
   return html`
     <div class="form">
       <ul class="rows disks">
-        ${disks.map((disk) => html`<${Row} key=${disk.path} disk=${disk} onRemove=${hasAdded ? () => setAsked(disk) : undefined} />`)}
+        ${disks.map((disk) => html`<${Row} key=${disk.path} disk=${disk} onRemove=${hasAddedDisks ? () => setDialog(disk) : undefined} />`)}
       </ul>
       <p class="quiet">Data is spread over the disks. Several disks in one machine count as one copy.</p>
-      <div class="buttons"><button onClick=${() => setAsked('add')}>Add a disk</button></div>
-      ${asked === 'add' ? html`<${Add} onClose=${close} />` : asked && html`<${Remove} disk=${asked} onClose=${close} />`}
+      <div class="buttons"><button onClick=${() => setDialog('add')}>Add a disk</button></div>
+      ${dialog === 'add' ? html`<${Add} onClose=${close} />` : dialog && html`<${Remove} disk=${dialog} onClose=${close} />`}
     </div>
   `
 }

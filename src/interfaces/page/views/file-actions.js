@@ -17,9 +17,9 @@ import { DirectoryPicker, NewDirectory } from './directory-picker.js'
 const listedMost = 100
 
 const lastName = (/** @type {string} */ path) => path.slice(path.lastIndexOf('/') + 1)
-const described = (/** @type {string[]} */ paths) =>
+const describePaths = (/** @type {string[]} */ paths) =>
   paths.length === 1 ? lastName(paths[0] ?? '') : counted(paths.length, 'item')
-const wasOrWere = (/** @type {string[]} */ paths) => `${described(paths)} ${paths.length === 1 ? 'was' : 'were'}`
+const wasOrWere = (/** @type {string[]} */ paths) => `${describePaths(paths)} ${paths.length === 1 ? 'was' : 'were'}`
 
 /**
  * The actions take entry names. The caller must render the returned `dialog`. `onDone` is awaited after each change.
@@ -55,9 +55,9 @@ export function useFileActions({ name, path, keepMs, onDone }) {
   const move = async (paths, target, keepBoth) => {
     const result = await runBatch('folder/move-many', { name, to: target.join('/'), keepBoth }, paths)
 
-    const taken = result.failed.filter(({ code }) => code === 'TARGET_EXISTS').map(({ file }) => file)
-    const remedy = { text: 'Move and keep both', run: () => move(taken, target, true) }
-    const canKeepBoth = taken.length > 0 && !keepBoth
+    const takenPaths = result.failed.filter(({ code }) => code === 'TARGET_EXISTS').map(({ file }) => file)
+    const remedy = { text: 'Move and keep both', run: () => move(takenPaths, target, true) }
+    const canKeepBoth = takenPaths.length > 0 && !keepBoth
     await report(result, `moved to ${target.at(-1) ?? name}`, canKeepBoth ? remedy : undefined)
   }
 
@@ -68,7 +68,7 @@ export function useFileActions({ name, path, keepMs, onDone }) {
       if (keepMs !== 0) return await remove(names, onRemoved)
 
       show(html`
-        <${Dialog} title=${`Delete ${described(names)}?`} onClose=${close}>
+        <${Dialog} title=${`Delete ${describePaths(names)}?`} onClose=${close}>
           <p>This folder keeps no earlier versions, so this cannot be undone.</p>
           <${Act} class="danger" run=${() => remove(names, onRemoved)}>Delete permanently<//>
         <//>`)
@@ -77,7 +77,7 @@ export function useFileActions({ name, path, keepMs, onDone }) {
     /** @param {string[]} names */
     move(names) {
       const onPick = (/** @type {string[]} */ target) => move(names.map(pathOf), target)
-      const title = `Move ${described(names)}`
+      const title = `Move ${describePaths(names)}`
       show(html`<${DirectoryPicker} ...${{ name, path, title, onPick }} moved=${names} onClose=${close} />`)
     },
 
@@ -100,15 +100,15 @@ export function useFileActions({ name, path, keepMs, onDone }) {
 /** @param {BatchResult & { verb: string, remedy?: Remedy, onClose: () => void }} props */
 function Report({ done, failed, verb, remedy, onClose }) {
   const firstMessage = failed[0]?.message
-  const shared = failed.every(({ message }) => message === firstMessage) ? firstMessage : undefined
+  const commonMessage = failed.every(({ message }) => message === firstMessage) ? firstMessage : undefined
 
   return html`
     <${Dialog} title=${`${wasOrWere(failed.map(({ file }) => file))} not ${verb}`} onClose=${onClose}>
-      ${shared && html`<p class="wrong file-report">${sentence(shared)}</p>`}
+      ${commonMessage && html`<p class="wrong file-report">${sentence(commonMessage)}</p>`}
       ${
         failed.length > 1 &&
         html`<ul class="findings file-report" tabindex="0" aria-label="What failed">
-          ${failed.slice(0, listedMost).map(({ file, message }) => html`<li><bdi>${lastName(file)}</bdi> ${!shared && message}</li>`)}
+          ${failed.slice(0, listedMost).map(({ file, message }) => html`<li><bdi>${lastName(file)}</bdi> ${!commonMessage && message}</li>`)}
           ${failed.length > listedMost && html`<li>and ${(failed.length - listedMost).toLocaleString('en')} more</li>`}
         </ul>`
       }

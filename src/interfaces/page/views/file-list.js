@@ -41,10 +41,10 @@ export function FileList({ name, path, listing: { entries, total, keepMs }, page
   const fileActions = useFileActions({ name, path, keepMs, onDone })
   const actions = isReadOnly ? undefined : fileActions
 
-  const here = to('folders', name, ...path)
-  const viewing = (/** @type {string} */ file) => `${here}?${new URLSearchParams({ file })}`
+  const directoryAddress = to('folders', name, ...path)
+  const viewerAddressOf = (/** @type {string} */ file) => `${directoryAddress}?${new URLSearchParams({ file })}`
   const hrefOf = (/** @type {Entry} */ entry) =>
-    entry.type === 'folder' ? to('folders', name, ...path, entry.name) : viewing(entry.name)
+    entry.type === 'folder' ? to('folders', name, ...path, entry.name) : viewerAddressOf(entry.name)
 
   const viewedIndex = viewed === null ? -1 : entries.findIndex((entry) => entry.name === viewed)
   useEffect(() => {
@@ -54,8 +54,8 @@ export function FileList({ name, path, listing: { entries, total, keepMs }, page
 
   const isGrid = layout ? layout === 'grid' : isMostlyPictures(entries)
   const Layout = isGrid ? Grid : Rows
-  const shown = { name, path, entries, hrefOf, selected, onToggle, onNearEnd: () => pager.more() }
-  const rename = () => actions?.rename(viewed ?? '', (typed) => location.replace(viewing(typed)))
+  const layoutProps = { name, path, entries, hrefOf, selected, onToggle, onNearEnd: () => pager.more() }
+  const rename = () => actions?.rename(viewed ?? '', (typed) => location.replace(viewerAddressOf(typed)))
 
   const chosen = selected ? entries.filter((entry) => selected.has(entry.name)) : []
   const isAll = chosen.length === total
@@ -72,12 +72,12 @@ export function FileList({ name, path, listing: { entries, total, keepMs }, page
         ${selected ? 'Done' : 'Select'}
       </button>
     </div>
-    ${total === 0 ? html`<${Empty} isReadOnly=${isReadOnly} />` : html`<${Layout} ...${shown} />`}
+    ${total === 0 ? html`<${Empty} isReadOnly=${isReadOnly} />` : html`<${Layout} ...${layoutProps} />`}
     ${
       viewedIndex >= 0 &&
-      html`<${Viewer} ...${{ name, path, entries, isReadOnly }} entry=${entries[viewedIndex]} onClose=${() => go(here)}>
+      html`<${Viewer} ...${{ name, path, entries, isReadOnly }} entry=${entries[viewedIndex]} onClose=${() => go(directoryAddress)}>
         <button onClick=${rename}><${Icon} name="rename" />Rename</button>
-        <${Act} run=${() => actions?.remove([viewed ?? ''], () => go(here))}><${Icon} name="trash" />Delete<//>
+        <${Act} run=${() => actions?.remove([viewed ?? ''], () => go(directoryAddress))}><${Icon} name="trash" />Delete<//>
       <//>`
     }
     ${fileActions.dialog}

@@ -87,9 +87,10 @@ function Download({ name, path, chosen, isAll }) {
 
   const zip = (/** @type {string[]} */ only) =>
     addressOf({ folder: name, path: path.join('/') }, { format: 'zip', only })
-  const weigh = (/** @type {string} */ only) => String(new URLSearchParams({ only })).length + 1
+  const queryLengthOf = (/** @type {string} */ only) => String(new URLSearchParams({ only })).length + 1
   const names = chosen.map((entry) => entry.name)
-  const parts = isAll ? [[]] : splitByWeight(names, weigh, namesLengthMax)
+  // Each part lists the names in one archive. An empty list stands for the whole directory.
+  const parts = isAll ? [[]] : splitByWeight(names, queryLengthOf, namesLengthMax)
   if (parts.length === 1) return html`<a class="button" href=${zip(parts[0] ?? [])} download>${label}</a>`
 
   /** @type {(part: string[], index: number) => unknown} */

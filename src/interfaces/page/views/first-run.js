@@ -101,9 +101,9 @@ function ClusterStep({ members, next }) {
 
   const others = members.filter(({ self, state }) => !self && state !== 'left')
   if (others.length > 0 && way !== 'join') {
-    const company = others.length > 3 ? counted(others.length, 'machine') : others.map(nameOf).join(', ')
+    const otherMachinesText = others.length > 3 ? counted(others.length, 'machine') : others.map(nameOf).join(', ')
     return html`
-      <p>This machine is in a cluster with ${company}.</p>
+      <p>This machine is in a cluster with ${otherMachinesText}.</p>
       <${Act} class="main" run=${next}>Continue<//>`
   }
 
@@ -114,7 +114,7 @@ function ClusterStep({ members, next }) {
       <//>`
 
   // Bootstrap addresses without other members mean that an invite was accepted, but its machines have not responded.
-  const first = settings?.bootstrap.length
+  const firstChoice = settings?.bootstrap.length
     ? {
         icon: 'clock',
         title: 'Wait for the cluster',
@@ -124,7 +124,7 @@ function ClusterStep({ members, next }) {
 
   return html`
     <div class="form">
-      <${Way} ...${first} run=${next} />
+      <${Way} ...${firstChoice} run=${next} />
       <${Way} icon="machine" title="Join a cluster" hint="I have an invite from another machine." run=${() => setWay('join')} />
       <${Way} icon="download" title="Restore from a kit" hint="My machines are lost, and I have the printed page." run=${() => setWay('kit')} />
       <${Way} icon="download" title="Recover a private folder" hint="My machine is lost, and I have a recovery key." run=${() => setWay('recover')} />
@@ -154,7 +154,7 @@ function FolderStep({ next }) {
       <${Act} class="main" run=${next}>Continue<//>`
 
   const hasFolder = folders.some(({ path }) => path !== null)
-  const shared = () => {
+  const onShared = () => {
     setSharing(false)
     reload()
   }
@@ -181,7 +181,7 @@ function FolderStep({ next }) {
       <${Way} icon="plus" title="Add a folder" hint="Share a directory of this machine." run=${() => setSharing(true)} />
       <${Act} class=${hasFolder ? 'main' : ''} run=${next}>${hasFolder ? 'Continue' : 'Continue without a folder'}<//>
     </div>
-    ${isSharing && html`<${ShareDialog} onDone=${shared} onClose=${() => setSharing(false)} />`}
+    ${isSharing && html`<${ShareDialog} onDone=${onShared} onClose=${() => setSharing(false)} />`}
   `
 }
 

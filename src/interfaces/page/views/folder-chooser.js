@@ -55,26 +55,31 @@ function useDownloadConsent(onClose) {
   return { question, attempt }
 }
 
-/** @param {Outcomes} props */
+/**
+ * Asks for a directory, and shares it. Up to three dialogs follow: a warning if a private folder that this machine
+ * cannot read may have the same name, the consent to downloads, and a private folder's recovery key.
+ * @param {Outcomes} props
+ */
 export function ShareDialog({ onDone, onClose }) {
   const [path, setPath] = usePath()
   const [name, setName] = useState('')
   const hasStorage = useHasStorage()
+  // Until the user chooses, the folder is private if the cluster has a storage machine.
   const [isPrivate = hasStorage, setPrivate] = useState(/** @type {boolean | undefined} */ (undefined))
   const [warning, setWarning] = useState({ name: '', advice: '' })
   const [lean, setLean] = useState(false)
-  const [shared, setShared] = useState('')
+  const [sharedName, setSharedName] = useState('')
   const { question, attempt } = useDownloadConsent(onClose)
 
-  if (shared) return html`<${RecoveryKeyDialog} name=${shared} onClose=${() => onDone(shared)} />`
+  if (sharedName) return html`<${RecoveryKeyDialog} name=${sharedName} onClose=${() => onDone(sharedName)} />`
   if (question) return question
 
   const folderName = name.trim() || lastName(path ?? '')
   const isWarned = warning.advice !== '' && warning.name === folderName
 
   const share = async () => {
-    const hidden = isWarned ? [] : await ask('folder/hidden', { name: folderName })
-    if (hidden.length > 0) return setWarning({ name: folderName, advice: accessAdvice(hidden) })
+    const hiddenFolders = isWarned ? [] : await ask('folder/hidden', { name: folderName })
+    if (hiddenFolders.length > 0) return setWarning({ name: folderName, advice: accessAdvice(hiddenFolders) })
 
     await attempt(async (download) => {
       const result = await ask('folder/share', {
@@ -86,7 +91,7 @@ export function ShareDialog({ onDone, onClose }) {
         download,
       })
 
-      if (isPrivate) setShared(result.name)
+      if (isPrivate) setSharedName(result.name)
       else onDone(result.name)
     })
   }

@@ -43,7 +43,7 @@ function Retention({ name, keep, keepLimit, mayWrite, onSaved }) {
 }
 
 export function FolderMore({ folder }) {
-  const [shown, show] = useState()
+  const [dialogName, show] = useState()
   const close = () => show(undefined)
   const View = {
     all: Menu,
@@ -54,11 +54,11 @@ export function FolderMore({ folder }) {
     mount: MountDialog,
     close: Ending,
     end: Ending,
-  }[shown]
+  }[dialogName]
 
   return html`
     <button class="folder-menu" aria-label="More" onClick=${() => show('all')}><${Icon} name="more" /></button>
-    ${View && html`<${View} folder=${folder} name=${folder.name} way=${shown} show=${show} onClose=${close} />`}
+    ${View && html`<${View} folder=${folder} name=${folder.name} way=${dialogName} show=${show} onClose=${close} />`}
   `
 }
 
@@ -74,6 +74,7 @@ function Menu({ folder, show, onClose }) {
   const { name, path, paused, readers } = folder
   const { isAdmin } = useRole()
   const self = useLive(({ status }) => status?.peerId)
+  // Only a private folder has `readers`.
   const access = readers ? readers.find(({ peerId }) => peerId === self)?.access : 'write'
 
   const pause = async () => {

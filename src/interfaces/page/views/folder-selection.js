@@ -40,24 +40,25 @@ export function Selection({ name, only, onChange }) {
 function Level({ above, ...tree }) {
   /** @type {ReturnType<typeof useAnswer<FolderEntry[]>>} */
   const { value: entries, error } = useAnswer('folder/files', { name: tree.name, file: above })
+  // Keep the selection of the first render, so that a row does not disappear when it is unchecked.
   const [selected] = useState(tree.only)
 
   if (error) return html`<p class="wrong" role="alert">${sentence(error.message)}</p>`
   if (!entries) return html`<p class="quiet" role="status">Loading …</p>`
 
   const directories = entries.filter(({ type }) => type === 'folder').sort((a, b) => compareNames(a.name, b.name))
-  const shown = directories.slice(0, rowsMax)
+  const shownDirectories = directories.slice(0, rowsMax)
 
   // Also list the selected paths that are outside the directories shown. A selection made on the command line can name
   // files, and paths that no longer exist.
-  const isBelowShown = (/** @type {string} */ path) => shown.some(({ name }) => isWithin(path, above + name))
-  const others = selected.filter((path) => path.startsWith(above) && !isBelowShown(path))
+  const isBelowShown = (/** @type {string} */ path) => shownDirectories.some(({ name }) => isWithin(path, above + name))
+  const otherPaths = selected.filter((path) => path.startsWith(above) && !isBelowShown(path))
 
   return html`
     <ul>
-      ${shown.map((entry) => html`<${Row} key=${entry.name} ...${tree} path=${above + entry.name} entry=${entry} />`)}
-      ${others.map((path) => html`<${Row} key=${path} ...${tree} path=${path} />`)}
-      ${shown.length + others.length === 0 && html`<li class="quiet">No subdirectories</li>`}
+      ${shownDirectories.map((entry) => html`<${Row} key=${entry.name} ...${tree} path=${above + entry.name} entry=${entry} />`)}
+      ${otherPaths.map((path) => html`<${Row} key=${path} ...${tree} path=${path} />`)}
+      ${shownDirectories.length + otherPaths.length === 0 && html`<li class="quiet">No subdirectories</li>`}
       ${directories.length > rowsMax && html`<li class="quiet">Only the first ${counted(rowsMax, 'directory', 'directories')} are shown.</li>`}
     </ul>
   `

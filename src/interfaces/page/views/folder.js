@@ -62,14 +62,15 @@ function Directory({ name, path, query, folder }) {
   const isGone = failure?.code === 'FOLDER_PATH_UNKNOWN'
   const isLoading = !listing && !isGone
   const isReadOnly = Boolean(device?.isReadOnly || listing?.readOnly || isLoading)
-  const isOwnTop = !device && path.length === 0
-  const files = { name, path, listing: isGone ? noEntries : listing, pager, isReadOnly, order, setOrder }
+  // The top directory, on this machine's own page instead of a paired device.
+  const isOwnerAtTop = !device && path.length === 0
+  const fileListProps = { name, path, listing: isGone ? noEntries : listing, pager, isReadOnly, order, setOrder }
 
   const contents = () => {
     if (query.has('deleted')) return html`<${Deleted} name=${name} path=${path} isReadOnly=${isReadOnly} />`
-    if (isOwnTop && query.has('snapshots'))
+    if (isOwnerAtTop && query.has('snapshots'))
       return html`<${Snapshots} name=${name} folder=${folder} isReadOnly=${isReadOnly} />`
-    if (files.listing) return html`<${FileList} ...${files} viewed=${query.get('file')} />`
+    if (fileListProps.listing) return html`<${FileList} ...${fileListProps} viewed=${query.get('file')} />`
     return !failure && html`<p class="quiet" role="status">Loading the files …</p>`
   }
 
@@ -82,12 +83,12 @@ function Directory({ name, path, query, folder }) {
           Share and details<${Icon} name="down" size=${16} />
         </button>`
       }
-      ${heading({ name, path, folder, listing, device, isOwnTop, isReadOnly })}
+      ${heading({ name, path, folder, listing, device, isOwnerAtTop, isReadOnly })}
       <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} query=${query} />
       ${folder?.massChanges?.map((change) => html`<${MassChange} key=${change.snapshot} name=${name} change=${change} isReadOnly=${isReadOnly} />`)}
       <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
       ${listing?.incomplete && html`<p class="banner"><${Message} text=${listing.incomplete} /></p>`}
-      ${isOwnTop && html`<${Mounts} name=${name} />`}
+      ${isOwnerAtTop && html`<${Mounts} name=${name} />`}
       ${folder?.converting && html`<${Converting} converting=${folder.converting} />`}
       ${folder?.shortage && html`<p class="banner care">${sentence(folder.shortage.why)} <${Message} text=${folder.shortage.mend} /></p>`}
       ${folder?.unwritten && !folder.shortage && html`<${Unwritten} ...${folder.unwritten} />`}
@@ -100,10 +101,10 @@ function Directory({ name, path, query, folder }) {
 }
 
 /** The directory's name, with the buttons that share it and add to it. */
-function heading({ name, path, folder, listing, device, isOwnTop, isReadOnly }) {
+function heading({ name, path, folder, listing, device, isOwnerAtTop, isReadOnly }) {
   const title = path.at(-1) ?? name
   const linkTo = [name, ...path].join('/')
-  const offersDirectory = isOwnTop && !folder?.path
+  const offersDirectory = isOwnerAtTop && !folder?.path
 
   return html`
     <header class="title">
@@ -116,7 +117,7 @@ function heading({ name, path, folder, listing, device, isOwnTop, isReadOnly }) 
       </div>
       <div class="buttons">
         ${!isReadOnly && html`<${AddFiles} add=${(files) => uploadTo([name, ...path], files)} />`}
-        ${isOwnTop && folder && html`<${FolderMore} folder=${folder} />`}
+        ${isOwnerAtTop && folder && html`<${FolderMore} folder=${folder} />`}
       </div>
     </header>
   `
@@ -245,7 +246,7 @@ const Missing = ({ name }) => html`
  * and `capture`: with those, phones convert more photos and offer only pickers that remove the location.
  */
 function AddFiles({ add }) {
-  const files = useRef()
+  const fileInput = useRef()
   const folder = useRef()
   const chosen = ({ target }) => {
     add(chosenFiles(target.files))
@@ -254,8 +255,8 @@ function AddFiles({ add }) {
 
   return html`
     <button class="wide-only" onClick=${() => folder.current.click()}>Upload a directory</button>
-    <button class="main" onClick=${() => files.current.click()}><${Icon} name="plus" />Add files</button>
-    <input ref=${files} type="file" multiple hidden onChange=${chosen} />
+    <button class="main" onClick=${() => fileInput.current.click()}><${Icon} name="plus" />Add files</button>
+    <input ref=${fileInput} type="file" multiple hidden onChange=${chosen} />
     <input ref=${folder} type="file" webkitdirectory hidden onChange=${chosen} />
   `
 }

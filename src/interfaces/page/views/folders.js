@@ -24,7 +24,7 @@ export function Folders({ names, query }) {
 }
 
 function AllFolders() {
-  const all = useLive((live) => live.folders)
+  const liveFolders = useLive((live) => live.folders)
   const device = useDevice()
   const { role } = useRole()
   const elsewhere = useOtherFolders() ?? []
@@ -33,13 +33,13 @@ function AllFolders() {
 
   // Leave out a folder that has no directory here if `elsewhere` also lists its name. It is shown in that list, whose
   // entries have IDs to tell folders with the same name apart.
-  const open = all?.filter(({ name, path }) => path || !elsewhere.some((other) => other.name === name))
-  if (!open) return html`<p class="quiet" role="status">Loading your folders …</p>`
+  const openFolders = liveFolders?.filter(({ name, path }) => path || !elsewhere.some((other) => other.name === name))
+  if (!openFolders) return html`<p class="quiet" role="status">Loading your folders …</p>`
 
   const mayAdd = !device && role !== 'storage'
-  const isEmpty = open.length + elsewhere.length === 0
+  const isEmpty = openFolders.length + elsewhere.length === 0
   const outcomes = { onDone: (name) => go(to('folders', name)), onClose: () => show(undefined) }
-  const add =
+  const addButton =
     mayAdd && html`<button class="main" onClick=${() => show('share')}><${Icon} name="plus" />Add a folder</button>`
 
   const otherRow = ({ name, id, private: isPrivate, hasNamesake }) => {
@@ -58,7 +58,7 @@ function AllFolders() {
   }
 
   return html`
-    <header class="title"><h1>Folders</h1>${!isEmpty && add}</header>
+    <header class="title"><h1>Folders</h1>${!isEmpty && addButton}</header>
     ${mayAdd && html`<${HiddenFolders} />`}
     ${
       isEmpty &&
@@ -66,10 +66,10 @@ function AllFolders() {
         <${Icon} name="folder" size=${40} />
         <h2>${mayAdd ? 'No folder yet' : 'No folders'}</h2>
         <p>${emptyText({ device, mayAdd })}</p>
-        ${add}
+        ${addButton}
       </div>`
     }
-    ${open.length > 0 && html`<ul class="card rows list">${open.map((folder) => html`<${OpenRow} key=${folder.name} folder=${folder} />`)}</ul>`}
+    ${openFolders.length > 0 && html`<ul class="card rows list">${openFolders.map((folder) => html`<${OpenRow} key=${folder.name} folder=${folder} />`)}</ul>`}
     ${
       elsewhere.length > 0 &&
       html`<h2 class="above">${device ? 'On other machines' : 'On your other machines'}</h2>

@@ -77,12 +77,12 @@ function Questions({ onInvited }) {
 
 /** @param {Invited} props */
 function Invite({ line, note, warning, folders = [], withoutRendezvous = [] }) {
-  const joined = useNewMembers()
+  const joinedNames = useNewMembers()
   const names = useNames()
 
-  if (joined.length > 0)
+  if (joinedNames.length > 0)
     return html`
-      <p role="status"><strong>${joined.join(', ')} has joined.</strong> After a fire, only a recovery kit opens the copies there.</p>
+      <p role="status"><strong>${joinedNames.join(', ')} has joined.</strong> After a fire, only a recovery kit opens the copies there.</p>
       <a class="button main" href=${to('home', 'kits')}>Print a recovery kit</a>`
 
   return html`

@@ -23,11 +23,14 @@ import { OffSite } from './off-site.js'
 import { Risk } from './risk.js'
 import { Safety } from './safety.js'
 
-export function Home({ names: [part, machine] }) {
+/**
+ * `subject`, the second name in the address, is a folder for `private`, a zone for `zone`, and a machine for `risk`.
+ */
+export function Home({ names: [part, subject] }) {
   if (part === 'kits') return html`<${Kits} />`
-  if (part === 'private') return html`<${Summary} /><${MakePrivateDialog} name=${machine} onClose=${() => go(to())} />`
-  if (part === 'zone') return html`<${Risk} key=${machine} zone=${machine} />`
-  return part === 'risk' ? html`<${Risk} key=${machine} machine=${machine} />` : html`<${Summary} />`
+  if (part === 'private') return html`<${Summary} /><${MakePrivateDialog} name=${subject} onClose=${() => go(to())} />`
+  if (part === 'zone') return html`<${Risk} key=${subject} zone=${subject} />`
+  return part === 'risk' ? html`<${Risk} key=${subject} machine=${subject} />` : html`<${Summary} />`
 }
 
 function Summary() {
@@ -37,6 +40,7 @@ function Summary() {
   const members = useLive((live) => live.members)
   const folders = useLive((live) => live.folders)
   const elsewhere = useOtherFolders()
+  // The peer IDs of the machines to highlight: the holders of the folder under the pointer.
   const [chosen, choose] = useState()
 
   const step = setup.error ? 'done' : setup.value?.step
@@ -45,27 +49,27 @@ function Summary() {
   if (step !== 'done')
     return html`<${FirstRun} step=${step} status=${status} members=${members} onChange=${setup.reload} />`
 
-  const present = members.filter(({ state }) => state !== 'left')
-  const hasOtherFolders = elsewhere ? elsewhere.length > 0 : present.length > 1
+  const presentMembers = members.filter(({ state }) => state !== 'left')
+  const hasOtherFolders = elsewhere ? elsewhere.length > 0 : presentMembers.length > 1
   const isEmpty = folders.length === 0 && status.store.pins === 0 && !status.replicas?.heldBytes
   // Do not welcome a machine as new if it reports that it is not safe. It may only look empty, because it has lost its
   // catalog or has not reached its cluster yet.
   const isNew = role !== 'storage' && isEmpty && !hasOtherFolders && status.safety?.ok !== false
 
   return html`
-    <${Safety} status=${status} members=${present} folders=${folders} isNew=${isNew} />
+    <${Safety} status=${status} members=${presentMembers} folders=${folders} isNew=${isNew} />
     ${role !== 'storage' && folders.length === 0 && !hasOtherFolders && html`<${HiddenFolders} />`}
-    ${isNew && html`<${Begin} isAlone=${present.length < 2} />`}
+    ${isNew && html`<${Begin} isAlone=${presentMembers.length < 2} />`}
     <div class="columns">
       <div class="stack">
-        <${Machines} members=${present} chosen=${chosen} />
+        <${Machines} members=${presentMembers} chosen=${chosen} />
         <${Space} />
       </div>
       <div class="stack">
-        ${folders.length > 0 && html`<${FolderList} folders=${folders} members=${present} choose=${choose} />`}
+        ${folders.length > 0 && html`<${FolderList} folders=${folders} members=${presentMembers} choose=${choose} />`}
         ${role !== 'storage' && elsewhere?.length > 0 && html`<${OtherFolders} folders=${elsewhere} />`}
         ${status.offSite && html`<${OffSite} offSite=${status.offSite} self=${status.peerId} />`}
-        <${Transfers} folders=${folders} members=${present} />
+        <${Transfers} folders=${folders} members=${presentMembers} />
       </div>
     </div>
   `
@@ -92,14 +96,14 @@ function Begin({ isAlone }) {
 }
 
 /** The most rows in each list of machines or folders. */
-const listed = 7
+const rowsMax = 7
 
 function Machines({ members, chosen }) {
   const now = useNow()
   const zones = zonesOf(members)
 
-  // Offline machines come first, because the list may be truncated.
-  const shown = members.toSorted(
+  // Offline machines come first, because the list may be truncated. Then comes this machine, and then the rest by name.
+  const sortedMembers = members.toSorted(
     (a, b) => isAway(b) - isAway(a) || b.self - a.self || compareNames(nameOf(a), nameOf(b)),
   )
 
@@ -121,9 +125,9 @@ function Machines({ members, chosen }) {
   return html`
     <section class="card" aria-labelledby="machines">
       <h2 id="machines">Machines</h2>
-      <ul class="machines">${shown.slice(0, listed).map(row)}</ul>
+      <ul class="machines">${sortedMembers.slice(0, rowsMax).map(row)}</ul>
       <${DotLegend} members=${members} />
-      ${members.length > listed && html`<a class="all" href=${to('machines')}>All ${members.length} machines</a>`}
+      ${members.length > rowsMax && html`<a class="all" href=${to('machines')}>All ${members.length} machines</a>`}
     </section>
   `
 }
@@ -162,13 +166,13 @@ function FolderList({ folders, choose }) {
 
   // Folders that need attention come first, because the list may be truncated.
   const isCalm = ({ state }) => state === 'in step'
-  const shown = folders.toSorted((a, b) => isCalm(a) - isCalm(b)).slice(0, listed)
+  const shownFolders = folders.toSorted((a, b) => isCalm(a) - isCalm(b)).slice(0, rowsMax)
 
   return html`
     <section class="card" aria-labelledby="folders">
       <h2 id="folders">Folders</h2>
       <ul class="rows">
-        ${shown.map((folder) => {
+        ${shownFolders.map((folder) => {
           const { name, files, size, replication } = folder
           const kind = kindText(folder.private)
           const show = () => choose(new Set(replication?.holders))
@@ -191,7 +195,7 @@ function FolderList({ folders, choose }) {
           `
         })}
       </ul>
-      ${folders.length > listed && html`<a class="all" href=${to('folders')}>All ${folders.length} folders</a>`}
+      ${folders.length > rowsMax && html`<a class="all" href=${to('folders')}>All ${folders.length} folders</a>`}
     </section>
   `
 }
@@ -200,7 +204,7 @@ const OtherFolders = ({ folders }) => html`
   <section class="card" aria-labelledby="other-folders">
     <h2 id="other-folders">Other folders of the cluster</h2>
     <ul class="rows">
-      ${folders.slice(0, listed).map(
+      ${folders.slice(0, rowsMax).map(
         ({ name, id, hasNamesake }) => html`
           <li key=${id ?? name}>
             <a href=${hasNamesake ? to('folders') : to('folders', name)}>
@@ -210,7 +214,7 @@ const OtherFolders = ({ folders }) => html`
           </li>`,
       )}
     </ul>
-    ${folders.length > listed && html`<a class="all" href=${to('folders')}>All folders</a>`}
+    ${folders.length > rowsMax && html`<a class="all" href=${to('folders')}>All folders</a>`}
   </section>
 `
 
@@ -220,13 +224,13 @@ function Transfers({ folders, members }) {
   const { sentPerSecond, receivedPerSecond } = traffic
 
   // A backlog without a `peerId` is that of this machine, which can receive from any other that is online.
-  const away = new Set(members.filter(isAway).map(({ peerId }) => peerId))
-  const mayReceive = away.size === 0 || away.size < members.length - 1
-  const isMoving = ({ peerId }) => (peerId ? !away.has(peerId) : mayReceive)
-  const waiting = folders.flatMap(({ name, behind }) =>
+  const awayPeerIds = new Set(members.filter(isAway).map(({ peerId }) => peerId))
+  const mayReceive = awayPeerIds.size === 0 || awayPeerIds.size < members.length - 1
+  const isMoving = ({ peerId }) => (peerId ? !awayPeerIds.has(peerId) : mayReceive)
+  const backlogs = folders.flatMap(({ name, behind }) =>
     behind.filter(isMoving).map((backlog) => ({ ...backlog, name })),
   )
-  const isQuiet = waiting.length === 0 && sentPerSecond + receivedPerSecond < 1000
+  const isQuiet = backlogs.length === 0 && sentPerSecond + receivedPerSecond < 1000
 
   return html`
     <section class="card" aria-labelledby="moving">
@@ -239,7 +243,7 @@ function Transfers({ folders, members }) {
                 <div><dt>Receiving</dt><dd>${rateText(receivedPerSecond)}</dd></div>
                 <div><dt>Sending</dt><dd>${rateText(sentPerSecond)}</dd></div>
               </dl>
-              <ul class="rows">${waiting.slice(0, 6).map((backlog) => backlogRow(backlog, traffic))}</ul>
+              <ul class="rows">${backlogs.slice(0, 6).map((backlog) => backlogRow(backlog, traffic))}</ul>
             `
       }
     </section>

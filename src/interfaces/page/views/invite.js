@@ -39,19 +39,21 @@ function effectiveTerms(chosen) {
 /** @param {{ onClose: () => void }} props */
 export function InviteDialog({ onClose }) {
   const { hasRoles } = useRole()
-  const joined = useNewMembers()
+  const joinedNames = useNewMembers()
 
   const defaults = hasRoles
     ? { role: 'member', expiry: '2 days', once: true }
     : { role: 'admin', expiry: '', once: false }
   const [chosen, choose] = useState(/** @type {Terms} */ ({ ...defaults, zone: '', folders: [] }))
-  const [made, receiver] = useNewest(/** @type {{ invite?: Invited, error?: Error, chosen?: Terms }} */ ({ chosen }))
+  // The latest invite or error, with the terms that it was created from. The terms have changed if they are another
+  // object.
+  const [created, receiver] = useNewest(/** @type {{ invite?: Invited, error?: Error, chosen?: Terms }} */ ({ chosen }))
   const change = (/** @type {Partial<Terms>} */ part) => choose({ ...chosen, ...part })
 
   const terms = effectiveTerms(chosen)
   const { role, expiry, once, zone, folders } = terms
   const hasTerms = hasRoles || role !== 'admin' || expiry !== '' || once
-  const isChanged = made.chosen !== chosen
+  const isChanged = created.chosen !== chosen
   const request = {
     zone: zone.trim() || undefined,
     ...(hasTerms && { role, once, expiresMs: expiry || undefined }),
@@ -67,21 +69,22 @@ export function InviteDialog({ onClose }) {
       .then(receiver())
   useLayoutEffect(() => void create(), [])
 
-  const withRendezvous = async () => {
+  const turnOnRendezvous = async () => {
     await ask('config', { key: 'rendezvous', value: 'public' })
+    // Discard the invite, which lacks the rendezvous, so that the dialog offers to create a new one.
     receiver()({})
   }
 
   return html`
     <${Dialog} title="Add a machine" onClose=${onClose}>
       ${
-        joined.length > 0 &&
+        joinedNames.length > 0 &&
         html`<p class="banner" role="status">
-          <strong>${joined.join(', ')} ${joined.length === 1 ? 'has' : 'have'} joined.</strong>
+          <strong>${joinedNames.join(', ')} ${joinedNames.length === 1 ? 'has' : 'have'} joined.</strong>
           <button class="main" onClick=${onClose}>Done</button>
         </p>`
       }
-      <${Invite} ...${made} terms=${terms} isChanged=${isChanged} />
+      <${Invite} ...${created} terms=${terms} isChanged=${isChanged} />
       <${ShareInstead} />
       ${role !== 'storage' && html`<${FolderGrants} chosen=${folders} onChange=${(/** @type {string[]} */ folders) => change({ folders })} />`}
       <div>
@@ -89,14 +92,14 @@ export function InviteDialog({ onClose }) {
           <summary>The machine is in another house</summary>
           <${Field} label="Name of that place" value=${zone} onChange=${(/** @type {string} */ zone) => change({ zone })}
             hint="Such as “cabin”. Its copies count as off-site only if the place has a name." />
-          ${made.invite?.warning && html`<p class="banner care"><${Message} text=${made.invite.warning} /></p>`}
-          ${made.invite?.note && html`<${Reaching} ...${made.invite} onRendezvous=${withRendezvous} />`}
+          ${created.invite?.warning && html`<p class="banner care"><${Message} text=${created.invite.warning} /></p>`}
+          ${created.invite?.note && html`<${Reaching} ...${created.invite} onRendezvous=${turnOnRendezvous} />`}
         </details>
         <${RoleAndExpiry} ...${terms} onChange=${change} />
-        ${made.invite && !isChanged && html`<${InviteCode} line=${made.invite.line} />`}
+        ${created.invite && !isChanged && html`<${InviteCode} line=${created.invite.line} />`}
       </div>
       ${hasTerms && !hasRoles && html`<p class="banner care" role="status">${rolesNotice}</p>`}
-      ${(isChanged || made.error) && html`<${Act} class="main" run=${create}>Create the invite<//>`}
+      ${(isChanged || created.error) && html`<${Act} class="main" run=${create}>Create the invite<//>`}
     <//>
   `
 }

@@ -14,7 +14,7 @@ import { counted } from '../words.js'
  * The invite is sent for a preview only if it has more characters than this. Every invite with a role does, and so
  * does every invite with a rendezvous.
  */
-const lineLeast = 100
+const previewLengthMin = 100
 
 /** @param {{ onJoined: () => unknown, onTried?: () => void, isInUse?: boolean, children?: unknown }} props */
 export function JoinForm({ onJoined, onTried, isInUse, children }) {
@@ -22,19 +22,21 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
   /** @type {ReturnType<typeof useAnswer<import('../../../api/cluster.ts').Visible>>} */
   const { value: visible } = useAnswer('join/preview', {})
   /** @type {ReturnType<typeof useAnswer<import('../../../api/cluster.ts').JoinPreview>>} */
-  const { value: preview, isLoading } = useAnswer('join/preview', line.length > lineLeast ? { line } : {})
-  const [second, setSecond] = useState(
+  const { value: preview, isLoading } = useAnswer('join/preview', line.length > previewLengthMin ? { line } : {})
+  const [secondHome, setSecondHome] = useState(
     /** @type {import('../../../api/setup.ts').SetupResult | undefined} */ (undefined),
   )
-  if (second) return html`<${SecondHome} ...${second} />`
+  if (secondHome) return html`<${SecondHome} ...${secondHome} />`
 
+  // A storage invite from another cluster, while this machine is in use: the friend's copies get a second home
+  // directory.
   const isForFriend = isInUse && preview?.storage && preview.origin === 'other'
   const join = async () => {
     if (isForFriend) {
       const result = await ask('setup/apply', { invite: line })
       if (result.unconfirmed)
         say("No member answers, and the invite was not used. Try again while your friend's machine is on.")
-      return result.second ? setSecond(result) : onJoined()
+      return result.second ? setSecondHome(result) : onJoined()
     }
 
     /** @type {import('../../../api/cluster.ts').Joined} */

@@ -36,7 +36,7 @@ function permissionText({ readOnly, appendOnly, admin }) {
  * @param {{ name?: string, offersAll?: boolean, action: string, onSubmit: (request: KeyRequest) => Promise<void>, children?: unknown }} props
  */
 function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }) {
-  const [known, setKnown] = useState(
+  const [listedFolders, setListedFolders] = useState(
     /** @type {{ name: string, id?: string, private?: boolean }[] | undefined} */ (undefined),
   )
   const [name, setName] = useState(suggested)
@@ -44,10 +44,10 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
   const [isAll, setAll] = useState(false)
   const [readOnly, setReadOnly] = useState(false)
   const [isAppending, setAppending] = useState(false)
-  useEffect(() => void askList('folder/ls').then(setKnown, sayWrong), [])
+  useEffect(() => void askList('folder/ls').then(setListedFolders, sayWrong), [])
 
-  if (!known) return html`<p class="quiet" role="status">Loading folders …</p>`
-  if (known.length === 0 && !offersAll)
+  if (!listedFolders) return html`<p class="quiet" role="status">Loading folders …</p>`
+  if (listedFolders.length === 0 && !offersAll)
     return html`<p>There is no folder for a phone to use yet. <a href=${to('folders')}>Add a folder</a> first.</p>`
 
   /** @type {(folder: string, isOn: boolean) => void} */
@@ -79,7 +79,7 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
       <fieldset>
         <legend>Folders</legend>
         ${offersAll && html`<${Choice} isOn=${isAll} set=${setAll} text="Everything that is not private" hint="Also later folders, and the IPFS APIs" />`}
-        ${!isAll && known.toSorted((a, b) => compareNames(a.name, b.name)).map(folderChoice)}
+        ${!isAll && listedFolders.toSorted((a, b) => compareNames(a.name, b.name)).map(folderChoice)}
       </fieldset>
       <${Choice} isOn=${readOnly} set=${setReadOnly} text="Read-only" hint="It cannot upload, rename or delete" />
       ${offersAll && !readOnly && html`<${Choice} isOn=${isAppending} set=${setAppending} text="Append-only" hint="For backups over S3: it cannot replace or delete" />`}
@@ -188,11 +188,11 @@ const Code = ({ url, otherUrls, expires, opens, selfSigned, fingerprint }) => ht
 
 /** @param {{ onClose: () => void }} props */
 export function CreateKey({ onClose }) {
-  const [made, set] = useState(/** @type {(Key & { secret: string }) | undefined} */ (undefined))
+  const [createdKey, set] = useState(/** @type {(Key & { secret: string }) | undefined} */ (undefined))
   const { s3, webdav } = useLive((/** @type {{ status?: object }} */ live) => live.status) ?? {}
   const create = async (/** @type {KeyRequest} */ request) => set(await ask('key/create', request))
 
-  if (!made)
+  if (!createdKey)
     return html`
       <${Dialog} title="Create an access key" onClose=${onClose}>
         <${KeyForm} offersAll action="Create the key" onSubmit=${create} />
@@ -200,19 +200,20 @@ export function CreateKey({ onClose }) {
     `
 
   /** @type {(what: string, text: string | undefined, hint: string | false) => unknown} */
-  const value = (what, text, hint) =>
+  const copyableValue = (what, text, hint) =>
     text &&
     html`<div><h3>${what}</h3>${hint && html`<small class="quiet">${hint}</small>`}<${Copy} text=${text} what=${what} /></div>`
+  // A wildcard address (0.0.0.0 or [::]) cannot be used by a client as it is.
   const hostHint = (address = '') =>
     /\/\/(0\.0\.0\.0|\[::\]):/.test(address) && 'Replace the host with the name or address of this machine'
 
   return html`
-    <${Dialog} title=${made.name} onClose=${onClose}>
+    <${Dialog} title=${createdKey.name} onClose=${onClose}>
       <p class="banner care pairing-note">Copy the secret now. It is not shown again.</p>
-      ${value('ID', made.id, 'S3 access key ID, and WebDAV user name')}
-      ${value('Secret', made.secret, 'S3 secret key, WebDAV password, and bearer token')}
-      ${value('S3 address', s3, hostHint(s3))}
-      ${value('WebDAV address', webdav, hostHint(webdav))}
+      ${copyableValue('ID', createdKey.id, 'S3 access key ID, and WebDAV user name')}
+      ${copyableValue('Secret', createdKey.secret, 'S3 secret key, WebDAV password, and bearer token')}
+      ${copyableValue('S3 address', s3, hostHint(s3))}
+      ${copyableValue('WebDAV address', webdav, hostHint(webdav))}
       ${!s3 && !webdav && html`<p class="quiet">S3 and WebDAV are off. Give them an address in <a href=${to('settings')}>Settings</a>, and restart potluck.</p>`}
       <button class="main" onClick=${onClose}>Done</button>
     <//>

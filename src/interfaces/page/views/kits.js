@@ -32,17 +32,17 @@ const changes = {
 export function Kits() {
   /** @type {ReturnType<typeof useAnswer<KitInfo[]>>} */
   const { value: kits = [], error, reload } = useAnswer('kit/ls')
-  const [made, setMade] = useState(/** @type {KitCreated | undefined} */ (undefined))
+  const [createdKit, setCreatedKit] = useState(/** @type {KitCreated | undefined} */ (undefined))
   const [dialog, show] = useState('')
 
-  const create = async () => setMade(await ask('kit/create', { preview: true }))
+  const create = async () => setCreatedKit(await ask('kit/create', { preview: true }))
   const close = () => {
-    setMade(undefined)
+    setCreatedKit(undefined)
     show('')
     reload()
   }
 
-  if (made) return html`<${NewKit} kit=${made} onDone=${close} />`
+  if (createdKit) return html`<${NewKit} kit=${createdKit} onDone=${close} />`
   return html`
     <header class="title">
       <h1>Recovery kits</h1>
@@ -69,7 +69,7 @@ function Row({ kit: { id, state, machine, maker, created, folders, unstored }, o
 
   const [tone, label] = unstored && state === 'active' ? ['care', 'Not marked as stored'] : states[state]
 
-  const opens = folders.length > 0 && `; opens ${folders.join(', ')}`
+  const opensText = folders.length > 0 && `; opens ${folders.join(', ')}`
   const change = async () => {
     const { unreached } = await ask(`kit/${verb}`, { id })
     if (unreached.length > 0) say(`This applies on ${names(unreached)} only after the next connection`)
@@ -80,7 +80,7 @@ function Row({ kit: { id, state, machine, maker, created, folders, unstored }, o
   return html`
     <li>
       <div>
-        <span class="name">${id}<small>Made on ${machine ?? maker}, ${created.slice(0, 10)}${opens}</small></span>
+        <span class="name">${id}<small>Made on ${machine ?? maker}, ${created.slice(0, 10)}${opensText}</small></span>
         <span class=${`state ${tone}`}>${label}</span>
         ${(state === 'unconfirmed' || unstored) && html`<button onClick=${() => choose('confirm')}>Confirm</button>`}
         ${state !== 'revoked' && html`<button onClick=${() => choose('revoke')}>Revoke</button>`}

@@ -1,5 +1,6 @@
 // Links give other people access to files and directories, in a browser or with a ticket. This lists, creates and
-// revokes this machine's links.
+// revokes this machine's links. A ticket is the text with which another person's potluck uses a link. In this file,
+// "home" means the local network.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
@@ -20,20 +21,21 @@ import { Ticket } from './ticket.js'
 
 export function Links() {
   const [links, receiver] = useNewest()
-  const [shown, show] = useState()
+  const [shownLink, show] = useState()
   const reload = () => ask('link/ls').then(receiver(), sayWrong)
   useEffect(() => void reload(), [])
 
   if (!links) return html`<p class="quiet" role="status">Looking for links …</p>`
 
-  const end = async ({ url, name }) => {
+  const revoke = async ({ url, name }) => {
     await ask('link/rm', { link: url })
     show(undefined)
     say(`The link to ${name} was revoked`)
     await reload()
   }
 
-  const changed = (link) => {
+  const onLinkChanged = (link) => {
+    // Update the dialog, unless it has been closed meanwhile.
     show((open) => open && link)
     reload()
   }
@@ -58,7 +60,7 @@ export function Links() {
       </ul>`
     }
     <${PublishedList} />
-    ${shown && html`<${LinkDialog} link=${shown} onChange=${changed} onClose=${() => show(undefined)} onEnd=${() => end(shown)} />`}
+    ${shownLink && html`<${LinkDialog} link=${shownLink} onChange=${onLinkChanged} onClose=${() => show(undefined)} onEnd=${() => revoke(shownLink)} />`}
   `
 }
 
@@ -164,12 +166,12 @@ async function openToHome([port, ...others] = homePorts) {
   })
 }
 
-/** Whether links are open to the local network; undefined while loading. It reloads when `after` changes. */
-function useIsHomeOpen(after) {
+/** Whether links are open to the local network; undefined while loading. It reloads when `reloadKey` changes. */
+function useIsHomeOpen(reloadKey) {
   const [isOpen, setOpen] = useState()
   useEffect(() => {
     ask('config', { key: 'links.home' }).then((settings) => setOpen(settings['links.home'] !== ''), sayWrong)
-  }, [after])
+  }, [reloadKey])
   return isOpen
 }
 
@@ -234,12 +236,12 @@ function MakeLink({ linkTo, name, upload, onClose }) {
     setLink(await ask('link', request))
   }
 
-  const end = async () => {
+  const revoke = async () => {
     await ask('link/rm', { link: link.url })
     onClose()
   }
 
-  if (link) return html`<${LinkDialog} link=${link} onChange=${setLink} onClose=${onClose} onEnd=${end} />`
+  if (link) return html`<${LinkDialog} link=${link} onChange=${setLink} onClose=${onClose} onEnd=${revoke} />`
 
   const offeredSpans = spans.filter((span) => span.days > 0 || !upload)
 

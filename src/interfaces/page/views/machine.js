@@ -24,7 +24,7 @@ export function Machine({ member, problems, isLost, onClose }) {
   const viewer = useViewer()
 
   if (way === 'role') return html`<${RoleDialog} member=${member} onClose=${() => choose(undefined)} />`
-  if (way) return html`<${RemovalDialog} ...${ways[way](member)} onClose=${onClose} />`
+  if (way) return html`<${RemovalDialog} ...${removals[way](member)} onClose=${onClose} />`
 
   const { isAdmin } = viewer
   const { self, zone, trouble, role = 'admin', addresses } = member
@@ -80,9 +80,10 @@ function lastSeenText(member) {
 function reachedText(member, connections) {
   if (isAway(member)) return 'It does not answer; it may be asleep or switched off'
 
-  const own = connections?.filter(({ peerId }) => peerId === member.peerId) ?? []
-  const direct = own.find(({ relayed }) => !relayed)
-  if (!direct) return own.length > 0 ? 'Through another machine, which is slower' : 'On demand; not connected now'
+  const ownConnections = connections?.filter(({ peerId }) => peerId === member.peerId) ?? []
+  const direct = ownConnections.find(({ relayed }) => !relayed)
+  if (!direct)
+    return ownConnections.length > 0 ? 'Through another machine, which is slower' : 'On demand; not connected now'
   if (direct.latencyMs === undefined) return 'Directly'
 
   const latencyMs = Math.max(1, Math.round(direct.latencyMs))
@@ -90,7 +91,7 @@ function reachedText(member, connections) {
 }
 
 /** The confirmation text, preview and operation for each way of removing a machine. */
-const ways = {
+const removals = {
   leave: () => ({
     title: 'Leave the cluster?',
     text: 'This machine first moves the copies that it keeps to other machines. Its own files stay where they are. Access keys that it made stop working.',
@@ -126,7 +127,7 @@ function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {
     ask('status', { preview }).then(setMoved, (error) => setMoved({ why: error.message }))
   }, [])
 
-  const go = async () => {
+  const confirm = async () => {
     await run()
     onClose()
     say(done)
@@ -136,7 +137,7 @@ function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {
     <${Dialog} title=${title} onClose=${onClose}>
       <p>${text}</p>
       <p class="banner" role="status">${moved ? movedText(moved) : 'Calculating how much data would be copied …'}</p>
-      <div class="buttons"><${Act} class="danger" run=${go}>${verb}<//><button onClick=${onClose}>Cancel</button></div>
+      <div class="buttons"><${Act} class="danger" run=${confirm}>${verb}<//><button onClick=${onClose}>Cancel</button></div>
     <//>
   `
 }

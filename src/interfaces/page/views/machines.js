@@ -18,6 +18,7 @@ function show(...names) {
   return () => go(to('machines', ...names))
 }
 
+/** `chosen`, from the address, is a member's peer ID or the name of a dialog. `way` may be `forget`. */
 export function Machines({ names: [chosen, way] }) {
   const members = useLive((live) => live.members)
   const { isAdmin, role } = useRole()
@@ -26,6 +27,7 @@ export function Machines({ names: [chosen, way] }) {
   if (!members) return html`<p class="quiet" role="status">Looking for your machines …</p>`
 
   const chosenMember = members.find(({ peerId }) => peerId === chosen)
+  // This machine comes first, then those that are online, each group by name.
   const sorted = members
     .filter(({ state }) => state !== 'left')
     .toSorted((a, b) => b.self - a.self || isAway(a) - isAway(b) || compareNames(nameOf(a), nameOf(b)))
@@ -80,9 +82,9 @@ function aboutText(member, now) {
 }
 
 function stateOf(member, members, problems) {
-  const own = problems.filter(({ peerId }) => peerId === member.peerId)
-  if (own.some(({ kind }) => kind === 'absent')) return ['ill', 'Offline too long']
-  if (member.trouble || own.length > 0) return ['ill', 'Needs attention']
+  const ownProblems = problems.filter(({ peerId }) => peerId === member.peerId)
+  if (ownProblems.some(({ kind }) => kind === 'absent')) return ['ill', 'Offline too long']
+  if (member.trouble || ownProblems.length > 0) return ['ill', 'Needs attention']
   if (member.state === 'leaving') return ['busy', 'Leaving']
   if (!isAway(member)) return ['well', 'Online']
   return [isMissed(member, members) ? 'care' : 'calm', 'Offline']

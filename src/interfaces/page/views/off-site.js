@@ -10,7 +10,7 @@ import { to } from '../place.js'
 import { counted } from '../words.js'
 import { useNames } from './folder-private.js'
 
-const listed = 7
+const rowsMax = 7
 
 const reasons = {
   plain: 'Storage machines keep only private folders.',
@@ -42,10 +42,10 @@ export function OffSite({ offSite: { zones, missing, warnings }, self }) {
       <h2 id="off-site">Off-site copies</h2>
       ${isComplete && html`<p class="quiet">No missing off-site copy was found. The zones are <bdi>${zones.join(', ')}</bdi>.</p>`}
       ${warnings.map(({ kind, peers }) => html`<p>${warningTexts(names(peers))[kind]}</p>`)}
-      ${lacks.slice(0, listed)}
+      ${lacks.slice(0, rowsMax)}
       ${
-        missing.length > listed &&
-        html`<details class="extras"><summary>${missing.length - listed} more</summary>${lacks.slice(listed)}</details>`
+        missing.length > rowsMax &&
+        html`<details class="extras"><summary>${missing.length - rowsMax} more</summary>${lacks.slice(rowsMax)}</details>`
       }
       ${isUnnamed && html`<${NameZone} />`}
     </section>

@@ -140,7 +140,8 @@ function Finding({ finding, itemsMax, isZone }) {
   const { severity, count, items, obstacles, why } = finding
   const { title, advice, link } = describeFinding(finding, isZone)
 
-  // An `offline` obstacle already explains an `untracked` one, so `untracked` is omitted.
+  // The obstacle `untracked` says that no online machine tracks the copies. An `offline` obstacle already explains
+  // that.
   const isOffline = obstacles.some(({ reason }) => reason === 'offline')
   const distinct = obstacles.filter(({ reason }) => !(isOffline && reason === 'untracked'))
   const isCut = items.length === itemsMax && count > itemsMax

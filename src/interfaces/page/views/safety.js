@@ -16,6 +16,7 @@ import { agoText, counted, sizeText } from '../words.js'
 /** @typedef {import('../../../api/folders.ts').FolderInfo} FolderInfo */
 /** @typedef {{ status: import('../../../api/peer.ts').Status, members: MemberInfo[], folders: FolderInfo[], isNew: boolean }} Props */
 
+/** The icon for each mood. The mood is also the CSS class that sets the colour. */
 const seals = { new: 'plus', ill: 'alert', care: 'clock', calm: 'moon', busy: 'arrows', well: 'check' }
 
 /** @param {Props} props */
@@ -58,11 +59,11 @@ export function Safety(props) {
   const zone = members.find(({ self }) => self)?.zone
 
   const { urgent, notes } = headlinesOf(isNew ? { problems: status.problems ?? [] } : status, viewer)
-  const [first = calmHeadline(props, notes.length > 0), ...more] = urgent
+  const [first = calmHeadline(props, notes.length > 0), ...otherUrgent] = urgent
 
   // Forgetting a machine is the last resort, so its button is not highlighted.
   const isMain = mood === 'ill' && status.problems?.[0]?.kind !== 'absent'
-  const ended = status.problems?.find(({ id }) => viewer.isAdmin && id.startsWith('off-site/'))
+  const endedOffSiteProblem = status.problems?.find(({ id }) => viewer.isAdmin && id.startsWith('off-site/'))
 
   return html`
     <section class=${`safety ${mood}`}>
@@ -70,8 +71,8 @@ export function Safety(props) {
       <div>
         <h1>${first.title}</h1>
         <${Advice} ...${first} isMain=${isMain} />
-        ${[...more, ...notes].map((headline) => html`<div class="problem"><h2>${headline.title}</h2><${Advice} ...${headline} /></div>`)}
-        ${ended && html`<div class="buttons"><${Act} run=${() => ask('alerts/dismiss', { id: ended.id })}>Continue without an off-site copy<//></div>`}
+        ${[...otherUrgent, ...notes].map((headline) => html`<div class="problem"><h2>${headline.title}</h2><${Advice} ...${headline} /></div>`)}
+        ${endedOffSiteProblem && html`<div class="buttons"><${Act} run=${() => ask('alerts/dismiss', { id: endedOffSiteProblem.id })}>Continue without an off-site copy<//></div>`}
         ${!isNew && html`<p class="quiet">${machinesText(members, folders, now)}</p>`}
         ${folders.length === 0 && heldBytes > 0 && html`<p class="quiet">This machine keeps ${sizeText(heldBytes)} of copies for the cluster.</p>`}
         ${

@@ -11,17 +11,17 @@ import { placeOf, to } from '../place.js'
 import { sizeText } from '../words.js'
 
 const pauseMs = 250
-const most = 100
+const resultsMax = 100
 
 export function Search({ query }) {
   const [words, setWords] = useState(query.get('for') ?? '')
-  const [found, setFound] = useState()
+  const [matches, setMatches] = useState()
   const field = useRef()
   useLayoutEffect(() => field.current.focus(), [])
 
   useLayoutEffect(() => {
     const wanted = words.trim()
-    if (!wanted) return setFound(undefined)
+    if (!wanted) return setMatches(undefined)
 
     const controller = new AbortController()
     const { signal } = controller
@@ -29,7 +29,7 @@ export function Search({ query }) {
       // Do not overwrite the address if the user has navigated away. This view stays mounted for a moment after that.
       if (placeOf(location.hash).names[0] !== 'search') return
       history.replaceState(null, '', `${to('search')}?${new URLSearchParams({ for: wanted })}`)
-      askList('search', { words: wanted, most }, { signal }).then(setFound, (error) => {
+      askList('search', { words: wanted, most: resultsMax }, { signal }).then(setMatches, (error) => {
         if (!signal.aborted) sayWrong(error)
       })
     })
@@ -53,11 +53,11 @@ export function Search({ query }) {
         onInput=${(event) => setWords(event.target.value)}
       />
     </form>
-    <p class="quiet hint" role="status">${found ? countText(found.length, words) : 'Part of a name is enough.'}</p>
+    <p class="quiet hint" role="status">${matches ? countText(matches.length, words) : 'Part of a name is enough.'}</p>
     ${
-      found?.length > 0 &&
+      matches?.length > 0 &&
       html`<ul class="card rows list">
-        ${found.map((match) => html`<li key=${`${match.kind} ${match.ref}`}><${Match} ...${match} /></li>`)}
+        ${matches.map((match) => html`<li key=${`${match.kind} ${match.ref}`}><${Match} ...${match} /></li>`)}
       </ul>`
     }
   `
@@ -65,7 +65,7 @@ export function Search({ query }) {
 
 function countText(count, words) {
   if (count === 0) return `No name matches “${words.trim()}”.`
-  return count >= most ? `The first ${most}. Add words to narrow the search.` : `${count} found`
+  return count >= resultsMax ? `The first ${resultsMax}. Add words to narrow the search.` : `${count} found`
 }
 
 function iconOf(kind, name) {

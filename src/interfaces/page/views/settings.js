@@ -14,7 +14,7 @@ import { sentence } from '../words.js'
 import { Disks } from './disks.js'
 
 /** The most commonly changed settings, each with a label and a simpler explanation than the peer's. */
-const everyday = {
+const everydaySettings = {
   name: ['Name', 'your other machines show this name'],
   presence: [
     'Availability',
@@ -90,22 +90,22 @@ function useSettings(onEdit) {
 
 /** The alert setting for the first-run guide. `onEdit` is called with true while there is unsaved input. */
 export function AlertAddress({ onEdit }) {
-  return html`${useSettings(onEdit)?.row('alerts.url', ...everyday['alerts.url'])}<${AlertTest} />`
+  return html`${useSettings(onEdit)?.row('alerts.url', ...everydaySettings['alerts.url'])}<${AlertTest} />`
 }
 
 export function Settings() {
   const { keys, row } = useSettings() ?? {}
   if (!keys) return html`<p class="quiet" role="status">Loading the settings …</p>`
 
-  const others = keys.filter((key) => !everyday[key] && !groups.some(({ labels }) => labels[key]))
-  const rest = { title: 'Advanced', labels: Object.fromEntries(others.map((key) => [key, key])) }
+  const others = keys.filter((key) => !everydaySettings[key] && !groups.some(({ labels }) => labels[key]))
+  const advancedGroup = { title: 'Advanced', labels: Object.fromEntries(others.map((key) => [key, key])) }
 
   return html`
     <header class="title"><h1>Settings</h1><a class="button" href=${to('devices')}>Phones and access keys</a></header>
     <div class="stack settings">
       <section class="card" aria-label="This machine">
         <h2>This machine</h2>
-        ${Object.entries(everyday).map(([key, words]) => row(key, ...words))}
+        ${Object.entries(everydaySettings).map(([key, words]) => row(key, ...words))}
         <${AlertTest} />
       </section>
       <section class="card" aria-label="Start at login"><h2>Start at login</h2><${Autostart} /></section>
@@ -113,7 +113,7 @@ export function Settings() {
       <details class="extras">
         <summary>All other settings</summary>
         <div class="stack">
-          ${[...groups, rest].map(
+          ${[...groups, advancedGroup].map(
             ({ title, labels }) => html`
               <section key=${title} class="card" aria-label=${title}>
                 <h2>${title}</h2>
@@ -126,8 +126,10 @@ export function Settings() {
   `
 }
 
+/** `next` is a saved value that applies after a restart. `atOnce` is true if a change needs no restart. */
 function Setting({ name, label, explain, value, next, kind, choices, atOnce, onSet, onEdit }) {
   const saved = next ?? value
+  // The state is undefined until the user types, so that the input follows the saved value.
   const [typed = saved, setTyped] = useState()
   const isEdited = typed !== saved
   useLayoutEffect(() => onEdit?.(isEdited), [isEdited])

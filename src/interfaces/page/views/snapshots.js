@@ -24,17 +24,17 @@ const timeText = (/** @type {string} */ at) =>
   new Date(at).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' })
 const dayMs = 86_400_000
 const isLocked = (/** @type {string | undefined} */ until) => until !== undefined && Date.parse(until) > nowMs()
-const stay = (/** @type {Event} */ event) => event.preventDefault()
+const preventSubmit = (/** @type {Event} */ event) => event.preventDefault()
 
 /** @param {(value: string) => void} set */
-const typing = (set) => (/** @type {{ target: HTMLInputElement }} */ event) => set(event.target.value)
+const onInputOf = (set) => (/** @type {{ target: HTMLInputElement }} */ event) => set(event.target.value)
 
 /** @param {{ name: string, folder: FolderInfo | undefined, isReadOnly: boolean }} props */
 export function Snapshots({ name, folder, isReadOnly }) {
   /** @type {ReturnType<typeof useAnswer<SnapshotInfo[]>>} */
-  const { value: all, error, reload } = useAnswer('folder/snapshot/ls', { name })
+  const { value: snapshots, error, reload } = useAnswer('folder/snapshot/ls', { name })
   const [label, setLabel] = useState('')
-  const [shown, show] = useState(/** @type {{ View: Function, snapshot: string } | undefined} */ (undefined))
+  const [dialog, show] = useState(/** @type {{ View: Function, snapshot: string } | undefined} */ (undefined))
   const { isAdmin } = useRole()
   useEffect(reload, [folder?.snapshots])
 
@@ -73,20 +73,20 @@ export function Snapshots({ name, folder, isReadOnly }) {
     </li>`
 
   return html`
-    <form class="retention snapshot-form" onSubmit=${stay}>
+    <form class="retention snapshot-form" onSubmit=${preventSubmit}>
       <h2><label for="snapshot-label">Take a snapshot</label></h2>
       <p class="quiet">A snapshot keeps the folder as it is now until an admin removes it, and takes only the space of what changes later.</p>
       <div class="buttons">
-        <input id="snapshot-label" type="text" placeholder="Label, such as before-cleanup" value=${label} onInput=${typing(setLabel)} />
+        <input id="snapshot-label" type="text" placeholder="Label, such as before-cleanup" value=${label} onInput=${onInputOf(setLabel)} />
         <${Act} class="main" disabled=${label.trim() === ''} run=${() => take(undefined)}>Take snapshot<//>
         <button type="button" disabled=${label.trim() === ''} onClick=${() => show({ View: Locking, snapshot: label.trim() })}>Take and lock …</button>
       </div>
     </form>
     ${error && html`<p class="banner care"><${Message} text=${error.message} /></p>`}
-    ${all?.length === 0 && html`<p class="quiet">This folder has no snapshots yet.</p>`}
-    ${all && all.length > 0 && html`<ul class="card rows list">${all.toReversed().map(row)}</ul><${AdminOnly} action="remove a snapshot or lower the schedule" />`}
+    ${snapshots?.length === 0 && html`<p class="quiet">This folder has no snapshots yet.</p>`}
+    ${snapshots && snapshots.length > 0 && html`<ul class="card rows list">${snapshots.toReversed().map(row)}</ul><${AdminOnly} action="remove a snapshot or lower the schedule" />`}
     ${folder && html`<${Schedule} key=${`${folder.keepMonthly} ${folder.keepYearly}`} ...${folder} />`}
-    ${shown && html`<${shown.View} name=${name} snapshot=${shown.snapshot} isReadOnly=${isReadOnly} take=${take} onClose=${close} />`}
+    ${dialog && html`<${dialog.View} name=${name} snapshot=${dialog.snapshot} isReadOnly=${isReadOnly} take=${take} onClose=${close} />`}
   `
 }
 
@@ -108,12 +108,12 @@ function Schedule({ name, keepMonthly = 0, keepYearly = 0 }) {
   }
 
   return html`
-    <form class="retention snapshot-form" onSubmit=${stay}>
+    <form class="retention snapshot-form" onSubmit=${preventSubmit}>
       <h2>Schedule</h2>
       <p class="quiet">A snapshot is taken at the start of each month and year. Lowering a number permanently removes the older ones.</p>
       <div class="buttons">
-        <label>Monthly <input type="text" inputmode="numeric" value=${monthly} onInput=${typing(setMonthly)} /></label>
-        <label>Yearly <input type="text" inputmode="numeric" value=${yearly} onInput=${typing(setYearly)} /></label>
+        <label>Monthly <input type="text" inputmode="numeric" value=${monthly} onInput=${onInputOf(setMonthly)} /></label>
+        <label>Yearly <input type="text" inputmode="numeric" value=${yearly} onInput=${onInputOf(setYearly)} /></label>
         <${Act} disabled=${!isComplete} run=${save}>Save<//>
       </div>
     </form>
@@ -184,7 +184,7 @@ function Locking({ snapshot, take, onClose }) {
   return html`
     <${Dialog} title=${`Take and lock ${snapshot}?`} onClose=${onClose}>
       <p>Nobody can remove the snapshot or its folder until the lock ends, not even an admin. The lock also keeps the folder's earlier versions, and cannot be shortened.</p>
-      <label>Days<input type="text" inputmode="numeric" value=${days} onInput=${typing(setDays)} /></label>
+      <label>Days<input type="text" inputmode="numeric" value=${days} onInput=${onInputOf(setDays)} /></label>
       <p class="quiet" role="status">${isValid ? `The lock ends ${timeText(new Date(untilMs()).toISOString())}.` : 'Enter a whole number of days.'}</p>
       <div class="buttons"><${Act} class="danger" disabled=${!isValid} run=${lock}>Lock it<//><button onClick=${onClose}>Cancel</button></div>
     <//>
@@ -210,7 +210,7 @@ function Removal({ name, snapshot, onClose }) {
 /** @param {{ name: string, change: import('../../../api/folder-snapshots.ts').MassChange, isReadOnly: boolean }} props */
 export function MassChange({ name, change, isReadOnly }) {
   const { snapshot, files, deleted, rewritten, machine, at, deletedOnly, undo, local } = change
-  const [shown, show] = useState(/** @type {{ View: Function } | undefined} */ (undefined))
+  const [dialog, show] = useState(/** @type {{ View: Function } | undefined} */ (undefined))
   const { isAdmin } = useRole()
 
   const removedVerb = deletedOnly && rewritten === 0 ? 'deleted' : 'deleted or replaced'
@@ -228,6 +228,6 @@ export function MassChange({ name, change, isReadOnly }) {
         ${(isAdmin || local) && html`<button onClick=${() => show({ View: Removal })}>Dismiss …</button>`}
       </div>
     </section>
-    ${shown && html`<${shown.View} ...${{ name, snapshot, deletedOnly, affectedOnly: true, isReadOnly }} onClose=${() => show(undefined)} />`}
+    ${dialog && html`<${dialog.View} ...${{ name, snapshot, deletedOnly, affectedOnly: true, isReadOnly }} onClose=${() => show(undefined)} />`}
   `
 }

@@ -24,10 +24,11 @@ export function Viewer({ name, path, entries, entry, isReadOnly, onClose, childr
   const device = useDevice()
   const mayChange = !isReadOnly && !device?.isReadOnly
 
+  // The earlier version that the user has chosen is stored with its file, so that it does not apply to the next file.
   const [chosen, choose] = useState()
   const setOld = (version) => choose({ file, version })
-  const old = chosen?.file === file ? chosen.version : undefined
-  const shown = { folder: name, path: file, name: entry.name, cid: old?.cid ?? entry.cid }
+  const oldVersion = chosen?.file === file ? chosen.version : undefined
+  const shownFile = { folder: name, path: file, name: entry.name, cid: oldVersion?.cid ?? entry.cid }
 
   const { previous, next, step } = useNeighbours({ name, path, entries, entry })
   const swipe = useSwipe(step)
@@ -36,20 +37,20 @@ export function Viewer({ name, path, entries, entry, isReadOnly, onClose, childr
     <${Dialog} title=${entry.name} onClose=${onClose} wide>
       <div class="viewer">
         <div>
-          <div class="stage" ...${swipe}><${Preview} file=${shown} /></div>
+          <div class="stage" ...${swipe}><${Preview} file=${shownFile} /></div>
           <div class="stepper">
             <button aria-label="Previous" disabled=${!previous} onClick=${() => step(-1)}><${Icon} name="left" /></button>
-            <span class="quiet">${sizeText(old?.size ?? entry.size)}, ${momentText(old?.at ?? entry.changedMs)}</span>
+            <span class="quiet">${sizeText(oldVersion?.size ?? entry.size)}, ${momentText(oldVersion?.at ?? entry.changedMs)}</span>
             <button aria-label="Next" disabled=${!next} onClick=${() => step(1)}><${Icon} name="right" /></button>
           </div>
         </div>
         <aside key=${file}>
           <div class="buttons">
-            <a class="button main" href=${addressOf(shown, { download: true })} download><${Icon} name="download" />Download</a>
+            <a class="button main" href=${addressOf(shownFile, { download: true })} download><${Icon} name="download" />Download</a>
             ${!device && html`<${LinkButton} linkTo=${`${name}/${file}`} name=${entry.name} />`}
             ${mayChange && children}
           </div>
-          <${Versions} name=${name} file=${file} entry=${entry} old=${old} show=${setOld} mayRestore=${mayChange} />
+          <${Versions} name=${name} file=${file} entry=${entry} oldVersion=${oldVersion} show=${setOld} mayRestore=${mayChange} />
         </aside>
       </div>
     <//>
@@ -78,32 +79,33 @@ function useNeighbours({ name, path, entries, entry }) {
   useLayoutEffect(() => {
     const press = ({ key, target, altKey, ctrlKey, metaKey }) => {
       const direction = { ArrowLeft: -1, ArrowRight: 1 }[key]
-      const isTaken = target.closest('video, audio, input') || document.querySelectorAll('dialog[open]').length > 1
+      const isKeyUsedElsewhere =
+        target.closest('video, audio, input') || document.querySelectorAll('dialog[open]').length > 1
       const hasModifier = altKey || ctrlKey || metaKey
-      if (direction && !isTaken && !hasModifier) step(direction)
+      if (direction && !isKeyUsedElsewhere && !hasModifier) step(direction)
     }
 
     addEventListener('keydown', press)
     return () => removeEventListener('keydown', press)
   })
 
-  const ahead = [next, previous]
+  const preloadAddresses = [next, previous]
     .filter((file) => file && isPreviewedAsThumbnail(file.name))
     .flatMap((file) => thumbnailAddress({ name, path, entry: file }, 'large') ?? [])
   useEffect(() => {
-    const images = ahead.map((src) => Object.assign(new Image(), { fetchPriority: 'low', src }))
+    const images = preloadAddresses.map((src) => Object.assign(new Image(), { fetchPriority: 'low', src }))
     // Removing `src` cancels the preloads of files that the user has moved past.
     return () => {
       for (const image of images) image.removeAttribute('src')
     }
-  }, [ahead.join(' ')])
+  }, [preloadAddresses.join(' ')])
 
   return { previous, next, step }
 }
 
 const versionsShown = 100
 
-function Versions({ name, file, entry, old, show, mayRestore }) {
+function Versions({ name, file, entry, oldVersion, show, mayRestore }) {
   const now = useNow()
   const [changes, receiver] = useNewest([])
   useEffect(() => {
@@ -123,7 +125,7 @@ function Versions({ name, file, entry, old, show, mayRestore }) {
     <ul class="versions">
       ${versions.map((version, index) => {
         const isNow = index === 0
-        const isShown = isNow ? !old : old === version
+        const isShown = isNow ? !oldVersion : oldVersion === version
 
         return html`
           <li key=${`${version.at} ${version.cid}`}>
@@ -145,6 +147,7 @@ function restorableVersions(changes, file, currentCid) {
 
   // Hide a version from before a rename if a different file had the current path at that time: a restore would bring
   // back the wrong file.
+  // `changes` is sorted newest first, so this finds the last change of the path up to the version's time.
   const wasPathTaken = (version) => trusted.find(({ path, at }) => path === file && at <= version.at)?.cid
   const isRestorable = (version) => version.path === file || !wasPathTaken(version)
   const restorable = trusted.filter((version) => version.cid !== null && isRestorable(version))
