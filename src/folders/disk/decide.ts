@@ -1,4 +1,9 @@
-// Decides from a path's index entry and its current stat whether it has changed locally, and how a remote change is applied. Pure.
+// Decides from a path's index entry and its current stat whether it has changed locally, and how a remote change is
+// applied. Pure.
+//
+// An index entry is the last known state of a path on disk. An item is what the shared folder stores for a path, and a
+// tag identifies its version. In a stat, `changedMs` is the ctime, `fingerprint` combines the inode with a time, and
+// `journal` identifies the state of a database's write-ahead log.
 
 import type { Capabilities } from '../../content/files/system/capabilities.ts'
 import { mayBeSameId } from '../../content/files/system/file-id.ts'
@@ -37,6 +42,7 @@ export function isRacy({ kind, mtimeMs, journal }: FileStat, { timeStepMs }: Cap
 
 /** Like `isUntouched`, but allows a rename or `chmod`, which change the ctime. */
 export function hasSameBytes(before: FileStat, after: FileStat): boolean {
+  // A fingerprint rounds an inode above 2^53, so compare those exactly. It starts with `-` if inodes are not stable.
   const hasLargeId = typeof before.inode === 'bigint' && !before.fingerprint.startsWith('-')
   if (hasLargeId && !mayBeSameId(before.inode, after.inode)) return false
   return before.kind === after.kind && before.sizeBytes === after.sizeBytes && before.fingerprint === after.fingerprint
@@ -44,7 +50,10 @@ export function hasSameBytes(before: FileStat, after: FileStat): boolean {
 
 export type Content = Pick<Extract<Item, { type: 'link' }>, 'cid' | 'sizeBytes' | 'dagBytes'>
 
-/** Builds the item for a path. Attributes that the disk cannot store (modes on Windows, exact times on FAT) keep their indexed values. */
+/**
+ * Builds the item for a path. Attributes that the disk cannot store (modes on Windows, exact times on FAT) keep their
+ * indexed values.
+ */
 export function itemOf(
   entry: IndexEntry | undefined,
   stat: FileStat,
@@ -82,8 +91,9 @@ function mtimeOf(before: IndexEntry | undefined, stat: FileStat, content: Conten
 
 /** The mode of a new entry on a disk without modes. It respects a mount that denies access to other users. */
 function usualMode({ kind, mode }: FileStat): number {
-  const readers = mode & 0o044
-  return kind === 'folder' ? 0o700 | readers | (readers >> 2) : 0o600 | readers
+  const othersReadBits = mode & 0o044
+  const othersSearchBits = othersReadBits >> 2
+  return kind === 'folder' ? 0o700 | othersReadBits | othersSearchBits : 0o600 | othersReadBits
 }
 
 /** True if the disk may have stored `timeMs` as `storedMs`. */
@@ -115,7 +125,9 @@ export function isShifted(beforeMs: number, afterMs: number): boolean {
   return Math.abs(shiftMs - steps * zones.stepMs) < fatSteps.coarsestMs
 }
 
-/** The attributes that could not be set on a received file. A disk without modes is reported once, not with each file. */
+/**
+ * The attributes that could not be set on a received file. A disk without modes is reported once, not with each file.
+ */
 export function unappliedOf(item: Item, stat: FileStat, volume: Capabilities): Loss[] {
   if (item.type !== 'file') return []
 

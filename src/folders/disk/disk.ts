@@ -1,5 +1,10 @@
-// Synchronizes a folder with a local directory. The scanner reports local changes to the shared state, and the puller applies remote
-// ones. A file that has changed since it was scanned is never overwritten, and an inaccessible file never counts as deleted.
+// Synchronizes a folder with a local directory. The scanner reports local changes to the shared state, and the puller
+// applies remote ones. A file that has changed since it was scanned is never overwritten, and an inaccessible file
+// never counts as deleted.
+//
+// This class connects the parts and runs their workers. The index has the last known state of each path. A "pass" is
+// one step of the scanner. The "baseline" is the first comparison of existing files with the folder, and "asides" are
+// replaced or deleted files that are kept for a while.
 
 import * as syncAdvice from '../../advice/sync.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -54,15 +59,18 @@ export class Disk implements FolderDisk {
   /** One pass at a time, whether the worker or a user asks for it. */
   readonly #passes = new Turns()
   readonly #closing = new AbortController()
+  /** Cancels the timer that will wake the scanner; undefined if none is set. */
   #cancelCheck: (() => void) | undefined
   readonly #activity: DiskOptions['activity']
+  /** The repairs that follow a start, a crash or the return of the disk are done (see `#pass`). */
   #isRecovered = false
   #isWriting = false
   /** The fingerprint of the root directory in the last pass. */
-  #fingerprint: string | undefined
-  #paused: string | undefined
+  #rootFingerprint: string | undefined
+  /** Why the folder is paused, for example because its root is missing. */
+  #pauseReason: string | undefined
   /** Why the last scan failed, for example because the disk of the home directory is full. */
-  #failure: string | undefined
+  #scanFailure: string | undefined
   #writeError: unknown
   #wakeScanner = () => {}
   #wakePuller = () => {}
@@ -74,7 +82,8 @@ export class Disk implements FolderDisk {
 
     const isFirstOpening = !index.opening
     const rootStat = isFirstOpening ? await deps.files.stat(options.path) : undefined
-    const needsBaseline = rootStat || !new Selection(index.selection.tracked).includes(new Selection(options.only))
+    const hasSelectionGrown = () => !new Selection(index.selection.tracked).includes(new Selection(options.only))
+    const needsBaseline = rootStat || hasSelectionGrown()
     if (needsBaseline) await Baseline.request(deps, options)
 
     if (isLean(options)) await index.setLean(true)
@@ -85,9 +94,9 @@ export class Disk implements FolderDisk {
   }
 
   private constructor(deps: PartsDeps, options: DiskOptions, index: FileIndex) {
-    const common = diskParts(deps, options, index)
-    const { root, exclusions } = common
-    this.#deps = common
+    const parts = diskParts(deps, options, index)
+    const { root, exclusions } = parts
+    this.#deps = parts
     this.#index = index
     this.#mode = options.mode
     this.#activity = options.activity
@@ -99,15 +108,15 @@ export class Disk implements FolderDisk {
     }
 
     this.#scanner = new Scanner({
-      ...common,
-      origins: new Origins(common),
+      ...parts,
+      origins: new Origins(parts),
       onDamaged,
       queued: () => this.#watchQueue.paths,
     })
-    this.#asides = new Asides(common, options)
-    this.#rehash = new Rehash({ ...common, onChanged })
+    this.#asides = new Asides(parts, options)
+    this.#rehash = new Rehash({ ...parts, onChanged })
 
-    const applyDeps = { ...common, onUnrecorded: () => this.#startOver() }
+    const applyDeps = { ...parts, onUnrecorded: () => this.#startOver() }
     this.#puller = new Puller({
       ...applyDeps,
       placer: new Placer({ ...applyDeps, underWay: () => this.#puller.underWay }),
@@ -118,11 +127,11 @@ export class Disk implements FolderDisk {
     })
 
     this.#deselection = new Deselection({
-      ...common,
+      ...parts,
       hasReported: (isRelevant) => {
         if (!this.#scheduler.isScanned) return false
 
-        const unreported = [...this.#scanner.again.keys(), ...common.deletions.delayed]
+        const unreported = [...this.#scanner.again.keys(), ...parts.deletions.delayed]
         return !unreported.some(isRelevant)
       },
       onProgress: () => {
@@ -131,13 +140,13 @@ export class Disk implements FolderDisk {
       },
     })
 
-    this.#baseline = new Baseline(common, options)
+    this.#baseline = new Baseline(parts, options)
     this.#root = root
     this.#exclusions = exclusions
 
     this.#watchQueue = new WatchQueue(deps, root.path, () => this.#scheduleCheck())
     this.#scheduler = new ScanScheduler({
-      ...common,
+      ...parts,
       scanner: this.#scanner,
       watchQueue: this.#watchQueue,
       scansAlways: options.scansAlways,
@@ -187,7 +196,7 @@ export class Disk implements FolderDisk {
   #workers(options: DiskOptions): Worker[] {
     const scanWorker: Worker = {
       name: `changes in ${options.path}`,
-      status: () => this.#paused ?? (this.#scheduler.isScanned ? 'waits for changes' : 'scans all files'),
+      status: () => this.#pauseReason ?? (this.#scheduler.isScanned ? 'waits for changes' : 'scans all files'),
       onWork: (wake) => {
         this.#wakeScanner = wake
       },
@@ -196,7 +205,7 @@ export class Disk implements FolderDisk {
 
     const pullWorker: Worker = {
       name: `writing to ${options.path}`,
-      status: () => this.#paused ?? `${counted(this.#puller.missing.files, 'file')} still to be written`,
+      status: () => this.#pauseReason ?? `${counted(this.#puller.missing.files, 'file')} still to be written`,
       onWork: (wake) => {
         this.#wakePuller = wake
       },
@@ -205,19 +214,19 @@ export class Disk implements FolderDisk {
 
     const rehasher: Worker = {
       name: `rehashing ${options.path}`,
-      status: () => this.#paused ?? 'compares files with their hashes from time to time',
+      status: () => this.#pauseReason ?? 'compares files with their hashes from time to time',
       step: (signal) => this.#pausing(() => this.#rehashSlice(signal)),
     }
 
     const deselector: Worker = {
       name: `deselecting in ${options.path}`,
-      status: () => this.#paused ?? `waiting for ${this.#deselection.status?.waitingFor ?? 'nothing'}`,
+      status: () => this.#pauseReason ?? `waiting for ${this.#deselection.status?.waitingFor ?? 'nothing'}`,
       step: (signal) => this.#pausing(() => this.#deselection.step(signal)),
     }
 
     const storer: Worker = {
       name: `storing ${options.path}`,
-      status: () => this.#paused ?? 'records where the blocks of files are, and copies those that the store lacks',
+      status: () => this.#pauseReason ?? 'records where the blocks of files are, and copies those that the store lacks',
       step: (signal) => this.#pausing(() => this.#repairStorage(signal)),
     }
 
@@ -226,7 +235,7 @@ export class Disk implements FolderDisk {
   }
 
   get isFetching(): boolean {
-    if (this.#mode === 'send' || this.#paused !== undefined) return false
+    if (this.#mode === 'send' || this.#pauseReason !== undefined) return false
     return this.#isWriting || this.#puller.underWay > 0 || this.#deps.state.done !== this.#deps.state.root
   }
 
@@ -241,13 +250,13 @@ export class Disk implements FolderDisk {
     const missing = this.#puller.missing
     const altered = localChanges.missing
     const isOnlyAltered = missing.files === 0 && altered.files > 0
-    const why = this.#root.silence ?? this.#paused
+    const why = this.#root.silence ?? this.#pauseReason
     const deselectedAsides = this.#mode === 'send' ? undefined : this.#asides.deselecting
 
     return {
       state: why === undefined ? this.#runningState(missing.files) : 'paused',
       why,
-      failure: this.#failure,
+      failure: this.#scanFailure,
       isWriting: this.#hasWrites,
       writeError: this.#writeError,
       missing: isOnlyAltered ? { ...altered, why: alteredReason } : missing,
@@ -294,12 +303,13 @@ export class Disk implements FolderDisk {
     const signal = this.#untilClosed(options)
     if (rehash) await this.#rehash.all({ signal })
 
+    // Without a path, this requests a scan of everything.
     this.#watchQueue.suspect(undefined)
     await this.#runPass(signal)
     await this.shareDeletions({ signal })
 
     // Wait for files that were written a moment ago, but only briefly: some never stop changing.
-    for (let ms = 0; this.#scanner.pending > 0 && ms <= diskLimits.scanMs; ms += times.folderBusyMs) {
+    for (let waitedMs = 0; this.#scanner.pending > 0 && waitedMs <= diskLimits.scanMs; waitedMs += times.folderBusyMs) {
       await sleep(this.#deps.clock, times.folderBusyMs, signal)
       await this.#runPass(signal)
     }
@@ -342,7 +352,7 @@ export class Disk implements FolderDisk {
     const reverted = await this.#passes.run(() => localChanges.revert(revertedName(this.#deps), paths))
     this.#wakePuller()
 
-    while (this.#puller.isBusy && this.#paused === undefined) await sleep(clock, times.folderDiskPollMs, signal)
+    while (this.#puller.isBusy && this.#pauseReason === undefined) await sleep(clock, times.folderDiskPollMs, signal)
     return reverted
   }
 
@@ -350,7 +360,7 @@ export class Disk implements FolderDisk {
     const { state, clock } = this.#deps
     const signal = this.#untilClosed(options)
     const isBusy = (): boolean => !this.#scheduler.isScanned || (state.done ?? '') !== state.root || this.#puller.isBusy
-    const isStuck = (): boolean => this.#paused !== undefined || this.#failure !== undefined
+    const isStuck = (): boolean => this.#pauseReason !== undefined || this.#scanFailure !== undefined
 
     while (isBusy() && !isStuck()) await sleep(clock, times.folderDiskPollMs, signal)
   }
@@ -412,12 +422,12 @@ export class Disk implements FolderDisk {
   async #runPass(signal: AbortSignal): Promise<StepResult> {
     try {
       const result = await this.#passes.run(() => this.#pass(signal))
-      this.#failure = undefined
+      this.#scanFailure = undefined
       return result
     } catch (error) {
       this.#scheduler.requestScan()
       if (codeOf(error) !== 'FOLDER_PAUSED' && !signal.aborted)
-        this.#failure = `new changes cannot be recorded: ${sentenceOf(error)}`
+        this.#scanFailure = `new changes cannot be recorded: ${sentenceOf(error)}`
       throw error
     }
   }
@@ -425,25 +435,27 @@ export class Disk implements FolderDisk {
   async #pass(signal: AbortSignal): Promise<StepResult> {
     signal.throwIfAborted()
     const { volumes, damage, rollbackDetector, turns } = this.#deps
-    const top = await this.#root.require()
-    const { fingerprint } = top
+    const rootStat = await this.#root.require()
+    const { fingerprint } = rootStat
 
+    // Recover first: finish interrupted directory moves, and check whether the disk was rolled back or lost writes.
     if (!this.#isRecovered) await turns.run(() => this.#puller.directoryMoves.finish())
-    if (!this.#isRecovered) await turns.run(() => rollbackDetector.beforeWriting(top).then(() => damage.suspect(top)))
+    if (!this.#isRecovered)
+      await turns.run(() => rollbackDetector.beforeWriting(rootStat).then(() => damage.suspect(rootStat)))
 
-    await volumes.at('', top)
-    if (fingerprint !== this.#fingerprint && this.#fingerprint !== undefined) {
+    await volumes.at('', rootStat)
+    if (fingerprint !== this.#rootFingerprint && this.#rootFingerprint !== undefined) {
       // The root is now a different directory, but the watcher is still attached to the previous one.
       this.#watchQueue.stop()
       this.#scheduler.requestScan()
     }
-    this.#fingerprint = fingerprint
+    this.#rootFingerprint = fingerprint
 
     if (!this.#isRecovered) await turns.run(() => this.#asides.recover())
     this.#isRecovered = true
 
     await this.prepare({ signal })
-    this.#paused = undefined
+    this.#pauseReason = undefined
 
     const delayMs = await this.#scheduler.pass(signal)
     if (this.#deps.stubs.isUnsaved) await this.#deps.stubs.save()
@@ -506,8 +518,8 @@ export class Disk implements FolderDisk {
       this.#scheduler.requestScan()
       if (codeOf(error) !== 'FOLDER_PAUSED') throw error
 
-      if (this.#paused === undefined) this.#deps.log.warn(sentenceOf(error))
-      this.#paused = sentenceOf(error)
+      if (this.#pauseReason === undefined) this.#deps.log.warn(sentenceOf(error))
+      this.#pauseReason = sentenceOf(error)
       // Stop the watcher, since another disk may be at this path when the folder resumes.
       this.#watchQueue.stop()
 

@@ -1,34 +1,39 @@
 // Limits and intervals for scanning a folder's directory and writing files to it. The limits of the folder format are
 // in src/folders/map/limits.ts, and the delay after a file event is `debounce` in scan/watch-queue.ts.
+//
+// A "scan" compares a directory with its index. The "watcher" reports file events between scans, and the "puller"
+// writes remote changes. To "rehash" is to read unchanged files again, to find bit rot. A "lean" folder is kept only as
+// files, without a second copy in the store.
 
 import { MiB } from '../../base/quantities.ts'
 
 export const diskLimits = {
   /**
-   * Up to this many files, a change without a watcher event is normally found within about a minute, even if that
-   * exceeds the CPU budget of `scanPauseFactor`.
+   * In a folder with up to this many files, a change that has no watcher event is normally found within about a minute.
+   * The scans for that may use more CPU time than `scanPauseFactor` would allow.
    */
   promptFilesMax: 10_000,
   /**
-   * A folder above `promptFilesMax` is checked for writes without events in slices of this many files. Each thousand
-   * files in a slice would cost an idle peer 0.1 % of a core.
+   * A folder above `promptFilesMax` is checked for writes that have no events in slices of this many files. The slices
+   * are small, because each thousand files in a slice would cost an idle peer 0.1 % of a core.
    */
   sliceFiles: 500,
-  /** Recently changed files that are checked with every slice. */
+  /** This many recently changed files are checked with every slice, since they are the most likely to change again. */
   likelyFilesMax: 100,
   /**
-   * Between two scans, checks for writes without events stop once this many of them have read from the device. Several
-   * are allowed, since other reads of this process can be mistaken for theirs.
+   * The checks for writes that have no events stop until the next scan once this many of them have read from the
+   * device, so that the disk can sleep. Several are allowed, since other reads of this process can be mistaken for
+   * theirs.
    */
   coldRoundsMax: 3,
   /**
-   * The count for `coldRoundsMax` is reset after this many checks without a device read: half an hour, in which a disk
-   * can spin down.
+   * The count for `coldRoundsMax` is reset after this many checks without a device read. They take half an hour, in
+   * which a disk can spin down.
    */
   warmRoundsLeast: 36,
   /**
-   * The pause after a scan, in multiples of its duration. With the CPU time of worker threads, scans should stay below
-   * 2 % of a core.
+   * The pause after a scan, in multiples of its duration. It keeps scans below 2 % of a core, including the CPU time of
+   * worker threads.
    */
   scanPauseFactor: 100,
   /**
@@ -45,9 +50,11 @@ export const diskLimits = {
    * folder repeatedly.
    */
   earlyEditsMax: 4_000,
-  /** Recently written directories that are recorded by name, so that a start checks only those for lost writes. */
+  /**
+   * The index lists up to this many recently written directories, so that a start checks only those for lost writes.
+   */
   recentDirectoriesMax: 100,
-  /** Directories whose change times are recorded. One is enough to detect a rollback. */
+  /** The change times of this many directories are recorded. One is enough to detect that a disk was rolled back. */
   directoryTimesKept: 8,
   /** Two times on one disk must be further apart than this to count as different, since the clock may be corrected. */
   timesApartMs: 250,
@@ -65,18 +72,18 @@ export const diskLimits = {
    * because a user is waiting for their space.
    */
   deselectedPauseFactor: 10,
-  /** Vanished files that are remembered to recognize renames. A rename of this many paths is still one change. */
+  /** This many vanished files are remembered to recognize renames. A rename of this many paths is still one change. */
   originsKept: 100_000,
   /**
    * A rename of more than `originsKept` paths is shared in parts of this size, since each path takes some kilobytes of
    * memory during its change.
    */
   renamePartPaths: 16_000,
-  /** Vanished or new paths that a scan holds back while it searches for the other half of their rename. */
+  /** The most vanished or new paths that a scan holds back while it searches for the other half of their rename. */
   renamedPathsMax: 1_000_000,
   /**
-   * Files of a removed directory that are searched for among the incoming files, to detect a move. Several are used,
-   * since some may have been edited too.
+   * To detect a move, this many files of a removed directory are searched for among the incoming files. Several are
+   * used, since some may have been edited too.
    */
   moveSamples: 8,
   /** A file that is read this soon after a change may still be memory-mapped by a program that potluck cannot see. */
@@ -89,13 +96,13 @@ export const diskLimits = {
    * A large file that changes again within this time counts as being written. The time covers the pauses of a download.
    */
   restlessMs: 3_000,
-  /** A database that changes all the time is read at about this average rate. */
+  /** A database that changes all the time is read so rarely that its reads average about this rate. */
   databaseBytesPerMs: 5_000,
   /** A database that is locked this long after its last write is reported, and left to the next change or scan. */
   databaseLockWaitMs: 10_000,
   /** Databases whose old or new path is remembered, so that their stored journals can follow a rename. */
   databaseMovesKept: 10_000,
-  /** Levels that are searched for something to share in a directory that has only directories and ignored files. */
+  /** A directory that has only directories and ignored files is searched to this depth for something to share. */
   leftoverLevelsMax: 16,
   /** Down to this depth, every parent directory of a path is checked on each access. */
   levelsAlwaysChecked: 16,
@@ -109,7 +116,9 @@ export const diskLimits = {
    * as moved.
    */
   movedOutMs: 24 * 3_600_000,
-  /** Passes over a folder that is being copied to another disk. If it changes in every pass, it counts as in use. */
+  /**
+   * The most passes over a folder that is being copied to another disk. If each finds a change, it counts as in use.
+   */
   copyPassesMax: 4,
   /** How many of the entries that cannot be shared are listed with their reasons. */
   problemsShown: 1_000,
@@ -119,7 +128,7 @@ export const diskLimits = {
   smallTogether: 500,
   /** The size at which a batch of small files is full. It may be exceeded slightly. */
   smallTogetherBytes: 4 * MiB,
-  /** Cached hashes of paths and directory names: enough for all files that are in progress at once. */
+  /** The size of the cache for hashes of paths and directory names. It is enough for all files in progress at once. */
   hashesKept: 16_000,
   /** Incoming files in progress, including those that wait to be synced and moved into place as a batch. */
   filesUnderWay: 2_000,
@@ -131,13 +140,18 @@ export const diskLimits = {
   largeFilesAtOnce: 4,
   /** The shortest pause between scans of a directory that cannot be watched. */
   scanMs: 2_000,
-  /** The longest that remote changes wait for the scan of a directory that has left its path, after the first scan. */
+  /**
+   * When a directory has left its path, remote changes inside it wait until a scan has found out where it went. After
+   * the first scan, they wait at most this long.
+   */
   departedMs: 10_000,
   /**
    * The shortest pause between scans of a watched directory. It is still scanned, because the watcher may lose events.
    */
   scanWatchedMs: 30_000,
-  /** The least pause between scans of a quiet folder outside Linux. It bounds the delay of a change that has no event. */
+  /**
+   * The least pause between scans of a quiet folder outside Linux. It bounds the delay of a change without an event.
+   */
   scanQuietMs: 600_000,
   /** The shortest pause between two slices of rehashing. */
   rehashMs: 600_000,
@@ -153,8 +167,8 @@ export const diskLimits = {
    */
   watchAgainMs: 600_000,
   /**
-   * The margin around a tick of the disk's clock within which a write may leave a file's time unchanged (`isRacy`). A
-   * disk whose tick is shorter needs no margin, since the scanner's debounce outlasts the tick.
+   * A write within one tick of the disk's clock, plus this margin, may leave a file's time unchanged (`isRacy`). A disk
+   * whose tick is shorter than the margin is exempt, since the scanner waits longer than that before it reads a file.
    */
   racyMarginMs: 50,
   /** How long a directory that was prepared for incoming files is used without being inspected again. */
@@ -173,8 +187,8 @@ export const diskLimits = {
   /** Within this time, the operating system is assumed to have written a file's cached data to the disk. */
   writtenBackMs: 600_000,
   /**
-   * How long a file that a remote change has replaced is kept aside at least, unless its space is needed, since a
-   * program that has it open may still write to it.
+   * A file that a remote change has replaced is kept aside for at least this long, because a program that has it open
+   * may still write to it. It can go earlier if its space is needed.
    */
   lateWriteMs: 600_000,
   /**

@@ -22,7 +22,7 @@ import type { DiskDeps } from './parts.ts'
 
 /** Opens the directory of a folder. Throws FOLDER_PAUSED if its disk hangs, and file system errors. */
 export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<FolderDisk> {
-  if (options.isTriedAgain && !(await answers(deps, options.path)))
+  if (options.isTriedAgain && !(await diskAnswers(deps, options.path)))
     throw new FoldersError('FOLDER_PAUSED', silentText(options.path), { retryable: true })
 
   await finishRelocation(deps, options)
@@ -44,22 +44,23 @@ export async function requireDirectory(
   const index = new FileIndex(deps.table, writer)
   if (path === undefined || !index.opening || relocationOf(deps.table, writer)) return
 
-  if (!(await answers(deps, path))) throw new FoldersError('FOLDER_PAUSED', silentText(path), { retryable: true })
+  if (!(await diskAnswers(deps, path))) throw new FoldersError('FOLDER_PAUSED', silentText(path), { retryable: true })
 
   const rootPath = await realPath(path).catch(() => resolve(path))
   await new Root({ files: userFiles(deps), index }, rootPath).require()
 }
 
 /** True if the disk responds in time. It counts timer ticks, so that a busy process is not mistaken for a hung disk. */
-async function answers({ clock }: Pick<DiskDeps, 'clock'>, path: string): Promise<boolean> {
+async function diskAnswers({ clock }: Pick<DiskDeps, 'clock'>, path: string): Promise<boolean> {
   await readMounts()
   if (silentMs(path) >= diskLimits.openMs) return false
 
+  // An error is an answer too.
   const answered = describe(path).then(
     () => true,
     () => true,
   )
-  for (let ms = 0; ms < diskLimits.openMs; ms += times.folderBusyMs) {
+  for (let waitedMs = 0; waitedMs < diskLimits.openMs; waitedMs += times.folderBusyMs) {
     const hasAnswered = await withDeadline(clock, times.folderBusyMs, 'looking', () => answered).catch(() => false)
     if (hasAnswered) return true
   }
@@ -79,6 +80,7 @@ async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOption
   const isAt = (step: Relocation['step']): boolean => relocationOf(table, id)?.step === step
   const goTo = (step: Relocation['step']): Promise<void> => table.write([setRelocation(id, { ...relocation, step })])
 
+  // Each completed step stores the next one, so that the move continues there after a crash.
   if (isAt('save')) await saveIndex({ table, index }, id, shared.folderId).then(() => goTo('clear'))
   if (isAt('clear')) await index.clear().then(() => goTo('move'))
 
@@ -99,15 +101,15 @@ async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOption
 }
 
 /**
- * Points the store's block locations to the moved files, which in a lean folder are the only local copy. A file that is
- * only at the old path keeps its locations, and is later copied from there.
+ * Updates the store's records of where blocks are in the user's files. In a lean folder, those files are the only local
+ * copy. A file that is only at the old path keeps its locations, and is later copied from there.
  */
 async function moveLocations({ store, log }: DiskDeps, index: FileIndex, { from, to }: Relocation): Promise<void> {
-  const located = index.all().filter(({ path }) => store.references.hasFile(join(from, path)))
+  const filesWithLocations = index.all().filter(({ path }) => store.references.hasFile(join(from, path)))
   const moveLocation = async ({ path, stat }: IndexEntry): Promise<void> => {
     const diskStat = await describe(join(to, path)).catch(logged(log, 'examine a moved file'))
     if (diskStat?.size === stat.sizeBytes) await store.references.move(join(from, path), join(to, path))
   }
 
-  for (const group of chunksOf(located, folderLimits.editsAtOnce)) await Promise.all(group.map(moveLocation))
+  for (const group of chunksOf(filesWithLocations, folderLimits.editsAtOnce)) await Promise.all(group.map(moveLocation))
 }

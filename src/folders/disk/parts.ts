@@ -53,30 +53,41 @@ export interface PartsDeps extends DiskDeps {
 export interface DiskParts extends PartsDeps, Pick<DiskOptions, 'mode' | 'shared'> {
   /** The writer ID of this disk. */
   writer: string
+  /** The last known state of each path, and the queue of remote changes. */
   index: FileIndex
   root: Root
   /** The lock between scanning and applying changes. A "turn" is one exclusive run under it. */
   turns: Turns
+  /** The capabilities of the folder's file systems. */
   volumes: Volumes
+  /** The Unicode form under which each name is indexed. */
   spellings: Spellings
+  /** Shared paths that differ only in Unicode form, and are one path on this disk. */
   twins: Twins
   databases: Databases
   readOnly: ReadOnlyDirectories
+  /** Where replaced and deleted files are kept for a while. */
   places: AsidePlaces
   exclusions: Exclusions
   storage: Storage
   damage: CrashDamage
   reports: Reports
+  /** Files that are neither shared nor overwritten until the user decides. */
   held: HeldFiles
   rollbackDetector: RollbackDetector
   inspector: Inspector
   localChanges: LocalChanges
   selectionMoves: SelectionMoves
+  /** Delays a mass deletion until it has ended. */
   deletions: Deletions
+  /** Where other machines have moved this disk's directories. */
   destinations: Destinations
+  /** Moves ignored files along with such a directory. */
   followers: DiskFollowers
   pendingFollowers: PendingFollowers
+  /** Directories that are still on disk, but no longer in the folder. */
   leftovers: Leftovers
+  /** The files that iCloud leaves in place of evicted ones. */
   stubs: Stubs
 }
 
@@ -89,8 +100,9 @@ export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileInde
 
   const base = { ...deps, mode, writer: id, index, root, state: twins.view(), turns: new Turns() }
   const places = new AsidePlaces(base)
+  // `deletions` is created further down, because it depends on the other parts. This is called only afterwards.
   const expectDeletions = (): (() => boolean) => deletions.expectMore()
-  const parts = {
+  const independentParts = {
     ...base,
     volumes,
     spellings,
@@ -111,15 +123,15 @@ export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileInde
     held: new HeldFiles(base),
   }
 
-  const inspector = new Inspector(parts)
-  const deletions = new Deletions({ index, inspector, root, state: parts.state, clock: deps.clock })
-  const selectionMoves = new SelectionMoves({ ...parts, inspector }, options.keeper)
-  const { files, home, state, turns, exclusions } = parts
+  const inspector = new Inspector(independentParts)
+  const deletions = new Deletions({ index, inspector, root, state: independentParts.state, clock: deps.clock })
+  const selectionMoves = new SelectionMoves({ ...independentParts, inspector }, options.keeper)
+  const { files, home, state, turns, exclusions } = independentParts
   const destinations = new Destinations({ index, spellings, state })
   const followers = new DiskFollowers({ files, index, root, home, inspector, exclusions })
 
   return {
-    ...parts,
+    ...independentParts,
     shared,
     inspector,
     selectionMoves,
@@ -128,8 +140,8 @@ export function diskParts(deps: PartsDeps, options: DiskOptions, index: FileInde
     pendingFollowers: new PendingFollowers({ files, index, root, inspector, followers }),
     leftovers: new Leftovers({ files, index, root, inspector, exclusions, destinations, followers, state, turns }),
     deletions,
-    stubs: new Stubs(parts),
-    rollbackDetector: new RollbackDetector(parts),
-    localChanges: new LocalChanges({ ...parts, inspector }),
+    stubs: new Stubs(independentParts),
+    rollbackDetector: new RollbackDetector(independentParts),
+    localChanges: new LocalChanges({ ...independentParts, inspector }),
   }
 }

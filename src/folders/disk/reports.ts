@@ -25,6 +25,7 @@ export class ScanFindings<T> extends Map<string, T> {
 export class Reports {
   /** By path, why it is not shared. */
   readonly problems = new ScanFindings<string>()
+  /** By path, the attributes that were not preserved. */
   readonly #losses = new Map<string, Warning['losses']>()
 
   constructor(index: FileIndex) {
@@ -45,8 +46,9 @@ export class Reports {
     this.#losses.delete(path)
     // Warnings about hard links alone may fill only half the list. Some trees consist of hard links, and their warnings
     // would crowd out rarer ones.
-    const most = diskLimits.problemsShown / (losses?.every((loss) => loss === 'hard links') ? 2 : 1)
-    if (losses?.length && this.#losses.size < most) this.#losses.set(path, losses)
+    const hasOnlyHardLinks = losses?.every((loss) => loss === 'hard links')
+    const warningsMax = hasOnlyHardLinks ? diskLimits.problemsShown / 2 : diskLimits.problemsShown
+    if (losses?.length && this.#losses.size < warningsMax) this.#losses.set(path, losses)
   }
 }
 

@@ -1,6 +1,8 @@
 // Stores the content of a folder's files. A lean folder records only the location of each block in the user's files.
-// Any other folder also has a copy in the store, and uses the locations for repair. Locations are derived from a file's
-// inner nodes, so recording them reads no content.
+// Any other folder also has a copy in the store, and uses the locations for repair.
+//
+// A file's leaves are the blocks with its bytes, and its inner nodes list them. Locations are derived from the inner
+// nodes, so recording them reads no content.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
@@ -88,6 +90,7 @@ export class Storage {
         await writer.put(block, options)
       },
       putReference: (block, reference, options) => writer.putReference(block, reference, options),
+      // In a lean folder the writer lacks these optional methods, so that the store keeps no clone of a file either.
       ...(!this.isLean && writer.clone && { clone: writer.clone.bind(writer) }),
       ...(!this.isLean && writer.putCloned && { putCloned: writer.putCloned.bind(writer) }),
       ...(!this.isLean && writer.putLocation && { putLocation: writer.putLocation.bind(writer) }),
@@ -107,11 +110,11 @@ export class Storage {
     return await this.#room?.claim(sizeBytes, async () => {
       if (cid.code === codecs.raw) return store.has(cid) ? 0 : sizeBytes
 
-      let bytes = 0
+      let missingBytes = 0
       for await (const leaf of leavesOf(reader, cid, { ...options, skipRaw: true })) {
-        if (!store.has(leaf.cid)) bytes += leaf.length
+        if (!store.has(leaf.cid)) missingBytes += leaf.length
       }
-      return bytes
+      return missingBytes
     })
   }
 
@@ -134,17 +137,17 @@ export class Storage {
     const { references } = this.#deps.store
     await references.forget(all.map(({ place }) => place))
 
-    const found: ReferencedFile[] = []
+    const locatedFiles: ReferencedFile[] = []
     for (const stored of all.filter((each) => this.#isWorthLocating(each))) {
       const blocks = await this.#leavesOf(stored)
-      if (blocks) found.push({ path: stored.place, blocks })
+      if (blocks) locatedFiles.push({ path: stored.place, blocks })
       else this.#needsRepair = true
     }
 
-    await references.add(found)
+    await references.add(locatedFiles)
   }
 
-  /** Requests a repair if an unchanged file is not recorded: lean mode may have changed, or its locations expired. */
+  /** Requests a repair if an unchanged file is not recorded. Lean mode may have changed, or its locations expired. */
   check(stored: Stored): void {
     this.#needsRepair ||= !this.#isRecorded(stored)
   }
@@ -167,7 +170,7 @@ export class Storage {
       const breaks = new Breaks(clock)
 
       let batch: Stored[] = []
-      for await (const stored of this.#all()) {
+      for await (const stored of this.#allStored()) {
         await breaks.due({ signal })
         if (!stored.cid) continue
         if (!isLeavingLean && this.#isRecorded(stored)) continue
@@ -188,7 +191,7 @@ export class Storage {
     }
   }
 
-  async *#all(): AsyncGenerator<Stored> {
+  async *#allStored(): AsyncGenerator<Stored> {
     const { index, places } = this.#deps
     for (const { path, item, stat } of index.all()) yield this.at(path, item, stat)
     for (const aside of index.asides()) {
@@ -205,6 +208,7 @@ export class Storage {
     await using lanes = new Lanes(diskLimits.repairsAtOnce, { signal })
     const run = new AddRun(this.writerFor(writer), { profile: defaultProfile, signal: lanes.signal })
 
+    // Read each file that lacks inner nodes or, outside lean mode, a copy of some leaf. A reference is not a copy.
     const hasCopy = ({ cid }: { cid: CID }): boolean => store.has(cid) && !store.isReference?.(cid)
     for (const stored of all) {
       const leaves = await this.#leavesOf(stored)
@@ -212,18 +216,18 @@ export class Storage {
       if (isComplete) continue
 
       await lanes.start(async () => {
-        await files.add(run, stored.place).catch(unlessUnreadable)
+        await files.add(run, stored.place).catch(ignoreIfUnreadable)
       })
     }
     await lanes.idle()
     await writer.flush({ signal })
 
-    const found: ReferencedFile[] = []
+    const locatedFiles: ReferencedFile[] = []
     for (const stored of all.filter((each) => this.#isWorthLocating(each)))
-      found.push({ path: stored.place, blocks: (await this.#leavesOf(stored)) ?? [] })
+      locatedFiles.push({ path: stored.place, blocks: (await this.#leavesOf(stored)) ?? [] })
 
     // Unlike `record`, forget nothing: a file may have been replaced meanwhile, and its new locations must stay.
-    await store.references.add(found)
+    await store.references.add(locatedFiles)
   }
 
   /**
@@ -258,7 +262,7 @@ export function storedNothing(place: string): Stored {
   return { place, cid: undefined, sizeBytes: 0 }
 }
 
-function unlessUnreadable(error: unknown): void {
+function ignoreIfUnreadable(error: unknown): void {
   const codes = ['FILE_CHANGED', 'NOT_FOUND_PATH', 'SPECIAL_FILE', 'PERMISSION', 'DISK_FAILED', 'FILE_IN_USE']
   if (!codes.includes(codeOf(error) ?? '')) throw error
 }

@@ -1,9 +1,9 @@
 // Decides how the ignored files of this machine follow a directory that another machine has moved. Synchronized
 // directories (disk/moves/remote/followers.ts) and mounts (peer/fuse/local-moves.ts) both carry out this plan. Pure.
 //
-// A follower is an unshared entry that is ignored at its old path or at its new one. It may be the only copy, and it may
-// be a secret. So it moves only if a rule ignores the new path, that path is or becomes free, and no program can miss
-// it. Otherwise it stays, and the caller keeps it ignored (ignore/moved-paths.ts).
+// A follower is an unshared entry that is ignored at its old path or at its new one. It may be the only copy, and it
+// may be a secret. So it moves only if a rule ignores the new path, that path is or becomes free, and no program can
+// miss it. Otherwise it stays, and the caller keeps it ignored (ignore/moved-paths.ts).
 import { posix } from 'node:path'
 import { databaseOf } from '../disk/sqlite/journals.ts'
 import { withAncestors } from '../map/moved-directories.ts'
@@ -62,7 +62,9 @@ export function planMoves(followers: readonly Follower[]): MovePlan {
     else claimed.add(follower.target)
   }
 
-  for (const path of queuedBehind(staying.keys(), followers)) if (!staying.has(path)) staying.set(path, 'behind')
+  for (const path of queuedBehind(staying.keys(), followers)) {
+    if (!staying.has(path)) staying.set(path, 'behind')
+  }
 
   const moving = followers.filter(({ path }) => !staying.has(path))
   return { ...orderMoves(moving), staying }
@@ -101,12 +103,15 @@ export function orderMoves(moves: readonly FollowerMove[]): MoveOrder {
     for (const { path } of free) remaining.delete(path)
   }
 
+  // Every move that is left waits for another one. Follow each chain of targets until it returns to its start.
   const cycles: FollowerMove[][] = []
   for (const first of remaining.values()) {
     const cycle: FollowerMove[] = []
-    for (let move: FollowerMove | undefined = first; move; move = remaining.get(move.target)) {
+    let move: FollowerMove | undefined = first
+    while (move) {
       cycle.push(move)
       remaining.delete(move.path)
+      move = remaining.get(move.target)
     }
     cycles.push(cycle)
   }
@@ -120,9 +125,9 @@ function takenAmong(followers: readonly Follower[]): Set<string> {
 
   const taken: string[] = []
   for (const { path, target, isTargetOccupied } of followers) {
-    const hasResident = isTargetOccupied && !paths.has(target)
+    const isOccupiedForGood = isTargetOccupied && !paths.has(target)
     const isInsideFollower = !withAncestors([posix.dirname(target)]).isDisjointFrom(paths)
-    if (hasResident || isInsideFollower) taken.push(path)
+    if (isOccupiedForGood || isInsideFollower) taken.push(path)
   }
 
   return queuedBehind(taken, followers)
@@ -132,8 +137,11 @@ function takenAmong(followers: readonly Follower[]): Set<string> {
 function queuedBehind(stuck: Iterable<string>, followers: readonly Follower[]): Set<string> {
   const byTarget = Map.groupBy(followers, ({ target }) => target)
 
+  // The loop also visits the paths that it adds.
   const paths = new Set(stuck)
-  for (const path of paths) for (const follower of byTarget.get(path) ?? []) paths.add(follower.path)
+  for (const path of paths) {
+    for (const follower of byTarget.get(path) ?? []) paths.add(follower.path)
+  }
 
   return paths
 }

@@ -2,6 +2,9 @@
 // within its file system, so they are kept in the peer's home directory if that shares the file system, and otherwise
 // in a hidden directory at the folder's root or the nearest mount point. Lookups try both places, so the home directory
 // can be moved.
+//
+// A `path` is relative to the folder's root, and a `place` is absolute. `Aside.file` is the random name that a file has
+// while it is set aside.
 import { codeOf } from '../../../base/errors.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import type { Root } from '../fs/root.ts'
@@ -9,11 +12,12 @@ import type { FileStat, UserFiles } from '../fs/user-files.ts'
 import { type Aside, type FileIndex, parentOf } from '../index/file-index.ts'
 
 const hiddenName = '.potluck-replaced'
-const hidden = /(^|\/)\.potluck-replaced(\/|$|-[0-9a-f]{24}$)/
+/** Matches the hidden directory, anything inside it, and a file named `.potluck-replaced-FILE`. */
+const hiddenPathPattern = /(^|\/)\.potluck-replaced(\/|$|-[0-9a-f]{24}$)/
 
 /** True for the hidden paths of set-aside files, which are never shared. */
 export function isAsidePath(path: string): boolean {
-  return hidden.test(path)
+  return hiddenPathPattern.test(path)
 }
 
 export interface AsidePlacesDeps {
@@ -43,10 +47,10 @@ export class AsidePlaces {
     const { path, file } = aside
     // On a full disk the hidden directory cannot be created, so rename the file to a hidden name instead. Deleting must
     // still work there, since it frees space.
-    const there = await this.moveFrom(this.#deps.root.at(path), aside).catch((error: unknown) =>
+    const newPlace = await this.moveFrom(this.#deps.root.at(path), aside).catch((error: unknown) =>
       codeOf(error) === 'DISK_FULL' ? this.#moveBeside(path, file) : Promise.reject(error),
     )
-    if (there) return there
+    if (newPlace) return newPlace
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a separate disk`)
   }
 
@@ -64,7 +68,7 @@ export class AsidePlaces {
     return `${this.#hiddenIn(parentOf(path))}-${file}`
   }
 
-  /** Moves a file, under its own path, into a directory called `name` that is never cleaned up. Returns that directory. */
+  /** Moves a file, under its own path, into a directory `name` that is never cleaned up. Returns that directory. */
   async save(path: string, name: string): Promise<string> {
     const { files, root, asides } = this.#deps
     const moveTo = async (top: string): Promise<boolean> => {
@@ -120,6 +124,8 @@ export class AsidePlaces {
     if (atHome) return { place: `${asides}/${file}`, diskStat: atHome }
 
     await root.require()
+
+    // Try each ancestor of the path: inside its hidden directory (`/`), and under the hidden name (`-`).
     let folder = path
     while (folder !== '') {
       folder = parentOf(folder)

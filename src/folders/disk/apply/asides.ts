@@ -2,6 +2,9 @@
 // as a conflict copy. A remotely renamed file is moved from here to its new path. The rest are kept until enough
 // machines have proven a copy, or, if the store has their content, until `replacedMs` has passed or their space is
 // needed.
+//
+// The index records the last known state of each path on disk, and each set-aside file under a random name (`file`).
+// A "late write" is a write to a file after it was set aside.
 
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -33,16 +36,17 @@ export class Asides {
   readonly #mode: DiskOptions['mode']
   readonly #passed: DiskOptions['passed']
   /** All set-aside files, by their random names. */
-  readonly #kept = new Map<string, { sizeBytes: number; dueAtMs: number; keys: string[] }>()
-  /** The names of files that a rename can reuse, by `keysOf`. */
-  readonly #movable = new Map<string, Set<string>>()
+  readonly #byName = new Map<string, { sizeBytes: number; dueAtMs: number; keys: string[] }>()
+  /** The names of files that a rename can reuse, by `reuseKeysOf`. */
+  readonly #reusable = new Map<string, Set<string>>()
   /** The names of the files that `reuse` is moving. */
-  readonly #claimed = new Set<string>()
+  readonly #beingReused = new Set<string>()
   /** Files that a power cut may have damaged. */
-  #doubted = new Set<string>()
+  #possiblyDamaged = new Set<string>()
   /** The sizes of deselected files, by name. They are deleted as soon as that is safe. */
   readonly #deselected = new Map<string, number>()
   #bytes = 0
+  /** When the next `tidy` is due, on the monotonic clock. */
   #tidyAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: DiskParts, { mode, passed }: Pick<DiskOptions, 'mode' | 'passed'>) {
@@ -78,7 +82,7 @@ export class Asides {
   /** Call before the first scan, so that a file set aside just before a crash is not reported as deleted. */
   async recover(): Promise<void> {
     const { files, index, root, places, storage } = this.#deps
-    this.#doubted = new Set(this.#kept.keys())
+    this.#possiblyDamaged = new Set(this.#byName.keys())
 
     for (const aside of index.asides()) {
       const found = await places.find(aside)
@@ -105,7 +109,8 @@ export class Asides {
 
   /**
    * The index may have recorded a replacement that the disk lost in a crash, so that the old file is back at its path.
-   * If so, returns the changes that index it and queue the replacement again, or a scan would take it for a user's edit.
+   * If so, returns the changes that index it and queue the replacement again, or a scan would take it for a user's
+   * edit.
    */
   #redoLostReplacement(aside: Aside, entry: IndexEntry | undefined, diskStat: FileStat | undefined): IndexChange[] {
     const { path, tag, cid, stat, mtimeMs = 0 } = aside
@@ -134,9 +139,9 @@ export class Asides {
 
   /** The name of a set-aside file with the wanted content and modification time. */
   sourceOf({ path, item }: Wanted): string | undefined {
-    if (item?.type !== 'file' || this.#movable.size === 0) return undefined
-    return keysOf({ path, ...item })
-      .map((key) => this.#movable.get(key)?.values().next().value)
+    if (item?.type !== 'file' || this.#reusable.size === 0) return undefined
+    return reuseKeysOf({ path, ...item })
+      .map((key) => this.#reusable.get(key)?.values().next().value)
       .find(Boolean)
   }
 
@@ -144,23 +149,23 @@ export class Asides {
   async reuse(wanted: Wanted, place: (from: string, file: string) => Promise<boolean>): Promise<boolean> {
     const { index, places } = this.#deps
     const file = this.sourceOf(wanted)
-    const aside = file && !this.#claimed.has(file) ? index.aside(file) : undefined
+    const aside = file && !this.#beingReused.has(file) ? index.aside(file) : undefined
     if (!aside) return false
 
-    this.#unlist(aside.file)
-    this.#claimed.add(aside.file)
+    this.#preventReuse(aside.file)
+    this.#beingReused.add(aside.file)
 
     try {
       const found = await places.find(aside)
       if (!found || !hasSameBytes(aside.stat, found.diskStat)) return false
       if (await this.#isUnrecorded(aside)) return false
 
-      const isDamaged = this.#doubted.has(aside.file) && !(await this.#isIntact(aside, found.place, {}))
+      const isDamaged = this.#possiblyDamaged.has(aside.file) && !(await this.#isIntact(aside, found.place, {}))
       if (isDamaged) return false
 
       return await place(found.place, aside.file)
     } finally {
-      this.#claimed.delete(aside.file)
+      this.#beingReused.delete(aside.file)
     }
   }
 
@@ -173,11 +178,12 @@ export class Asides {
     if (!needsSpace && clock.monotonicMs() < this.#tidyAtMs) return false
 
     const beganMs = clock.monotonicMs()
-    const countBefore = this.#kept.size
+    const countBefore = this.#byName.size
+    // The next run is scheduled when this one ends. A file that is deselected meanwhile can make it due at once.
     this.#tidyAtMs = Number.POSITIVE_INFINITY
     using _ = { [Symbol.dispose]: () => this.#scheduleTidy(beganMs) }
 
-    const due = this.#kept
+    const due = this.#byName
       .entries()
       .filter(([, { dueAtMs }]) => needsSpace || clock.nowMs() >= dueAtMs)
       .map(([file]) => index.aside(file))
@@ -192,7 +198,7 @@ export class Asides {
       const removed: string[] = []
       for (const [at, aside] of group.entries()) {
         signal?.throwIfAborted()
-        if (this.#claimed.has(aside.file)) continue
+        if (this.#beingReused.has(aside.file)) continue
 
         const found = locations[at]
         if (found) {
@@ -208,7 +214,7 @@ export class Asides {
       if (changes.length > 0) await index.write(changes)
     }
 
-    return this.#kept.size < countBefore
+    return this.#byName.size < countBefore
   }
 
   /**
@@ -232,6 +238,8 @@ export class Asides {
   ): Promise<boolean> {
     const { places, index, state, store, storage, turns } = this.#deps
 
+    // A file may go once enough machines have proven a copy (`isSafe`). It may go without that proof if it has expired,
+    // or if space is needed and the store has its content, unless the store may lack copies of the folder's files.
     const isExpired = aside.atMs <= this.#passed.expiredBeforeMs(diskLimits.replacedMs)
     const isUnneeded = isExpired || (needsSpace && aside.cid !== undefined && store.has(aside.cid))
     const mayDelete = (isUnneeded && !storage.mayLackCopies) || (await state.isSafe(aside.root))
@@ -240,7 +248,7 @@ export class Asides {
     if (!mayDelete && hasSameBytes(aside.stat, diskStat)) return false
     if (await this.#isUnrecorded(aside)) return false
 
-    this.#unlist(aside.file)
+    this.#preventReuse(aside.file)
     try {
       if (await this.#hasLateWrite(aside, place, diskStat, { signal })) {
         this.#deselected.delete(aside.file)
@@ -286,7 +294,7 @@ export class Asides {
     if (await this.#isIntact(aside, place, options)) return false
 
     // A file that was only damaged by a power cut contains no new data, so it does not count as a late write.
-    const mayBeRemnant = this.#doubted.has(aside.file) && diskStat.sizeBytes <= stat.sizeBytes
+    const mayBeRemnant = this.#possiblyDamaged.has(aside.file) && diskStat.sizeBytes <= stat.sizeBytes
     if (!mayBeRemnant) return true
 
     const isRemnant = await this.#deps.damage.isRemnant(place, cid, true).catch(() => false)
@@ -298,7 +306,7 @@ export class Asides {
     return part.cid.equals(cid)
   }
 
-  /** Shares a late write as a conflict copy. It never gets its original name, because the files around it have changed since. */
+  /** Shares a late write as a conflict copy. It never gets its old name: the files around it have changed since. */
   async #shareLateWrite(aside: Aside, place: string, diskStat: FileStat, { signal }: Abortable): Promise<void> {
     const { store, state, files, volumes } = this.#deps
     using lease = store.lease('a late change in a folder')
@@ -315,15 +323,15 @@ export class Asides {
 
   #add(aside: Aside): void {
     const { file, stat } = aside
-    const isNew = !this.#kept.has(file)
+    const isNew = !this.#byName.has(file)
     this.#drop(file)
 
     // A database that had a write-ahead log cannot be reused: without the log, it differs from the shared content.
     const isReusable = aside.mtimeMs !== undefined && stat.journal === undefined
-    const keys = isReusable ? keysOf(aside) : []
+    const keys = isReusable ? reuseKeysOf(aside) : []
     for (const key of keys) {
-      const sameContent = this.#movable.get(key) ?? new Set<string>()
-      this.#movable.set(key, sameContent.add(file))
+      const sameContent = this.#reusable.get(key) ?? new Set<string>()
+      this.#reusable.set(key, sameContent.add(file))
     }
 
     // A deselected file is due at once: the user wants its space, and its copies were proven before it was set aside.
@@ -334,30 +342,30 @@ export class Asides {
     }
 
     const dueAtMs = isDeselected ? 0 : aside.atMs + diskLimits.lateWriteMs
-    this.#kept.set(file, { sizeBytes: stat.sizeBytes, dueAtMs, keys })
+    this.#byName.set(file, { sizeBytes: stat.sizeBytes, dueAtMs, keys })
     this.#bytes += stat.sizeBytes
   }
 
   /** Keeps `reuse` from choosing a file. */
-  #unlist(file: string): void {
-    const keys = this.#kept.get(file)?.keys.splice(0) ?? []
+  #preventReuse(file: string): void {
+    const keys = this.#byName.get(file)?.keys.splice(0) ?? []
     for (const key of keys) {
-      const sameContent = this.#movable.get(key)
+      const sameContent = this.#reusable.get(key)
       sameContent?.delete(file)
-      if (sameContent?.size === 0) this.#movable.delete(key)
+      if (sameContent?.size === 0) this.#reusable.delete(key)
     }
   }
 
   #drop(file: string): void {
-    this.#unlist(file)
-    this.#bytes -= this.#kept.get(file)?.sizeBytes ?? 0
-    this.#kept.delete(file)
+    this.#preventReuse(file)
+    this.#bytes -= this.#byName.get(file)?.sizeBytes ?? 0
+    this.#byName.delete(file)
     this.#deselected.delete(file)
   }
 }
 
 /** The lookup keys for reusing a file, best first: among equal files, the one with the same name was probably moved. */
-function keysOf({ path, cid, mtimeMs }: Pick<Aside, 'path' | 'cid' | 'mtimeMs'>): string[] {
+function reuseKeysOf({ path, cid, mtimeMs }: Pick<Aside, 'path' | 'cid' | 'mtimeMs'>): string[] {
   const key = `${Buffer.from(cid!.bytes).toString('latin1')} ${mtimeMs}`
   return [`${key} ${nameOf(path)}`, key]
 }

@@ -1,5 +1,5 @@
-// Avoids storing a received file twice. Where the file system supports clones, the store replaces the fetched blocks with a clone of
-// the written file.
+// Avoids storing a received file twice. A clone is a copy-on-write copy of a file, which takes no extra space. Where
+// the file system supports clones, the store replaces the fetched blocks with a clone of the written file.
 import type { CID } from 'multiformats/cid'
 import { logged } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'

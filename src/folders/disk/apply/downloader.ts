@@ -1,5 +1,7 @@
-// Fetches one file of a folder and writes it to a temporary name beside its path. In a lean folder the leaves go
-// straight into that file and never into the store. Leaves that other local files contain are read from those files.
+// Fetches one file of a folder and writes it to a temporary name beside its path. The placer then renames it.
+//
+// Leaves are the blocks with a file's bytes. A lean folder is kept only as files, so its leaves go straight into the
+// temporary file and never into the store. Leaves that other local files contain are read from those files.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { logged } from '../../../base/failures.ts'
@@ -21,6 +23,9 @@ export interface DownloaderDeps extends DiskParts {
 
 type FileItem = Extract<Item, { type: 'file' }>
 
+/** Gets the complete temporary file. It must call `place`, which renames that file, and return the result. */
+type Finish = (temporaryPath: string, place: () => Promise<boolean>) => Promise<boolean>
+
 interface ReceiveOptions extends Abortable {
   /** An earlier attempt has failed. */
   isRetry: boolean
@@ -31,7 +36,7 @@ interface ReceiveOptions extends Abortable {
 export class Downloader {
   readonly #deps: DownloaderDeps
   /** By file CID, the leaf at which the last attempt failed. */
-  readonly #lacking = new Lru<string, CID>(diskLimits.filesUnderWay)
+  readonly #failedLeaves = new Lru<string, CID>(diskLimits.filesUnderWay)
 
   constructor(deps: DownloaderDeps) {
     this.#deps = deps
@@ -43,7 +48,7 @@ export class Downloader {
     const { signal, isRetry, onWritten } = options
     const isSmall = item.sizeBytes <= defaultProfile.chunkBytes
 
-    const write = (reader: BlockReader, finish: (path: string, place: () => Promise<boolean>) => Promise<boolean>) => {
+    const write = (reader: BlockReader, finish: Finish) => {
       const attributes = { mode: ownersMode(item), mtimeMs: item.mtimeMs, isSynced: !isSmall }
       return files.write(root.at(wanted.path), { reader, cid: item.cid, signal }, attributes, async (path) => {
         const isPlaced = await finish(path, () => {
@@ -62,19 +67,22 @@ export class Downloader {
 
       // A failed attempt keeps none of the leaves that it fetched. So before downloading the file again, check that the
       // leaf at which the last attempt failed is available.
-      const lacking = this.#lacking.get(`${item.cid}`)
-      if (lacking) await reader.use(lacking, async () => {}, { signal })
-      this.#lacking.delete(`${item.cid}`)
+      const failedLeaf = this.#failedLeaves.get(`${item.cid}`)
+      if (failedLeaf) await reader.use(failedLeaf, async () => {}, { signal })
+      this.#failedLeaves.delete(`${item.cid}`)
 
       try {
         return await write(reader, (_, place) => writer.flush({ signal }).then(place))
       } finally {
-        if (reader.lacking && !isSmall) this.#lacking.set(`${item.cid}`, reader.lacking)
+        if (reader.lacking && !isSmall) this.#failedLeaves.set(`${item.cid}`, reader.lacking)
       }
     }
 
+    // The folder is not lean, so the blocks also go into the store.
     using _room = await storage.roomFor(item, state.reader, { signal })
-    // A large file is written as it downloads. A retry fetches all blocks first, because one may be unavailable for a long time.
+
+    // A large file is written as it downloads. A retry fetches all blocks first, because one of them may be unavailable
+    // for a long time.
     const fetchesFirst = isSmall || isRetry
     if (fetchesFirst) await state.fetchDag(item.cid, { signal })
     await write(fetchesFirst ? store : state.reader, async (path, place) => {
@@ -116,9 +124,9 @@ export class LeanReader implements BlockReader {
     const local = await readLocal(store, cid, { signal })
     if (local) return await work(local)
 
-    let hasCome = false
+    let hasArrived = false
     const onBlock = (block: Block): Promise<void> => {
-      hasCome = true
+      hasArrived = true
       return work(block)
     }
 
@@ -126,7 +134,7 @@ export class LeanReader implements BlockReader {
       if (state.reader.use) await state.reader.use(cid, onBlock, { signal, isKept: false })
       else await onBlock(await state.reader.get(cid, { signal }))
     } catch (error) {
-      if (!hasCome && !signal?.aborted) this.lacking ??= cid
+      if (!hasArrived && !signal?.aborted) this.lacking ??= cid
       throw error
     }
   }

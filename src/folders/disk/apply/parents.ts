@@ -1,5 +1,9 @@
 // Prepares the directories that files are about to be written into: it makes missing ones, unlocks read-only ones, and
 // never follows a symbolic link.
+//
+// The index records the last known state of each path on disk, and queues the remote changes still to apply (`wanted`).
+// A directory is "unversioned" if its index entry has no version tag. A "leftover" is one that the folder no longer has
+// at this path, but that is still on disk.
 
 import type { Clock } from '../../../base/clock.ts'
 import { useFallback } from '../../../base/failures.ts'
@@ -31,56 +35,60 @@ interface ParentsDeps {
   clock: Clock
 }
 
-interface Made {
+interface CreatedDirectory {
   path: string
   stat: FileStat
 }
 
 export class Parents {
   readonly #deps: ParentsDeps
-  /** Directories that were ready a moment ago. */
-  readonly #ready = new Map<string, Promise<void>>()
+  /** The results of recent calls of `need`, by directory. They are reused for at most `parentReadyMs`. */
+  readonly #recentRequests = new Map<string, Promise<void>>()
   /** Directories that are being inspected or created. */
-  readonly #making = new Map<string, Promise<void>>()
-  /** Maps a directory in `#making` to a subdirectory that waits for it, if that subdirectory is deep (`isDeep`). */
-  readonly #below = new Map<string, string>()
+  readonly #inProgress = new Map<string, Promise<void>>()
+  /** Maps a directory in `#inProgress` to a subdirectory that waits for it, if that one is deep (`isDeep`). */
+  readonly #waitingChildOf = new Map<string, string>()
   /** Waiting directories that `#makeChainIn` has already created together with an ancestor. */
   readonly #madeAhead = new Set<string>()
-  #readySinceMs = Number.NEGATIVE_INFINITY
+  #recentSinceMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: ParentsDeps) {
     this.#deps = deps
   }
 
-  /** Creates a directory and its parents, and makes it writable. Refuses symbolic links, which could lead out of the folder. */
+  /**
+   * Creates a directory and its parents, and makes it writable. Refuses symbolic links, which could lead out of the
+   * folder.
+   */
   need(folder: string): Promise<void> {
     const { clock, leftovers } = this.#deps
-    if (clock.monotonicMs() - this.#readySinceMs > diskLimits.parentReadyMs) {
-      this.#ready.clear()
-      this.#readySinceMs = clock.monotonicMs()
+    if (clock.monotonicMs() - this.#recentSinceMs > diskLimits.parentReadyMs) {
+      this.#recentRequests.clear()
+      this.#recentSinceMs = clock.monotonicMs()
     }
 
-    const pending = this.#ready.get(folder) ?? this.#making.get(folder)
-    if (pending) return pending
+    const existingRequest = this.#recentRequests.get(folder) ?? this.#inProgress.get(folder)
+    if (existingRequest) return existingRequest
 
     // If the parent is being created, wait for it. Otherwise each directory in a new chain would inspect all its
     // missing ancestors.
-    const above = this.#making.get(parentOf(folder))
+    const parentRequest = this.#inProgress.get(parentOf(folder))
     const make = async (): Promise<void> => {
-      this.#below.delete(parentOf(folder))
-      if (!this.#madeAhead.delete(folder)) await this.#make(folder)
+      this.#waitingChildOf.delete(parentOf(folder))
+      const isAlreadyMade = this.#madeAhead.delete(folder)
+      if (!isAlreadyMade) await this.#make(folder)
     }
-    const attempt = above ? above.then(make, make) : make()
-    const made = attempt.finally(() => {
-      this.#making.delete(folder)
+    const attempt = parentRequest ? parentRequest.then(make, make) : make()
+    const request = attempt.finally(() => {
+      this.#inProgress.delete(folder)
       leftovers.making.delete(folder)
     })
 
     leftovers.making.add(folder)
-    if (above && isDeep(folder)) this.#below.set(parentOf(folder), folder)
-    this.#ready.set(folder, made)
-    this.#making.set(folder, made)
-    return made
+    if (parentRequest && isDeep(folder)) this.#waitingChildOf.set(parentOf(folder), folder)
+    this.#recentRequests.set(folder, request)
+    this.#inProgress.set(folder, request)
+    return request
   }
 
   /**
@@ -89,20 +97,22 @@ export class Parents {
    */
   async listLeftBehind(removed: readonly { path: string }[]): Promise<boolean> {
     const { index, turns, state } = this.#deps
-    const isLeft = (path: string): boolean => isUnversioned(index.get(path)) && !index.wanted(path)
+    const isLeftBehind = (path: string): boolean => isUnversioned(index.get(path)) && !index.wanted(path)
 
     const gone = removed.filter(({ path }) => !index.get(path))
     const parents = new Set(gone.map(({ path }) => parentOf(path)))
-    const unversioned = [...parents].filter(isLeft)
+    const unversioned = [...parents].filter(isLeftBehind)
 
     // Keep the directories that the folder's state still has. Such a directory lacks a version tag if it was deleted
     // here and created again before a scan saw the deletion.
-    const places = unversioned.length > 0 ? await state.locateDirectories?.(unversioned) : undefined
-    const left = unversioned.filter((path) => places?.get(path) !== path)
-    if (left.length === 0) return false
+    const currentPaths = unversioned.length > 0 ? await state.locateDirectories?.(unversioned) : undefined
+    const leftBehind = unversioned.filter((path) => currentPaths?.get(path) !== path)
+    if (leftBehind.length === 0) return false
 
     await turns.run(() => {
-      const removals = left.filter(isLeft).map((path) => ({ wanted: { path, item: undefined, tag: undefined } }))
+      const removals = leftBehind
+        .filter(isLeftBehind)
+        .map((path) => ({ wanted: { path, item: undefined, tag: undefined } }))
       return index.write(removals)
     })
     return true
@@ -113,7 +123,7 @@ export class Parents {
     const { readOnly, inspector, turns } = this.#deps
     if (readOnly.paths.length === 0) return
 
-    this.#ready.clear()
+    this.#recentRequests.clear()
     await turns.run(async () => {
       const inspected = await inspector.at(readOnly.paths)
       await Promise.all(
@@ -135,11 +145,16 @@ export class Parents {
       throw new FilesError('TARGET_EXISTS', `'${folder}' should be a directory, but is not one on this machine`)
 
     await this.need(parentOf(folder))
-    if (inspected.isTaken) await this.#respell(folder)
-    else if (!(await files.makeFolder(root.at(folder)))) {
-      // The path was taken meanwhile, perhaps by a symbolic link or another spelling of the name.
-      if (isRetry) throw nameTaken(folder)
-      return await this.#make(folder, true)
+    if (inspected.isTaken) {
+      // The disk has a name that it treats as equal, such as `Photos` for `photos`.
+      await this.#renameToNewCase(folder)
+    } else {
+      const isCreated = await files.makeFolder(root.at(folder))
+      if (!isCreated) {
+        // The path was taken meanwhile, perhaps by a symbolic link or another spelling of the name.
+        if (isRetry) throw nameTaken(folder)
+        return await this.#make(folder, true)
+      }
     }
 
     const stat = await files.stat(root.at(folder))
@@ -147,7 +162,9 @@ export class Parents {
 
     const chain = stat.kind === 'folder' && !inspected.isTaken ? await this.#makeChainIn(folder) : []
     // Index it now, in case its removal arrives before its own queue entry is applied.
-    await index.write([{ path: folder, stat }, ...chain].map((made) => this.#rowOf(made, inspected.volume)))
+    await index.write(
+      [{ path: folder, stat }, ...chain].map((created) => this.#indexChangeOf(created, inspected.volume)),
+    )
     for (const { path } of chain) this.#madeAhead.add(path)
   }
 
@@ -155,22 +172,25 @@ export class Parents {
    * Creates the nested directories that wait below `top`. Since `top` is new and empty, they need no individual check
    * or index write. Stops at anything unexpected, which `#make` then examines.
    */
-  async #makeChainIn(top: string): Promise<Made[]> {
+  async #makeChainIn(top: string): Promise<CreatedDirectory[]> {
     const { files, root, index } = this.#deps
-    const chain: Made[] = []
-    for (let path = this.#below.get(top); path !== undefined && !index.get(path); path = this.#below.get(path)) {
+    const chain: CreatedDirectory[] = []
+    let path = this.#waitingChildOf.get(top)
+    while (path !== undefined && !index.get(path)) {
       const place = root.at(path)
       const stat = await files
         .makeFolder(place)
         .then((isNew) => (isNew ? files.stat(place) : undefined))
         .catch(useFallback)
       if (stat?.kind !== 'folder') break
+
       chain.push({ path, stat })
+      path = this.#waitingChildOf.get(path)
     }
     return chain
   }
 
-  #rowOf({ path, stat }: Made, volume: Capabilities): IndexChange {
+  #indexChangeOf({ path, stat }: CreatedDirectory, volume: Capabilities): IndexChange {
     const item = itemOf(undefined, stat, undefined, volume)
     return { entry: { path, tag: undefined, item, stat, isMount: false, receivedAtMs: this.#deps.clock.nowMs() } }
   }
@@ -178,7 +198,7 @@ export class Parents {
   /**
    * Applies a case-only rename to a directory that was kept under its old name for ignored files such as `.DS_Store`.
    */
-  async #respell(folder: string): Promise<void> {
+  async #renameToNewCase(folder: string): Promise<void> {
     const { files, root, index, inspector } = this.#deps
     const fold = (name: string): string => foldedName(name.toUpperCase())
 
@@ -187,14 +207,14 @@ export class Parents {
     const { names } = await inspector.list(parentOf(folder))
     const foldedTarget = fold(nameOf(folder))
     const similar = names.filter((name) => fold(name) === foldedTarget)
-    const old = similar.length === 1 ? index.get(pathIn(parentOf(folder), similar[0]!)) : undefined
+    const oldEntry = similar.length === 1 ? index.get(pathIn(parentOf(folder), similar[0]!)) : undefined
 
-    const isLeftover = old && isUnversioned(old) && !index.wanted(old.path)
+    const isLeftover = oldEntry && isUnversioned(oldEntry) && !index.wanted(oldEntry.path)
     if (!isLeftover) throw nameTaken(folder)
-    const diskStat = await files.stat(root.at(old.path))
+    const diskStat = await files.stat(root.at(oldEntry.path))
     if (diskStat?.kind !== 'folder') throw nameTaken(folder)
 
-    await files.rename(root.at(old.path), root.at(folder))
-    await index.write([{ forget: old.path }])
+    await files.rename(root.at(oldEntry.path), root.at(folder))
+    await index.write([{ forget: oldEntry.path }])
   }
 }

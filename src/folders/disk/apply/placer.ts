@@ -1,6 +1,10 @@
 // Applies batches of remote changes to the file system, under the lock that excludes scans (`turns`). An existing file
 // is never overwritten: it is exchanged with the new one or set aside, checked again, and restored if it has just
 // changed. The index records the move beforehand, so that a crash in between is not mistaken for a deletion.
+//
+// For each batch, `#admit` inspects the paths and refuses what cannot be applied. `#placeAll` then changes the disk,
+// syncs it, updates the index (the last known state of each path), and answers the callers. To "set aside" a file is to
+// move it to a hidden place, where it is kept for a while (asides.ts).
 import { sleep } from '../../../base/clock.ts'
 import { logged } from '../../../base/failures.ts'
 import { FilesError } from '../../../content/files/errors.ts'
@@ -29,14 +33,16 @@ export interface PlacerDeps extends DiskParts {
   onUnrecorded: () => void
 }
 
-interface Waiting {
+interface Request {
   wanted: Wanted
   /** The downloaded file, if the item is a file. */
   temporary: Temporary | undefined
+  /** The promise that `place` returned. */
   settled: PromiseWithResolvers<boolean>
 }
 
-type Admitted = Waiting & Placement
+/** A request that can be applied now, together with the inspection of its path. */
+type Admitted = Request & Placement
 
 /** The outcome of a request: its index changes, or the error that prevented it. */
 interface Result {
@@ -48,7 +54,7 @@ interface Result {
 export class Placer {
   readonly #deps: PlacerDeps
   readonly #steps: Steps
-  #waiting: Waiting[] = []
+  #waiting: Request[] = []
   #isRunning = false
 
   constructor(deps: PlacerDeps) {
@@ -57,8 +63,8 @@ export class Placer {
   }
 
   /**
-   * Resolves when the change is durable or has been superseded; true if the temporary file was used. Throws FILE_CHANGED if the path
-   * has an unscanned local change, FOLDER_PAUSED, and file system errors.
+   * Resolves when the change is durable or has been superseded; true if the temporary file was used. Throws
+   * FILE_CHANGED if the path has an unscanned local change, FOLDER_PAUSED, and file system errors.
    */
   place(wanted: Wanted, temporary?: Temporary): Promise<boolean> {
     const settled = Promise.withResolvers<boolean>()
@@ -90,7 +96,7 @@ export class Placer {
   }
 
   /** Returns the requests that can be applied now, and settles the others. */
-  async #admit(batch: Waiting[]): Promise<Admitted[]> {
+  async #admit(batch: Request[]): Promise<Admitted[]> {
     const { index, root, inspector, databases, mode } = this.#deps
     await root.require()
     const inspected = await inspector.at(batch.map(({ wanted }) => wanted.path))
@@ -98,44 +104,46 @@ export class Placer {
     const admitted: Admitted[] = []
     for (const [at, request] of batch.entries()) {
       const { wanted, settled } = request
-      const current = inspected[at]!
+      const inspection = inspected[at]!
 
+      // A newer change may have replaced this one in the index's queue.
       const latest = index.wanted(wanted.path)
       if (!latest || latest.tag !== wanted.tag) {
         settled.resolve(false)
         continue
       }
-      if (isInaccessible(current)) {
-        settled.reject(new FoldersError('FOLDER_PAUSED', current.why))
+      if (isInaccessible(inspection)) {
+        settled.reject(new FoldersError('FOLDER_PAUSED', inspection.why))
         continue
       }
 
-      const refusal = this.#refusalOf(wanted, current)
+      const refusal = this.#refusalOf(wanted, inspection)
       if (refusal) settled.reject(refusal)
-      else admitted.push({ ...request, ...current, aside: this.#asideOf(wanted, current), isMoved: false })
+      else admitted.push({ ...request, ...inspection, aside: this.#asideOf(wanted, inspection), isMoved: false })
     }
 
     // A deleted database may have left journals beside the path of an incoming one.
     const newDatabases = admitted.filter(mayBeNewDatabase)
-    const orphans = await databases.journalsOf(newDatabases.map(({ path }) => path))
+    const orphanedJournals = await databases.journalsOf(newDatabases.map(({ path }) => path))
     for (const request of admitted) {
       const { path, temporary } = request
-      request.journals = orphans.get(path) ?? request.journals
+      request.journals = orphanedJournals.get(path) ?? request.journals
       if (temporary && databaseOf(path) !== undefined)
         request.isJournal ||= await databases.isJournal(path, temporary.path)
       if (request.isJournal) request.aside = undefined
     }
 
+    // Do not move a file that a program is using. A receive-only folder also moves locally changed files.
     const displacesFile = ({ aside, isJournal, wanted, entry, diskStat }: Admitted): boolean => {
       if (aside !== undefined) return true
       return mode === 'receive' && !isJournal && stepTo(wanted, entry, diskStat) === 'scan'
     }
-    const used = await inspector.inUse(admitted.filter(displacesFile))
+    const pathsInUse = await inspector.inUse(admitted.filter(displacesFile))
     for (const { path, settled } of admitted) {
-      if (used.has(path)) settled.reject(inUse(path))
+      if (pathsInUse.has(path)) settled.reject(inUse(path))
     }
 
-    return admitted.filter(({ path }) => !used.has(path))
+    return admitted.filter(({ path }) => !pathsInUse.has(path))
   }
 
   /** The reason why a change cannot be applied to a path in its current state, if there is one. */
@@ -150,7 +158,7 @@ export class Placer {
     return undefined
   }
 
-  async #placeAll(batch: Waiting[]): Promise<void> {
+  async #placeAll(batch: Request[]): Promise<void> {
     const { index, root, files, readOnly, places, damage, storage, log } = this.#deps
     const admitted = await this.#admit(batch)
 
@@ -160,6 +168,7 @@ export class Placer {
       await readOnly.unlock(folder, stat).catch(() => {})
     }
 
+    // Record the files that will be set aside before any of them is moved.
     const asides = admitted.flatMap(({ aside }) => (aside ? [{ aside }] : []))
     if (asides.length > 0) await index.write(asides)
 
@@ -176,6 +185,7 @@ export class Placer {
     results.push(...(await this.#putAll(newFiles)))
     const applied = results.filter(({ changes }) => changes !== undefined)
 
+    // Make the new names durable before the index records them.
     await using lanes = new Lanes(limits.filesInFlightMax, {})
     const directories = new Set(applied.map(({ request }) => parentOf(request.wanted.path)))
     for (const folder of directories) {
@@ -197,6 +207,7 @@ export class Placer {
       throw error
     }
 
+    // A rename may have taken the last file out of the hidden directory for set-aside files.
     const reused = applied.findLast(({ request }) => request.temporary?.aside !== undefined)
     if (reused) await places.vacated(reused.request.temporary!.path)
 
@@ -225,6 +236,7 @@ export class Placer {
 
     return requests.map((request, at) => {
       const outcome = outcomes[at]
+      // There is no outcome if another file has appeared at the path.
       if (outcome === undefined) return { request, error: changedHere(request.path) }
       if (outcome instanceof Error) return { request, error: outcome }
 

@@ -1,5 +1,5 @@
-// Paths that could not be written, why, and when each is tried again. This is kept in memory only: after a restart every path
-// is tried at once.
+// Paths that could not be written, why, and when each is tried again. This is kept in memory only: after a restart
+// every path is tried at once.
 
 import * as syncAdvice from '../../../advice/sync.ts'
 import { backOffMs } from '../../../base/backoff.ts'
@@ -12,9 +12,14 @@ import { diskLimits } from '../limits.ts'
 interface Failure {
   code: string | undefined
   why: string
+  /** When the path is tried again, on the monotonic clock. 0 if a retry was requested. */
   untilMs: number
+  /** The number of failed attempts. */
   failures: number
 }
+
+/** The characters that Windows file systems do not allow in a name, control characters included. */
+const forbiddenInNames = /[\\:*?"<>|\p{Cc}]/u
 
 /**
  * Explains a failed write. FAT, NTFS and SMB refuse bad names with an unhelpful "no such file" or "invalid argument".
@@ -27,9 +32,9 @@ function reasonOf(path: string, error: unknown): string {
     return `cannot write '${path}': the name is too long for this disk; ${syncAdvice.shortenName}`
 
   const isRefusal = ['ENOENT', 'EINVAL', 'EILSEQ'].includes(code)
-  const character = isRefusal ? /[\\:*?"<>|\p{Cc}]/u.exec(path)?.[0] : undefined
-  if (character === undefined) return sentenceOf(error)
-  return `cannot write '${path}': this disk does not allow ${JSON.stringify(character)} in a name; rename it on another machine`
+  const forbiddenCharacter = isRefusal ? forbiddenInNames.exec(path)?.[0] : undefined
+  if (forbiddenCharacter === undefined) return sentenceOf(error)
+  return `cannot write '${path}': this disk does not allow ${JSON.stringify(forbiddenCharacter)} in a name; rename it on another machine`
 }
 
 export class Postponed extends Map<string, Failure> {

@@ -1,5 +1,10 @@
-// Applies remote changes. They are first added to a durable queue in the index. Files are then downloaded concurrently to temporary
-// names, and renamed when complete. A file that is unavailable or cannot be written is postponed and blocks no other.
+// Applies remote changes. They are first added to a durable queue in the index. Files are then downloaded concurrently
+// to temporary names, and renamed when complete. A file that is unavailable or cannot be written is postponed and
+// blocks no other.
+//
+// The worker calls `enqueueChanges`, `work` and `tidy` in turn, and `onFree` wakes it for another round. A `Wanted` is
+// a queued change: the item that a path should have, or no item for a removal. Its `tag` identifies the version.
+// The index also has an entry with the last known state of each path on disk.
 
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
@@ -34,11 +39,13 @@ export interface PullerDeps extends DownloaderDeps, DirectoryMovesDeps, Departed
   setAside: Asides
 }
 
+/** A pull that has begun, of one path or of a batch of small files. */
 interface UnderWay {
   stop: AbortController
   ended: Promise<void>
   /** Part of a batch, which continues even if this file becomes outdated. */
   isBatched: boolean
+  /** The batch has failed, or one of its files has a newer version. The worker is woken when the batch ends. */
   isOutdated: boolean
 }
 
@@ -48,9 +55,9 @@ export class Puller implements AsyncDisposable {
   /** Small files whose batch failed. They are retried individually. */
   readonly #unbatched = new Set<string>()
   /** Downloads in progress, without the files that only wait for the placer. */
-  readonly #running = { large: 0, small: 0 }
+  readonly #downloadCounts = { large: 0, small: 0 }
   /** Resolves when the next file has been downloaded or placed. */
-  #nextDone = Promise.withResolvers<void>()
+  #nextProgress = Promise.withResolvers<void>()
   readonly #postponed: Postponed
   readonly #parents: Parents
   readonly #departed: DepartedParents
@@ -92,6 +99,7 @@ export class Puller implements AsyncDisposable {
     return this.#underWay.keys().some(isEarly) || this.#postponed.values().some(({ untilMs }) => untilMs === 0)
   }
 
+  /** Why the file with this path in the shared state is not on disk. Undefined if it is there, or is not selected. */
   whyUnwritten(stored: string): string | undefined {
     const { index, exclusions, spellings } = this.#deps
     const path = index.wanted(stored) ? stored : spellings.local(stored)
@@ -125,6 +133,7 @@ export class Puller implements AsyncDisposable {
       listed = state.changes({ signal, isAll: exclusions.areNew, enters })
     } while (await this.#deps.selectionMoves.followFolder())
 
+    // `root` identifies the current shared state, and is empty if there is none. `state.done` is the last root queued.
     const { root, isAll, wanted: all } = listed
     if (root === '' || (root === state.done && !isAll)) return await exclusions.settled()
 
@@ -144,7 +153,7 @@ export class Puller implements AsyncDisposable {
     }
 
     if (changes.length > 0) {
-      const isDeferred = changes.every((change) => this.#replaces(change))
+      const isDeferred = changes.every((change) => this.#replacesContent(change))
       await index.write(changes, { isDeferred })
     }
     await state.written(root)
@@ -192,7 +201,7 @@ export class Puller implements AsyncDisposable {
    * True if a change replaces a file's content. Its queue entry need not be made durable at once, because the index
    * write that precedes setting the old file aside commits it too.
    */
-  #replaces(change: IndexChange): boolean {
+  #replacesContent(change: IndexChange): boolean {
     if (!('wanted' in change)) return false
     const { item } = change.wanted
     const old = this.#deps.index.get(change.wanted.path)?.item
@@ -202,8 +211,9 @@ export class Puller implements AsyncDisposable {
   /** Starts the work that is due. Returns the delay until the next retry, or undefined if there is none. */
   async work({ signal }: Abortable = {}): Promise<number | undefined> {
     const { index, clock, pendingFollowers } = this.#deps
-    let nextMs = this.#departed.isWaiting ? clock.monotonicMs() + diskLimits.scanMs : undefined
+    let nextRetryAtMs = this.#departed.isWaiting ? clock.monotonicMs() + diskLimits.scanMs : undefined
 
+    // Besides answering, `isDue` notes the earliest retry of the paths that are not due.
     const isBusy = (path: string): boolean => this.#underWay.has(path) || this.#departed.blocks(path)
     const isDue = (wanted: Wanted) => {
       const { path } = wanted
@@ -212,11 +222,12 @@ export class Puller implements AsyncDisposable {
 
       const untilMs = this.#postponed.get(path)?.untilMs ?? 0
       if (untilMs <= clock.monotonicMs()) return true
-      nextMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, untilMs)
+      nextRetryAtMs = Math.min(nextRetryAtMs ?? Number.POSITIVE_INFINITY, untilMs)
       return false
     }
 
     await this.#checkInUse()
+    // Apply remote moves by renaming local files first, so that those files need not be downloaded.
     await this.#deps.stubs.follow()
     if (pendingFollowers.isInterrupted) await pendingFollowers.resume((path) => this.#parents.need(path))
     await this.directoryMoves.follow(this.#parents, isBusy)
@@ -231,14 +242,15 @@ export class Puller implements AsyncDisposable {
     }
     if (hasRemoved) this.#postponed.retry(this.#postponed.failedWith('DISK_FULL', 'TARGET_EXISTS'))
 
-    let small: SmallWanted[] = []
-    let smallBytes = 0
-    const beginSmall = async () => {
-      while (this.#underWay.size + small.length > diskLimits.filesUnderWay)
-        await abortable(this.#nextDone.promise, signal)
-      this.#beginBatch(small)
-      small = []
-      smallBytes = 0
+    // Then the writes. New small files are collected into batches, and everything else is begun individually.
+    let batch: SmallWanted[] = []
+    let batchBytes = 0
+    const beginBatch = async () => {
+      while (this.#underWay.size + batch.length > diskLimits.filesUnderWay)
+        await abortable(this.#nextProgress.promise, signal)
+      this.#beginBatch(batch)
+      batch = []
+      batchBytes = 0
     }
 
     const breaks = new Breaks(clock)
@@ -258,25 +270,25 @@ export class Puller implements AsyncDisposable {
       }
 
       if (isSmall(wanted) && this.#isBatchable(wanted)) {
-        small.push(wanted)
-        smallBytes += wanted.item.sizeBytes
-        if (small.length >= diskLimits.smallTogether || smallBytes >= diskLimits.smallTogetherBytes) await beginSmall()
+        batch.push(wanted)
+        batchBytes += wanted.item.sizeBytes
+        if (batch.length >= diskLimits.smallTogether || batchBytes >= diskLimits.smallTogetherBytes) await beginBatch()
         continue
       }
 
       const isLarge = this.#isLargeDownload(wanted)
-      if (isLarge && this.#running.large >= diskLimits.largeFilesAtOnce) continue
+      if (isLarge && this.#downloadCounts.large >= diskLimits.largeFilesAtOnce) continue
 
-      while (this.#running.small >= diskLimits.filesAtOnce || this.#underWay.size >= diskLimits.filesUnderWay)
-        await abortable(this.#nextDone.promise, signal)
+      while (this.#downloadCounts.small >= diskLimits.filesAtOnce || this.#underWay.size >= diskLimits.filesUnderWay)
+        await abortable(this.#nextProgress.promise, signal)
       const ended = this.#begin(wanted, { isLarge })
 
       // If this directory replaces a file or link, wait for that, since nothing can be written into it until then.
       if (this.#changesToDirectory(wanted)) await abortable(ended, signal)
     }
-    if (small.length > 0) await beginSmall()
+    if (batch.length > 0) await beginBatch()
 
-    return nextMs === undefined ? undefined : Math.max(0, nextMs - clock.monotonicMs())
+    return nextRetryAtMs === undefined ? undefined : Math.max(0, nextRetryAtMs - clock.monotonicMs())
   }
 
   #isLargeDownload(wanted: Wanted): boolean {
@@ -340,9 +352,9 @@ export class Puller implements AsyncDisposable {
   retryScanned(paths: Iterable<string>): boolean {
     // Skip files in use, and files that the scanner could not read. Retrying an unreadable file would fail and ask for
     // another scan, in an endless loop.
-    const mayWork = (path: string): boolean =>
+    const isWorthRetrying = (path: string): boolean =>
       this.#postponed.get(path)?.code !== 'FILE_IN_USE' && !this.#deps.reports.problems.has(path)
-    return this.#postponed.retry(Array.from(paths).filter(mayWork))
+    return this.#postponed.retry(Array.from(paths).filter(isWorthRetrying))
   }
 
   /** Makes all postponed writes due now. */
@@ -359,8 +371,8 @@ export class Puller implements AsyncDisposable {
   }
 
   #signalProgress(): void {
-    this.#nextDone.resolve()
-    this.#nextDone = Promise.withResolvers()
+    this.#nextProgress.resolve()
+    this.#nextProgress = Promise.withResolvers()
 
     const { readOnly, leftovers } = this.#deps
     const shouldTidy = this.#underWay.size === 0 && (readOnly.paths.length > 0 || leftovers.isDue)
@@ -373,31 +385,31 @@ export class Puller implements AsyncDisposable {
     return this.#deps.mode !== 'receive' && !this.#unbatched.has(path) && !this.#deps.index.get(path)
   }
 
-  #beginBatch(all: SmallWanted[]): void {
+  #beginBatch(batch: SmallWanted[]): void {
     const stop = new AbortController()
     const deps = { ...this.#deps, needFolder: (folder: string) => this.#parents.need(folder) }
 
     const onPulled = (failed: ReadonlyMap<string, unknown>) => {
-      for (const { path } of all) {
+      for (const { path } of batch) {
         if (!failed.has(path)) this.#postponed.delete(path)
       }
       for (const [path, error] of failed) this.#postpone(path, error)
     }
     const onBatchFailed = () => {
-      for (const { path } of all) this.#unbatched.add(path)
+      for (const { path } of batch) this.#unbatched.add(path)
       underWay.isOutdated = true
     }
 
-    const ended = pullSmallFiles(deps, all, { signal: stop.signal })
+    const ended = pullSmallFiles(deps, batch, { signal: stop.signal })
       .then(onPulled, onBatchFailed)
       .finally(() => {
-        for (const { path } of all) this.#underWay.delete(path)
+        for (const { path } of batch) this.#underWay.delete(path)
         this.#signalProgress()
-        if (underWay.isOutdated || all.some(({ path }) => this.#postponed.has(path))) this.#deps.onFree()
+        if (underWay.isOutdated || batch.some(({ path }) => this.#postponed.has(path))) this.#deps.onFree()
       })
 
     const underWay: UnderWay = { stop, ended, isBatched: true, isOutdated: false }
-    for (const { path } of all) this.#underWay.set(path, underWay)
+    for (const { path } of batch) this.#underWay.set(path, underWay)
   }
 
   #begin(wanted: Wanted, { isLarge }: { isLarge: boolean }): Promise<void> {
@@ -405,13 +417,14 @@ export class Puller implements AsyncDisposable {
     const stop = new AbortController()
     const kind = isLarge ? 'large' : 'small'
 
+    // `onWritten` frees the download slot. It can be called several times, and only the first call counts.
     let isWritten = false
     const onWritten = () => {
-      if (!isWritten) this.#running[kind]--
+      if (!isWritten) this.#downloadCounts[kind]--
       isWritten = true
       this.#signalProgress()
     }
-    this.#running[kind]++
+    this.#downloadCounts[kind]++
 
     const ended = this.#pull(wanted, stop.signal, onWritten)
       .then(
@@ -448,13 +461,13 @@ export class Puller implements AsyncDisposable {
     const needsBytes = step === 'put' || step === 'replace'
 
     if (item?.type === 'file' && needsBytes) {
-      const isReused = await this.#move(wanted, { mode: ownersMode(item) }, onWritten)
+      const isReused = await this.#reuseSetAside(wanted, { mode: ownersMode(item) }, onWritten)
       if (isReused) return
     }
 
     // In receive mode, no scan will share a locally changed file. Unless it already has the wanted content, download
     // the wanted version anyway; the placer renames the local file out of the way.
-    const isInTheWay = step === 'scan' && mode === 'receive' && !(await this.#isThere(wanted, diskStat))
+    const isInTheWay = step === 'scan' && mode === 'receive' && !(await this.#indexIfIdentical(wanted, diskStat))
     if (item && (needsBytes || isInTheWay)) {
       await this.#parents.need(parentOf(path))
       if (item.type === 'link') await state.fetchDag(item.cid, { signal })
@@ -466,7 +479,7 @@ export class Puller implements AsyncDisposable {
   }
 
   /** If a local file already has the wanted content, indexes it and returns true. */
-  async #isThere({ path, item, tag }: Wanted, diskStat: FileStat | undefined): Promise<boolean> {
+  async #indexIfIdentical({ path, item, tag }: Wanted, diskStat: FileStat | undefined): Promise<boolean> {
     const { files, root, index, turns, storage } = this.#deps
     if (item?.type !== 'file' || diskStat?.kind !== 'file' || diskStat.sizeBytes !== item.sizeBytes) return false
 
@@ -483,7 +496,7 @@ export class Puller implements AsyncDisposable {
    * Tries to move a set-aside file to the wanted path instead of downloading it, and returns true on success. This
    * applies remote renames, which arrive as a deletion and a new file.
    */
-  #move(wanted: Wanted, attributes: { mode: number }, onWritten: () => void): Promise<boolean> {
+  #reuseSetAside(wanted: Wanted, attributes: { mode: number }, onWritten: () => void): Promise<boolean> {
     const { setAside, files, placer } = this.#deps
     return setAside.reuse(wanted, async (path, aside) => {
       await this.#parents.need(parentOf(wanted.path))

@@ -5,6 +5,7 @@ import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
 import type { FileIndex } from '../index/file-index.ts'
 
+/** The mode bit that lets the owner write. */
 const writable = 0o200
 
 interface ReadOnlyDeps {
@@ -15,22 +16,22 @@ interface ReadOnlyDeps {
 
 export class ReadOnlyDirectories {
   readonly #deps: ReadOnlyDeps
-  /** The real modes, by path. */
-  readonly #unlocked: Map<string, number>
+  /** The real modes of the unlocked directories, by path. */
+  readonly #realModes: Map<string, number>
   readonly #turns = new TurnsByKey<string>()
 
   constructor(deps: ReadOnlyDeps) {
     this.#deps = deps
-    this.#unlocked = new Map(deps.index.unlocked())
+    this.#realModes = new Map(deps.index.unlocked())
   }
 
   get paths(): string[] {
-    return [...this.#unlocked.keys()]
+    return [...this.#realModes.keys()]
   }
 
   /** Replaces the temporary mode of an unlocked directory with its real one. */
   shown(path: string, stat: FileStat): FileStat {
-    const mode = stat.kind === 'folder' ? this.#unlocked.get(path) : undefined
+    const mode = stat.kind === 'folder' ? this.#realModes.get(path) : undefined
     return mode !== undefined && stat.mode === (mode | writable) ? { ...stat, mode } : stat
   }
 
@@ -41,14 +42,15 @@ export class ReadOnlyDirectories {
 
   /** True if `setMode` would change nothing. */
   hasMode(path: string, stat: FileStat, mode: number): boolean {
-    return stat.mode === mode && (mode & writable) === writable && !this.#unlocked.has(path)
+    return stat.mode === mode && (mode & writable) === writable && !this.#realModes.has(path)
   }
 
   /** Sets a directory's mode, but keeps the directory writable until `lock` is called. */
   setMode(path: string, mode: number): Promise<void> {
     const { files, root } = this.#deps
     return this.#turns.run(path, async () => {
-      await this.#record(path, mode & writable ? undefined : mode)
+      const modeToRestore = mode & writable ? undefined : mode
+      await this.#record(path, modeToRestore)
       await files.setAttributes(root.at(path), { mode: mode | writable })
     })
   }
@@ -57,7 +59,7 @@ export class ReadOnlyDirectories {
   lock(path: string, stat: FileStat | undefined): Promise<void> {
     const { files, root } = this.#deps
     return this.#turns.run(path, async () => {
-      if (stat?.kind === 'folder' && stat.mode === this.#unlocked.get(path)) {
+      if (stat?.kind === 'folder' && stat.mode === this.#realModes.get(path)) {
         await files.setAttributes(root.at(path), { mode: stat.mode })
         await files.sync(root.at(path))
       }
@@ -66,9 +68,9 @@ export class ReadOnlyDirectories {
   }
 
   async #record(path: string, mode: number | undefined): Promise<void> {
-    if (this.#unlocked.get(path) === mode) return
+    if (this.#realModes.get(path) === mode) return
     await this.#deps.index.write([{ unlocked: path, mode }])
-    if (mode === undefined) this.#unlocked.delete(path)
-    else this.#unlocked.set(path, mode)
+    if (mode === undefined) this.#realModes.delete(path)
+    else this.#realModes.set(path, mode)
   }
 }

@@ -1,5 +1,5 @@
-// Pulls new small files in batches of hundreds: one fetch, one call to a worker thread, and one placement. Individually, the overhead
-// of each file would be several times the cost of its content.
+// Pulls new small files in batches of hundreds: one fetch, one call to a worker thread, and one placement (the rename
+// of the temporary files). Individually, the overhead of each file would be several times the cost of its content.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { textOf } from '../../../base/bytes.ts'
@@ -33,7 +33,10 @@ export interface SmallWanted extends Wanted {
   item: Extract<Item, { type: 'file' }>
 }
 
-/** True for a single block that is stored inline in the catalog. Larger files are written individually, so that they can be cloned. */
+/**
+ * True for a single block that is stored inline in the store's database. Larger files are written individually, so
+ * that the store can share their space with a copy-on-write clone.
+ */
 export function isSmall(wanted: Wanted): wanted is SmallWanted {
   const { item } = wanted
   return item?.type === 'file' && item.cid.code === codecs.raw && item.sizeBytes <= limits.inlineBytesMax
@@ -42,17 +45,17 @@ export function isSmall(wanted: Wanted): wanted is SmallWanted {
 /** Fetches and places the files, and returns the errors by path. If the fetch fails, it throws and writes no file. */
 export async function pullSmallFiles(
   { files, root, placer, state, store, storage, needFolder, log }: SmallFilesDeps,
-  all: readonly SmallWanted[],
+  batch: readonly SmallWanted[],
   { signal }: Abortable,
 ): Promise<Map<string, unknown>> {
   const failed = new Map<string, unknown>()
 
-  const parents = new Set(all.map(({ path }) => parentOf(path)))
+  const parents = new Set(batch.map(({ path }) => parentOf(path)))
   await Promise.all(Array.from(parents, needFolder))
 
-  const cids = all.map(({ item }) => item.cid)
+  const cids = batch.map(({ item }) => item.cid)
   const contents = await contentsOf({ state, store, storage }, cids, { signal })
-  const written = all.map(({ path, item }, at) => {
+  const toWrite = batch.map(({ path, item }, at) => {
     return { path: root.at(path), bytes: contents[at]!, mode: ownersMode(item), mtimeMs: item.mtimeMs }
   })
 
@@ -68,27 +71,28 @@ export async function pullSmallFiles(
     }
   }
 
-  await files.writeAll(written, async (temporaries) => {
-    const placed = all.map((wanted, at) =>
+  await files.writeAll(toWrite, async (temporaries) => {
+    const placements = batch.map((wanted, at) =>
       placeOne(wanted, temporaries[at]!).catch((error) => {
         failed.set(wanted.path, error)
       }),
     )
-    await Promise.all(placed)
+    await Promise.all(placements)
   })
 
   return failed
 }
 
 /**
- * Fetches the contents, and stores them unless the folder is lean. Oversized blocks are not retained: the sender may
- * have reported wrong sizes, and a batch of large blocks would exhaust memory.
+ * Fetches the contents, and stores them unless the folder is lean (kept only as files). Oversized blocks are not
+ * retained: the sender may have reported wrong sizes, and a batch of large blocks would exhaust memory.
  */
 async function contentsOf(
   { state, store, storage }: Pick<SmallFilesDeps, 'state' | 'store' | 'storage'>,
   cids: CID[],
   { signal }: Abortable,
 ): Promise<Uint8Array[]> {
+  // The value is undefined for an oversized block.
   const received = new Map<string, Uint8Array | undefined>()
   const keyOf = (cid: CID): string => textOf(cid.bytes)
   const onLeaf = (cid: CID, block: Block) => {
@@ -109,6 +113,7 @@ async function contentsOf(
     await state.fetchAll(cids, { signal, onLeaf })
   }
 
+  // Read the blocks that the fetch did not deliver, such as those that were already stored.
   const reader = storage.isLean ? new LeanReader({ state, store }) : store
   const contents: Uint8Array[] = []
   for (const cid of cids) {

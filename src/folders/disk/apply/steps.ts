@@ -1,5 +1,8 @@
 // Carries out the step (decide.ts) that applies a remote change to one path. The caller holds the lock that excludes
 // scans, and makes the result durable.
+//
+// `wanted` is the remote change, `entry` is the path's last known state in the index, and `diskStat` is its state now.
+// A replaced or deleted file is first "set aside": moved to a hidden place, where it is kept for a while (asides.ts).
 
 import type { CID } from 'multiformats/cid'
 import { logged, useFallback } from '../../../base/failures.ts'
@@ -31,6 +34,7 @@ export interface Placement extends Inspected {
   wanted: Wanted
   /** The downloaded file, if the item is a file. */
   temporary: Temporary | undefined
+  /** Set if the file at the path must be set aside. */
   aside: Aside | undefined
   /** The temporary file has been renamed to the path. */
   isMoved: boolean
@@ -45,14 +49,19 @@ export class Steps {
     this.#deps = deps
   }
 
-  async carryOut(one: Placement): Promise<IndexChange[]> {
+  /**
+   * Changes the disk, and returns the index changes. Sets `isMoved` and `asidePlace` in `placement` as it moves files.
+   */
+  async carryOut(placement: Placement): Promise<IndexChange[]> {
     const { files, root } = this.#deps
-    const { wanted, entry, diskStat, aside } = one
+    const { wanted, entry, diskStat, aside } = placement
     const { path, item, tag } = wanted
     const done = { done: path, was: wanted }
     const place = root.at(path)
 
-    if (one.isJournal) return [skippedJournal(one), done]
+    if (placement.isJournal) return [skippedJournal(placement), done]
+
+    // A case that returns is complete. After the others the path is vacant, and the item is put there below.
     let lost: readonly Loss[] = []
     switch (stepTo(wanted, entry, diskStat)) {
       case 'none':
@@ -61,17 +70,17 @@ export class Steps {
       case 'scan':
         if (this.#deps.mode !== 'receive') throw changedHere(path)
         // Wait for a scan to confirm the local change, since the stat may differ although the content is the same.
-        if (entry?.tag !== undefined && !this.#deps.localChanges.confirms(one)) throw changedHere(path)
+        if (entry?.tag !== undefined && !this.#deps.localChanges.confirms(placement)) throw changedHere(path)
         // If a locally changed file was deleted remotely, keep it on disk and only remove its index entry.
         if (!item) return [{ forget: path }, done]
-        if (diskStat) await this.#putBeside(path, [path, ...one.journals.paths])
+        if (diskStat) await this.#putBeside(path, [path, ...placement.journals.paths])
         break
 
       case 'adjust':
-        return [{ entry: await this.#adjust(item!, tag!, one) }, done]
+        return [{ entry: await this.#adjust(item!, tag!, placement) }, done]
 
       case 'remove':
-        if (aside) one.asidePlace = await this.#setAside(one, aside)
+        if (aside) placement.asidePlace = await this.#setAside(placement, aside)
         else if (!(await this.#removeDirectory(path))) {
           if (await this.#isEmptySoon(path)) throw notEmptyYet(path)
 
@@ -81,27 +90,29 @@ export class Steps {
         return [{ forget: path }, done]
 
       case 'replace':
-        if (item!.type === 'file' && !one.temporary) throw changedHere(path)
-        if (diskStat!.kind === 'file' && one.temporary) lost = await files.inherit(place, one.temporary.path)
+        if (item!.type === 'file' && !placement.temporary) throw changedHere(path)
+        if (diskStat!.kind === 'file' && placement.temporary)
+          lost = await files.inherit(place, placement.temporary.path)
 
-        if (aside && (await this.#exchange(one, aside))) {
-          const stat = (await files.stat(place)) ?? statOfGone(one)
-          return this.placed(one, stat, lost)
+        if (aside && (await this.#exchange(placement, aside))) {
+          const stat = (await files.stat(place)) ?? statOfGone(placement)
+          return this.placed(placement, stat, lost)
         }
 
-        if (aside) one.asidePlace = await this.#setAside(one, aside)
+        if (aside) placement.asidePlace = await this.#setAside(placement, aside)
         else if (!(await this.#removeDirectory(path))) throw directoryInTheWay(path)
         break
 
       case 'put':
         // Rename the journals of a deleted database out of the way, or SQLite would apply them to the new one.
-        if (one.journals.paths.length > 0) await this.#putBeside(path, one.journals.paths)
+        if (placement.journals.paths.length > 0) await this.#putBeside(path, placement.journals.paths)
     }
 
     try {
-      return this.placed(one, await this.#put(one), lost)
+      return this.placed(placement, await this.#put(placement), lost)
     } catch (error) {
-      if (one.asidePlace !== undefined) await files.move(one.asidePlace, place)
+      // Bring back the file that was set aside.
+      if (placement.asidePlace !== undefined) await files.move(placement.asidePlace, place)
       throw error
     }
   }
@@ -176,9 +187,9 @@ export class Steps {
   /** True if a directory's remaining entries are only view settings and the `._` attribute files of deleted files. */
   async #areDisposable(directory: string, names: readonly string[]): Promise<boolean> {
     const { exclusions, files, root, state } = this.#deps
-    const isLeftOut = (path: string): boolean =>
+    const isUnsharedSystemFile = (path: string): boolean =>
       exclusions.isSystemFile(path, false) && !exclusions.matchesRule(path, false)
-    if (!names.every((name) => isLeftOut(pathIn(directory, name)))) return false
+    if (!names.every((name) => isUnsharedSystemFile(pathIn(directory, name)))) return false
 
     const others = names.filter((name) => !isViewFile(name))
     for (const name of others) {
@@ -206,17 +217,18 @@ export class Steps {
     return staying.length === 0 || (await this.#areDisposable(path, staying))
   }
 
-  async #put(one: Placement): Promise<FileStat> {
-    const { path, item } = one.wanted
+  async #put(placement: Placement): Promise<FileStat> {
+    const { path, item } = placement.wanted
     const { files, root, readOnly } = this.#deps
     const place = root.at(path)
 
     let isFree = true
     if (item!.type === 'file') {
-      isFree = one.temporary !== undefined && (await files.move(one.temporary.path, place))
-      one.isMoved = isFree
+      isFree = placement.temporary !== undefined && (await files.move(placement.temporary.path, place))
+      placement.isMoved = isFree
     } else if (item!.type === 'folder') {
-      // The directory may have just been created, for example as the parent of an incoming file, and perhaps in another case.
+      // The directory may have just been created, for example as the parent of an incoming file, and perhaps with a
+      // name in another case.
       if (!(await files.makeFolder(place))) {
         const [existing] = await this.#deps.inspector.at([path])
         isFree = !isInaccessible(existing!) && existing!.diskStat?.kind === 'folder'
@@ -228,7 +240,7 @@ export class Steps {
 
     const diskStat = await files.stat(place)
     if (!isFree) throw changedHere(path)
-    return diskStat ? readOnly.shown(path, diskStat) : statOfGone(one)
+    return diskStat ? readOnly.shown(path, diskStat) : statOfGone(placement)
   }
 
   async #makeLink(cid: CID, path: string, place: string): Promise<void> {
@@ -245,9 +257,9 @@ export class Steps {
    * Replaces a file or link without a moment in which its path is vacant: the new one is moved to where the old one
    * will be set aside, and the two are exchanged. False, with nothing changed, where the disk cannot do that.
    */
-  async #exchange(one: Placement, aside: Aside): Promise<boolean> {
+  async #exchange(placement: Placement, aside: Aside): Promise<boolean> {
     const { files, places } = this.#deps
-    const { path, wanted, temporary, journals, volume } = one
+    const { path, wanted, temporary, journals, volume } = placement
     const item = wanted.item!
 
     // Never exchange a database that has journals. SQLite would apply them to the new database, so the path must stay
@@ -258,18 +270,18 @@ export class Steps {
     const source = temporary?.path ?? places.beside(aside)
     if (item.type === 'link') await this.#makeLink(item.cid, path, source)
     const staged = await places.moveFrom(source, aside).catch(useFallback)
-    const fresh = await files.stat(staged ?? source)
+    const stagedStat = await files.stat(staged ?? source)
 
     try {
-      if (staged === undefined || !(await this.#swapIn(one, aside, staged))) return false
-      one.asidePlace = staged
-      one.isMoved = temporary !== undefined
+      if (staged === undefined || !(await this.#swapIn(placement, aside, staged))) return false
+      placement.asidePlace = staged
+      placement.isMoved = temporary !== undefined
       return true
     } finally {
       // If the exchange did not happen, take the new file back out of the set-aside location. If a program has written
       // to it meanwhile, leave it there, and it becomes a conflict copy.
-      const diskStat = one.asidePlace === undefined ? await files.stat(staged ?? source) : undefined
-      if (diskStat && fresh && hasSameBytes(fresh, diskStat)) {
+      const diskStat = placement.asidePlace === undefined ? await files.stat(staged ?? source) : undefined
+      if (diskStat && stagedStat && hasSameBytes(stagedStat, diskStat)) {
         if (staged !== undefined) await files.rename(staged, source).then(() => places.vacated(staged))
         if (!temporary) await files.remove(source)
       }
@@ -280,17 +292,17 @@ export class Steps {
    * Exchanges the staged file with the one at the path; false if the disk cannot. If the displaced file has changed
    * since its inspection, exchanges them back and throws FILE_CHANGED.
    */
-  async #swapIn(one: Placement, aside: Aside, staged: string): Promise<boolean> {
+  async #swapIn(placement: Placement, aside: Aside, staged: string): Promise<boolean> {
     const { files, root } = this.#deps
-    const place = root.at(one.path)
-    await this.#requireSameJournals(one, aside)
+    const place = root.at(placement.path)
+    await this.#requireSameJournals(placement, aside)
 
     if (!(await files.exchange(staged, place))) return false
     const old = await files.stat(staged)
     if (old && hasSameBytes(aside.stat, old)) return true
 
     if (!(await files.exchange(staged, place))) await files.move(staged, place)
-    throw changedHere(one.path)
+    throw changedHere(placement.path)
   }
 
   /** Throws FILE_CHANGED if a database's journals have changed since its inspection, as when a program opened it. */
@@ -330,11 +342,11 @@ export class Steps {
   }
 
   /** Sets the file aside, and returns its new absolute path. */
-  async #setAside(one: Placement, aside: Aside): Promise<string> {
+  async #setAside(placement: Placement, aside: Aside): Promise<string> {
     const { files, places, root } = this.#deps
-    const { path, journals } = one
+    const { path, journals } = placement
     const place = root.at(path)
-    await this.#requireSameJournals(one, aside)
+    await this.#requireSameJournals(placement, aside)
 
     const to = await places.move(aside)
     const diskStat = await files.stat(to)
@@ -352,8 +364,8 @@ export class Steps {
 }
 
 /**
- * A substitute stat for an item that was deleted or renamed right after it was placed. With an index entry, the next scan reports the
- * deletion; without one, the item would be written again.
+ * A substitute stat for an item that was deleted or renamed right after it was placed. With an index entry, the next
+ * scan reports the deletion; without one, the item would be written again.
  */
 export function statOfGone({ wanted, parent }: Placement): FileStat {
   const item = wanted.item!

@@ -46,9 +46,11 @@ export async function countEvicted(clock: Clock, top: string, { signal }: Aborta
     // The count is an estimate. The folder reports unreadable paths once it is open.
     describe(top).catch(() => undefined),
   ])
+  // `lacksBlocks` also notes that this device reports allocated blocks, which the checks of its files rely on.
   if (stats) lacksBlocks(stats)
 
   const untilMs = clock.monotonicMs() + searchLimitMs(needsStats)
+  // The loop appends the subdirectories that it finds.
   const directories = ['']
   for (const directory of directories) {
     if (clock.monotonicMs() > untilMs) return { ...count, isPartial: true }

@@ -1,5 +1,7 @@
-// Gets the stat and index entry of paths, and checks their ancestors: a symbolic link would lead out of the folder, and the state of
-// anything below an unmounted mount point is unknown.
+// Gets the stat and index entry (the last known state) of paths, and checks their ancestors: a symbolic link would lead
+// out of the folder, and the state of anything below an unmounted mount point is unknown.
+//
+// A "deep" directory has more than `levelsAlwaysChecked` levels. The checks of its ancestors are reused for a moment.
 
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -45,13 +47,14 @@ export interface Inaccessible {
 }
 
 /** The outcome of inspecting a path's parent directory. */
-type Above = Pick<Inspected, 'parent' | 'volume'> | Inaccessible
+type ParentCheck = Pick<Inspected, 'parent' | 'volume'> | Inaccessible
 
 /** Caches for the duration of one call. */
-interface Call {
+interface CallCache {
   earlier?: ReadonlyMap<string, Inspected> | undefined
-  aboves: Map<string, Promise<Above>>
-  /** Listings by directory, grouped by NFC. */
+  /** The checks of parent directories, by their paths. */
+  aboves: Map<string, Promise<ParentCheck>>
+  /** The names in each directory, grouped by their Unicode form NFC. Undefined if it cannot be listed. */
   names: Map<string, Promise<ReadonlyMap<string, string[]> | undefined>>
   mounts: { has(path: string): boolean }
   /** The stats of deep directories, fetched in one batch. */
@@ -77,7 +80,10 @@ interface InspectorDeps {
 export class Inspector {
   readonly #deps: InspectorDeps
   /** Deep directories whose whole path was checked since `sinceMs`. */
-  #deep: { sinceMs: number; checked: Call['deep'] } = { sinceMs: Number.NEGATIVE_INFINITY, checked: new Map() }
+  #deepChecks: { sinceMs: number; checked: CallCache['deep'] } = {
+    sinceMs: Number.NEGATIVE_INFINITY,
+    checked: new Map(),
+  }
 
   constructor(deps: InspectorDeps) {
     this.#deps = deps
@@ -88,22 +94,23 @@ export class Inspector {
    */
   async at(paths: readonly string[], earlier?: ReadonlyMap<string, Inspected>): Promise<(Inspected | Inaccessible)[]> {
     const { files, root, databases } = this.#deps
-    const call = { ...(await this.#call()), earlier }
+    const cache = { ...(await this.#newCache()), earlier }
 
-    const found: (Inspected | Inaccessible)[] = []
+    const results: (Inspected | Inaccessible)[] = []
     for (const group of chunksOf(paths, statsAtOnce)) {
-      await this.#statDeep(new Set(group.map(parentOf)), call)
-      const aboves = await Promise.all(group.map((path) => this.#above(parentOf(path), call)))
+      await this.#statDeep(new Set(group.map(parentOf)), cache)
+      const parentChecks = await Promise.all(group.map((path) => this.#checkParent(parentOf(path), cache)))
 
-      const hasParent = aboves.some((above) => !isInaccessible(above) && above.parent)
+      const hasParent = parentChecks.some((parentCheck) => !isInaccessible(parentCheck) && parentCheck.parent)
       const stats = hasParent ? await files.statAll(group.map((path) => root.at(path))) : []
-      for (const [at, path] of group.entries()) found.push(await this.#inspected(path, aboves[at]!, stats[at], call))
+      for (const [at, path] of group.entries())
+        results.push(await this.#inspectOne(path, parentChecks[at]!, stats[at], cache))
     }
 
-    await this.#markEvicted(found)
-    await this.#confirmMissing(found, call)
+    await this.#markEvicted(results)
+    await this.#confirmMissing(results, cache)
 
-    const possibleDatabases = found.filter(
+    const possibleDatabases = results.filter(
       (each): each is Inspected =>
         !isInaccessible(each) && each.diskStat?.kind === 'file' && hasDatabaseSize(each.diskStat),
     )
@@ -113,44 +120,44 @@ export class Inspector {
       inspected.diskStat = withJournal(inspected.diskStat!, inspected.journals)
     }
 
-    return found
+    return results
   }
 
-  async #call(): Promise<Call> {
+  async #newCache(): Promise<CallCache> {
     const { files, clock } = this.#deps
-    if (clock.monotonicMs() - this.#deep.sinceMs > diskLimits.deepCheckedMs)
-      this.#deep = { sinceMs: clock.monotonicMs(), checked: new Map() }
+    if (clock.monotonicMs() - this.#deepChecks.sinceMs > diskLimits.deepCheckedMs)
+      this.#deepChecks = { sinceMs: clock.monotonicMs(), checked: new Map() }
 
     return {
       aboves: new Map(),
       names: new Map(),
       stats: new Map(),
-      deep: this.#deep.checked,
+      deep: this.#deepChecks.checked,
       mounts: await files.mountPoints(),
     }
   }
 
   /**
-   * Prefetches the stats of the deep directories that `#above` will check. One batch is far cheaper than single calls.
+   * Prefetches the stats of the deep directories that `#checkParent` needs. One batch is far cheaper than single calls.
    */
-  async #statDeep(folders: Iterable<string>, call: Call): Promise<void> {
+  async #statDeep(folders: Iterable<string>, cache: CallCache): Promise<void> {
     const { files, root } = this.#deps
     const needed = new Set<string>()
     for (const start of folders) {
       for (let folder = start; isDeep(folder); folder = parentOf(folder)) {
-        if (needed.has(folder) || call.aboves.has(folder)) break
+        if (needed.has(folder) || cache.aboves.has(folder)) break
         needed.add(folder)
-        if (call.deep.has(folder)) break
+        if (cache.deep.has(folder)) break
       }
     }
     if (needed.size === 0) return
 
     const paths = [...needed].sort()
     const stats = await files.statAll(paths.map((path) => root.at(path)))
-    for (const [at, path] of paths.entries()) call.stats.set(path, stats[at])
+    for (const [at, path] of paths.entries()) cache.stats.set(path, stats[at])
   }
 
-  async #statDirectory(folder: string, { stats }: Call): Promise<FileStat | undefined | Error> {
+  async #statDirectory(folder: string, { stats }: CallCache): Promise<FileStat | undefined | Error> {
     const { files, root } = this.#deps
     if (stats.has(folder)) return stats.get(folder)
 
@@ -162,23 +169,23 @@ export class Inspector {
    * Marks missing paths that have an iCloud stub as inaccessible. They were not deleted, and writing them could replace
    * content that only iCloud has.
    */
-  async #markEvicted(found: (Inspected | Inaccessible)[]): Promise<void> {
+  async #markEvicted(results: (Inspected | Inaccessible)[]): Promise<void> {
     const { files, root, index } = this.#deps
-    const vacant = positionsOf(found, ({ diskStat, parent }) => !diskStat && parent !== undefined)
+    const vacant = positionsOf(results, ({ diskStat, parent }) => !diskStat && parent !== undefined)
 
     while (vacant.length > 0) {
       const group = vacant.splice(-statsAtOnce)
-      const stubs = await files.statAll(group.map((at) => root.at(stubOf(found[at]!.path))))
+      const stubs = await files.statAll(group.map((at) => root.at(stubOf(results[at]!.path))))
 
       for (const [position, at] of group.entries()) {
         const stub = stubs[position]
-        const { path } = found[at]!
+        const { path } = results[at]!
         if (stub instanceof Error || stub?.kind !== 'file') continue
 
         // Except on a Mac, ignore a stub that was received from another machine: potluck 0.4 shared stubs as ordinary
         // files. On a Mac, such a stub could also be iCloud's own.
         if (platform.name !== 'darwin' && index.get(stubOf(path))?.receivedAtMs !== undefined) continue
-        found[at] = { path, why: `'${path}' is only in iCloud, and is updated once you download it`, isEvicted: true }
+        results[at] = { path, why: `'${path}' is only in iCloud, and is updated once you download it`, isEvicted: true }
       }
     }
   }
@@ -187,25 +194,25 @@ export class Inspector {
    * Inspects the missing indexed paths again, ancestors first. Their disk may have been unmounted since the first check
    * of the ancestors, and may even be back by now.
    */
-  async #confirmMissing(found: (Inspected | Inaccessible)[], { earlier }: Call): Promise<void> {
+  async #confirmMissing(results: (Inspected | Inaccessible)[], { earlier }: CallCache): Promise<void> {
     const { files, root } = this.#deps
-    const missing = positionsOf(found, ({ entry, diskStat }) => entry !== undefined && !diskStat)
+    const missing = positionsOf(results, ({ entry, diskStat }) => entry !== undefined && !diskStat)
     if (missing.length === 0) return
 
-    const call = { ...(await this.#call()), earlier }
+    const cache = { ...(await this.#newCache()), earlier }
     for (const group of chunksOf(missing, statsAtOnce)) {
-      const reachable: { at: number; path: string; above: Above }[] = []
+      const reachable: { at: number; path: string; above: ParentCheck }[] = []
       for (const at of group) {
-        const { path } = found[at]!
-        const above = await this.#above(parentOf(path), call)
-        if (isInaccessible(above)) found[at] = above
-        else if (above.parent) reachable.push({ at, path, above })
+        const { path } = results[at]!
+        const parentCheck = await this.#checkParent(parentOf(path), cache)
+        if (isInaccessible(parentCheck)) results[at] = parentCheck
+        else if (parentCheck.parent) reachable.push({ at, path, above: parentCheck })
       }
       if (reachable.length === 0) continue
 
       const stats = await files.statAll(reachable.map(({ path }) => root.at(path)))
-      for (const [position, { at, path, above }] of reachable.entries())
-        if (stats[position]) found[at] = await this.#inspected(path, above, stats[position], call)
+      for (const [position, { at, path, above: parentCheck }] of reachable.entries())
+        if (stats[position]) results[at] = await this.#inspectOne(path, parentCheck, stats[position], cache)
     }
   }
 
@@ -247,39 +254,47 @@ export class Inspector {
   }
 
   /** Inspects a parent directory. The result is cached, since many paths share it. */
-  #above(folder: string, call: Call): Promise<Above> {
+  #checkParent(folder: string, cache: CallCache): Promise<ParentCheck> {
     const { root, volumes } = this.#deps
-    const cached = call.aboves.get(folder)
+    const cached = cache.aboves.get(folder)
     if (cached) return cached
 
-    const inspect = async (): Promise<Above> => {
+    const inspect = async (): Promise<ParentCheck> => {
       if (folder === '') {
         const parent = await root.require()
         return { parent, volume: await volumes.at('', parent) }
       }
 
-      const recalled = call.deep.has(folder) && (await this.#recall(folder, call))
-      if (recalled) return recalled
+      const reusedCheck = cache.deep.has(folder) && (await this.#reuseDeepCheck(folder, cache))
+      if (reusedCheck) return reusedCheck
 
-      const above = await this.#above(parentOf(folder), call)
-      if (isInaccessible(above) || !above.parent) return await this.#aboveOf(folder, above, undefined, call)
-      return await this.#aboveOf(folder, above, await this.#statDirectory(folder, call), call)
+      const parentCheck = await this.#checkParent(parentOf(folder), cache)
+      if (isInaccessible(parentCheck) || !parentCheck.parent)
+        return await this.#asParent(folder, parentCheck, undefined, cache)
+      return await this.#asParent(folder, parentCheck, await this.#statDirectory(folder, cache), cache)
     }
 
-    const pending = inspect()
-    call.aboves.set(folder, pending)
-    return pending
+    const check = inspect()
+    cache.aboves.set(folder, check)
+    return check
   }
 
-  async #aboveOf(folder: string, above: Above, stat: FileStat | undefined | Error, call: Call): Promise<Above> {
-    const found = [await this.#inspected(folder, above, stat, call)]
-    if (!stat) await this.#markEvicted(found)
-    const inspected = found[0]!
+  /** Inspects a directory as a parent, given its stat and the check of its own parent. */
+  async #asParent(
+    folder: string,
+    parentCheck: ParentCheck,
+    stat: FileStat | undefined | Error,
+    cache: CallCache,
+  ): Promise<ParentCheck> {
+    const results = [await this.#inspectOne(folder, parentCheck, stat, cache)]
+    // `#markEvicted` replaces the element if iCloud has evicted the directory.
+    if (!stat) await this.#markEvicted(results)
+    const inspected = results[0]!
     if (isInaccessible(inspected)) return inspected
 
     const { diskStat, volume } = inspected
     if (diskStat?.kind !== 'folder') return { parent: undefined, volume }
-    if (diskStat.fingerprint !== '' && isDeep(folder)) call.deep.set(folder, { parent: diskStat, volume })
+    if (diskStat.fingerprint !== '' && isDeep(folder)) cache.deep.set(folder, { parent: diskStat, volume })
     return { parent: diskStat, volume }
   }
 
@@ -287,38 +302,38 @@ export class Inspector {
    * Reuses the recent check of a deep directory if its path still leads to the same directory, since no link or mount
    * above it can then lead elsewhere. Checking every level for every path would cost the square of the depth.
    */
-  async #recall(folder: string, call: Call): Promise<Above | undefined> {
+  async #reuseDeepCheck(folder: string, cache: CallCache): Promise<ParentCheck | undefined> {
     const { readOnly } = this.#deps
-    const { parent, volume } = call.deep.get(folder)!
-    const stat = await this.#statDirectory(folder, call)
+    const { parent, volume } = cache.deep.get(folder)!
+    const stat = await this.#statDirectory(folder, cache)
     if (stat instanceof Error || stat?.kind !== 'folder') return undefined
     const isSame = stat.fingerprint === parent.fingerprint && stat.device === parent.device
     return isSame ? { parent: readOnly.shown(folder, stat), volume } : undefined
   }
 
-  async #inspected(
+  async #inspectOne(
     path: string,
-    above: Above,
+    parentCheck: ParentCheck,
     stat: FileStat | undefined | Error,
-    call: Call,
+    cache: CallCache,
   ): Promise<Inspected | Inaccessible> {
-    if (isInaccessible(above)) return above
+    if (isInaccessible(parentCheck)) return parentCheck
 
     const { index, root, volumes, databases, readOnly } = this.#deps
-    const { parent } = above
-    const { entry } = call.earlier?.get(path) ?? { entry: index.get(path) }
+    const { parent } = parentCheck
+    const { entry } = cache.earlier?.get(path) ?? { entry: index.get(path) }
 
     let diskStat: FileStat | undefined
     let isTaken = false
     if (parent && stat) {
       if (stat instanceof Error) return { path, why: stat.message }
-      isTaken = !(await this.#hasExactName(path, above.volume, call))
+      isTaken = !(await this.#hasExactName(path, parentCheck.volume, cache))
       if (!isTaken) diskStat = readOnly.shown(path, stat)
     }
 
     const isMount =
       diskStat !== undefined &&
-      (call.mounts.has(root.at(path)) || (diskStat.kind === 'folder' && diskStat.device !== parent?.device))
+      (cache.mounts.has(root.at(path)) || (diskStat.kind === 'folder' && diskStat.device !== parent?.device))
     if (entry?.isMount && !isMount) {
       root.isAway(path)
       volumes.forget(path)
@@ -328,7 +343,7 @@ export class Inspector {
     const mounted = isMount && diskStat?.kind === 'folder' ? diskStat : undefined
     if (mounted && entry && !(await root.isSame(path, entry.stat, mounted)))
       return { path, why: `another disk is mounted at '${path}', and has none of the files that were there` }
-    const volume = mounted ? await volumes.at(path, mounted) : above.volume
+    const volume = mounted ? await volumes.at(path, mounted) : parentCheck.volume
 
     let isJournal = false
     if (databaseOf(path) !== undefined) {
@@ -340,10 +355,11 @@ export class Inspector {
   }
 
   /**
-   * False if `stat` matched only because the disk folds names. Renaming `Photo` to `photo` must not yield two files, and a remote
-   * deletion of one spelling must not remove the other. Only a listing shows this: two spellings need not report the same inode.
+   * False if `stat` matched only because the disk folds names. Renaming `Photo` to `photo` must not yield two files,
+   * and a remote deletion of one spelling must not remove the other. Only a listing shows this, because two spellings
+   * need not report the same inode.
    */
-  async #hasExactName(path: string, { foldsCase, unicode }: Capabilities, { names }: Call): Promise<boolean> {
+  async #hasExactName(path: string, { foldsCase, unicode }: Capabilities, { names }: CallCache): Promise<boolean> {
     if (!foldsCase && unicode === 'distinct') return true
 
     const { files, root, spellings } = this.#deps
@@ -353,7 +369,7 @@ export class Inspector {
     const listed =
       names.get(folder) ??
       files.list(root.at(folder)).then(
-        (all) => Map.groupBy(all.names, (one) => one.normalize()),
+        (all) => Map.groupBy(all.names, (listedName) => listedName.normalize()),
         (error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? new Map<string, string[]>() : undefined),
       )
     names.set(folder, listed)
@@ -369,11 +385,11 @@ export class Inspector {
 
 /** The positions of the accessible paths that match. */
 function positionsOf(
-  found: readonly (Inspected | Inaccessible)[],
+  results: readonly (Inspected | Inaccessible)[],
   matches: (inspected: Inspected) => boolean,
 ): number[] {
   const positions: number[] = []
-  for (const [at, inspected] of found.entries()) {
+  for (const [at, inspected] of results.entries()) {
     if (!isInaccessible(inspected) && matches(inspected)) positions.push(at)
   }
   return positions
@@ -383,7 +399,7 @@ export function isDeep(path: string): boolean {
   return path.split('/', diskLimits.levelsAlwaysChecked + 1).length > diskLimits.levelsAlwaysChecked
 }
 
-export function isInaccessible(inspected: Inspected | Above): inspected is Inaccessible {
+export function isInaccessible(inspected: Inspected | ParentCheck): inspected is Inaccessible {
   return 'why' in inspected
 }
 

@@ -1,5 +1,8 @@
 // Verifies that a folder's root directory is the one that was opened, or a copy of it. Otherwise an unmounted disk
 // would look like the deletion of all its files.
+//
+// The index has the last known state of each path, and the root's identity (`opening`): its device and its fingerprint,
+// which is made of its inode and birth time. A fingerprint is "weak" if the disk has no birth times.
 
 import { dirname, join, sep } from 'node:path'
 import * as syncAdvice from '../../../advice/sync.ts'
@@ -73,8 +76,8 @@ export class Root {
   }
 
   /**
-   * False if the root or a mount point has a different identity and none of its indexed files. Identity alone is not enough: device
-   * numbers change at boot, and a copy of the directory is acceptable.
+   * False if the root or a mount point has a different identity and none of its indexed files. Identity alone is not
+   * enough: device numbers change at boot, and a copy of the directory is acceptable.
    */
   async isSame(
     path: string,
@@ -87,6 +90,7 @@ export class Root {
     const isConclusive = hasFingerprint && !isWeak
     if (hasSameFingerprint && (isConclusive || this.#verified.has(path))) return true
 
+    // The identity does not decide, so look for indexed files in the directory.
     this.#verified.delete(path)
     const looksSame = hasSameFingerprint && before.device === diskStat.device
     const hasIndexed = await this.#hasIndexed(path, { byName: isWeak, looksSame })
@@ -104,11 +108,11 @@ export class Root {
     if (diskStat && diskStat.kind !== 'folder') return false
     if (diskStat && (await this.isSame('', opening, diskStat))) return false
 
-    const above = await this.#files.stat(dirname(this.path))
-    const isDiskMounted = above !== undefined && above.device === opening?.device
+    const parentStat = await this.#files.stat(dirname(this.path))
+    const isDiskMounted = parentStat !== undefined && parentStat.device === opening?.device
     if (!isDiskMounted) return false
     if (!diskStat) return true
-    if (diskStat.device !== above.device) return false
+    if (diskStat.device !== parentStat.device) return false
 
     const { names } = await this.#files.list(this.path)
     return names.length === 0
@@ -123,6 +127,7 @@ export class Root {
    * True if at least one indexed file below `top` is on disk, or no indexed entry is missing. Finding a directory is
    * not enough, since many disks have the same directory names. With `looksSame` (same fingerprint and device), it is
    * also true if only directories were indexed; otherwise removing the last empty ones would pause the folder forever.
+   * With `byName`, a path that exists does not count as missing even if it differs from its entry.
    */
   async #hasIndexed(top: string, { byName, looksSame }: { byName: boolean; looksSame: boolean }): Promise<boolean> {
     const folders = [top]

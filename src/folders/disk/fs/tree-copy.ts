@@ -21,7 +21,7 @@ export class TreeCopy {
   readonly #from: string
   readonly #staging: string
   /** The size and times that each source path had just before it was copied. */
-  readonly #copied = new Map<string, string>()
+  readonly #signatures = new Map<string, string>()
   readonly #onCopied: (bytes: number) => void
 
   constructor(from: string, to: string, onCopied: (bytes: number) => void) {
@@ -42,20 +42,24 @@ export class TreeCopy {
    * Copies changes repeatedly until a pass finds none. Throws FILE_IN_USE if files keep changing or are still in use.
    */
   async complete(options: Abortable): Promise<void> {
-    let changed: string | undefined
+    let changedPath: string | undefined
     for (let pass = 0; pass < diskLimits.copyPassesMax; pass++) {
-      changed = await this.#update(this.#from, this.#staging, options)
-      if (changed === undefined) break
+      changedPath = await this.#update(this.#from, this.#staging, options)
+      if (changedPath === undefined) break
     }
 
-    for (const group of chunksOf(this.#copied.keys(), diskLimits.originsKept)) {
-      if (changed !== undefined) break
+    // Once nothing changes any more, look for a file that a program still has in use.
+    for (const group of chunksOf(this.#signatures.keys(), diskLimits.originsKept)) {
+      if (changedPath !== undefined) break
       const inUse = await filesInUse(group)
-      changed = inUse.values().next().value
+      changedPath = inUse.values().next().value
     }
 
-    if (changed !== undefined)
-      throw new FilesError('FILE_IN_USE', `a program is writing to '${changed}'; close it, and move the folder again`)
+    if (changedPath !== undefined)
+      throw new FilesError(
+        'FILE_IN_USE',
+        `a program is writing to '${changedPath}'; close it, and move the folder again`,
+      )
   }
 
   async discard(): Promise<void> {
@@ -71,11 +75,11 @@ export class TreeCopy {
     const names = new Set(entries.map(({ name }) => name).filter((name) => name !== stagingName))
     const spellings = new Set(names.values().map((name) => name.normalize()))
 
-    let changed: string | undefined
+    let changedPath: string | undefined
     const obsolete = (await namesIn(to)).filter((name) => !spellings.has(name.normalize()))
     for (const name of obsolete) {
       await removeTree(join(to, name))
-      changed = join(from, name)
+      changedPath = join(from, name)
     }
 
     const written: string[] = []
@@ -88,25 +92,25 @@ export class TreeCopy {
       if (!isCopyable) continue
 
       if (await this.#copy(source, target, stats)) {
-        changed = source
+        changedPath = source
         if (stats.isFile()) written.push(target)
       }
-      if (stats.isDirectory()) changed = (await this.#update(source, target, { signal })) ?? changed
+      if (stats.isDirectory()) changedPath = (await this.#update(source, target, { signal })) ?? changedPath
     }
 
     await syncTogether(written.map((path) => ({ at: path, path })))
-    if (changed !== undefined) await syncPath(to)
-    return changed
+    if (changedPath !== undefined) await syncPath(to)
+    return changedPath
   }
 
   /** Copies an entry; false if it was up to date. Fails instead of overwriting if the target disk equates two names. */
   async #copy(source: string, target: string, stats: Stats): Promise<boolean> {
     const signature = stats.isDirectory() ? 'directory' : `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`
-    const before = this.#copied.get(source)
-    if (before === signature && (await describe(target))) return false
+    const previousSignature = this.#signatures.get(source)
+    if (previousSignature === signature && (await describe(target))) return false
 
     try {
-      if (before !== undefined) await removeTree(target)
+      if (previousSignature !== undefined) await removeTree(target)
       if (stats.isDirectory()) await fs.mkdir(target)
       else if (stats.isSymbolicLink()) await fs.symlink(await fs.readlink(source, 'buffer'), target)
       else await fs.copyFile(source, target, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE)
@@ -119,7 +123,7 @@ export class TreeCopy {
       throw diskError(error, 'copy', source)
     }
 
-    this.#copied.set(source, signature)
+    this.#signatures.set(source, signature)
     this.#onCopied(stats.isFile() ? stats.size : 0)
     return true
   }

@@ -68,9 +68,9 @@ export interface FileStat {
   /** The modification time, in whole milliseconds since 1970. */
   mtimeMs: number
   /**
-   * For a file, its inode (if stable) and exact modification time. For a directory, its inode and birth time or device, since other
-   * disks use the same inodes. Empty for the root of a file system that provides no identity. Inodes above 2^53 are rounded here,
-   * as existing indexes have them; `hasSameBytes` also compares the exact ones.
+   * For a file, its inode (if stable) and exact modification time. For a directory, its inode and birth time or device,
+   * since other disks use the same inodes. Empty for the root of a file system that provides no identity. Inodes above
+   * 2^53 are rounded here, as existing indexes have them; `hasSameBytes` also compares the exact ones.
    */
   fingerprint: string
   /** The ctime, which a rename also updates and no program can set back. 0 for a directory. */
@@ -105,7 +105,7 @@ export interface Content extends Abortable {
 }
 
 export interface UserFiles {
-  /** Probes the file system of a directory. Afterwards, fingerprints of its files include inodes only if those are stable. */
+  /** Probes a directory's file system. Afterwards, its files' fingerprints include inodes only if those are stable. */
   capabilities(folder: string, options: { mayWrite: boolean }): Promise<Capabilities>
   /** The mount points that the system lists, bind mounts included. */
   mountPoints(): Promise<{ has(path: string): boolean }>
@@ -141,8 +141,8 @@ export interface UserFiles {
   addAll(run: AddRun, paths: string[]): Promise<(Part | undefined)[]>
   readLink(path: string): Promise<Uint8Array>
   /**
-   * Streams content to a temporary file beside `path`, syncs it unless `isSynced` is false, and calls `place`. The temporary file is
-   * removed if `place` leaves it.
+   * Streams content to a temporary file beside `path`, syncs it unless `isSynced` is false, and calls `place`. The
+   * temporary file is removed if `place` leaves it.
    */
   write(
     path: string,
@@ -150,7 +150,10 @@ export interface UserFiles {
     attributes: Attributes & { isSynced?: boolean },
     place: (temporary: string) => Promise<void>,
   ): Promise<void>
-  /** `write` for many small files, without syncing. `place` gets a temporary path or an error for each, and must remove unused files. */
+  /**
+   * `write` for many small files, without syncing. `place` gets a temporary path or an error for each, and must remove
+   * unused files.
+   */
   writeAll(files: readonly SmallFile[], place: (temporaries: (string | Error)[]) => Promise<void>): Promise<void>
   /** Throws TARGET_EXISTS. */
   makeLink(target: Uint8Array, path: string): Promise<void>
@@ -160,11 +163,16 @@ export interface UserFiles {
   removeFolder(path: string): Promise<boolean>
   /** Moves a file or link; false if the target exists. */
   move(from: string, to: string): Promise<boolean>
-  /** `move` for many files. Returns each new stat: undefined if the target existed, null if the file vanished after the move. */
+  /**
+   * `move` for many files. Returns each new stat: undefined if the target existed, null if the file vanished after the
+   * move.
+   */
   moveAll(moves: { from: string; to: string }[]): Promise<(FileStat | null | undefined | Error)[]>
   /** Renames atomically, to a path that no other program uses; false if that is on another file system. */
   rename(from: string, to: string): Promise<boolean>
-  /** Swaps what is at two paths of one local disk, atomically. False if that was not possible, and nothing has changed. */
+  /**
+   * Swaps what is at two paths of one local disk, atomically. False if that was not possible, and nothing has changed.
+   */
   exchange(a: string, b: string): Promise<boolean>
   remove(path: string): Promise<void>
   setAttributes(path: string, attributes: Attributes): Promise<void>
@@ -174,7 +182,10 @@ export interface UserFiles {
   syncAll(paths: readonly string[]): Promise<void>
   /** Removes the temporary files that a dead process left in a directory. */
   removeLeftovers(folder: string): Promise<void>
-  /** Reports changed paths relative to the directory; undefined means that anything may have changed. Calls `fail` if watching stops. */
+  /**
+   * Reports changed paths relative to the directory; undefined means that anything may have changed. Calls `fail` if
+   * watching stops.
+   */
   watch(folder: string, onChange: (path: string | undefined) => void, fail: (error: Error) => void): Watcher
 }
 
@@ -242,8 +253,8 @@ export interface UserFilesDeps {
 
 export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
   const unstableDevices = new Set<number>()
-  const stat = (stats: Described): FileStat => statOf(stats, !unstableDevices.has(stats.dev))
-  const statOrError = (found: Described | undefined | Error) => (found && 'ino' in found ? stat(found) : found)
+  const toFileStat = (stats: Described): FileStat => statOf(stats, !unstableDevices.has(stats.dev))
+  const statOrError = (found: Described | undefined | Error) => (found && 'ino' in found ? toFileStat(found) : found)
 
   return {
     async capabilities(folder, { mayWrite }) {
@@ -270,11 +281,11 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     async stat(path) {
       const stats = await describe(path)
       if (!stats) return undefined
-      return lacksBlocks(stats) ? await withPlaceholder(path, stats, stat(stats)) : stat(stats)
+      return lacksBlocks(stats) ? await withPlaceholder(path, stats, toFileStat(stats)) : toFileStat(stats)
     },
     async statAll(paths) {
       if (paths.length < manyPaths) return await Promise.all(paths.map((path) => this.stat(path).catch(errorOf)))
-      return await statMany(paths, stat)
+      return await statMany(paths, toFileStat)
     },
     async list(folder) {
       const { entries, misnamed } = await readFolder(folder)
@@ -351,9 +362,9 @@ async function renameOnOneDisk(from: string, to: string): Promise<boolean> {
  */
 async function setKeepingBits(path: string, { mode, mtimeMs }: Attributes): Promise<void> {
   const stats = await describe(path)
-  const kept = stats?.isDirectory() ? stats.mode & 0o7000 : 0
-  const isSet = mode === undefined || (stats !== undefined && (stats.mode & 0o777) === mode)
-  await setAttributes(path, { mode: isSet ? undefined : mode | kept, mtimeMs })
+  const specialBits = stats?.isDirectory() ? stats.mode & 0o7000 : 0
+  const needsNoChmod = mode === undefined || (stats !== undefined && (stats.mode & 0o777) === mode)
+  await setAttributes(path, { mode: needsNoChmod ? undefined : mode | specialBits, mtimeMs })
 }
 
 async function openFile(path: string): Promise<OpenFile> {

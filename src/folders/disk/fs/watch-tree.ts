@@ -1,5 +1,6 @@
-// Watches a directory tree, with the system's recursive watcher where there is one. On Linux each directory has its own watcher, and
-// files cost nothing. Node's emulation is not used: it keeps the path of every file, and iterates over all of them on each removal.
+// Watches a directory tree, with the system's recursive watcher where there is one. On Linux each directory has its own
+// watcher, and files cost nothing. Node's emulation is not used: it keeps the path of every file, and iterates over all
+// of them on each removal.
 
 import { type FSWatcher, lstatSync, readdirSync, watch } from 'node:fs'
 import { lstat, readdir, statfs } from 'node:fs/promises'
@@ -14,14 +15,14 @@ import { isTemporary } from '../../../content/files/write/temporary.ts'
 type ChangeListener = (path: string | undefined) => void
 
 export interface Watcher {
-  /** True while the directories that were there at the start are being listed. Changes in those not yet reached are missed. */
+  /** True while the directories that existed at the start are being listed. Changes in unlisted ones are missed. */
   readonly isStarting: boolean
   close(): void
 }
 
 /**
- * Reports changed paths, relative to `root` and separated by `/`; undefined means that anything may have changed. Calls `fail` if
- * watching stops. Throws system errors.
+ * Reports changed paths, relative to `root` and separated by `/`; undefined means that anything may have changed. Calls
+ * `fail` if watching stops. Throws system errors.
  */
 export function watchTree(root: string, onChange: ChangeListener, fail: (error: Error) => void): Watcher {
   if (platform.hasLinuxCalls) return new WatchedTree(root, onChange, fail)
@@ -31,23 +32,24 @@ export function watchTree(root: string, onChange: ChangeListener, fail: (error: 
   return { isStarting: false, close: () => watcher.close() }
 }
 
-interface Watched {
+interface WatchedDirectory {
   watcher: FSWatcher
   /** Subdirectories by name. */
-  below: Map<string, Watched>
+  below: Map<string, WatchedDirectory>
+  /** See `identityOf`. */
   identity: string | undefined
   isClosed: boolean
 }
 
 /** A watched directory whose subdirectories are not watched yet. */
 interface Unlisted {
-  watched: Watched
+  watched: WatchedDirectory
   path: string
 }
 
 /** Directories that are listed at the same time while watching starts. */
 const listingsAtOnce = 16
-/** A burst of this many events counts as an overflow: 3/4 of the kernel's default queue. Smaller bursts are common. */
+/** A burst of this many events, 3/4 of the kernel's default queue, counts as an overflow. Smaller ones are common. */
 const overflowEvents = 12_288
 
 class WatchedTree implements Watcher {
@@ -56,9 +58,9 @@ class WatchedTree implements Watcher {
   readonly #onChange: ChangeListener
   readonly #fail: (error: Error) => void
   readonly #stopListening: () => void
-  #top: Watched
+  #top: WatchedDirectory
   /** After an overflow, the old watchers keep reporting until the new ones are complete. */
-  #previous: Watched | undefined
+  #previous: WatchedDirectory | undefined
   #hasOverflowed = false
 
   constructor(root: string, onChange: ChangeListener, fail: (error: Error) => void) {
@@ -103,26 +105,26 @@ class WatchedTree implements Watcher {
   /** Watches all existing subdirectories. It is asynchronous, since listing a million files would block for seconds. */
   async #start(): Promise<void> {
     const unlisted: Unlisted[] = [{ watched: this.#top, path: '' }]
-    const device = await deviceCountingLinks(this.#root).catch(useFallback)
+    const linkCountingDevice = await deviceCountingLinks(this.#root).catch(useFallback)
 
     const list = async ({ watched, path }: Unlisted): Promise<void> => {
       const listing = onDisk(this.#root, () => readdir(join(this.#root, path), { withFileTypes: true }))
-      const entries = await listing.catch(unlessUnwatchable)
+      const entries = await listing.catch(ignoreIfUnwatchable)
 
       for (const entry of entries ?? []) {
         if (!entry.isDirectory() || watched.isClosed || watched.below.has(entry.name)) continue
 
-        const place = path === '' ? entry.name : `${path}/${entry.name}`
+        const childPath = path === '' ? entry.name : `${path}/${entry.name}`
         try {
-          const added = this.#watch(place)
+          const added = this.#watch(childPath)
           watched.below.set(entry.name, added)
 
           // A synchronous call is acceptable here: adding the watcher has just cached the inode.
-          const stats = device === undefined ? undefined : lstatSync(join(this.#root, place))
-          const hasNoSubdirectories = stats?.nlink === 2 && stats.dev === device
-          if (!hasNoSubdirectories) unlisted.push({ watched: added, path: place })
+          const stats = linkCountingDevice === undefined ? undefined : lstatSync(join(this.#root, childPath))
+          const hasNoSubdirectories = stats?.nlink === 2 && stats.dev === linkCountingDevice
+          if (!hasNoSubdirectories) unlisted.push({ watched: added, path: childPath })
         } catch (error) {
-          unlessUnwatchable(error)
+          ignoreIfUnwatchable(error)
         }
       }
     }
@@ -146,8 +148,8 @@ class WatchedTree implements Watcher {
     if (this.#previous) close(this.#previous)
   }
 
-  #watch(path: string): Watched {
-    const below = new Map<string, Watched>()
+  #watch(path: string): WatchedDirectory {
+    const below = new Map<string, WatchedDirectory>()
     // Read the identity before watching, so that a directory that is replaced in between does not count as watched.
     const identity = identityOf(join(this.#root, path))
 
@@ -156,50 +158,50 @@ class WatchedTree implements Watcher {
       if (name === null) return this.#onChange(undefined)
       if (isTemporary(name)) return
 
-      const place = path === '' ? name : `${path}/${name}`
+      const childPath = path === '' ? name : `${path}/${name}`
       try {
         // 'rename' also covers creations, deletions and changes of a directory's attributes.
-        if (event === 'rename') this.#refresh(self, place, name)
+        if (event === 'rename') this.#refresh(directory, childPath, name)
       } catch (error) {
         return this.#fail(error as Error)
       }
-      this.#onChange(place)
+      this.#onChange(childPath)
     })
     watcher.on('error', this.#fail)
 
-    const self = { watcher, below, identity, isClosed: false }
-    return self
+    const directory = { watcher, below, identity, isClosed: false }
+    return directory
   }
 
   /** Updates the watchers of a path at which a directory may have been created, removed or replaced. */
-  #refresh(above: Watched, path: string, name: string): void {
-    const existing = above.below.get(name)
+  #refresh(parent: WatchedDirectory, path: string, name: string): void {
+    const existing = parent.below.get(name)
     if (existing) {
       const isSameDirectory =
         existing.identity !== undefined && existing.identity === identityOf(join(this.#root, path))
       if (isSameDirectory) return
 
       close(existing)
-      above.below.delete(name)
+      parent.below.delete(name)
     }
 
     const stats = lstatSync(join(this.#root, path), { throwIfNoEntry: false })
-    if (stats?.isDirectory()) this.#add(above, path, name)
+    if (stats?.isDirectory()) this.#add(parent, path, name)
   }
 
   /** Watches a new directory and reports its entries, which may predate the watcher. */
-  #add(above: Watched, path: string, name: string): void {
+  #add(parent: WatchedDirectory, path: string, name: string): void {
     try {
       const watched = this.#watch(path)
-      above.below.set(name, watched)
+      parent.below.set(name, watched)
 
       for (const entry of readdirSync(join(this.#root, path), { withFileTypes: true })) {
-        const place = `${path}/${entry.name}`
-        if (!isTemporary(entry.name)) this.#onChange(place)
-        if (entry.isDirectory()) this.#add(watched, place, entry.name)
+        const childPath = `${path}/${entry.name}`
+        if (!isTemporary(entry.name)) this.#onChange(childPath)
+        if (entry.isDirectory()) this.#add(watched, childPath, entry.name)
       }
     } catch (error) {
-      unlessUnwatchable(error)
+      ignoreIfUnwatchable(error)
     }
   }
 }
@@ -217,6 +219,7 @@ function identityOf(path: string): string | undefined {
 /** ext4, XFS and tmpfs, where a directory with two links has no subdirectories and need not be listed. */
 const typesCountingLinks = [0xef53, 0x58465342, 0x01021994]
 
+/** The device of a path if its file system is one of `typesCountingLinks`. */
 async function deviceCountingLinks(path: string): Promise<number | undefined> {
   const { type } = await statfs(path)
   if (!typesCountingLinks.includes(type)) return undefined
@@ -226,7 +229,7 @@ async function deviceCountingLinks(path: string): Promise<number | undefined> {
 }
 
 /** Rethrows unless the directory is missing or unreadable, in which case nothing in it is shared. */
-function unlessUnwatchable(error: unknown): undefined {
+function ignoreIfUnwatchable(error: unknown): undefined {
   if (!['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM', 'ENAMETOOLONG'].includes(codeOf(error) ?? '')) throw error
 }
 
@@ -235,7 +238,7 @@ function explained(error: Error): Error {
   return new Error('there are more directories than fs.inotify.max_user_watches allows', { cause: error })
 }
 
-function close(watched: Watched): void {
+function close(watched: WatchedDirectory): void {
   watched.isClosed = true
   watched.watcher.close()
   for (const each of watched.below.values()) close(each)

@@ -1,6 +1,10 @@
 // The baseline compares the files that are already in a directory with the folder, before the first scan. Without it,
 // deleted files would return and old copies would displace current ones. It fills the file index, holds files and makes
 // conflict copies as existing-files.ts decides. It deletes nothing, and can be repeated after a crash.
+//
+// The index has the last known state of each path, and the "closed index" is the one saved when the folder was last
+// closed. A held file is neither shared nor overwritten until the user decides. A leftover is a directory that is still
+// on disk although the folder no longer has it there.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { logged } from '../../../base/failures.ts'
@@ -34,6 +38,7 @@ import { type Existing, fateOf, needsHash } from './existing-files.ts'
 import { unmatchedStat } from './held-files.ts'
 
 interface Walk extends Abortable {
+  /** Looks up the versions that the shared folder has of a path. */
   shared: SharedLookup
   closed: FileIndex
   /** The index from before the folder was closed describes this very directory. */
@@ -71,18 +76,18 @@ export class Baseline {
   }
 
   get status(): Comparison {
-    return { isPending: this.#pending?.[0] === pendingMarks.hasFiles, conflictCopies: this.#conflictCopies }
+    return { isPending: this.#pendingMark?.[0] === pendingMarks.hasFiles, conflictCopies: this.#conflictCopies }
   }
 
   /** Runs the comparison if it is pending. It must finish before anything is scanned. */
   async establish({ signal }: Abortable): Promise<void> {
     const { table, index, turns } = this.#deps
     const { id, shared } = this.#options
-    if (!shared || !this.#pending) return
+    if (!shared || !this.#pendingMark) return
     if (this.status.isPending) await shared.untilListed({ signal })
 
     await turns.run(async () => {
-      if (!this.#pending) return
+      if (!this.#pendingMark) return
       await this.#deps.root.require()
 
       const closed = closedIndex(table, shared.folderId)
@@ -105,7 +110,7 @@ export class Baseline {
     await this.#deps.table.write(baselineOver(id))
   }
 
-  get #pending(): Uint8Array | undefined {
+  get #pendingMark(): Uint8Array | undefined {
     return this.#deps.table.get(pendingKey(this.#options.id))
   }
 
@@ -117,6 +122,7 @@ export class Baseline {
 
     for (const group of chunksOf(names, statsAtOnce)) {
       const versions = await twins.versionsIn(walk.shared, directory, group)
+      // Only paths that the folder or the closed index knows are compared. The scan handles the rest as new files.
       const isFamiliar = (path: string): boolean =>
         Boolean(versions.get(nameOf(path))?.length || walk.closed.get(path) || walk.closed.hold(path))
       const familiar = group.map((name) => pathIn(directory, name)).filter(isFamiliar)
@@ -130,8 +136,8 @@ export class Baseline {
         const isAllHeld = diskStat!.kind !== 'folder' || (await this.#walk(path, walk))
         if (entry || held.has(path)) continue
 
-        const retained = versions.get(nameOf(path))!
-        changes.push(...(await this.#changesFor(inspected, retained, walk, isAllHeld)))
+        const retainedVersions = versions.get(nameOf(path))!
+        changes.push(...(await this.#changesFor(inspected, retainedVersions, walk, isAllHeld)))
       }
 
       if (changes.length > 0) await index.write(changes)
@@ -150,42 +156,50 @@ export class Baseline {
     return diskStat !== undefined && !this.#deps.exclusions.has(path, diskStat.kind === 'folder')
   }
 
+  /**
+   * The index changes for one existing path. The closed index decides if it can. Otherwise the file is compared with
+   * the versions that the folder retains. `isAllHeld` is the result of `#walk` for a directory, and true for a file.
+   */
   async #changesFor(
     inspected: Inspected,
-    retained: PathVersion[],
+    retainedVersions: PathVersion[],
     walk: Walk,
     isAllHeld: boolean,
   ): Promise<IndexChange[]> {
     const { path, isMount, isJournal } = inspected
     const diskStat = inspected.diskStat!
-    const last = walk.closed.get(path)
+    const closedEntry = walk.closed.get(path)
 
     // Use the entry from before the folder was closed only if the shared state has seen its write. Otherwise the file's
     // absence from that state would be mistaken for a deletion.
-    const isLastUsable = last?.tag !== undefined && last.stat.kind === diskStat.kind && walk.shared.hasSeen(last.tag)
-    const closed = isLastUsable ? last : undefined
+    const isUsable =
+      closedEntry?.tag !== undefined && closedEntry.stat.kind === diskStat.kind && walk.shared.hasSeen(closedEntry.tag)
+    const usableEntry = isUsable ? closedEntry : undefined
 
     const hold = walk.isSameRoot || walk.relocation ? walk.closed.hold(path) : undefined
-    if (hold) return closed ? [{ hold }, { entry: closed }] : [{ hold }]
+    if (hold) return usableEntry ? [{ hold }, { entry: usableEntry }] : [{ hold }]
 
     // A leftover (moves/remote/leftovers.ts) remains one. Moving the folder may have changed its fingerprint.
-    const statToMatch = walk.relocation ? last?.stat : diskStat
-    const wasLeftover = diskStat.kind === 'folder' && isUnversioned(last, statToMatch)
-    if (wasLeftover && !retained.some(({ isCurrent }) => isCurrent))
-      return [{ entry: { ...last!, stat: diskStat, isMount } }]
+    const statToMatch = walk.relocation ? closedEntry?.stat : diskStat
+    const wasLeftover = diskStat.kind === 'folder' && isUnversioned(closedEntry, statToMatch)
+    if (wasLeftover && !retainedVersions.some(({ isCurrent }) => isCurrent))
+      return [{ entry: { ...closedEntry!, stat: diskStat, isMount } }]
 
-    if (closed && walk.isSameRoot && !closed.isMount && !isMount) {
-      const wasMovedUntouched = walk.relocation && isUntouched(closed.stat, diskStat)
-      return wasMovedUntouched ? [{ entry: closed }] : [this.#toBeRead(closed, diskStat)]
+    if (usableEntry && walk.isSameRoot && !usableEntry.isMount && !isMount) {
+      const wasMovedUntouched = walk.relocation && isUntouched(usableEntry.stat, diskStat)
+      return wasMovedUntouched ? [{ entry: usableEntry }] : [this.#toBeRead(usableEntry, diskStat)]
     }
 
     // Keep the old entry of a crash-damaged file even if the root seems to be another directory. On some disks, a power
     // cut changes the fingerprints of directories.
-    if (closed && (await this.#deps.damage.isRemnantOf(closed, diskStat))) return [this.#toBeRead(closed)]
+    if (usableEntry && (await this.#deps.damage.isRemnantOf(usableEntry, diskStat)))
+      return [this.#toBeRead(usableEntry)]
     if (isJournal || diskStat.kind === 'other') return []
 
-    const versions = closed ? [...retained, { item: closed.item, tag: closed.tag!, isCurrent: false }] : retained
-    const existing = { diskStat, versions, hasAppeared: walk.isSameRoot && !last }
+    const versions = usableEntry
+      ? [...retainedVersions, { item: usableEntry.item, tag: usableEntry.tag!, isCurrent: false }]
+      : retainedVersions
+    const existing = { diskStat, versions, hasAppeared: walk.isSameRoot && !closedEntry }
     const cid = needsHash(existing) ? await this.#hash(path, diskStat, walk).catch(leaveUnhashed(walk)) : undefined
     const found = { ...inspected, ...existing, cid }
 
@@ -205,10 +219,11 @@ export class Baseline {
       return shouldHold ? this.#hold(found, 'deleted') : []
     }
 
+    // The file equals an outdated version.
     // If the folder was moved here and the file is unchanged since its last sync, index it as that old version. The
     // puller may then replace it, since the history still has its content.
-    const isLastSynchronized = closed && closed.item.type !== 'folder' && closed.item.cid.equals(cid)
-    if (walk.relocation && isLastSynchronized && retained.includes(fate.version)) return [entry]
+    const isLastSynchronized = usableEntry && usableEntry.item.type !== 'folder' && usableEntry.item.cid.equals(cid)
+    if (walk.relocation && isLastSynchronized && retainedVersions.includes(fate.version)) return [entry]
     return await this.#displace(found, 'outdated')
   }
 

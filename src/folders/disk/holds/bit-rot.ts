@@ -1,6 +1,10 @@
 // Distinguishes bit rot from edits. A write changes the ctime, unless it goes through a memory map to a page that is
 // already dirty. Any other content change without a new ctime is suspect: the new content becomes a version that is not
 // current, and the file is held.
+//
+// A held file is neither shared nor overwritten until the user decides. In an indexed stat, `changedMs` is the ctime,
+// or one of two marks that make the next scan read the file: 0 if different content will count as an edit, and
+// `unverifiedMs` if it will be suspect.
 
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
 import type { Edit, Item } from '../../types.ts'
@@ -12,22 +16,24 @@ import { diskLimits } from '../limits.ts'
 import { isSameObject, type Origin } from '../moves/local/renames.ts'
 import type { Read } from '../scan/read-items.ts'
 
+/** The mark for a file that must be read again although there is no sign of a write. */
+const unverifiedMs = -1
+
 /** A stat that makes the next scan read the file, although there is no sign of a write. */
 export function unverified(stat: FileStat): FileStat {
   return withCtime(stat, unverifiedMs)
 }
 
+/** Replaces the ctime with a mark. If the birth time is unknown, the old ctime is kept as its upper bound. */
 function withCtime(stat: FileStat, changedMs: number): FileStat {
   const knownCtimeMs = stat.changedMs > 0 ? stat.changedMs : undefined
   return { ...stat, changedMs, bornMs: stat.bornMs ?? knownCtimeMs }
 }
 
-const unverifiedMs = -1
-
 /** Like `unverified`, but if `diskStat` shows a possible write, different content will count as an edit. Pure. */
 export function toBeRead(stat: FileStat, diskStat: FileStat | Error | undefined): FileStat {
-  const isAsBefore = stat.changedMs !== 0 && !(diskStat instanceof Error) && isSameStat(stat, diskStat)
-  return isAsBefore || stat.changedMs === unverifiedMs ? unverified(stat) : withCtime(stat, 0)
+  const showsNoWrite = stat.changedMs !== 0 && !(diskStat instanceof Error) && isSameStat(stat, diskStat)
+  return showsNoWrite || stat.changedMs === unverifiedMs ? unverified(stat) : withCtime(stat, 0)
 }
 
 /** The paths of those files that a program may go on writing to without a trace in their times. */
@@ -56,7 +62,7 @@ export async function suspectsAmong(
   renamed: ReadonlyMap<string, Origin>,
 ): Promise<Map<string, IndexEntry>> {
   const suspects = new Map<string, IndexEntry>()
-  const candidates: Inspected[] = []
+  const suspectFiles: Inspected[] = []
   for (const { inspected, item } of read) {
     const origin = renamed.get(inspected.path)
     const before = origin?.entry ?? inspected.entry
@@ -64,12 +70,12 @@ export async function suspectsAmong(
     if (!before || !isSuspect(before, inspected, item, isRenamed)) continue
 
     suspects.set(inspected.path, before)
-    candidates.push(inspected)
+    suspectFiles.push(inspected)
   }
-  if (candidates.length === 0) return suspects
+  if (suspectFiles.length === 0) return suspects
 
   // A program that has the file open may have written to it through a memory map.
-  for (const path of await inspector.inUse(candidates)) suspects.delete(path)
+  for (const path of await inspector.inUse(suspectFiles)) suspects.delete(path)
   return suspects
 }
 

@@ -1,5 +1,8 @@
-// Distinguishes crash damage from edits. Some disks acknowledge a sync that they have not done, so that a power cut leaves a received
-// file missing, short or zeroed. Such a file is written again, and the damage is not shared.
+// Distinguishes crash damage from edits. Some disks acknowledge a sync that they have not done, so that a power cut
+// leaves a received file missing, short or zeroed. Such a file is written again, and the damage is not shared.
+//
+// A "remnant" is what is left of such a file. A file is "in doubt" if it was received so shortly before the last stop
+// that it may not have reached the disk. A lean folder is kept only as files, without a copy in the store.
 
 import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../../base/breaks.ts'
@@ -37,18 +40,18 @@ export class CrashDamage {
   /** The process or the disk went away without closing the folder. */
   #hasCrashed = false
   /** When each directory, or one below it, was last written to. */
-  readonly #recent = new Map<string, number>()
-  /** The time of the last write to a directory that is not in `#recent`. */
-  #unlistedAtMs = Number.NEGATIVE_INFINITY
+  readonly #lastWriteByDirectory = new Map<string, number>()
+  /** The time of the last write to a directory that the map above does not list. */
+  #lastUnlistedWriteMs = Number.NEGATIVE_INFINITY
   /** The mount ID of the root's disk at startup, or when the disk came back. */
-  #mount: string | undefined
+  #mountId: string | undefined
 
   constructor(deps: CrashDamageDeps) {
     this.#deps = deps
 
     const { lastWrite } = deps.index
-    if (lastWrite && !lastWrite.directories) this.#unlistedAtMs = lastWrite.atMs
-    for (const directory of lastWrite?.directories ?? []) this.#recent.set(directory, lastWrite!.atMs)
+    if (lastWrite && !lastWrite.directories) this.#lastUnlistedWriteMs = lastWrite.atMs
+    for (const directory of lastWrite?.directories ?? []) this.#lastWriteByDirectory.set(directory, lastWrite!.atMs)
   }
 
   /** True until the files received before a crash have been checked. */
@@ -60,21 +63,25 @@ export class CrashDamage {
   written(directories: Iterable<string>): IndexChange {
     const atMs = this.#deps.clock.nowMs()
     const isRecent = (timeMs: number): boolean => atMs - timeMs <= diskLimits.writtenBackMs
-    for (const [directory, timeMs] of this.#recent) {
-      if (!isRecent(timeMs)) this.#recent.delete(directory)
+    for (const [directory, timeMs] of this.#lastWriteByDirectory) {
+      if (!isRecent(timeMs)) this.#lastWriteByDirectory.delete(directory)
     }
 
     for (const directory of directories) {
-      // The root is its own parent, so this ends there at the latest.
-      for (let path = directory; this.#recent.get(path) !== atMs; path = parentOf(path)) this.#recent.set(path, atMs)
+      // Mark the directory and its ancestors. The root is its own parent, so this ends there at the latest.
+      let path = directory
+      while (this.#lastWriteByDirectory.get(path) !== atMs) {
+        this.#lastWriteByDirectory.set(path, atMs)
+        path = parentOf(path)
+      }
     }
-    if (this.#recent.size > diskLimits.recentDirectoriesMax) {
-      this.#recent.clear()
-      this.#unlistedAtMs = atMs
+    if (this.#lastWriteByDirectory.size > diskLimits.recentDirectoriesMax) {
+      this.#lastWriteByDirectory.clear()
+      this.#lastUnlistedWriteMs = atMs
     }
 
-    const listed = isRecent(this.#unlistedAtMs) ? undefined : [...this.#recent.keys()]
-    return { lastWrite: { atMs, isClosed: false, directories: listed, mount: undefined } }
+    const recentDirectories = isRecent(this.#lastUnlistedWriteMs) ? undefined : [...this.#lastWriteByDirectory.keys()]
+    return { lastWrite: { atMs, isClosed: false, directories: recentDirectories, mount: undefined } }
   }
 
   /**
@@ -85,12 +92,12 @@ export class CrashDamage {
   async suspect({ device }: FileStat): Promise<void> {
     const { index, files, root } = this.#deps
     const { lastWrite } = index
-    const mountBefore = this.#mount
-    this.#mount = await files.mountInstanceOf?.(device)
-    const isAlreadyChecked = Number.isFinite(this.#doubtSinceMs) && this.#mount === mountBefore
+    const mountBefore = this.#mountId
+    this.#mountId = await files.mountInstanceOf?.(device)
+    const isAlreadyChecked = Number.isFinite(this.#doubtSinceMs) && this.#mountId === mountBefore
     if (!lastWrite || isAlreadyChecked) return
 
-    const hasStayedMounted = this.#mount !== undefined && this.#mount === lastWrite.mount
+    const hasStayedMounted = this.#mountId !== undefined && this.#mountId === lastWrite.mount
     const intactDevice = hasStayedMounted ? device : undefined
     this.#doubtSinceMs = Math.min(this.#doubtSinceMs, lastWrite.atMs - diskLimits.writtenBackMs)
     this.#hasCrashed = !lastWrite.isClosed
@@ -136,27 +143,27 @@ export class CrashDamage {
   async close(): Promise<void> {
     const { index } = this.#deps
     const { lastWrite } = index
-    if (lastWrite) await index.write([{ lastWrite: { ...lastWrite, isClosed: true, mount: this.#mount } }])
+    if (lastWrite) await index.write([{ lastWrite: { ...lastWrite, isClosed: true, mount: this.#mountId } }])
   }
 
-  /** The index changes that queue a damaged file again; undefined if `found` is a user's edit. */
+  /** The index changes that queue a damaged file again; undefined if `foundItem` is a user's edit. */
   async repairOf(
     inspected: Inspected,
-    found: Item | undefined,
+    foundItem: Item | undefined,
     wanted: Wanted | undefined,
   ): Promise<IndexChange[] | undefined> {
     const { path, entry, diskStat } = inspected
-    if (!found || !diskStat) return undefined
+    if (!foundItem || !diskStat) return undefined
 
-    const isDamage = entry?.receivedAtMs !== undefined && (await this.#isDamage(inspected, entry, found))
+    const isDamage = entry?.receivedAtMs !== undefined && (await this.#isDamage(inspected, entry, foundItem))
     if (!isDamage) {
-      const differsFromWanted = wanted?.item && !isSameContent(wanted.item, found)
+      const differsFromWanted = wanted?.item && !isSameContent(wanted.item, foundItem)
       if (!differsFromWanted || !(await this.#isUnrecorded(inspected, wanted))) return undefined
     }
 
     // A version tag that names no writes, so that a user's edit of the damaged file supersedes no version.
     const tag = tagOf({ entries: [], row: nameOf(path) })
-    const changes: IndexChange[] = [{ entry: { path, tag, item: found, stat: diskStat, isMount: false } }]
+    const changes: IndexChange[] = [{ entry: { path, tag, item: foundItem, stat: diskStat, isMount: false } }]
     if (entry && !wanted) changes.push({ wanted: { path, item: entry.item, tag: entry.tag } })
     return changes
   }
@@ -174,32 +181,36 @@ export class CrashDamage {
     return zeros?.all === true
   }
 
-  async #isDamage({ path, diskStat, volume }: Inspected, entry: IndexEntry, found: Item | undefined): Promise<boolean> {
+  async #isDamage(
+    { path, diskStat, volume }: Inspected,
+    entry: IndexEntry,
+    foundItem: Item | undefined,
+  ): Promise<boolean> {
     const { item, stat, receivedAtMs = 0 } = entry
     const isInDoubt = this.#isInDoubt(entry)
-    if (!diskStat || item.type !== 'file' || found?.type !== 'file') return false
-    if (found.cid.equals(item.cid)) return false
+    if (!diskStat || item.type !== 'file' || foundItem?.type !== 'file') return false
+    if (foundItem.cid.equals(item.cid)) return false
 
     // After a crash, a recently received file that is now empty counts as damaged whatever its time, because a file
     // system check may update the time of a file that it truncates.
-    if (isInDoubt && found.sizeBytes === 0 && this.#hasCrashed) return true
-    if (found.sizeBytes > item.sizeBytes) return false
+    if (isInDoubt && foundItem.sizeBytes === 0 && this.#hasCrashed) return true
+    if (foundItem.sizeBytes > item.sizeBytes) return false
 
-    // An edit is sure to have changed a time only if it is at least one tick of the disk's clock before the file was
-    // received.
+    // An unchanged time rules out an edit only if any edit would have changed it. That is so if the time is at least
+    // one tick of the disk's clock before the file was received.
     const wouldShowEdit = diskStat.mtimeMs + volume.timeStepMs - 1 <= receivedAtMs
     const hasKeptTime = diskStat.mtimeMs === stat.mtimeMs && (isInDoubt || wouldShowEdit)
     const predatesReceipt = isInDoubt && diskStat.mtimeMs <= receivedAtMs
     if (!hasKeptTime && !predatesReceipt) return false
-    if (found.sizeBytes === 0) return true
+    if (foundItem.sizeBytes === 0) return true
 
     // A partly zeroed file of full length counts as damaged only if it is in doubt (`#isInDoubt`). Otherwise, a few
     // zeroed sectors are more likely a write through a memory map.
-    const allowsIntact = isInDoubt || found.sizeBytes < item.sizeBytes
+    const allowsIntact = isInDoubt || foundItem.sizeBytes < item.sizeBytes
     return await this.#isRemnantAt(path, diskStat, item, allowsIntact)
   }
 
-  /** True for the remnant of a file that was placed but not yet indexed before a crash. It has the wanted modification time. */
+  /** True for the remnant of a file that was placed but not indexed before a crash. It has the wanted time. */
   async #isUnrecorded({ path, diskStat, volume }: Inspected, { item }: Wanted): Promise<boolean> {
     if (item?.type !== 'file' || diskStat?.kind !== 'file' || diskStat.sizeBytes > item.sizeBytes) return false
 
@@ -214,7 +225,7 @@ export class CrashDamage {
     return receivedAtMs !== undefined && receivedAtMs >= this.#doubtSinceMs
   }
 
-  /** True if nobody can have deleted a missing entry: the nearest directory above it has not changed since it arrived. */
+  /** True if nobody can have deleted a missing entry: the nearest directory above it is unchanged since it arrived. */
   async #isLost(path: string, receivedAtMs: number): Promise<boolean> {
     const { files, root, index } = this.#deps
     const folder = parentOf(path)

@@ -31,35 +31,38 @@ export function hasReliableTimes(directory: FileStat, volume: Capabilities | und
 export class DirectoryTimes {
   readonly #deps: DirectoryTimesDeps
   /** Directories from which something was removed since they were last recorded. */
-  readonly #emptied = new Set<string>()
+  readonly #withDeletions = new Set<string>()
 
   constructor(deps: DirectoryTimesDeps) {
     this.#deps = deps
     deps.index.onWrite((change) => {
-      if ('forget' in change && this.#emptied.size < diskLimits.directoryTimesKept)
-        this.#emptied.add(parentOf(change.forget))
+      if ('forget' in change && this.#withDeletions.size < diskLimits.directoryTimesKept)
+        this.#withDeletions.add(parentOf(change.forget))
     })
   }
 
-  /** The index changes for directories that were just inspected. They are synced first, or a power cut would look like a rollback. */
+  /**
+   * The index changes that record the ctimes of directories that were just inspected. The directories are synced first,
+   * or a power cut would look like a rollback.
+   */
   async changesFor(directories: readonly DirectoryStat[]): Promise<IndexChange[]> {
     const { index, files, root } = this.#deps
     if (directories.length === 0) return []
 
-    const before = index.directoryTimes
-    const byPath = new Map(before.map((time) => [time.path, time]))
+    const recordedTimes = index.directoryTimes
+    const byPath = new Map(recordedTimes.map((time) => [time.path, time]))
     for (const { path, stat, volume } of directories) {
       if (!stat?.directoryChangedMs || !hasReliableTimes(stat, volume)) continue
       byPath.set(path, { path, fingerprint: stat.fingerprint, changedMs: stat.directoryChangedMs })
     }
 
     const newestFirst = [...byPath.values()].sort((a, b) => b.changedMs - a.changedMs)
-    const latest = newestFirst.slice(0, diskLimits.directoryTimesKept)
-    const added = latest.filter((time) => !before.includes(time))
+    const keptTimes = newestFirst.slice(0, diskLimits.directoryTimesKept)
+    const newTimes = keptTimes.filter((time) => !recordedTimes.includes(time))
 
-    const synced = await Promise.allSettled(added.map(({ path }) => files.sync(root.at(path))))
+    const synced = await Promise.allSettled(newTimes.map(({ path }) => files.sync(root.at(path))))
     const areDurable = synced.every(({ status }) => status === 'fulfilled')
-    return added.length > 0 && areDurable ? [{ directoryTimes: latest }] : []
+    return newTimes.length > 0 && areDurable ? [{ directoryTimes: keptTimes }] : []
   }
 
   /**
@@ -69,8 +72,8 @@ export class DirectoryTimes {
     const { index, volumes } = this.#deps
     if (dropsOthers) await index.write([{ directoryTimes: [] }])
 
-    const paths = [...this.#emptied]
-    this.#emptied.clear()
+    const paths = [...this.#withDeletions]
+    this.#withDeletions.clear()
 
     const stats = await this.#statAll(paths)
     const directories = paths.map((path, at) => ({ path, stat: stats[at], volume: volumes.containing(path) }))
@@ -84,19 +87,19 @@ export class DirectoryTimes {
     const recorded = index.directoryTimes
     const stats = await this.#statAll(recorded.map(({ path }) => path))
 
-    const isLost = ({ fingerprint, changedMs }: DirectoryTime, at: number): boolean => {
+    const isSetBack = ({ fingerprint, changedMs }: DirectoryTime, at: number): boolean => {
       const stat = stats[at]
       if (stat?.fingerprint !== fingerprint) return false
 
-      const shownMs = stat.directoryChangedMs ?? changedMs
-      return shownMs + diskLimits.timesApartMs < changedMs && changedMs <= clock.nowMs()
+      const currentMs = stat.directoryChangedMs ?? changedMs
+      return currentMs + diskLimits.timesApartMs < changedMs && changedMs <= clock.nowMs()
     }
-    return recorded.find(isLost)?.changedMs
+    return recorded.find(isSetBack)?.changedMs
   }
 
   async #statAll(paths: readonly string[]): Promise<(FileStat | undefined)[]> {
     const { files, root } = this.#deps
     const stats = paths.length > 0 ? await files.statAll(paths.map((path) => root.at(path))) : []
-    return stats.map((one) => (one instanceof Error ? undefined : one))
+    return stats.map((result) => (result instanceof Error ? undefined : result))
   }
 }

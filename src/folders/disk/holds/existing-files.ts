@@ -18,6 +18,10 @@ export interface Existing {
 export type Fate =
   /** The folder has nothing current at this path, so the file is left to the scan. */
   | { is: 'new' }
+  /**
+   * The file equals `version`, which is the current one, or an old one of a path that has since been deleted or has
+   * newer content.
+   */
   | { is: 'current' | 'deleted' | 'outdated'; version: PathVersion }
   /** The folder has other content at this path, and no retained version matches the file. */
   | { is: 'different' }
@@ -31,9 +35,10 @@ export function fateOf(existing: Existing, cid: CID | undefined): Fate {
   const matches = candidatesOf(existing).filter(({ item }) => item.type === 'folder' || item.cid.equals(cid))
   const current = matches.find(({ isCurrent }) => isCurrent)
   if (current) return { is: 'current', version: current }
-  const isTaken = existing.versions.some(({ isCurrent }) => isCurrent)
-  if (matches[0]) return { is: isTaken ? 'outdated' : 'deleted', version: matches[0] }
-  return { is: isTaken ? 'different' : 'new' }
+
+  const hasCurrentVersion = existing.versions.some(({ isCurrent }) => isCurrent)
+  if (matches[0]) return { is: hasCurrentVersion ? 'outdated' : 'deleted', version: matches[0] }
+  return { is: hasCurrentVersion ? 'different' : 'new' }
 }
 
 /** True for an unindexed file that is named as this machine's conflict copy, as baseline.ts creates them. */
@@ -41,6 +46,7 @@ export function isOwnConflictCopy({ path, entry, diskStat }: Inspected, writer: 
   return !entry && diskStat?.kind !== 'folder' && machineOfCopy(path) === machineOf({ writer })
 }
 
+/** The versions that the file may equal, judging by its kind, size and time. */
 function candidatesOf({ diskStat, versions, hasAppeared }: Existing): PathVersion[] {
   const isAlike = (item: Item): boolean =>
     item.type === diskStat.kind && (item.type !== 'file' || item.sizeBytes === diskStat.sizeBytes)

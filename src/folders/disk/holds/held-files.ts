@@ -20,10 +20,10 @@ export class HeldFiles {
 
   constructor(deps: { index: FileIndex; turns: Turns }) {
     this.#deps = deps
-    for (const hold of deps.index.holds()) this.#note(hold.path, hold)
+    for (const hold of deps.index.holds()) this.#updateReason(hold.path, hold)
     deps.index.onWrite((change) => {
-      if ('hold' in change) this.#note(change.hold.path, change.hold)
-      else if ('released' in change) this.#note(change.released, undefined)
+      if ('hold' in change) this.#updateReason(change.hold.path, change.hold)
+      else if ('released' in change) this.#updateReason(change.released, undefined)
     })
   }
 
@@ -39,7 +39,7 @@ export class HeldFiles {
     return [...this.#reasons.keys()]
   }
 
-  /** Undefined if nothing is held. */
+  /** A summary for the folder's status. Undefined if nothing is held. */
   get shown(): Held | undefined {
     if (this.#reasons.size === 0) return undefined
     const first = this.#reasons.entries().take(diskLimits.problemsShown)
@@ -64,8 +64,8 @@ export class HeldFiles {
         // `changedMs: 0` makes the next scan read the file again, because its blocks may be in no store.
         changes.push({ entry: { path, tag, item, stat: { ...hold.stat!, changedMs: 0 }, isMount: false } })
       } else if (item && tag?.startsWith('@')) {
-        // A tag that starts with `@` means that the folder has no entry for this directory, only contents below it. Index
-        // it with the folder's mode, so that the next scan shares a different local mode as a change.
+        // A tag that starts with `@` means that the folder has no entry for this directory, only contents below it.
+        // Index it with the folder's mode, so that the next scan shares a different local mode as a change.
         changes.push({ entry: { path, tag, item, stat: { ...hold.stat!, mode: item.mode }, isMount: false } })
       }
       await index.write(changes)
@@ -76,36 +76,36 @@ export class HeldFiles {
   async accept(paths: readonly string[]): Promise<void> {
     const { index, turns } = this.#deps
     for (const group of chunksOf(paths, folderLimits.editsAtOnce)) {
-      await turns.run(() => index.write(group.flatMap((path) => this.#accepted(path))))
+      await turns.run(() => index.write(group.flatMap((path) => this.#changesToAccept(path))))
     }
   }
 
-  #accepted(path: string): IndexChange[] {
+  #changesToAccept(path: string): IndexChange[] {
     const { index } = this.#deps
     const hold = this.get(path)
     const entry = index.get(path)
     const wanted = index.wanted(path)
     if (!hold) return []
 
-    const ended: IndexChange[] = [{ released: path }, { done: path }]
+    const endOfHold: IndexChange[] = [{ released: path }, { done: path }]
     const { item, tag } = wanted ?? entry ?? {}
-    if (!item) return [...ended, { forget: path }]
+    if (!item) return [...endOfHold, { forget: path }]
 
     // Index the folder's version with a stat that makes the next scan read the local file, and share it as an edit.
     const before: FileStat = entry?.stat ?? hold.stat ?? { ...unmatchedStat, kind: item.type }
     const stat = wanted ? { ...before, ...unmatchedStat, kind: item.type } : { ...before, changedMs: 0 }
-    return [...ended, { entry: { path, tag, item, stat, isMount: entry?.isMount ?? false } }]
+    return [...endOfHold, { entry: { path, tag, item, stat, isMount: entry?.isMount ?? false } }]
   }
 
-  #note(path: string, hold: Hold | undefined): void {
-    const count = (reason: HoldReason | undefined, by: number): void => {
+  #updateReason(path: string, hold: Hold | undefined): void {
+    const addToCount = (reason: HoldReason | undefined, by: number): void => {
       if (reason === undefined) return
       this.#counts.set(reason, (this.#counts.get(reason) ?? 0) + by)
       if (this.#counts.get(reason) === 0) this.#counts.delete(reason)
     }
 
-    count(this.#reasons.get(path), -1)
-    count(hold?.reason, 1)
+    addToCount(this.#reasons.get(path), -1)
+    addToCount(hold?.reason, 1)
     if (hold) this.#reasons.set(path, hold.reason)
     else this.#reasons.delete(path)
   }
@@ -131,10 +131,11 @@ export function isStillHeld(hold: Hold, diskStat: FileStat | undefined, item: It
 
 /** Returns the paths that are in `chosen` or below one that is. Returns all paths if `chosen` is undefined. Pure. */
 export function pathsWithin(paths: Iterable<string>, chosen: readonly string[] | undefined): string[] {
-  const tops = new Set(chosen?.map((path) => path.normalize()))
+  const chosenPaths = new Set(chosen?.map((path) => path.normalize()))
   const isChosen = (path: string): boolean => {
+    // Try the path itself, and then each of its ancestors.
     for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1)) {
-      if (tops.has(path.slice(0, end))) return true
+      if (chosenPaths.has(path.slice(0, end))) return true
     }
     return false
   }

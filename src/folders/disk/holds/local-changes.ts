@@ -1,5 +1,6 @@
 // Tracks local changes in a receive-only folder. Other machines do not get these changes; they are reported, and can be
-// reverted. Held files are reverted in the same way.
+// reverted. Held files, which are neither shared nor overwritten until the user decides, are reverted in the same way.
+// A path's index entry has the shared version that was last on disk, unless it lacks a version tag.
 
 import { sentenceOf } from '../../../base/errors.ts'
 import { chunksOf } from '../../../base/parallel.ts'
@@ -32,7 +33,7 @@ interface LocalChangesDeps {
   turns: Turns
 }
 
-interface Recorded {
+interface RecordedChange {
   change: LocalChange['change']
   stat: FileStat | undefined
   /** The size of the shared version that this disk now lacks. */
@@ -41,7 +42,8 @@ interface Recorded {
 
 export class LocalChanges {
   readonly #deps: LocalChangesDeps
-  readonly found = new ScanFindings<Recorded>()
+  /** The local changes, by path. A full scan drops those that it does not set again. */
+  readonly found = new ScanFindings<RecordedChange>()
 
   constructor(deps: LocalChangesDeps) {
     this.#deps = deps
@@ -66,9 +68,9 @@ export class LocalChanges {
   }
 
   record({ path, entry, diskStat }: Inspected): void {
-    const shared = entry?.tag === undefined ? undefined : entry.item
-    if (shared) {
-      const sizeBytes = shared.type === 'folder' ? 0 : shared.sizeBytes
+    const sharedItem = entry?.tag === undefined ? undefined : entry.item
+    if (sharedItem) {
+      const sizeBytes = sharedItem.type === 'folder' ? 0 : sharedItem.sizeBytes
       this.found.set(path, { change: diskStat ? 'changed' : 'deleted', stat: diskStat, sizeBytes })
     } else if (diskStat) {
       this.found.set(path, { change: 'added', stat: diskStat, sizeBytes: 0 })
@@ -84,15 +86,17 @@ export class LocalChanges {
   confirms({ path, diskStat }: Inspected): boolean {
     const recorded = this.found.get(path)
     if (!recorded || !isSameStat(recorded.stat, diskStat)) return false
+
+    // Setting the change again keeps it beyond the end of the scan.
     this.found.set(path, recorded)
     return true
   }
 
   /**
-   * Moves locally changed and held files into a directory called `name`, and queues the shared versions to be written
-   * again. `chosen` limits this to the given paths and their contents.
+   * Moves locally changed and held files into a directory called `directoryName`, and queues the shared versions to be
+   * written again. `chosen` limits this to the given paths and their contents.
    */
-  async revert(name: string, chosen: readonly string[] | undefined): Promise<Reverted> {
+  async revert(directoryName: string, chosen: readonly string[] | undefined): Promise<Reverted> {
     const { turns, held } = this.#deps
     const result: Reverted = { files: 0, savedIn: [], skipped: [] }
 
@@ -100,34 +104,36 @@ export class LocalChanges {
     // Reverse order puts a directory after its contents.
     const paths = pathsWithin(changed, chosen).sort().reverse()
     for (const batch of chunksOf(paths, folderLimits.editsAtOnce)) {
-      await turns.run(() => this.#revertBatch(batch, name, result))
+      await turns.run(() => this.#revertBatch(batch, directoryName, result))
     }
 
     return result
   }
 
   /** Reverts those paths that are still changed or held, and adds the outcome to `result`. */
-  async #revertBatch(paths: readonly string[], name: string, result: Reverted): Promise<void> {
+  async #revertBatch(paths: readonly string[], directoryName: string, result: Reverted): Promise<void> {
     const { index, inspector, held, storage, root } = this.#deps
     const stillChanged = paths.filter((path) => this.found.has(path) || held.has(path))
     const inspected = await inspector.at(stillChanged)
     const accessible = inspected.filter((each): each is Inspected => !isInaccessible(each))
-    const used = await inspector.inUse(accessible)
+    const pathsInUse = await inspector.inUse(accessible)
 
     // Queue the shared versions first, so that a crash after the move cannot turn a held file into a deletion.
-    const heldFiles = accessible.filter((file) => held.has(file.path) && !used.has(file.path) && this.#isWritable(file))
-    if (heldFiles.length > 0) await index.write(heldFiles.flatMap((file) => this.#wantedAgain(file)))
+    const heldFiles = accessible.filter(
+      (file) => held.has(file.path) && !pathsInUse.has(file.path) && this.#isWritable(file),
+    )
+    if (heldFiles.length > 0) await index.write(heldFiles.flatMap((file) => this.#changesToRequeue(file)))
 
     const changes: IndexChange[] = []
     for (const file of accessible) {
       const { path } = file
       try {
-        if (used.has(path)) throw inUse(path)
+        if (pathsInUse.has(path)) throw inUse(path)
         if (!this.#isWritable(file))
           throw new FoldersError('FOLDER_PAUSED', 'it cannot be reverted, because a send-only folder writes no files')
 
-        await this.#clear(file, name, result.savedIn)
-        changes.push(...this.#wantedAgain(file), { released: path })
+        await this.#moveAway(file, directoryName, result.savedIn)
+        changes.push(...this.#changesToRequeue(file), { released: path })
         result.files++
       } catch (error) {
         if (result.skipped.length < diskLimits.problemsShown) result.skipped.push({ path, why: sentenceOf(error) })
@@ -139,7 +145,8 @@ export class LocalChanges {
     await index.write(changes)
   }
 
-  #wantedAgain({ path, entry }: Inspected): IndexChange[] {
+  /** Drops a path from the index, and queues its shared version to be written again. */
+  #changesToRequeue({ path, entry }: Inspected): IndexChange[] {
     const changes: IndexChange[] = [{ forget: path }]
     if (entry?.tag !== undefined && !this.#deps.index.wanted(path))
       changes.push({ wanted: { path, item: entry.item, tag: entry.tag } })
@@ -150,7 +157,12 @@ export class LocalChanges {
     return this.#deps.mode !== 'send' || entry?.tag === undefined
   }
 
-  async #clear({ path, entry, diskStat, parent, journals }: Inspected, name: string, savedIn: string[]): Promise<void> {
+  /** Saves a local file and its journals, and adds their directory to `savedIn`. Removes an empty local directory. */
+  async #moveAway(
+    { path, entry, diskStat, parent, journals }: Inspected,
+    directoryName: string,
+    savedIn: string[],
+  ): Promise<void> {
     const { files, root, places, readOnly } = this.#deps
     const isSharedDirectory = diskStat?.kind === 'folder' && entry?.tag !== undefined && entry.item.type === 'folder'
     if (!diskStat || isSharedDirectory) return
@@ -162,7 +174,7 @@ export class LocalChanges {
     }
 
     for (const each of [path, ...journals.paths]) {
-      const directory = await places.save(each, name)
+      const directory = await places.save(each, directoryName)
       if (!savedIn.includes(directory)) savedIn.push(directory)
     }
   }

@@ -1,5 +1,5 @@
-// A set of paths in 8 bytes each, for comparing folders of millions of files. Add all paths before querying it. It keeps 48-bit hashes:
-// with a million paths, the false positive rate is one in 280 million.
+// A set of paths in 8 bytes each, for comparing folders of millions of files. Add all paths before querying it. It
+// keeps 48-bit hashes: with a million paths, the false positive rate is one in 280 million.
 
 import { bisect } from '../../../base/bisect.ts'
 import { sha256Text } from '../../../core/block.ts'
@@ -28,6 +28,7 @@ export class PathSet {
   }
 }
 
+/** The first six bytes of the path's SHA-256, which a float holds exactly. */
 function hashOf(path: string): number {
   const digest = sha256Text(path)
   let hash = 0

@@ -2,6 +2,9 @@
 // or a backup. What differs is then held instead of shared. The evidence is a time that no edit can produce: deleting
 // or replacing a file gives its directory a new time, and changing it gives it a new change time. A single file that
 // was copied back is an ordinary edit.
+//
+// The index has the last known state of each path. A held file is neither shared nor overwritten until the user
+// decides.
 
 import * as syncAdvice from '../../../advice/sync.ts'
 import type { Log } from '../../../base/log.ts'
@@ -30,66 +33,66 @@ function indexedAtMs(entry: IndexEntry | undefined): number {
 }
 
 /**
- * True if the times on disk show that a path's current state is older than its index entry. `above` is the stat of the
- * nearest existing directory above the path. Pure.
+ * True if the times on disk show that a path's current state is older than its index entry. `ancestorStat` is the stat
+ * of the nearest existing directory above the path. Pure.
  */
 export function isOlderThanIndex(
   { entry, diskStat, volume }: Inspected,
-  above: FileStat | undefined,
+  ancestorStat: FileStat | undefined,
   nowMs: number,
 ): boolean {
   const changedMs = indexedAtMs(entry)
 
   // Draw no conclusion from a time that is unknown, unreliable, or from a clock that was ahead.
   if (!entry || !changedMs || changedMs > nowMs) return false
-  if (!above || !hasReliableTimes(above, volume)) return false
+  if (!ancestorStat || !hasReliableTimes(ancestorStat, volume)) return false
 
   const isEarlier = (timeMs: number): boolean => timeMs + diskLimits.timesApartMs < changedMs
-  if (!diskStat) return isEarlier(above.mtimeMs)
+  if (!diskStat) return isEarlier(ancestorStat.mtimeMs)
   if (diskStat.kind === 'folder') return false
 
   const isReplaced =
     volume.stableInodes && entry.stat.inode !== undefined && !mayBeSameId(entry.stat.inode, diskStat.inode)
-  return isEarlier(diskStat.changedMs) || (isReplaced && isEarlier(above.mtimeMs))
+  return isEarlier(diskStat.changedMs) || (isReplaced && isEarlier(ancestorStat.mtimeMs))
 }
 
 export class RollbackDetector {
   readonly #deps: RollbackDetectorDeps
-  readonly #times: DirectoryTimes
-  readonly #mark: SelectionMark
+  readonly #directoryTimes: DirectoryTimes
+  readonly #selectionMark: SelectionMark
   /** The top directory's stat and names before potluck wrote to it. */
-  #top: { stat: FileStat; names: Promise<ReadonlySet<string> | undefined> } | undefined
+  #originalRoot: { stat: FileStat; names: Promise<ReadonlySet<string> | undefined> } | undefined
   /** True during a full scan. Only scans look for a rollback, since changes that the watcher reports are live edits. */
   #isScanning = true
   /** Set after a rollback was detected: the latest indexed time that the disk has lost. */
-  #indexedMs: number | undefined
+  #lostUntilMs: number | undefined
   /**
-   * True if the current scan has detected a rollback. If false, any `#indexedMs` was restored from the holds of an
+   * True if the current scan has detected a rollback. If false, any `#lostUntilMs` was restored from the holds of an
    * earlier run, whose scan may have been interrupted.
    */
   #isNewRollback = false
   /** Replaced directories, with the modification times of their parents. */
-  readonly #replaced = new Map<string, number>()
+  readonly #replacedAtMs = new Map<string, number>()
 
   constructor(deps: RollbackDetectorDeps) {
     this.#deps = deps
-    this.#times = new DirectoryTimes(deps)
-    this.#mark = new SelectionMark(deps)
+    this.#directoryTimes = new DirectoryTimes(deps)
+    this.#selectionMark = new SelectionMark(deps)
 
     for (const { path, reason } of deps.index.holds()) {
       if (reason !== 'rolledBack') continue
       const changedMs = deps.index.get(path)?.stat.changedMs
-      if (changedMs) this.#indexedMs = Math.max(changedMs, this.#indexedMs ?? 0)
+      if (changedMs) this.#lostUntilMs = Math.max(changedMs, this.#lostUntilMs ?? 0)
     }
   }
 
   /**
    * Records the top directory's state. Call it at startup or when the disk returns, before probing changes its times.
    */
-  async beforeWriting(top: FileStat): Promise<void> {
+  async beforeWriting(rootStat: FileStat): Promise<void> {
     const { files, root } = this.#deps
     await this.beginScan()
-    if (this.#top?.stat.fingerprint === top.fingerprint) return
+    if (this.#originalRoot?.stat.fingerprint === rootStat.fingerprint) return
 
     // Not awaited, so that the listing does not delay the start of watching.
     const names = files.list(root.path).then(
@@ -97,29 +100,29 @@ export class RollbackDetector {
       // The scan reports a root that cannot be listed.
       () => undefined,
     )
-    this.#top = { stat: top, names }
+    this.#originalRoot = { stat: rootStat, names }
   }
 
   async beginScan(): Promise<void> {
     this.#isScanning = true
-    const lostMs = await this.#times.lostMs()
+    const lostMs = await this.#directoryTimes.lostMs()
     if (lostMs !== undefined) this.#noteRollback(lostMs)
   }
 
   async endScan(): Promise<void> {
-    await this.#mark.update()
-    await this.#times.save({ dropsOthers: this.#isNewRollback })
+    await this.#selectionMark.update()
+    await this.#directoryTimes.save({ dropsOthers: this.#isNewRollback })
 
     this.#isScanning = false
     this.#isNewRollback = false
-    this.#indexedMs = undefined
-    this.#top = undefined
-    this.#replaced.clear()
+    this.#lostUntilMs = undefined
+    this.#originalRoot = undefined
+    this.#replacedAtMs.clear()
   }
 
   /** Records the ctimes of directories after remote deletions, since a rollback may come before the next scan. */
   async afterWriting(): Promise<void> {
-    if (!this.#isScanning) await this.#times.save({ dropsOthers: false })
+    if (!this.#isScanning) await this.#directoryTimes.save({ dropsOthers: false })
   }
 
   /**
@@ -129,41 +132,43 @@ export class RollbackDetector {
   async screen(read: readonly Read[], differing: Read[], changes: IndexChange[]): Promise<Read[]> {
     const edited = this.#isScanning ? await this.#withoutDeselected(differing, changes) : differing
 
+    // Record the times of directories with deletions, so that a later rollback of those deletions is noticed.
     if (!this.#isNewRollback) {
       const deleted = edited.filter(({ item }) => !item).map(({ inspected }) => inspected)
       const parents = deleted.map(({ path, parent, volume }) => ({ path: parentOf(path), stat: parent, volume }))
-      changes.push(...(await this.#times.changesFor(parents)))
+      changes.push(...(await this.#directoryTimes.changesFor(parents)))
     }
     if (!this.#isScanning) return edited
 
     for (const { inspected } of read) this.#noteIfReplaced(inspected)
-    await this.#examine(edited)
-    const indexedMs = this.#indexedMs
-    if (indexedMs === undefined) return edited
+    await this.#lookForRollback(edited)
+    const lostUntilMs = this.#lostUntilMs
+    if (lostUntilMs === undefined) return edited
 
-    const shared: Read[] = []
+    const usersEdits: Read[] = []
     for (const edit of edited) {
-      if (this.#isUsersEdit(edit.inspected, indexedMs)) shared.push(edit)
+      if (this.#isUsersEdit(edit.inspected, lostUntilMs)) usersEdits.push(edit)
       else changes.push(rollbackHold(edit))
     }
-    return shared
+    return usersEdits
   }
 
   #noteIfReplaced({ path, entry, diskStat, parent }: Inspected): void {
     const isReplaced = diskStat?.kind === 'folder' && entry && entry.stat.fingerprint !== diskStat.fingerprint
     if (!isReplaced || !parent) return
 
-    const originalTop = parentOf(path) === '' ? this.#top?.stat : undefined
-    this.#replaced.set(path, (originalTop ?? parent).mtimeMs)
+    const originalTop = parentOf(path) === '' ? this.#originalRoot?.stat : undefined
+    this.#replacedAtMs.set(path, (originalTop ?? parent).mtimeMs)
   }
 
-  /** True if a rollback that lost everything up to `indexedMs` does not explain a difference. */
-  #isUsersEdit({ path, entry, diskStat }: Inspected, indexedMs: number): boolean {
+  /** True if a rollback that lost everything up to `lostUntilMs` does not explain a difference. */
+  #isUsersEdit({ path, entry, diskStat }: Inspected, lostUntilMs: number): boolean {
     // The user has changed a file that was already held.
     if (this.#deps.held.has(path)) return true
 
+    // A rollback that was just detected explains every difference at an indexed path.
     if (entry && this.#isNewRollback) return false
-    return diskStat !== undefined && diskStat.mtimeMs > indexedMs
+    return diskStat !== undefined && diskStat.mtimeMs > lostUntilMs
   }
 
   /**
@@ -174,7 +179,7 @@ export class RollbackDetector {
     const edited: Read[] = []
     for (const edit of differing) {
       const { path, entry, diskStat } = edit.inspected
-      const wasDeselected = !diskStat && entry?.tag !== undefined && (await this.#mark.excluded(path))
+      const wasDeselected = !diskStat && entry?.tag !== undefined && (await this.#selectionMark.excluded(path))
       if (!wasDeselected) {
         edited.push(edit)
         continue
@@ -186,19 +191,19 @@ export class RollbackDetector {
     return edited
   }
 
-  async #examine(edited: readonly Read[]): Promise<void> {
+  async #lookForRollback(edited: readonly Read[]): Promise<void> {
     const { clock, held } = this.#deps
     const directories = new Map<string, FileStat | undefined>()
     for (const { inspected } of edited) {
       const changedMs = indexedAtMs(inspected.entry)
       if (!changedMs || held.has(inspected.path) || this.#wasReplacedByUser(inspected.path, changedMs)) continue
 
-      const above = await this.#statAbove(inspected, directories)
-      if (isOlderThanIndex(inspected, above, clock.nowMs())) this.#noteRollback(changedMs)
+      const ancestorStat = await this.#statAbove(inspected, directories)
+      if (isOlderThanIndex(inspected, ancestorStat, clock.nowMs())) this.#noteRollback(changedMs)
     }
   }
 
-  #noteRollback(indexedMs: number): void {
+  #noteRollback(lostUntilMs: number): void {
     const { log, root } = this.#deps
     if (!this.#isNewRollback)
       log.warn(
@@ -206,7 +211,7 @@ export class RollbackDetector {
       )
 
     this.#isNewRollback = true
-    this.#indexedMs = Math.max(indexedMs, this.#indexedMs ?? 0)
+    this.#lostUntilMs = Math.max(lostUntilMs, this.#lostUntilMs ?? 0)
   }
 
   /** The stat of the nearest existing directory above a path. */
@@ -215,17 +220,17 @@ export class RollbackDetector {
     cache: Map<string, FileStat | undefined>,
   ): Promise<FileStat | undefined> {
     const [first = '', ...below] = path.split('/')
-    const top = this.#top
+    const originalRoot = this.#originalRoot
 
-    if (top && diskStat && below.length === 0) return top.stat
+    if (originalRoot && diskStat && below.length === 0) return originalRoot.stat
 
     // Use the top directory's original times for a missing path only if its name was already missing then.
-    if (top && !diskStat) {
-      const originalNames = await top.names
-      if (originalNames && !originalNames.has(first.normalize())) return top.stat
+    if (originalRoot && !diskStat) {
+      const originalNames = await originalRoot.names
+      if (originalNames && !originalNames.has(first.normalize())) return originalRoot.stat
     }
 
-    return parent ?? (await this.#nearest(parentOf(path), cache))
+    return parent ?? (await this.#nearestDirectory(parentOf(path), cache))
   }
 
   /**
@@ -234,19 +239,19 @@ export class RollbackDetector {
    */
   #wasReplacedByUser(path: string, sinceMs: number): boolean {
     for (let above = parentOf(path); above !== ''; above = parentOf(above)) {
-      const replacedAtMs = this.#replaced.get(above) ?? 0
+      const replacedAtMs = this.#replacedAtMs.get(above) ?? 0
       if (replacedAtMs + diskLimits.timesApartMs >= sinceMs) return true
     }
     return false
   }
 
-  async #nearest(path: string, cache: Map<string, FileStat | undefined>): Promise<FileStat | undefined> {
+  async #nearestDirectory(path: string, cache: Map<string, FileStat | undefined>): Promise<FileStat | undefined> {
     const { files, root } = this.#deps
     if (cache.has(path)) return cache.get(path)
 
     // If the directory cannot be examined, the one above it stands in for it.
     let stat = await files.stat(root.at(path)).catch(() => undefined)
-    if (stat?.kind !== 'folder') stat = path === '' ? undefined : await this.#nearest(parentOf(path), cache)
+    if (stat?.kind !== 'folder') stat = path === '' ? undefined : await this.#nearestDirectory(parentOf(path), cache)
 
     cache.set(path, stat)
     return stat

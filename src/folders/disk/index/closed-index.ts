@@ -38,7 +38,7 @@ const relocation = row('move of a folder', {
   to: anyPath,
   /** `rename` and `copy`: potluck moves the files. `find`: the user has already moved them. */
   way: word<'rename' | 'copy' | 'find'>('way', ['rename', 'copy', 'find']),
-  /** The next step. `compare`: the baseline. */
+  /** The next step: save the index, clear it, move the files, and then compare them with the folder (the baseline). */
   step: word<'save' | 'clear' | 'move' | 'compare'>('step', ['save', 'clear', 'move', 'compare']),
 })
 export type Relocation = TypeOf<typeof relocation>

@@ -1,5 +1,8 @@
-// The durable index of a folder's directory: the last scanned or written state of each path, the queue of remote changes to apply
-// (`wanted`), and the set-aside files. Rows are keyed by parent directory, so one range query lists a directory. No rows are cached.
+// The durable index of a folder's directory: the last scanned or written state of each path, the queue of remote
+// changes to apply (`wanted`), and the set-aside files, which remote changes have replaced or deleted. Rows are keyed
+// by parent directory, so one range query lists a directory. No rows are cached.
+//
+// All writes go through `write`, as a list of `IndexChange`. rows.ts describes the other kinds of rows.
 import type { CID } from 'multiformats/cid'
 import type { FileId } from '../../../content/files/system/file-id.ts'
 import type { Deferrable, Table, TableOperation } from '../../../core/ports.ts'
@@ -50,12 +53,12 @@ export class FileIndex {
     this.#prefix = `disk/${id}/`
     const lean = table.get(`${this.#prefix}lean`)
     this.#leanBytes = lean && leanRows.decode(lean).bytes
-    for (const wanted of this.allWanted()) this.#missing = withOne(this.#missing, wanted, 1)
+    for (const wanted of this.allWanted()) this.#missing = countedWith(this.#missing, wanted, 1)
   }
 
   /** Moves the queue rows written by older versions to their current keys. Call before any other use. */
   async migrate(): Promise<void> {
-    for (const page of this.#rowsBelow('wanted/')) {
+    for (const page of this.#pagesUnder('wanted/')) {
       const moves: TableOperation[] = []
       for (const [key, value] of page) {
         const currentKey = this.#wantedKey(wantedRows.decode(value))
@@ -77,13 +80,13 @@ export class FileIndex {
 
   /** The entries of a directory. The index may change during iteration. */
   *in(folder: string): Generator<IndexEntry> {
-    for (const value of this.#below(`known/${hashOf(folder)}/`)) yield entryRows.decode(value)
+    for (const value of this.#valuesUnder(`known/${hashOf(folder)}/`)) yield entryRows.decode(value)
   }
 
   /** All entries in a fixed order, optionally starting after a path. The index may change during iteration. */
   *all(after?: string): Generator<IndexEntry> {
     const firstKey = after && keyAfter(this.#entryKey(after))
-    for (const page of this.#rowsBelow('known/', firstKey)) {
+    for (const page of this.#pagesUnder('known/', firstKey)) {
       for (const [, value] of page) yield entryRows.decode(value)
     }
   }
@@ -112,33 +115,36 @@ export class FileIndex {
   }
 
   *queuedRemovals(): Generator<Wanted> {
-    for (const value of this.#below('wanted/0/')) yield wantedRows.decode(value)
+    for (const value of this.#valuesUnder('wanted/0/')) yield wantedRows.decode(value)
   }
 
   *queuedWrites(): Generator<Wanted> {
-    for (const value of this.#below('wanted/1/')) yield wantedRows.decode(value)
+    for (const value of this.#valuesUnder('wanted/1/')) yield wantedRows.decode(value)
   }
 
+  /** The hold of a path, which keeps it from being shared or overwritten until the user decides. */
   hold(path: string): Hold | undefined {
-    const value = this.#table.get(`${this.#prefix}held/${placeOf(path)}`)
+    const value = this.#table.get(`${this.#prefix}held/${pathKey(path)}`)
     return value && holdRows.decode(value)
   }
 
   *holds(): Generator<Hold> {
-    for (const value of this.#below('held/')) yield holdRows.decode(value)
+    for (const value of this.#valuesUnder('held/')) yield holdRows.decode(value)
   }
 
+  /** Ignored entries that have not yet followed their moved directory. */
   *followers(): Generator<PendingFollower> {
-    for (const value of this.#below('marks/follower/')) yield followerRows.decode(value)
+    for (const value of this.#valuesUnder('marks/follower/')) yield followerRows.decode(value)
   }
 
   *asides(): Generator<Aside> {
-    for (const value of this.#below('aside/')) yield asideRows.decode(value)
+    for (const value of this.#valuesUnder('aside/')) yield asideRows.decode(value)
   }
 
   /** Present or recently removed files with this content whose unusual mode or date the disk cannot store. */
   *unstored(content: CID): Generator<IndexEntry> {
-    for (const value of this.#below(`unstored/${hashOf(`${content}`)}/`).take(rowsAtOnce)) yield entryRows.decode(value)
+    for (const value of this.#valuesUnder(`unstored/${hashOf(`${content}`)}/`).take(rowsAtOnce))
+      yield entryRows.decode(value)
   }
 
   /** Deletes the `unstored` rows of files that are no longer indexed. */
@@ -148,7 +154,7 @@ export class FileIndex {
       return key !== this.#prefix + unstoredKey(this.get(path))
     }
 
-    for (const page of this.#rowsBelow('unstored/')) {
+    for (const page of this.#pagesUnder('unstored/')) {
       const stale = page.filter(isStale)
       if (stale.length > 0) await this.#table.write(stale.map(([key]) => ({ delete: key })))
     }
@@ -161,7 +167,7 @@ export class FileIndex {
 
   /** Read-only directories that were made writable, with their real modes. */
   *unlocked(): Generator<[path: string, mode: number]> {
-    for (const value of this.#below('unlocked/')) {
+    for (const value of this.#valuesUnder('unlocked/')) {
       const { path, mode } = unlockedRows.decode(value)
       yield [path, mode]
     }
@@ -169,7 +175,7 @@ export class FileIndex {
 
   /** Evicted paths, with the IDs of their iCloud stubs. */
   *stubs(): Generator<[path: string, inode: FileId]> {
-    for (const value of this.#below('stub/')) {
+    for (const value of this.#valuesUnder('stub/')) {
       const { path, inode } = stubRows.decode(value)
       yield [path, inode]
     }
@@ -203,11 +209,13 @@ export class FileIndex {
     this.#listeners.push(listener)
   }
 
+  /** The rename of a directory that has been begun, and is not recorded in the entries yet. */
   get moving(): DirectoryMove | undefined {
     const value = this.#table.get(`${this.#prefix}moving`)
     return value && movingRows.decode(value)
   }
 
+  /** The last recorded identity of the root directory. Undefined if the folder has not been opened. */
   get opening(): Opening | undefined {
     const value = this.#table.get(`${this.#prefix}opening`)
     return value && openingRows.decode(value)
@@ -219,7 +227,7 @@ export class FileIndex {
     return value ? rulesRows.decode(value).rules : ''
   }
 
-  /** See `RecordStorage.marker`. */
+  /** True once the records of moved ignored paths have been stored (`RecordStorage.marker` in ignore/records.ts). */
   get hasIgnoreRecords(): boolean {
     return this.#table.get(`${this.#prefix}marks/ignore-records`) !== undefined
   }
@@ -248,8 +256,8 @@ export class FileIndex {
   }
 
   #leanRow(): TableOperation[] {
-    if (this.#leanBytes === undefined) return this.#set('lean', undefined)
-    return this.#set('lean', leanRows.encode({ bytes: Math.max(0, this.#leanBytes) }))
+    if (this.#leanBytes === undefined) return this.#putOrDelete('lean', undefined)
+    return this.#putOrDelete('lean', leanRows.encode({ bytes: Math.max(0, this.#leanBytes) }))
   }
 
   /** By how much the changes raise the total size of the files. */
@@ -268,8 +276,8 @@ export class FileIndex {
   /** By how much the changes raise the counts of `missing`. */
   #queueGrowthOf(changes: readonly IndexChange[]): FileIndex['missing'] {
     // What the earlier ones of these changes leave queued, by path.
-    const pending = new Map<string, Wanted | undefined>()
-    const queuedAt = (path: string) => (pending.has(path) ? pending.get(path) : this.wanted(path))
+    const queuedSoFar = new Map<string, Wanted | undefined>()
+    const queuedAt = (path: string) => (queuedSoFar.has(path) ? queuedSoFar.get(path) : this.wanted(path))
 
     let growth = { files: 0, bytes: 0, others: 0 }
     for (const change of changes) {
@@ -278,9 +286,9 @@ export class FileIndex {
       const path = 'wanted' in change ? change.wanted.path : change.done
       const before = 'was' in change ? change.was : queuedAt(path)
       const after = 'wanted' in change ? change.wanted : undefined
-      growth = withOne(growth, before, -1)
-      growth = withOne(growth, after, 1)
-      pending.set(path, after)
+      growth = countedWith(growth, before, -1)
+      growth = countedWith(growth, after, 1)
+      queuedSoFar.set(path, after)
     }
 
     return growth
@@ -288,7 +296,7 @@ export class FileIndex {
 
   /** Applies changes atomically, and durably unless deferred. Calls that change the queue must not overlap. */
   async write(changes: readonly IndexChange[], options?: Deferrable): Promise<void> {
-    const queued = this.#queueGrowthOf(changes)
+    const queueGrowth = this.#queueGrowthOf(changes)
     const operations = changes.flatMap((change) => this.#operations(change))
 
     const growth = this.#leanBytes === undefined ? 0 : this.#growthOf(changes)
@@ -303,7 +311,11 @@ export class FileIndex {
     })
 
     const { files, bytes, others } = this.#missing
-    this.#missing = { files: files + queued.files, bytes: bytes + queued.bytes, others: others + queued.others }
+    this.#missing = {
+      files: files + queueGrowth.files,
+      bytes: bytes + queueGrowth.bytes,
+      others: others + queueGrowth.others,
+    }
     for (const change of changes) {
       for (const listener of this.#listeners) listener(change)
     }
@@ -311,10 +323,20 @@ export class FileIndex {
 
   /** Deletes all rows except those of set-aside files. */
   async clear(): Promise<void> {
-    const singles = ['last-write', 'rehash', 'opening', 'rules', 'rule-files', 'selection', 'lean', 'times', 'moving']
-    const groups = ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', 'stub/', 'marks/']
+    const singleRows = [
+      'last-write',
+      'rehash',
+      'opening',
+      'rules',
+      'rule-files',
+      'selection',
+      'lean',
+      'times',
+      'moving',
+    ]
+    const rowGroups = ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', 'stub/', 'marks/']
 
-    for (const start of [...groups, 'latest-stub', ...singles]) {
+    for (const start of [...rowGroups, 'latest-stub', ...singleRows]) {
       const from = this.#prefix + start
       const to = start.endsWith('/') ? endOf(from) : keyAfter(from)
       while (true) {
@@ -334,7 +356,7 @@ export class FileIndex {
       const value = entryRows.encode(entry)
       const operations: TableOperation[] = [{ put: this.#entryKey(entry.path), value }]
       const key = unstoredKey(entry)
-      if (key) operations.push(...this.#set(key, value))
+      if (key) operations.push(...this.#putOrDelete(key, value))
       return operations
     }
     if ('forget' in change) return [{ delete: this.#entryKey(change.forget) }]
@@ -353,48 +375,54 @@ export class FileIndex {
       return [{ delete: this.#queueKey(path, 'removal') }, { delete: this.#queueKey(path, 'write') }]
     }
 
-    if ('hold' in change) return this.#set(`held/${placeOf(change.hold.path)}`, holdRows.encode(change.hold))
-    if ('released' in change) return this.#set(`held/${placeOf(change.released)}`, undefined)
+    if ('hold' in change) return this.#putOrDelete(`held/${pathKey(change.hold.path)}`, holdRows.encode(change.hold))
+    if ('released' in change) return this.#putOrDelete(`held/${pathKey(change.released)}`, undefined)
     if ('follower' in change)
-      return this.#set(`marks/follower/${hashOf(change.follower.path)}`, followerRows.encode(change.follower))
-    if ('followed' in change) return this.#set(`marks/follower/${hashOf(change.followed)}`, undefined)
+      return this.#putOrDelete(`marks/follower/${hashOf(change.follower.path)}`, followerRows.encode(change.follower))
+    if ('followed' in change) return this.#putOrDelete(`marks/follower/${hashOf(change.followed)}`, undefined)
     if ('aside' in change) return [{ put: this.#asideKey(change.aside.file), value: asideRows.encode(change.aside) }]
     if ('dropped' in change) return [{ delete: this.#asideKey(change.dropped) }]
 
     if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
     if ('rules' in change) return [{ put: `${this.#prefix}rules`, value: rulesRows.encode(change) }]
-    if ('hasIgnoreRecords' in change) return this.#set('marks/ignore-records', Uint8Array.of(1))
-    if ('selection' in change) return this.#set('selection', selectionRows.encode(change.selection))
-    if ('ruleFiles' in change) return this.#set('rule-files', ruleFilesRows.encode(change.ruleFiles))
-    if ('rehash' in change) return this.#set('rehash', rehashRows.encode(change.rehash))
-    if ('directoryTimes' in change) return this.#set('times', directoryTimesRows.encode(change.directoryTimes))
-    if ('moving' in change) return this.#set('moving', change.moving && movingRows.encode(change.moving))
+    if ('hasIgnoreRecords' in change) return this.#putOrDelete('marks/ignore-records', Uint8Array.of(1))
+    if ('selection' in change) return this.#putOrDelete('selection', selectionRows.encode(change.selection))
+    if ('ruleFiles' in change) return this.#putOrDelete('rule-files', ruleFilesRows.encode(change.ruleFiles))
+    if ('rehash' in change) return this.#putOrDelete('rehash', rehashRows.encode(change.rehash))
+    if ('directoryTimes' in change) return this.#putOrDelete('times', directoryTimesRows.encode(change.directoryTimes))
+    if ('moving' in change) return this.#putOrDelete('moving', change.moving && movingRows.encode(change.moving))
     if ('lastWrite' in change)
-      return this.#set('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
+      return this.#putOrDelete('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
 
     if ('unlocked' in change) {
       const { unlocked: path, mode } = change
-      return this.#set(`unlocked/${hashOf(path)}`, mode === undefined ? undefined : unlockedRows.encode({ path, mode }))
+      return this.#putOrDelete(
+        `unlocked/${hashOf(path)}`,
+        mode === undefined ? undefined : unlockedRows.encode({ path, mode }),
+      )
     }
     if ('evicted' in change) {
       const { evicted: path, inode } = change
-      return this.#set(`stub/${hashOf(path)}`, inode === undefined ? undefined : stubRows.encode({ path, inode }))
+      return this.#putOrDelete(
+        `stub/${hashOf(path)}`,
+        inode === undefined ? undefined : stubRows.encode({ path, inode }),
+      )
     }
-    return this.#set('latest-stub', latestStubRows.encode(change))
+    return this.#putOrDelete('latest-stub', latestStubRows.encode(change))
   }
 
-  #set(key: string, value: Uint8Array | undefined): TableOperation[] {
+  #putOrDelete(key: string, value: Uint8Array | undefined): TableOperation[] {
     return [value ? { put: this.#prefix + key, value } : { delete: this.#prefix + key }]
   }
 
-  *#below(start: string): Generator<Uint8Array> {
-    for (const page of this.#rowsBelow(start)) {
+  *#valuesUnder(start: string): Generator<Uint8Array> {
+    for (const page of this.#pagesUnder(start)) {
       for (const [, value] of page) yield value
     }
   }
 
   /** Reads in pages, so that no cursor stays open while the caller iterates. */
-  *#rowsBelow(start: string, first = this.#prefix + start): Generator<[key: string, value: Uint8Array][]> {
+  *#pagesUnder(start: string, first = this.#prefix + start): Generator<[key: string, value: Uint8Array][]> {
     const to = endOf(this.#prefix + start)
     let from = first
     while (true) {
@@ -410,7 +438,7 @@ export class FileIndex {
   // Build keys with `join`, because V8 keeps every part of a concatenated string in memory, and a move makes four keys
   // per file.
   #entryKey(path: string): string {
-    return [this.#prefix, 'known/', placeOf(path)].join('')
+    return [this.#prefix, 'known/', pathKey(path)].join('')
   }
 
   #wantedKey({ path, item }: Pick<Wanted, 'path' | 'item'>): string {
@@ -425,9 +453,9 @@ export class FileIndex {
     let depth = 1
     for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) depth++
 
-    // Removals sort first, deepest first. Writes follow, parents first.
+    // Removals sort first, deepest first. Writes follow, parents first. The offsets give all depths four digits.
     const order = kind === 'write' ? `1/${1_000 + depth}` : `0/${9_999 - depth}`
-    return [this.#prefix, 'wanted/', order, '/', placeOf(path)].join('')
+    return [this.#prefix, 'wanted/', order, '/', pathKey(path)].join('')
   }
 
   #asideKey(file: string): string {
@@ -440,6 +468,7 @@ function keyAfter(key: string): string {
   return `${key}!`
 }
 
+/** The key of a file whose unusual mode or date the disk cannot store; undefined for any other entry. */
 function unstoredKey(entry: IndexEntry | undefined): string | undefined {
   if (entry?.item.type !== 'file') return undefined
   const { path, item, stat, losses } = entry
@@ -452,7 +481,7 @@ function sizeOf(entry: IndexEntry | undefined): number {
 }
 
 /** Adds a queued change to the counts, or subtracts it. */
-function withOne(sum: FileIndex['missing'], wanted: Wanted | undefined, by: 1 | -1) {
+function countedWith(sum: FileIndex['missing'], wanted: Wanted | undefined, by: 1 | -1) {
   if (!wanted) return sum
 
   const { item } = wanted
@@ -468,10 +497,13 @@ export type IndexChange =
   /** Removes this path from the queue. `was` is the queued change, which saves a lookup. */
   | { done: string; was?: Wanted }
   | { hold: Hold }
+  /** Ends the hold of this path. */
   | { released: string }
   | { follower: PendingFollower }
+  /** Removes the pending follower at this path. */
   | { followed: string }
   | { aside: Aside }
+  /** Removes the set-aside file with this name. */
   | { dropped: string }
   | { opening: Opening }
   | { moving: DirectoryMove | undefined }
@@ -482,8 +514,10 @@ export type IndexChange =
   | { rehash: FileIndex['rehash'] }
   | { lastWrite: FileIndex['lastWrite'] }
   | { directoryTimes: readonly DirectoryTime[] }
+  /** Records the inode of the iCloud stub for this path, or removes that record. */
   | { evicted: string; inode: FileId | undefined }
   | { latestStubMs: number }
+  /** Records the real mode of a directory that was made writable, or removes that record. */
   | { unlocked: string; mode: number | undefined }
 
 /** The version tag plus the mode. The tag alone is not enough: a file with equal content gets it whatever its mode. */
@@ -501,7 +535,7 @@ export function nameOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
 }
 
-function placeOf(path: string): string {
+function pathKey(path: string): string {
   return `${hashOf(parentOf(path))}/${hashOf(nameOf(path))}`
 }
 

@@ -1,5 +1,8 @@
 // Keeps files ignored when their rule no longer matches them, because their directory was moved on this machine or the
 // rule was updated ahead of a move.
+//
+// ignore/keeper.ts makes the decisions, and keeps the list of such "moved paths". This module connects it to a local
+// directory and its index, which has the last known state of each path.
 
 import { codeOf } from '../../../base/errors.ts'
 import { sha256 } from '../../../core/block.ts'
@@ -50,10 +53,12 @@ export function openKeeper({ table, index }: TreeDeps, folderId: string): Ignore
     },
   }
 
+  // The callback determines the rules under which the disk was last processed, by comparing their hashes.
   return new IgnoreKeeper(storage, (recorded, present) => {
     if (recorded === present) return recorded
 
-    // Every release has stored a hash of the rules. An edited ignore file has its earlier version among the present ones.
+    // Every release has stored a hash of the rules. An edited ignore file has its earlier version among the present
+    // ones, which are separated by blank lines.
     const candidates = [recorded, present, ...present.split('\n\n')]
     return candidates.find((rules) => hashOfRules(rules) === index.rules)
   })
@@ -63,10 +68,10 @@ export function hashOfRules(text: string): string {
   return text === '' ? '' : Buffer.from(sha256(Buffer.from(text))).toString('base64url')
 }
 
-/** Make one for each search: it caches what the index has. */
+/** The keeper's view of the directory. Make one for each search, because it caches what the index has. */
 export function localTree(deps: TreeDeps, folderId: string): LocalTree {
   const { files, index, root, table } = deps
-  let identities: Set<string> | undefined
+  let sharedIdentities: Set<string> | undefined
 
   return {
     async list(directory) {
@@ -74,9 +79,9 @@ export function localTree(deps: TreeDeps, folderId: string): LocalTree {
       if (!names) return undefined
 
       const paths = names.map((name) => pathIn(directory, name))
-      const others = paths.filter((path) => index.get(path)?.item.type !== 'file')
-      const stats = await files.statAll(others.map((path) => root.at(path)))
-      const directories = new Set(others.filter((_, at) => mayBeDirectory(stats[at])))
+      const notKnownFiles = paths.filter((path) => index.get(path)?.item.type !== 'file')
+      const stats = await files.statAll(notKnownFiles.map((path) => root.at(path)))
+      const directories = new Set(notKnownFiles.filter((_, at) => mayBeDirectory(stats[at])))
 
       return paths.map((path) => ({ path, isFolder: directories.has(path) }))
     },
@@ -89,8 +94,8 @@ export function localTree(deps: TreeDeps, folderId: string): LocalTree {
       const [diskStat] = await files.statAll([root.at(path)])
       if (!diskStat || diskStat instanceof Error || !hasIdentity(diskStat)) return false
 
-      identities ??= identitiesOfShared(index)
-      return identities.has(identityOf(diskStat))
+      sharedIdentities ??= identitiesOfShared(index)
+      return sharedIdentities.has(identityOf(diskStat))
     },
     async suspects({ directories }) {
       const moves = (await deps.state.traceDirectories?.(directories)) ?? []
@@ -108,6 +113,7 @@ function identitiesOfShared(index: FileIndex): Set<string> {
   return new Set(shared.map(({ stat }) => identityOf(stat)))
 }
 
+/** True if a fingerprint identifies an entry across renames. It starts with `-` if the disk has no stable inodes. */
 export function hasIdentity({ fingerprint, isFingerprintWeak }: FileStat): boolean {
   return !isFingerprintWeak && !fingerprint.startsWith('-')
 }
@@ -127,9 +133,10 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
   if (!moved.mayApply || renamed.size === 0) return false
 
   const directories = await directoriesOf(deps, renamed)
-  const found: MovedPath[] = []
+  const newMovedPaths: MovedPath[] = []
   const vacated = new Set<string>()
 
+  // The loop adds subdirectories to `directories`, and so visits them too.
   for (const [to, from] of directories) {
     const names = await namesIn(deps, to)
     if (!names) {
@@ -143,25 +150,28 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
       if (moved.has(path) && index.get(pathIn(from, name))?.tag !== undefined) vacated.add(path)
     }
 
-    const others = names.filter(
+    const mayBeUnshared = names.filter(
       (name) => !renamed.has(pathIn(to, name)) && index.get(pathIn(from, name))?.item.type !== 'file',
     )
-    const stats = await files.statAll(others.map((name) => root.at(pathIn(to, name))))
+    const stats = await files.statAll(mayBeUnshared.map((name) => root.at(pathIn(to, name))))
 
-    for (const [at, name] of others.entries()) {
+    for (const [at, name] of mayBeUnshared.entries()) {
       const oldPath = pathIn(from, name)
       const path = pathIn(to, name)
       const isFolder = mayBeDirectory(stats[at])
       if (moved.has(oldPath) && !(await root.has(oldPath))) vacated.add(oldPath)
 
-      const kept = moved.after(oldPath, path, isFolder)
-      if (kept) found.push(kept)
-      // Search this subdirectory too. If it has only ignored files, the scan has left it out of `renamed`.
-      else if (isFolder && !ignores(path, true)) directories.set(path, oldPath)
+      const movedPath = moved.after(oldPath, path, isFolder)
+      if (movedPath) {
+        newMovedPaths.push(movedPath)
+      } else if (isFolder && !ignores(path, true)) {
+        // Search this subdirectory too. If it has only ignored files, the scan has left it out of `renamed`.
+        directories.set(path, oldPath)
+      }
     }
   }
 
-  return await moved.update(found, ({ path }) => !vacated.has(path))
+  return await moved.update(newMovedPaths, ({ path }) => !vacated.has(path))
 }
 
 /** The names in a directory, as a scan spells them. None if it is missing, and undefined if it is unreadable. */
@@ -183,6 +193,7 @@ async function directoriesOf({ files, index, root }: Deps, renamed: Renamed): Pr
     if (nameOf(path) === nameOf(entry.path)) parents.set(parentOf(path), parentOf(entry.path))
   }
 
+  // An entry that has kept its name suggests that its parent was renamed. The loop adds grandparents in the same way.
   for (const [to, from] of parents) {
     if (to === '' || from === '') continue
 

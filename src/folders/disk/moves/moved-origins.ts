@@ -1,5 +1,8 @@
-// Follows the origins of moved ignored paths (ignore/moved-paths.ts) through later moves of their directories, so that a
-// path stays ignored if its rule is updated only after several moves. An extra origin never causes a file to be shared.
+// When a directory is moved, a file in it may no longer match its ignore rule. Such a "moved path" stays ignored as
+// long as a rule matches its "origin", usually its path before the move (ignore/moved-paths.ts).
+//
+// This module follows origins through later moves of their directories, so that a path stays ignored if its rule is
+// updated only after several moves. An extra origin never causes a file to be shared.
 import type { MovedPath, MovedPaths } from '../../ignore/moved-paths.ts'
 import { withAncestors } from '../../map/moved-directories.ts'
 import type { FolderState } from '../../types.ts'
@@ -15,7 +18,7 @@ export class MovedOrigins {
   readonly #moved: MovedPaths
   /** The directories above the origins, in NFC. */
   #directories = new Set<string>()
-  /** True if an origin is new or its directory may have moved. The move must be recorded before its history expires. */
+  /** True if an origin is new or its directory may have moved. A move must be recorded before its history expires. */
   isDue = false
 
   constructor(deps: Deps, moved: MovedPaths) {
@@ -34,21 +37,25 @@ export class MovedOrigins {
     const spellings = all.flatMap(({ origin }) => [origin, origin.normalize(), origin.normalize('NFD')])
     const directories = [...withAncestors(spellings.map(parentOf))]
 
+    // Ask the folder's history where these directories were moved.
     const moves = directories.length > 0 ? await this.#deps.state.traceDirectories?.(directories) : undefined
-    const bySource = Map.groupBy(moves ?? [], ({ from }) => from.normalize())
+    const movesBySource = Map.groupBy(moves ?? [], ({ from }) => from.normalize())
 
-    const found: MovedPath[] = []
-    for (const held of all) {
-      for (const directory of withAncestors([parentOf(held.origin)])) {
-        const end = held.origin.slice(directory.length)
+    const followed: MovedPath[] = []
+    for (const movedPath of all) {
+      for (const directory of withAncestors([parentOf(movedPath.origin)])) {
+        const pathBelow = movedPath.origin.slice(directory.length)
         // Skip directories above the one that was first moved, which records its own moves. Directories that were moved
         // into each other would otherwise yield longer origins on every call.
-        if (!held.path.endsWith(end)) continue
+        if (!movedPath.path.endsWith(pathBelow)) continue
 
-        for (const { to } of bySource.get(directory.normalize()) ?? []) found.push({ ...held, origin: to + end })
+        for (const { to } of movesBySource.get(directory.normalize()) ?? [])
+          followed.push({ ...movedPath, origin: to + pathBelow })
       }
     }
-    await this.#moved.update(found.filter((held) => held.origin !== held.path && !this.#moved.includes(held)))
+
+    const isNew = (movedPath: MovedPath) => movedPath.origin !== movedPath.path && !this.#moved.includes(movedPath)
+    await this.#moved.update(followed.filter(isNew))
 
     this.#directories = withAncestors(this.#moved.all.map(({ origin }) => parentOf(origin).normalize()))
     this.isDue = false

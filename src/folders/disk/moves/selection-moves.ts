@@ -23,12 +23,13 @@ interface SelectionMovesDeps {
   mode: FolderMode
 }
 
-/** The old path of the missing entry that a stat describes, if there is one. */
+/** The old path of the missing index entry that a stat describes, if there is one. */
 type OriginOf = (stat: FileStat) => string | undefined
 
 /** Both methods must be called under the lock of the scanner and the puller. */
 export class SelectionMoves {
   readonly #deps: SelectionMovesDeps
+  /** Stores the selection, and knows which selected paths the folder has renamed. */
   readonly #keeper: SelectionKeeper | undefined
 
   constructor(deps: SelectionMovesDeps, keeper: SelectionKeeper | undefined) {
@@ -63,10 +64,11 @@ export class SelectionMoves {
       for (const path of selectedAfter(subpaths, from, to)) added.add(path)
     }
 
-    const roots = new Set(added.values().map((path) => exclusions.tracked.unselectedRoot(path) ?? path))
-    if (added.size === 0 || (await this.#select([...added]))) return [...roots]
+    // Scan from the topmost directory that was not selected so far, since all of it is new to the index.
+    const pathsToScan = new Set(added.values().map((path) => exclusions.tracked.unselectedRoot(path) ?? path))
+    if (added.size === 0 || (await this.#select([...added]))) return [...pathsToScan]
 
-    const why = `too many files were moved out of the selection; ${syncAdvice.selectOrMoveBack([...roots][0]!)}`
+    const why = `too many files were moved out of the selection; ${syncAdvice.selectOrMoveBack([...pathsToScan][0]!)}`
     throw new FoldersError('FOLDER_PAUSED', why)
   }
 
@@ -74,20 +76,21 @@ export class SelectionMoves {
   #originsAmong(changed: readonly Inspected[]): OriginOf | undefined {
     const hasInodes = changed.every(({ volume }) => volume.stableInodes)
     const keyOf = (stat: FileStat): string => (hasInodes ? inodeKey(stat) : `${stat.sizeBytes} ${stat.fingerprint}`)
-    const departed = changed.filter(({ entry, diskStat }) => entry && !mayBeSameId(diskStat?.inode, entry.stat.inode))
+    const vacated = changed.filter(({ entry, diskStat }) => entry && !mayBeSameId(diskStat?.inode, entry.stat.inode))
 
     // Include the parents of changed paths, since a directory is reported after its contents, perhaps in a later batch.
-    const missing = new Map<string, IndexEntry>()
-    for (const path of withAncestors(departed.map(({ path }) => path))) {
+    const missingByKey = new Map<string, IndexEntry>()
+    for (const path of withAncestors(vacated.map(({ path }) => path))) {
       const entry = this.#deps.index.get(path)
-      if (entry?.tag !== undefined) missing.set(keyOf(entry.stat), entry)
+      if (entry?.tag !== undefined) missingByKey.set(keyOf(entry.stat), entry)
     }
-    if (missing.size === 0) return undefined
+    if (missingByKey.size === 0) return undefined
 
     return (stat) => {
-      const entry = missing.get(keyOf(stat)) ?? missing.get(keyOf(withRoundedId(stat)))
+      const entry = missingByKey.get(keyOf(stat)) ?? missingByKey.get(keyOf(withRoundedId(stat)))
       if (!entry || stat.unsent?.includes('hard links')) return undefined
 
+      // Without stable inodes, a file's key has its size and time, and nothing more can be compared.
       const isKeyEnough = !hasInodes && stat.kind !== 'folder'
       return isKeyEnough || isSameObject(entry.stat, stat) ? entry.path : undefined
     }
@@ -115,13 +118,13 @@ export class SelectionMoves {
       }
       if (stat.kind !== 'folder') continue
 
-      for await (const inner of this.#movedOut(path, originOf)) {
+      for await (const innerMove of this.#movedOut(path, originOf)) {
         // A directory with a weak fingerprint can be recognized only by its contents.
-        const isChild = inner.to === pathIn(path, nameOf(inner.from))
+        const isChild = innerMove.to === pathIn(path, nameOf(innerMove.from))
         const mayBeParent = stat.isFingerprintWeak && isChild && !exclusions.tracked.has(path)
-        const hasMoved = mayBeParent && !(await files.stat(root.at(parentOf(inner.from))))
+        const hasMoved = mayBeParent && !(await files.stat(root.at(parentOf(innerMove.from))))
 
-        yield hasMoved ? { from: parentOf(inner.from), to: path } : inner
+        yield hasMoved ? { from: parentOf(innerMove.from), to: path } : innerMove
       }
     }
   }
@@ -134,6 +137,8 @@ export class SelectionMoves {
     if (only.length > folderLimits.subpathsMax) return false
 
     await this.#keeper!.keep(only)
+
+    // 'new selection' equals no hash of ignore rules, so it forces a full comparison of the directory with the state.
     const selection = { ...index.selection, only, tracked: tracked.union(new Selection(only)).subpaths }
     await index.write([{ selection }, { rules: 'new selection' }])
 

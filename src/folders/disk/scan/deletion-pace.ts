@@ -25,6 +25,7 @@ export const settleLimits = {
 export class DeletionPace {
   /** The times of the last `massPaths` deletions. */
   #recentMs: number[] = []
+  /** The current run: when it began, how many paths it has, and the longest gap between two of its deletions. */
   #run: { sinceMs: number; paths: number; gapMs: number } | undefined
 
   /** When the current run of deletions began; undefined while deletions are shared at once. */
@@ -46,28 +47,29 @@ export class DeletionPace {
   }
 
   /** True if paths that vanish now may have been deleted by the same program as the previous ones. */
-  continues(paths: number, nowMs: number): boolean {
+  continues(pathCount: number, nowMs: number): boolean {
     if (this.#run) return true
 
     const { massPaths, seriesMs, fastSeriesMs } = settleLimits
-    const gapMostMs = paths < massPaths ? seriesMs : fastSeriesMs
+    const gapMostMs = pathCount < massPaths ? seriesMs : fastSeriesMs
     return nowMs - this.#lastMs <= gapMostMs
   }
 
   /** Records deletions, which may start or extend a run. `isBurst`: several files have vanished together. */
-  note({ paths, isBurst }: { paths: number; isBurst: boolean }, nowMs: number): void {
+  note({ paths: pathCount, isBurst }: { paths: number; isBurst: boolean }, nowMs: number): void {
     const { massPaths, seriesMs } = settleLimits
     const earlierMs = this.#recentMs.filter((atMs) => nowMs - atMs <= seriesMs)
-    const pathsInSeries = earlierMs.length + paths
+    const pathsInSeries = earlierMs.length + pathCount
 
     if (this.#run) {
-      this.#run.paths += paths
+      this.#run.paths += pathCount
       this.#run.gapMs = Math.max(this.#run.gapMs, nowMs - this.#lastMs)
     } else if (isBurst || pathsInSeries >= massPaths) {
       this.#run = { sinceMs: nowMs, paths: pathsInSeries, gapMs: 0 }
     }
 
-    const addedMs = Array<number>(Math.min(paths, massPaths)).fill(nowMs)
+    // Remember one time for each path, but only the last `massPaths` times.
+    const addedMs = Array<number>(Math.min(pathCount, massPaths)).fill(nowMs)
     this.#recentMs = [...earlierMs, ...addedMs].slice(-massPaths)
   }
 

@@ -1,5 +1,6 @@
-// Delays a mass deletion until it has settled. A move of the whole folder to another disk deletes every file and then the root, which
-// pauses the folder before the deletion is shared. Delayed paths keep their index entries, so a restart finds them again.
+// Delays a mass deletion until it has settled. A move of the whole folder to another disk deletes every file and then
+// the root, which pauses the folder before the deletion is shared. Delayed paths keep their index entries (their last
+// known states), so a restart finds them again.
 
 import type { Clock } from '../../../base/clock.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
@@ -24,7 +25,7 @@ interface DeletionsDeps {
 /**
  * - `immediate`: deletions are shared as they are found. A burst of them, or `expectMore`, leads to `delaying`.
  * - `delaying`: a mass deletion may be in progress, so deletions wait. At `settlesAtMs`, `share` leads to `releasing`.
- * - `releasing`: the delayed paths are scanned and shared. Success leads to `immediate`, and failure back to `delaying`.
+ * - `releasing`: the delayed paths are scanned and shared. Success leads to `immediate`, failure back to `delaying`.
  *
  * `takeBack` abandons a delay without sharing it.
  */
@@ -113,12 +114,12 @@ export class Deletions {
   async noteIgnored(paths: readonly string[]): Promise<void> {
     const { root, clock } = this.#deps
     const { ignored } = this.#round.delay
-    const latest = paths.findLast((path) => !ignored.has(path))
+    const latestNewPath = paths.findLast((path) => !ignored.has(path))
 
     if (ignored.size > diskLimits.originsKept) ignored.clear()
     for (const path of paths) ignored.add(path)
 
-    const wasDeleted = latest !== undefined && !(await root.has(latest))
+    const wasDeleted = latestNewPath !== undefined && !(await root.has(latestNewPath))
     if (wasDeleted) this.#round.pace.prolong(clock.monotonicMs())
   }
 
@@ -140,6 +141,7 @@ export class Deletions {
 
   /**
    * Returns the changes to share now, with the delayed deletions that they depend on. Call it under the `turns` lock.
+   * A change without an `item` is a deletion. `areMoreMissing` checks whether further deletions are waiting for a scan.
    */
   async screen(
     edited: readonly Read[],
@@ -150,6 +152,7 @@ export class Deletions {
     if (this.#phase === 'releasing') return edited
     if (this.delayed.size === 0 && edited.every(({ item }) => item)) return edited
 
+    // Collect the plain deletions. Those that are part of another change, such as a rename, are never delayed.
     const isReplaced = replacedBy(index, edited, renamed)
     const deleted: IndexEntry[] = []
     for (const { inspected, item } of edited) {
@@ -174,15 +177,15 @@ export class Deletions {
     const editedPaths = new Set(edited.map(({ inspected }) => inspected.path))
     const replaced = isReplaced ? [...delay.paths].filter((path) => !editedPaths.has(path) && isReplaced(path)) : []
 
-    const waiting = new Set(deleted.map(({ path }) => path))
-    for (const path of waiting) delay.paths.add(path)
+    const newlyDelayed = new Set(deleted.map(({ path }) => path))
+    for (const path of newlyDelayed) delay.paths.add(path)
 
     const released: Read[] = []
     for (const inspected of await inspector.at(replaced)) {
       if (!isInaccessible(inspected) && !inspected.diskStat) released.push({ inspected, item: undefined, unsent: [] })
     }
 
-    return [...released, ...edited.filter(({ inspected }) => !waiting.has(inspected.path))]
+    return [...released, ...edited.filter(({ inspected }) => !newlyDelayed.has(inspected.path))]
   }
 
   /** Ends the delay: passes the delayed paths to `check`, which scans and shares them. */
@@ -241,20 +244,22 @@ export class Deletions {
       const changedMs = stat.changedMs || stat.mtimeMs
       return Math.abs(clock.nowMs() - changedMs) >= delayedForMs
     }
-    const counted = deleted.filter((entry) => !this.delayed.has(entry.path) && predatesDelay(entry))
-    if (counted.length === 0) return
+    const countedDeletions = deleted.filter((entry) => !this.delayed.has(entry.path) && predatesDelay(entry))
+    if (countedDeletions.length === 0) return
 
-    const isBurst = sinceMs !== undefined || counted.filter(isFile).length > 1 || (await areMoreMissing())
+    const isBurst = sinceMs !== undefined || countedDeletions.filter(isFile).length > 1 || (await areMoreMissing())
 
     const round = this.#round
-    const isNewSeries = !round.pace.continues(counted.length, clock.monotonicMs())
+    const isNewSeries = !round.pace.continues(countedDeletions.length, clock.monotonicMs())
     if (isNewSeries) round.sharedEarly = []
 
     // Count a deleted ignore file as a mass deletion, so that it is delayed. Sharing its deletion would share the files
     // that it ignored, which cannot be taken back.
-    const hasIgnoreFile = counted.some(({ path }) => ruleFileNames.includes(path))
-    const paths = hasIgnoreFile ? Math.max(settleLimits.massPaths, counted.length) : counted.length
-    round.pace.note({ paths, isBurst }, clock.monotonicMs())
+    const hasIgnoreFile = countedDeletions.some(({ path }) => ruleFileNames.includes(path))
+    const pathCount = hasIgnoreFile
+      ? Math.max(settleLimits.massPaths, countedDeletions.length)
+      : countedDeletions.length
+    round.pace.note({ paths: pathCount, isBurst }, clock.monotonicMs())
   }
 
   #reset(): void {

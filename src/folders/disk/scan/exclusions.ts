@@ -1,6 +1,9 @@
 // What is not part of a shared folder: this peer's home directory, set-aside files, git's lock files, and whatever an
 // ignore file names, on this disk or in the shared state. Changes there are not reported, and remote changes are not
 // written there. The same holds for unselected paths, if this machine keeps only part of the folder.
+//
+// A "moved path" is ignored although no rule matches it, because a rule matched it before its directory was moved
+// (ignore/keeper.ts). "Set-aside" files are those that remote changes have replaced or deleted.
 
 import { dirname, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -48,7 +51,7 @@ export interface ExclusionsDeps {
   /** The lock of the scanner and the puller. New rules take effect under it, so never in the middle of a batch. */
   turns: Turns
   clock: Clock
-  /** See `Deletions.expectMore`. */
+  /** Begins to delay deletions, and returns a function that says whether that delay has ended. */
   expectDeletions: () => () => boolean
 }
 
@@ -67,16 +70,16 @@ export class Exclusions {
    * need a rule until they have the move that made it obsolete.
    */
   readonly shortenedFiles = new Set<string>()
-  /** See `rulesText`. Undefined until the rules have been read. */
-  #text: string | undefined
+  /** All rules in force, as one text (see `rulesText`). Undefined until the rules have been read. */
+  #rulesText: string | undefined
   #ignores = ignoring('')
   readonly #keeper: IgnoreKeeper
-  readonly #tree: () => LocalTree
-  readonly #moved: MovedPaths
+  readonly #newLocalTree: () => LocalTree
+  readonly #movedPaths: MovedPaths
   readonly #origins: MovedOrigins
   #systemFiles: SystemFiles | undefined
   /** By file name, the last rules read from ignore files that are not shared. */
-  readonly #unshared = new Map<string, { rules: unknown; haveEnded?: () => boolean }>()
+  readonly #lastUnsharedRules = new Map<string, { rules: unknown; haveEnded?: () => boolean }>()
   /** The paths to which remote changes are written. */
   readonly selected: Selection
   #tracked: Selection
@@ -86,9 +89,9 @@ export class Exclusions {
     this.#deps = deps
     const folderId = deps.shared?.folderId ?? ''
     this.#keeper = openKeeper(deps, folderId)
-    this.#tree = () => localTree(deps, folderId)
-    this.#moved = this.#keeper.moved
-    this.#origins = new MovedOrigins(deps, this.#moved)
+    this.#newLocalTree = () => localTree(deps, folderId)
+    this.#movedPaths = this.#keeper.moved
+    this.#origins = new MovedOrigins(deps, this.#movedPaths)
 
     this.sharedSystemFiles = new KnownSystemFiles(deps)
     if (deps.skipsSystemFiles) this.#systemFiles = new SystemFiles('')
@@ -96,7 +99,9 @@ export class Exclusions {
     this.#tracked = new Selection(deps.index.selection.tracked)
   }
 
-  /** The paths at which local changes are reported: the selected ones, and deselected ones until their files are removed. */
+  /**
+   * The paths at which local changes are reported: selected ones, and deselected ones until their files are removed.
+   */
   get tracked(): Selection {
     return this.#tracked
   }
@@ -106,10 +111,11 @@ export class Exclusions {
   }
 
   get warnings(): Warning[] {
-    const heldBack = this.#moved.paths.filter((path) => !this.#ignores(path, true)).take(diskLimits.problemsShown)
+    const heldBack = this.#movedPaths.paths.filter((path) => !this.#ignores(path, true)).take(diskLimits.problemsShown)
     const warnings = Array.from(heldBack, (path): Warning => ({ path, losses: ['ignored before'] }))
 
-    const hasSyncthingRules = this.#text?.includes('\0')
+    // `rulesText` puts a NUL character before the rules of Syncthing.
+    const hasSyncthingRules = this.#rulesText?.includes('\0')
     if (hasSyncthingRules) warnings.unshift({ path: syncthingRulesName, losses: ['syncthing rules'] })
     return warnings
   }
@@ -147,7 +153,7 @@ export class Exclusions {
 
   /** True if a path is ignored regardless of whether the shared state has it. */
   matchesRule(path: string, isFolder: boolean): boolean {
-    return this.#matchesRuleItself(path, isFolder) || this.#moved.has(path)
+    return this.#matchesRuleItself(path, isFolder) || this.#movedPaths.has(path)
   }
 
   #matchesRuleItself(path: string, isFolder: boolean): boolean {
@@ -158,19 +164,20 @@ export class Exclusions {
 
   /** Keeps the ignored files of renamed directories ignored; true if the exclusions changed. Needs the `turns` lock. */
   async follow(renamed: Renamed): Promise<boolean> {
-    const before = [...this.#moved.paths]
+    const pathsBefore = [...this.#movedPaths.paths]
     const hasChanged = await keepIgnored({ ...this.#deps, keeper: this.#keeper, ignores: this.#ignores }, renamed)
     if (!hasChanged) return false
 
-    this.needsScan ||= before.some((path) => !this.#moved.has(path))
+    this.needsScan ||= pathsBefore.some((path) => !this.#movedPaths.has(path))
+    // 'moved' equals no hash of rules, so it forces a full comparison of the directory with the state.
     await this.#deps.index.write([{ rules: 'moved' }])
-    await this.#forget()
+    await this.#forgetExcluded()
     return true
   }
 
-  /** See `IgnoreKeeper.screen`. Needs the `turns` lock. */
+  /** Checks whether new entries were ignored before a move; true if it holds any back. Needs the `turns` lock. */
   screen(entries: readonly LocalEntry[]): Promise<boolean> {
-    return this.#keeper.screen(entries, this.#tree())
+    return this.#keeper.screen(entries, this.#newLocalTree())
   }
 
   /**
@@ -178,35 +185,35 @@ export class Exclusions {
    * match their target (`origin`) instead.
    */
   async keepLeftBehind(all: readonly MovedPath[]): Promise<void> {
-    if (!this.#moved.mayApply) return
+    if (!this.#movedPaths.mayApply) return
 
     const dependsOnRules = ({ path, origin, isFolder }: MovedPath): boolean =>
       !isNeverShared(path) &&
-      (this.#ignores(path, isFolder) || this.#moved.has(path) || this.#ignores(origin, isFolder))
-    const added = all.filter((one) => dependsOnRules(one) && !this.#moved.includes(one))
-    if (await this.#moved.update(added)) this.#origins.isDue = true
+      (this.#ignores(path, isFolder) || this.#movedPaths.has(path) || this.#ignores(origin, isFolder))
+    const added = all.filter((movedPath) => dependsOnRules(movedPath) && !this.#movedPaths.includes(movedPath))
+    if (await this.#movedPaths.update(added)) this.#origins.isDue = true
   }
 
   /** Undoes `keepLeftBehind` for paths whose entries have moved away, so that shared files can use them. */
   async releaseVacated(paths: readonly string[]): Promise<void> {
     const { index, turns } = this.#deps
-    const vacated = new Set(paths.filter((path) => this.#moved.has(path)))
+    const vacated = new Set(paths.filter((path) => this.#movedPaths.has(path)))
     if (vacated.size === 0) return
 
     await turns.run(async () => {
       if (vacated.values().some((path) => !this.#ignores(path, true))) await index.write([{ rules: 'moved' }])
-      await this.#moved.update([], ({ path }) => !vacated.has(path))
+      await this.#movedPaths.update([], ({ path }) => !vacated.has(path))
     })
   }
 
   /** Calls `releaseVacated` for the contents of a directory that the puller has renamed. */
   releaseBelow(directory: string): Promise<void> {
-    return this.releaseVacated([...this.#moved.paths.filter((path) => path.startsWith(`${directory}/`))])
+    return this.releaseVacated([...this.#movedPaths.paths.filter((path) => path.startsWith(`${directory}/`))])
   }
 
   /** True if the rules have changed since the disk was last compared with the whole state, even across a restart. */
   get areNew(): boolean {
-    return this.#text !== undefined && hashOfRules(this.#text) !== this.#deps.index.rules
+    return this.#rulesText !== undefined && hashOfRules(this.#rulesText) !== this.#deps.index.rules
   }
 
   /** Reads the rules. Throws FOLDER_PAUSED if they are unreadable, because ignored files could otherwise be shared. */
@@ -218,41 +225,42 @@ export class Exclusions {
     let text = await this.#readOnce(options)
 
     // Some editors remove a file while saving it, so read changed rules until they are stable.
-    let previous = this.#text ?? text
+    let previous = this.#rulesText ?? text
     while (text !== previous) {
       previous = text
       await sleep(this.#deps.clock, diskLimits.ignoreRereadMs)
       text = await this.#readOnce(options)
     }
 
-    if (text !== this.#text || this.#origins.isDue) await this.#deps.turns.run(() => this.#origins.follow())
-    if (text === this.#text) {
+    if (text !== this.#rulesText || this.#origins.isDue) await this.#deps.turns.run(() => this.#origins.follow())
+    if (text === this.#rulesText) {
       if (this.#keeper.needsSearch) await this.#deps.turns.run(() => this.#search())
       return
     }
 
+    // The rules have changed.
     await this.#requireNotEvicted()
     await this.#deps.turns.run(async () => {
-      await this.#keeper.setRules(text, this.#tree())
+      await this.#keeper.setRules(text, this.#newLocalTree())
       await this.#search()
       await this.#origins.follow()
 
-      this.#text = text
+      this.#rulesText = text
       this.#ignores = ignoring(text)
       this.#systemFiles &&= new SystemFiles(text)
       this.needsScan = true
-      if (this.areNew) await this.#forget()
+      if (this.areNew) await this.#forgetExcluded()
     })
   }
 
   async #search(): Promise<void> {
-    await this.#keeper.search(this.#tree())
+    await this.#keeper.search(this.#newLocalTree())
     await this.#keeper.save()
   }
 
   /** Records that the whole disk has been processed under the current rules. */
   async settled(): Promise<void> {
-    if (this.areNew) await this.#deps.index.write([{ rules: hashOfRules(this.#text!) }])
+    if (this.areNew) await this.#deps.index.write([{ rules: hashOfRules(this.#rulesText!) }])
   }
 
   async #readOnce(options: Abortable): Promise<string> {
@@ -260,29 +268,29 @@ export class Exclusions {
     const sharedRuleFiles = await this.#readShared(options)
     const sharedFiles = new Map(sharedRuleFiles.map((file) => [file.name, file]))
     const names = [...new Set([...ruleFileNames, ...sharedFiles.keys()])]
-    const present = await files.statAll(names.map((name) => root.at(name)))
+    const stats = await files.statAll(names.map((name) => root.at(name)))
 
     const rules: string[] = []
     for (const [at, name] of names.entries()) {
       const path = root.at(name)
       const item = index.get(name)?.item
-      const synced = item?.type === 'folder' ? undefined : item?.cid
-      const stat = present[at]
+      const syncedCid = item?.type === 'folder' ? undefined : item?.cid
+      const stat = stats[at]
       if (!(stat instanceof Error) && stat?.kind === 'link')
         throw unreadableRules(path, 'it is a symbolic link; replace it with a file')
       const read = stat && (await this.#readLocal(path))
 
       const isShared = sharedFiles.has(name) || item !== undefined
-      if (isShared) this.#unshared.delete(name)
-      const local = isShared ? read : this.#orDeleted(name, read)
+      if (isShared) this.#lastUnsharedRules.delete(name)
+      const local = isShared ? read : this.#orRecentlyDeleted(name, read)
 
-      const versions = rulesInForce({ path, local, synced, shared: sharedFiles.get(name) })
+      const versions = rulesInForce({ path, local, synced: syncedCid, shared: sharedFiles.get(name) })
       if (onlyDeletesRules(versions)) this.shortenedFiles.add(name)
       else this.shortenedFiles.delete(name)
       rules.push(...versions)
     }
 
-    const syncthingRules = this.#orDeleted(syncthingRulesName, await this.#readSyncthing())
+    const syncthingRules = this.#orRecentlyDeleted(syncthingRulesName, await this.#readSyncthing())
     return rulesText(rules, syncthingRules)
   }
 
@@ -290,15 +298,15 @@ export class Exclusions {
    * Returns `rules`. If the ignore file has just been deleted, returns its last rules instead, until the deletions have
    * settled. A move of the whole folder may delete an ignore file before the files that it hides.
    */
-  #orDeleted<T>(name: string, rules: T | undefined): T | undefined {
-    const last = this.#unshared.get(name)
-    if (rules !== undefined) this.#unshared.set(name, { rules })
-    else if (last) {
-      last.haveEnded ??= this.#deps.expectDeletions()
-      if (last.haveEnded()) this.#unshared.delete(name)
+  #orRecentlyDeleted<T>(name: string, rules: T | undefined): T | undefined {
+    const lastRules = this.#lastUnsharedRules.get(name)
+    if (rules !== undefined) this.#lastUnsharedRules.set(name, { rules })
+    else if (lastRules) {
+      lastRules.haveEnded ??= this.#deps.expectDeletions()
+      if (lastRules.haveEnded()) this.#lastUnsharedRules.delete(name)
     }
 
-    return this.#unshared.get(name)?.rules as T | undefined
+    return this.#lastUnsharedRules.get(name)?.rules as T | undefined
   }
 
   /** Throws if an unindexed ignore file is only in iCloud. The rules of an indexed file are in the shared state. */
@@ -341,8 +349,8 @@ export class Exclusions {
    */
   async #readShared(options: Abortable): Promise<SharedRuleFile[]> {
     const { index, shared } = this.#deps
-    const before = index.ruleFiles
-    const saved = (cid: CID): Uint8Array | undefined => before.find((file) => file.cid.equals(cid))?.content
+    const savedFiles = index.ruleFiles
+    const saved = (cid: CID): Uint8Array | undefined => savedFiles.find((file) => file.cid.equals(cid))?.content
     const all = (await shared?.ruleFiles({ ...options, saved })) ?? []
 
     const ruleFiles = all.flatMap(({ cid, content }) => (content instanceof Error ? [] : [{ cid, content }]))
@@ -361,8 +369,11 @@ export class Exclusions {
     }
   }
 
-  /** Drops excluded paths from the index, so that deleting them is not shared, and they are pulled again once they are included. */
-  async #forget(): Promise<void> {
+  /**
+   * Drops excluded paths from the index, so that deleting them is not shared, and they are pulled again once they are
+   * included.
+   */
+  async #forgetExcluded(): Promise<void> {
     const { index } = this.#deps
 
     const excluded = index.all().filter(({ path, item }) => this.has(path, item.type === 'folder'))

@@ -23,7 +23,8 @@ export function scanPauseMs({ files, tookMs }: ScanCost, coverage: WatcherCovera
   const pauseMs = Math.max(leastPauseMs[coverage], diskLimits.scanPauseFactor * tookMs)
   if (files > diskLimits.promptFilesMax) return pauseMs
 
-  // Subtract two scans: a change may occur just after one scan has passed its file, and be found last by the next.
+  // A change in a small folder should be found within `folderPromptMs`. Subtract the duration of two scans, because the
+  // change may occur just after one scan has passed its file, and be the last thing that the next scan finds.
   const promptPauseMs = Math.max(diskLimits.scanMs, tookMs, times.folderPromptMs - 2 * tookMs)
   return Math.min(pauseMs, promptPauseMs)
 }

@@ -12,9 +12,9 @@ const keyOf = (path: string, { fingerprint, sizeBytes }: FileStat): string =>
 
 export class KnownSystemFiles {
   readonly #deps: { index: FileIndex; clock: Clock }
-  readonly #all = new SystemFiles('')
+  readonly #systemFiles = new SystemFiles('')
   /** The `keyOf` of every system file that has been in the index since the start. */
-  readonly #keys = new Set<string>()
+  readonly #indexedKeys = new Set<string>()
   /** The new paths of renamed system files, until they are indexed. */
   readonly #renamed = new Set<string>()
   #loaded: Promise<void> | undefined
@@ -35,7 +35,7 @@ export class KnownSystemFiles {
   async recognize(path: string, diskStat: FileStat): Promise<void> {
     this.#loaded ??= this.#load()
     await this.#loaded
-    if (this.#keys.has(keyOf(path, diskStat))) this.#renamed.add(path)
+    if (this.#indexedKeys.has(keyOf(path, diskStat))) this.#renamed.add(path)
   }
 
   async #load(): Promise<void> {
@@ -48,6 +48,6 @@ export class KnownSystemFiles {
 
   #add({ path, stat }: IndexEntry): void {
     this.#renamed.delete(path)
-    if (evictedBy(path) || this.#all.has(path, stat.kind === 'folder')) this.#keys.add(keyOf(path, stat))
+    if (evictedBy(path) || this.#systemFiles.has(path, stat.kind === 'folder')) this.#indexedKeys.add(keyOf(path, stat))
   }
 }

@@ -27,6 +27,7 @@ interface OriginsDeps {
 export class Origins {
   renames: Renames
   readonly #deps: OriginsDeps
+  /** The entries of changed paths, which renames may come from, by `inodeKey` and `#likenessKeys`. */
   #departed = new Lru<string, IndexEntry>(diskLimits.originsKept)
   #notedAtMs = 0
 
@@ -93,6 +94,7 @@ export class Origins {
     const isIndexed = entry?.tag !== undefined
     if (isIndexed && (diskStat.kind === 'folder' || isSameFile)) return entry
 
+    // The strongest match has the same inode, time and content.
     const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(diskStat))
     const [byName, byContent] = contentKeys(path, diskStat, identity).map((key) => this.#departed.get(key))
     if (byInode?.stat.mtimeMs === diskStat.mtimeMs && hasContent(byInode, identity)) return byInode
@@ -102,12 +104,12 @@ export class Origins {
     const alike = byName ?? byContent
     if (alike) return alike
 
-    const stored = volume.modes ? undefined : this.#stored(diskStat, identity)
-    return stored ?? entry ?? undated ?? this.#departed.get(`path ${path}`) ?? byInode
+    const fromIndex = volume.modes ? undefined : this.#searchIndex(diskStat, identity)
+    return fromIndex ?? entry ?? undated ?? this.#departed.get(`path ${path}`) ?? byInode
   }
 
   /** Searches the index by content and time, for an old path that was noticed before a restart or not yet at all. */
-  #stored({ mtimeMs }: FileStat, identity: Identity): IndexEntry | undefined {
+  #searchIndex({ mtimeMs }: FileStat, identity: Identity): IndexEntry | undefined {
     if (Array.isArray(identity)) return undefined
     return this.#deps.index.unstored(identity.cid).find(({ stat }) => Math.abs(stat.mtimeMs - mtimeMs) < fatTimeStepMs)
   }

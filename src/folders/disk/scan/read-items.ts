@@ -1,5 +1,6 @@
-// Reads what is at changed paths, and describes it as items of the folder. Blocks go to the caller's writer; nothing here
-// changes the folder's content.
+// Reads what is at changed paths, and describes it as items of the folder. Blocks go to the caller's writer; nothing
+// here changes the folder's content. In a lean folder, which is kept only as files, the blocks with a file's bytes are
+// normally not stored.
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -40,6 +41,7 @@ export interface Read {
   inspected: Inspected
   /** The item at the path; undefined if the path is vacant or has a special file. */
   item: Item | undefined
+  /** The attributes that the folder cannot represent. */
   unsent: readonly Loss[]
 }
 
@@ -62,20 +64,21 @@ export async function readChanged(
 
   await using lanes = new Lanes(limits.filesInFlightMax, { signal })
   const options = { profile: defaultProfile, signal: lanes.signal }
-  const locating = new AddRun(deps.storage.writerFor(writer), options)
-  const copying = new AddRun(writer, options)
-  const small = await addSmall(deps, locating, changed)
+  const defaultRun = new AddRun(deps.storage.writerFor(writer), options)
+  const copyingRun = new AddRun(writer, options)
+  const smallContents = await addSmall(deps, defaultRun, changed)
 
   const readOne = async (inspected: Inspected, diskStat: FileStat): Promise<void> => {
     const { path } = inspected
     // Copy databases with a log, and ignore files, into the store even in a lean folder. No file on disk has the bytes
     // of a database merged with its log, and the shared ignore rules must survive an edit of their file.
     const mustCopy = diskStat.journal !== undefined || ruleFileNames.includes(path)
-    const run = mustCopy ? copying : locating
+    const run = mustCopy ? copyingRun : defaultRun
 
     try {
       let content: Content | undefined
-      if (diskStat.kind !== 'folder') content = small.get(path) ?? (await readContent(deps, run, inspected, diskStat))
+      if (diskStat.kind !== 'folder')
+        content = smallContents.get(path) ?? (await readContent(deps, run, inspected, diskStat))
 
       read.push(await describe(deps, inspected, diskStat, content))
       if (content) problems.delete(path)
@@ -113,6 +116,7 @@ async function withEarlyDates({ state, mode }: ReadingDeps, all: Read[], options
     const { inspected, item, unsent } = read
     if (item?.type !== 'file' || !isEarly(read)) return read
 
+    // An item with the date 0 may have been shared while early dates were not admitted. It now gets the disk's date.
     if (isAdmitted) return { ...read, item: { ...item, mtimeMs: item.mtimeMs || inspected.diskStat!.mtimeMs } }
     return { ...read, item: { ...item, mtimeMs: 0 }, unsent: ['early date', ...unsent] }
   })
@@ -130,6 +134,7 @@ async function withoutTransactions(
   { databases, reports, clock }: ReadingDeps,
   all: readonly Inspected[],
 ): Promise<{ changed: Inspected[]; busy: string[] }> {
+  // A journal is "hot" while its transaction is open.
   const hot = all.filter(({ journals }) => journals.isHot).map(({ path }) => path)
   const locked = new Set([...hot, ...(await databases.inTransaction(all))])
 
@@ -182,29 +187,29 @@ async function addSmall(deps: ReadingDeps, run: AddRun, changed: readonly Inspec
     diskStat.sizeBytes <= limits.inlineBytesMax &&
     journals.paths.length === 0
 
-  const small = changed
+  const smallPaths = changed
     .filter((inspected) => isSmall(inspected) && !movedContent(deps, inspected))
     .map(({ path }) => path)
 
-  const found = new Map<string, Content>()
-  const batches = small.length > 1 ? chunksOf(small, folderLimits.editsAtOnce) : []
+  const contents = new Map<string, Content>()
+  const batches = smallPaths.length > 1 ? chunksOf(smallPaths, folderLimits.editsAtOnce) : []
   for (const paths of batches) {
     const places = paths.map((path) => root.at(path))
     const parts = await files.addAll(run, places)
     for (const [at, part] of parts.entries()) {
-      if (part) found.set(paths[at]!, contentOf(part))
+      if (part) contents.set(paths[at]!, contentOf(part))
     }
   }
 
   // Drop possible databases that have changed since they were inspected, because a transaction may have begun.
-  const sized = changed.filter(({ path, diskStat }) => found.has(path) && hasDatabaseSize(diskStat!))
-  const after = await files.statAll(sized.map(({ path }) => root.at(path)))
-  for (const [at, { path, diskStat }] of sized.entries()) {
-    const stat = after[at]
-    if (!stat || stat instanceof Error || !hasSameBytes(diskStat!, stat)) found.delete(path)
+  const possibleDatabases = changed.filter(({ path, diskStat }) => contents.has(path) && hasDatabaseSize(diskStat!))
+  const latestStats = await files.statAll(possibleDatabases.map(({ path }) => root.at(path)))
+  for (const [at, { path, diskStat }] of possibleDatabases.entries()) {
+    const stat = latestStats[at]
+    if (!stat || stat instanceof Error || !hasSameBytes(diskStat!, stat)) contents.delete(path)
   }
 
-  return found
+  return contents
 }
 
 async function readContent(deps: ReadingDeps, run: AddRun, inspected: Inspected, diskStat: FileStat): Promise<Content> {

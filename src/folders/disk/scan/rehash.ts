@@ -1,5 +1,6 @@
-// Reads files that look unchanged and compares their hashes. This finds what `stat` cannot show: bit rot and writes through a memory map.
-// It works in slices with long pauses, so that disks can sleep, and continues after a restart where it stopped.
+// Reads files that look unchanged and compares their hashes. This finds what `stat` cannot show: bit rot and writes
+// through a memory map. A pass over all files works in slices with long pauses, so that disks can sleep, and continues
+// after a restart where it stopped.
 import { relative, sep } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
 import { chunksOf } from '../../../base/parallel.ts'
@@ -30,7 +31,7 @@ export class Rehash {
    */
   isOverdue: boolean
   /** The end of the last pass, if not stored yet. Storing every short pass would cost each folder a periodic write. */
-  #unstoredAtMs: number | undefined
+  #unsavedDoneAtMs: number | undefined
 
   constructor(deps: RehashDeps) {
     this.#deps = deps
@@ -41,7 +42,7 @@ export class Rehash {
 
   /** When the last pass ended. After a crash it may be an earlier one. */
   get doneAtMs(): number | undefined {
-    return this.#unstoredAtMs ?? this.#deps.index.rehash.doneAtMs
+    return this.#unsavedDoneAtMs ?? this.#deps.index.rehash.doneAtMs
   }
 
   /** True if a pass has ended in the current period of `times.batchEveryMs`. */
@@ -51,12 +52,12 @@ export class Rehash {
 
   async close(): Promise<void> {
     const { index } = this.#deps
-    if (this.#unstoredAtMs !== undefined && index.opening) await this.#store(index.rehash.after)
+    if (this.#unsavedDoneAtMs !== undefined && index.opening) await this.#saveProgress(index.rehash.after)
   }
 
-  async #store(after: string | undefined): Promise<void> {
+  async #saveProgress(after: string | undefined): Promise<void> {
     await this.#deps.index.write([{ rehash: { after, doneAtMs: this.doneAtMs } }])
-    this.#unstoredAtMs = undefined
+    this.#unsavedDoneAtMs = undefined
   }
 
   /** Rehashes the next slice of the current pass. */
@@ -78,12 +79,13 @@ export class Rehash {
   async checkFilesAt(places: readonly string[]): Promise<void> {
     const { index, root } = this.#deps
     const paths = places.map((place) => relative(root.path, place).replaceAll(sep, '/'))
+    // An entry without a positive ctime is already marked to be read again.
     const verified = paths.flatMap((path) => index.get(path) ?? []).filter(({ stat }) => stat.changedMs > 0)
 
     const inspected = verified.length > 0 ? await this.#deps.inspector.at(verified.map(({ path }) => path)) : []
     const isAsBefore = (each: Inspected | Inaccessible, { stat }: IndexEntry): boolean =>
       !isInaccessible(each) && isSameStat(stat, each.diskStat)
-    await this.#distrust(verified.filter((entry, at) => isAsBefore(inspected[at]!, entry)))
+    await this.#markForReading(verified.filter((entry, at) => isAsBefore(inspected[at]!, entry)))
   }
 
   /** Rehashes files until `untilMs`, and records its progress. */
@@ -96,8 +98,9 @@ export class Rehash {
       const all = await inspector.at(group.map(({ path }) => path))
       const inspected = all.filter((each): each is Inspected => !isInaccessible(each) && isRehashed(each))
       const untouched = inspected.map(({ entry }) => entry!)
-      const closed = await this.#closedAmong(inspected)
+      const noLongerOpen = await this.#closedAmong(inspected)
 
+      // Small files are hashed together, and the others one by one below.
       const small = untouched.filter(
         ({ stat }) => stat.sizeBytes <= limits.inlineBytesMax && stat.journal === undefined,
       )
@@ -105,16 +108,18 @@ export class Rehash {
       const parts = await files.addAll(run, smallPlaces)
 
       const changed: IndexEntry[] = []
-      const settled: IndexEntry[] = []
+      const toUnmark: IndexEntry[] = []
       let stoppedAt: string | undefined
       for (const entry of untouched) {
         const { path, item, stat } = entry
+        const smallPosition = small.indexOf(entry)
+        const smallPart = smallPosition < 0 ? undefined : parts[smallPosition]
         // An unreadable file is scanned again too, which reports the reason.
-        const part = parts[small.indexOf(entry)] ?? (await databases.add(run, path, stat).catch(() => undefined))
+        const part = smallPart ?? (await databases.add(run, path, stat).catch(() => undefined))
         signal?.throwIfAborted()
 
         if (item.type === 'file' && !part?.cid.equals(item.cid)) changed.push(entry)
-        else if (closed.has(path)) settled.push(entry)
+        else if (noLongerOpen.has(path)) toUnmark.push(entry)
 
         if (clock.monotonicMs() >= untilMs) {
           stoppedAt = path
@@ -122,14 +127,14 @@ export class Rehash {
         }
       }
 
-      await this.#update(settled, (entry) => ({ ...entry, mayChangeUnseen: undefined }))
-      await this.#distrust(changed)
-      if (stoppedAt !== undefined) return await this.#store(stoppedAt)
+      await this.#update(toUnmark, (entry) => ({ ...entry, mayChangeUnseen: undefined }))
+      await this.#markForReading(changed)
+      if (stoppedAt !== undefined) return await this.#saveProgress(stoppedAt)
     }
 
     await index.sweepUnstored()
-    this.#unstoredAtMs = clock.nowMs()
-    if (index.rehash.after !== undefined) await this.#store(undefined)
+    this.#unsavedDoneAtMs = clock.nowMs()
+    if (index.rehash.after !== undefined) await this.#saveProgress(undefined)
   }
 
   /** The paths that are marked `mayChangeUnseen`, but whose files are no longer open for writing or freshly changed. */
@@ -141,7 +146,7 @@ export class Rehash {
   }
 
   /** Marks files to be read again. It uses one write, so that the scanner recognizes two files that were swapped. */
-  async #distrust(changed: readonly IndexEntry[]): Promise<void> {
+  async #markForReading(changed: readonly IndexEntry[]): Promise<void> {
     await this.#update(changed, (entry) => ({ ...entry, stat: unverified(entry.stat) }))
     for (const { path } of changed) this.#deps.onChanged(path)
   }

@@ -27,8 +27,8 @@ export function replacedBy(
     if (!item || item.type === 'folder') continue
     const directory = parentOf(path)
 
-    // Git has moved loose refs into this file, so share their deletion with it. With both loose and packed refs in the
-    // state, potluck's repair of git repositories would see conflicts that do not exist.
+    // Git has moved loose refs (one file for each) into this file, so share their deletion with it. With both loose
+    // and packed refs in the folder, potluck's repair of git repositories would see conflicts that do not exist.
     if (nameOf(path) === 'packed-refs') superseded.add(pathIn(directory, 'refs'))
 
     if (entry?.item.type === 'folder') superseded.add(path)
@@ -37,15 +37,16 @@ export function replacedBy(
   if (superseded.size === 0 && newFiles.size === 0) return undefined
 
   return (path) => {
-    for (let above = path; above !== ''; above = parentOf(above)) {
-      if (superseded.has(above)) return true
+    for (let ancestor = path; ancestor !== ''; ancestor = parentOf(ancestor)) {
+      if (superseded.has(ancestor)) return true
     }
 
-    const unmatched = newFiles.get(parentOf(path))
-    if (!unmatched) return false
+    // Each deleted file uses up one of the directory's new files.
+    const unmatchedCount = newFiles.get(parentOf(path))
+    if (!unmatchedCount) return false
     if (ruleFileNames.includes(path) || index.get(path)?.item.type === 'folder') return false
 
-    newFiles.set(parentOf(path), unmatched - 1)
+    newFiles.set(parentOf(path), unmatchedCount - 1)
     return true
   }
 }
@@ -55,6 +56,7 @@ export function replacedBy(
  * `packed-refs` was in an earlier batch.
  */
 export function wasJustPacked(index: FileIndex, path: string, nowMs: number): boolean {
+  // With the added slash, `refsAt` is the position of `refs/` in `path` itself.
   const refsAt = `/${path}`.lastIndexOf('/refs/')
   if (refsAt < 0) return false
 

@@ -1,6 +1,11 @@
 // Detects local changes and reports them to the shared state. Each candidate is inspected again just before it is read,
 // under the `turns` lock, so that no remote change is applied meanwhile. A file that is being written waits. A missing
 // path counts as deleted only if its parent is readable and nothing else hides it.
+//
+// A walk (walk.ts) yields candidate paths, and `#processAll` groups them into batches. For each batch, `#processBatch`
+// keeps the paths that differ from the index (their last known state) and have stopped changing. `#report` then reads
+// them, shares the user's edits, and updates the index. A "held" path is not shared until the user decides, and a
+// "shared parent" is a directory of which this machine keeps only a part.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { sleep } from '../../../base/clock.ts'
@@ -55,6 +60,15 @@ interface Batch {
   replaced: ReadonlySet<string>
 }
 
+/** The edits of a batch after the state has accepted them. */
+interface SharedEdits {
+  edits: readonly Edit[]
+  edited: readonly Read[]
+  tags: readonly (string | undefined)[]
+  /** When the paths were inspected. */
+  statAtMs: number
+}
+
 export class Scanner {
   readonly #deps: ScannerDeps
   readonly #growing = new GrowingFiles()
@@ -62,15 +76,18 @@ export class Scanner {
   readonly #lateMoves: LateMoves
   /** True during a scan that began with nothing indexed except ignore files. Such a scan need not look for moves. */
   #isImporting = false
-  /** Paths to check again soon. `busy`: it is being written. `racy`: it was indexed, but may change without a new timestamp. */
+  /**
+   * Paths to check again soon. `busy`: the file is being written. `racy`: it was indexed, but may change without a new
+   * timestamp.
+   */
   readonly again = new Map<string, 'busy' | 'racy'>()
   /** One of the paths that wait for a member's upgrade. */
   #awaitingUpgrade: string | undefined
   /** The number of edits given to the state so far. */
   reported = 0
   /** The number of changed paths that are being read now. */
-  #reading = 0
-  /** The total time spent waiting and reading. */
+  #readingCount = 0
+  /** The total time spent waiting and reading. It is left out of the cost that `scan` returns. */
   #readMs = 0
 
   constructor(deps: ScannerDeps) {
@@ -82,7 +99,7 @@ export class Scanner {
   /** The number of changes that have been noticed and are not in the folder yet. */
   get pending(): number {
     const busy = this.again.values().reduce((sum, why) => sum + Number(why === 'busy'), 0)
-    return busy + Math.max(this.#reading, this.#deps.deletions.delayed.size)
+    return busy + Math.max(this.#readingCount, this.#deps.deletions.delayed.size)
   }
 
   /** Scans the whole folder. */
@@ -111,14 +128,17 @@ export class Scanner {
 
   /** Scans only these paths. */
   async checkPaths(paths: ReadonlySet<string>, options: Abortable = {}): Promise<void> {
-    const stale = new Set(paths.values().filter((path) => this.again.has(path)))
+    const unvisitedRetries = new Set(paths.values().filter((path) => this.again.has(path)))
     const walk = new Walk(this.#deps, await this.#deps.files.mountPoints())
 
-    await this.#processAll(this.#withOldPaths(walk.at(paths)), options, stale)
-    for (const path of stale) this.again.delete(path)
+    await this.#processAll(this.#withOldPaths(walk.at(paths)), options, unvisitedRetries)
+    for (const path of unvisitedRetries) this.again.delete(path)
   }
 
-  /** Checks paths that were held or delayed. A walk would skip paths that match the index, or are neither indexed nor present. */
+  /**
+   * Checks paths that were held or delayed. A walk would skip paths that match the index, or are neither indexed nor
+   * present.
+   */
   async checkHeld(paths: readonly string[], options: Abortable): Promise<void> {
     if (paths.length > 0) await this.#processAll(paths.toSorted().reverse(), options)
   }
@@ -137,10 +157,10 @@ export class Scanner {
       yield* new Walk(this.#deps, await files.mountPoints()).at([...queued()])
   }
 
-  /** True if one of the first paths in the watcher's queue is indexed but missing. Paths in `known` are skipped. */
-  async #isQueuedMissing(known: readonly Read[] = []): Promise<boolean> {
+  /** True if one of the first paths in the watcher's queue is indexed but missing. Skips those in `alreadyRead`. */
+  async #isQueuedMissing(alreadyRead: readonly Read[] = []): Promise<boolean> {
     const { files, index, root, queued } = this.#deps
-    const knownPaths = new Set(known.map(({ inspected }) => inspected.path))
+    const knownPaths = new Set(alreadyRead.map(({ inspected }) => inspected.path))
     const others = queued().difference(knownPaths)
     const indexed = others
       .values()
@@ -182,6 +202,8 @@ export class Scanner {
       batchSize = isSmall ? Math.min(2 * batchSize, folderLimits.smallEditsAtOnce) : folderLimits.editsAtOnce
     }
 
+    // An ignore file that only lost rules is shared last, since other machines need those rules until they have the
+    // rest.
     const shortenedIgnoreFiles: string[] = []
     const collect = (path: string): void => {
       unvisited?.delete(path)
@@ -241,34 +263,36 @@ export class Scanner {
     if (changed.length === 0) return 0
 
     const beganMs = clock.monotonicMs()
-    this.#reading = changed.filter(countsAsPending).length
+    this.#readingCount = changed.filter(countsAsPending).length
     try {
       for (const inspected of changed) origins.note(inspected)
-      const before = new Map(changed.map((inspected) => [inspected.path, inspected]))
+      const firstInspections = new Map(changed.map((inspected) => [inspected.path, inspected]))
 
       // After a replacement, the wait lets the watcher report where the new directory came from.
       const mustWait = hasReplacement(index, changed) || changed.some((inspected) => needsDebounce(inspected, statAtMs))
       if (mustWait) {
         await sleep(clock, debounce.unchangedMs, signal)
         statAtMs = clock.nowMs()
-        changed = await this.#changedAt([...before.keys()], before)
+        changed = await this.#changedAt([...firstInspections.keys()], firstInspections)
       }
 
+      // Leave the paths that are still changing, or whose directory has just been moved, to a later pass.
       const moved = await movedMidScan(this.#deps, changed, queued())
       const isBusy = (inspected: Inspected): boolean =>
         moved.has(inspected.path) ||
-        !isQuiet(before.get(inspected.path)?.diskStat, inspected) ||
+        !isQuiet(firstInspections.get(inspected.path)?.diskStat, inspected) ||
         this.#growing.waits(inspected, clock.nowMs())
       const { busy = [], resting = [] } = Object.groupBy(changed, (each) => (isBusy(each) ? 'busy' : 'resting'))
-      before.clear()
+      firstInspections.clear()
 
       for (const { path } of busy) this.again.set(path, 'busy')
+      // A file that was moved out of the selection extends it. The newly selected paths are scanned next.
       for (const path of await selectionMoves.followDisk(resting)) this.again.set(path, 'busy')
 
       if (resting.length > 0) await this.#report(resting, statAtMs, { signal })
       return resting.reduce((sum, { diskStat }) => sum + (diskStat?.sizeBytes ?? 0), 0)
     } finally {
-      this.#reading = 0
+      this.#readingCount = 0
       this.#readMs += clock.monotonicMs() - beganMs
     }
   }
@@ -327,12 +351,12 @@ export class Scanner {
     return this.#deps.stubs.withoutMoved(changed)
   }
 
-  /** Decides whether a path that is not excluded, held or a journal must be read. If not, updates what is reported of it. */
+  /** Decides whether a path that is not excluded, held or a journal must be read. If not, updates its status. */
   #triage(inspected: Inspected): 'read' | 'skip' {
     const { reports, localChanges, mode, index, clock } = this.#deps
     const { path, entry, diskStat, journals } = inspected
 
-    if (!differs(inspected) && !this.#owesDate(inspected)) {
+    if (!differs(inspected) && !this.#mayShareEarlyDate(inspected)) {
       localChanges.found.delete(path)
       return 'skip'
     }
@@ -357,7 +381,7 @@ export class Scanner {
   }
 
   /** True if a file's date before 1970 could not be shared when the file was read, and now can. */
-  #owesDate({ path, entry }: Inspected): boolean {
+  #mayShareEarlyDate({ path, entry }: Inspected): boolean {
     const { state, mode, index } = this.#deps
     if (mode === 'receive' || !entry?.losses?.includes('early date')) return false
     return state.mayUpgrade?.() === true && !index.wanted(path)
@@ -384,16 +408,19 @@ export class Scanner {
     const changes: IndexChange[] = []
     const differing: Read[] = []
     const damaged: string[] = []
-    const rotten: Read[] = []
+    const suspectFiles: Read[] = []
     const unignored = await this.#withoutMovedIgnores(read, renamed)
     for (const result of this.#withoutHeld(unignored, changes)) {
       const { inspected, item } = result
       const { path, entry } = inspected
+
+      // The item is unchanged, so only its stat is recorded.
       if (item && entry?.tag !== undefined && isSameItem(entry.item, item) && !batch.replaced.has(path)) {
         changes.push({ entry: this.#entryOf(result, entry, statAtMs) })
         continue
       }
 
+      // The puller has written this file, but a crash kept it from being indexed.
       const wanted = hasWanted ? index.wanted(path) : undefined
       if (wanted && isUnindexedWrite(result, wanted)) {
         const received = { ...wanted, receivedAtMs: statAtMs }
@@ -405,15 +432,19 @@ export class Scanner {
       if (repair) {
         changes.push(...repair)
         damaged.push(path)
-      } else if (mode === 'receive') localChanges.record(inspected)
-      else if (!item && this.#isSharedParent(inspected)) changes.push(...this.#withoutSharedParent(inspected))
-      else if (suspects.has(path)) {
-        rotten.push(result)
+      } else if (mode === 'receive') {
+        localChanges.record(inspected)
+      } else if (!item && this.#isSharedParent(inspected)) {
+        changes.push(...this.#withoutSharedParent(inspected))
+      } else if (suspects.has(path)) {
+        suspectFiles.push(result)
         if (renamed.has(path)) differing.push(asBefore(result, suspects.get(path)!))
-      } else differing.push(result)
+      } else {
+        differing.push(result)
+      }
     }
 
-    const edited = await this.#screen(differing, batch, changes)
+    const edited = await this.#sharableNow(differing, batch, changes)
     const edits = [...this.#editsOf(edited, batch), ...(await this.#editsBeside(edited, renamed))]
 
     // Check the root again before sharing, since paths that seemed deleted may be on a disk that was just unmounted.
@@ -421,32 +452,46 @@ export class Scanner {
     this.reported += edits.length
 
     // Record the locations before other machines can request the new content.
-    const found = [...edited.filter(({ inspected }) => !suspects.has(inspected.path)), ...rotten]
-    const locations = found.map(({ inspected, item }) => storage.at(inspected.path, item, inspected.diskStat))
+    const newContents = [...edited.filter(({ inspected }) => !suspects.has(inspected.path)), ...suspectFiles]
+    const locations = newContents.map(({ inspected, item }) => storage.at(inspected.path, item, inspected.diskStat))
     await storage.record([...locations, ...this.#storedOf(changes)])
 
     const lateMoves = this.#isImporting ? [] : this.#lateMoves.link(edited, edits)
-    const allEdits = [...edits, ...lateMoves.map(({ edit }) => edit), ...rotten.map(suspectEdit)]
+    const allEdits = [...edits, ...lateMoves.map(({ edit }) => edit), ...suspectFiles.map(suspectEdit)]
     const tags = await this.#share(allEdits, { signal, unflushed: writer })
     await writer.flush()
 
-    for (const [at, { path, now: item }] of edits.entries()) {
-      const result = edited[at]
-      if (item && result) changes.push({ entry: this.#entryOf(result, { tag: tags[at] }, statAtMs) })
-      else changes.push({ forget: path })
-    }
+    this.#indexEdits({ edits, edited, tags, statAtMs }, changes)
     if (hasWanted) this.#cancelDeselectedRemovals(edits, changes)
 
     // Sync new files first, or a file that a power cut empties would look like a user's edit.
     await this.#sync(changes, files)
 
     const lateTags = tags.slice(edits.length)
-    const linked = lateMoves.map(({ entry }, at) => ({ entry: { ...entry, tag: lateTags[at] ?? entry.tag } }))
-    await this.#record([...changes.map((change) => marked(change, inUse)), ...linked, ...rotten.map(suspectHold)])
+    const lateMoveChanges = lateMoves.map(({ entry }, at) => ({ entry: { ...entry, tag: lateTags[at] ?? entry.tag } }))
+    await this.#writeIndex([
+      ...changes.map((change) => marked(change, inUse)),
+      ...lateMoveChanges,
+      ...suspectFiles.map(suspectHold),
+    ])
     for (const path of damaged) onDamaged(path)
   }
 
-  /** Cancels the queued removals of deselected files that have changed. They must stay until that change is safe too. */
+  /**
+   * Adds the index changes for shared edits to `changes`. `edits` begins with one edit for each of `edited`, and `tags`
+   * begins with the new version tag of each of `edits`.
+   */
+  #indexEdits({ edits, edited, tags, statAtMs }: SharedEdits, changes: IndexChange[]): void {
+    for (const [at, { path, now: item }] of edits.entries()) {
+      const result = edited[at]
+      if (item && result) changes.push({ entry: this.#entryOf(result, { tag: tags[at] }, statAtMs) })
+      else changes.push({ forget: path })
+    }
+  }
+
+  /**
+   * Cancels the queued removals of deselected files that have changed. They must stay until that change is safe too.
+   */
   #cancelDeselectedRemovals(edits: readonly Edit[], changes: IndexChange[]): void {
     for (const { path } of edits) {
       if (!this.#deps.exclusions.selected.has(path)) changes.push({ done: path })
@@ -465,20 +510,20 @@ export class Scanner {
   }
 
   /** Returns the differing paths that may be shared now, and adds holds to `changes`. */
-  async #screen(differing: Read[], { read, renamed }: Batch, changes: IndexChange[]): Promise<readonly Read[]> {
+  async #sharableNow(differing: Read[], { read, renamed }: Batch, changes: IndexChange[]): Promise<readonly Read[]> {
     const { rollbackDetector, deletions } = this.#deps
 
     // Delayed deletions bypass the rollback detector, which already checked them when they were found.
-    const { delayed = [], found = [] } = Object.groupBy(differing, ({ inspected, item }) =>
+    const { delayed = [], found: newlyFound = [] } = Object.groupBy(differing, ({ inspected, item }) =>
       !item && deletions.delayed.has(inspected.path) ? 'delayed' : 'found',
     )
 
-    const edited = [...delayed, ...(await rollbackDetector.screen(read, found, changes))]
+    const edited = [...delayed, ...(await rollbackDetector.screen(read, newlyFound, changes))]
     return await deletions.screen(edited, renamed, () => this.#isQueuedMissing(read))
   }
 
   /** Writes to the index, in parts for a large rename. A crash between them only makes a scan repeat edits. */
-  async #record(changes: readonly IndexChange[]): Promise<void> {
+  async #writeIndex(changes: readonly IndexChange[]): Promise<void> {
     const areIndependent = changes.every(
       (change) => 'entry' in change || 'forget' in change || 'directoryTimes' in change,
     )
@@ -502,7 +547,7 @@ export class Scanner {
     const { index, writer, clock } = this.#deps
 
     const enclosing = enclosingDirectories(index, read)
-    const parents: Edit[] = []
+    const parentDeletions: Edit[] = []
 
     const edits = edited.map(({ inspected, item }): Edit => {
       const { path, entry } = inspected
@@ -511,7 +556,7 @@ export class Scanner {
 
       // Deleting the old name makes the directory's unselected contents, which this disk lacks, move too.
       if (old && this.#isSharedParent({ path: old.path, entry: old }) && origin.isVacated)
-        parents.push({ path: old.path, before: old.tag, now: undefined })
+        parentDeletions.push({ path: old.path, before: old.tag, now: undefined })
 
       const replacesSharedParent = item?.type !== 'folder' && this.#isSharedParent(inspected)
       const isConflictCopy = !old && isOwnConflictCopy(inspected, writer)
@@ -527,10 +572,13 @@ export class Scanner {
       }
     })
 
-    return [...edits, ...parents]
+    return [...edits, ...parentDeletions]
   }
 
-  /** Edits of entries that exist on no disk: stored journals and directory markers. The marker of a renamed directory follows it. */
+  /**
+   * Edits of entries that exist on no disk: stored journals and directory markers. The marker of a renamed directory
+   * follows it, and so is not deleted.
+   */
   async #editsBeside(edited: readonly Read[], renamed: ReadonlyMap<string, Origin>): Promise<Edit[]> {
     const moved = new Set(this.#deps.mode === 'both' ? renamed.values().map(({ entry }) => entry.path) : [])
 
@@ -589,18 +637,19 @@ export class Scanner {
     return [{ forget: path }, { wanted: { path, item: entry.item, tag: entry.tag } }]
   }
 
+  /** The index entry for a path that has been read. A file that may still change unnoticed is checked again. */
   #entryOf(
     { inspected, item, unsent }: Read,
     { tag, receivedAtMs, losses = [] }: Pick<IndexEntry, 'tag' | 'receivedAtMs' | 'losses'>,
     statAtMs: number,
   ): IndexEntry {
     const { path, diskStat, isMount, volume } = inspected
-    const isUnsure = isRacy(diskStat!, volume, statAtMs)
-    if (isUnsure) this.again.set(path, 'racy')
+    const mayChangeSilently = isRacy(diskStat!, volume, statAtMs)
+    if (mayChangeSilently) this.again.set(path, 'racy')
 
-    const all = [...unappliedKinds.filter((kind) => losses.includes(kind)), ...unsent]
-    const stat = isUnsure ? { ...diskStat!, changedMs: 0 } : diskStat!
-    return { path, tag, item: item!, stat, isMount, receivedAtMs, losses: all.length > 0 ? all : undefined }
+    const allLosses = [...unappliedKinds.filter((kind) => losses.includes(kind)), ...unsent]
+    const stat = mayChangeSilently ? { ...diskStat!, changedMs: 0 } : diskStat!
+    return { path, tag, item: item!, stat, isMount, receivedAtMs, losses: allLosses.length > 0 ? allLosses : undefined }
   }
 
   async #sync(changes: readonly IndexChange[], files: UserFiles): Promise<void> {
@@ -630,7 +679,7 @@ function countsAsPending({ entry, diskStat }: Inspected): boolean {
   return !diskStat || entry?.stat.fingerprint !== diskStat.fingerprint || entry.stat.journal !== diskStat.journal
 }
 
-/** True if a path has just got its wanted content. The puller may have written it before a crash, without indexing it. */
+/** True if a path has just got its wanted content. The puller may have written it just before a crash. */
 function isUnindexedWrite({ inspected: { entry }, item }: Read, wanted: Wanted): boolean {
   if (!item || !wanted.item || !isSameContent(wanted.item, item)) return false
   return !entry || !isSameContent(entry.item, item)

@@ -1,6 +1,6 @@
 // Decides what is checked for local changes: the paths that the watcher names, and everything when a scan is due. A
 // scan of a large folder takes minutes, so it regularly makes way for watched changes and usually lets the puller write
-// meanwhile.
+// meanwhile. The puller is the worker that applies remote changes.
 
 import type { Activity } from '../../../base/activity.ts'
 import { sleep } from '../../../base/clock.ts'
@@ -27,21 +27,24 @@ export class ScanScheduler {
   readonly #deps: ScanSchedulerDeps
   /** A full scan has ended since the disk was opened, or came back. */
   isScanned = false
+  /** The cost and the start of the last full scan. */
   last: (ScanCost & { atMs: number }) | undefined
   #scannedAtMs = Number.NEGATIVE_INFINITY
   /**
    * `activity.parentEvents` when the last scan began. It counts sleeps, periodic checks, mounts and watcher overflows.
    */
-  #scannedEvents: number | undefined
+  #systemEventsAtScan: number | undefined
   /**
    * The monotonic time until which the watcher is not relied on. Set when a scan finds a change that the watcher
    * missed, such as a write through a hard link or a memory map.
    */
   #distrustedUntilMs = Number.NEGATIVE_INFINITY
   /** The number of watcher events before the last scan began. */
-  #watchedEvents = 0
+  #watcherEventsAtScan = 0
+  /** The puller may write although the first scan has not ended. */
   #mayWriteEarly = false
-  #restarts = 0
+  /** Counts the calls of `restart`, so that a pass notices one that came while it ran. */
+  #restartCount = 0
   readonly #unseenWrites: UnseenWrites
   #isCheckingUnwatched = false
 
@@ -57,7 +60,7 @@ export class ScanScheduler {
     return this.isScanned || this.#mayWriteEarly
   }
 
-  /** True if the watcher can be relied on, and a scan has found whatever it missed. */
+  /** True if periodic passes may stop: the watcher can be relied on, and no path or deletion is waiting. */
   get mayPause(): boolean {
     const { scanner, deletions } = this.#deps
     return this.reliesOnWatcher && scanner.again.size === 0 && !deletions.isSettling
@@ -70,7 +73,7 @@ export class ScanScheduler {
   /** True if nothing suggests that the watcher has missed a change. */
   get #isWatched(): boolean {
     const { activity, clock } = this.#deps
-    if (!activity || !this.isScanned || activity.parentEvents !== this.#scannedEvents) return false
+    if (!activity || !this.isScanned || activity.parentEvents !== this.#systemEventsAtScan) return false
     return this.#coverage === 'full' && clock.monotonicMs() >= this.#distrustedUntilMs
   }
 
@@ -81,7 +84,7 @@ export class ScanScheduler {
 
   /** Blocks writes and requires a new full scan, because the index may no longer describe the disk. */
   restart(): void {
-    this.#restarts++
+    this.#restartCount++
     this.isScanned = false
     this.#mayWriteEarly = false
   }
@@ -103,8 +106,8 @@ export class ScanScheduler {
   /** Checks the watcher's paths, and scans everything if that is due. Returns the time until the next pass. */
   async pass(signal: AbortSignal): Promise<number> {
     const { clock, watchQueue, scanner, exclusions, damage, deletions, turns, onChecked } = this.#deps
-    const restarts = this.#restarts
-    const makeWay = this.#wayMaker(signal)
+    const restartsBefore = this.#restartCount
+    const makeWay = this.#newMakeWay(signal)
     const beganMs = clock.monotonicMs()
 
     // Without a watcher, only a scan shows whether a deletion has ended.
@@ -116,7 +119,7 @@ export class ScanScheduler {
     while (watchQueue.isStarting) await sleep(clock, diskLimits.watcherPollMs, signal).then(makeWay)
 
     const hasMissed = watchQueue.takeMissed()
-    const { events } = watchQueue
+    const { events: eventsBefore } = watchQueue
     const deletesRules = exclusions.shortenedFiles.size > 0
     await this.#checkSuspects(signal, { withBusy: true })
 
@@ -125,8 +128,8 @@ export class ScanScheduler {
       const isRoutine = !mustScan && scanner.again.size === 0
       const reportedBefore = scanner.reported
       exclusions.needsScan = false
-      this.#watchedEvents = events
-      this.#scannedEvents = this.#deps.activity?.parentEvents
+      this.#watcherEventsAtScan = eventsBefore
+      this.#systemEventsAtScan = this.#deps.activity?.parentEvents
 
       const atMs = clock.nowMs()
       const cost = await scanner.scan({ signal, makeWay, checksStorage: !this.isScanned })
@@ -135,14 +138,17 @@ export class ScanScheduler {
       this.#unseenWrites.afterScan(cost.files)
       watchQueue.fitTo(cost.files)
 
-      const hasFoundUnwatchedChange = isRoutine && scanner.reported > reportedBefore && watchQueue.events === events
+      // If a routine scan finds a change although the watcher reported nothing, the watcher is unreliable here.
+      const hasFoundUnwatchedChange =
+        isRoutine && scanner.reported > reportedBefore && watchQueue.events === eventsBefore
       if (hasFoundUnwatchedChange) this.#distrustedUntilMs = this.#scannedAtMs + times.batchEveryMs
 
       await turns.run(() => damage.settle())
-      this.isScanned = restarts === this.#restarts
+      this.isScanned = restartsBefore === this.#restartCount
       onChecked()
     }
 
+    // Share a delayed mass deletion once it has ended.
     if (beganMs >= deletions.settlesAtMs) {
       await deletions.share((paths) => scanner.checkHeld(paths, { signal }))
       // Read the rules again, since the rules of a deleted ignore file applied only until the deletions had settled.
@@ -151,7 +157,7 @@ export class ScanScheduler {
       if (exclusions.needsScan) return await this.pass(signal)
     }
 
-    // A deleted rule applied until the scan had shared its ignore file.
+    // A deleted rule stayed in force until its ignore file was shared. Scan again for the files that it hid.
     if (deletesRules && exclusions.needsScan) return await this.pass(signal)
 
     return this.#untilNextPassMs()
@@ -166,6 +172,7 @@ export class ScanScheduler {
     return Math.min(untilMs(nextScanAtMs), untilMs(deletions.settlesAtMs), folderLimits.rootMs)
   }
 
+  /** Checks the paths that the watcher has queued, and with `withBusy` those that were still being written. */
   async #checkSuspects(signal: AbortSignal, { withBusy }: { withBusy: boolean }): Promise<void> {
     const { watchQueue, scanner, spellings, deletions, exclusions, onChecked } = this.#deps
     const watched = Array.from(watchQueue.take(), (path) => spellings.local(path))
@@ -184,11 +191,11 @@ export class ScanScheduler {
   }
 
   /** Returns the function that a pass calls between its steps to handle watched changes. */
-  #wayMaker(signal: AbortSignal): () => Promise<void> {
+  #newMakeWay(signal: AbortSignal): () => Promise<void> {
     const { clock, scanner, damage, onChecked } = this.#deps
     const beganMs = clock.monotonicMs()
-    const restarts = this.#restarts
-    const reported = scanner.reported
+    const restartsBefore = this.#restartCount
+    const reportedBefore = scanner.reported
     let checkedAtMs = beganMs
     let busyCheckedAtMs = beganMs
 
@@ -200,8 +207,8 @@ export class ScanScheduler {
       const couldWrite = this.mayWrite
       // After a crash, the puller must wait for the scan to end. Its writes would shift the time span in which the scan
       // looks for damaged files.
-      const hasFewEdits = scanner.reported - reported <= diskLimits.earlyEditsMax
-      this.#mayWriteEarly = restarts === this.#restarts && !damage.hasCrashed && hasFewEdits
+      const hasFewEdits = scanner.reported - reportedBefore <= diskLimits.earlyEditsMax
+      this.#mayWriteEarly = restartsBefore === this.#restartCount && !damage.hasCrashed && hasFewEdits
       if (this.mayWrite && !couldWrite) onChecked()
 
       const withBusy = nowMs - busyCheckedAtMs >= times.folderBusyMs
@@ -213,7 +220,7 @@ export class ScanScheduler {
 
   get #scanEveryMs(): number {
     if (this.reliesOnWatcher) return times.batchEveryMs
-    if (this.#isWatched && this.#deps.watchQueue.events === this.#watchedEvents) return quietPauseMs(this.last!)
+    if (this.#isWatched && this.#deps.watchQueue.events === this.#watcherEventsAtScan) return quietPauseMs(this.last!)
     return scanPauseMs(this.last ?? { files: 0, tookMs: 0 }, this.#coverage)
   }
 

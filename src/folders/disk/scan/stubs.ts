@@ -1,6 +1,7 @@
-// Tracks the stubs that iCloud leaves in place of evicted files, and reports those whose content the folder lacks. It
-// also withholds the deletion of a file whose stub has moved: the file cannot be read at its new path, so sharing only
-// the deletion would remove all its copies. fs/inspector.ts protects files whose stubs have not moved.
+// When iCloud evicts a file from the disk, it leaves a small stub with another name in its place. This module tracks
+// those stubs, and reports the files whose content the folder lacks. It also withholds the deletion of a file whose
+// stub has moved: the file cannot be read at its new path, so sharing only the deletion would remove all its copies.
+// fs/inspector.ts protects files whose stubs have not moved.
 
 import type { Clock } from '../../../base/clock.ts'
 import type { Turns } from '../../../base/turns.ts'
@@ -55,10 +56,10 @@ export class Stubs {
   /** The stubs of files that are not in the index, by the paths of those files. */
   readonly unindexed = new ScanFindings<Stub>()
   /** The inodes of the stubs of indexed files, by the files' paths. An entry is kept when its stub vanishes. */
-  readonly #indexed = new Map<string, FileStat['inode']>()
+  readonly #stubInodes = new Map<string, FileStat['inode']>()
   /** Paths whose deletions are withheld. */
-  readonly #moved = new Set<string>()
-  /** Paths whose entries in `#indexed` have changed since the last `save`. */
+  readonly #withheldDeletions = new Set<string>()
+  /** Paths whose entries in `#stubInodes` have changed since the last `save`. */
   readonly #unsaved = new Set<string>()
   /** The latest ctime of any stub that has been in `unindexed`: as of startup, as last saved, and now. */
   readonly #latestMs: { atStart: number; saved: number; current: number }
@@ -70,7 +71,7 @@ export class Stubs {
     this.#latestMs = { atStart: latestStubMs, saved: latestStubMs, current: latestStubMs }
 
     for (const [path, inode] of deps.index.stubs()) {
-      if (deps.index.get(path)) this.#indexed.set(path, inode)
+      if (deps.index.get(path)) this.#stubInodes.set(path, inode)
       else this.#unsaved.add(path)
     }
 
@@ -84,7 +85,7 @@ export class Stubs {
   get warnings(): Warning[] {
     if (!this.#deps.storage.mayLackCopies) return []
 
-    const paths = this.#indexed.keys().take(diskLimits.problemsShown)
+    const paths = this.#stubInodes.keys().take(diskLimits.problemsShown)
     return Array.from(paths, (path) => ({ path, losses: ['evicted'] }))
   }
 
@@ -95,11 +96,11 @@ export class Stubs {
   /** Stores what the next run needs to recognize moved stubs. */
   async save(): Promise<void> {
     const latestStubMs = this.#latestMs.current
-    const rows = Array.from(this.#unsaved, (evicted) => ({ evicted, inode: this.#indexed.get(evicted) }))
+    const rows = Array.from(this.#unsaved, (evicted) => ({ evicted, inode: this.#stubInodes.get(evicted) }))
     await this.#deps.index.write([...rows, { latestStubMs }])
 
     for (const { evicted, inode } of rows) {
-      if (this.#indexed.get(evicted) === inode) this.#unsaved.delete(evicted)
+      if (this.#stubInodes.get(evicted) === inode) this.#unsaved.delete(evicted)
     }
     this.#latestMs.saved = latestStubMs
   }
@@ -116,7 +117,8 @@ export class Stubs {
     const isIrrelevant = isReceived || exclusions.has(path, false)
     const isFile = diskStat !== undefined && !(diskStat instanceof Error) && diskStat.kind === 'file'
     if (!isFile || isIrrelevant || (await root.has(path))) {
-      if (this.unindexed.delete(path)) reports.problems.delete(path)
+      const wasTracked = this.unindexed.delete(path)
+      if (wasTracked) reports.problems.delete(path)
       return
     }
 
@@ -125,8 +127,11 @@ export class Stubs {
       return
     }
 
-    const first = this.unindexed.get(path) ?? { atMs: clock.monotonicMs(), clue: await this.#clueOf(stub, diskStat) }
-    this.unindexed.set(path, { ...first, inode: diskStat.inode, changedMs: diskStat.changedMs })
+    const firstSighting = this.unindexed.get(path) ?? {
+      atMs: clock.monotonicMs(),
+      clue: await this.#clueOf(stub, diskStat),
+    }
+    this.unindexed.set(path, { ...firstSighting, inode: diskStat.inode, changedMs: diskStat.changedMs })
     this.#latestMs.current = Math.max(this.#latestMs.current, diskStat.changedMs)
     reports.problems.set(path, 'its content is only in iCloud; it is shared once you download it in Finder')
   }
@@ -140,7 +145,7 @@ export class Stubs {
       const stub = inspected.diskStat ? undefined : this.#stubFor(inspected, lookup)
       if (!stub) return true
 
-      this.#moved.add(inspected.path)
+      this.#withheldDeletions.add(inspected.path)
       if (inspected.entry) this.#link(inspected.path, stub)
       return false
     })
@@ -163,14 +168,15 @@ export class Stubs {
   /** The stub that a missing path may have become. */
   #stubFor({ path, parent, entry }: Inspected, lookup: StubLookup): Stub | undefined {
     // Check the ancestors too: a macOS package is a directory that is evicted whole.
-    for (let above = path; above !== ''; above = parentOf(above)) {
-      const stub = lookup.byInode.get(this.#indexed.get(above))
+    for (let ancestor = path; ancestor !== ''; ancestor = parentOf(ancestor)) {
+      const stub = lookup.byInode.get(this.#stubInodes.get(ancestor))
       if (stub) return stub
     }
 
-    const wasMoved = this.#moved.has(path)
+    // Match by name if the path's directory is gone too, or the path is known to have had a stub.
+    const wasMoved = this.#withheldDeletions.has(path)
     const candidates: (Stub | undefined)[] = []
-    if (!parent || wasMoved || this.#indexed.has(path)) {
+    if (!parent || wasMoved || this.#stubInodes.has(path)) {
       for (const name of path.split('/')) candidates.push(lookup.byName.get(name))
     }
 
@@ -192,26 +198,26 @@ export class Stubs {
    */
   async follow(): Promise<void> {
     const { index, reports, turns } = this.#deps
-    if (!this.#moved.values().some((path) => index.wanted(path))) return
+    if (!this.#withheldDeletions.values().some((path) => index.wanted(path))) return
 
     await turns.run(async () => {
-      const places = new Map(this.unindexed.entries().map(([path, { inode }]) => [inode, path]))
-      places.delete(undefined)
+      const pathByInode = new Map(this.unindexed.entries().map(([path, { inode }]) => [inode, path]))
+      pathByInode.delete(undefined)
 
-      const moved = new Map<string, IndexEntry>()
+      const movedEntries = new Map<string, IndexEntry>()
       // Sorted, so that a directory comes before its contents.
-      for (const path of [...this.#moved].sort()) {
-        const entry = this.#movedEntry(path, places)
+      for (const path of [...this.#withheldDeletions].sort()) {
+        const entry = this.#movedEntry(path, pathByInode)
         if (!entry) continue
 
         const parent = parentOf(entry.path)
-        if (moved.has(parent) || index.get(parent)) moved.set(entry.path, entry)
+        if (movedEntries.has(parent) || index.get(parent)) movedEntries.set(entry.path, entry)
       }
-      if (moved.size === 0) return
+      if (movedEntries.size === 0) return
 
-      await index.write([...moved.values()].flatMap((entry) => [{ entry }, { done: entry.path }]))
-      for (const [inode, path] of places) {
-        if (!moved.has(path)) continue
+      await index.write([...movedEntries.values()].flatMap((entry) => [{ entry }, { done: entry.path }]))
+      for (const [inode, path] of pathByInode) {
+        if (!movedEntries.has(path)) continue
         this.#link(path, { inode })
         this.unindexed.delete(path)
         reports.problems.delete(path)
@@ -221,18 +227,18 @@ export class Stubs {
   }
 
   /** The new entry of a path that is queued for removal, if the same item is queued where its stub is. */
-  #movedEntry(from: string, places: ReadonlyMap<Stub['inode'], string>): IndexEntry | undefined {
+  #movedEntry(from: string, pathByInode: ReadonlyMap<Stub['inode'], string>): IndexEntry | undefined {
     const { index } = this.#deps
     const entry = index.get(from)
     const removal = index.wanted(from)
-    const inode = this.#indexed.get(from)
+    const inode = this.#stubInodes.get(from)
     const isRemovalQueued = removal !== undefined && !removal.item
-    if (!entry || !isRemovalQueued || !places.has(inode)) return undefined
+    if (!entry || !isRemovalQueued || !pathByInode.has(inode)) return undefined
 
     // The contents of a package share its stub.
     let evicted = from
-    while (this.#indexed.get(parentOf(evicted)) === inode) evicted = parentOf(evicted)
-    const path = places.get(inode) + from.slice(evicted.length)
+    while (this.#stubInodes.get(parentOf(evicted)) === inode) evicted = parentOf(evicted)
+    const path = pathByInode.get(inode) + from.slice(evicted.length)
 
     const { item, tag } = index.wanted(path) ?? {}
     if (!item || !isSameItem(entry.item, item) || index.get(path)) return undefined
@@ -240,13 +246,13 @@ export class Stubs {
   }
 
   #link(path: string, { inode }: Pick<Stub, 'inode'>): void {
-    if (this.#indexed.get(path) !== inode) this.#unsaved.add(path)
-    this.#indexed.set(path, inode)
+    if (this.#stubInodes.get(path) !== inode) this.#unsaved.add(path)
+    this.#stubInodes.set(path, inode)
   }
 
   #unlink(path: string): void {
-    if (this.#indexed.delete(path)) this.#unsaved.add(path)
-    this.#moved.delete(path)
+    if (this.#stubInodes.delete(path)) this.#unsaved.add(path)
+    this.#withheldDeletions.delete(path)
   }
 
   async #clueOf(stub: string, { changedMs }: FileStat): Promise<Stub['clue']> {

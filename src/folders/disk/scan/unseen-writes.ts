@@ -1,5 +1,6 @@
-// Finds writes that no watcher reports: those through a hard link outside the folder, or through a memory map. It only asks for the
-// attributes of indexed files, which the kernel answers from its cache. Listing directories would update their access times.
+// Finds writes that no watcher reports: those through a hard link outside the folder, or through a memory map. It works
+// in periodic rounds. A round only asks for the attributes of indexed files, which the kernel answers from its cache.
+// Listing directories would update their access times.
 import type { Abortable } from '../../../base/abort.ts'
 import { Lru } from '../../../base/lru.ts'
 import { chunksOf } from '../../../base/parallel.ts'
@@ -23,24 +24,29 @@ export class UnseenWrites {
    */
   readonly #reported = new Map<string, FileStat>()
   /** Files that were recently changed here. In a large folder they are checked in every round. */
-  readonly #likely = new Lru<string, string>(diskLimits.likelyFilesMax)
+  readonly #recentlyChanged = new Lru<string, string>(diskLimits.likelyFilesMax)
+  /** The folder is too large to be checked in one round. */
   #isLarge = false
   /** The number of files checked since the rounds last started from the first path. */
-  #passed = 0
+  #checkedInCycle = 0
+  /** The number of rounds that had to read from the device. */
   #coldRounds = 0
+  /** The number of rounds since the last one of those. */
   #warmRounds = 0
+  /** The process's count of device reads at the end of the previous round. */
   #readsAfterRound: number | undefined
 
   constructor(deps: UnseenWritesDeps) {
     this.#deps = deps
     deps.index.onWrite((change) => {
-      if ('entry' in change && change.entry.mayChangeUnseen) this.#likely.set(change.entry.path, change.entry.path)
+      if ('entry' in change && change.entry.mayChangeUnseen)
+        this.#recentlyChanged.set(change.entry.path, change.entry.path)
     })
   }
 
   /** Resumes the rounds after a full scan, which has brought the attributes back into the kernel's cache. */
-  afterScan(files: number): void {
-    this.#isLarge = files > diskLimits.promptFilesMax
+  afterScan(fileCount: number): void {
+    this.#isLarge = fileCount > diskLimits.promptFilesMax
     this.#coldRounds = 0
     this.#reported.clear()
   }
@@ -53,14 +59,14 @@ export class UnseenWrites {
     const { files } = this.#deps
     if (this.#coldRounds >= diskLimits.coldRoundsMax) return
 
-    const reads = files.deviceReads?.()
+    const readsBefore = files.deviceReads?.()
     // Device reads are counted for the whole process. Attribute them to this round only if there were none since the
     // previous round.
-    const wasQuiet = reads === this.#readsAfterRound
+    const wasQuiet = readsBefore === this.#readsAfterRound
     await this.#check(options)
     this.#readsAfterRound = files.deviceReads?.()
 
-    if (wasQuiet && this.#readsAfterRound !== reads) {
+    if (wasQuiet && this.#readsAfterRound !== readsBefore) {
       this.#coldRounds++
       this.#warmRounds = 0
     } else {
@@ -71,24 +77,27 @@ export class UnseenWrites {
 
   async #check(options: Abortable): Promise<void> {
     const { index } = this.#deps
-    const likely = this.#isLarge ? [...this.#likely.values()].flatMap((path) => index.get(path) ?? []) : []
-    if (likely.length > 0) await this.#compare(likely, options)
+    const recentEntries = this.#isLarge
+      ? [...this.#recentlyChanged.values()].flatMap((path) => index.get(path) ?? [])
+      : []
+    if (recentEntries.length > 0) await this.#compare(recentEntries, options)
 
+    // In a small folder, one file more than the limit shows that it has become large.
     const limit = this.#isLarge ? diskLimits.sliceFiles : diskLimits.promptFilesMax + 1
     const entries = index.all(this.#after).filter(({ stat }) => stat.kind === 'file')
     let checked = 0
     for (const group of chunksOf(entries.take(limit), statsAtOnce)) {
       await this.#compare(group, options)
       checked += group.length
-      this.#passed += group.length
+      this.#checkedInCycle += group.length
       this.#after = group.at(-1)!.path
     }
 
     const hasReachedEnd = checked < limit
-    this.#isLarge = !hasReachedEnd || this.#passed > diskLimits.promptFilesMax
+    this.#isLarge = !hasReachedEnd || this.#checkedInCycle > diskLimits.promptFilesMax
     if (hasReachedEnd) {
       this.#after = undefined
-      this.#passed = 0
+      this.#checkedInCycle = 0
     }
   }
 
@@ -99,11 +108,11 @@ export class UnseenWrites {
 
     for (const [at, { path, stat }] of entries.entries()) {
       const diskStat = found[at]
-      if (!diskStat || diskStat instanceof Error || isSameStat({ ...stat, journal: undefined }, diskStat))
+      if (!diskStat || diskStat instanceof Error || isSameStat({ ...stat, journal: undefined }, diskStat)) {
         this.#reported.delete(path)
-      else if (!isSameStat(this.#reported.get(path), diskStat)) {
+      } else if (!isSameStat(this.#reported.get(path), diskStat)) {
         this.#reported.set(path, diskStat)
-        this.#likely.set(path, path)
+        this.#recentlyChanged.set(path, path)
         onChanged(path)
       }
     }

@@ -1,4 +1,8 @@
-// One pass over a folder, or over some paths of it, by listing and `stat` alone. It yields the paths that may have changed.
+// One pass over a folder, or over some paths of it, by listing and `stat` alone. It yields the paths that may have
+// changed, judging by the index, which has the last known state of each path.
+//
+// An entry's tag identifies its shared version. A "leftover" is a directory that is still on disk although another
+// machine has deleted or moved it. A "stub" is the file that iCloud leaves in place of an evicted one.
 
 import * as syncAdvice from '../../../advice/sync.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -78,6 +82,7 @@ export class Walk {
     return this.#differingIn('', { isDeep: true })
   }
 
+  /** Walks only these paths, which the watcher has reported. */
   async *at(paths: Iterable<string>): AsyncGenerator<string> {
     const { files, root, exclusions } = this.#deps
     const { tracked } = exclusions
@@ -86,14 +91,14 @@ export class Walk {
 
     for (const group of chunksOf(all, statsAtOnce)) {
       const stats = await files.statAll(group.map((path) => root.at(path)))
-      const respelled = await this.#respelled(group.filter((path, at) => path !== '' && stats[at]))
+      const notReallyThere = await this.#foundOnlyByFolding(group.filter((path, at) => path !== '' && stats[at]))
 
       for (const [at, path] of group.entries()) {
-        const found = respelled.has(path) ? undefined : stats[at]
-        const diskStat = found instanceof Error ? undefined : found
+        const statOrError = notReallyThere.has(path) ? undefined : stats[at]
+        const diskStat = statOrError instanceof Error ? undefined : statOrError
 
         if (!this.#deps.stubs.unindexed.has(path)) this.#deps.reports.problems.delete(path)
-        if (evictedBy(path)) yield* this.#atStub(path, found)
+        if (evictedBy(path)) yield* this.#atStub(path, statOrError)
         if (diskStat && exclusions.isSystemFile(path, diskStat.kind === 'folder'))
           await exclusions.sharedSystemFiles.recognize(path, diskStat)
 
@@ -110,14 +115,15 @@ export class Walk {
     if (entry) yield* this.#allIndexed(indexedPathOf(entry))
   }
 
-  /** The paths that `stat` finds only because the disk folds names: after a rename to `note`, `Note` seems untouched. */
-  async #respelled(paths: readonly string[]): Promise<Set<string>> {
+  /** The paths that `stat` finds only because the disk folds names, as it finds `Note` after a rename to `note`. */
+  async #foundOnlyByFolding(paths: readonly string[]): Promise<Set<string>> {
     const { volumes, inspector } = this.#deps
-    const folds = volumes.all.some(({ foldsCase, unicode }) => foldsCase || unicode !== 'distinct')
-    const inspected = folds ? await inspector.at(paths) : []
+    const anyDiskFolds = volumes.all.some(({ foldsCase, unicode }) => foldsCase || unicode !== 'distinct')
+    const inspected = anyDiskFolds ? await inspector.at(paths) : []
     return new Set(inspected.filter((each) => !isInaccessible(each) && !each.diskStat).map(({ path }) => path))
   }
 
+  /** Yields the changes at one reported path, and in it if it is a changed directory. */
   async *#differingFrom(path: string, diskStat: FileStat | undefined): AsyncGenerator<string> {
     const { index, exclusions } = this.#deps
     if (!exclusions.tracked.has(path)) return await this.#reportUnselected(path, diskStat)
@@ -162,7 +168,8 @@ export class Walk {
       const present: IndexEntry[] = []
       for (const entry of entries) {
         if (entry.losses) reports.note(entry)
-        if (names.delete(nameOf(entry.path))) present.push(entry)
+        const isListed = names.delete(nameOf(entry.path))
+        if (isListed) present.push(entry)
         else gone.push(indexedPathOf(entry))
       }
       yield* this.#differingAmong(present, { isDeep })
@@ -215,22 +222,22 @@ export class Walk {
 
     for (const [at, candidate] of listed.entries()) {
       const { path } = candidate
-      const entry = candidate.item && candidate
-      const found = stats[at]
-      const diskStat = found instanceof Error ? undefined : found
+      const entry = candidate.item ? candidate : undefined
+      const statOrError = stats[at]
+      const diskStat = statOrError instanceof Error ? undefined : statOrError
       const isFolder = diskStat?.kind === 'folder'
 
       // Journals, stubs, system files and unselected paths matter even if they are excluded.
       if (databaseOf(path) !== undefined) yield* this.#databaseOf(path)
-      if (evictedBy(path)) await this.#deps.stubs.note(path, found)
+      if (evictedBy(path)) await this.#deps.stubs.note(path, statOrError)
       if (!entry && diskStat && exclusions.isSystemFile(path, isFolder))
         await exclusions.sharedSystemFiles.recognize(path, diskStat)
-      if (!exclusions.tracked.has(path)) await this.#reportUnselected(path, found)
+      if (!exclusions.tracked.has(path)) await this.#reportUnselected(path, statOrError)
 
-      const mayBeFolder = isFolder || found instanceof Error
+      const mayBeFolder = isFolder || statOrError instanceof Error
       if (isTemporary(path) || exclusions.has(path, mayBeFolder)) continue
-      if (found instanceof Error) {
-        reports.problems.set(path, sentenceOf(found))
+      if (statOrError instanceof Error) {
+        reports.problems.set(path, sentenceOf(statOrError))
         continue
       }
 
@@ -239,6 +246,7 @@ export class Walk {
       if (isNewMount) yield path
       if (diskStat?.kind === 'other') reports.problems.set(path, specialReason)
 
+      // The cases are: a directory, something in place of an indexed directory, an unchanged file, and a changed file.
       const isFileOrLink = diskStat?.kind === 'file' || diskStat?.kind === 'link'
       if (isFolder) {
         if (isUnversioned(entry, diskStat)) this.#deps.leftovers.note(path)
@@ -286,8 +294,8 @@ export class Walk {
   }
 
   /**
-   * False for a directory that may be left over from a remote deletion: it contains only excluded paths, or it is indexed as a leftover
-   * and has been emptied since.
+   * False for a directory that may be left over from a remote deletion: it contains only excluded paths, or it is
+   * indexed as a leftover and has been emptied since.
    */
   async #shouldShare(folder: string, diskStat: FileStat, level = 0): Promise<boolean> {
     const { files, root, exclusions, index } = this.#deps

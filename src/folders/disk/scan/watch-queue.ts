@@ -13,7 +13,7 @@ import { diskLimits } from '../limits.ts'
 
 /** The delays between a file event and the reading of that file. */
 export const debounce = {
-  /** While several files are being pulled, the scanner wakes this late, to check the events of those writes together. */
+  /** While several files are being pulled, the scanner wakes this late, to check those writes' events together. */
   whilePullingMs: 1_000,
   /**
    * The scanner reads a file once it has been unchanged for this long, which exceeds a tick of most disks' clocks. It
@@ -53,11 +53,14 @@ export class WatchQueue {
   #watcher: Watcher | undefined
   #paths = new Set<string>()
   #pathsMax: number = folderLimits.changedPathsMax
+  /** A change may be missing from the queue, so a full scan is needed. */
   #hasMissed = false
+  /** The queue was full, and has dropped a path. */
   #hasOverflowed = false
-  #failure: string | undefined
-  /** When to retry after a failure. An attempt costs as much as watching, and uses up watches that other programs need. */
-  #againAtMs = Number.NEGATIVE_INFINITY
+  /** Why watching last failed. The same reason is logged only once. */
+  #lastFailure: string | undefined
+  /** When to retry after a failure. An attempt costs as much as watching, and takes watches from other programs. */
+  #retryAtMs = Number.NEGATIVE_INFINITY
 
   /** `wake` is called when there is something to scan. */
   constructor(deps: WatchQueueDeps, root: string, wake: () => void) {
@@ -77,7 +80,7 @@ export class WatchQueue {
 
   /** Starts watching, unless that failed recently. From then on, each change shows in `take` or `takeMissed`. */
   start(): void {
-    if (this.#watcher || this.#deps.clock.monotonicMs() < this.#againAtMs) return
+    if (this.#watcher || this.#deps.clock.monotonicMs() < this.#retryAtMs) return
 
     try {
       this.#watcher = this.#deps.files.watch(
@@ -106,8 +109,8 @@ export class WatchQueue {
   }
 
   /** Scales the queue's limit to the folder. A full scan is cheaper only when much of the folder is queued. */
-  fitTo(files: number): void {
-    const scaled = Math.min(files / 2, diskLimits.originsKept)
+  fitTo(fileCount: number): void {
+    const scaled = Math.min(fileCount / 2, diskLimits.originsKept)
     this.#pathsMax = Math.max(folderLimits.changedPathsMax, scaled)
   }
 
@@ -143,11 +146,11 @@ export class WatchQueue {
 
   #fail(error: unknown): void {
     this.stop()
-    this.#againAtMs = this.#deps.clock.monotonicMs() + diskLimits.watchAgainMs
+    this.#retryAtMs = this.#deps.clock.monotonicMs() + diskLimits.watchAgainMs
 
     const why = sentenceOf(error)
-    if (why !== this.#failure)
+    if (why !== this.#lastFailure)
       this.#deps.log.warn(`cannot watch ${this.#root} for changes, so it is scanned periodically instead: ${why}`)
-    this.#failure = why
+    this.#lastFailure = why
   }
 }

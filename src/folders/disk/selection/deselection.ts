@@ -53,10 +53,10 @@ interface DeselectionDeps extends DiskParts {
 
 export class Deselection {
   readonly #deps: DeselectionDeps
-  /** The root of a state that includes every reported change of a deselected file. */
-  #root: string | undefined
-  /** Whether the files have been given to the puller since `#root` was taken. */
-  #isListed = false
+  /** Identifies a shared state that includes every reported change of a deselected file. A new change clears it. */
+  #stateRoot: string | undefined
+  /** Whether the files have been given to the puller since `#stateRoot` was taken. */
+  #hasQueuedRemovals = false
   #status: Deselecting = { files: 0, bytes: 0, waitingFor: 'scan' }
   /** When the files were last counted, and how long that took. */
   #lastCount = { endedAtMs: Number.NEGATIVE_INFINITY, tookMs: 0 }
@@ -64,7 +64,8 @@ export class Deselection {
   constructor(deps: DeselectionDeps) {
     this.#deps = deps
     deps.index.onWrite((change) => {
-      if (this.#root !== undefined && 'entry' in change && this.#isDeselectedFile(change.entry)) this.#root = undefined
+      if (this.#stateRoot !== undefined && 'entry' in change && this.#isDeselectedFile(change.entry))
+        this.#stateRoot = undefined
     })
   }
 
@@ -72,6 +73,7 @@ export class Deselection {
     return this.#deps.exclusions.isDeselecting ? this.#status : undefined
   }
 
+  /** Waits in turn for a scan, for copies on other machines and for the removal of the files, and then finishes. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const { index, exclusions, state, turns, mode, hasReported } = this.#deps
     if (!exclusions.isDeselecting) return { next: 'never' }
@@ -80,25 +82,26 @@ export class Deselection {
     const isReported = (): boolean => hasReported((path) => !exclusions.selected.has(path))
     if (!isReported()) return this.#wait('scan')
 
-    if (this.#root === undefined) {
+    if (this.#stateRoot === undefined) {
       await turns.run(async () => {
-        this.#root = state.root
-        this.#isListed = false
+        this.#stateRoot = state.root
+        this.#hasQueuedRemovals = false
       })
     }
-    const root = this.#root
+    const stateRoot = this.#stateRoot
 
-    const areRemovalsQueued = !index.queuedRemovals().next().done
-    if (!areRemovalsQueued) this.#isListed = false
-    if (!this.#isListed && this.#hasFiles()) {
-      const hasCopies = root !== undefined && (await state.isSafe(root))
+    // If the queue has run empty and files remain, they must be queued again.
+    const hasPendingRemovals = !index.queuedRemovals().next().done
+    if (!hasPendingRemovals) this.#hasQueuedRemovals = false
+    if (!this.#hasQueuedRemovals && this.#hasFiles()) {
+      const hasCopies = stateRoot !== undefined && (await state.isSafe(stateRoot))
       if (!hasCopies) return this.#wait('copies')
-      if (mode !== 'send') await this.#listRemovals(root, signal)
+      if (mode !== 'send') await this.#queueRemovals(stateRoot, signal)
     }
 
     const isDone = (): boolean => {
       if (!isReported()) return false
-      return mode === 'send' ? this.#root === root : !this.#hasFiles()
+      return mode === 'send' ? this.#stateRoot === stateRoot : !this.#hasFiles()
     }
     const hasFinished = await turns.run(async () => isDone() && (await this.#finish()))
     if (!hasFinished) return this.#wait('removal')
@@ -131,20 +134,20 @@ export class Deselection {
     this.#lastCount = { endedAtMs, tookMs: endedAtMs - beganMs }
   }
 
-  /** Queues the removals. Reporting a local change takes its path off the queue again, and makes `root` obsolete. */
-  async #listRemovals(root: string, signal: AbortSignal): Promise<void> {
+  /** Queues the removals. Reporting a local change takes its path off the queue again, and clears `#stateRoot`. */
+  async #queueRemovals(stateRoot: string, signal: AbortSignal): Promise<void> {
     const { index, turns, onProgress } = this.#deps
     for (const group of chunksOf(this.#files(), folderLimits.editsAtOnce)) {
       signal.throwIfAborted()
       await turns.run(async () => {
-        if (this.#root !== root) return
+        if (this.#stateRoot !== stateRoot) return
         const removals = group.map(({ path }) => ({ wanted: { path, item: undefined, tag: undefined } }))
         await index.write(removals)
       })
-      if (this.#root !== root) return
+      if (this.#stateRoot !== stateRoot) return
       onProgress()
     }
-    this.#isListed = true
+    this.#hasQueuedRemovals = true
   }
 
   #hasFiles(): boolean {

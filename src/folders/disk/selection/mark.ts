@@ -20,17 +20,17 @@ const attribute = 'user.potluck.selection'
 export class SelectionMark {
   readonly #deps: SelectionMarkDeps
   #isScanned = false
-  #found: Promise<{ text: string | undefined; selection: Selection }> | undefined
+  #attributeOnDisk: Promise<{ text: string | undefined; selection: Selection }> | undefined
 
   constructor(deps: SelectionMarkDeps) {
     this.#deps = deps
   }
 
-  /** True during the first scan if the attribute's selection differs from the index's, and does not select the path. */
+  /** True during the first scan if the attribute's selection differs from the index's and lacks the path. */
   async excluded(path: string): Promise<boolean> {
     if (this.#isScanned) return false
     const { text, selection } = await this.#read()
-    return text !== this.#text && selection.relation(path) !== 'selected'
+    return text !== this.#currentText && selection.relation(path) !== 'selected'
   }
 
   /**
@@ -38,19 +38,19 @@ export class SelectionMark {
    */
   async update(): Promise<void> {
     const { files, root, mode } = this.#deps
-    const text = this.#text
+    const text = this.#currentText
     this.#isScanned = true
     if (mode === 'send') return
 
-    const found = await this.#read()
-    if (found.text === text) return
+    const onDisk = await this.#read()
+    if (onDisk.text === text) return
 
     await files.setNote(root.path, attribute, text)
-    this.#found = Promise.resolve({ text, selection: selectionIn(text) })
+    this.#attributeOnDisk = Promise.resolve({ text, selection: selectionIn(text) })
   }
 
   /** The attribute's value for the current selection. A selection that is too long is recorded as an empty one. */
-  get #text(): string | undefined {
+  get #currentText(): string | undefined {
     const { only } = this.#deps.index.selection
     const text = only && JSON.stringify(only)
     return text && Buffer.byteLength(text) > diskLimits.noteBytesMax ? '[]' : text
@@ -58,8 +58,8 @@ export class SelectionMark {
 
   #read(): Promise<{ text: string | undefined; selection: Selection }> {
     const { files, root } = this.#deps
-    this.#found ??= files.note(root.path, attribute).then((text) => ({ text, selection: selectionIn(text) }))
-    return this.#found
+    this.#attributeOnDisk ??= files.note(root.path, attribute).then((text) => ({ text, selection: selectionIn(text) }))
+    return this.#attributeOnDisk
   }
 }
 

@@ -32,6 +32,7 @@ export class Selection {
   /** The subpaths plus `added`, sorted and without nested ones. */
   with(added: readonly string[]): string[] {
     const all = new Selection([...new Set([...this.subpaths!, ...added])])
+    // A nested path is decided by a selected ancestor, before its own last name.
     const isOutermost = (path: string): boolean => all.#follow(path).depth === namesOf(path).length - 1
     return all.subpaths!.filter(isOutermost).sort()
   }

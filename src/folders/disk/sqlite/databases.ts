@@ -15,10 +15,10 @@ import { databaseOf, hasDatabaseSize, isHotJournal, isJournalOf, journalPaths } 
 import { checkpointed, indexWal, walHeaderBytes } from './wal.ts'
 
 /**
- * Serializes reads of a database with its log. Each holds two of the process's limited file slots, so many could
- * deadlock.
+ * Serializes reads of a database with its log. Each read holds two of the process's limited file slots, so many
+ * concurrent ones could deadlock.
  */
-const snapshots = new Turns()
+const snapshotLock = new Turns()
 
 /** The journals beside a database. */
 export interface Journals {
@@ -46,20 +46,20 @@ export class Databases {
     this.#deps = deps
   }
 
-  /** True if the path is a SQLite journal. `at` is the temporary path of a file that is still being received. */
-  async isJournal(path: string, at = this.#deps.root.at(path)): Promise<boolean> {
+  /** True if the path is a SQLite journal. `readFrom` is the temporary path of a file that is still being received. */
+  async isJournal(path: string, readFrom = this.#deps.root.at(path)): Promise<boolean> {
     const { files, root } = this.#deps
     const database = databaseOf(path)
     if (database === undefined) return false
 
     // A path that cannot be examined cannot be read or written either, which is reported.
     const tryStat = (place: string) => files.stat(place).catch(() => undefined)
-    const [journalStat, databaseStat] = await Promise.all([tryStat(at), tryStat(root.at(database))])
+    const [journalStat, databaseStat] = await Promise.all([tryStat(readFrom), tryStat(root.at(database))])
     if (journalStat && journalStat.kind !== 'file') return false
 
     const describe = (place: string, stat: FileStat | undefined) =>
       stat?.kind === 'file' ? { sizeBytes: stat.sizeBytes, header: () => this.#header(place) } : undefined
-    return await isJournalOf(describe(at, journalStat), describe(root.at(database), databaseStat))
+    return await isJournalOf(describe(readFrom, journalStat), describe(root.at(database), databaseStat))
   }
 
   /** The journals of each database that has any. */
@@ -68,65 +68,66 @@ export class Databases {
     const paths = databases.flatMap(journalPaths)
     const stats = paths.length === 0 ? [] : await files.statAll(paths.map((path) => root.at(path)))
 
-    const found = new Map<string, Journals>()
+    const journalsByDatabase = new Map<string, Journals>()
     for (const [at, path] of paths.entries()) {
       const diskStat = stats[at]
       if (!diskStat || diskStat instanceof Error || !(await this.isJournal(path))) continue
 
-      const before = found.get(databaseOf(path)!) ?? noJournals
+      const before = journalsByDatabase.get(databaseOf(path)!) ?? noJournals
       const hasFrames = path.endsWith('-wal') && diskStat.sizeBytes > walHeaderBytes && !this.#isForeign(path, diskStat)
-      found.set(databaseOf(path)!, {
+      journalsByDatabase.set(databaseOf(path)!, {
         paths: [...before.paths, path],
         wal: hasFrames ? diskStat : before.wal,
         isHot: path.endsWith('-journal') && isHotJournal(await this.#header(root.at(path))),
       })
     }
 
-    return found
+    return journalsByDatabase
   }
 
   /**
-   * The databases whose files may have uncommitted pages although no journal shows it, as with `journal_mode=MEMORY` or `OFF`. The
-   * result is valid while a file's stat is unchanged.
+   * The databases whose files may have uncommitted pages although no journal shows it, as with `journal_mode=MEMORY` or
+   * `OFF`. The result is valid while a file's stat is unchanged.
    */
   async inTransaction(all: readonly { path: string; diskStat: FileStat | undefined }[]): Promise<Set<string>> {
     const { files, root } = this.#deps
-    const sized = all.filter(
+    const possibleDatabases = all.filter(
       ({ diskStat }) => diskStat?.kind === 'file' && diskStat.sizeBytes > 0 && hasDatabaseSize(diskStat),
     )
-    const locked = await files.lockedBySqlite(sized.map(({ path }) => root.at(path)))
+    const locked = await files.lockedBySqlite(possibleDatabases.map(({ path }) => root.at(path)))
 
-    const found = new Set<string>()
-    for (const { path, diskStat } of sized) {
+    const inTransaction = new Set<string>()
+    for (const { path, diskStat } of possibleDatabases) {
       const place = root.at(path)
       if (!locked.has(place)) continue
 
-      // A lock alone does not prove a transaction: with `locking_mode=EXCLUSIVE` it is kept between transactions. So is
-      // the journal, whose header each commit clears. A journal at least as new as the database thus indicates a
-      // commit.
+      // A lock alone does not prove a transaction. With `locking_mode=EXCLUSIVE`, SQLite keeps the lock and the journal
+      // between transactions, and each commit clears the journal's header. A journal that is at least as new as the
+      // database therefore indicates a commit.
       const [wal, journal] = await files.statAll([`${place}-wal`, `${place}-journal`])
       const isCleared = journal && !(journal instanceof Error) && journal.mtimeMs >= diskStat!.mtimeMs
-      if (!wal && !isCleared) found.add(path)
+      if (!wal && !isCleared) inTransaction.add(path)
     }
-    return found
+    return inTransaction
   }
 
-  /** Adds the file that `stat` describes, with the commits of its log if it has one. Throws FILE_CHANGED and read errors. */
+  /** Adds the file that `stat` describes, with the commits of its log, if any. Throws FILE_CHANGED and read errors. */
   async add(run: AddRun, path: string, stat: FileStat): Promise<Part> {
     const { files, root } = this.#deps
     const place = root.at(path)
 
     const snapshot =
-      stat.journal === undefined ? undefined : await snapshots.run(() => this.#snapshot(run, place, stat))
+      stat.journal === undefined ? undefined : await snapshotLock.run(() => this.#snapshot(run, place, stat))
     const part = snapshot ?? (await files.add(run, place))
     if (!hasDatabaseSize(stat)) return part
 
     // Check that the file is unchanged, since a checkpoint or a transaction may have begun after `stat` was taken.
     const after = await files.stat(place)
-    if (!after || !hasSameBytes(stat, after)) throw changed(place)
+    if (!after || !hasSameBytes(stat, after)) throw changedWhileRead(place)
     return part
   }
 
+  /** Adds the database as a checkpoint would leave it. Undefined if its log has no commit. */
   async #snapshot(run: AddRun, place: string, { sizeBytes }: FileStat): Promise<Part | undefined> {
     const { files } = this.#deps
     await using database = await files.open(place)
@@ -146,7 +147,7 @@ export class Databases {
       await run.putAll(layout.add(await run.putLeaf(chunk, 0, place)))
 
     // SQLite changes the log's header before it overwrites frames, so an equal header proves a consistent read.
-    if (Buffer.compare(header, await wal.read(0, walHeaderBytes)) !== 0) throw changed(place)
+    if (Buffer.compare(header, await wal.read(0, walHeaderBytes)) !== 0) throw changedWhileRead(place)
 
     const { root, done } = layout.finish()
     await run.putAll(done)
@@ -161,6 +162,7 @@ export class Databases {
     const entry = this.#deps.index.get(path)
     if (entry?.tag === undefined || !hasSameBytes(entry.stat, diskStat)) return false
 
+    // A tag lists the writes ("dots") that made a version. Each begins with the ID of its writer.
     const ownPrefix = `${this.#deps.writer}.`
     const hasOwnWrite = [...parseTag(entry.tag).dots].some((dot) => dot.startsWith(ownPrefix))
     return !hasOwnWrite
@@ -184,6 +186,6 @@ export function withJournal(stat: FileStat, { wal }: Journals): FileStat {
   return { ...stat, mtimeMs: Math.max(stat.mtimeMs, wal.mtimeMs), journal: `${wal.fingerprint} ${wal.sizeBytes}` }
 }
 
-function changed(path: string): FilesError {
+function changedWhileRead(path: string): FilesError {
   return new FilesError('FILE_CHANGED', `'${path}' changed while it was being read`, { retryable: true })
 }

@@ -1,4 +1,5 @@
-// Recognizes the journals of SQLite databases, for directories and for mounts. Pure.
+// Recognizes the journals of SQLite databases, for directories and for mounts. SQLite keeps them beside a database, as
+// `NAME-wal` (the write-ahead log), `NAME-shm` (its index) and `NAME-journal` (the rollback journal). Pure.
 import { isWalHeader } from './wal.ts'
 
 const databaseMagic = Buffer.from('SQLite format 3\0').toString('hex')
@@ -26,17 +27,20 @@ export interface Examined {
   header(): Promise<Uint8Array>
 }
 
-/** True if `own`, named like a journal of `base`, is one. The content decides: `travel-journal` is an ordinary file. */
-export async function isJournalOf(own: Examined | undefined, base: Examined | undefined): Promise<boolean> {
-  const header = (await own?.header()) ?? new Uint8Array(0)
+/**
+ * True if `candidate`, which is named like a journal of `database`, is one. The content decides, since a file such as
+ * `travel-journal` may be an ordinary one.
+ */
+export async function isJournalOf(candidate: Examined | undefined, database: Examined | undefined): Promise<boolean> {
+  const header = (await candidate?.header()) ?? new Uint8Array(0)
   if (hasJournalMagic(header)) return true
 
-  if (!base || !hasDatabaseSize(base)) return false
-  if (startsWith(await base.header(), databaseMagic)) return true
+  if (!database || !hasDatabaseSize(database)) return false
+  if (startsWith(await database.header(), databaseMagic)) return true
 
   // Accept a zeroed header too. A new or encrypted database has no magic number, and neither has a journal between
   // transactions.
-  return own !== undefined && base.sizeBytes + own.sizeBytes > 0 && isCleared(header)
+  return candidate !== undefined && database.sizeBytes + candidate.sizeBytes > 0 && isCleared(header)
 }
 
 export function hasJournalMagic(header: Uint8Array): boolean {

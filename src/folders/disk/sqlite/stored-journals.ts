@@ -43,7 +43,10 @@ export class StoredJournals {
     this.#deps = deps
   }
 
-  /** Journal edits to commit together with `edited`. The caller must drop their paths from the index, so that the results are pulled. */
+  /**
+   * The edits of journals to commit together with `edited`. The caller must drop their paths from the index, so that
+   * the results are pulled.
+   */
   async editsFor(edited: readonly Read[]): Promise<Edit[]> {
     const edits: Edit[] = []
     const identities = new Set<string>()
@@ -60,8 +63,9 @@ export class StoredJournals {
 
       if (!entry) {
         // A new file must not get the journals that another database has left at its path.
-        const previous = item && this.#vacated.get(path)
-        if (previous && !isSameContent(previous, item)) edits.push(...(await this.#displaced(path, undefined)))
+        const previousContent = item && this.#vacated.get(path)
+        if (previousContent && !isSameContent(previousContent, item))
+          edits.push(...(await this.#editsForOverwrite(path, undefined)))
         continue
       }
 
@@ -69,8 +73,9 @@ export class StoredJournals {
       const journals = this.#journalsOf(path)
       if (journals.length === 0) continue
 
+      // A database with stored journals was overwritten, or has left its path.
       if (item) {
-        edits.push(...(await this.#displaced(path, entry.item)))
+        edits.push(...(await this.#editsForOverwrite(path, entry.item)))
       } else {
         const identity = identityOf(entry.item, entry.stat)
         identities.add(identity)
@@ -87,7 +92,7 @@ export class StoredJournals {
       if (!from || to === undefined || to === from.path) continue
       if (!arriving.has(to) && !this.#deps.index.get(to)) continue
 
-      edits.push(...(await this.#renamed(from, to)))
+      edits.push(...(await this.#editsForRename(from, to)))
       this.#departed.delete(identity)
     }
 
@@ -106,14 +111,14 @@ export class StoredJournals {
       .filter(({ tag, item }) => tag !== undefined && item.type === 'file')
   }
 
-  async #renamed(from: Departure, to: string): Promise<Edit[]> {
+  async #editsForRename(from: Departure, to: string): Promise<Edit[]> {
     const { index, databases } = this.#deps
     const edits: Edit[] = []
     for (const journal of from.journals) {
       const path = to + journal.path.slice(from.path.length)
       if (index.get(path)) continue
 
-      const { removal, addition } = moved(journal, path)
+      const { removal, addition } = moveEdits(journal, path)
       if (isSkipped(journal)) {
         if (index.get(journal.path)?.tag === journal.tag) edits.push(removal, addition)
       } else if (!hasPages(journal) && (await databases.isJournal(path))) {
@@ -129,7 +134,7 @@ export class StoredJournals {
    * The edits that move journals away from an overwritten database, since SQLite would apply their old pages to the new
    * content. `item`: the old content, which is kept beside them.
    */
-  async #displaced(path: string, item: Item | undefined): Promise<Edit[]> {
+  async #editsForOverwrite(path: string, item: Item | undefined): Promise<Edit[]> {
     const { databases, clock } = this.#deps
     const name = nameBeside(nameOf(path), `with its journal, ${timeInName(clock.nowMs())}`)
     const copy = pathIn(parentOf(path), name)
@@ -137,7 +142,7 @@ export class StoredJournals {
     const edits: Edit[] = []
     for (const journal of this.#journalsOf(path).filter(hasPages)) {
       if (isSkipped(journal)) {
-        const { removal, addition } = moved(journal, copy + journal.path.slice(path.length))
+        const { removal, addition } = moveEdits(journal, copy + journal.path.slice(path.length))
         edits.push(removal, addition)
       } else if (await databases.isJournal(journal.path)) {
         // This journal is on disk, so the database's new content includes its commits. Delete its entry.
@@ -151,7 +156,7 @@ export class StoredJournals {
   }
 }
 
-function moved({ path, tag, item }: IndexEntry, to: string): { removal: Edit; addition: Edit } {
+function moveEdits({ path, tag, item }: IndexEntry, to: string): { removal: Edit; addition: Edit } {
   return {
     removal: { path, before: tag, now: undefined },
     addition: { path: to, before: undefined, now: item, from: { path, tag: tag! } },
@@ -172,6 +177,7 @@ function identityOf({ cid }: FileItem, { fingerprint }: FileStat): string {
   return `${cid} ${fingerprint}`
 }
 
+/** True for a journal that is indexed but was not written to the disk. */
 function isSkipped({ losses }: IndexEntry): boolean {
   return losses?.includes('journal') ?? false
 }

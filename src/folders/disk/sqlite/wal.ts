@@ -1,5 +1,6 @@
-// Reads a SQLite database together with its write-ahead log, and yields the file that a checkpoint would produce. It takes no lock and
-// writes nothing. The format is described in https://www.sqlite.org/fileformat2.html#walformat.
+// Reads a SQLite database together with its write-ahead log, and yields the file that a checkpoint would produce. It
+// takes no lock and writes nothing. After its header, the log consists of frames, each with a header and one page.
+// The format is described in https://www.sqlite.org/fileformat2.html#walformat.
 import type { OpenFile } from '../fs/user-files.ts'
 
 export const walHeaderBytes = 32
@@ -48,8 +49,10 @@ export async function indexWal(wal: Pick<OpenFile, 'read'>, header: Uint8Array):
   let pages = 0
   for await (const { frame, offset } of framesOf(wal, frameHeaderBytes + pageBytes)) {
     const view = viewOf(frame)
+    // The checksum runs on through the log. It covers each frame's fields before the salt, and its page.
     sum = checksum(sum, frame.subarray(0, frameField.salt), isLittleEndian)
     sum = checksum(sum, frame.subarray(frameHeaderBytes), isLittleEndian)
+    // A frame with another salt is left from an earlier use of the log.
     const isStale = view.getBigUint64(frameField.salt) !== head.getBigUint64(headerField.salt)
     if (isStale || !hasChecksumAt(view, frameField.checksum, sum)) break
 

@@ -1,5 +1,5 @@
-// On a disk that treats the Unicode forms of a name as one, the index has one spelling of each name: the first that it saw. A program
-// that saves a file under the other form therefore renames nothing.
+// On a disk that treats the Unicode forms of a name (such as NFC and NFD) as one, the index has one spelling of each
+// name: the first that it saw. A program that saves a file under the other form therefore renames nothing.
 import { platform } from '../../../base/platform.ts'
 import type { Wanted } from '../../types.ts'
 import type { Volumes } from '../fs/volumes.ts'
@@ -102,6 +102,7 @@ export class Spellings {
     if (isAscii(path)) return
 
     this.#note(nameOf(path))
+    // The tag of an entry also lists the other spellings ("twins") that the shared folder has of its path.
     for (const twin of splitTag(path, tag)) this.#note(nameOf(twin.path))
   }
 

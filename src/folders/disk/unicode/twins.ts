@@ -1,6 +1,9 @@
 // Adapts the shared state to a disk that treats the Unicode forms of a name as one. Twins are stored paths, those in
 // the shared state, that differ only in form. Twin directories are merged, and so are twin files with the same content;
 // of other twins, one is written and the rest are reported. Local changes keep the stored spellings.
+//
+// The index has the last known state of each path on disk, and a queue of remote changes. A tag identifies a version.
+// The index entry of merged twins has a "joined" tag, which lists them all (twin-tags.ts).
 import { folderLimits } from '../../limits.ts'
 import type {
   Changes,
@@ -43,7 +46,7 @@ export class Twins {
   readonly #deps: TwinsDeps
   /** True if a queued path is spelled differently in the index, as when a user has created it after it was queued. */
   #isQueueStale = false
-  /** Paths that have left the index since the last listing. Queued paths below them have a spelling that is no longer known. */
+  /** Paths that have left the index since the last listing. The spelling of queued paths below them is now unknown. */
   readonly #forgotten = new Set<string>()
 
   constructor(deps: TwinsDeps) {
@@ -59,11 +62,11 @@ export class Twins {
 
   /** The state in local spellings. The disk must use only this view, since the real state cannot read joined tags. */
   view(): FolderState {
-    const own: Partial<FolderState> = { changes: this.#changes.bind(this), edit: this.#edit.bind(this) }
-    if (this.#deps.state.locateDirectories) own.locateDirectories = this.#locateDirectories.bind(this)
+    const overrides: Partial<FolderState> = { changes: this.#changes.bind(this), edit: this.#edit.bind(this) }
+    if (this.#deps.state.locateDirectories) overrides.locateDirectories = this.#locateDirectories.bind(this)
     return new Proxy(this.#deps.state, {
       get(state, key: keyof FolderState) {
-        const value = own[key] ?? state[key]
+        const value = overrides[key] ?? state[key]
         return typeof value === 'function' ? value.bind(state) : value
       },
     })
@@ -80,7 +83,7 @@ export class Twins {
     return !isStale
   }
 
-  /** `versionsIn`, with the versions of all spellings. */
+  /** The versions that the shared folder has of each name, under any spelling of the name and of its directory. */
   async versionsIn(
     shared: SharedLookup,
     directory: string,
@@ -89,7 +92,7 @@ export class Twins {
     const { spellings } = this.#deps
     if (!spellings.foldsIn(directory)) return await shared.versionsIn(directory, names)
 
-    const twinSets = await this.#groupsOf([directory])
+    const twinSets = await this.#twinSetsOf([directory])
     const parents = new Set([
       ...twinSets(directory).stored,
       directory,
@@ -119,7 +122,7 @@ export class Twins {
     const { state, spellings } = this.#deps
     if (!spellings.foldsAnywhere) return state.changes(options)
 
-    this.#isQueueStale ||= this.#hasOrphans()
+    this.#isQueueStale ||= this.#isQueuedBelowForgotten()
     this.#forgotten.clear()
 
     const changes = state.changes(this.#isQueueStale ? { ...options, isAll: true } : options)
@@ -127,12 +130,15 @@ export class Twins {
     return { ...changes, wanted: this.#merged(changes.wanted) }
   }
 
-  #hasOrphans(): boolean {
+  #isQueuedBelowForgotten(): boolean {
     const isForgotten = (path: string): boolean =>
       path !== '' && (this.#forgotten.has(path) || isForgotten(parentOf(path)))
     return this.#forgotten.size > 0 && this.#deps.index.queuedWrites().some(({ path }) => isForgotten(parentOf(path)))
   }
 
+  /**
+   * Translates changes of stored paths into changes of local ones. Paths that may have twins are looked up in batches.
+   */
   async *#merged(all: AsyncIterable<Wanted>): AsyncGenerator<Wanted> {
     const paths: string[] = []
     for await (const wanted of all) {
@@ -148,7 +154,7 @@ export class Twins {
   }
 
   async #wantedAt(paths: readonly string[]): Promise<Iterable<Wanted>> {
-    const twinSets = await this.#groupsOf(paths)
+    const twinSets = await this.#twinSetsOf(paths)
     const all = new Map<string, Wanted>()
     for (const changed of paths) {
       const twinSet = twinSets(changed)
@@ -165,7 +171,7 @@ export class Twins {
     if (!spellings.foldsAnywhere && !edits.some(hasJoinedTag)) return await state.edit(edits, options)
 
     const newPaths = edits.filter(({ before }) => before === undefined).map(({ path }) => path)
-    const twinSets = await this.#groupsOf(newPaths)
+    const twinSets = await this.#twinSetsOf(newPaths)
     const storedEdits = edits.map((edit) => storedEditsOf(edit, twinSets))
     const storedTags = await state.edit(storedEdits.flat(), options)
 
@@ -185,7 +191,7 @@ export class Twins {
     const { state, spellings } = this.#deps
     if (!spellings.foldsAnywhere) return await state.locateDirectories!(paths)
 
-    const twinSets = await this.#groupsOf(paths)
+    const twinSets = await this.#twinSetsOf(paths)
     const formsOf = (path: string): string[] => [
       ...twinSets(path).stored,
       path,
@@ -203,10 +209,10 @@ export class Twins {
   }
 
   /** Looks up paths and their parents, one level at a time. ASCII paths have no twins, and are not looked up. */
-  async #groupsOf(paths: readonly string[]): Promise<TwinSets> {
+  async #twinSetsOf(paths: readonly string[]): Promise<TwinSets> {
     const { state, spellings } = this.#deps
-    const found = new Map<string, TwinSet>()
-    const twinSets: TwinSets = (path) => found.get(path) ?? { local: path, twins: [], stored: [path] }
+    const setsByPath = new Map<string, TwinSet>()
+    const twinSets: TwinSets = (path) => setsByPath.get(path) ?? { local: path, twins: [], stored: [path] }
 
     const candidatesOf = (path: string): string[] => {
       const { local, stored } = twinSets(parentOf(path))
@@ -226,14 +232,14 @@ export class Twins {
         const existing = candidatesOf(path).filter((candidate) => current.has(candidate))
         const twins = existing.map((stored) => ({ path: stored, ...current.get(stored)! }))
         const directory = twinSets(parentOf(path)).local
-        found.set(path, this.#groupOf(directory, nameOf(existing[0] ?? path), twins))
+        setsByPath.set(path, this.#twinSetOf(directory, nameOf(existing[0] ?? path), twins))
       }
     }
 
     return twinSets
   }
 
-  #groupOf(directory: string, name: string, twins: Twin[]): TwinSet {
+  #twinSetOf(directory: string, name: string, twins: Twin[]): TwinSet {
     const { index, spellings } = this.#deps
     const local = pathIn(directory, spellings.known(directory, name) ?? name)
     const tag = index.get(local)?.tag
@@ -273,12 +279,16 @@ function wantedOf({ local, twins }: TwinSet): Wanted[] {
 function storedEditsOf(edit: Edit, twinSets: TwinSets): Edit[] {
   const { path, before, now, from } = edit
   const origins = from ? splitTag(from.path, from.tag) : [undefined]
+
+  // An edit of an indexed path applies to every twin in its tag.
   if (before !== undefined)
     return splitTag(path, before).map(({ path, tag }, at) => ({ ...edit, path, before: tag, from: origins[at] }))
 
+  // A new path continues the stored twins that are like it.
   const alike = twinSets(path).twins.filter(({ item }) => now && isAlike(item, now))
   if (alike.length > 0) return alike.map(({ path }, at) => ({ ...edit, path, from: origins[at] }))
 
+  // Otherwise it is stored once for each distinct spelling that its origins lead to.
   const targets = Map.groupBy(origins, (origin) => storedPathOf(path, origin?.path ?? '', twinSets))
   return Array.from(targets, ([path, merged]) => {
     const otherOrigins = merged.slice(0, -1).filter((origin) => origin !== undefined)
@@ -293,7 +303,7 @@ function storedEditsOf(edit: Edit, twinSets: TwinSets): Edit[] {
  */
 function storedPathOf(path: string, origin: string, twinSets: TwinSets): string {
   const { stored } = twinSets(path)
-  if (stored.length > 0) return stored.find((one) => nameOf(one) === nameOf(origin)) ?? stored[0]!
+  if (stored.length > 0) return stored.find((storedPath) => nameOf(storedPath) === nameOf(origin)) ?? stored[0]!
 
   const isNameKept = nameOf(origin).normalize() === nameOf(path).normalize()
   const name = isNameKept ? nameOf(origin) : nameOf(path)

@@ -1,5 +1,5 @@
 // Detects in a scan that one directory has replaced another, and finds the directory to which a new path was added. The
-// map needs both to move additions with their directory (map/stranded-additions.ts).
+// folder's map (its tree of names) needs both to move additions with their directory (map/stranded-additions.ts).
 import { isDiscarded } from '../../../map/renames.ts'
 import type { TaggedPath } from '../../../types.ts'
 import { type FileIndex, parentOf } from '../../index/file-index.ts'
@@ -9,27 +9,29 @@ import { isSameObject, type Origin } from './renames.ts'
 /**
  * The paths that had a directory and have another one now, because one of the two was moved, and the old paths of the
  * files that have left with such a directory.
+ * `renamed` has the origins of renamed paths, by their new paths.
  */
 export function replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Set<string> {
-  const changed = new Set<string>()
+  const changedDirectories = new Set<string>()
   for (const { inspected } of read) {
     const { path, entry, diskStat } = inspected
     const staysDirectory = entry?.item.type === 'folder' && diskStat?.kind === 'folder'
-    if (staysDirectory && entry.stat.fingerprint !== diskStat.fingerprint) changed.add(path)
+    if (staysDirectory && entry.stat.fingerprint !== diskStat.fingerprint) changedDirectories.add(path)
   }
-  if (changed.size === 0) return changed
+  if (changedDirectories.size === 0) return changedDirectories
 
   const renamedPaths = new Set(renamed.entries().flatMap(([to, { entry }]) => [to, entry.path]))
-  const replaced = changed.intersection(renamedPaths)
-  const targets = new Map(renamed.entries().map(([to, { entry }]) => [entry.path, to]))
+  const replaced = changedDirectories.intersection(renamedPaths)
+  const newPathByOld = new Map(renamed.entries().map(([to, { entry }]) => [entry.path, to]))
 
+  // Add the files that have left with a replaced directory.
   for (const { inspected } of read) {
     const { path, entry, diskStat } = inspected
     const directory = parentOf(path)
     if (!entry || !replaced.has(directory)) continue
 
     const { kind } = diskStat ?? entry.stat
-    const to = targets.get(directory)
+    const to = newPathByOld.get(directory)
     if (kind === 'folder' || to === undefined || isDiscarded(directory, to)) continue
 
     const hasStayed = diskStat !== undefined && isSameObject(entry.stat, diskStat)
@@ -46,16 +48,18 @@ export function enclosingDirectories(
   index: FileIndex,
   read: readonly Read[],
 ): (path: string) => TaggedPath | undefined {
-  const found = new Map<string, TaggedPath | undefined>([['', undefined]])
-  for (const { inspected } of read) if (inspected.entry?.item.type === 'folder') found.set(inspected.path, undefined)
+  // A cache. The root and the changed directories are entered beforehand, so that the search stops at them.
+  const enclosingByDirectory = new Map<string, TaggedPath | undefined>([['', undefined]])
+  for (const { inspected } of read)
+    if (inspected.entry?.item.type === 'folder') enclosingByDirectory.set(inspected.path, undefined)
 
   const enclosing = (inner: string): TaggedPath | undefined => {
     const path = parentOf(inner)
-    if (found.has(path)) return found.get(path)
+    if (enclosingByDirectory.has(path)) return enclosingByDirectory.get(path)
 
     const tag = index.get(path)?.tag
     const directory = tag === undefined ? enclosing(path) : { path, tag }
-    found.set(path, directory)
+    enclosingByDirectory.set(path, directory)
     return directory
   }
   return enclosing

@@ -1,5 +1,8 @@
-// Recognizes moves that `Renames` cannot: those whose new path was shared before the old one vanished, as when files are copied or
-// linked and then deleted, and those of directories that were made again at the new path.
+// Recognizes moves that `Renames` (renames.ts) cannot. These are moves whose new path was shared before the old one
+// vanished, as when files are copied or linked and then deleted, and moves of directories that were made again at the
+// new path. To find them, it remembers recent additions, and searches those for a copy of each deleted file.
+//
+// An index entry is the last known state of a path, and its tag identifies the shared version.
 import type { Clock } from '../../../../base/clock.ts'
 import { Lru } from '../../../../base/lru.ts'
 import { keyOfBlock } from '../../../../core/block.ts'
@@ -31,11 +34,11 @@ interface Search {
 
 export class LateMoves {
   readonly #deps: { index: FileIndex; clock: Clock }
-  /** Recently added paths that have no origin, by the keys of `keysOf`, oldest first. */
-  #added = new Lru<string, Addition[]>(diskLimits.originsKept)
+  /** Recently added paths that are not known to be renames, by the keys of `keysOf`, oldest first. */
+  #recentAdditions = new Lru<string, Addition[]>(diskLimits.originsKept)
   /** For each directory, a majority vote on where its entries were moved: the leading target, and its lead. */
   #votes = new Lru<string, { to: string | undefined; lead: number }>(diskLimits.originsKept)
-  #changedMs = 0
+  #lastChangeMs = 0
 
   constructor(deps: { index: FileIndex; clock: Clock }) {
     this.#deps = deps
@@ -43,9 +46,9 @@ export class LateMoves {
 
   /** Forgets all additions and votes after `originsMs` without a change. Call it between passes. */
   expire(): void {
-    if (this.#deps.clock.monotonicMs() - this.#changedMs <= diskLimits.originsMs) return
+    if (this.#deps.clock.monotonicMs() - this.#lastChangeMs <= diskLimits.originsMs) return
 
-    this.#added = new Lru(diskLimits.originsKept)
+    this.#recentAdditions = new Lru(diskLimits.originsKept)
     this.#votes = new Lru(diskLimits.originsKept)
   }
 
@@ -56,55 +59,60 @@ export class LateMoves {
   link(edited: readonly Read[], edits: readonly Edit[]): LateMove[] {
     const atMs = this.#deps.clock.monotonicMs()
     // The new paths of the renames that are known already, by their old ones.
-    const linked = new Map<string, string>()
-    for (const { path, from } of edits) if (from) linked.set(from.path, path)
+    const knownRenames = new Map<string, string>()
+    for (const { path, from } of edits) if (from) knownRenames.set(from.path, path)
 
-    const fresh = new Map<string, Edit>()
+    // Remember the additions of this batch, and collect its deletions.
+    const newAdditions = new Map<string, Edit>()
     const gone: Inspected[] = []
     for (const [at, { inspected, item }] of edited.entries()) {
       const { path, entry, diskStat } = inspected
       if (!item && entry?.tag !== undefined) gone.push(inspected)
       if (!item || entry || edits[at]!.from) continue
 
-      fresh.set(path, edits[at]!)
+      newAdditions.set(path, edits[at]!)
       this.#remember({ path, atMs, mtimeMs: diskStat!.mtimeMs }, keysOf(path, item, diskStat!))
     }
-    if (fresh.size + gone.length > 0) this.#changedMs = atMs
-    if (this.#added.size === 0 || gone.length === 0) return []
+    if (newAdditions.size + gone.length > 0) this.#lastChangeMs = atMs
+    if (this.#recentAdditions.size === 0 || gone.length === 0) return []
 
     const moves: LateMove[] = []
-    const taken = new Set(edits.map(({ path }) => path))
-    const copied = this.#inCopiedDirectories(gone, linked)
+    const editedPaths = new Set(edits.map(({ path }) => path))
+    const inCopiedDirectory = this.#inCopiedDirectories(gone, knownRenames)
 
     // Contents come first, since they vote on where their directory has gone.
     for (const inspected of gone.sort((a, b) => b.path.length - a.path.length)) {
-      const old = inspected.entry!
-      const to = linked.has(old.path) ? undefined : this.#claim(old, { mayBeNewer: copied.has(inspected) })
+      const oldEntry = inspected.entry!
+      const to = knownRenames.has(oldEntry.path)
+        ? undefined
+        : this.#claim(oldEntry, { mayBeNewer: inCopiedDirectory.has(inspected) })
       if (to === undefined) {
-        this.#vote(old.path, linked.get(old.path))
+        this.#vote(oldEntry.path, knownRenames.get(oldEntry.path))
         continue
       }
 
-      const from = { path: old.path, tag: old.tag! }
-      const entry = taken.has(to) ? undefined : this.#entryLike(old, to)
+      // If the new path was shared in an earlier batch, the move needs an edit of its own.
+      const from = { path: oldEntry.path, tag: oldEntry.tag! }
+      const entry = editedPaths.has(to) ? undefined : this.#entryLike(oldEntry, to)
       if (entry) {
         moves.push({ entry, edit: { path: entry.path, before: entry.tag, now: entry.item, from, isLate: true } })
-        taken.add(entry.path)
+        editedPaths.add(entry.path)
       }
 
-      const edit = fresh.get(to)
+      // If the new path is added in this batch, its edit only has to name the old one.
+      const edit = newAdditions.get(to)
       if (edit) edit.from ??= from
 
-      this.#vote(old.path, entry?.path ?? edit?.path)
+      this.#vote(oldEntry.path, entry?.path ?? edit?.path)
     }
     return moves
   }
 
   #remember(addition: Addition, keys: readonly string[]): void {
     for (const key of keys) {
-      const others = this.#added.get(key)?.filter(({ path }) => path !== addition.path) ?? []
-      const latest = others.slice(1 - namesakesMax)
-      this.#added.set(key, latest.concat(addition))
+      const others = this.#recentAdditions.get(key)?.filter(({ path }) => path !== addition.path) ?? []
+      const latest = others.slice(-(namesakesMax - 1))
+      this.#recentAdditions.set(key, latest.concat(addition))
     }
   }
 
@@ -113,15 +121,15 @@ export class LateMoves {
    * have newer times, as after `cp -r`. A few equal files prove no move, since unrelated projects have them too. Git's
    * refs are skipped, since a branch often equals its remote branch.
    */
-  #inCopiedDirectories(gone: readonly Inspected[], linked: ReadonlyMap<string, string>): Set<Inspected> {
+  #inCopiedDirectories(gone: readonly Inspected[], knownRenames: ReadonlyMap<string, string>): Set<Inspected> {
     // The top of a deleted tree is the path whose parent still exists.
-    const tops = new Set(gone.filter(({ parent }) => parent).map(({ path }) => path))
-    const topOf = (path: string): string => (path === '' || tops.has(path) ? path : topOf(parentOf(path)))
+    const deletedTops = new Set(gone.filter(({ parent }) => parent).map(({ path }) => path))
+    const topOf = (path: string): string => (path === '' || deletedTops.has(path) ? path : topOf(parentOf(path)))
 
     const hasContent = ({ item }: IndexEntry): boolean => item.type !== 'folder' && item.sizeBytes > 0
     const files = gone.filter(({ path, parent, entry }) => !parent && hasContent(entry!) && !isGitRef(path))
     const hasCopy = ({ path, entry }: Inspected): boolean =>
-      linked.has(path) || this.#candidates(entry!, path, { mayBeNewer: true }).length > 0
+      knownRenames.has(path) || this.#candidates(entry!, path, { mayBeNewer: true }).length > 0
 
     const copied = new Set<Inspected>()
     for (const tree of Map.groupBy(files, ({ path }) => topOf(path)).values()) {
@@ -132,8 +140,8 @@ export class LateMoves {
   }
 
   /** The added path to which a deleted entry was moved. Each added path is returned only once. */
-  #claim(old: IndexEntry, search: Search): string | undefined {
-    const { path, item, stat } = old
+  #claim(oldEntry: IndexEntry, search: Search): string | undefined {
+    const { path, item, stat } = oldEntry
     const vote = this.#votes.get(path)
     this.#votes.delete(path)
 
@@ -141,10 +149,11 @@ export class LateMoves {
     const sought = item.type === 'folder' ? votedTarget : path
     if (sought === undefined) return undefined
 
+    // Prefer a copy with the same time, and then the one whose path ends most like the old path.
     const hasSameTime = ({ mtimeMs }: Addition): number => Number(mtimeMs === stat.mtimeMs)
     const bestFirst = (a: Addition, b: Addition): number =>
-      hasSameTime(b) - hasSameTime(a) || commonEnd(path, b.path) - commonEnd(path, a.path)
-    const [best] = this.#candidates(old, sought, search).sort(bestFirst)
+      hasSameTime(b) - hasSameTime(a) || commonSuffixLength(path, b.path) - commonSuffixLength(path, a.path)
+    const [best] = this.#candidates(oldEntry, sought, search).sort(bestFirst)
 
     if (best) best.atMs = Number.NEGATIVE_INFINITY
     return best?.path
@@ -156,9 +165,10 @@ export class LateMoves {
    */
   #candidates({ path, item, stat }: IndexEntry, sought: string, { mayBeNewer }: Search): Addition[] {
     const candidates = keysOf(sought, item, stat).flatMap((key) => {
-      const additions = this.#added.get(key) ?? []
+      const additions = this.#recentAdditions.get(key) ?? []
       // A file that was added before the deleted one is not its copy.
-      const later = additions.slice(additions.findIndex((addition) => addition.path === path) + 1)
+      const ownPosition = additions.findIndex((addition) => addition.path === path)
+      const later = ownPosition < 0 ? additions : additions.slice(ownPosition + 1)
       if (item.type === 'folder') return later
 
       const acceptsNewer = mayBeNewer && additions.length < namesakesMax
@@ -186,10 +196,10 @@ export class LateMoves {
     const to = keepsName ? parentOf(target) : undefined
 
     const directory = parentOf(from)
-    const last = this.#votes.get(directory)
-    if (!last?.lead) this.#votes.set(directory, { to, lead: 1 })
-    else if (last.to === to) this.#votes.set(directory, { to, lead: last.lead + 1 })
-    else this.#votes.set(directory, { to: last.to, lead: last.lead - 1 })
+    const vote = this.#votes.get(directory)
+    if (!vote?.lead) this.#votes.set(directory, { to, lead: 1 })
+    else if (vote.to === to) this.#votes.set(directory, { to, lead: vote.lead + 1 })
+    else this.#votes.set(directory, { to: vote.to, lead: vote.lead - 1 })
   }
 }
 
@@ -200,7 +210,7 @@ const copyMostMs = 600_000
 const namesakesMax = 32
 
 /** The number of names that two paths have in common at their ends. */
-function commonEnd(a: string, b: string): number {
+function commonSuffixLength(a: string, b: string): number {
   const left = a.split('/').reverse()
   const right = b.split('/').reverse()
 

@@ -7,6 +7,7 @@ import { type FileIndex, type IndexEntry, parentOf } from '../../index/file-inde
 import type { DiskParts } from '../../parts.ts'
 import { hasOtherInode } from '../../scan/walk.ts'
 
+/** True if a directory's fingerprint (its inode and birth time) reliably differs from that in its index entry. */
 function isOtherDirectory(entry: IndexEntry | undefined, diskStat: FileStat | undefined): boolean {
   if (entry?.stat.kind !== 'folder' || diskStat?.kind !== 'folder') return false
   return !diskStat.isFingerprintWeak && entry.stat.fingerprint !== diskStat.fingerprint
@@ -19,14 +20,15 @@ function isOtherDirectory(entry: IndexEntry | undefined, diskStat: FileStat | un
 export function hasReplacement(index: FileIndex, changed: readonly Inspected[]): boolean {
   const isOtherFile = ({ entry, diskStat }: Inspected): boolean =>
     Boolean(entry && diskStat && hasOtherInode(entry.stat, diskStat))
-  if (changed.some((inspected) => isOtherDirectory(inspected.entry, inspected.diskStat) || isOtherFile(inspected)))
-    return true
+  const isOtherObject = (inspected: Inspected): boolean =>
+    isOtherDirectory(inspected.entry, inspected.diskStat) || isOtherFile(inspected)
+  if (changed.some(isOtherObject)) return true
 
   const parents = new Map(changed.map(({ path, parent }) => [parentOf(path), parent]))
   return parents.entries().some(([path, stat]) => path !== '' && isOtherDirectory(index.get(path), stat))
 }
 
-/** The changed paths that must wait for the next pass, because their directory's old path is in the watcher's queue. */
+/** The changed paths that must wait for the next pass, because the watcher has queued their directory's old path. */
 export async function movedMidScan(
   { index, inspector }: Pick<DiskParts, 'index' | 'inspector'>,
   changed: readonly Inspected[],
@@ -34,6 +36,7 @@ export async function movedMidScan(
 ): Promise<Set<string>> {
   if (queued.size === 0 || !hasReplacement(index, changed)) return new Set()
 
+  // The indexed directories that the watcher has queued outside this batch are the possible sources of a move.
   const paths = new Set(changed.map(({ path }) => path))
   const sourceFingerprints = new Set<string>()
   for (const path of queued.difference(paths)) {
@@ -42,15 +45,16 @@ export async function movedMidScan(
   }
   if (sourceFingerprints.size === 0) return new Set()
 
+  // Find the directories of this batch that are now one of those sources.
   const directoryOf = ({ path, diskStat }: Inspected): string => (diskStat?.kind === 'folder' ? path : parentOf(path))
   const directories = withAncestors(changed.map(directoryOf))
 
-  const targets = new Set<string>()
+  const movedDirectories = new Set<string>()
   for (const directory of await inspector.at([...directories])) {
     if (isInaccessible(directory) || !isOtherDirectory(directory.entry, directory.diskStat)) continue
-    if (sourceFingerprints.has(directory.diskStat!.fingerprint)) targets.add(directory.path)
+    if (sourceFingerprints.has(directory.diskStat!.fingerprint)) movedDirectories.add(directory.path)
   }
 
-  const isInTarget = (path: string): boolean => !withAncestors([path]).isDisjointFrom(targets)
-  return new Set(paths.values().filter(isInTarget))
+  const isInMovedDirectory = (path: string): boolean => !withAncestors([path]).isDisjointFrom(movedDirectories)
+  return new Set(paths.values().filter(isInMovedDirectory))
 }

@@ -1,5 +1,7 @@
 // Orders the changed paths of a scan so that renames are recognized, and keeps a rename's old and new paths in one
 // batch. If they were in separate batches, other machines would first see a deletion.
+//
+// The index has the last known stat of each path. A directory's fingerprint is its inode and birth time.
 
 import { chunksOf } from '../../../../base/parallel.ts'
 import { folderLimits } from '../../../limits.ts'
@@ -43,11 +45,13 @@ export async function* inRenameOrder(deps: Deps, paths: AsyncIterable<string> | 
 class PendingPaths {
   readonly #deps: Deps
   /** Indexed paths that have not been examined yet, with their indexed stats. */
-  readonly #indexed = new Map<string, FileStat>()
+  readonly #unexamined = new Map<string, FileStat>()
+  /** Indexed paths at which nothing of the indexed kind is left. They may be the old paths of renames. */
   readonly #gone: string[] = []
+  /** Paths that are not indexed. They may be the new paths of renames. */
   readonly #added: string[] = []
   /** The keys (`keysOf`) of the files that may have left their paths. */
-  readonly #departed = new Set<string>()
+  readonly #departedKeys = new Set<string>()
   readonly #replacements = new Replacements()
 
   constructor(deps: Deps) {
@@ -55,7 +59,7 @@ class PendingPaths {
   }
 
   get shouldSift(): boolean {
-    return this.#indexed.size >= folderLimits.editsAtOnce
+    return this.#unexamined.size >= folderLimits.editsAtOnce
   }
 
   get isFull(): boolean {
@@ -63,29 +67,29 @@ class PendingPaths {
   }
 
   add(path: string): void {
-    const before = this.#deps.index.get(path)?.stat
-    if (before) this.#indexed.set(path, before)
+    const indexedStat = this.#deps.index.get(path)?.stat
+    if (indexedStat) this.#unexamined.set(path, indexedStat)
     else this.#added.push(path)
   }
 
   /** Examines the indexed paths. Keeps those that may belong to a rename, and yields the others. */
   async *sift(): AsyncGenerator<string> {
-    for await (const [path, stat] of statsOf(this.#deps, [...this.#indexed.keys()])) {
-      const before = this.#indexed.get(path)!
-      this.#replacements.note(before, stat)
+    for await (const [path, stat] of statsOf(this.#deps, [...this.#unexamined.keys()])) {
+      const indexedStat = this.#unexamined.get(path)!
+      this.#replacements.note(indexedStat, stat)
 
       // A file may have left with its directory although its path still exists.
       const mayHaveLeft = this.#replacements.isHolding && stat !== undefined
-      if (mayHaveLeft && this.#departed.size < 2 * diskLimits.originsKept) this.#noteDeparted(before)
+      if (mayHaveLeft && this.#departedKeys.size < 2 * diskLimits.originsKept) this.#noteDeparted(indexedStat)
 
-      if (stat?.kind === before.kind) {
+      if (stat?.kind === indexedStat.kind) {
         yield* this.#replacements.pass(path)
       } else {
         this.#gone.push(path)
-        if (this.#gone.length <= diskLimits.originsKept) this.#noteDeparted(before)
+        if (this.#gone.length <= diskLimits.originsKept) this.#noteDeparted(indexedStat)
       }
     }
-    this.#indexed.clear()
+    this.#unexamined.clear()
   }
 
   /** Yields all waiting paths, with those of renames in one batch or in parts. */
@@ -94,32 +98,35 @@ class PendingPaths {
     const added = this.#added
     const replacements = this.#replacements
 
-    const fitsOneBatch = this.#indexed.size + added.length <= folderLimits.editsAtOnce
+    // A few paths need no examination if nothing suggests a rename, since they end up in one batch anyway.
+    const fitsOneBatch = this.#unexamined.size + added.length <= folderLimits.editsAtOnce
     if (gone.length > 0 || replacements.isHolding || !fitsOneBatch) yield* this.sift()
-    yield* this.#indexed.keys()
-    this.#indexed.clear()
+    yield* this.#unexamined.keys()
+    this.#unexamined.clear()
 
     const isLargeRename = gone.length > diskLimits.originsKept && added.length > 0
     if (isLargeRename) {
-      this.#departed.clear()
+      this.#departedKeys.clear()
       yield* replacements.release()
       yield* inParts(this.#deps, gone.splice(0), added.splice(0))
       return
     }
 
-    const moved = await arrivalsAmong(this.#deps, added, this.#departed, replacements)
-    this.#departed.clear()
+    const arrivals = await arrivalsAmong(this.#deps, added, this.#departedKeys, replacements)
+    this.#departedKeys.clear()
 
+    // Yield the paths of a move as one list, and then all others singly. `splice(0)` empties a list, so that no path is
+    // yielded twice.
     const { hasMove } = replacements
     if (!hasMove) yield* replacements.release()
-    if (hasMove || moved.size > 0) yield [...replacements.release(), ...gone.splice(0), ...moved]
+    if (hasMove || arrivals.size > 0) yield [...replacements.release(), ...gone.splice(0), ...arrivals]
 
     yield* gone.splice(0)
-    yield* added.splice(0).filter((path) => !moved.has(path))
+    yield* added.splice(0).filter((path) => !arrivals.has(path))
   }
 
   #noteDeparted(stat: FileStat): void {
-    for (const key of keysOf(stat)) this.#departed.add(key)
+    for (const key of keysOf(stat)) this.#departedKeys.add(key)
   }
 }
 
@@ -129,16 +136,16 @@ class PendingPaths {
  * must not be read before the move is known.
  */
 class Replacements {
-  readonly #held: string[] = []
+  readonly #heldPaths: string[] = []
   /** The fingerprints of the directories that have left a path. */
-  readonly #left = new Set<string>()
+  readonly #leftFingerprints = new Set<string>()
   /** The fingerprints of the directories that have arrived at a path. */
-  readonly #arrived = new Set<string>()
+  readonly #arrivedFingerprints = new Set<string>()
   /** Both fingerprints of each replacement. */
-  readonly #involved = new Set<string>()
+  readonly #replacementFingerprints = new Set<string>()
 
   get isHolding(): boolean {
-    return this.#involved.size > 0
+    return this.#replacementFingerprints.size > 0
   }
 
   /**
@@ -146,35 +153,39 @@ class Replacements {
    * a backup.
    */
   get hasMove(): boolean {
-    return this.#involved.values().some((fingerprint) => this.#left.has(fingerprint) && this.#arrived.has(fingerprint))
+    return this.#replacementFingerprints
+      .values()
+      .some((fingerprint) => this.#leftFingerprints.has(fingerprint) && this.#arrivedFingerprints.has(fingerprint))
   }
 
-  note(before: FileStat | undefined, diskStat: FileStat | undefined): void {
-    if (diskStat?.isFingerprintWeak || before?.fingerprint === diskStat?.fingerprint) return
+  note(indexedStat: FileStat | undefined, diskStat: FileStat | undefined): void {
+    if (diskStat?.isFingerprintWeak || indexedStat?.fingerprint === diskStat?.fingerprint) return
 
-    if (before?.kind === 'folder') this.#left.add(before.fingerprint)
-    if (diskStat?.kind === 'folder') this.#arrived.add(diskStat.fingerprint)
-    if (before?.kind === 'folder' && diskStat?.kind === 'folder')
-      this.#involved.add(before.fingerprint).add(diskStat.fingerprint)
+    if (indexedStat?.kind === 'folder') this.#leftFingerprints.add(indexedStat.fingerprint)
+    if (diskStat?.kind === 'folder') this.#arrivedFingerprints.add(diskStat.fingerprint)
+    if (indexedStat?.kind === 'folder' && diskStat?.kind === 'folder')
+      this.#replacementFingerprints.add(indexedStat.fingerprint).add(diskStat.fingerprint)
   }
 
   /** Takes a changed path, and returns the paths to process now. */
   pass(path: string): string[] {
     if (!this.isHolding) return [path]
 
-    this.#held.push(path)
-    return this.#held.length < diskLimits.originsKept ? [] : this.release()
+    this.#heldPaths.push(path)
+    return this.#heldPaths.length < diskLimits.originsKept ? [] : this.release()
   }
 
+  /** Stops holding back, and returns the paths that were held. */
   release(): string[] {
-    this.#left.clear()
-    this.#arrived.clear()
-    this.#involved.clear()
+    this.#leftFingerprints.clear()
+    this.#arrivedFingerprints.clear()
+    this.#replacementFingerprints.clear()
 
-    return this.#held.splice(0)
+    return this.#heldPaths.splice(0)
   }
 }
 
+/** Divides a very large rename into parts, each with old paths and the matching new ones. */
 async function* inParts(deps: Deps, gone: string[], added: string[]): AsyncGenerator<Ordered> {
   const parts = new RenameParts()
   for await (const [path, stat] of statsOf(deps, added)) parts.addNew(path, stat)
@@ -198,18 +209,18 @@ async function arrivalsAmong(
   const mayHaveMove = departed.size > 0 || replacements.isHolding
   const candidates = mayHaveMove ? added : []
 
-  const found = new Set<string>()
+  const arrivedPaths = new Set<string>()
   let hasMovedFile = false
   for await (const [path, stat] of statsOf(deps, candidates)) {
     replacements.note(undefined, stat)
     if (!stat) continue
 
     const isMovedFile = stat.kind !== 'folder' && keysOf(stat).some((key) => departed.has(key))
-    if (isMovedFile || stat.kind === 'folder') found.add(path)
+    if (isMovedFile || stat.kind === 'folder') arrivedPaths.add(path)
     hasMovedFile ||= isMovedFile
   }
 
-  return hasMovedFile || replacements.hasMove ? found : new Set()
+  return hasMovedFile || replacements.hasMove ? arrivedPaths : new Set()
 }
 
 async function* statsOf(

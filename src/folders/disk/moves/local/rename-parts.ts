@@ -24,7 +24,7 @@ export interface GonePath {
 export class RenameParts {
   /** The new paths that are in no part yet. */
   readonly unmatched = new Set<string>()
-  readonly #byKey = new Map<string, string[]>()
+  readonly #newPathsByKey = new Map<string, string[]>()
   /** Maps old directory paths to new ones, inferred from where their contents have moved. */
   readonly #directories = new Map<string, string>()
 
@@ -33,9 +33,9 @@ export class RenameParts {
     if (!stat) return
 
     for (const key of keysOf(path, stat)) {
-      const paths = this.#byKey.get(key)
+      const paths = this.#newPathsByKey.get(key)
       if (paths) paths.push(path)
-      else this.#byKey.set(key, [path])
+      else this.#newPathsByKey.set(key, [path])
     }
   }
 
@@ -44,8 +44,8 @@ export class RenameParts {
    * its contents.
    */
   take(gone: readonly GonePath[]): string[] {
-    const taken: string[] = []
-    const rest: string[] = []
+    const newPaths: string[] = []
+    const withoutMatch: string[] = []
 
     for (const { path, stat } of gone) {
       const target = this.#directories.get(path) ?? (stat && this.#match(path, stat))
@@ -53,31 +53,31 @@ export class RenameParts {
 
       if (target !== undefined && this.unmatched.has(target)) {
         this.unmatched.delete(target)
-        taken.push(target)
+        newPaths.push(target)
       } else {
-        rest.push(path)
+        withoutMatch.push(path)
       }
     }
 
     // Edited files and empty directories match no key, so look for their names in their parent's new directory.
-    for (const path of rest.reverse()) {
-      const parent = this.#directories.get(parentOf(path))
-      if (parent === undefined) continue
+    for (const path of withoutMatch.reverse()) {
+      const newParent = this.#directories.get(parentOf(path))
+      if (newParent === undefined) continue
 
-      const target = pathIn(parent, nameOf(path))
+      const target = pathIn(newParent, nameOf(path))
       if (!this.unmatched.has(target)) continue
 
       this.unmatched.delete(target)
       this.#directories.set(path, target)
-      taken.push(target)
+      newPaths.push(target)
     }
 
-    return taken
+    return newPaths
   }
 
   #match(path: string, stat: FileStat): string | undefined {
     for (const key of keysOf(path, stat)) {
-      const candidates = this.#byKey.get(key) ?? []
+      const candidates = this.#newPathsByKey.get(key) ?? []
 
       while (candidates.length > 0) {
         const candidate = candidates.pop()!

@@ -1,5 +1,8 @@
 // Decides which path a file or directory was renamed from, so that its versions follow it. An inode number alone proves
 // nothing: file systems give a deleted file's number to the next new file.
+//
+// An origin is the index entry (the last known state) of the old path. Entries that have left their paths are kept
+// under several lookup keys: inode, path, content, and for directories the names in them.
 
 import { Lru } from '../../../../base/lru.ts'
 import { isRounded, mayBeSameId } from '../../../../content/files/system/file-id.ts'
@@ -24,9 +27,10 @@ export class Renames {
   readonly #deps: { index: FileIndex; inspector: Inspector }
   /** The possible sources of renames, each under up to four keys. */
   readonly #departed = new Lru<string, IndexEntry>(4 * diskLimits.originsKept)
+  /** The entries that are already the origin of some path. */
   readonly #claimed = new WeakSet<IndexEntry>()
   /** The old paths of directories, by their new ones. */
-  readonly #directories = new Lru<string, string>(diskLimits.originsKept)
+  readonly #oldDirectoryPaths = new Lru<string, string>(diskLimits.originsKept)
 
   constructor(deps: { index: FileIndex; inspector: Inspector }) {
     this.#deps = deps
@@ -39,6 +43,7 @@ export class Renames {
     const hasStayed = diskStat !== undefined && volume.stableInodes && isSameObject(entry.stat, diskStat)
     if (hasStayed) return
 
+    // If something else is at the path now, only the inode can match. A vanished entry gets all its keys.
     const keys = diskStat ? [inodeKey(entry.stat)] : vanishedKeys(entry)
     if (!diskStat && entry.item.type === 'folder' && !volume.birthTimes) {
       const names = Array.from(this.#deps.index.in(path), (child) => nameOf(child.path))
@@ -58,13 +63,13 @@ export class Renames {
 
     // A match by inode takes precedence over a match by similarity.
     for (const { inspected } of present) {
-      const origin = this.#take(inspected.path, [this.#byInode(inspected)])
+      const origin = this.#claimFirst(inspected.path, [this.#byInode(inspected)])
       if (origin) origins.set(inspected.path, origin)
     }
     for (const { inspected, item } of present) {
       if (origins.has(inspected.path)) continue
 
-      const origin = this.#take(inspected.path, await this.#byLikeness(inspected, item!))
+      const origin = this.#claimFirst(inspected.path, await this.#byLikeness(inspected, item!))
       if (origin) origins.set(inspected.path, origin)
     }
 
@@ -72,14 +77,14 @@ export class Renames {
   }
 
   /** Claims the first unclaimed candidate as the origin of `path`. */
-  #take(path: string, candidates: (IndexEntry | undefined)[]): Origin | undefined {
+  #claimFirst(path: string, candidates: (IndexEntry | undefined)[]): Origin | undefined {
     const entry = candidates.find((candidate) => candidate && candidate.path !== path && !this.#claimed.has(candidate))
     if (!entry) return undefined
     this.#claimed.add(entry)
 
     const isVacated = this.#departed.get(`path ${entry.path}`) === entry
     const isCarried = entry.path === this.#formerPath(path)
-    if (entry.item.type === 'folder') this.#directories.set(path, entry.path)
+    if (entry.item.type === 'folder') this.#oldDirectoryPaths.set(path, entry.path)
 
     // Free the keys now: editing the map, which comes next, is when a large rename needs the most memory.
     for (const key of vanishedKeys(entry)) if (this.#departed.peek(key) === entry) this.#departed.delete(key)
@@ -121,20 +126,24 @@ export class Renames {
 
   /** The path before its parent directory was renamed; empty if the parent was not. */
   #formerPath(path: string): string {
-    const directory = this.#directories.get(parentOf(path))
+    const directory = this.#oldDirectoryPaths.get(parentOf(path))
     return directory === undefined ? '' : pathIn(directory, nameOf(path))
   }
 }
 
-/** True if both stats describe the same file or directory, which may have been edited. For files it needs stable inodes. Pure. */
+/**
+ * True if both stats describe the same file or directory, which may have been edited. For files it needs stable inodes.
+ * Pure.
+ */
 export function isSameObject(before: FileStat, diskStat: FileStat): boolean {
   if (diskStat.kind === 'folder') return !diskStat.isFingerprintWeak && hasSameBytes(before, diskStat)
 
   // Compare birth times if they are known. Files from an archive may have the same size and modification time, and one
   // may reuse the inode of another that was deleted.
-  const existedMs = before.bornMs || before.changedMs
-  if (diskStat.bornMs !== undefined && existedMs > 0)
-    return isSameInode(before, diskStat) && diskStat.bornMs <= existedMs
+  // The indexed file existed by its birth time, or else by its ctime. A file born after that is another one.
+  const existedByMs = before.bornMs || before.changedMs
+  if (diskStat.bornMs !== undefined && existedByMs > 0)
+    return isSameInode(before, diskStat) && diskStat.bornMs <= existedByMs
   return hasSameBytes(before, diskStat)
 }
 

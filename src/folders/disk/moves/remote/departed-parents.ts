@@ -23,7 +23,10 @@ export class DepartedParents {
   readonly #unchecked = new Set<string>()
   /** The monotonic time at which each directory was first missed. */
   #missedAtMs = new Map<string, number>()
-  /** Only `check` changes this, because the queue is outdated from the scan of a move until the next check. */
+  /**
+   * The directories below which changes are held back. Only `check` changes this set: after the scanner has found a
+   * move, the queue still has the old paths until it is updated, and `check` follows that update.
+   */
   readonly #awaited = new Set<string>()
 
   constructor(deps: DepartedParentsDeps) {
@@ -50,8 +53,8 @@ export class DepartedParents {
 
     const breaks = new Breaks(clock)
     // Before the first scan, the queue may have changes from before the start.
-    const earlier = isScanned() ? [] : index.allWanted()
-    for (const wanted of earlier) {
+    const queuedBeforeStart = isScanned() ? [] : index.allWanted()
+    for (const wanted of queuedBeforeStart) {
       this.#note(wanted)
       await breaks.due(options)
     }
@@ -61,6 +64,7 @@ export class DepartedParents {
     this.#missedAtMs = new Map(departed.map((path) => [path, this.#missedAtMs.get(path) ?? nowMs]))
     this.#unchecked.clear()
 
+    // Wait for each departed directory, unless the scanner has already found it deleted or the wait is too long.
     this.#awaited.clear()
     for (const [path, atMs] of this.#missedAtMs) {
       const isOverdue = isScanned() && nowMs - atMs >= diskLimits.departedMs
@@ -81,6 +85,7 @@ export class DepartedParents {
     if (wasMissed) this.#deps.onFree()
   }
 
+  /** The indexed directories among the paths that are missing or replaced, judging by their fingerprints. */
   async #departedAmong(paths: Iterable<string>): Promise<string[]> {
     const { index, files, root } = this.#deps
     const departed: string[] = []

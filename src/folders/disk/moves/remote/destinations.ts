@@ -1,5 +1,5 @@
 // Finds where another machine has moved the directories of this disk. Several directories may have left one path, so
-// each is identified by the version tag that it had here (map/moved-directories.ts).
+// each is identified by the version tag that its index entry had here (map/moved-directories.ts).
 import type { FolderState, TaggedPath, Wanted } from '../../../types.ts'
 import type { FileIndex } from '../../index/file-index.ts'
 import type { Spellings } from '../../unicode/spellings.ts'
@@ -16,8 +16,8 @@ type LocateByTag = (directories: readonly TaggedPath[]) => Promise<ReadonlyMap<s
 export class Destinations {
   readonly #deps: DestinationsDeps
   /**
-   * The last version tags of directories whose removal was queued. One with ignored files stays as a leftover, without
-   * a tag, and its path may be used again before those files have followed the move.
+   * The last version tags of directories whose removal was queued. A directory with ignored files stays on disk, and
+   * its entry loses its tag. Its path may be used again before those files have followed the move.
    */
   readonly #lastTags = new Map<string, string>()
 
@@ -44,8 +44,8 @@ export class Destinations {
     const departed = paths.filter((path) => guesses.get(path) !== path)
     if (departed.length === 0) return guesses
 
-    const known = await this.#byTag(departed, (directories) => state.locateDeparted?.(directories))
-    return new Map([...guesses, ...known])
+    const byTag = await this.#byTag(departed, (directories) => state.locateDeparted?.(directories))
+    return new Map([...guesses, ...byTag])
   }
 
   /** The present paths of those directories that were moved, and whose old paths other directories have taken. */
@@ -60,20 +60,24 @@ export class Destinations {
     if (entry?.item.type === 'folder' && entry.tag !== undefined) this.#lastTags.set(path, entry.tag)
   }
 
-  /** Calls `locate` with the spellings of the state, and returns its result in those of this disk. */
+  /**
+   * Calls `locate` with each path's tag, and returns the new paths. The shared state and this disk may spell a name in
+   * different Unicode forms, so the paths are converted in both directions.
+   */
   async #byTag(paths: readonly string[], locate: LocateByTag): Promise<Map<string, string>> {
     const { index, spellings } = this.#deps
 
-    const stored = new Map<string, TaggedPath>()
+    const storedByLocalPath = new Map<string, TaggedPath>()
     for (const path of paths) {
       const tag = index.get(path)?.tag ?? this.#lastTags.get(path)
-      if (tag !== undefined) stored.set(path, splitTag(path, tag)[0]!)
+      // One entry can stand for several spellings in the state. The first of them is used.
+      if (tag !== undefined) storedByLocalPath.set(path, splitTag(path, tag)[0]!)
     }
 
-    const located = await locate([...stored.values()])
+    const located = await locate([...storedByLocalPath.values()])
 
     const targets = new Map<string, string>()
-    for (const [local, { path }] of stored) {
+    for (const [local, { path }] of storedByLocalPath) {
       const target = located?.get(path)
       if (target !== undefined) targets.set(local, spellings.local(target))
     }

@@ -1,5 +1,8 @@
-// Applies a remote rename of a directory with one `rename` call, so that its files never leave the folder and programs keep their
-// working directories. An inexact match is harmless: the puller afterwards corrects whatever differs.
+// Applies a remote rename of a directory with one `rename` call, so that its files never leave the folder and programs
+// keep their working directories. An inexact match is harmless: the puller afterwards corrects whatever differs.
+//
+// The rename arrives in the index's queue as removals at the old paths and writes at the new ones. `follow` matches
+// sample files of the two, checks that a rename is safe, records its intent, renames, and updates the index.
 
 import { Breaks } from '../../../../base/breaks.ts'
 import { logged } from '../../../../base/failures.ts'
@@ -67,7 +70,8 @@ export class DirectoryMoves {
     if (!this.#hasNewRemovals) return
     this.#hasNewRemovals = false
 
-    const moves = await this.#corrected(await this.#find())
+    const moves = await this.#withRecordedTargets(await this.#find())
+    // A move that must be divided appends the moves of its subdirectories, which this loop then visits.
     for (const move of moves) {
       if (await this.#mustDivide(move)) {
         for (const inner of this.#subdirectories(move)) moves.push(inner)
@@ -91,6 +95,8 @@ export class DirectoryMoves {
     const { index, mode, clock } = this.#deps
     if (mode !== 'both') return []
 
+    // Take samples from each topmost directory that is queued for removal. Siblings are adjacent in the queue, so the
+    // lookup of their parent is reused.
     const breaks = new Breaks(clock)
     const samples: Samples = new Map()
     let parent = { path: '', isRemoved: false }
@@ -103,35 +109,36 @@ export class DirectoryMoves {
     }
     if (samples.size === 0) return []
 
+    // Look for the samples among the queued writes. A target that is not indexed yet wins over one that is.
     const sources = new Set(samples.values().flatMap((alike) => alike.map(({ from }) => from)))
-    const toNew = new Map<string, string>()
-    const toIndexed = new Map<string, string>()
+    const toNewTarget = new Map<string, string>()
+    const toIndexedTarget = new Map<string, string>()
     const newTargets = new Set<string>()
     for (const wanted of index.queuedWrites()) {
-      if (toNew.size === sources.size) break
+      if (toNewTarget.size === sources.size) break
       await breaks.due()
 
-      const fitting = movesTo(wanted, samples).filter(({ from, to }) => !toNew.has(from) && !newTargets.has(to))
+      const fitting = movesTo(wanted, samples).filter(({ from, to }) => !toNewTarget.has(from) && !newTargets.has(to))
       // Of several directories with the same files, prefer the one that keeps its name.
       const move = fitting.find(keepsName) ?? fitting[0]
       if (!move) continue
 
       if (index.get(move.to)) {
-        toIndexed.set(move.from, move.to)
+        toIndexedTarget.set(move.from, move.to)
       } else {
-        toNew.set(move.from, move.to)
+        toNewTarget.set(move.from, move.to)
         newTargets.add(move.to)
       }
     }
 
-    const targets = new Map([...toIndexed, ...toNew])
+    const targets = new Map([...toIndexedTarget, ...toNewTarget])
     return Array.from(targets, ([from, to]) => ({ from, to }))
   }
 
   #addSamples(from: string, samples: Samples): void {
     let count = 0
 
-    for (const { path, item } of this.#below(from)) {
+    for (const { path, item } of this.#entriesBelow(from)) {
       if (item.type === 'folder') continue
 
       const key = keyOfBlock(item.cid)
@@ -145,14 +152,14 @@ export class DirectoryMoves {
   }
 
   /**
-   * For a move that changes the directory's name, prefers the target that the map has recorded. `#find` guesses from
+   * For a move that changes the directory's name, prefers the target that the folder has recorded. `#find` guesses from
    * one equal file, which may be in an unrelated directory.
    */
-  async #corrected(moves: DirectoryMove[]): Promise<DirectoryMove[]> {
-    const doubtful = moves.filter((move) => !keepsName(move)).map(({ from }) => from)
-    const places = doubtful.length > 0 ? await this.#deps.destinations.locate(doubtful) : undefined
+  async #withRecordedTargets(moves: DirectoryMove[]): Promise<DirectoryMove[]> {
+    const renamedSources = moves.filter((move) => !keepsName(move)).map(({ from }) => from)
+    const recordedTargets = renamedSources.length > 0 ? await this.#deps.destinations.locate(renamedSources) : undefined
 
-    const corrected = moves.map(({ from, to }) => ({ from, to: places?.get(from) ?? to }))
+    const corrected = moves.map(({ from, to }) => ({ from, to: recordedTargets?.get(from) ?? to }))
     return corrected.filter(({ from, to }) => from !== to)
   }
 
@@ -163,11 +170,12 @@ export class DirectoryMoves {
   async #mustDivide({ from, to }: DirectoryMove): Promise<boolean> {
     const { index, clock } = this.#deps
     if (index.get(to)) return true
+    // Each entry of a moved directory is queued for removal, so a short queue rules out a large directory.
     if (index.missing.others <= diskLimits.originsKept) return false
 
     const breaks = new Breaks(clock)
     let count = 0
-    for (const _ of this.#below(from)) {
+    for (const _ of this.#entriesBelow(from)) {
       count++
       if (count >= diskLimits.originsKept) return true
       await breaks.due()
@@ -211,6 +219,7 @@ export class DirectoryMoves {
       // Have locally deleted files scanned at their new paths. They are missing there, but no watcher event says so.
       for (const { newPath } of deleted) this.#deps.onChanged(newPath)
 
+      // `finish` has removed the old entry if the rename happened.
       return !index.get(move.from)
     })
   }
@@ -219,20 +228,20 @@ export class DirectoryMoves {
    * Updates the index for the move recorded in `index.moving` if it happened on disk, and clears that record in either
    * case. Call it under the `turns` lock: after each move, and at startup before any scan.
    */
-  async finish(read?: readonly MovedEntry[]): Promise<void> {
+  async finish(knownEntries?: readonly MovedEntry[]): Promise<void> {
     const { files, index, root, storage, damage } = this.#deps
     const { from, to } = index.moving ?? {}
     if (from === undefined || to === undefined) return
 
-    const top = index.get(from)
+    const topEntry = index.get(from)
     // If the target cannot be examined, a later scan finds the move as it would find the user's own.
     const stat = await files.stat(root.at(to)).catch(() => undefined)
-    const hasMoved = top !== undefined && stat?.kind === 'folder' && stat.fingerprint === top.stat.fingerprint
+    const hasMoved = topEntry !== undefined && stat?.kind === 'folder' && stat.fingerprint === topEntry.stat.fingerprint
     if (!hasMoved) return await index.write([{ moving: undefined }])
 
     for (const parent of new Set([from, to].map(parentOf))) await files.sync(root.at(parent))
 
-    const entries = read ?? [...this.#entriesOf({ from, to })]
+    const entries = knownEntries ?? [...this.#entriesOf({ from, to })]
     await storage.record([
       ...entries.map(({ entry }) => storedNothing(root.at(entry.path))),
       ...entries.map(({ newPath, entry }) => storage.at(newPath, entry.item, entry.stat)),
@@ -240,8 +249,8 @@ export class DirectoryMoves {
 
     const changedDirectories = new Set(entries.map(({ newPath }) => parentOf(newPath)))
     await index.write([
-      ...entries.flatMap(departed),
-      ...entries.flatMap(arrived),
+      ...entries.flatMap(departureChanges),
+      ...entries.flatMap(arrivalChanges),
       damage.written(changedDirectories),
       { moving: undefined },
     ])
@@ -261,9 +270,9 @@ export class DirectoryMoves {
       return { entry: { ...entry, item }, newPath, atSource, atTarget }
     }
 
-    const top = index.get(from)
-    if (top) yield entryOf(top)
-    yield* this.#below(from).map(entryOf)
+    const topEntry = index.get(from)
+    if (topEntry) yield entryOf(topEntry)
+    yield* this.#entriesBelow(from).map(entryOf)
   }
 
   async #isSafe(move: DirectoryMove, entries: readonly MovedEntry[], isBusy: IsBusy): Promise<boolean> {
@@ -296,7 +305,10 @@ export class DirectoryMoves {
     return used.size === 0 && (await this.#keepsRules(indexed, move))
   }
 
-  /** True if both directories are wholly selected and have nothing held or unlocked, and the target is outside the source. */
+  /**
+   * True if both directories are wholly selected and have nothing held or unlocked, and the target is outside the
+   * source.
+   */
   #areOrdinaryPaths({ from, to }: DirectoryMove): boolean {
     const { held, readOnly, exclusions } = this.#deps
     const isWhole = (path: string): boolean => exclusions.selected.relation(path) === 'selected'
@@ -332,7 +344,7 @@ export class DirectoryMoves {
     return true
   }
 
-  *#below(directory: string): Generator<IndexEntry> {
+  *#entriesBelow(directory: string): Generator<IndexEntry> {
     const waiting = [directory]
 
     for (const path of waiting) {
@@ -376,7 +388,7 @@ function isUnchanged({ entry, atTarget }: MovedEntry): boolean {
 }
 
 /** Removes an entry's old path from the index and from the queue. */
-function departed({ entry: { path }, atSource }: MovedEntry): IndexChange[] {
+function departureChanges({ entry: { path }, atSource }: MovedEntry): IndexChange[] {
   return [{ forget: path }, atSource ? { done: path, was: atSource } : { done: path }]
 }
 
@@ -384,7 +396,7 @@ function departed({ entry: { path }, atSource }: MovedEntry): IndexChange[] {
  * Indexes an entry at its new path. If it differs from the item queued there, it keeps its old version tag. It is then
  * replaced or removed later, and a local edit becomes a conflict.
  */
-function arrived({ entry: before, newPath: path, atTarget }: MovedEntry): IndexChange[] {
+function arrivalChanges({ entry: before, newPath: path, atTarget }: MovedEntry): IndexChange[] {
   const entry = { ...before, path }
 
   if (!atTarget?.item) return [{ entry }, { wanted: { path, item: undefined, tag: undefined } }]

@@ -1,5 +1,6 @@
-// Carries out the plan of folders/moves/plan.ts in a synchronized directory: finds the ignored entries of a directory
-// that another machine has moved, and renames those that may follow it. No rename replaces an entry.
+// A follower is an ignored entry of a directory that another machine has moved. It is not shared, so only this machine
+// can take it to the new path. This module finds the followers in a synchronized directory, observes what could keep
+// them from moving, and carries out the plan of folders/moves/plan.ts. No rename replaces an entry.
 import { sep } from 'node:path'
 import { useFallback } from '../../../../base/failures.ts'
 import { isTemporary } from '../../../../content/files/write/temporary.ts'
@@ -64,6 +65,7 @@ export class DiskFollowers {
     const { files, index, root, exclusions } = this.#deps
     if (entries.length === 0) return []
 
+    // `rounds` has the moves in an order that frees each target first. `cycles` are entries that block each other.
     const { rounds, cycles } = planMoves(await this.#observe(entries))
     const staying = new Map(entries.map((entry) => [entry.path, entry]))
     const vacated = new Set<string>()
@@ -84,12 +86,15 @@ export class DiskFollowers {
       if (isSwapped) for (const { path } of pair) staying.delete(path)
     }
 
-    for (const path of directories) if (!index.get(path)) await files.removeFolder(root.at(path)).catch(() => false)
+    for (const path of directories) {
+      if (!index.get(path)) await files.removeFolder(root.at(path)).catch(() => false)
+    }
     await exclusions.releaseVacated([...vacated])
 
     return [...staying.keys()]
   }
 
+  /** Adds the followers below `from` to `found`. */
   async #search(from: string, to: string, found: FoundFollowers): Promise<void> {
     const { index, inspector, exclusions } = this.#deps
     const { names } = await inspector.list(from).catch(() => ({ names: [] }))
@@ -149,17 +154,21 @@ export class DiskFollowers {
     return followers.every((follower) => obstacleOf(follower) === undefined)
   }
 
+  /** Gathers the facts about each entry from which the plan decides whether it may move. */
   async #observe(entries: readonly FoundEntry[]): Promise<Follower[]> {
     const { files, index, root, exclusions } = this.#deps
     const isTargetIgnored = ({ target, kind }: FoundEntry): boolean =>
       exclusions.ignoresWithoutMoves(target, kind === 'folder')
 
     // Reading a whole directory is costly, so skip those that stay anyway.
-    const used = await this.#inUseAmong(entries.filter((entry) => isTargetIgnored(entry) && !this.#isImmovable(entry)))
+    const pathsInUse = await this.#inUseAmong(
+      entries.filter((entry) => isTargetIgnored(entry) && !this.#isImmovable(entry)),
+    )
 
     const followers: Follower[] = []
     for (const entry of entries) {
       const { path, target, kind } = entry
+      // Companions are files that must stay together with this one, such as a database and its journals.
       const companions = companionsOf(entry)
       const places = [target, ...companions].map((place) => root.at(place))
       const [occupant, ...companionStats] = await files.statAll(places)
@@ -172,7 +181,7 @@ export class DiskFollowers {
         isTargetIgnored: isTargetIgnored(entry),
         isTargetOccupied: occupant !== undefined,
         isImmovable: this.#isImmovable(entry),
-        isInUse: used.has(path),
+        isInUse: pathsInUse.has(path),
         hasCompanion: companionStats.some(Boolean) || awaitsCompanion,
       })
     }
@@ -191,22 +200,24 @@ export class DiskFollowers {
   /** The paths of the entries that may be in use. The system does not report every use, so a doubt counts as one. */
   async #inUseAmong(entries: readonly FoundEntry[]): Promise<Set<string>> {
     const { files, root } = this.#deps
-    const used = new Set<string>()
-    const owners = new Map<string, string>()
+    const pathsInUse = new Set<string>()
+    const entryPathByFile = new Map<string, string>()
 
     for (const { path, kind } of entries) {
-      if (kind === 'file') owners.set(root.at(path), path)
+      if (kind === 'file') entryPathByFile.set(root.at(path), path)
       if (kind !== 'folder') continue
 
-      const inside = await this.#filesBelow(path).catch(useFallback)
-      if (!inside || hasDatabaseWithJournal(inside)) used.add(path)
-      else for (const file of inside) owners.set(file, path)
+      const filesInside = await this.#filesBelow(path).catch(useFallback)
+      if (!filesInside || hasDatabaseWithJournal(filesInside)) pathsInUse.add(path)
+      else for (const file of filesInside) entryPathByFile.set(file, path)
     }
-    if (owners.size === 0) return used
+    if (entryPathByFile.size === 0) return pathsInUse
 
-    const all = [...owners.keys()]
-    for (const file of await files.inUse(all).catch(() => all)) used.add(owners.get(file)!)
-    return used
+    // If the check fails, all files count as in use.
+    const allFiles = [...entryPathByFile.keys()]
+    const filesInUse = await files.inUse(allFiles).catch(() => allFiles)
+    for (const file of filesInUse) pathsInUse.add(entryPathByFile.get(file)!)
+    return pathsInUse
   }
 
   /** Returns absolute paths. Throws if a part of the directory cannot be read. */

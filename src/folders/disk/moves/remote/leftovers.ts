@@ -1,6 +1,8 @@
 // A leftover is a local directory that is no longer in the folder: another machine deleted or moved it while it had
 // ignored files here, or while files were being written into it. A leftover is removed once it is empty, and its
 // ignored files follow a move. Only a local change inside it makes it shared again.
+//
+// The puller applies remote changes. The index has the last known state of each path, and queues those changes.
 import type { Turns } from '../../../../base/turns.ts'
 import { withAncestors } from '../../../map/moved-directories.ts'
 import type { FolderState, Warning } from '../../../types.ts'
@@ -37,9 +39,10 @@ export class Leftovers {
   /** Directories that the puller is creating and has not indexed yet. */
   readonly making = new Set<string>()
   readonly #deps: LeftoversDeps
+  /** The directories that the next `tidy` examines. */
   readonly #due = new Set<string>()
   /** For each examined leftover, the ignored paths that could not be moved to the directory's new path. */
-  readonly #examined = new Map<string, string[]>()
+  readonly #stayingByLeftover = new Map<string, string[]>()
 
   constructor(deps: LeftoversDeps) {
     this.#deps = deps
@@ -58,13 +61,14 @@ export class Leftovers {
   }
 
   get warnings(): Warning[] {
-    const paths = [...this.#examined.values()].flat().slice(0, diskLimits.problemsShown)
+    const paths = [...this.#stayingByLeftover.values()].flat().slice(0, diskLimits.problemsShown)
     return paths.map((path) => ({ path, losses: ['left behind'] }))
   }
 
   /** Schedules a directory without a version for `tidy`, unless it is non-empty and was already fully handled. */
   note(path: string, { isEmpty = false } = {}): void {
-    if (isEmpty || this.#examined.get(path)?.length !== 0) this.#due.add(path)
+    const hasNothingStaying = this.#stayingByLeftover.get(path)?.length === 0
+    if (isEmpty || !hasNothingStaying) this.#due.add(path)
   }
 
   /** Filters out the changes that would share a leftover or its ignored files. Call it under the `turns` lock. */
@@ -74,29 +78,33 @@ export class Leftovers {
     if (added.length === 0) return changed
 
     // The user did not add these directories: the puller has made them, or has left them over.
-    const isPullers = ({ path, diskStat }: Inspected): boolean =>
+    const isFromPuller = ({ path, diskStat }: Inspected): boolean =>
       diskStat!.kind === 'folder' && (this.making.has(path) || isUnversioned(index.get(path), diskStat))
-    const ofPuller = new Set(added.filter(isPullers).map(({ path }) => path))
+    const pullerDirectories = new Set(added.filter(isFromPuller).map(({ path }) => path))
 
-    const bases = this.#indexedAncestors(added.map(({ path }) => parentOf(path)))
-    const directories = new Set([...ofPuller, ...bases.values()])
+    // Look up where the folder now has the directories that contain the additions.
+    const indexedAncestors = this.#indexedAncestors(added.map(({ path }) => parentOf(path)))
+    const directories = new Set([...pullerDirectories, ...indexedAncestors.values()])
     directories.delete('')
-    const places = await destinations.locate([...directories])
+    const currentPaths = await destinations.locate([...directories])
 
     // Test the ignore rules against the path that the entry would have in the moved directory, because a rule that
     // names the directory may have been updated along with the move.
     const isIgnored = ({ path, diskStat }: Inspected): boolean => {
-      const base = bases.get(parentOf(path))!
-      const to = places.get(base) ?? base
+      const base = indexedAncestors.get(parentOf(path))!
+      const to = currentPaths.get(base) ?? base
       return to !== base && exclusions.ignores(to + path.slice(base.length), diskStat!.kind === 'folder')
     }
     const ignored = new Set(added.filter(isIgnored))
-    const rest = changed.filter((inspected) => !ignored.has(inspected))
-    if (ofPuller.size === 0) return rest
+    const unignored = changed.filter((inspected) => !ignored.has(inspected))
+    if (pullerDirectories.size === 0) return unignored
 
-    const ofUser = added.filter((inspected) => !ofPuller.has(inspected.path) && !ignored.has(inspected))
-    const filled = withAncestors(ofUser.map(({ path }) => path))
-    return rest.filter(({ path }) => !ofPuller.has(path) || filled.has(path) || places.get(path) === path)
+    // A directory of the puller is shared only if the user has added something to it, or the folder still has it.
+    const userAdditions = added.filter((inspected) => !pullerDirectories.has(inspected.path) && !ignored.has(inspected))
+    const filledByUser = withAncestors(userAdditions.map(({ path }) => path))
+    return unignored.filter(
+      ({ path }) => !pullerDirectories.has(path) || filledByUser.has(path) || currentPaths.get(path) === path,
+    )
   }
 
   /**
@@ -105,13 +113,13 @@ export class Leftovers {
   async tidy(makeDirectory: MakeDirectory): Promise<boolean> {
     const { files, index, root, state, turns, inspector, destinations } = this.#deps
 
-    const isLeft = (path: string): boolean => isUnversioned(index.get(path)) && !index.wanted(path)
-    const deepestFirst = [...this.#due].filter(isLeft).sort().reverse()
+    const isLeftBehind = (path: string): boolean => isUnversioned(index.get(path)) && !index.wanted(path)
+    const deepestFirst = [...this.#due].filter(isLeftBehind).sort().reverse()
     this.#due.clear()
     if (deepestFirst.length === 0 || !state.locateDirectories) return false
 
-    const places = await destinations.locate(deepestFirst)
-    const departed = deepestFirst.filter((path) => places.get(path) !== path)
+    const currentPaths = await destinations.locate(deepestFirst)
+    const departed = deepestFirst.filter((path) => currentPaths.get(path) !== path)
 
     const empty: string[] = []
     for (const inspected of await inspector.at(departed)) {
@@ -119,9 +127,9 @@ export class Leftovers {
         continue
 
       const { path } = inspected
-      const to = places.get(path)
+      const to = currentPaths.get(path)
       const staying = to === undefined ? [] : await this.#follow(path, to, makeDirectory)
-      this.#examined.set(path, staying)
+      this.#stayingByLeftover.set(path, staying)
 
       // A directory that cannot be listed does not count as empty, so it stays.
       const listed = await files.list(root.at(path)).catch(() => undefined)
@@ -130,24 +138,24 @@ export class Leftovers {
     if (empty.length === 0) return false
 
     const removalOf = (path: string) => ({ wanted: { path, item: undefined, tag: undefined } })
-    await turns.run(() => index.write(empty.filter(isLeft).map(removalOf)))
+    await turns.run(() => index.write(empty.filter(isLeftBehind).map(removalOf)))
     return true
   }
 
   #forget(path: string): void {
     this.#due.delete(path)
-    this.#examined.delete(path)
+    this.#stayingByLeftover.delete(path)
   }
 
   /** Maps each directory to itself if it is indexed, and otherwise to its nearest indexed ancestor. */
   #indexedAncestors(directories: readonly string[]): Map<string, string> {
-    const bases = new Map([['', '']])
+    const indexedAncestors = new Map([['', '']])
 
     for (const path of [...withAncestors(directories)].sort()) {
-      const base = this.#deps.index.get(path) ? path : bases.get(parentOf(path))!
-      bases.set(path, base)
+      const base = this.#deps.index.get(path) ? path : indexedAncestors.get(parentOf(path))!
+      indexedAncestors.set(path, base)
     }
-    return bases
+    return indexedAncestors
   }
 
   /** Has the ignored entries of a leftover follow its move. Returns the paths that stay behind. */
@@ -156,7 +164,7 @@ export class Leftovers {
     const found = await followers.find(new Map([[from, to]]))
 
     for (const path of found.indexed) {
-      const hasStayingFiles = Boolean(this.#examined.get(path)?.length)
+      const hasStayingFiles = Boolean(this.#stayingByLeftover.get(path)?.length)
       if (isUnversioned(index.get(path)) && !hasStayingFiles) this.#due.add(path)
     }
 

@@ -1,6 +1,10 @@
-// Records the ignored entries that have not followed their directory from a reused path (reused-paths.ts). Once the
-// directories have their new versions, nothing else shows where these entries belong. After a crash, an entry moves
-// only if its inode proves that it has not moved yet: a second exchange would undo the first. Otherwise it is reported.
+// When another machine moves a directory, its ignored entries on this disk "follow" it to the new path. This module
+// records the entries that have not yet followed a directory whose old path another one has taken (reused-paths.ts).
+// Once the directories have their new versions, nothing else shows where these entries belong.
+//
+// An entry is recorded as staying (`note`), then as due while it is moved (`move`), and is then dropped or stays.
+// After a crash, an entry moves only if its inode proves that it has not moved yet, because a second exchange of two
+// entries would undo the first. Otherwise it is reported.
 import { useFallback } from '../../../../base/failures.ts'
 import { withAncestors } from '../../../map/moved-directories.ts'
 import type { Warning } from '../../../types.ts'
@@ -23,8 +27,8 @@ interface PendingFollowersDeps {
 export class PendingFollowers {
   readonly #deps: PendingFollowersDeps
   /** The entries whose attempt to move has begun and not ended, by path. */
-  readonly #due = new Map<string, PendingFollower>()
-  /** The entries that are reported, by path. */
+  readonly #inProgress = new Map<string, PendingFollower>()
+  /** The entries that stay at their old paths and are reported as warnings, by path. */
   readonly #staying = new Map<string, PendingFollower>()
 
   constructor(deps: PendingFollowersDeps) {
@@ -40,7 +44,7 @@ export class PendingFollowers {
 
   /** True if a crash or an error has interrupted `move`. */
   get isInterrupted(): boolean {
-    return this.#due.size > 0
+    return this.#inProgress.size > 0
   }
 
   get hasStaying(): boolean {
@@ -72,27 +76,27 @@ export class PendingFollowers {
   /** Completes an interrupted `move`. Call it before any later move of a directory is applied. */
   async resume(makeDirectory: MakeDirectory): Promise<void> {
     const { inspector } = this.#deps
-    const paths = [...this.#due.keys()]
+    const paths = [...this.#inProgress.keys()]
 
-    const entries: FoundFollowers['entries'] = []
+    const unmoved: FoundFollowers['entries'] = []
     const settled: PendingFollower[] = []
-    const doubtful: PendingFollower[] = []
+    const unproven: PendingFollower[] = []
     for (const inspected of await inspector.at(paths)) {
-      const follower = this.#due.get(inspected.path)!
+      const follower = this.#inProgress.get(inspected.path)!
       const isUnmoved = !isInaccessible(inspected) && isSameEntry(follower, inspected.diskStat)
 
-      if (isUnmoved) entries.push({ ...follower, kind: inspected.diskStat!.kind, isMount: inspected.isMount })
+      if (isUnmoved) unmoved.push({ ...follower, kind: inspected.diskStat!.kind, isMount: inspected.isMount })
       else if (await this.#isSettled(follower)) settled.push(follower)
-      else doubtful.push(follower)
+      else unproven.push(follower)
     }
 
-    await this.#save(doubtful, { isDue: false })
+    await this.#save(unproven, { isDue: false })
     await this.#drop(settled)
 
     const parents = withAncestors(paths.map(parentOf))
     parents.delete('')
     const deepestFirst = [...parents].sort().reverse()
-    await this.move({ entries, directories: deepestFirst, indexed: [] }, makeDirectory)
+    await this.move({ entries: unmoved, directories: deepestFirst, indexed: [] }, makeDirectory)
   }
 
   /** Ends the warnings that no longer apply. Checks only as many entries as are shown. */
@@ -148,12 +152,12 @@ export class PendingFollowers {
   #remember(follower: PendingFollower): void {
     this.#forget(follower.path)
 
-    if (follower.isDue) this.#due.set(follower.path, follower)
+    if (follower.isDue) this.#inProgress.set(follower.path, follower)
     else this.#staying.set(follower.path, follower)
   }
 
   #forget(path: string): void {
-    this.#due.delete(path)
+    this.#inProgress.delete(path)
     this.#staying.delete(path)
   }
 }

@@ -1,6 +1,9 @@
-// Has ignored files follow a directory that another machine has moved, when another directory has taken its path. The
-// local directory stays at its path and then stands for the replacement. Each move is therefore tried only once: files
-// found there later may belong to the replacement.
+// Moves ignored files along with a directory that another machine has moved, in the case that another directory has
+// taken its path. The local directory stays at its path and then stands for the replacement. Each move is therefore
+// tried only once: files found there later may belong to the replacement.
+//
+// The steps are: find the ignored files ("followers"), keep them ignored and record them, give the directories their
+// new versions in the index, and only then move the files.
 import type { Abortable } from '../../../../base/abort.ts'
 import { evictedBy } from '../../../../content/files/system/placeholders.ts'
 import type { Wanted } from '../../../types.ts'
@@ -19,6 +22,7 @@ export class ReusedPaths {
   readonly #deps: ReusedPathsDeps
   /** Indexed directories for which another version has been queued. */
   readonly #due = new Set<string>()
+  /** False until the changes that were queued before the start have been noted. */
   #hasReadQueue: boolean
 
   constructor(deps: ReusedPathsDeps) {
@@ -47,7 +51,8 @@ export class ReusedPaths {
     const directories = await inspector.at([...targets.keys()])
     this.#due.clear()
 
-    const moved = new Map<string, string>()
+    // Keep the directories that are still the indexed ones, and whose replacements are still queued.
+    const targetBySource = new Map<string, string>()
     const replacements: Wanted[] = []
     for (const directory of directories) {
       const wanted = index.wanted(directory.path)
@@ -57,18 +62,18 @@ export class ReusedPaths {
       const isAsIndexed = diskStat !== undefined && diskStat.fingerprint === entry?.stat.fingerprint
       if (!isAsIndexed) continue
 
-      moved.set(path, targets.get(path)!)
+      targetBySource.set(path, targets.get(path)!)
       replacements.push(wanted)
     }
-    if (moved.size === 0) return
+    if (targetBySource.size === 0) return
 
     // The lock keeps a scan from sharing an entry before it is held.
-    const found = await turns.run(() => this.#findAndHold(moved))
+    const found = await turns.run(() => this.#findAndHold(targetBySource))
     if (found.entries.length === 0) return
 
     await pendingFollowers.note(found).catch((error: unknown) => {
       // Try again in the next pass, which would otherwise apply the directories and leave no trace of their moves.
-      for (const path of moved.keys()) this.#due.add(path)
+      for (const path of targetBySource.keys()) this.#due.add(path)
       throw error
     })
 
@@ -84,10 +89,10 @@ export class ReusedPaths {
     if (item?.type === 'folder' && this.#deps.index.get(path)?.item.type === 'folder') this.#due.add(path)
   }
 
-  async #findAndHold(moved: ReadonlyMap<string, string>): Promise<FoundFollowers> {
+  async #findAndHold(targetBySource: ReadonlyMap<string, string>): Promise<FoundFollowers> {
     const { followers } = this.#deps
 
-    const found = await followers.find(moved)
+    const found = await followers.find(targetBySource)
     // An iCloud stub stands for an indexed file, which stays at its path until the queue is applied.
     found.entries = found.entries.filter(({ path }) => !evictedBy(path))
 
