@@ -1,5 +1,10 @@
-// Plans the edits that make a git directory valid after concurrent changes were merged file by file, and that keep every
-// machine's commits reachable. The plan depends only on the shared state, so machines that repair at once write the same files.
+// Plans the edits that make a git directory valid after concurrent changes were merged file by file, and that keep
+// every machine's commits reachable. The plan depends only on the shared state, so machines that repair at once write
+// the same files.
+//
+// Of two concurrent versions of a file, the "winner" keeps the name, and the losing one is a conflict copy. Git rejects
+// such names, so a losing ref becomes a "conflict ref", such as `main.conflict-ben-1a2b3c4d`. A ref is "loose" if it
+// has a file of its own, which takes precedence over its line in `packed-refs`.
 import { Block, codecs, sha256Text } from '../../core/block.ts'
 import { folderLimits } from '../limits.ts'
 import { conflictRefName, originalOf } from '../map/conflict-names.ts'
@@ -33,14 +38,16 @@ class Plan implements Repair {
   readonly edits: Edit[] = []
   readonly blocks: Block[] = []
   readonly #repository: Repository
-  readonly #added = new Set<string>()
+  readonly #addedKeys = new Set<string>()
 
   constructor(repository: Repository) {
     this.#repository = repository
   }
 
+  /** Plans to keep what matters of a conflict copy in a form that git accepts, and then to delete the copy. */
   async resolve(copy: GitFile): Promise<void> {
     const original = originalOf(copy.path)!
+    // A worktree has files of its own, with the same roles as those of the main directory.
     const role = original.replace(/^worktrees\/[^/]+\//, '')
 
     let isResolved = false
@@ -85,17 +92,17 @@ class Plan implements Repair {
     const winner = await repository.file('packed-refs')
     if (Math.max(copy.item.sizeBytes, winner?.item.sizeBytes ?? 0) > folderLimits.gitFileBytesMax) return false
 
-    const packed = await repository.packedRefs(winner)
-    const lost = await repository.packedRefs(copy)
-    const differing = [...lost].filter(([ref, id]) => packed.get(ref) !== id)
+    const packedRefs = await repository.packedRefs(winner)
+    const losingRefs = await repository.packedRefs(copy)
+    const differing = [...losingRefs].filter(([ref, id]) => packedRefs.get(ref) !== id)
     if (!differing.every(([ref, id]) => isPath(ref) && isPath(conflictRefName(ref, copy.machine, id)))) return false
 
     for (const [ref, id] of differing) {
       const loose = await repository.file(ref)
-      const current = loose ? await repository.target(loose) : packed.get(ref)
+      const current = loose ? await repository.target(loose) : packedRefs.get(ref)
 
-      // Skip a ref that has moved on from the losing value. Between two packed values, that must hold in one direction
-      // only.
+      // Skip a ref that has moved on from the losing value. If the current value is packed too, skip it only if there
+      // is no evidence of a move in the opposite direction.
       const isOutdated = current !== undefined && (await repository.hasMoved(ref, id, current))
       const isSuperseded = isOutdated && (loose !== undefined || !(await repository.hasMoved(ref, current, id)))
       if (isSuperseded) continue
@@ -122,20 +129,20 @@ class Plan implements Repair {
 
     const all = await repository.filesBelow('refs')
     const refs = all.filter(({ path }) => !path.startsWith('refs/remotes/'))
-    const foreign = refs.filter(({ writer }) => writer !== file.writer)
-    if (foreign.length === 0) return
+    const ofOtherWriters = refs.filter(({ writer }) => writer !== file.writer)
+    if (ofOtherWriters.length === 0) return
 
-    const packed = await repository.packedRefs(file)
+    const packedRefs = await repository.packedRefs(file)
     const conflictRefs = Map.groupBy(refs, ({ path }) => originalOf(path))
-    for (const loose of foreign) {
-      const id = packed.get(loose.path)
+    for (const loose of ofOtherWriters) {
+      const id = packedRefs.get(loose.path)
       if (!id) continue
       const tips = [loose, ...(conflictRefs.get(loose.path) ?? [])]
       if (await this.#isSuperseded(loose.path, id, tips)) continue
 
       // A conflict ref that someone has deleted stays deleted.
       const name = conflictRefName(loose.path, file.machine, id)
-      if (!packed.has(name) && !(await repository.hasHad(name))) this.#addConflictRef(loose.path, id, file)
+      if (!packedRefs.has(name) && !(await repository.hasHad(name))) this.#addConflictRef(loose.path, id, file)
     }
   }
 
@@ -166,11 +173,12 @@ class Plan implements Repair {
     return this.#add({ path, before: undefined, now, copyOfMs })
   }
 
+  /** Adds an edit unless an equal one is planned. False if its path is not usable. */
   #add(edit: Edit & { now: GitFile['item'] }): boolean {
     if (!isPath(edit.path)) return false
     const key = `${edit.path} ${edit.now.cid}`
-    if (!this.#added.has(key)) this.edits.push(edit)
-    this.#added.add(key)
+    if (!this.#addedKeys.has(key)) this.edits.push(edit)
+    this.#addedKeys.add(key)
     return true
   }
 }

@@ -1,5 +1,5 @@
 // Repairs the git directories of a folder whenever they change. Repairs are ordinary edits, so all versions of potluck
-// compute the same names and UnixFS view from the map, and members with an older one get a working repository too.
+// compute the same files from the folder's map, and members with an older one get a working repository too.
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { BlockStore } from '../../core/ports.ts'
 import { folderLimits } from '../limits.ts'
@@ -13,7 +13,8 @@ export class GitRepairer implements Worker {
   readonly name: string
   readonly #state: SharedState
   readonly #store: BlockStore
-  #checked: Directory | undefined
+  /** The folder's top directory as of the last successful step. */
+  #checkedTop: Directory | undefined
 
   constructor(deps: { state: SharedState; store: BlockStore }, folderName: string) {
     this.name = `git repositories in folder ${folderName}`
@@ -26,7 +27,7 @@ export class GitRepairer implements Worker {
   }
 
   status(): string {
-    return this.#checked === this.#state.state.top ? 'waiting for changes' : 'checking for conflicting refs'
+    return this.#checkedTop === this.#state.state.top ? 'waiting for changes' : 'checking for conflicting refs'
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -35,7 +36,8 @@ export class GitRepairer implements Worker {
 
     // Skip a folder with a single writer, which has no conflicts. If the comparison fails, check all repositories:
     // garbage collection may have deleted the state that was checked last.
-    const changed = state.vector.size < 2 ? [] : await changedSince(this.#checked).catch(() => changedSince())
+    const hasOneWriter = state.vector.size < 2
+    const changed = hasOneWriter ? [] : await changedSince(this.#checkedTop).catch(() => changedSince())
 
     const failures: unknown[] = []
     for (const [prefix, directory] of changed) {
@@ -44,7 +46,7 @@ export class GitRepairer implements Worker {
     }
     if (failures.length > 0) throw failures[0]
 
-    this.#checked = state.top
+    this.#checkedTop = state.top
     return whileActive(folderLimits.retryMostMs)
   }
 
@@ -60,7 +62,7 @@ export class GitRepairer implements Worker {
     for (const block of blocks) await writer.put(block)
     await writer.flush({ signal })
 
-    const placed = edits.map((edit) => ({ ...edit, path: prefix + edit.path }))
-    await state.edit(placed, { signal })
+    const withFullPaths = edits.map((edit) => ({ ...edit, path: prefix + edit.path }))
+    await state.edit(withFullPaths, { signal })
   }
 }

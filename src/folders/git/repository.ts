@@ -1,4 +1,7 @@
 // Reads a git directory from a folder's map: refs, reflogs and loose commits. It never runs git or touches the disk.
+//
+// The map is the folder's tree of names. It has one row for each name, and `below` leads to a directory's contents.
+// "Shown" items are those that currently exist, as opposed to earlier versions.
 import type { CID } from 'multiformats/cid'
 import { folderLimits } from '../limits.ts'
 import { machineOfCopy, originalOf } from '../map/conflict-names.ts'
@@ -9,12 +12,26 @@ import { tagOf } from '../map/tags.ts'
 import type { Directory, Row } from '../map/types.ts'
 import type { Item } from '../types.ts'
 
+/** An object ID at the start of a loose ref. */
+const looseRef = /^([0-9a-f]{40,64})\s*$/
+/** A line of `packed-refs`: an object ID and a ref name. */
+const packedRefLine = /^([0-9a-f]{40,64}) (refs\/.+)$/gm
+/** The start of a reflog entry. It captures the new object ID, which follows the old one. */
+const reflogTarget = /^[0-9a-f]+ ([0-9a-f]{40,64}) /gm
+/** The start of a reflog entry. It captures the old and the new object ID. */
+const reflogMove = /^([0-9a-f]+) ([0-9a-f]+) /gm
+/** The start of a commit object: its header, its tree, and the lines of its parents, which are captured. */
+const commitStart = /^commit \d+.tree \w+\n((?:parent \w+\n)*)/
+
 export interface GitFile {
   /** Relative to the git directory. */
   path: string
   item: Extract<Item, { type: 'file' }>
+  /** Identifies this version of the file in an edit. */
   tag: string
+  /** The ID under which a machine wrote this entry. */
   writer: string
+  /** The machine that wrote the content. */
   machine: string
   atMs: number
 }
@@ -34,61 +51,69 @@ export async function* changedRepositories(
   now: Directory | undefined,
   prefix = '',
 ): AsyncGenerator<[prefix: string, directory: Directory]> {
-  // A git directory has at least two subdirectories: `objects` and `refs`.
-  if (!now || now.items - now.files < 2 || now.names.equals(before?.names)) return
+  if (!now) return
 
-  const marks = await nodes.rowsOf(now.names, ['HEAD', 'objects', 'refs'])
-  if ([...marks.values()].filter(isShown).length === 3) yield [prefix, now]
+  // A git directory has at least two subdirectories: `objects` and `refs`.
+  const subdirectoryCount = now.items - now.files
+  const isUnchanged = now.names.equals(before?.names)
+  if (subdirectoryCount < 2 || isUnchanged) return
+
+  const markerNames = ['HEAD', 'objects', 'refs']
+  const markerRows = await nodes.rowsOf(now.names, markerNames)
+  const isGitDirectory = markerNames.every((name) => isShown(markerRows.get(name)))
+  if (isGitDirectory) yield [prefix, now]
 
   for await (const rows of nodes.differences(before?.names, now.names)) {
-    for (const [name, old, row] of rows) {
-      if (row?.below) yield* changedRepositories(nodes, old?.below, row.below, `${prefix}${name}/`)
+    for (const [name, oldRow, row] of rows) {
+      if (row?.below) yield* changedRepositories(nodes, oldRow?.below, row.below, `${prefix}${name}/`)
     }
   }
 }
 
 export class Repository {
   readonly #deps: RepositoryDeps
-  readonly #top: Directory
+  readonly #gitDirectory: Directory
+  /** The reflogs by path, each together with its conflict copies. Read on first use. */
   #reflogs: Map<string, GitFile[]> | undefined
 
   constructor(deps: RepositoryDeps, top: Directory) {
     this.#deps = deps
-    this.#top = top
+    this.#gitDirectory = top
   }
 
   async file(path: string): Promise<GitFile | undefined> {
-    const shown = await this.#deps.nodes.shownAt(this.#top, path.split('/'))
+    const shown = await this.#deps.nodes.shownAt(this.#gitDirectory, path.split('/'))
     return shown && fileOf(path, shown)
   }
 
   async filesBelow(name: string): Promise<GitFile[]> {
-    const row = await this.#deps.nodes.row(this.#top.names, name)
+    const row = await this.#deps.nodes.row(this.#gitDirectory.names, name)
     return await Array.fromAsync(this.#walk(row?.below, `${name}/`, () => true))
   }
 
   /** The conflict copies that are still named `NAME (conflict of …)`, which git rejects as the name of a ref. */
   async conflictCopies(): Promise<GitFile[]> {
-    const files = await Array.fromAsync(this.#walk(this.#top, '', ({ copies }) => copies > 0))
-    return files.filter(({ path }) => / [^/]*$/.test(path) && originalOf(path) !== undefined)
+    const files = await Array.fromAsync(this.#walk(this.#gitDirectory, '', ({ copies }) => copies > 0))
+    const hasSpaceInName = (path: string): boolean => / [^/]*$/.test(path)
+    return files.filter(({ path }) => hasSpaceInName(path) && originalOf(path) !== undefined)
   }
 
   async *#walk(
     directory: Directory | undefined,
     prefix: string,
-    enters: (directory: Directory) => boolean,
+    shouldEnter: (directory: Directory) => boolean,
   ): AsyncGenerator<GitFile> {
-    if (!directory || !enters(directory)) return
+    if (!directory || !shouldEnter(directory)) return
     for (const shown of shownIn(await this.#deps.nodes.rows(directory.names))) {
       const file = fileOf(prefix + shown.name, shown)
       if (file) yield file
-      else yield* this.#walk(shown.below, `${prefix}${shown.name}/`, enters)
+      else yield* this.#walk(shown.below, `${prefix}${shown.name}/`, shouldEnter)
     }
   }
 
   /** True if the path exists, or has retained versions. */
   async hasHad(path: string): Promise<boolean> {
-    let directory: Directory | undefined = this.#top
+    let directory: Directory | undefined = this.#gitDirectory
     for (const name of path.split('/')) {
       const row: Row | undefined = await this.#deps.nodes.row(directory?.names, name)
       if (!row) return false
@@ -100,24 +125,24 @@ export class Repository {
   /** The object ID in a loose ref; undefined for a symbolic one. */
   async target(ref: GitFile | undefined): Promise<string | undefined> {
     const content = await this.#read(ref)
-    return /^([0-9a-f]{40,64})\s*$/.exec(content.toString())?.[1]
+    return looseRef.exec(content.toString())?.[1]
   }
 
   /** The object ID of a reflog's last entry. */
   async newestIn(reflog: GitFile): Promise<string | undefined> {
     const content = await this.#read(reflog)
-    const entries = [...content.toString().matchAll(/^[0-9a-f]+ ([0-9a-f]{40,64}) /gm)]
+    const entries = [...content.toString().matchAll(reflogTarget)]
     return entries.at(-1)?.[1]
   }
 
   /** Object IDs by ref name. */
   async packedRefs(file: GitFile | undefined): Promise<Map<string, string>> {
     const content = await this.#read(file)
-    const lines = content.toString().matchAll(/^([0-9a-f]{40,64}) (refs\/.+)$/gm)
+    const lines = content.toString().matchAll(packedRefLine)
     return new Map(lines.map(([, id, name]) => [name!, id!]))
   }
 
-  /** True if a ref provably moved from one object to another, by commits or deliberately, as with `git commit --amend`. */
+  /** True if a ref provably moved from one object to another, by commits or deliberately, as with `commit --amend`. */
   async hasMoved(ref: string, from: string, to: string): Promise<boolean> {
     if (from === to) return true
 
@@ -125,8 +150,8 @@ export class Repository {
     this.#reflogs ??= Map.groupBy(await this.filesBelow('logs'), ({ path }) => originalOf(path) ?? path)
     for (const file of this.#reflogs.get(`logs/${ref}`) ?? []) {
       const content = await this.#read(file)
-      const moves = [...content.toString().matchAll(/^([0-9a-f]+) ([0-9a-f]+) /gm)]
-      if (moves.at(-1)?.[2] === to && moves.some(([, old]) => old === from)) return true
+      const moves = Array.from(content.toString().matchAll(reflogMove), ([, oldId, newId]) => ({ oldId, newId }))
+      if (moves.at(-1)?.newId === to && moves.some(({ oldId }) => oldId === from)) return true
     }
 
     // Otherwise search the ancestors of `to`. The loop also visits the commits that it adds.
@@ -144,10 +169,11 @@ export class Repository {
     const compressed = await this.#read(file)
     const start = await inflateStart(compressed).catch(() => '')
 
-    const parentLines = /^commit \d+.tree \w+\n((?:parent \w+\n)*)/.exec(start)?.[1]
+    const parentLines = commitStart.exec(start)?.[1]
     return parentLines?.match(/[0-9a-f]{40,64}/g) ?? []
   }
 
+  /** The content of a file. Empty if the file is missing or too large. */
   async #read(file: GitFile | undefined): Promise<Buffer> {
     if (!file || file.item.sizeBytes > folderLimits.gitFileBytesMax) return Buffer.alloc(0)
     return await this.#deps.read(file.item)

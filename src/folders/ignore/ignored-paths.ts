@@ -1,5 +1,5 @@
-// Tells which local paths the synchronized directories ignore, without opening their folders. The saved rules and those on
-// the disk both apply, since either may be the newer.
+// Tells which local paths the synchronized directories ignore, without opening their folders. The saved rules and those
+// on the disk both apply, since either may be the newer.
 
 import { join, resolve, sep } from 'node:path'
 import { platform } from '../../base/platform.ts'
@@ -16,32 +16,36 @@ import { parseRules, ruleFileNames } from './patterns.ts'
 import { ignoreRecordKey } from './records.ts'
 import { readSyncthingRules, syncthingRulesName } from './syncthing.ts'
 
-/** The result takes absolute paths at or below `top`, which must be a real path. Throws FOLDER_PAUSED for unreadable rules. */
+/**
+ * Returns a test for absolute paths at or below `top`, which must be a real path. `folders` is the table of this peer's
+ * folders. Throws FOLDER_PAUSED for unreadable rules.
+ */
 export async function ignoredPaths(folders: Table, top: string): Promise<Ignores> {
-  const all: Ignores[] = []
+  const matchers: Ignores[] = []
 
   for (const table of [folders, ...privateTables(folders)]) {
     for (const { id, path } of openRows(table)) {
       const overlaps = path !== undefined && (isWithin(top, path) || isWithin(path, top))
-      if (overlaps) all.push(await ignoredIn(table, id, path))
+      if (overlaps) matchers.push(await ignoredIn(table, id, path))
     }
   }
 
-  return (path, isFolder) => all.some((ignores) => ignores(path, isFolder))
+  return (path, isFolder) => matchers.some((ignores) => ignores(path, isFolder))
 }
 
 async function ignoredIn(table: Table, id: string, root: string): Promise<Ignores> {
   const lastRules = table.get(ignoreRecordKey(id, 'last-rules')) ?? []
-  const saved = ignoring(Buffer.from(lastRules).toString())
+  const bySavedRules = ignoring(Buffer.from(lastRules).toString())
+  // Paths that stay ignored after a move of their directory. The list is only read here, so it is never saved.
   const moved = new MovedPaths(table.get(ignoreRecordKey(id, 'moved-ignores')), async () => {})
-  const present = await rulesOnDisk(root).catch((error: unknown) => Promise.reject(unreadableRules(root, error)))
+  const byPresentRules = await rulesOnDisk(root).catch((error: unknown) => Promise.reject(unreadableRules(root, error)))
   const prefix = join(root, sep)
 
   return (absolute, isFolder) => {
     if (!absolute.startsWith(prefix)) return false
 
     const path = absolute.slice(prefix.length).replaceAll(sep, '/')
-    return saved(path, isFolder) || present(path, isFolder) || moved.has(path)
+    return bySavedRules(path, isFolder) || byPresentRules(path, isFolder) || moved.has(path)
   }
 }
 

@@ -26,7 +26,9 @@ export function rulesInForce({ path, local, shared, synced }: RuleFileVersions):
   try {
     if (local) rules.push(parseRules(local))
   } catch (error) {
-    if (isChangedHere || !isChangedElsewhere) throw unreadableRules(path, error)
+    // The local version is about to be replaced if only the shared one has changed.
+    const isAboutToBeReplaced = isChangedElsewhere && !isChangedHere
+    if (!isAboutToBeReplaced) throw unreadableRules(path, error)
   }
 
   if (!shared) return rules
@@ -35,7 +37,9 @@ export function rulesInForce({ path, local, shared, synced }: RuleFileVersions):
     if (shared.content instanceof Error) throw shared.content
     rules.push(parseRules(shared.content))
   } catch (error) {
-    if (isChangedHere && !isChangedElsewhere) return rules
+    // The shared version is about to be replaced if only the local one has changed.
+    const isAboutToBeReplaced = isChangedHere && !isChangedElsewhere
+    if (isAboutToBeReplaced) return rules
 
     const why = `the rules in '${shared.name}' from ${shared.machine} cannot be read: ${sentenceOf(error)}`
     throw new FoldersError('FOLDER_PAUSED', `${why} (${syncAdvice.whereToFixRules})`)
@@ -48,7 +52,7 @@ export function onlyDeletesRules([local, shared]: readonly string[]): boolean {
   if (local === undefined || shared === undefined || local === shared) return false
 
   const kept = new Set(local.split('\n'))
-  // Deleting a negation ignores more, as a new rule does.
+  // Deleting a negation ignores more, as a new rule does. So negations stay in the comparison, and make it fail.
   const remaining = shared.split('\n').filter((rule) => kept.has(rule) || rule.startsWith('!'))
   return remaining.join('\n') === local
 }

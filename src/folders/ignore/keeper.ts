@@ -1,6 +1,10 @@
 // Finds the local paths that must stay ignored when the rules change. Where a lost record or an unreadable directory
 // leaves that unknown, it holds back every unshared path that a rule would match after a move of its directory.
 // Synchronized directories and mounts both use it.
+//
+// A rule such as `/old/key` stops matching when its directory is moved, or when the rule is updated ahead of that move.
+// The path is then "held back" in `moved`: it stays ignored as long as a rule matches its `origin`. A directory is
+// "unsearched" while it may have such paths that are not listed yet, and '' stands for the whole folder.
 import { posix } from 'node:path'
 import { type MovedPath, MovedPaths } from './moved-paths.ts'
 import { type LocalEntry, MovedRules } from './moved-rules.ts'
@@ -16,7 +20,10 @@ export interface LocalTree {
   confirm?(): Promise<void>
 }
 
-/** The last rules, from other evidence and a record that has no checksum. Undefined if they are unknown. */
+/**
+ * Determines the last rules if their record has no checksum, by checking it against other evidence. Undefined if they
+ * are unknown.
+ */
 export type InferRules = (recorded: string, present: string) => string | undefined
 
 /** A move follows the edit of its rules soon, so only so many edits are remembered. */
@@ -28,15 +35,16 @@ export class IgnoreKeeper {
   readonly #infer: InferRules
   /** Undefined before the first `setRules`. */
   #rules: string | undefined
+  /** False if `save` has something to store. */
   #isSaved: boolean
   /** One for each of the records' `edits`. */
-  #updates: MovedRules[]
+  #recentUpdates: MovedRules[]
 
   constructor(storage: RecordStorage, infer: InferRules) {
     const records = new IgnoreRecords(storage)
     this.#records = records
     this.#infer = infer
-    this.#updates = records.edits.map(({ before, after }) => new MovedRules(before, after))
+    this.#recentUpdates = records.edits.map(({ before, after }) => new MovedRules(before, after))
     this.#isSaved = records.state !== 'damaged'
     this.moved = new MovedPaths(records.get('moved-ignores'), (bytes) => this.#saveMoved(bytes))
 
@@ -50,13 +58,15 @@ export class IgnoreKeeper {
 
   /** Call it before new rules (see `rulesText`) take effect, and then call `search` and `save`. */
   async setRules(rules: string, tree: LocalTree): Promise<void> {
-    const before = this.#rules ?? this.#lastRules(rules)
-    if (this.#rules === undefined && before) await this.#suspectLoss(before, tree)
+    const previousRules = this.#rules ?? this.#lastRules(rules)
+    // Without knowledge of the previous rules, everything has to be searched.
+    if (this.#rules === undefined && previousRules) await this.#suspectLoss(previousRules, tree)
 
-    this.#rules = before ?? ''
-    if (before === undefined) this.#records.unsearched = new Set([''])
+    this.#rules = previousRules ?? ''
+    if (previousRules === undefined) this.#records.unsearched = new Set([''])
 
-    const update = new MovedRules(before ?? rules, rules)
+    // Hold back the paths whose rule has been updated for a move that has not happened here yet.
+    const update = new MovedRules(previousRules ?? rules, rules)
     const { found, unreadable } = await walk(update, [''], tree, async ({ path, isFolder }) =>
       update.targetsOf(path, isFolder).map((origin) => ({ path, origin, isFolder })),
     )
@@ -65,12 +75,12 @@ export class IgnoreKeeper {
 
     if (!update.isEmpty) {
       this.#records.edits = [...this.#records.edits, { before: this.#rules, after: rules }].slice(-editsMax)
-      this.#updates = [...this.#updates, update].slice(-editsMax)
+      this.#recentUpdates = [...this.#recentUpdates, update].slice(-editsMax)
     }
 
     await this.moved.setRules(rules)
     const lacksChecksum = this.#records.state === 'unchecked' && rules !== ''
-    if (before !== rules || lacksChecksum) this.#isSaved = false
+    if (previousRules !== rules || lacksChecksum) this.#isSaved = false
     this.#rules = rules
   }
 
@@ -87,17 +97,20 @@ export class IgnoreKeeper {
     const { unsearched } = this.#records
 
     const readable = new Set<string>()
-    let hasMoved = false
+    let hasEmptyDirectory = false
     for (const directory of unsearched) {
       const entries = await tree.list(directory)
       if (entries) readable.add(directory)
-      hasMoved ||= entries?.length === 0
+      hasEmptyDirectory ||= entries?.length === 0
     }
     if (readable.size === 0) return
 
+    // An empty listing may mean that a directory was moved, and it could be anywhere now.
     const anyUpdate = new MovedRules(undefined, this.#rules!)
-    const starts = hasMoved ? [''] : [...readable]
-    const { found, unreadable } = await walk(anyUpdate, starts, tree, (entry) => this.#doubtsOf(entry, anyUpdate, tree))
+    const starts = hasEmptyDirectory ? [''] : [...readable]
+    const { found, unreadable } = await walk(anyUpdate, starts, tree, (entry) =>
+      this.#possibleEscapesOf(entry, anyUpdate, tree),
+    )
     await this.moved.update(found)
 
     this.#records.unsearched = this.#records.unsearched.difference(readable).union(new Set(unreadable))
@@ -112,19 +125,19 @@ export class IgnoreKeeper {
     if (this.#rules === undefined) return false
 
     const found: MovedPath[] = []
-    for (const update of this.#updates) {
+    for (const update of this.#recentUpdates) {
       for (const entry of entries) {
-        for (const doubt of await this.#doubtsOf(entry, update, tree)) {
-          const hasMoved = await tree.isShared(posix.dirname(doubt.origin))
-          if (!hasMoved) found.push(doubt)
+        for (const possibleEscape of await this.#possibleEscapesOf(entry, update, tree)) {
+          const hasMoved = await tree.isShared(posix.dirname(possibleEscape.origin))
+          if (!hasMoved) found.push(possibleEscape)
         }
       }
     }
 
-    const inside = entries.filter(({ path }) => this.#isUnsearched(path))
-    if (inside.length > 0) {
+    const inUnsearched = entries.filter(({ path }) => this.#isUnsearched(path))
+    if (inUnsearched.length > 0) {
       const anyUpdate = new MovedRules(undefined, this.#rules)
-      for (const entry of inside) found.push(...(await this.#doubtsOf(entry, anyUpdate, tree)))
+      for (const entry of inUnsearched) found.push(...(await this.#possibleEscapesOf(entry, anyUpdate, tree)))
     }
 
     const added = found.filter(({ path }) => !this.moved.has(path))
@@ -143,7 +156,7 @@ export class IgnoreKeeper {
     return this.#records.unsearched.values().some((directory) => directory === '' || path.startsWith(`${directory}/`))
   }
 
-  /** Without checksums, a lost list of moved paths looks like one that was never needed. */
+  /** Marks suspect directories as unsearched. Without checksums, a lost list of moved paths looks like an empty one. */
   async #suspectLoss(rules: string, tree: LocalTree): Promise<void> {
     if (this.#records.state !== 'unchecked' || this.#records.get('moved-ignores')) return
 
@@ -155,17 +168,17 @@ export class IgnoreKeeper {
   }
 
   /** The entries that keep an unshared path ignored, for each path at which `update` would match it after a move. */
-  async #doubtsOf(
+  async #possibleEscapesOf(
     { path, isFolder }: LocalEntry,
     update: MovedRules,
     tree: Pick<LocalTree, 'isShared'>,
   ): Promise<MovedPath[]> {
-    const doubts = update.targetsOf(path, isFolder).flatMap((origin) => this.moved.after(origin, path, isFolder) ?? [])
+    const escapes = update.targetsOf(path, isFolder).flatMap((origin) => this.moved.after(origin, path, isFolder) ?? [])
 
-    if (doubts.length === 0) return []
+    if (escapes.length === 0) return []
 
     const isShared = await tree.isShared(path)
-    return isShared ? [] : doubts
+    return isShared ? [] : escapes
   }
 
   #saveMoved(bytes: Uint8Array): Promise<void> {

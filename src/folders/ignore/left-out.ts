@@ -24,7 +24,10 @@ export function isNeverShared(path: string): boolean {
   return path.includes('.potluck-') && path.split('/').some((name) => isTemporary(name) || isGuestState(name))
 }
 
-/** Serializes the parsed ignore files and Syncthing's rules. Equal rules give the same text. */
+/**
+ * Serializes the parsed ignore files and Syncthing's rules. Equal rules give the same text. Blank lines separate the
+ * files, and a NUL character precedes the JSON of Syncthing's rules.
+ */
 export function rulesText(files: readonly string[], syncthing: unknown): string {
   const own = [...new Set(files)].filter(Boolean).sort().join('\n\n')
   return syncthing === undefined ? own : `${own}\0${JSON.stringify(syncthing)}`

@@ -8,14 +8,18 @@ import { decoded } from '../registry/definitions.ts'
 import { type Ignores, ignoring, isNeverShared } from './left-out.ts'
 import { matcherOf } from './patterns.ts'
 
-const any = Number.POSITIVE_INFINITY
-const movedPath = row('ignored path', { path: text('path', any), origin: text('path', any), isFolder: flag })
+const unlimited = Number.POSITIVE_INFINITY
+const movedPath = row('ignored path', {
+  path: text('path', unlimited),
+  origin: text('path', unlimited),
+  isFolder: flag,
+})
 /**
  * A `path` that stays ignored because a rule matches `origin`: its path before a local move, or the target to which it
  * has not followed a move yet (see also moved-rules.ts). A path may be listed with several origins.
  */
 export type MovedPath = TypeOf<typeof movedPath>
-const movedPaths = message(list('list of ignored paths', movedPath, any), { refuse: invalid })
+const movedPaths = message(list('list of ignored paths', movedPath, unlimited), { refuse: invalid })
 
 export class MovedPaths {
   readonly #save: (bytes: Uint8Array) => Promise<void>
@@ -33,9 +37,9 @@ export class MovedPaths {
   constructor(saved: Uint8Array | undefined, save: (bytes: Uint8Array) => Promise<void>) {
     this.#save = save
 
-    const [all] = saved ? decoded(movedPaths, saved) : [[]]
-    this.wasDamaged = all === undefined
-    this.#byPath = byPath(all ?? [])
+    const [savedPaths] = saved ? decoded(movedPaths, saved) : [[]]
+    this.wasDamaged = savedPaths === undefined
+    this.#byPath = byPath(savedPaths ?? [])
   }
 
   get paths(): IteratorObject<string> {
@@ -50,6 +54,7 @@ export class MovedPaths {
   has(path: string): boolean {
     if (this.#byPath.size === 0) return false
 
+    // Try the path itself, and then each of its ancestors.
     for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1)) {
       if (this.#byPath.has(path.slice(0, end))) return true
     }
@@ -64,6 +69,7 @@ export class MovedPaths {
     this.#ignores = ignoring(rules)
     this.#negates = negating(rules)
 
+    // A rule names a directory if something follows a slash. A NUL character precedes the rules of Syncthing.
     const namesDirectory = /\/./.test(rules)
     const hasSyncthingRules = rules.includes('\0')
     this.mayApply = namesDirectory || hasSyncthingRules
@@ -77,11 +83,11 @@ export class MovedPaths {
     return this.#isNeeded(moved) ? moved : undefined
   }
 
-  /** Adds paths, drops those that fail `stays`, and saves the list. False if nothing was added or dropped. */
-  update(added: readonly MovedPath[], stays: (entry: MovedPath) => boolean = () => true): Promise<boolean> {
+  /** Adds paths, drops those that fail `shouldStay`, and saves the list. False if nothing was added or dropped. */
+  update(added: readonly MovedPath[], shouldStay: (entry: MovedPath) => boolean = () => true): Promise<boolean> {
     return this.#turns.run(async () => {
       const { all } = this
-      const kept = all.filter(stays)
+      const kept = all.filter(shouldStay)
       if (added.length === 0 && kept.length === all.length) return false
 
       const next = withoutDuplicates([...kept, ...added])
@@ -104,6 +110,7 @@ export class MovedPaths {
     const hasEscapedRule = this.#ignores(origin, isFolder) && !this.#ignores(path, isFolder)
     if (!hasEscapedRule || isNeverShared(origin)) return false
 
+    // The user releases the path by naming it in a `!` pattern.
     const isReleased = this.#negates(path, isFolder) && !this.#negates(origin, isFolder)
     return !isReleased
   }

@@ -16,20 +16,20 @@ interface Replacement {
 }
 
 export class MovedRules {
-  readonly #ignored: Ignores
-  readonly #ignores: Ignores
+  readonly #ignoredBefore: Ignores
+  readonly #ignoresNow: Ignores
   readonly #replacements: Replacement[] = []
 
   /**
-   * Takes two results of `rulesText`. If `before` is unknown, any rule may be the update of one that ignored any path in
-   * a directory.
+   * Takes the old and the new rules, as `rulesText` (left-out.ts) serializes them. If the old ones are unknown, it
+   * assumes that they ignored every path inside a directory, so that any new rule may be an update.
    */
   constructor(before: string | undefined, after: string) {
-    this.#ignored = before === undefined ? (path) => path.includes('/') : ignoring(before)
-    this.#ignores = ignoring(after)
+    this.#ignoredBefore = before === undefined ? (path) => path.includes('/') : ignoring(before)
+    this.#ignoresNow = ignoring(after)
 
     const present = new Set(rulesWithDirectory(after).flat())
-    if (before === undefined) this.#addReplacement(this.#ignored, present)
+    if (before === undefined) this.#addReplacement(this.#ignoredBefore, present)
 
     // Compare each file separately. While an edit is being synchronized, `before` has both of its versions.
     for (const file of rulesWithDirectory(before ?? '')) {
@@ -43,7 +43,7 @@ export class MovedRules {
     if (added.size === 0) return
 
     const named = new Set([...added].flatMap(directoriesOf))
-    const directories = [...named].filter((path) => !this.#ignores(path, true))
+    const directories = [...named].filter((path) => !this.#ignoresNow(path, true))
     this.#replacements.push({ matchesRemoved, matchesAdded: matcherOfRules(added), directories })
   }
 
@@ -66,22 +66,24 @@ export class MovedRules {
 
   /** True if the new rules ignore a whole directory. */
   skips(directory: string): boolean {
-    return this.#ignores(directory, true)
+    return this.#ignoresNow(directory, true)
   }
 
   /** For a path that has lost its rule, the paths at which an added rule would match it after a directory move. */
   targetsOf(path: string, isFolder: boolean): string[] {
-    const hasLostRule = this.#ignored(path, isFolder) && !this.#ignores(path, isFolder)
+    const hasLostRule = this.#ignoredBefore(path, isFolder) && !this.#ignoresNow(path, isFolder)
     if (!hasLostRule) return []
 
     const replacements = this.#replacements.filter(({ matchesRemoved }) => matchesRemoved(path, isFolder))
 
-    // Prefer the moves that keep the most of the path.
-    for (const names = path.split('/'); names.length > 0; names.shift()) {
+    // Prefer the moves that keep the most of the path: try the whole path first, and then ever shorter ends of it.
+    const allNames = path.split('/')
+    for (let start = 0; start < allNames.length; start++) {
+      const names = allNames.slice(start)
       const targets = replacements.flatMap(({ directories, matchesAdded }) =>
         directories
           .map((directory) => [directory, ...names].join('/'))
-          .filter((target) => matchesAdded(target, isFolder) && this.#ignores(target, isFolder)),
+          .filter((target) => matchesAdded(target, isFolder) && this.#ignoresNow(target, isFolder)),
       )
       if (targets.length > 0) return targets
     }
@@ -89,7 +91,10 @@ export class MovedRules {
   }
 }
 
-/** The rules of each file that name a directory and are not negated. One of Syncthing is a zero byte and its JSON. */
+/**
+ * The rules of each file that name a directory and are not negated. A rule of Syncthing is given as a NUL character
+ * followed by its JSON.
+ */
 function rulesWithDirectory(text: string): string[][] {
   const [own = '', syncthing = '[]'] = text.split('\0')
   const files = own.split('\n\n').map((file) => file.split('\n').filter((rule) => !rule.startsWith('!')))
@@ -111,7 +116,10 @@ function matcherOfRules(rules: ReadonlySet<string>): Ignores {
   return (path, isFolder) => matchesOwn(isFolder ? `${path}/` : path) || matchesSyncthing(path, isFolder)
 }
 
-/** A matching path for each directory level of a rule. `*` and `?` match themselves, and a set its first character. */
+/**
+ * An example of a matching path for each directory level of a rule. In it, `*` and `?` stand for themselves, and a set
+ * such as `[ab]` is replaced by its first character.
+ */
 function directoriesOf(rule: string): string[] {
   const syncthing = syncthingRuleIn(rule)
   const path = syncthing ? exampleOf(syncthing) : exampleOfOwn(rule)

@@ -30,12 +30,16 @@ export function parseRules(bytes: Uint8Array): string {
 function faultOf(line: string): string | undefined {
   if (line.includes('\ufffd')) return 'contains a character that was lost in a conversion; type it again'
 
+  // A drive letter, the home directory or a parent directory.
   const startsOutside = /^!?([a-z]:[\\/]|~\/|\.\.[\\/])/i.test(line)
   if (startsOutside) return 'is a path outside the folder; make it relative to the folder'
 
+  // Drop a trailing comment and blank out escaped characters, so that only real brackets are left.
   const unescaped = line.replace(/\s#.*/, '').replace(/\\./g, '\0')
-  if (/\[[^\]]*$/.test(unescaped)) return "has a '[' without a ']'; write '\\[' for the character itself"
+  const hasUnclosedSet = /\[[^\]]*$/.test(unescaped)
+  if (hasUnclosedSet) return "has a '[' without a ']'; write '\\[' for the character itself"
 
+  // Check each range, such as `a-z`, in each set.
   for (const [set] of unescaped.matchAll(/\[[^\]]*\]/g)) {
     for (const [range, from, to] of set.slice(1, -1).matchAll(/(\w)-(\w)/g)) {
       if (from! > to!) return `has the reversed range '${range}'; write '\\[' for a literal bracket`
@@ -49,7 +53,7 @@ function readingsOf({ text, isGuessed }: TextLine): string[] {
   if (text.trimStart().startsWith('!')) return [text]
 
   const meant = withoutMistakes(text)
-  // The code page is unknown, so an accented letter may stand for any other.
+  // If the file's encoding had to be guessed, an accented letter may stand for any other.
   const widened = isGuessed && !meant.includes('[') ? meant.replace(/\P{ASCII}/gu, '[\u00a1-\ud7ff]') : meant
 
   return [...new Set([text, widened, ...braceExpansionsOf(widened)])]
@@ -83,15 +87,18 @@ function braceExpansionsOf(pattern: string): string[] {
 /** The `ignore` package caches every path that it tests, so its matchers are recreated after this many paths. */
 const pathsCached = 10_000
 
-/** Matches what any of the parsed files ignores: a negation applies only within its file. Directory paths end in a slash. */
+/**
+ * Matches what any of the parsed files ignores. A negation applies only within its file. The paths of directories must
+ * end in a slash.
+ */
 export function matcherOf(files: readonly string[]): (path: string) => boolean {
   const create = () => files.map((rules) => ignore({ ignoreCase: false, allowRelativePaths: true }).add(rules))
   let matchers = create()
-  let asked = 0
+  let testCount = 0
 
   return (path) => {
-    asked++
-    if (asked % pathsCached === 0) matchers = create()
+    testCount++
+    if (testCount % pathsCached === 0) matchers = create()
 
     return matchers.some((matcher) => matcher.ignores(path.normalize('NFC')))
   }

@@ -15,8 +15,11 @@ export interface ChangeOptions extends Abortable {
 
 /** True for a path at or below an ignore file or a conflict copy of one, in any case of letters. */
 export function isRulesPath([first = '']: readonly string[]): boolean {
-  for (let name: string | undefined = foldedName(first); name !== undefined; name = originalOf(name)) {
+  // Strip one conflict suffix after another, since a conflict copy may have copies of its own.
+  let name: string | undefined = foldedName(first)
+  while (name !== undefined) {
     if (ruleFileNames.includes(name)) return true
+    name = originalOf(name)
   }
   return false
 }
@@ -31,7 +34,7 @@ export function requireOutsideRules([first = '']: readonly string[]): void {
   )
 }
 
-/** Throws RULES_PROTECTED. */
+/** Throws RULES_PROTECTED if the rules are protected and one of the written paths is an ignore file. */
 export function requirePermitted(puts: readonly { names: readonly string[] }[], options: ChangeOptions): void {
   if (!options.protectsRules) return
 

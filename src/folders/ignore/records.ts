@@ -1,5 +1,6 @@
-// Stores what a directory or mount remembers about its ignore rules, with checksums. They are in a record of their own,
-// so that a missing record is noticed too.
+// Stores what a directory or mount remembers about its ignore rules: the last rules (`last-rules`), and the paths that
+// stay ignored after a move (`moved-ignores`). Their checksums are in a third record (`ignore-check`), so that a
+// missing record is noticed too.
 import { sameBytes } from '../../base/bytes.ts'
 import { Turns } from '../../base/turns.ts'
 import { sha256 } from '../../core/block.ts'
@@ -22,12 +23,12 @@ export interface RecordStorage {
   marker?: { readonly isSet: boolean; set(): Promise<void> }
 }
 
-const any = Number.POSITIVE_INFINITY
-const edit = row('edit', { before: text('rules', any), after: text('rules', any) })
+const unlimited = Number.POSITIVE_INFINITY
+const edit = row('edit', { before: text('rules', unlimited), after: text('rules', unlimited) })
 const check = row('check', {
-  sums: text('checksums', any),
-  unsearched: list('list of paths', text('path', any), any),
-  edits: list('list of edits', edit, any),
+  sums: text('checksums', unlimited),
+  unsearched: list('list of paths', text('path', unlimited), unlimited),
+  edits: list('list of edits', edit, unlimited),
 })
 const checks = message(check, { refuse: invalid })
 
@@ -47,15 +48,15 @@ export class IgnoreRecords {
     this.#contents = new Map(checkedNames.map((name) => [name, storage.read(name)]))
 
     const saved = storage.read('ignore-check')
-    const [found] = saved ? decoded(checks, saved) : []
+    const [storedCheck] = saved ? decoded(checks, saved) : []
 
-    const isIntact = found !== undefined && found.sums === sumsOf(this.#contents, found)
+    const isIntact = storedCheck !== undefined && storedCheck.sums === sumsOf(this.#contents, storedCheck)
     const isNew = !saved && !storage.marker?.isSet
     if (isIntact) this.state = 'intact'
     else if (isNew) this.state = 'unchecked'
     else this.state = 'damaged'
 
-    const trusted = isIntact ? found : undefined
+    const trusted = isIntact ? storedCheck : undefined
     this.unsearched = new Set(trusted?.unsearched)
     this.edits = trusted?.edits ?? []
   }
@@ -64,6 +65,7 @@ export class IgnoreRecords {
     return this.#contents.get(name)
   }
 
+  /** Stores the given records if they have changed, together with new checksums, `unsearched` and `edits`. */
   save(...records: [CheckedName, Uint8Array][]): Promise<void> {
     return this.#turns.run(async () => {
       const changed = records.filter(([name, bytes]) => !sameBytes(bytes, this.get(name) ?? new Uint8Array()))
@@ -75,8 +77,9 @@ export class IgnoreRecords {
       this.#contents = contents
 
       const { marker } = this.#storage
-      const protects = contents.get('moved-ignores') !== undefined || notes.unsearched.length + notes.edits.length > 0
-      if (protects && marker && !marker.isSet) await marker.set()
+      const protectsSomePath =
+        contents.get('moved-ignores') !== undefined || notes.unsearched.length + notes.edits.length > 0
+      if (protectsSomePath && marker && !marker.isSet) await marker.set()
     })
   }
 }

@@ -1,5 +1,6 @@
-// Syncthing's `.stignore`. Its syntax differs from git's: the first matching pattern decides, and a pattern without a leading slash
-// matches at any depth. Like Syncthing, a disk applies only its own file. Pure apart from the reader that it is given.
+// Syncthing's `.stignore`. Its syntax differs from git's: the first matching pattern decides, and a pattern without a
+// leading slash matches at any depth. Like Syncthing, a disk applies only its own file. Pure apart from the reader that
+// it is given.
 import { posix } from 'node:path'
 import { sentenceOf } from '../../base/errors.ts'
 import { decodeLines } from '../../base/text-file.ts'
@@ -20,8 +21,8 @@ export interface SyncthingRule {
 }
 
 /**
- * The rules of `.stignore` and of the files that it includes. Those files are ignored too, so that no other machine or access key
- * can change what this disk shares. Throws a SyntaxError that says what to correct.
+ * The rules of `.stignore` and of the files that it includes. Those files are ignored too, so that no other machine or
+ * access key can change what this disk shares. Throws a SyntaxError that says what to correct.
  */
 export async function readSyncthingRules(
   read: (path: string) => Promise<Uint8Array>,
@@ -44,6 +45,7 @@ export async function readSyncthingRules(
     const syntax = { foldsCase, escape: system === 'win32' ? '|' : '\\' }
     for (const [index, { text, isGuessed }] of decodeLines(bytes).entries()) {
       const line = text.trim().normalize('NFC')
+      // The directives are `#include FILE` and `#escape=CHARACTER`.
       const [, directive, value = ''] = /^#(include(?=\s|$)|escape\s*=)\s*(.*)/.exec(line) ?? []
 
       try {
@@ -70,6 +72,7 @@ interface Syntax {
 }
 
 function ruleOf(line: string, syntax: Syntax): SyncthingRule {
+  // The prefixes are `!` (negated), `(?i)` (ignores case) and `(?d)` (may be deleted, which does not matter here).
   const [prefixes] = /^(!|\(\?[id]\))*/.exec(line)!
   const written = line.slice(prefixes.length)
   const glob = syntax.escape === '\\' ? written : written.replaceAll('\\', '/')
@@ -81,15 +84,18 @@ function ruleOf(line: string, syntax: Syntax): SyncthingRule {
   const isGuessed = syntax.isGuessed === true && !isNegated
 
   const start = isAnchored ? '^' : '(^|/)'
+  // `start` replaces a leading `/` or `**/`.
   const body = sourceOf(glob.replace(/^(\/|\*\*\/)/, ''), { ...syntax, isGuessed })
   const end = glob.endsWith('/') ? '' : '(/|$)'
   const source = start + body + end
   try {
+    // This only checks that the expression is valid.
     RegExp(source, 'su')
   } catch {
     throw new SyntaxError("the pattern has an unclosed '{' or a reversed range")
   }
 
+  // The start of the pattern, up to its first special character.
   const literalStart = isAnchored ? /^[^*?[{\\|]*/.exec(glob.slice(1))![0] : ''
   const foldsCase = syntax.foldsCase || prefixes.includes('(?i)')
   return { source, foldsCase, keepsBelow: isNegated ? literalStart : undefined }
@@ -134,8 +140,8 @@ function sourceOfSet(set: string, { isNegated }: { isNegated: boolean }): string
 export function syncthingMatcher(rules: readonly SyncthingRule[]): (path: string, isFolder: boolean) => boolean {
   const compiled = rules.map((rule) => ({ ...rule, pattern: new RegExp(rule.source, rule.foldsCase ? 'isu' : 'su') }))
 
-  return (given, isFolder) => {
-    const path = given.normalize('NFC')
+  return (rawPath, isFolder) => {
+    const path = rawPath.normalize('NFC')
 
     for (const { pattern, keepsBelow } of compiled) {
       if (pattern.test(path)) return keepsBelow === undefined
@@ -150,13 +156,15 @@ export function syncthingMatcher(rules: readonly SyncthingRule[]): (path: string
   }
 }
 
-/** A path that a rule matches, unless it has nested alternatives. */
+/** A path that a rule matches, unless it has nested alternatives. It reverses what `ruleOf` and `sourceOf` build. */
 export function exampleOf({ source }: SyncthingRule): string {
+  // Remove the anchors at both ends.
   const body = source.replace(/^(\^|\(\^\|\/\))|\(\/\|\$\)$/g, '')
 
   // Decode the escapes last, so that no literal character is taken for syntax.
   const encoded = body.replace(/\\([^\w])/g, (_, character: string) => `\\x${character.charCodeAt(0).toString(16)}`)
 
+  // Choose one match for each wildcard, set and list of alternatives.
   const wildcard = /\.\*|\[\^[^\]]*\]\*?/g
   const set = /\[(\\x..|.)[^\]]*\]/gu
   const alternatives = /\(\?:([^|)]*)[^)]*\)/g

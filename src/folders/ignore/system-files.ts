@@ -27,11 +27,13 @@ const patterns = [
   '.DocumentRevisions-V100/',
 ]
 
+/** Translates one of the patterns into a regular expression. */
 function sourceOf(pattern: string): string {
   const source = pattern.split('*').map(RegExp.escape).join('[^/]*')
   return pattern.endsWith('/') ? source : `${source}$`
 }
 
+/** Matches any of the patterns at the start of a name. */
 const systemName = new RegExp(`(?<=^|/)(?:${patterns.map(sourceOf).join('|')})`, 'gi')
 
 /** The rule that overrides all patterns. */
@@ -58,7 +60,7 @@ export class SystemFiles {
   readonly patterns: readonly string[]
   readonly #overrides: string[]
 
-  /** `rules` is the result of `rulesText`. */
+  /** `rules` is the result of `rulesText`, in which a NUL character ends the rules of potluck's own ignore files. */
   constructor(rules: string) {
     const [own = ''] = rules.split('\0')
     this.#overrides = own.split('\n').filter((line) => line.startsWith('!'))
@@ -66,10 +68,11 @@ export class SystemFiles {
   }
 
   has(path: string, isFolder: boolean): boolean {
-    const full = isFolder ? `${path}/` : path
-    if (full.search(systemName) < 0) return false
+    const withSlash = isFolder ? `${path}/` : path
+    if (withSlash.search(systemName) < 0) return false
 
-    const systemPaths = full.matchAll(systemName).map((match) => full.slice(0, match.index) + match[0])
+    // The path itself or an ancestor may be the system file. One that is not overridden is enough.
+    const systemPaths = withSlash.matchAll(systemName).map((match) => withSlash.slice(0, match.index) + match[0])
     return systemPaths.some((systemPath) => !this.#isOverridden(systemPath))
   }
 
