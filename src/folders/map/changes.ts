@@ -1,4 +1,5 @@
-// Derives the additions, changes and deletions at one path from its row in the map. Pure.
+// Derives the additions, changes and deletions at one path from its row in the folder's map. A row has the current
+// entries (`live`) and the earlier versions (`past`) of one name, and a dot identifies the write of each. Pure.
 import type { CID } from 'multiformats/cid'
 import { machineOfCopy } from './conflict-names.ts'
 import { compareTexts, isSuspect, keyOfDot, machineOf } from './entries.ts'
@@ -21,11 +22,12 @@ export interface Change {
 /** The changes in a row, unsorted. `origins` maps the key of an entry's dot to the path it was renamed from. */
 export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, string>): Change[] {
   const { live, past } = row
-  const all = [...live, ...past].filter(({ item }) => item.type !== 'folder')
+  const fileEntries = [...live, ...past].filter(({ item }) => item.type !== 'folder')
+  // For each earlier version, the entry that replaced it, if any.
   const successors = past.map((version) => successorOf(row, version))
   const isReplacement = (dot: Dot) => successors.some((entry) => entry?.dot === dot)
 
-  const written = all.map((entry): Change => {
+  const written = fileEntries.map((entry): Change => {
     const { dot, atMs, item, isCopy } = entry
     const what = isReplacement(dot) ? 'changed' : 'added'
     const content = item.type === 'folder' ? { cid: undefined, sizeBytes: 0 } : item

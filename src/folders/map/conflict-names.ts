@@ -1,11 +1,13 @@
-// Builds and parses the names of conflict copies: `notes (conflict of ben, 2026-12-24 18.05.11).txt`, and `main.conflict-ben-1a2b3c4d` for
-// git refs, whose names cannot contain spaces. Pure.
+// Builds and parses the names of conflict copies: `notes (conflict of ben, 2026-12-24 18.05.11).txt`, and
+// `main.conflict-ben-1a2b3c4d` for git refs, whose names cannot contain spaces. Pure.
 import { extname } from 'node:path'
 import { limits } from '../../core/limits.ts'
 import { timeOf } from '../../core/units.ts'
 
 const copyMark = ' (conflict of '
+/** Matches ` (conflict of MACHINE, …).EXT` at the end of a path. It captures the machine and the extension. */
 const fileSuffix = / \(conflict of ([^/(),]*)[^/()]*\)(\.[^./]*)?$/
+/** Matches `.conflict-MACHINE-HASH` at the end of a path. It captures the machine. */
 const refSuffix = /\.conflict-([^/.]+)-[0-9a-f]{8}$/
 
 /** The path of the file that a conflict copy belongs to; undefined for any other path. */
@@ -20,7 +22,8 @@ export function machineOfCopy(path: string): string | undefined {
 }
 
 export function conflictRefName(ref: string, machine: string, hash: string): string {
-  return `${ref}.conflict-${machine.replace(/[^\p{L}\d]+/gu, '-') || 'machine'}-${hash.slice(0, 8)}`
+  const safeMachine = machine.replace(/[^\p{L}\d]+/gu, '-') || 'machine'
+  return `${ref}.conflict-${safeMachine}-${hash.slice(0, 8)}`
 }
 
 /**
@@ -47,6 +50,7 @@ export function rowsBehind(name: string): string[] {
   // The inserted text ends the name or precedes its extension.
   const ends = [name.length, name.lastIndexOf('.')].filter((end) => name[end - 1] === ')')
 
+  // The original name may contain the mark too, so try each occurrence as the start of the inserted text.
   const rows: string[] = []
   for (let at = name.indexOf(copyMark); at >= 0; at = name.indexOf(copyMark, at + 1)) {
     for (const end of ends) {

@@ -1,5 +1,8 @@
 // Lists the content that a folder's map refers to: current files and symbolic links, and all their versions. When two
 // states are compared, only the nodes that differ are read.
+//
+// The map has one row for each name, with its current entries (`live`), its earlier versions (`past`) and the contents
+// of a directory (`below`). A state has a second tree with the versions that S3 clients keep.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Breaks } from '../../base/breaks.ts'
@@ -21,14 +24,14 @@ async function* contentsBelow(
   now: Directory | undefined,
 ): AsyncGenerator<CID> {
   for await (const rows of nodes.differences(before?.names, now?.names)) {
-    for (const [, old, row] of rows) {
+    for (const [, oldRow, row] of rows) {
       if (!row) continue
 
-      const known = old ? contentsOf(old) : []
+      const knownCids = oldRow ? contentsOf(oldRow) : []
       for (const cid of contentsOf(row)) {
-        if (!known.some((other) => other.equals(cid))) yield cid
+        if (!knownCids.some((other) => other.equals(cid))) yield cid
       }
-      yield* contentsBelow(nodes, old?.below, row.below)
+      yield* contentsBelow(nodes, oldRow?.below, row.below)
     }
   }
 }
@@ -79,6 +82,7 @@ export async function* keptIn(nodes: Nodes, state: State, breaks: Breaks, option
       }
     } catch {
       options.signal?.throwIfAborted()
+      // The snapshot is unreadable, so it counts as a whole.
       yield { cid: top.names, path: label, sizeBytes: top.bytes, atMs, isCurrent: false }
     }
   }
@@ -89,20 +93,28 @@ export async function* onlyIn(
   nodes: Nodes,
   snapshot: Directory,
   now: Directory | undefined,
-  above = '',
+  pathPrefix = '',
 ): AsyncGenerator<Content & { entry: Entry; present: Row | undefined }> {
   if (snapshot.unixfsRoot.equals(now?.unixfsRoot)) return
 
   for await (const rows of nodes.differences(snapshot.names, now?.names)) {
     for (const [name, row, present] of rows) {
-      const known = present ? contentsOf(present) : []
+      const knownCids = present ? contentsOf(present) : []
       for (const entry of row?.live ?? []) {
         const { item, atMs } = entry
-        if (item.type === 'folder' || known.some((cid) => cid.equals(item.cid))) continue
-        yield { cid: item.cid, path: above + name, sizeBytes: item.sizeBytes, atMs, isCurrent: false, entry, present }
+        if (item.type === 'folder' || knownCids.some((cid) => cid.equals(item.cid))) continue
+        yield {
+          cid: item.cid,
+          path: pathPrefix + name,
+          sizeBytes: item.sizeBytes,
+          atMs,
+          isCurrent: false,
+          entry,
+          present,
+        }
       }
 
-      if (row?.below) yield* onlyIn(nodes, row.below, present?.below, `${above}${name}/`)
+      if (row?.below) yield* onlyIn(nodes, row.below, present?.below, `${pathPrefix}${name}/`)
     }
   }
 }
@@ -113,17 +125,17 @@ export async function* versionsIn(
   directory: Directory | undefined,
   breaks: Breaks,
   options: Abortable,
-  above = '',
+  pathPrefix = '',
 ): AsyncGenerator<Content> {
   for await (const rows of nodes.groups(directory?.names)) {
     for (const [name, { live, past, below }] of rows) {
       await breaks.due(options)
       for (const [at, { item, atMs }] of [...live, ...past].entries()) {
         if (item.type === 'folder') continue
-        yield { cid: item.cid, path: above + name, sizeBytes: item.sizeBytes, atMs, isCurrent: at < live.length }
+        yield { cid: item.cid, path: pathPrefix + name, sizeBytes: item.sizeBytes, atMs, isCurrent: at < live.length }
       }
 
-      if (below) yield* versionsIn(nodes, below, breaks, options, `${above}${name}/`)
+      if (below) yield* versionsIn(nodes, below, breaks, options, `${pathPrefix}${name}/`)
     }
   }
 }

@@ -8,11 +8,14 @@ export const fileTimes = { earliestMs: -62_135_596_800_000, latestMs: 253_402_30
 
 /** The first byte of an extension with a date. No other extension begins with it: 0xff cannot start a CBOR value. */
 const marker = 0xff
+/** The marker, and the time as a signed 64-bit integer. */
 const prefixBytes = 9
 
 /** The nearest time that a file of a folder can have. */
 export function fileTimeOf(timeMs: number): number {
-  return Math.min(Math.max(Math.round(timeMs), fileTimes.earliestMs), fileTimes.latestMs) || 0
+  const clampedMs = Math.min(Math.max(Math.round(timeMs), fileTimes.earliestMs), fileTimes.latestMs)
+  // This turns -0 and NaN into 0.
+  return clampedMs || 0
 }
 
 export function hasEarlyDate(item: StoredItem | undefined): item is StoredItem & { type: 'file' } {

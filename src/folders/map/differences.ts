@@ -1,5 +1,6 @@
 // Lists the changes that take a disk from one state of a folder to another: first removals, deepest first, then
-// additions, each directory before its contents. Subtrees that are equal in both states are not read.
+// additions, each directory before its contents. Subtrees that are equal in both states are not read. A change names
+// the item that a path should have, and the tag that identifies its version. A removal has neither.
 import { folderLimits } from '../limits.ts'
 import type { Wanted } from '../types.ts'
 import type { Nodes } from './nodes.ts'
@@ -24,7 +25,8 @@ export async function* wantedAfterEdits(
   nodes: Nodes,
   { before, now, enters, edited }: Pair & { edited: Iterable<string> },
 ): AsyncGenerator<Wanted> {
-  const stays: Wanted[] = []
+  // Edited paths that the folder no longer has are removed first, deepest first. The others come last, parents first.
+  const stillPresent: Wanted[] = []
   const paths = [...edited].sort().reverse()
   for (let at = 0; at < paths.length; at += folderLimits.smallEditsAtOnce) {
     const batch = paths.slice(at, at + folderLimits.smallEditsAtOnce)
@@ -32,13 +34,13 @@ export async function* wantedAfterEdits(
     for (const path of batch) {
       const found = shown.get(path)
       const wanted = { path, item: found?.item, tag: found && tagOf(found) }
-      if (found) stays.push(wanted)
+      if (found) stillPresent.push(wanted)
       else yield wanted
     }
   }
 
   yield* wantedBetween(nodes, before, now, enters)
-  yield* stays.reverse()
+  yield* stillPresent.reverse()
 }
 
 interface Pair {
@@ -48,12 +50,12 @@ interface Pair {
   enters?: ((directory: string) => boolean) | undefined
 }
 
-async function* removals(nodes: Nodes, pair: Pair, above: string): AsyncGenerator<Wanted> {
-  for await (const changes of pairs(nodes, pair)) {
+async function* removals(nodes: Nodes, pair: Pair, pathPrefix: string): AsyncGenerator<Wanted> {
+  for await (const changes of changedNames(nodes, pair)) {
     for (const [name, before, now] of changes) {
       if (!before) continue
 
-      const path = above + name
+      const path = pathPrefix + name
       // A file that replaces a directory, or the reverse, is yielded as an addition; only the old contents are removed
       // here.
       if (before.below && pair.enters?.(path) !== false)
@@ -65,10 +67,16 @@ async function* removals(nodes: Nodes, pair: Pair, above: string): AsyncGenerato
 
 /** Yields new and changed items. It uses a stack, since nested generators pass each result through every level. */
 async function* additions(nodes: Nodes, { enters, ...top }: Pair): AsyncGenerator<Wanted> {
-  const levelOf = (pair: Pair, above: string) => ({ above, rest: pairs(nodes, pair), batch: [] as ShownChange[] })
+  // A level is a directory being listed: its path prefix, its unread changes, and the current batch in reverse order.
+  const levelOf = (pair: Pair, above: string) => ({
+    above,
+    rest: changedNames(nodes, pair),
+    batch: [] as ShownChange[],
+  })
   const stack = [levelOf(top, '')]
 
-  for (let level = stack.at(-1); level; level = stack.at(-1)) {
+  while (stack.length > 0) {
+    const level = stack.at(-1)!
     const change = level.batch.pop()
     if (!change) {
       const next = await level.rest.next()
@@ -93,7 +101,7 @@ async function* additions(nodes: Nodes, { enters, ...top }: Pair): AsyncGenerato
  * The names at which two directories may differ, with both sides' items. Batched, to bound memory for large
  * directories.
  */
-function pairs(nodes: Nodes, { before, now }: Pair): AsyncGenerator<ShownChange[]> {
+function changedNames(nodes: Nodes, { before, now }: Pair): AsyncGenerator<ShownChange[]> {
   return nodes.related.changes(before, now, nodes.differences(before?.names, now?.names))
 }
 

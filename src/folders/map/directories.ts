@@ -1,6 +1,9 @@
 // Updates a directory of the map: the tree of its rows (one for each name), the equivalent UnixFS directory, and the
 // totals of everything below. Reads and writes are normally proportional to the rows that change, and the result
 // depends only on the rows and the form (format revision).
+//
+// A row is "entangled" if it has a conflict, or if a conflict copy could have its name. The names under which such rows
+// are shown depend on each other. `odd` counts a directory's conflict copies that have no row of their own.
 import type { CID } from 'multiformats/cid'
 import { changeDirectoryLinks, putDirectory } from '../../content/files/unixfs/change-directory.ts'
 import { type PackedLink, packed } from '../../content/files/unixfs/dag-pb.ts'
@@ -15,10 +18,12 @@ import { noBytes } from './trees.ts'
 import type { Difference, Directory, Form, NamedRow, Row, State } from './types.ts'
 
 export interface DirectoriesDeps {
-  /** For a join: both states still have the versions that ended after this time. By default no such time is assumed. */
+  /**
+   * For a merge: both states still have the versions that ended after this time. By default no such time is assumed.
+   */
   keptSinceMs?: number
   nodes: Nodes
-  /** Reads a state's ignore rules, so that no stranded entry is moved to a path that no disk would write. */
+  /** Reads a state's ignore rules, so that no entry follows a rename to a path that no disk would write. */
   readRules?: (state: State) => Promise<(path: string, isFolder: boolean) => boolean>
 }
 
@@ -45,10 +50,11 @@ export class DirectoryUpdate {
   readonly #original: Directory | undefined
   #batch: Difference[] = []
   #isChanged = false
-  #names: CID | undefined
+  #rowsRoot: CID | undefined
   #totals: Totals
-  #removed = emptySummary
-  #added = emptySummary
+  /** The summaries of the replaced rows and of the new ones, from which `finish` derives the directory's own. */
+  #removedSummary = emptySummary
+  #addedSummary = emptySummary
   /** Changes to the UnixFS directory. */
   readonly #links = new Map<string, PackedLink | undefined>()
   /**
@@ -60,7 +66,7 @@ export class DirectoryUpdate {
   constructor(deps: UpdateDeps, directory: Directory | undefined) {
     this.#deps = deps
     this.#original = directory
-    this.#names = directory?.names
+    this.#rowsRoot = directory?.names
     this.#totals = directory ?? noTotals
   }
 
@@ -82,14 +88,14 @@ export class DirectoryUpdate {
 
     const { nodes } = this.#deps
     const original = this.#original
-    const names = this.#names
+    const names = this.#rowsRoot
     if (!names) return undefined
 
     const unixfs = await this.#patch(names)
     const { cid, tsize, totals } = unixfs ? { ...unixfs, totals: this.#totals } : await rebuild(this.#deps, names)
 
-    const derived = summaryAfter(original ?? emptySummary, this.#removed, this.#added)
-    const { copies, oldestMs, latestMs } = derived ?? (await nodes.summaryOf({ cid: names }))
+    const derivedSummary = summaryAfter(original ?? emptySummary, this.#removedSummary, this.#addedSummary)
+    const { copies, oldestMs, latestMs } = derivedSummary ?? (await nodes.summaryOf({ cid: names }))
 
     const { items, files, bytes, odd } = totals
     return { names, unixfsRoot: cid, unixfsBytes: tsize, items, files, bytes, copies, odd, oldestMs, latestMs }
@@ -106,19 +112,21 @@ export class DirectoryUpdate {
     const before = this.#tree()
 
     this.#isSaturated ||= this.#totals.bytes === Number.MAX_SAFE_INTEGER
-    this.#names = await nodes.change(this.#names, new Map(added), form)
+    this.#rowsRoot = await nodes.change(this.#rowsRoot, new Map(added), form)
     this.#totals = addTotals(addTotals(this.#totals, removed, -1), added, 1)
-    this.#removed = mergeSummaries(this.#removed, summarize(removed))
-    this.#added = mergeSummaries(this.#added, summarize(added))
+    this.#removedSummary = mergeSummaries(this.#removedSummary, summarize(removed))
+    this.#addedSummary = mergeSummaries(this.#addedSummary, summarize(added))
 
     if (this.#deps.isBucketTree) return
+
+    // Link each name that is now shown differently. A name that is no longer shown gets no link.
     for await (const changes of nodes.related.changes(before, this.#tree(), [batch])) {
       for (const [name, , shown] of changes) this.#links.set(name, shown && (await linkTo(this.#deps, shown)))
     }
   }
 
   #tree(): Tree | undefined {
-    return this.#names && { names: this.#names, odd: this.#totals.odd }
+    return this.#rowsRoot && { names: this.#rowsRoot, odd: this.#totals.odd }
   }
 
   /** Applies the changed links to the UnixFS directory. Undefined if it has to be rebuilt from all rows. */
@@ -169,6 +177,7 @@ async function linkTo({ nodes, form }: UpdateDeps, { name, item, below }: Shown)
 function addTotals(totals: Totals, rows: readonly NamedRow[], sign: 1 | -1): Totals {
   let { items, files, bytes, odd } = totals
   for (const row of rows) {
+    // Each distinct content of a row is one item. All but the first are conflict copies without a row.
     for (const [index, { item, below }] of candidatesOf(row).entries()) {
       const ownFiles = item.type === 'folder' ? 0 : 1
       const ownBytes = item.type === 'folder' ? 0 : item.sizeBytes

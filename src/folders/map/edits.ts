@@ -1,6 +1,10 @@
 // Applies edits from a disk to the map. An edit replaces only the version that was on that disk; concurrent writes by
 // other machines stay beside it. When a file is edited, deleted or renamed, its conflict copies get rows of their own,
 // under the names by which they are shown. Otherwise one of them would take over the file's name.
+//
+// The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A dot
+// identifies one write, and a tag lists the dots and the row of the version that a disk has. To "end" an entry is to
+// turn it into a version. An entry is "stranded" if it was written under a name that has meanwhile been renamed.
 
 import { posix } from 'node:path'
 import { sameBytes } from '../../base/bytes.ts'
@@ -49,15 +53,17 @@ export async function editState(
   // The edits of a rename, however many, come in one call. Batches bound the number of rows in memory.
   for (const batch of byDirectories(edits)) {
     const extended = await withExtensions(deps.nodes, state, batch)
-    const placed = extended.map((edit) => ({ ...edit, index: index++, names: edit.path.split('/') }))
-    top = await editing.directory(top, placed, 0)
+    const indexed = extended.map((edit) => ({ ...edit, index: index++, names: edit.path.split('/') }))
+    top = await editing.directory(top, indexed, 0)
   }
   top = await editing.link(top)
 
   const tags = edits.map((_, index) => editing.tags.get(index))
   const { stranded } = editing
   if (!editing.count) return { state, tags, stranded }
-  return { state: { ...state, vector: new Map(state.vector).set(author.writer, editing.count), top }, tags, stranded }
+
+  const vector = new Map(state.vector).set(author.writer, editing.count)
+  return { state: { ...state, vector, top }, tags, stranded }
 }
 
 /** Batches end only where the directory changes, since the edits of one directory can depend on each other. */
@@ -73,7 +79,7 @@ function* byDirectories(edits: readonly Edit[]): Generator<readonly Edit[]> {
   yield edits.slice(start)
 }
 
-interface Placed extends Edit {
+interface IndexedEdit extends Edit {
   /** The edit's position in the caller's list. */
   index: number
   names: string[]
@@ -97,9 +103,9 @@ class LoadedRows {
     const missing = new Set(names).difference(this.rows)
     if (missing.size === 0) return
 
-    const known = await this.#nodes.rowsOf(this.#directory?.names, missing)
+    const storedRows = await this.#nodes.rowsOf(this.#directory?.names, missing)
     for (const name of missing) {
-      const row = known.get(name) ?? emptyRow
+      const row = storedRows.get(name) ?? emptyRow
       this.rows.set(name, row)
       this.before.set(name, row)
     }
@@ -123,26 +129,31 @@ class Editing {
   count = 0
   readonly #deps: UpdateDeps
   readonly #author: Author
-  readonly #before: number
+  readonly #countBefore: number
 
   constructor(deps: UpdateDeps, author: Author, before: number) {
     this.#deps = deps
     this.#author = author
-    this.#before = before
+    this.#countBefore = before
   }
 
+  /** Records the collected renames in the rows of their old paths, and returns the new top directory. */
   async link(edited: Directory | undefined): Promise<Directory | undefined> {
     const { nowMs, writer, disk } = this.#author
     const isOwn = (dot: Dot): boolean => disk?.isFromDisk(dot) ?? dot.writer === writer
-    const how = { nowMs, earlier: this.#before, next: () => this.#next(), isOwn }
-    const { top, stranded } = await linkRenames(this.#deps, edited, this.#renames, how)
+    const linking = { nowMs, earlier: this.#countBefore, next: () => this.#nextDot(), isOwn }
+    const { top, stranded } = await linkRenames(this.#deps, edited, this.#renames, linking)
     this.stranded = this.stranded.concat(stranded)
     return top
   }
 
   /** Applies the edits at and below a directory that is `level` names deep. */
-  async directory(directory: Directory | undefined, edits: Placed[], level: number): Promise<Directory | undefined> {
-    const isHere = ({ names }: Placed) => names.length === level + 1
+  async directory(
+    directory: Directory | undefined,
+    edits: IndexedEdit[],
+    level: number,
+  ): Promise<Directory | undefined> {
+    const isHere = ({ names }: IndexedEdit) => names.length === level + 1
     const here = edits.filter(isHere).map((edit) => {
       return { edit, name: edit.names[level]!, tag: edit.before === undefined ? undefined : parseTag(edit.before) }
     })
@@ -166,6 +177,7 @@ class Editing {
       if (result !== undefined) this.tags.set(edit.index, result)
     }
 
+    // Descend. A write into a directory that has been deleted or renamed is stranded.
     const deeper = edits.filter((edit) => !isHere(edit))
     for (const [name, editsBelow] of Map.groupBy(deeper, ({ names }) => names[level]!)) {
       const row = rows.get(name)!
@@ -193,39 +205,43 @@ class Editing {
     { path, now, copyOfMs, from: origin, alsoFrom = [], isLate, isDistinct }: Edit,
   ): string | undefined {
     // The replaced version is in another row if it was shown as a conflict copy.
-    const from = tag?.row ?? name
+    const replacedRow = tag?.row ?? name
     const row = rows.get(name)!
-    const affected = from === name ? [row] : [row, rows.get(from)!]
-    const gone = tag ? writtenSince(affected, tag.dots, this.#author) : new Set<string>()
+    const affected = replacedRow === name ? [row] : [row, rows.get(replacedRow)!]
+    const replacedDots = tag ? writtenSince(affected, tag.dots, this.#author) : new Set<string>()
     if (!now) {
-      if (gone.size > 0) this.#end(rows, [from, name], gone, this.#next())
+      if (replacedDots.size > 0) this.#end(rows, [replacedRow, name], replacedDots, this.#nextDot())
       return undefined
     }
 
-    const same = row.live.filter(({ item }) => isSameContent(item, now))
-    const isThere = same.some(({ dot, item }) => gone.has(keyOfDot(dot)) && isSameItem(item, now))
-    if (isLate && !isThere) return undefined
+    const sameContent = row.live.filter(({ item }) => isSameContent(item, now))
+    const isAlreadyCurrent = sameContent.some(
+      ({ dot, item }) => replacedDots.has(keyOfDot(dot)) && isSameItem(item, now),
+    )
+    if (isLate && !isAlreadyCurrent) return undefined
 
     // No write is needed: another machine has added the same content, the edit is a repeat, or nothing has changed.
-    const isAdded = same.length > 0 && gone.size === 0
-    const isRepeat = isThere && !isLate
+    // `isDistinct` marks an item that is unrelated to the one it replaces, and `isLate` the late link of a rename.
+    const isAdded = sameContent.length > 0 && replacedDots.size === 0
+    const isRepeat = isAlreadyCurrent && !isLate
     const needsNoWrite = isDistinct ? isAdded && tag !== undefined : isAdded || isRepeat
-    if (needsNoWrite) return tagOf({ entries: same, row: name })
+    if (needsNoWrite) return tagOf({ entries: sameContent, row: name })
 
+    // `base` is the edited version if the name has meanwhile been deleted or renamed.
     const isTagged = ({ dot }: Entry): boolean => tag?.dots.has(keyOfDot(dot)) === true
     const base = row.live.length === 0 ? row.past.find(isTagged) : undefined
-    for (const { dot } of repeatsOf(row, isTagged)) gone.add(keyOfDot(dot))
+    for (const { dot } of repeatsOf(row, isTagged)) replacedDots.add(keyOfDot(dot))
 
     // An unrelated file does not continue the one whose path it takes, so that one ends by a deletion of its own.
     const isFile = now.type !== 'folder'
-    const endsUnrelated = isDistinct && isFile && gone.size > 0 && !this.#author.isMover
-    if (endsUnrelated) this.#end(rows, [from, name], gone, this.#next())
+    const endsUnrelated = isDistinct && isFile && replacedDots.size > 0 && !this.#author.isMover
+    if (endsUnrelated) this.#end(rows, [replacedRow, name], replacedDots, this.#nextDot())
 
-    const dot = this.#next()
+    const dot = this.#nextDot()
     // The conflict copies of a file that has moved away follow it, so they need no rows here.
-    const continuesFile = tag !== undefined && from === name && isFile && !isDistinct
-    if (continuesFile) this.#giveNames(rows, name, gone)
-    this.#end(rows, [from, name], gone, dot)
+    const continuesFile = tag !== undefined && replacedRow === name && isFile && !isDistinct
+    if (continuesFile) this.#moveCopiesToOwnRows(rows, name, replacedDots)
+    this.#end(rows, [replacedRow, name], replacedDots, dot)
     const entry = { dot, item: now, atMs: copyOfMs ?? this.#author.nowMs, isCopy: copyOfMs !== undefined }
     rows.set(name, addEntry(rows.get(name)!, entry))
 
@@ -238,19 +254,20 @@ class Editing {
     return tagOf({ entries, row: name })
   }
 
+  /** Gives the conflict copies of a file that is about to be deleted their own rows, unless they are deleted too. */
   #beforeDeletion(rows: Rows, name: string, { dots }: Tag, deleted: ReadonlySet<string>): void {
     const row = rows.get(name)!
     if (!hasConflict(row)) return
-    const gone = writtenSince([row], dots, this.#author)
+    const replacedDots = writtenSince([row], dots, this.#author)
     // Check `below` too: a deleted directory may have no entry of its own, and exist only because it has contents.
-    if (gone.size > 0 || row.below?.items) this.#giveNames(rows, name, gone.union(deleted))
+    if (replacedDots.size > 0 || row.below?.items) this.#moveCopiesToOwnRows(rows, name, replacedDots.union(deleted))
   }
 
   /** Records suspect content as a version that its own write ends, so that it is never current. */
   #addSuspect(rows: Rows, name: string, item: StoredItem): undefined {
     if (rows.get(name)!.past.some((version) => isSuspect(version) && isSameContent(version.item, item))) return
 
-    const dot = this.#next()
+    const dot = this.#nextDot()
     rows.set(name, addEntry(rows.get(name)!, { dot, item, atMs: this.#author.nowMs, isCopy: false }))
     this.#end(rows, [name], new Set([keyOfDot(dot)]), dot)
   }
@@ -264,7 +281,7 @@ class Editing {
   }
 
   /** Moves the conflicting contents of a row to rows of their own, under the names by which they are shown. */
-  #giveNames(rows: Rows, name: string, except: ReadonlySet<string>): void {
+  #moveCopiesToOwnRows(rows: Rows, name: string, except: ReadonlySet<string>): void {
     const row = rows.get(name)!
     const isOther = ({ dot, item }: Entry) => item.type !== 'folder' && !except.has(keyOfDot(dot))
     if (!row.live.some(isOther)) return
@@ -276,7 +293,7 @@ class Editing {
       // the row, where the order of the CIDs decides which content gets the name.
       if (!latest || shown.name === name) continue
 
-      const dot = this.#next()
+      const dot = this.#nextDot()
       this.#end(rows, [name], new Set(others.map((entry) => keyOfDot(entry.dot))), dot)
       const copy = { dot, item: shown.item, atMs: latest.atMs, isCopy: true }
       rows.set(shown.name, addEntry(rows.get(shown.name) ?? emptyRow, copy))
@@ -291,8 +308,8 @@ class Editing {
     }
   }
 
-  #next(): Dot {
-    this.count = Math.max(this.count, this.#before) + 1
+  #nextDot(): Dot {
+    this.count = Math.max(this.count, this.#countBefore) + 1
     return { writer: this.#author.writer, count: this.count }
   }
 }
@@ -320,23 +337,27 @@ function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer,
   const live = rows.flatMap((row) => row.live)
   const past = rows.flatMap((row) => row.past)
 
-  const standing = new Set<string>()
+  const liveDots = new Set<string>()
   const waiting = [...dots]
   const seen = new Set(waiting)
 
-  for (let key = waiting.pop(); key !== undefined; key = waiting.pop()) {
-    if (live.some(({ dot }) => keyOfDot(dot) === key)) standing.add(key)
+  // Follow each dot to the write that ended it, for as long as those writes continue the disk's version.
+  while (waiting.length > 0) {
+    const key = waiting.pop()!
+    if (live.some(({ dot }) => keyOfDot(dot) === key)) liveDots.add(key)
+
     const { by: next, item } = past.find(({ dot }) => keyOfDot(dot) === key) ?? {}
     if (!next || seen.has(keyOfDot(next))) continue
 
-    const isNamed = (entry: Entry): boolean =>
+    const isMovedCopy = (entry: Entry): boolean =>
       entry.isCopy && isSameDot(entry.dot, next) && isSameContent(entry.item, item!)
-    const continues = isOwn(next) || (rows.length > 1 && live.some(isNamed))
+    const continues = isOwn(next) || (rows.length > 1 && live.some(isMovedCopy))
     if (!continues) continue
+
     seen.add(keyOfDot(next))
     waiting.push(keyOfDot(next))
   }
-  return standing
+  return liveDots
 }
 
 /**

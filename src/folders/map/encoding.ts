@@ -1,5 +1,6 @@
 // Encodes a folder's map as blocks, and validates blocks from other machines. The encoding is deterministic, so two
-// states can be compared by their CIDs. Pure.
+// states can be compared by their CIDs. types.ts explains the fields. A shape's first argument only names the value in
+// error messages. Pure.
 
 import { limits } from '../../core/limits.ts'
 import {
@@ -47,14 +48,14 @@ function extended<T extends object, K extends keyof T>(
   return {
     pack(value) {
       const packed = base.pack(value) as unknown[]
-      const last = value[key]
-      if (last !== undefined && last !== null && packed.length === width) packed.push(shape.pack(last))
+      const field = value[key]
+      if (field !== undefined && field !== null && packed.length === width) packed.push(shape.pack(field))
       return packed
     },
     read(packed, refuse) {
       const value = base.read(packed, refuse)
-      const last = (packed as unknown[])[width]
-      if (last !== undefined && Object.keys(value).length === width) value[key] = shape.read(last, refuse)
+      const field = (packed as unknown[])[width]
+      if (field !== undefined && Object.keys(value).length === width) value[key] = shape.read(field, refuse)
       return value
     },
   }
@@ -70,6 +71,7 @@ const extendedItem = extended<StoredItem, 'extension'>(item, {
 const storedItem: Shape<StoredItem> = {
   pack: (value) => extendedItem.pack(packDate(value)),
   read(packed, refuse) {
+    // The stored time is never negative. An earlier date is in the extension, from which `unpackDate` takes it.
     const value = extendedItem.read(packed, refuse)
     if (hasEarlyDate(value)) throw refuse('a bad time')
     return unpackDate(value)
@@ -159,8 +161,10 @@ export const rowBytes = message(namedRow, { refuse: invalid })
 
 /** True for a valid snapshot label, which must be safe to show in listings and to type in commands. */
 export function isLabel(label: string): boolean {
-  const isPlain = /^[^-\s]/u.test(label) && !/[@\p{Cc}\p{Bidi_Control}]|\s$/u.test(label)
-  return isPlain && label.isWellFormed() && label.length <= mapLimits.labelCharactersMax
+  const hasPlainStart = /^[^-\s]/u.test(label)
+  // An `@`, a control character, or a space at the end.
+  const hasForbidden = /[@\p{Cc}\p{Bidi_Control}]|\s$/u.test(label)
+  return hasPlainStart && !hasForbidden && label.isWellFormed() && label.length <= mapLimits.labelCharactersMax
 }
 
 const anyLabel = text('label', mapLimits.labelCharactersMax)
@@ -216,6 +220,7 @@ const states = message(withBucket, { bytesMax, refuse: invalid })
 
 export function encodeState({ vector, ...state }: State): Uint8Array {
   return states.encode({
+    // Fields are positional, so a state with a bucket tree needs a list of snapshots before it, even an empty one.
     ...(state.bucket && { snapshots: [] }),
     ...state,
     vector: [...vector].sort(([a], [b]) => (a < b ? -1 : 1)),
@@ -225,6 +230,6 @@ export function encodeState({ vector, ...state }: State): Uint8Array {
 /** Throws FOLDER_INVALID. */
 export function decodeState(bytes: Uint8Array): State {
   const { form, vector, forgottenMs, top, snapshots, bucket } = states.decode(bytes)
-  const added = form >= 3 && { ...(snapshots?.length && { snapshots }), ...(bucket && { bucket }) }
-  return { form, vector: new Map(vector), forgottenMs, top, ...added }
+  const sinceForm3 = form >= 3 && { ...(snapshots?.length && { snapshots }), ...(bucket && { bucket }) }
+  return { form, vector: new Map(vector), forgottenMs, top, ...sinceForm3 }
 }

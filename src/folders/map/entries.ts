@@ -1,7 +1,10 @@
 // Operations on a row, which holds everything known about one name in one directory: the live entries, each with the
-// dot of its write, and the earlier versions. Joining two rows needs no clock and no common ancestor. An entry stays
-// live if both sides have it, or if the other side has not seen its dot; otherwise a machine that saw it has ended it,
-// and it becomes a version. Joins converge in any order. Pure.
+// dot (the writer and number) of its write, and the earlier versions. A version vector says how many writes of each
+// writer a state has seen.
+//
+// Joining two rows needs no clock and no common ancestor. An entry stays live if both sides have it, or if the other
+// side has not seen its dot; otherwise a machine that saw it has ended it, and it becomes a version. Joins converge in
+// any order. Pure.
 import { textOf } from '../../base/bytes.ts'
 import type { Item } from '../types.ts'
 import { neverHad } from './repeated-dots.ts'
@@ -35,20 +38,23 @@ export function joinRows(a: Side, b: Side, keptSinceMs = Number.POSITIVE_INFINIT
   if (isNewTo(a, b.row)) return b.row
 
   const live = sorted([
-    ...a.row.live.filter((entry) => stays(entry, b, keptSinceMs)),
-    ...b.row.live.filter((entry) => stays(entry, a, keptSinceMs)),
+    ...a.row.live.filter((entry) => staysLive(entry, b, keptSinceMs)),
+    ...b.row.live.filter((entry) => staysLive(entry, a, keptSinceMs)),
   ])
   const purged = withoutRedundant([...a.row.purged, ...b.row.purged])
+
+  // Offer every live entry as a version with an unknown end. `keptVersions` drops those that stay live.
   const ended = [...a.row.live, ...b.row.live].map((entry) => ({ ...entry, untilMs: entry.atMs, by: undefined }))
-  return { live, purged, past: versions([...a.row.past, ...b.row.past, ...ended], { live, purged }) }
+  return { live, purged, past: keptVersions([...a.row.past, ...b.row.past, ...ended], { live, purged }) }
 }
 
 /** True if a live entry of one side stays live in the join with the other side. */
-function stays(entry: Entry, { row, vector }: Side, keptSinceMs: number): boolean {
+function staysLive(entry: Entry, { row, vector }: Side, keptSinceMs: number): boolean {
   if (!hasSeen(vector, entry.dot)) return true
 
   const isSame = ({ dot, item }: Entry): boolean => isSameDot(dot, entry.dot) && isSameContent(item, entry.item)
   const hasDot = row.live.some(({ dot }) => isSameDot(dot, entry.dot))
+  // The other side has seen the dot but lacks it, so it has ended the entry, unless the dot was reused.
   if (!hasDot) return neverHad(row, entry, keptSinceMs, isSame)
 
   // The dot is live there too. If it has other content, the dot was reused, and this entry stays unless it was ended.
@@ -57,15 +63,15 @@ function stays(entry: Entry, { row, vector }: Side, keptSinceMs: number): boolea
 
 /** The fast path for nearly all rows of a new folder: a single write that the other side has not seen. */
 function isNewTo({ row, vector }: Side, { live, past, purged }: Row): boolean {
-  const isOne = live.length === 1 && past.length === 0 && purged.length === 0
-  return isOne && row === emptyRow && !hasSeen(vector, live[0]!.dot)
+  const isSingleWrite = live.length === 1 && past.length === 0 && purged.length === 0
+  return isSingleWrite && row === emptyRow && !hasSeen(vector, live[0]!.dot)
 }
 
 /** The row after some of its entries were ended by a write. */
 export function endEntries(row: Row, isEnded: (entry: Entry) => boolean, by: Dot, nowMs: number): Row {
   const live = row.live.filter((entry) => !isEnded(entry))
   const ended = row.live.filter(isEnded).map((entry) => ({ ...entry, untilMs: Math.max(nowMs, entry.atMs), by }))
-  return { ...row, live, past: versions([...row.past, ...ended], { live, purged: row.purged }) }
+  return { ...row, live, past: keptVersions([...row.past, ...ended], { live, purged: row.purged }) }
 }
 
 export function addEntry(row: Row, entry: Entry): Row {
@@ -135,18 +141,18 @@ export function purgeSome(row: Row, isGone: (version: Version) => boolean, form:
 
   const going = row.past.filter(isGone).map(({ dot }): Purged => (isRange(dot) ? { ...dot, andEarlier: true } : dot))
   const purged = withoutRedundant([...row.purged, ...going])
-  return { ...row, purged, past: versions(row.past, { live: row.live, purged }) }
+  return { ...row, purged, past: keptVersions(row.past, { live: row.live, purged }) }
 }
 
 /** The versions to keep, newest first: deduplicated, thinned, and without purged or live ones. */
-function versions(all: readonly Version[], { live, purged }: Pick<Row, 'live' | 'purged'>): Version[] {
-  const gone = new Set(purged.map(keyOfDot))
+function keptVersions(all: readonly Version[], { live, purged }: Pick<Row, 'live' | 'purged'>): Version[] {
+  const purgedKeys = new Set(purged.map(keyOfDot))
   const isLive = ({ dot, item }: Entry): boolean =>
     live.some((entry) => isSameDot(entry.dot, dot) && isSameContent(entry.item, item))
 
   const ranges = rangesOf(purged)
   const newestFirst = all
-    .filter((version) => !gone.has(keyOfDot(version.dot)) && !isInRange(ranges, version.dot) && !isLive(version))
+    .filter((version) => !purgedKeys.has(keyOfDot(version.dot)) && !isInRange(ranges, version.dot) && !isLive(version))
     .sort(compareVersions)
   return thinned(uniqueBy(newestFirst, keyOfEntry), live)
 }
@@ -220,16 +226,13 @@ function uniqueBy<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
  * The start of a machine's writer IDs: its name reduced to letters, digits and hyphens, since file names contain it.
  */
 export function writerPrefix(machine: string): string {
-  return (
-    machine
-      .normalize('NFC')
-      .replace(/[^\p{L}\d]+/gu, '-')
-      .slice(0, 24)
-      .replace(/\p{Cs}/u, '') || 'machine'
-  )
+  const safeName = machine.normalize('NFC').replace(/[^\p{L}\d]+/gu, '-')
+  // The cut may leave half of a surrogate pair.
+  const shortened = safeName.slice(0, 24).replace(/\p{Cs}/u, '')
+  return shortened || 'machine'
 }
 
-/** The machine name in a writer ID. */
+/** The machine name in a writer ID, which is followed by `~` and a random suffix. */
 export function machineOf({ writer }: Pick<Dot, 'writer'>): string {
   return writer.replace(/~[^~]*$/, '')
 }

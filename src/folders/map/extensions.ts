@@ -13,6 +13,7 @@ export async function withExtensions(
   { form, top }: State,
   edits: readonly Edit[],
 ): Promise<readonly Edit[]> {
+  // Form 1, the first revision of the format, has no extensions.
   if (form === 1) return edits
 
   const sources = edits.map(sourceOf)
@@ -33,11 +34,14 @@ export async function withExtensions(
   })
 }
 
+/** The row and the writes (dots) of the version that an edit continues. Undefined if the edit needs no extension. */
 function sourceOf({ path, before, from, now }: Edit): { path: string; dots: ReadonlySet<string> } | undefined {
   const tag = from?.tag ?? before
   if (tag === undefined || now?.type !== 'file' || (now as StoredItem).extension) return undefined
 
   // The tag names the entry's row, which differs from the shown name for a conflict copy.
   const { row, dots } = parseTag(tag)
-  return { path: (from?.path ?? path).replace(/[^/]*$/, () => row), dots }
+  const shownPath = from?.path ?? path
+  const directoryPrefix = shownPath.slice(0, shownPath.lastIndexOf('/') + 1)
+  return { path: directoryPrefix + row, dots }
 }

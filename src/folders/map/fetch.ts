@@ -1,5 +1,6 @@
-// Fetches the missing part of another machine's map, one level at a time. A node that is already stored is not read,
-// because it normally arrived with everything below it. In the rare case that it did not, the join fetches the rest.
+// Fetches the missing part of another machine's map (a folder's tree of names), one level at a time. A node that is
+// already stored is not read, because it normally arrived with everything below it. In the rare case that it did not,
+// the rest is fetched when the two states are merged.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -37,29 +38,31 @@ export async function fetchMap(
   // from countless places.
   const seen = new Seen()
   /** The hash prefix of each requested node, by the hash of its block. */
-  const awaited = new Map<string, string>()
+  const prefixByRequest = new Map<string, string>()
   let failure: unknown
 
-  const toFetch = (places: Place[]) => {
+  const requestMissing = (places: Place[]) => {
+    // `seen.add` is false for a block that was requested before.
     const missing = places.filter(({ cid }) => !store.has(cid) && seen.add(cid))
-    if (awaited.size + missing.length > limits.walkItemsMax)
+    if (prefixByRequest.size + missing.length > limits.walkItemsMax)
       throw invalid(
         `more than ${limits.walkItemsMax} blocks of the folder's file list would have to be fetched at once`,
       )
 
-    for (const { cid, at } of missing) awaited.set(textOf(cid.multihash.bytes), at)
+    for (const { cid, at } of missing) prefixByRequest.set(textOf(cid.multihash.bytes), at)
     return missing.map(({ cid }) => cid)
   }
 
+  // The reader calls this with each fetched block, and then fetches the CIDs that it returns.
   const linksOf = (block: Block) => {
     const hash = textOf(block.cid.multihash.bytes)
-    const at = awaited.get(hash)
-    awaited.delete(hash)
+    const at = prefixByRequest.get(hash)
+    prefixByRequest.delete(hash)
     if (failure || at === undefined) return []
 
     try {
       const node = nodes.decodeAndCache(block, at)
-      return toFetch(placesIn(node, at))
+      return requestMissing(placesIn(node, at))
     } catch (error) {
       // Throw later: an exception from this callback would also abort the fetching of files.
       failure = error
@@ -68,7 +71,7 @@ export async function fetchMap(
   }
 
   const roots = top ? [{ cid: top.names, at: '' }] : []
-  await reader.fetchAll(toFetch(roots), { signal, linksOf })
+  await reader.fetchAll(requestMissing(roots), { signal, linksOf })
   if (failure) throw failure
 }
 
@@ -77,6 +80,7 @@ export async function fetchTrees(deps: FetchMapDeps, { top, bucket }: State, opt
   if (bucket) await fetchMap(deps, bucket, options)
 }
 
+/** The nodes that a node links to: the roots of its subdirectories, and its own children. */
 function placesIn({ rows = [], parts = [] }: Node, at: string): Place[] {
   const places: Place[] = []
   for (const [, row] of rows) {

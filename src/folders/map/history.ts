@@ -1,5 +1,5 @@
 // Queries of a folder's map: the latest changes, the versions of a path, and the conflict copies. Directories that
-// cannot contain a result are not read.
+// cannot contain a result are not read. The map has one row for each name, with its current and earlier versions.
 import { FoldersError } from '../errors.ts'
 import { type Change, changesOf, newestFirst } from './changes.ts'
 import { type ConflictCopy, conflictCopiesIn } from './copies.ts'
@@ -19,8 +19,8 @@ export async function changesIn(
 ): Promise<Change[]> {
   const { row, place } = await rowAt(nodes, top, names)
   const all = row ? changesOf(names.join('/'), row) : []
-  const own = newestFirst(all).slice(0, most)
-  return place ? await recentIn(nodes, place, own, most) : own
+  const ownChanges = newestFirst(all).slice(0, most)
+  return place ? await recentIn(nodes, place, ownChanges, most) : ownChanges
 }
 
 /** Like `changesIn`, but includes the changes from before renames, under the paths of that time. */
@@ -29,6 +29,7 @@ export async function historyOf(
   top: Directory | undefined,
   { most, names }: { most: number; names: readonly string[] },
 ): Promise<Change[]> {
+  // A stay is a period that the file or directory spent at one path.
   const stays = names.length === 0 ? [] : await lineageOf(nodes, top, names.join('/'))
   if (stays.length === 0) return await changesIn(nodes, top, { most, names })
 
@@ -46,6 +47,7 @@ export async function historyOf(
   return newestFirst([...changes.values()]).slice(0, most)
 }
 
+/** The row of a path, and its directory if it has one. The root has a directory but no row. */
 async function rowAt(
   nodes: Nodes,
   top: Directory | undefined,
@@ -69,7 +71,7 @@ export async function* changedSince(
   nodes: Nodes,
   top: Directory | undefined,
   sinceMs: number,
-  above = '',
+  pathPrefix = '',
 ): AsyncGenerator<Change> {
   if (!top || top.latestMs <= sinceMs) return
 
@@ -77,11 +79,11 @@ export async function* changedSince(
   for await (const rows of nodes.groupsWhere(top.names, ({ latestMs }) => latestMs > sinceMs)) changed.push(...rows)
 
   for (const [name, row] of changed.sort(([a], [b]) => compareTexts(a, b))) {
-    const path = above + name
-    const then = contentsKeyOf(entriesAt(row, sinceMs))
-    const now = contentsKeyOf(row.live)
+    const path = pathPrefix + name
+    const contentsThen = contentsKeyOf(entriesAt(row, sinceMs))
+    const contentsNow = contentsKeyOf(row.live)
     const last = newestFirst(changesOf(path, row)).find(({ suspect }) => !suspect)
-    if (then !== now && last) yield { ...last, what: kindOfChange(then, now) }
+    if (contentsThen !== contentsNow && last) yield { ...last, what: kindOfChange(contentsThen, contentsNow) }
 
     yield* changedSince(nodes, row.below, sinceMs, `${path}/`)
   }

@@ -1,5 +1,8 @@
 // Joins (merges) two states of a folder, reading only the nodes that differ. The result depends neither on the machine
 // that joins nor on the order in which states are joined.
+//
+// A state has a tree with one row for each name, and a version vector that says which writes it has seen. entries.ts
+// joins single rows. Versions that ended before a state's `forgottenMs` have expired.
 
 import { Seen } from '../../content/files/read/dag.ts'
 import { invalid } from '../errors.ts'
@@ -22,32 +25,33 @@ interface JoinDeps extends DirectoriesDeps {
 }
 
 /** Throws FOLDER_INVALID if `other` is malformed, and the errors of reading and writing blocks. */
-export async function joinStates(deps: JoinDeps, one: State, other: State): Promise<State> {
-  const forgottenMs = Math.max(one.forgottenMs, other.forgottenMs)
-  const form = Math.max(one.form, other.form) as Form
-  const isKnown = (by: Dot): boolean => !deps.onArrival || (hasSeen(one.vector, by) && hasSeen(other.vector, by))
+export async function joinStates(deps: JoinDeps, local: State, other: State): Promise<State> {
+  const forgottenMs = Math.max(local.forgottenMs, other.forgottenMs)
+  const form = Math.max(local.form, other.form) as Form
+  const isKnown = (by: Dot): boolean => !deps.onArrival || (hasSeen(local.vector, by) && hasSeen(other.vector, by))
 
-  // Only `one` needs upgrading. The join takes only rows from `other`, so its form does not affect the result.
-  const upgraded = await upgradeState(deps, one, form)
-  const own = await forgetVersions(deps, upgraded, forgottenMs, isKnown)
+  // Only `local` needs upgrading. The join takes only rows from `other`, so its form does not affect the result.
+  const upgraded = await upgradeState(deps, local, form)
+  const prepared = await forgetVersions(deps, upgraded, forgottenMs, isKnown)
 
-  const isAhead = includes(one, other) && !includes(other, one) && oldestEndMs(own) >= forgottenMs
+  const isAhead = includes(local, other) && !includes(other, local) && oldestEndMs(prepared) >= forgottenMs
   const joining = { ...deps, form, isAhead, forgottenMs, isKnown, seen: new Seen() }
   const join = (tree: (typeof trees)[number]): Promise<Directory | undefined> =>
     joinDirectories(
       { ...joining, isBucketTree: tree === 'bucket' },
-      { ...one, directory: own[tree] },
+      { ...local, directory: prepared[tree] },
       { ...other, directory: other[tree] },
       0,
     )
 
-  const bucket = (own.bucket ?? other.bucket) && (await join('bucket'))
+  const hasBucket = prepared.bucket !== undefined || other.bucket !== undefined
+  const bucket = hasBucket ? await join('bucket') : undefined
   return {
     form,
-    vector: joinVectors(one.vector, other.vector),
+    vector: joinVectors(local.vector, other.vector),
     forgottenMs,
     top: await join('top'),
-    ...joinSnapshots(one, other),
+    ...joinSnapshots(local, other),
     ...(bucket && { bucket }),
   }
 }
@@ -107,9 +111,9 @@ async function forgetIn(
   for await (const rows of deps.nodes.groupsWhere(directory.names, hasExpired)) {
     for (const [name, row] of rows) {
       const below = row.below && (await forgetIn(deps, row.below, beforeMs))
-      const left = forget(row, beforeMs, deps.isKnown)
-      noteArrivals(deps, row, left)
-      if (left !== row || below !== row.below) update.set(name, row, { ...left, below })
+      const remaining = forget(row, beforeMs, deps.isKnown)
+      noteArrivals(deps, row, remaining)
+      if (remaining !== row || below !== row.below) update.set(name, row, { ...remaining, below })
     }
     await update.writeIfFull()
   }
@@ -146,19 +150,23 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
   const roots = [a.directory?.names, b.directory?.names] as const
   const differences = joining.isAhead ? nodes.differencesIn(...roots) : nodes.differences(...roots)
   for await (const rows of differences) {
-    for (const [name, left = emptyRow, right = emptyRow] of rows) {
-      const joined = joinRows({ row: left, vector: a.vector }, { row: right, vector: b.vector }, joining.keptSinceMs)
+    for (const [name, localRow = emptyRow, otherRow = emptyRow] of rows) {
+      const joined = joinRows(
+        { row: localRow, vector: a.vector },
+        { row: otherRow, vector: b.vector },
+        joining.keptSinceMs,
+      )
 
       let below: Directory | undefined
-      if (left.below || right.below) {
-        const belowA = { directory: left.below, vector: a.vector }
-        const belowB = { directory: right.below, vector: b.vector }
+      if (localRow.below || otherRow.below) {
+        const belowA = { directory: localRow.below, vector: a.vector }
+        const belowB = { directory: otherRow.below, vector: b.vector }
         below = await joinDirectories(joining, belowA, belowB, depth + 1)
       }
 
       const row = forget({ ...joined, below }, forgottenMs, joining.isKnown)
-      noteArrivals(joining, left, row)
-      if (!isSameRow(left, row)) update.set(name, left, row)
+      noteArrivals(joining, localRow, row)
+      if (!isSameRow(localRow, row)) update.set(name, localRow, row)
     }
     await update.writeIfFull()
   }
@@ -169,8 +177,8 @@ function noteArrivals({ onArrival }: JoinDeps, before: Row, after: Row): void {
   if (!onArrival || after.past.length === 0) return
 
   const keyOf = ({ dot, untilMs }: Version): string => `${keyOfDot(dot)} ${untilMs}`
-  const known = new Set(before.past.map(keyOf))
+  const previousKeys = new Set(before.past.map(keyOf))
   for (const version of after.past) {
-    if (version.by && !known.has(keyOf(version))) onArrival(version.untilMs)
+    if (version.by && !previousKeys.has(keyOf(version))) onArrival(version.untilMs)
   }
 }

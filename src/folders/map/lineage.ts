@@ -1,12 +1,15 @@
-// The history of a file or directory under the names that it had before. It follows the links of renames.ts backwards, for as
-// long as the versions that carry them are kept. Nothing here changes the map.
+// The history of a file or directory under the names that it had before. It follows the links of renames.ts backwards,
+// for as long as the versions that carry them are kept. Nothing here changes the map.
+//
+// The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A dot
+// identifies the write of each.
 import { type Change, changesOf } from './changes.ts'
 import { entriesAt, keyOfDot } from './entries.ts'
 import { mapLimits } from './limits.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import { originsOf } from './renames.ts'
-import type { Directory, Entry, Row } from './types.ts'
+import type { Directory, Entry, Row, Version } from './types.ts'
 
 /** A period that a file or directory spent at one path, with the row as it was until the rename. */
 export interface Stay {
@@ -31,6 +34,7 @@ export async function lineageOf(nodes: Nodes, top: Directory | undefined, path: 
   const searched = new Set<string>()
   const isNew = ({ dot, atMs }: Entry): boolean => atMs > sinceMs && !searched.has(keyOfDot(dot))
 
+  // The loop also visits the stays that it adds to `waiting`.
   for (const stay of waiting.values().take(mapLimits.renamesFollowedMax)) {
     const entries = [...stay.row.live, ...stay.row.past].filter(isNew)
     for (const { dot } of entries) searched.add(keyOfDot(dot))
@@ -39,9 +43,11 @@ export async function lineageOf(nodes: Nodes, top: Directory | undefined, path: 
     const renamedFrom = new Map(origins.entries().map(([key, origin]) => [key, origin.path]))
     stays.push({ ...stay, renamedFrom })
 
+    // `found` is the version that was renamed. Its stay has only that version and those before it.
     const latestFirst = [...origins.values()].sort((a, b) => b.found.untilMs - a.found.untilMs)
     for (const { path, row, found } of latestFirst) {
-      const past = row.past.filter((old) => old === found || (old.atMs <= found.atMs && old.untilMs <= found.untilMs))
+      const isUpToRename = (old: Version) => old === found || (old.atMs <= found.atMs && old.untilMs <= found.untilMs)
+      const past = row.past.filter(isUpToRename)
       waiting.push({ path, row: { ...row, live: [], past }, untilMs: found.untilMs })
     }
   }
@@ -55,9 +61,9 @@ async function underFormerParent(
   path: string,
   sinceMs: number,
 ): Promise<Stay[]> {
-  const at = path.lastIndexOf('/')
-  const parents = at < 0 ? [] : await lineageOf(nodes, top, path.slice(0, at), sinceMs)
-  const paths = parents.map((parent) => parent.path + path.slice(at))
+  const lastSlash = path.lastIndexOf('/')
+  const parents = lastSlash < 0 ? [] : await lineageOf(nodes, top, path.slice(0, lastSlash), sinceMs)
+  const paths = parents.map((parent) => parent.path + path.slice(lastSlash))
 
   const rows = await rowsAt(nodes, top, paths)
   const former = paths.find((candidate) => rows.has(candidate))

@@ -1,5 +1,9 @@
 // Finds the present paths of moved directories, so that files that exist on only one machine can move with them. A
 // directory has departed if its old path is vacant, and was replaced if another directory has taken that path.
+//
+// The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A dot
+// identifies one write, and a tag lists the dots of one version. A `Departure` is the write that took a version from
+// its path, and renames.ts finds out where it led.
 import type { TaggedPath } from '../types.ts'
 import { keyOfDot } from './entries.ts'
 import type { Nodes } from './nodes.ts'
@@ -23,21 +27,21 @@ export async function locateDirectories(
   for (const [path, row] of rows) {
     if (isDirectory(row)) continue
 
-    const last = row.past.find(isFolderEntry)
-    const departure = last && departureOf(row, last)
+    const lastVersion = row.past.find(isFolderEntry)
+    const departure = lastVersion && departureOf(row, lastVersion)
     if (departure) departures.push({ path, ...departure })
   }
   const moves = await directoryDestinations(nodes, top, departures)
 
-  const places = new Map<string, string>()
+  const presentPaths = new Map<string, string>()
   for (const path of paths) {
-    const place = isDirectory(rows.get(path)) ? path : movedPath(path, (above) => moves.get(above))
-    if (place !== undefined) places.set(path, place)
+    const place = isDirectory(rows.get(path)) ? path : movedPath(path, (oldPath) => moves.get(oldPath))
+    if (place !== undefined) presentPaths.set(path, place)
   }
-  return places
+  return presentPaths
 }
 
-/** The present paths of departed directories, by their old ones. The tag tells apart several that have left one path. */
+/** The present paths of departed directories, by their old ones. Tags tell apart several that have left one path. */
 export async function locateDeparted(
   nodes: Nodes,
   top: Directory | undefined,
@@ -70,7 +74,7 @@ export async function locateReplaced(
   return new Map(Array.from(targets, ([{ path }, to]) => [path, to]))
 }
 
-/** The old and present path of every directory that has been moved away from one of `paths`, as far as the history goes. */
+/** The old and present path of every directory that has been moved away from one of `paths`, as far as history goes. */
 export async function traceDirectories(
   nodes: Nodes,
   top: Directory | undefined,
@@ -108,10 +112,10 @@ export function departureOfReplaced(
   row: Row | undefined,
   dots: ReadonlySet<string>,
 ): Departure | undefined {
-  const isMeant = (entry: Entry): boolean => isFolderEntry(entry) && dots.has(keyOfDot(entry.dot))
-  if (!row?.live.some(isFolderEntry) || row.live.some(isMeant)) return undefined
+  const isThatDirectory = (entry: Entry): boolean => isFolderEntry(entry) && dots.has(keyOfDot(entry.dot))
+  if (!row?.live.some(isFolderEntry) || row.live.some(isThatDirectory)) return undefined
 
-  const version = row.past.find(isMeant)
+  const version = row.past.find(isThatDirectory)
   const departure = version && departureOf(row, lastOf(row, version))
   return departure && { path, ...departure }
 }
@@ -153,6 +157,7 @@ export function movedPath(path: string, targetOf: (path: string) => string | und
   return undefined
 }
 
+/** The paths and all their ancestors, without the root. */
 export function withAncestors(paths: Iterable<string>): Set<string> {
   const all = new Set<string>()
 

@@ -4,35 +4,38 @@
 import { Lru } from '../../base/lru.ts'
 
 export class NodeCache<V extends { weight: number }> {
-  readonly #kept: Lru<string, V>
+  readonly #main: Lru<string, V>
   /** The last few nodes, which a pass reads several times in a row. */
   readonly #recent: Lru<string, V>
-  /** The weights of nodes that were recently denied a place in `#kept`. Such a node gets one if it is set again. */
-  readonly #passed: Lru<string, number>
+  /** The weights of nodes that were recently denied a place in `#main`. Such a node gets one if it is set again. */
+  readonly #denied: Lru<string, number>
   #isFull = false
 
   constructor({ keptWeight, recentWeight }: { keptWeight: number; recentWeight: number }) {
-    this.#kept = new Lru(keptWeight, ({ weight }) => weight)
+    this.#main = new Lru(keptWeight, ({ weight }) => weight)
     this.#recent = new Lru(recentWeight, ({ weight }) => weight)
-    this.#passed = new Lru(keptWeight, (weight) => weight)
+    this.#denied = new Lru(keptWeight, (weight) => weight)
   }
 
   get(key: string): V | undefined {
-    return this.#recent.get(key) ?? this.#kept.get(key)
+    return this.#recent.get(key) ?? this.#main.get(key)
   }
 
   set(key: string, value: V): void {
-    if (this.#isFull && !this.#passed.delete(key)) {
-      this.#passed.set(key, value.weight)
+    const wasDenied = this.#isFull && this.#denied.delete(key)
+    if (this.#isFull && !wasDenied) {
+      this.#denied.set(key, value.weight)
       this.#recent.set(key, value)
       return
     }
+
     this.#recent.delete(key)
-    if (this.#kept.set(key, value).length > 0) this.#isFull = true
+    const evicted = this.#main.set(key, value)
+    if (evicted.length > 0) this.#isFull = true
   }
 
   delete(key: string): void {
     this.#recent.delete(key)
-    this.#kept.delete(key)
+    this.#main.delete(key)
   }
 }

@@ -1,6 +1,9 @@
 // Stores the rows of one directory as a tree of blocks, split by the hashes of their names. The tree's shape depends
 // only on the rows, not on their insertion order. Equal trees therefore have the same CID, trees that differ in one
 // name share all but a few blocks, and the differences between two trees are found without reading the rest.
+//
+// A row holds everything known about one name. A node has either rows, or up to 16 children (`parts`), one for each
+// next hexadecimal digit of the hash. A parameter `at` is the hash prefix of a node, and is empty for the root.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
@@ -29,7 +32,7 @@ interface Change {
 }
 
 /** A decoded node with its hash prefix `at`, the only position in a tree at which it is valid. */
-interface Placed {
+interface CachedNode {
   node: Node
   at: string
   weight: number
@@ -52,7 +55,7 @@ export class Nodes {
   /** Written blocks that the reader may not have yet. */
   readonly #written = new Map<string, Block>()
   #writtenBytes = 0
-  readonly #read = new NodeCache<Placed>({
+  readonly #cache = new NodeCache<CachedNode>({
     keptWeight: mapLimits.nodesKeptBytes,
     recentWeight: mapLimits.recentNodesBytes,
   })
@@ -75,7 +78,7 @@ export class Nodes {
 
   /** Discards the blocks written since the last flush, when they will not be stored after all. */
   forgetWritten(): void {
-    for (const key of this.#written.keys()) this.#read.delete(key)
+    for (const key of this.#written.keys()) this.#cache.delete(key)
     this.flushed()
   }
 
@@ -102,15 +105,15 @@ export class Nodes {
   /** Reads the node at the hash prefix `at`. Throws FOLDER_INVALID, and the reader's errors. */
   async node(cid: CID, at = ''): Promise<Node> {
     const key = textOf(cid.bytes)
-    const known = this.#read.get(key)
-    return known?.at === at ? known.node : this.decodeAndCache(await this.get(cid), at)
+    const cached = this.#cache.get(key)
+    return cached?.at === at ? cached.node : this.decodeAndCache(await this.get(cid), at)
   }
 
   /** Decodes, validates and caches a node. Throws FOLDER_INVALID. */
   decodeAndCache({ cid, bytes }: Block, at: string): Node {
     const node = nodes.decode(bytes)
     requirePlace(node, at)
-    this.#read.set(textOf(cid.bytes), { node, at, weight: decodedBytes(bytes) })
+    this.#cache.set(textOf(cid.bytes), { node, at, weight: decodedBytes(bytes) })
     return node
   }
 
@@ -132,7 +135,8 @@ export class Nodes {
   /** All rows, in unsorted batches, which bounds the memory for a large directory. */
   async *groups(root: CID | undefined, at = ''): AsyncGenerator<readonly (readonly [name: string, row: Row])[]> {
     const waiting = root ? [{ cid: root, at }] : []
-    for (let next = waiting.pop(); next; next = waiting.pop()) {
+    while (waiting.length > 0) {
+      const next = waiting.pop()!
       const { rows, parts = [] } = await this.node(next.cid, next.at)
       if (rows) yield rows
       for (const [digit, part] of parts.entries()) {
@@ -155,8 +159,8 @@ export class Nodes {
 
   /** The summary of a subtree. Form 1 does not store summaries, so there the first call reads all nodes below. */
   async summaryOf({ cid, summary }: Pick<Part, 'cid' | 'summary'>, at = ''): Promise<Summary> {
-    const known = summary ?? this.#summaries.get(textOf(cid.bytes))
-    if (known) return known
+    const cached = summary ?? this.#summaries.get(textOf(cid.bytes))
+    if (cached) return cached
 
     const { rows = [], parts = [] } = await this.node(cid, at)
     let all = summarize(rows)
@@ -244,13 +248,14 @@ export class Nodes {
   /** The names whose rows differ between two trees, with both rows, in unsorted batches. */
   async *differences(one: CID | undefined, other: CID | undefined): AsyncGenerator<readonly Difference[]> {
     const waiting = [{ one, other, at: '' }]
-    for (let next = waiting.pop(); next; next = waiting.pop()) {
-      const { one, other, at } = next
+    while (waiting.length > 0) {
+      const { one, other, at } = waiting.pop()!
       const isSame = one && other ? one.equals(other) : one === other
       if (isSame) continue
 
       const left = one && (await this.node(one, at))
       const right = other && (await this.node(other, at))
+      // If either side is a leaf, compare its rows with the whole other side. Otherwise compare child by child.
       if (left?.rows) {
         yield* this.#differencesFrom(left.rows, other, at)
       } else if (right?.rows) {
@@ -290,24 +295,25 @@ export class Nodes {
     other: CID | undefined,
     at: string,
   ): AsyncGenerator<readonly Difference[]> {
-    const left = new Map(rows)
+    const unmatched = new Map(rows)
     for await (const group of this.groups(other, at)) {
       const differing: Difference[] = []
       for (const [name, row] of group) {
-        const own = left.get(name)
-        left.delete(name)
+        const own = unmatched.get(name)
+        unmatched.delete(name)
         if (!own || !isSameRow(own, row)) differing.push([name, own, row])
       }
       yield differing
     }
-    yield Array.from(left, ([name, row]) => [name, row, undefined])
+    yield Array.from(unmatched, ([name, row]) => [name, row, undefined])
   }
 
+  /** Applies changes to the subtree at a hash prefix. Returns the new subtree, or undefined if it is empty. */
   async #change(cid: CID | undefined, changes: Change[], at: string, form: Form): Promise<Part | undefined> {
     const node = cid && (await this.node(cid, at))
     if (!node?.parts) {
       const rows = new Map(node?.rows)
-      const changed: Weighed[] = []
+      const changed: WeighedRow[] = []
       for (const { name, digits, row } of changes) {
         rows.delete(name)
         if (row && !isEmpty(row)) changed.push({ name, digits, row, weight: weightOf(name, row), count: 1 })
@@ -319,8 +325,8 @@ export class Nodes {
     for (const [digit, inPart] of byDigit(changes, at.length))
       parts[digit] = await this.#change(parts[digit]?.cid, inPart, below(at, digit), form)
 
-    const left = parts.filter((part) => part !== undefined)
-    if (!fitsOneNode(left)) return await this.#save({ rows: undefined, parts }, at, left, form)
+    const remainingParts = parts.filter((part) => part !== undefined)
+    if (!fitsOneNode(remainingParts)) return await this.#save({ rows: undefined, parts }, at, remainingParts, form)
 
     // The remaining rows fit into one node, so merge the parts.
     const rows: [string, Row][] = []
@@ -328,7 +334,8 @@ export class Nodes {
     return await this.#build(rows.map(weighed), at, form)
   }
 
-  async #build(rows: Weighed[], at: string, form: Form): Promise<Part | undefined> {
+  /** Writes rows as one node if they fit, and otherwise splits them by the next digit of their hashes. */
+  async #build(rows: WeighedRow[], at: string, form: Form): Promise<Part | undefined> {
     if (rows.length === 0) return undefined
     if (fitsOneNode(rows)) {
       const inOrder = rows.sort((a, b) => compareTexts(a.name, b.name)).map(({ name, row }) => [name, row] as const)
@@ -344,7 +351,7 @@ export class Nodes {
   async #save(node: Node, at: string, contents: readonly Weight[], form: Form): Promise<Part> {
     const block = Block.of(codecs.dagCbor, nodes.encode(node))
     await this.put(block)
-    this.#read.set(textOf(block.cid.bytes), { node, at, weight: decodedBytes(block.bytes) })
+    this.#cache.set(textOf(block.cid.bytes), { node, at, weight: decodedBytes(block.bytes) })
 
     const part = { cid: block.cid, ...sumOf(contents) }
     if (form === 1) return part
@@ -361,12 +368,13 @@ function decodedBytes(bytes: Uint8Array): number {
   return 10 * bytes.byteLength
 }
 
+/** The encoded size of some rows, and their number. */
 interface Weight {
   weight: number
   count: number
 }
 
-interface Weighed extends Change, Weight {
+interface WeighedRow extends Change, Weight {
   row: Row
 }
 
@@ -374,9 +382,9 @@ interface Weighed extends Change, Weight {
  * Caches the size and name hash of rows, so that unchanged ones are not encoded and hashed again. The values omit the
  * row, since a reference to it would delay freeing its memory.
  */
-const measures = new WeakMap<Row, Pick<Weighed, 'name' | 'digits' | 'weight'>>()
+const measures = new WeakMap<Row, Pick<WeighedRow, 'name' | 'digits' | 'weight'>>()
 
-function weighed([name, row]: [string, Row]): Weighed {
+function weighed([name, row]: [string, Row]): WeighedRow {
   let measure = measures.get(row)
   if (measure?.name !== name) {
     measure = { name, digits: digitsOf(name), weight: weightOf(name, row) }
@@ -433,13 +441,13 @@ export function below(at: string, digit: number): string {
  * twice, or link one node so often that reading it would never finish.
  */
 function requirePlace({ rows, parts }: Node, at: string): void {
-  const isSound = rows ? rows.length > 0 && !parts : parts?.some((part) => part !== undefined)
+  const isWellFormed = rows ? rows.length > 0 && !parts : parts?.some((part) => part !== undefined)
   const isMisplaced = ([name]: readonly [string, Row], index: number): boolean => {
     if (at !== '' && !digitsOf(name).startsWith(at)) return true
     const previous = index > 0 ? rows![index - 1] : undefined
     return previous !== undefined && compareTexts(previous[0], name) >= 0
   }
 
-  if (!isSound || rows?.some(isMisplaced))
+  if (!isWellFormed || rows?.some(isMisplaced))
     throw invalid('a block of the file list is malformed, or has names that are unsorted or belong in another block')
 }

@@ -1,5 +1,8 @@
 // Determines the content of a name at an earlier time, and how reliable that answer is. Versions may have been thinned,
 // purged or expired, and their times come from clocks that may have been wrong. Pure.
+//
+// A name's row has its current entries (`live`) and its earlier versions (`past`). A dot identifies the write of each,
+// and a version's `by` is the dot of the write that ended it.
 
 import { times } from '../../core/times.ts'
 import { emptyRow, entriesAt, isSameContent, isSuspect, keyOfDot } from './entries.ts'
@@ -29,42 +32,49 @@ export interface PastQuery {
   isNamed: boolean
 }
 
-export function pastAt(row: Row, atMs: number, asking: PastQuery): Past {
+/** The entries that a row had at `atMs`. */
+export function pastAt(row: Row, atMs: number, query: PastQuery): Past {
   if (row.past.length === 0 && row.live.every((entry) => entry.atMs <= atMs)) return { entries: row.live }
 
-  const successors = new Map([...row.past, ...row.live].map((entry) => [keyOfDot(entry.dot), entry]))
-  const standsAt = (entry: Entry): boolean =>
-    !laterOf(entry, successors).some(
+  const entriesByDot = new Map([...row.past, ...row.live].map((entry) => [keyOfDot(entry.dot), entry]))
+  // An entry had been replaced by then if a successor has a plausible time that is not after `atMs`.
+  const isNotYetReplaced = (entry: Entry): boolean =>
+    !successorsOf(entry, entriesByDot).some(
       (later) => later.atMs >= entry.atMs - times.folderClockSlackMs && later.atMs <= atMs,
     )
 
   // Drop an entry if a version that it replaced was still current then. A clock that was behind has dated it too early.
-  const standing = entriesAt(row, atMs).filter(standsAt)
-  const isBackdated = (entry: Entry): boolean => standing.some((other) => laterOf(other, successors).includes(entry))
-  const dated = standing.length > 1 ? standing.filter((entry) => !isBackdated(entry)) : standing
+  const candidates = entriesAt(row, atMs).filter(isNotYetReplaced)
+  const isBackdated = (entry: Entry): boolean =>
+    candidates.some((other) => successorsOf(other, entriesByDot).includes(entry))
+  const current = candidates.length > 1 ? candidates.filter((entry) => !isBackdated(entry)) : candidates
 
   // A newer version whose end time is unreliable may have been the current one.
-  const undated = row.past.find((old) => old.atMs <= atMs && endsTooEarly(old, successors, asking) && standsAt(old))
-  if (undated && dated.every((entry) => entry.atMs < undated.atMs)) {
-    const mayGuess = asking.isNamed || row.live.length === 0
-    return { entries: mayGuess ? [undated] : undefined, gap: 'clock' }
+  const unreliable = row.past.find(
+    (old) => old.atMs <= atMs && endsTooEarly(old, entriesByDot, query) && isNotYetReplaced(old),
+  )
+  if (unreliable && current.every((entry) => entry.atMs < unreliable.atMs)) {
+    const mayGuess = query.isNamed || row.live.length === 0
+    return { entries: mayGuess ? [unreliable] : undefined, gap: 'clock' }
   }
 
-  if (dated.length === 0) return pastWithoutEntry(row, atMs, asking)
-  const endsInFuture = dated.some((entry) => isVersion(entry) && isFuture(entry.untilMs, asking))
-  return endsInFuture ? { entries: dated, gap: 'clock' } : { entries: dated }
+  if (current.length === 0) return pastWithoutEntry(row, atMs, query)
+  const endsInFuture = current.some((entry) => isVersion(entry) && isFuture(entry.untilMs, query))
+  return endsInFuture ? { entries: current, gap: 'clock' } : { entries: current }
 }
 
 /** The answer if no kept entry was current at `atMs`: either the name did not exist, or the history has a gap. */
-function pastWithoutEntry(row: Row, atMs: number, asking: PastQuery): Past {
+function pastWithoutEntry(row: Row, atMs: number, query: PastQuery): Past {
   const earlier = row.past.find((old) => old.untilMs <= atMs && old.by && !isSuspect(old))
   if (mayBeThinned(row.past, atMs))
     return earlier ? { entries: [earlier], gap: 'thinned' } : { entries: undefined, gap: 'missing' }
 
-  if (earlier && atMs >= asking.completeSinceMs) return { entries: [] }
-  if (atMs < asking.completeSinceMs || row.purged.length > 0) return { entries: undefined, gap: 'missing' }
+  // The name had been deleted, and the history since then is complete.
+  if (earlier && atMs >= query.completeSinceMs) return { entries: [] }
+  if (atMs < query.completeSinceMs || row.purged.length > 0) return { entries: undefined, gap: 'missing' }
 
-  const isUndated = [...row.past, ...row.live].some((entry) => isFuture(entry.atMs, asking))
+  // The name did not exist yet, unless a wrong clock has dated its writes in the future.
+  const isUndated = [...row.past, ...row.live].some((entry) => isFuture(entry.atMs, query))
   if (!isUndated) return { entries: [] }
   return { entries: row.live.length === 0 ? beforeLastChange(row) : undefined, gap: 'clock' }
 }
@@ -83,6 +93,7 @@ export function beforeLastChange({ live, past }: Row): Version[] {
   const earlier = dotsOf(past)
   if (live.length > 0) return past.filter(({ by }) => by && current.has(keyOfDot(by)))
 
+  // The last deletion is the latest write that ended a version without adding one.
   const deletion = past.find(({ by }) => by && !earlier.has(keyOfDot(by)))?.by
   return deletion ? past.filter(({ by }) => by && keyOfDot(by) === keyOfDot(deletion)) : []
 }
@@ -111,8 +122,8 @@ export function chooseAmongConflicts(
 
   const latestMs = Math.max(...then.map((entry) => entry.atMs))
   const isByTime = atMs !== undefined && atMs >= latestMs && atMs - latestMs <= listedStepMs
-  const meant = isByTime ? then.filter((entry) => entry.atMs === latestMs) : first.entries
-  return then.every(isPresent) && meant.includes(first.entries[0]!) ? then : meant
+  const chosen = isByTime ? then.filter((entry) => entry.atMs === latestMs) : first.entries
+  return then.every(isPresent) && chosen.includes(first.entries[0]!) ? then : chosen
 }
 
 function isVersion(entry: Entry): entry is Version {
@@ -120,11 +131,11 @@ function isVersion(entry: Entry): entry is Version {
 }
 
 /** The chain of entries that succeeded an entry, as far as they are kept. */
-function laterOf(entry: Entry, successors: ReadonlyMap<string, Entry>): Entry[] {
+function successorsOf(entry: Entry, entriesByDot: ReadonlyMap<string, Entry>): Entry[] {
   const later = new Set<Entry>()
   let last: Entry | undefined = entry
   while (isVersion(last) && last.by) {
-    last = successors.get(keyOfDot(last.by))
+    last = entriesByDot.get(keyOfDot(last.by))
     if (!last || later.has(last)) break
     later.add(last)
   }
@@ -137,10 +148,10 @@ function laterOf(entry: Entry, successors: ReadonlyMap<string, Entry>): Entry[] 
  */
 function endsTooEarly(
   { atMs, untilMs, by }: Version,
-  successors: ReadonlyMap<string, Entry>,
+  entriesByDot: ReadonlyMap<string, Entry>,
   { forgottenMs }: PastQuery,
 ): boolean {
   if (!by || untilMs > Math.max(atMs, forgottenMs)) return false
-  const next = successors.get(keyOfDot(by))
+  const next = entriesByDot.get(keyOfDot(by))
   return !next || next.atMs < atMs - times.folderClockSlackMs
 }

@@ -7,12 +7,12 @@ import { isLongName } from './names.ts'
 import type { Nodes } from './nodes.ts'
 import type { Directory, Row, Summary } from './types.ts'
 
-interface Split {
+interface SplitPath {
   path: string
   names: string[]
 }
 
-const split = (paths: Iterable<string>): Split[] => Array.from(paths, (path) => ({ path, names: path.split('/') }))
+const split = (paths: Iterable<string>): SplitPath[] => Array.from(paths, (path) => ({ path, names: path.split('/') }))
 
 /** The rows of these paths. Paths without a row are left out. */
 export async function rowsAt(
@@ -21,7 +21,7 @@ export async function rowsAt(
   paths: Iterable<string>,
 ): Promise<Map<string, Row>> {
   const found = new Map<string, Row>()
-  const find = async (directory: Directory | undefined, sought: Split[], level: number): Promise<void> => {
+  const find = async (directory: Directory | undefined, sought: SplitPath[], level: number): Promise<void> => {
     const byName = Map.groupBy(sought, ({ names }) => names[level]!)
     for (const [name, row] of await nodes.rowsOf(directory?.names, byName.keys())) {
       const { here = [], deeper } = Object.groupBy(byName.get(name)!, (target) => depthOf(target, level))
@@ -55,12 +55,13 @@ export async function storedLongNames(
 export async function rowsWithin(nodes: Nodes, top: Directory | undefined, path: string): Promise<Map<string, Row>> {
   const own = await rowsAt(nodes, top, [path])
   const first = own.get(path)
-  const found = new Map(first && [['', first]])
+  const found = new Map<string, Row>()
+  if (first) found.set('', first)
 
   // The loop also visits the rows that it adds.
-  for (const [end, { below }] of found) {
+  for (const [suffix, { below }] of found) {
     for await (const rows of nodes.groups(below?.names)) {
-      for (const [name, row] of rows) found.set(`${end}/${name}`, row)
+      for (const [name, row] of rows) found.set(`${suffix}/${name}`, row)
     }
   }
   return found
@@ -73,7 +74,7 @@ export function changeRows(
   paths: Iterable<string>,
   change: (path: string, row: Row) => Row,
 ): Promise<Directory | undefined> {
-  const visit = async (directory: Directory | undefined, targets: Split[], level: number): Promise<typeof top> => {
+  const visit = async (directory: Directory | undefined, targets: SplitPath[], level: number): Promise<typeof top> => {
     const byName = Map.groupBy(targets, ({ names }) => names[level]!)
     const rows = await deps.nodes.rowsOf(directory?.names, byName.keys())
     const update = new DirectoryUpdate(deps, directory)
@@ -91,7 +92,7 @@ export function changeRows(
   return visit(top, split(paths), 0)
 }
 
-function depthOf({ names }: Split, level: number): 'here' | 'deeper' {
+function depthOf({ names }: SplitPath, level: number): 'here' | 'deeper' {
   return names.length === level + 1 ? 'here' : 'deeper'
 }
 
@@ -106,18 +107,20 @@ export async function* searchRows(
   isWanted: (summary: Summary) => boolean,
   likely: string,
 ): AsyncGenerator<[path: string, row: Row]> {
-  const ends = likely.split('/').map((_, at, names) => names.slice(at).join('/'))
-  const waiting: [above: string, Directory][] = top ? [['', top]] : []
+  const suffixes = likely.split('/').map((_, at, names) => names.slice(at).join('/'))
+  const waiting: [pathPrefix: string, Directory][] = top ? [['', top]] : []
 
-  for (const [above, directory] of waiting) {
+  // The loop also visits the directories that it adds.
+  for (const [pathPrefix, directory] of waiting) {
     if (!isWanted(directory)) continue
     for await (const rows of nodes.groupsWhere(directory.names, isWanted)) {
       for (const [name, row] of rows) {
-        yield [above + name, row]
+        yield [pathPrefix + name, row]
         if (!row.below || !isWanted(row.below)) continue
 
-        for (const [end, found] of await rowsAt(nodes, row.below, ends)) yield [`${above}${name}/${end}`, found]
-        waiting.push([`${above}${name}/`, row.below])
+        for (const [suffix, found] of await rowsAt(nodes, row.below, suffixes))
+          yield [`${pathPrefix}${name}/${suffix}`, found]
+        waiting.push([`${pathPrefix}${name}/`, row.below])
       }
     }
   }

@@ -47,18 +47,21 @@ export async function putTagged(
   puts: readonly Put[],
   author: Author & PutOptions,
 ): Promise<{ state: State; result: (string | undefined)[]; items: Put['item'][] }> {
-  const unknown = puts.filter(({ before }) => before === undefined).map(({ names }) => names.join('/'))
-  const shown = await deps.nodes.shownAtAll(state.top, unknown)
+  const pathsWithoutTag = puts.filter(({ before }) => before === undefined).map(({ names }) => names.join('/'))
+  const shown = await deps.nodes.shownAtAll(state.top, pathsWithoutTag)
   const edits = puts.map(({ names, item, before, copyOfMs, from, isDistinct }) => {
     const path = names.join('/')
-    const replaced = before === undefined ? shown.get(path) : undefined
-    const tag = replaced ? tagOf(replaced) : (before ?? undefined)
+    const visible = before === undefined ? shown.get(path) : undefined
+    const givenTag = before ?? undefined
+    const tag = visible ? tagOf(visible) : givenTag
     return { path, before: tag, now: item, copyOfMs, from, isDistinct }
   })
 
-  const by = author.isExact ? { ...author, disk: { isFromDisk: () => false } } : author
+  // If no write counts as this disk's own, an edit replaces only the version that its tag names.
+  const editor = author.isExact ? { ...author, disk: { isFromDisk: () => false } } : author
   const edited = await editAndFollow(deps, state, edits, {
-    author: by,
+    author: editor,
+    // With a mover, entries that were written under an old name are moved to the new one (stranded.ts).
     mover: author.isExact ? () => author : undefined,
     // Edits that arrived since a mount replaced a directory follow it. New files stay, as the mount has shown them.
     isUnwritten: () => false,

@@ -1,5 +1,6 @@
-// Finds the latest changes below a directory. Nodes are read in the order of their latest times, and the search ends when no unread
-// node can contain a later change.
+// Finds the latest changes below a directory. Its rows, one for each name, are stored in a tree of nodes, and each node
+// knows the time of the latest change below it. Nodes are read in the order of those times, and the search ends when no
+// unread node can contain a later change.
 import type { CID } from 'multiformats/cid'
 import { bisect } from '../../base/bisect.ts'
 import { type Change, changesOf, newestFirst } from './changes.ts'
@@ -16,27 +17,32 @@ export interface Place {
 interface Unread {
   path: string
   cid: CID
+  /** The hash prefix of the node's position in its directory's tree. */
   at: string
   latestMs: number
 }
 
 /**
- * Merges `known` with the changes below `place`, and returns up to `most` of them, newest first. If very many changes
- * share the time of the last result, it is unspecified which of them are returned.
+ * Merges `ownChanges` with the changes below `place`, and returns up to `most` of them, newest first. If very many
+ * changes share the time of the last result, it is unspecified which of them are returned.
  */
-export async function recentIn(nodes: Nodes, place: Place, known: Change[], most: number): Promise<Change[]> {
+export async function recentIn(nodes: Nodes, place: Place, ownChanges: Change[], most: number): Promise<Change[]> {
   /** Sorted, with the latest at the end. */
   const unread = [rootOf(place)]
-  let found = known
-  let tiedRows = 0
+  let found = ownChanges
+  let tiedRowCount = 0
 
-  for (let next = unread.pop(); next; next = unread.pop()) {
-    const { path, cid, at, latestMs } = next
+  while (unread.length > 0) {
+    const { path, cid, at, latestMs } = unread.pop()!
+
+    // Once there are enough results, only a change at least as late as the last of them matters.
     const cutoffMs = found[most - 1]?.atMs ?? -1
-    if (latestMs < cutoffMs || (latestMs === cutoffMs && tiedRows >= mapLimits.tiedRowsMax)) break
+    if (latestMs < cutoffMs || (latestMs === cutoffMs && tiedRowCount >= mapLimits.tiedRowsMax)) break
 
     const { rows = [], parts = [] } = await nodes.node(cid, at)
-    if (latestMs === cutoffMs) tiedRows += rows.length
+    if (latestMs === cutoffMs) tiedRowCount += rows.length
+
+    // Queue the node's children, and the directories in its rows.
     for (const [digit, part] of parts.entries()) {
       if (!part) continue
       const summary = await nodes.summaryOf(part, below(at, digit))
@@ -58,6 +64,6 @@ function rootOf({ path, directory }: Place): Unread {
 
 /** Inserts after equal times, which makes the search depth-first among them. */
 function insert(unread: Unread[], node: Unread): void {
-  const low = bisect(0, unread.length, (at) => unread[at]!.latestMs <= node.latestMs)
-  unread.splice(low, 0, node)
+  const position = bisect(0, unread.length, (at) => unread[at]!.latestMs <= node.latestMs)
+  unread.splice(position, 0, node)
 }

@@ -1,6 +1,9 @@
-// Finds the rows that decide what is shown under given names, without reading the whole directory. A conflict copy takes the first
-// free name of three that are derived from its row's name, so a row interacts only with those names and with the rows that compete
-// for them. Applied to the rows found here, `shownIn` gives the same result as for the whole directory.
+// Finds the rows that decide what is shown under given names, without reading the whole directory. A directory has one
+// row for each name, and a row with several contents is shown as its own name plus conflict copies.
+//
+// A conflict copy takes the first free name of three that are derived from its row's name. So a row interacts only with
+// those names and with the rows that compete for them. Applied to the rows found here, `shownIn` gives the same result
+// as for the whole directory.
 import type { CID } from 'multiformats/cid'
 import { Lru } from '../../base/lru.ts'
 import { mayBeCopyName, mayBeShortened, rowsBehind } from './conflict-names.ts'
@@ -71,8 +74,8 @@ export class RelatedRows {
     // The others need all the rows that they compete with.
     const sides = await this.#load([before, now], entangled)
     const entangledRows = sides.flat().filter((row) => isEntangled(...row))
-    const kept = new Set(entangledRows.map(([name]) => name))
-    const [left, right] = sides.map((rows) => rows.filter(([name]) => kept.has(name)))
+    const entangledNames = new Set(entangledRows.map(([name]) => name))
+    const [left, right] = sides.map((rows) => rows.filter(([name]) => entangledNames.has(name)))
     yield pairByName(left!, right!)
   }
 
@@ -84,20 +87,21 @@ export class RelatedRows {
     const hasConflicts = trees.some((tree) => tree?.odd)
     const loaded = new Set<string>()
 
-    let next = new Set(names)
-    while (next.size > 0) {
-      if (hasConflicts) await this.#addCompetitors(trees, next)
-      const missing = next.difference(loaded)
+    // Each round loads some rows, and then continues with the names that their conflict copies would get.
+    let toLoad = new Set(names)
+    while (toLoad.size > 0) {
+      if (hasConflicts) await this.#addCompetitors(trees, toLoad)
+      const missing = toLoad.difference(loaded)
       for (const name of missing) loaded.add(name)
 
-      next = new Set()
+      toLoad = new Set()
       for (const [index, rows] of sides.entries()) {
         for (const row of await this.#source.rowsOf(trees[index]?.names, missing)) rows.push(row)
         rows.sort(([a], [b]) => compareTexts(a, b))
         if (!hasConflicts) continue
 
         for (const { name } of shownIn(rows)) {
-          if (!loaded.has(name)) next.add(name)
+          if (!loaded.has(name)) toLoad.add(name)
         }
       }
     }
@@ -106,13 +110,13 @@ export class RelatedRows {
 
   /** Adds the names of all rows that may have a conflict copy under one of the names. */
   async #addCompetitors(trees: readonly (Tree | undefined)[], names: Set<string>): Promise<void> {
-    let isSearched = false
+    let hasAddedLongConflicts = false
     // The loop also visits the names that it adds.
     for (const name of names) {
       for (const row of rowsBehind(name)) names.add(row)
-      if (isSearched || !mayBeShortened(name)) continue
+      if (hasAddedLongConflicts || !mayBeShortened(name)) continue
 
-      isSearched = true
+      hasAddedLongConflicts = true
       for (const tree of trees) {
         if (!tree?.odd) continue
         for (const row of await this.#longConflictsIn(tree)) names.add(row)

@@ -1,6 +1,9 @@
 // In the map, a rename is one write that ends a version in one row and adds an entry to another: the version's `by` is
 // the entry's dot. This file records such links and follows them in both directions. A search reads only nodes that
 // changed around or after the rename.
+//
+// A row has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, and
+// a tag lists the dots of one version.
 import { posix } from 'node:path'
 import type { Edit } from '../types.ts'
 import { mayBeCopyName } from './conflict-names.ts'
@@ -49,7 +52,7 @@ interface Linking {
   isOwn: (dot: Dot) => boolean
 }
 
-/** The directories into which desktops, file servers and applications such as Obsidian, Logseq and digiKam move deleted files. */
+/** The directories into which desktops, file servers and programs like Obsidian and digiKam move deleted files. */
 const inTrash = /(^|\/)([._]?d?trash(es|-\d+)?|[.#@$]recycle(\.bin)?)\//i
 /** The names that editors and office suites give the old file during a save. They delete or replace it afterwards. */
 const asBackup = /(~|\.(tmp|temp|bak|old|orig|backup)|___jb_old___|\/~[^/]*)$/i
@@ -101,6 +104,7 @@ class RenameLinker {
     const { dots } = parseTag(from.tag)
     const versions = row.past.filter((version) => dots.has(keyOfDot(version.dot)))
 
+    // Link a directory only if it has left: its row is vacant, or this change has put another directory there.
     if (entry.item.type === 'folder') {
       const isReplacement = ({ dot, item }: Entry): boolean =>
         item.type === 'folder' && this.#isOfChange(dot, entry) && versions.length > 0
@@ -119,8 +123,8 @@ class RenameLinker {
     const { next, nowMs } = this.#linking
 
     // Date its start 2 ms back, since a shorter version would be taken as the sign of a wrong clock.
-    const own: Entry = { dot: next(), item, atMs: Math.max(0, nowMs - 2), isCopy: false }
-    return endEntries(addEntry(row, own), (entry) => entry === own, dot, nowMs)
+    const implied: Entry = { dot: next(), item, atMs: Math.max(0, nowMs - 2), isCopy: false }
+    return endEntries(addEntry(row, implied), (entry) => entry === implied, dot, nowMs)
   }
 
   #linkVersions(path: string, row: Row, versions: readonly Version[], renamed: Entry): Row {
@@ -128,6 +132,8 @@ class RenameLinker {
     const [first] = versions
     if (!first?.by) return row
 
+    // If an earlier change has replaced the version, there is nothing to link. Another machine's edit of it is
+    // stranded.
     const hasJustEnded = this.#isOfChange(first.by, renamed)
     if (!hasJustEnded && successorOf(row, first)) {
       const isOfOthers = ({ dot }: Entry): boolean => !isOwn(dot) && !this.#isOfChange(dot, renamed)
@@ -143,6 +149,7 @@ class RenameLinker {
     // date the rename after that deletion.
     const untilMs = hasJustEnded ? nowMs : Math.max(nowMs, first.untilMs + 1)
 
+    // End the versions again, this time by the dot of the new entry.
     const isRenamed = ({ dot }: Entry): boolean => versions.some((version) => isSameDot(version.dot, dot))
     const otherVersions = row.past.filter((version) => !isRenamed(version))
     const revived = { ...row, live: [...row.live, ...versions], past: otherVersions }
@@ -167,9 +174,10 @@ export function successorOf(row: Row, { dot: own, by, untilMs }: Version): Entry
   if (!by) return undefined
 
   const isEarlier = (dot: Dot): boolean => dot.writer === own.writer && dot.count <= own.count
-  const isAtOnce = ({ dot, atMs }: Entry): boolean => atMs === untilMs && dot.writer === by.writer && !isEarlier(dot)
+  const isSimultaneous = ({ dot, atMs }: Entry): boolean =>
+    atMs === untilMs && dot.writer === by.writer && !isEarlier(dot)
 
-  return entryOf(row, by) ?? row.live.find(isAtOnce) ?? row.past.find(isAtOnce)
+  return entryOf(row, by) ?? row.live.find(isSimultaneous) ?? row.past.find(isSimultaneous)
 }
 
 /** Follows the edits of an entry within its row, to one that is live, deleted or renamed. */
@@ -177,7 +185,7 @@ export function lastOf(row: Row, entry: Entry | Version): Entry | Version {
   let last = entry
 
   // Bounded, because a row from another machine may contain a cycle.
-  for (let left = row.past.length; left > 0 && 'by' in last && last.by; left--) {
+  for (let stepsLeft = row.past.length; stepsLeft > 0 && 'by' in last && last.by; stepsLeft--) {
     const next = entryOf(row, last.by)
     if (!next) break
     last = next
@@ -200,22 +208,23 @@ export async function originsOf(
   path: string,
   entries: readonly Entry[],
 ): Promise<Map<string, Located<Version>>> {
-  const pending = new Map(entries.map(({ dot, atMs }) => [keyOfDot(dot), atMs]))
+  const timeByDot = new Map(entries.map(({ dot, atMs }) => [keyOfDot(dot), atMs]))
+  // A node can have an origin only if versions in it ended around the time at which one of the entries was written.
   const isWanted = ({ oldestMs, latestMs }: Summary): boolean =>
     oldestMs !== undefined &&
-    pending.values().some((atMs) => latestMs >= atMs && oldestMs <= atMs + mapLimits.renameSkewMs)
+    timeByDot.values().some((atMs) => latestMs >= atMs && oldestMs <= atMs + mapLimits.renameSkewMs)
 
   const origins = new Map<string, Located<Version>>()
-  for await (const [other, row] of searchRows(nodes, top, isWanted, path)) {
-    const versions = other === path ? [] : row.past
+  for await (const [otherPath, row] of searchRows(nodes, top, isWanted, path)) {
+    const versions = otherPath === path ? [] : row.past
     for (const found of versions) {
       const key = found.by && keyOfDot(found.by)
-      if (key === undefined || !pending.has(key)) continue
+      if (key === undefined || !timeByDot.has(key)) continue
 
-      pending.delete(key)
-      origins.set(key, { path: other, row, found })
+      timeByDot.delete(key)
+      origins.set(key, { path: otherPath, row, found })
     }
-    if (pending.size === 0) break
+    if (timeByDot.size === 0) break
   }
   return origins
 }
@@ -236,7 +245,7 @@ export async function destinationsOf<T extends Departure>(
   // Each hop follows every departure through one more rename.
   let steps = departures.map((first) => ({ first, path: first.path, by: first.by, atMs: first.atMs }))
   for (let hop = 0; steps.length > 0 && hop < mapLimits.renamesFollowedMax; hop++) {
-    const pending = Map.groupBy(steps, ({ by }) => keyOfDot(by))
+    const stepsByDot = Map.groupBy(steps, ({ by }) => keyOfDot(by))
     const sinceMs = steps.reduce((least, { atMs }) => Math.min(least, atMs), Number.POSITIVE_INFINITY)
     const isWanted = ({ latestMs }: Summary): boolean => latestMs >= sinceMs - mapLimits.renameSkewMs
     const search = searchRows(nodes, top, isWanted, steps[0]!.path)
@@ -244,7 +253,8 @@ export async function destinationsOf<T extends Departure>(
     steps = []
     for await (const [path, row] of search) {
       for (const entry of [...row.live, ...row.past]) {
-        for (const { first } of pending.get(keyOfDot(entry.dot)) ?? []) {
+        // `first` is the original departure that has led to this entry.
+        for (const { first } of stepsByDot.get(keyOfDot(entry.dot)) ?? []) {
           if (hop === 0 && isConflictCopyOf(first.path, path, entry)) continue
 
           const found = lastOf(row, entry)
@@ -252,9 +262,9 @@ export async function destinationsOf<T extends Departure>(
           if (further) steps.push({ first, path, ...further })
           else if (row.live.includes(found)) destinations.set(first, { path, row, found })
         }
-        pending.delete(keyOfDot(entry.dot))
+        stepsByDot.delete(keyOfDot(entry.dot))
       }
-      if (pending.size === 0) break
+      if (stepsByDot.size === 0) break
     }
   }
   return destinations

@@ -1,6 +1,7 @@
-// Decides whether another state lacks a write because it has ended it, or because it never had it. A state's version
-// vector can cover a write that it never had if a machine has reused a dot: the machine was resumed from a virtual
-// machine's snapshot, or its disk was rolled back while it ran an older potluck. Pure.
+// Decides whether another state lacks a write because it has ended it, or because it never had it. A write is
+// identified by its dot: its writer and number. A state can claim to have seen a write that it never had if a machine
+// has reused a dot, because it was resumed from a virtual machine's snapshot, or its disk was rolled back while it ran
+// an older potluck. Pure.
 import { mapLimits } from './limits.ts'
 import type { Entry, Row } from './types.ts'
 

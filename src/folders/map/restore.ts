@@ -1,5 +1,9 @@
 // Restores a folder, or a part of it, to its content at an earlier time, and purges versions. The content that a
 // restore replaces becomes a version, as with any other edit.
+//
+// The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A "holder" is
+// a member that keeps a copy of the folder, and its states are evidence against a falsified history. A second tree,
+// the bucket tree, has the versions that S3 clients keep.
 
 import type { Abortable } from '../../base/abort.ts'
 import { bucketLimits } from '../bucket/limits.ts'
@@ -74,7 +78,7 @@ export async function restoreState(
   const { atMs = 0, deletedOnly, evidence, source, redirects, writer } = how
   const { nodes } = deps
   const isByTime = how.atMs !== undefined && !source
-  const named = names.join('/')
+  const requestedPath = names.join('/')
 
   const witnessed = evidence && (await joinAll(deps, evidence.states))
   const when = { atMs, graceMs: deletedOnly ? bucketLimits.undoneTogetherMs : 0 }
@@ -82,17 +86,19 @@ export async function restoreState(
   const formerNames = isByTime ? await formerPath(nodes, state.top, names, atMs) : names
   const former = formerNames.join('/')
 
-  const restorer = new RowRestorer(state, how, { named, witnessed, versioned })
+  const restorer = new RowRestorer(state, how, { named: requestedPath, witnessed, versioned })
   const { restore } = restorer
   const restoreAlone = (row: Row, path: string): Row => restore(row, path, row)
   const updating = { ...deps, form: state.form }
   // A clock that was behind gives a later change an earlier time, so rows with versions are read too.
   const mayDiffer = ({ latestMs, oldestMs }: Summary): boolean => latestMs > atMs || oldestMs !== undefined
 
+  // Visit the rows in one of three ways: under the path's former name, against a snapshot or the holders' states, or
+  // by their own history alone.
   let top: Directory | undefined
-  if (former !== named) {
+  if (former !== requestedPath) {
     const pair = { directory: state.top, snapshot: witnessed?.top }
-    top = await changeRenamed(updating, pair, { from: former, to: named }, restore)
+    top = await changeRenamed(updating, pair, { from: former, to: requestedPath }, restore)
   } else if (source || witnessed) {
     const pair = { directory: state.top, snapshot: source ?? witnessed?.top }
     const change = (row: Row, path: string, seen: Row): Row => (redirects?.has(path) ? row : restore(row, path, seen))
@@ -145,13 +151,15 @@ class RowRestorer {
     const { deletedOnly, source, omitsUnknown, allows } = this.#how
     const { named, versioned } = this.#sources
 
-    const kept = versioned?.get(path)
+    const s3Version = versioned?.get(path)
     versioned?.delete(path)
     if (deletedOnly && row.live.length > 0) return row
 
     // Choose the entries that the row should have.
     const isNamed = path === named
-    const { entries, gap }: Past = source ? { entries: seen.live } : this.#pastOf(row, { seen, history, kept, isNamed })
+    const { entries, gap }: Past = source
+      ? { entries: seen.live }
+      : this.#pastOf(row, { seen, history, kept: s3Version, isNamed })
     const ifUnknown = omitsUnknown ? [] : row.live
     let target = entries ?? ifUnknown
     if (entries && isNamed && !deletedOnly) {
@@ -180,8 +188,8 @@ class RowRestorer {
     const { witnessed } = this.#sources
 
     const witness = witnessed && { row: seen, vector: witnessed.vector, completeMs: evidence!.completeMs }
-    const own = targetOf(row, history, { ...this.#how, state: this.#state, witness, isNamed })
-    return completed(own, history, kept, atMs)
+    const fromHistory = targetOf(row, history, { ...this.#how, state: this.#state, witness, isNamed })
+    return withS3Version(fromHistory, history, kept, atMs)
   }
 
   #write(row: Row, coming: readonly Entry[], going: readonly Entry[]): Row {
@@ -209,21 +217,21 @@ const isFileEntry = ({ item }: Entry): boolean => item.type !== 'folder'
 const contentKeysOf = (entries: readonly Entry[]): Set<string> => new Set(entries.map(({ item }) => contentKey(item)))
 
 /**
- * Chooses between `own`, the answer from the row's history, and `kept`, the S3 version for that time. `kept` is used if
- * `own` is empty or uncertain, unless the row shows that it had ended, as after a deletion on a disk. If `kept` itself
- * had ended by `atMs`, it replaces only an answer that a commit wrote.
+ * Chooses between the answer from the row's history and the S3 version for that time. The S3 version is used if that
+ * answer is empty or uncertain, unless the row shows that the version had ended, as after a deletion on a disk. If the
+ * S3 version itself had ended by `atMs`, it replaces only an answer that was written through S3 (a commit).
  */
-function completed(own: Past, { past }: Row, kept: VersionPeriod | undefined, atMs: number): Past {
-  if (!kept) return own
+function withS3Version(fromHistory: Past, { past }: Row, s3Version: VersionPeriod | undefined, atMs: number): Past {
+  if (!s3Version) return fromHistory
 
-  if (kept.untilMs <= atMs) {
-    const isFromCommit = own.entries?.some(({ dot }) => isCommit(dot))
-    return isFromCommit ? { entries: [kept.entry] } : own
+  if (s3Version.untilMs <= atMs) {
+    const isFromCommit = fromHistory.entries?.some(({ dot }) => isCommit(dot))
+    return isFromCommit ? { entries: [s3Version.entry] } : fromHistory
   }
 
-  if (!own.gap && own.entries?.length) return own
-  const hadEnded = past.some((version) => version.by && version.atMs >= kept.entry.atMs && version.untilMs <= atMs)
-  return hadEnded ? own : { entries: [kept.entry] }
+  if (!fromHistory.gap && fromHistory.entries?.length) return fromHistory
+  const hadEnded = past.some((version) => version.by && version.atMs >= s3Version.entry.atMs && version.untilMs <= atMs)
+  return hadEnded ? fromHistory : { entries: [s3Version.entry] }
 }
 
 /** The entries that `present` should have after a restore. `row` is the row of the file's path at `how.atMs`. */
@@ -255,8 +263,8 @@ function targetOf(
 
   // No verified entry means that the name did not exist, since the holder's state would reveal a purged one. It cannot
   // reveal versions that were thinned or misdated after it arrived, so in those cases use the row's own answer.
-  const isOpen = mayBeThinned(row.past, atMs) || (past.gap === 'clock' && entriesAt(row, atMs).length === 0)
-  return isOpen ? past : { entries: verified }
+  const isUnprovable = mayBeThinned(row.past, atMs) || (past.gap === 'clock' && entriesAt(row, atMs).length === 0)
+  return isUnprovable ? past : { entries: verified }
 }
 
 /** Purges the versions at and below a path. Returns the new state and the number of purged versions. */
@@ -281,20 +289,20 @@ export async function purgeState(
   const top = await changeBelow(updating, state.top, names, forget, hasVersions)
 
   // Purge the versions that S3 has deleted from the bucket tree.
-  let deleted = 0
+  let deletedFromBucket = 0
   const forgetDeleted = (row: Row): Row => {
     const [last] = row.past
     if (row.live.length > 0 || !last) return row
     if (!isWithin(names, pathOfVersion(last, names)) || only?.(last) === false) return row
 
-    if (last.item.type === 'file' && last.item.sizeBytes > 0) deleted++
+    if (last.item.type === 'file' && last.item.sizeBytes > 0) deletedFromBucket++
     return purge(row, state.form)
   }
   const bucket = await changeBelow({ ...updating, isBucketTree: true }, state.bucket, [], forgetDeleted, hasVersions)
 
   const isSame = purged === 0 && bucket === state.bucket
   // Take the maximum, not the sum: most versions that S3 has deleted are versions of files too.
-  return { state: isSame ? state : withBucket({ ...state, top }, bucket), purged: Math.max(purged, deleted) }
+  return { state: isSame ? state : withBucket({ ...state, top }, bucket), purged: Math.max(purged, deletedFromBucket) }
 }
 
 /** Applies `change` to all rows at and below a path, skipping subtrees whose summary fails `mayHave`. */
@@ -304,7 +312,7 @@ async function changeBelow(
   [first, ...others]: Names,
   change: (row: Row, path: string) => Row,
   mayHave: (summary: Summary) => boolean,
-  above = '',
+  pathPrefix = '',
 ): Promise<Directory | undefined> {
   if (!directory || !mayHave(directory)) return directory
 
@@ -315,8 +323,8 @@ async function changeBelow(
 
   for await (const rows of groups) {
     for (const [name, row] of rows) {
-      const own = others.length === 0 ? change(row, above + name) : row
-      const below = await changeBelow(deps, row.below, others, change, mayHave, `${above}${name}/`)
+      const own = others.length === 0 ? change(row, pathPrefix + name) : row
+      const below = await changeBelow(deps, row.below, others, change, mayHave, `${pathPrefix}${name}/`)
       if (own !== row || below !== row.below) update.set(name, row, { ...own, below })
     }
     await update.writeIfFull()
@@ -374,18 +382,19 @@ async function changeAgainstSnapshot(
   names: Names,
   change: (row: Row, path: string, seen: Row) => Row,
   mayHave: (summary: Summary) => boolean,
-  above = '',
+  pathPrefix = '',
 ): Promise<Directory | undefined> {
   const isSame = directory && snapshot ? directory.names.equals(snapshot.names) : directory === snapshot
-  if (isSame) return await changeBelow(deps, directory, names, (row, path) => change(row, path, row), mayHave, above)
+  if (isSame)
+    return await changeBelow(deps, directory, names, (row, path) => change(row, path, row), mayHave, pathPrefix)
 
   const update = new DirectoryUpdate(deps, directory)
   const others = names.slice(1)
   for await (const rows of rowsAgainstSnapshot(deps, { directory, snapshot }, names[0], mayHave)) {
     for (const [name, row = emptyRow, seen = emptyRow] of rows) {
-      const own = others.length === 0 ? change(row, above + name, seen) : row
+      const own = others.length === 0 ? change(row, pathPrefix + name, seen) : row
       const pair = { directory: row.below, snapshot: seen.below }
-      const below = await changeAgainstSnapshot(deps, pair, others, change, mayHave, `${above}${name}/`)
+      const below = await changeAgainstSnapshot(deps, pair, others, change, mayHave, `${pathPrefix}${name}/`)
       if (own !== row || below !== row.below) update.set(name, row, { ...own, below })
     }
     await update.writeIfFull()

@@ -9,7 +9,7 @@ export function isSameRow(a: Row, b: Row): boolean {
     isSameList(a.live, b.live, isSameEntry) &&
     isSameList(a.past, b.past, isSameVersion) &&
     isSameList(a.purged, b.purged, isSamePurged) &&
-    isSameOr(a.below, b.below, isSameDirectory)
+    isSameOptional(a.below, b.below, isSameDirectory)
   )
 }
 
@@ -19,7 +19,7 @@ function isSameList<T>(a: readonly T[], b: readonly T[], isSame: Same<T>): boole
   return a.length === b.length && a.every((value, at) => isSame(value, b[at]!))
 }
 
-function isSameOr<T>(a: T | undefined, b: T | undefined, isSame: Same<T>): boolean {
+function isSameOptional<T>(a: T | undefined, b: T | undefined, isSame: Same<T>): boolean {
   return a === b || (a !== undefined && b !== undefined && isSame(a, b))
 }
 
@@ -28,28 +28,30 @@ function isSamePurged(a: Purged, b: Purged): boolean {
 }
 
 function isSameEntry(a: Entry, b: Entry): boolean {
-  if (!isSameOr(a.item.extension, b.item.extension, (one, other) => Buffer.compare(one, other) === 0)) return false
+  if (!isSameOptional(a.item.extension, b.item.extension, (one, other) => Buffer.compare(one, other) === 0))
+    return false
   return isSameDot(a.dot, b.dot) && a.atMs === b.atMs && a.isCopy === b.isCopy && isSameItem(a.item, b.item)
 }
 
 function isSameVersion(a: Version, b: Version): boolean {
-  return isSameEntry(a, b) && a.untilMs === b.untilMs && isSameOr<Dot>(a.by, b.by, isSameDot)
+  return isSameEntry(a, b) && a.untilMs === b.untilMs && isSameOptional<Dot>(a.by, b.by, isSameDot)
 }
 
 function isSameItem(a: Item, b: Item): boolean {
-  if (a.type === 'folder' || b.type === 'folder') return a.type === b.type && isSameMode(a, b)
+  if (a.type === 'folder' || b.type === 'folder') return a.type === b.type && hasSameAttributes(a, b)
   const isContent = a.cid.equals(b.cid) && a.sizeBytes === b.sizeBytes && a.dagBytes === b.dagBytes
-  return isContent && a.type === b.type && isSameMode(a, b)
+  return isContent && a.type === b.type && hasSameAttributes(a, b)
 }
 
-function isSameMode(a: Item, b: Item): boolean {
+/** Compares the modes, and the times of files. Links have neither. */
+function hasSameAttributes(a: Item, b: Item): boolean {
   if (a.type === 'link' || b.type === 'link') return true
   if (a.mode !== b.mode) return false
   return a.type === 'folder' || b.type === 'folder' || a.mtimeMs === b.mtimeMs
 }
 
 function isSameDirectory(a: Directory, b: Directory): boolean {
-  return a.names.equals(b.names) && a.unixfsRoot.equals(b.unixfsRoot) && sums.every((sum) => a[sum] === b[sum])
+  return a.names.equals(b.names) && a.unixfsRoot.equals(b.unixfsRoot) && totalFields.every((sum) => a[sum] === b[sum])
 }
 
-const sums = ['unixfsBytes', 'items', 'files', 'bytes', 'copies', 'odd', 'oldestMs', 'latestMs'] as const
+const totalFields = ['unixfsBytes', 'items', 'files', 'bytes', 'copies', 'odd', 'oldestMs', 'latestMs'] as const

@@ -1,6 +1,9 @@
 // Decides the names under which a directory's entries are shown, nearly always their own. If one name has several
 // contents, a directory keeps the name, or else the lowest CID does. The others become conflict copies, named after
 // their machine and time. Machines with the same rows compute the same names. Pure.
+//
+// A directory has one row for each name, with the current entries (`live`) and the contents of a subdirectory
+// (`below`).
 
 import { sha256Text } from '../../core/block.ts'
 import type { Item } from '../types.ts'
@@ -53,6 +56,7 @@ export function isShown(row: Row | undefined): boolean {
   return row !== undefined && (row.live.length > 0 || (row.below?.items ?? 0) > 0)
 }
 
+/** Renames each copy to a free name, and adds that name to `taken`. */
 function giveNames(copies: Shown[], isTaken: (name: string) => boolean, taken: Set<string>): void {
   for (const copy of copies) {
     copy.name = freeName(copy, isTaken)
@@ -77,6 +81,7 @@ export function candidatesOf([name, row]: NamedRow): Shown[] {
 
   const byContent = Map.groupBy(row.live, ({ item }) => contentKey(item))
   const { below } = row
+  // A directory with contents exists even without an entry of its own.
   if (below && below.items > 0 && !byContent.has('')) byContent.set('', [])
 
   // A directory's key is the empty string, so it sorts first.
@@ -110,14 +115,16 @@ function isLater(a: Entry, b: Entry): boolean {
   return a.atMs !== b.atMs ? a.atMs > b.atMs : compareTexts(keyOfDot(a.dot), keyOfDot(b.dot)) > 0
 }
 
+/** The first of three possible names for a conflict copy that is not taken. */
 function freeName({ row, entries, item }: Shown, isTaken: (name: string) => boolean): string {
   const { dot, atMs } = entries.toSorted((a, b) => (isLater(a, b) ? -1 : 1))[0]!
   const nameWith = (more?: string): string => conflictName(row, machineOf(dot), atMs, more)
   const name = nameWith()
   if (!isTaken(name)) return name
 
-  // Part of the CID distinguishes copies with the same machine and time.
-  const byContent = nameWith(contentKey(item).slice(0, 59).slice(-12))
+  // Part of the CID distinguishes copies with the same machine and time. A CID's text usually has 59 characters.
+  const cidEnd = contentKey(item).slice(0, 59).slice(-12)
+  const byContent = nameWith(cidEnd)
   if (!isTaken(byContent)) return byContent
 
   // As a last resort, use a hash that covers the full name, since long names may differ only in their truncated part.

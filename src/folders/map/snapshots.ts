@@ -25,7 +25,8 @@ export function snapshotsOf({ snapshots = [] }: Pick<State, 'snapshots'>): Snaps
 
 /** The entries without duplicates and in the order of their IDs, so that equal sets have equal bytes. */
 function setOf(entries: readonly SnapshotEntry[]): Pick<State, 'snapshots'> {
-  const sorted = [...new Map(entries.map((entry) => [idOf(entry), entry]))].sort(([a], [b]) => compareTexts(a, b))
+  const byId = new Map(entries.map((entry) => [idOf(entry), entry]))
+  const sorted = [...byId].sort(([a], [b]) => compareTexts(a, b))
   return sorted.length > 0 ? { snapshots: sorted.map(([, entry]) => entry) } : {}
 }
 
@@ -38,8 +39,8 @@ export function joinSnapshots(one: State, other: State): Pick<State, 'snapshots'
 }
 
 /**
- * Adds a snapshot or schedule and counts that as a write. A state without the entry then does not include this state,
- * and so cannot drop the snapshot's blocks in a compaction.
+ * Adds a snapshot or schedule and counts that as a write in the version vector. A state that lacks the entry has then
+ * not seen all writes of this one, and so cannot drop the snapshot's blocks in a compaction.
  */
 export function addSnapshotEntry(state: State, { writer }: Author, make: (dot: Dot) => SnapshotEntry): State {
   const count = (state.vector.get(writer) ?? 0) + 1
@@ -49,8 +50,8 @@ export function addSnapshotEntry(state: State, { writer }: Author, make: (dot: D
 
 /** Drops the snapshot entries with these IDs. Returns the same object if the state has none of them. */
 export function withoutEntries(state: State, removed: ReadonlySet<string>): State {
-  const left = state.snapshots?.filter((entry) => !removed.has(idOf(entry)))
-  return left && left.length < state.snapshots!.length ? withEntries(state, left) : state
+  const remaining = state.snapshots?.filter((entry) => !removed.has(idOf(entry)))
+  return remaining && remaining.length < state.snapshots!.length ? withEntries(state, remaining) : state
 }
 
 /** Wraps `linksOf` so that a walk from the state block `root` skips the snapshots. */

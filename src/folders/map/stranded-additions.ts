@@ -1,6 +1,10 @@
 // A replaced directory was moved, and another directory has taken its path, as in a swap. The path then has the
 // contents of both, so only entries that were provably added to the moved directory follow it: those written by a
 // machine that still had the moved directory at the old path.
+//
+// The "renamer" is the state that has moved the directory, and the "editor" is a concurrent one that has added to it.
+// A row has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, and
+// a state's version vector says which dots it has seen.
 import type { Edit, TaggedPath } from '../types.ts'
 import { hasSeen, isAmong, isSameContent, keyOfDot, type Side } from './entries.ts'
 import { departureOfReplaced, departuresOfReplaced, targetsOfReplaced } from './moved-directories.ts'
@@ -30,6 +34,7 @@ export interface Transition {
   after: State
 }
 
+/** The moves that take the added entries to where their directories are now. */
 export async function movesOfAdded(
   nodes: Nodes,
   top: Directory | undefined,
@@ -46,8 +51,8 @@ export async function movesOfAdded(
 }
 
 /**
- * The move of a directory that the state `renamer` has replaced and the state `editor` still has at `path`. Undefined if
- * `editor` has seen the move, so that entries cannot move back and forth between swapped directories.
+ * The move of a directory that the state `renamer` has replaced and the state `editor` still has at `path`. Undefined
+ * if `editor` has seen the move, so that entries cannot move back and forth between swapped directories.
  */
 export function unseenMove(path: string, renamer: Side, editor: Side): Departure | undefined {
   if (!editor.row.below?.items || renamer.row.past.length === 0) return undefined
@@ -61,14 +66,18 @@ export function unseenMove(path: string, renamer: Side, editor: Side): Departure
 export async function replacedIn(nodes: Nodes, departure: Departure, renamer: Side, editor: Side): Promise<Replaced[]> {
   const added: Replaced['added'] = new Map()
 
-  const search = async (above: string, known: Directory | undefined, edited: Directory | undefined): Promise<void> => {
-    if (!edited?.items) return
+  const search = async (
+    parentPath: string,
+    renamersDirectory: Directory | undefined,
+    editorsDirectory: Directory | undefined,
+  ): Promise<void> => {
+    if (!editorsDirectory?.items) return
 
-    for await (const differences of nodes.differences(known?.names, edited.names)) {
+    for await (const differences of nodes.differences(renamersDirectory?.names, editorsDirectory.names)) {
       for (const [name, knownRow, row] of differences) {
         if (!row || !isAddition(row, knownRow, renamer)) continue
 
-        const path = `${above}/${name}`
+        const path = `${parentPath}/${name}`
         if (row.live.length > 0) added.set(path, row.live)
         await search(path, knownRow?.below, row.below)
       }
@@ -90,6 +99,7 @@ function isAddition({ live, past }: Row, knownRow: Row | undefined, { vector }: 
     item.type !== 'folder' && knownRow?.live.some((known) => isSameContent(known.item, item)) === true
   if (live.some((entry) => hasSeen(vector, entry.dot) || hasKnownContent(entry))) return false
 
+  // The row continues a version that the renamer has seen, by a write that the renamer has not seen.
   const editsKnownVersion = past.some(({ dot, by }) => hasSeen(vector, dot) && !(by && hasSeen(vector, by)))
   return !editsKnownVersion
 }
@@ -131,6 +141,7 @@ export async function movesOfUnwritten(
   edits: readonly Edit[],
   isUnwritten: (path: string) => boolean,
 ): Promise<Move[]> {
+  // The directories that the edits replace with unrelated ones.
   const directories: TaggedPath[] = []
   for (const { path, before: tag, now, isDistinct } of edits) {
     if (isDistinct && tag && now?.type === 'folder') directories.push({ path, tag })
@@ -177,13 +188,13 @@ class UnwrittenSearch {
     this.#isUnwritten = isUnwritten
   }
 
-  /** Adds the entries that follow the directory at `above` to `added`. */
-  async collect(above: string, directory: Directory | undefined, added: Replaced['added']): Promise<void> {
+  /** Adds the entries that follow the directory at `parentPath` to `added`. */
+  async collect(parentPath: string, directory: Directory | undefined, added: Replaced['added']): Promise<void> {
     const names = directory?.items ? directory.names : undefined
 
     for await (const group of this.#nodes.groups(names)) {
       for (const [name, row] of group) {
-        const path = `${above}/${name}`
+        const path = `${parentPath}/${name}`
         const edit = this.#edits.get(path)
         const live = row.live.filter((entry) => !edit || isUnknownTo(edit, entry))
         const hasOnlyFiles = live.length > 0 && live.every(({ item }) => item.type !== 'folder')
@@ -208,7 +219,7 @@ function isUnknownTo({ before, now }: Edit, { dot, item }: Entry): boolean {
   return !(now && isSameContent(now, item))
 }
 
-/** The moves of other machines' edits, the live entries of `changed`, to the paths to which `edits` rename those files. */
+/** The moves of other machines' edits (the live entries of `changed`) to where `edits` rename those files. */
 async function movesOfChanged(
   nodes: Nodes,
   { before, after }: Transition,

@@ -1,6 +1,10 @@
 // A replaced file has moved with its directory, and an unrelated file has taken its path. A concurrent edit of it
 // follows the file's own rename. If the directory did not move, the edit stays: editors save by renaming the old file
 // and writing a new one, and then the new file is the one that was edited.
+//
+// The "renamer" is the state that has moved the file, and the "editor" is a concurrent one that has edited it. A row
+// has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, and a
+// `Departure` is the write that took a version from its path.
 import { posix } from 'node:path'
 import type { Edit } from '../types.ts'
 import { emptyRow, hasSeen, isAmong, isSameContent, isSameDot, keyOfDot, type Side } from './entries.ts'
@@ -45,18 +49,20 @@ export function editedIn(path: string, renamer: Side, editor: Side, parent: Depa
   if (entries.length === 0) return []
 
   const forks = forksIn(path, renamer.row, editor.row)
-  // No version leads to an entry that was saved by a rename, or to the second of two conflicting edits.
-  const carried = parent && forks.find(({ by, atMs }) => atMs >= parent.atMs && !hasSeen(editor.vector, by))
+  // Some entries continue no version: one that was saved by a rename, and the second of two conflicting edits. They
+  // belong to the file that left when its directory did.
+  const movedWithParent = parent && forks.find(({ by, atMs }) => atMs >= parent.atMs && !hasSeen(editor.vector, by))
 
   const edits: StrandedEdit[] = []
   for (const entry of entries) {
     let fork = forks.find(({ last }) => last === entry)
-    if (isNew(entry)) fork ??= carried
+    if (isNew(entry)) fork ??= movedWithParent
     if (fork) edits.push({ ...fork, entry, parent })
   }
   return edits
 }
 
+/** The files that have left the renamer's row, while the editor has kept them or ended them by another write. */
 function forksIn(path: string, ofRenamer: Row, ofEditor: Row): Fork[] {
   const ended = new Map(ofRenamer.past.map((version) => [keyOfDot(version.dot), version]))
   const entries: (Entry & Partial<Version>)[] = [...ofEditor.live, ...ofEditor.past]
@@ -81,11 +87,13 @@ export async function editedBefore(
   { before, after }: Transition,
   edits: readonly Edit[],
 ): Promise<StrandedEdit[]> {
-  const saves = edits.filter(({ before: tag, now, isDistinct }) => tag && now && now.type !== 'folder' && !isDistinct)
-  const rows = await rowsAt(nodes, before.top, new Set(saves.map(({ path }) => path)))
+  const fileEdits = edits.filter(
+    ({ before: tag, now, isDistinct }) => tag && now && now.type !== 'folder' && !isDistinct,
+  )
+  const rows = await rowsAt(nodes, before.top, new Set(fileEdits.map(({ path }) => path)))
 
   const departed: Omit<StrandedEdit, 'entry'>[] = []
-  for (const { path, before: tag } of saves) {
+  for (const { path, before: tag } of fileEdits) {
     const row = rows.get(path)
     if (!row) continue
 
@@ -104,9 +112,10 @@ export async function editedBefore(
   return stranded
 }
 
+/** The version of a file with one of these dots, unless such a file is still live. */
 function endedFile({ live, past }: Row, dots: ReadonlySet<string>): Version | undefined {
-  const isMeant = ({ dot, item }: Entry): boolean => item.type !== 'folder' && dots.has(keyOfDot(dot))
-  return live.some(isMeant) ? undefined : past.find(isMeant)
+  const isThatFile = ({ dot, item }: Entry): boolean => item.type !== 'folder' && dots.has(keyOfDot(dot))
+  return live.some(isThatFile) ? undefined : past.find(isThatFile)
 }
 
 /** The moves of those edits whose files left their paths together with their directories. */
@@ -117,15 +126,18 @@ export async function movesOfEdits(
 ): Promise<Move[]> {
   const parents = await rowsAt(nodes, top, new Set(edits.map(({ path }) => posix.dirname(path))))
   const parentOf = ({ path }: Departure): Row => parents.get(posix.dirname(path)) ?? emptyRow
+  // The same writer ended a version of the directory at the same time.
   const leftWithParent = (edit: Departure): boolean =>
     parentOf(edit).past.some(({ untilMs, by }) => untilMs === edit.atMs && by?.writer === edit.by.writer)
+  // Only a directory that has both a current entry and an earlier version can have been replaced.
   const candidates = edits.filter((edit) => parentOf(edit).live.length > 0 && parentOf(edit).past.length > 0)
 
   // An earlier edit may have followed the directory in a change of its own, so compare where the two have gone.
   const uncertain = candidates.filter((edit) => !leftWithParent(edit)).map(({ path }) => posix.dirname(path))
-  const traces = Map.groupBy(await traceDirectories(nodes, top, uncertain), ({ from }) => from)
+  const parentMoves = Map.groupBy(await traceDirectories(nodes, top, uncertain), ({ from }) => from)
   const isCarried = (edit: Departure, to: string): boolean =>
-    leftWithParent(edit) || traces.get(posix.dirname(edit.path))?.some((move) => move.to === posix.dirname(to)) === true
+    leftWithParent(edit) ||
+    parentMoves.get(posix.dirname(edit.path))?.some((move) => move.to === posix.dirname(to)) === true
 
   const destinations = await destinationsOf(nodes, top, candidates)
   const byDot = new Map(candidates.map((edit) => [keyOfDot(edit.entry.dot), edit]))
@@ -136,8 +148,8 @@ export async function movesOfEdits(
     if (!isCarried(edit, to) || found.item.type === 'folder' || isDiscarded(path, to)) continue
 
     // Two edits that follow each other would only trade places. Move one only if it alone has missed a move.
-    const other = byDot.get(keyOfDot(found.dot))
-    if (other && (other.parent || !edit.parent)) continue
+    const opposingEdit = byDot.get(keyOfDot(found.dot))
+    if (opposingEdit && (opposingEdit.parent || !edit.parent)) continue
 
     const outdated = row.live.filter(({ item }) => base && isSameContent(item, base.item))
     moves.push({ path, to, entries: [entry], outdated })

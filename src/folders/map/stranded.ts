@@ -1,6 +1,11 @@
 // Moves stranded entries to their new name. An entry is stranded if a machine wrote it under the old name without
 // knowing of a rename. The moves are ordinary edits, so every version of potluck merges them, and two machines that
 // make the same move add the same content.
+//
+// The "renamer" is the state with the rename, and the "editor" is the concurrent one with the write. A row has the
+// current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, and a state's
+// version vector says which dots it has seen. The cases in which something else has taken the old path are in
+// stranded-additions.ts and stranded-edits.ts.
 import { posix } from 'node:path'
 import { folderLimits } from '../limits.ts'
 import type { Edit, EditOptions } from '../types.ts'
@@ -105,7 +110,7 @@ async function strandedBetween(
 
   /** `a`, `b` and `both` are the directory in `one`, `other` and `joined`. */
   const compare = async (
-    above: string,
+    pathPrefix: string,
     { a, b, both }: Record<'a' | 'b' | 'both', Directory | undefined>,
     parent: { byOne?: Departure | undefined; byOther?: Departure | undefined },
   ): Promise<void> => {
@@ -115,7 +120,7 @@ async function strandedBetween(
     for await (const rows of nodes.differencesIn(a.names, b.names)) {
       for (const [name, left, right] of rows) {
         if (!left || !right) continue
-        const path = above + name
+        const path = pathPrefix + name
         const own = { row: left, vector: one.vector }
         const theirs = { row: right, vector: other.vector }
 
@@ -161,6 +166,7 @@ function outdatedIn(renamer: Side, editor: Side): Entry[] {
   return repeatsOf(renamer.row, isEdited).filter(({ dot }) => !hasSeen(editor.vector, dot))
 }
 
+/** What the editor has left stranded at a path: the contents of a departed directory, or an edit of a departed file. */
 function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undefined {
   const [last] = renamer.row.past
   if (!last || !isShown(editor.row)) return undefined
@@ -171,6 +177,7 @@ function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undef
     return { path, ...departure, base: undefined }
   }
 
+  // For a file, look for a version that the two sides have ended differently: one by an edit, one by a rename.
   if (!renamer.row.live.every((entry) => isAmong(editor.row.live, entry))) return undefined
   for (const edited of editor.row.past) {
     const base = renamer.row.past.find(({ dot }) => isSameDot(dot, edited.dot))
@@ -185,8 +192,8 @@ function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undef
     if (!departure) continue
 
     // If the editor knew of the rename, its live entries are a different file that reuses the old name.
-    const unaware = hasSeen(editor.vector, departure.by) ? [] : editor.row.live
-    const others = unaware.filter((entry) => !isAmong(renamer.row.live, entry))
+    const writtenUnaware = hasSeen(editor.vector, departure.by) ? [] : editor.row.live
+    const others = writtenUnaware.filter((entry) => !isAmong(renamer.row.live, entry))
     return {
       path,
       ...departure,
@@ -224,27 +231,28 @@ async function moveAll(
 
   const { nodes } = deps
   const rows = await rowsAt(nodes, state.top, new Set(stranded.map(({ path }) => path)))
-  const isLeft = ({ path, base, entries }: Stranded): boolean => {
+  const isStillThere = ({ path, base, entries }: Stranded): boolean => {
     const row = rows.get(path)
     if (!row || !isShown(row)) return false
     if (!base) return row.live.length === 0
     return row.live.some((entry) => isAmong(entries ?? row.live, entry))
   }
-  const left = await withoutUnrelated(nodes, state.top, stranded.filter(isLeft))
+  const remaining = await withoutUnrelated(nodes, state.top, stranded.filter(isStillThere))
 
-  const sources = new Set(left.map(({ path }) => path))
+  const sources = new Set(remaining.map(({ path }) => path))
   const edits: Edit[] = []
   const unignored = unignoredIn(deps, state)
-  const handled = new Set<string>()
-  const filled = new Set<string>()
+  const movedPaths = new Set<string>()
+  const filledTargets = new Set<string>()
 
+  // `replaced` is the unedited content at the target. Only the first entry that arrives there replaces it.
   const move = (path: string, to: string, entries: readonly Entry[], replaced?: Entry): void => {
-    if (handled.has(path) || to.split('/').length > folderLimits.levelsMax) return
-    handled.add(path)
+    if (movedPaths.has(path) || to.split('/').length > folderLimits.levelsMax) return
+    movedPaths.add(path)
     for (const entry of entries) {
       const tag = tagAt(path, entry)
-      const before = replaced && !filled.has(to) ? tagAt(to, replaced) : undefined
-      filled.add(to)
+      const before = replaced && !filledTargets.has(to) ? tagAt(to, replaced) : undefined
+      filledTargets.add(to)
       const copyOfMs = entry.isCopy ? entry.atMs : undefined
       edits.push({ path, before: tag, now: undefined })
       edits.push({ path: to, before, now: entry.item, copyOfMs, from: { path, tag } })
@@ -252,7 +260,7 @@ async function moveAll(
   }
 
   // A directory's own rename takes precedence over the rename of an ancestor.
-  const destinations = await destinationsOf(nodes, state.top, left)
+  const destinations = await destinationsOf(nodes, state.top, remaining)
   const deepestFirst = [...destinations].sort(([a], [b]) => b.path.length - a.path.length)
   for (const [{ path, base, entries }, { path: to, found }] of deepestFirst) {
     // Skip a target that is itself stranded or is inside the source. Two machines could otherwise move entries between
@@ -288,16 +296,16 @@ async function withoutUnrelated(
   top: Directory | undefined,
   all: readonly Stranded[],
 ): Promise<Stranded[]> {
-  const kept = new Set(all)
+  const related = new Set(all)
   const backups = all.flatMap((stranded) =>
     stranded.backup ? [{ ...stranded.backup, path: stranded.path, stranded }] : [],
   )
 
   for (const [{ path, stranded }, { path: to }] of await destinationsOf(nodes, top, backups)) {
     const keepsName = posix.basename(path) === posix.basename(to)
-    if (keepsName && !isDiscarded(path, to)) kept.delete(stranded)
+    if (keepsName && !isDiscarded(path, to)) related.delete(stranded)
   }
-  return [...kept]
+  return [...related]
 }
 
 /** Makes moves in one change, so that entries can trade places. Of several moves of one entry, the first counts. */
@@ -311,7 +319,7 @@ async function moveAtOnce(
   const additions: Edit[] = []
   const unignored = unignoredIn(deps, state)
   const moved = new Set<string>()
-  const filled = new Set<string>()
+  const filledTargets = new Set<string>()
 
   for (const { path, to, entries, outdated = [] } of moves) {
     if (to.split('/').length > folderLimits.levelsMax) continue
@@ -322,8 +330,8 @@ async function moveAtOnce(
       const tag = tagAt(path, entry)
       const copyOfMs = entry.isCopy ? entry.atMs : undefined
       // A second edit of the outdated entries would replace the first, instead of conflicting with it.
-      const before = outdated.length > 0 && !filled.has(to) ? tagAt(to, ...outdated) : undefined
-      if (before) filled.add(to)
+      const before = outdated.length > 0 && !filledTargets.has(to) ? tagAt(to, ...outdated) : undefined
+      if (before) filledTargets.add(to)
       removals.push({ path, before: tag, now: undefined })
       // Write the entry even if the new path has an equal one, which another machine may be moving away.
       additions.push({ path: to, before, now: entry.item, copyOfMs, from: { path, tag }, isDistinct: true })
@@ -351,12 +359,16 @@ function tagAt(path: string, ...entries: Entry[]): string {
   return tagOf({ entries, row: path.slice(path.lastIndexOf('/') + 1) })
 }
 
-async function* shownBelow(nodes: Nodes, directory: Directory | undefined, above = ''): AsyncGenerator<[string, Row]> {
+async function* shownBelow(
+  nodes: Nodes,
+  directory: Directory | undefined,
+  pathPrefix = '',
+): AsyncGenerator<[string, Row]> {
   const root = directory?.items ? directory.names : undefined
   for await (const rows of nodes.groups(root)) {
     for (const [name, row] of rows) {
-      if (row.live.length > 0) yield [`${above}/${name}`, row]
-      yield* shownBelow(nodes, row.below, `${above}/${name}`)
+      if (row.live.length > 0) yield [`${pathPrefix}/${name}`, row]
+      yield* shownBelow(nodes, row.below, `${pathPrefix}/${name}`)
     }
   }
 }

@@ -1,4 +1,5 @@
-// Summaries of rows, with which a search skips the parts of a directory that cannot contain a result. Pure.
+// Summaries of rows (one for each name), with which a search skips the parts of a directory that cannot contain a
+// result. A summary has the number of conflict copies, the earliest end of a kept version, and the latest change. Pure.
 import { candidatesOf } from './shown.ts'
 import type { NamedRow, Summary } from './types.ts'
 
@@ -9,6 +10,7 @@ export function summarize(rows: Iterable<NamedRow>): Summary {
   for (const named of rows) {
     const { live, past, below } = named[1]
     const copies = candidatesOf(named).filter(({ isCopy }) => isCopy).length
+    // `past` is sorted by end time, the latest first.
     const latestMs = live.reduce((latest, { atMs }) => Math.max(latest, atMs), past[0]?.untilMs ?? 0)
     summary = mergeSummaries(summary, { copies, oldestMs: past.at(-1)?.untilMs, latestMs })
     if (below) summary = mergeSummaries(summary, below)

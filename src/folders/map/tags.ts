@@ -1,5 +1,5 @@
-// A disk stores a tag for each item to remember which version it has. The tag lists the dots of the writes that created
-// the item, and the name of its row in the map. Pure.
+// A disk stores a tag for each item to remember which version it has. The tag has the form `DOT+DOT@ROW`. The dots
+// identify the writes that created the item, and ROW is the name under which the folder's map stores it. Pure.
 import { keyOfDot } from './entries.ts'
 import type { Shown } from './shown.ts'
 

@@ -1,12 +1,14 @@
 // Chooses which versions of a frequently changed file are kept. Whether a version was current at the start of a day,
 // hour or minute depends on that version alone, so all machines keep the same ones. Pure.
+//
+// A dot identifies one write by its writer and that writer's count. A version's `by` is the write that ended it.
 
 import { minuteMs } from '../../base/quantities.ts'
 import { mapLimits } from './limits.ts'
 import type { Dot, Entry, Version } from './types.ts'
 
 /** The intervals at whose boundaries the current version is kept, in order of priority when a row is full. */
-const points = [
+const boundaries = [
   { everyMs: 24 * 60 * minuteMs, most: 366 },
   { everyMs: 60 * minuteMs, most: mapLimits.versionsMax },
   { everyMs: minuteMs, most: 120 },
@@ -20,9 +22,11 @@ export function thinned(newestFirst: readonly Version[], live: readonly Entry[] 
   for (const version of lastWritten(newestFirst, live)) kept.add(version)
 
   const keptMax = mapLimits.versionsLast + mapLimits.versionsMax
-  for (const { everyMs, most } of points) {
+  for (const { everyMs, most } of boundaries) {
     const atBoundaries = newestFirst.filter((version) => spansBoundary(version, everyMs))
-    for (const version of atBoundaries.slice(0, most)) if (kept.size < keptMax) kept.add(version)
+    for (const version of atBoundaries.slice(0, most)) {
+      if (kept.size < keptMax) kept.add(version)
+    }
   }
 
   return newestFirst.filter((version) => kept.has(version))
@@ -38,8 +42,8 @@ function lastWritten(past: readonly Version[], live: readonly Entry[]): Version[
   const order = new WriteOrder(past, live)
   const beforeLive = order.chainTo(live.map(({ dot }) => dot))
 
-  // Deletions by different writers are unordered. Thinning has shortened older chains, so assume the longest is the
-  // latest.
+  // Deletions by different writers have no order. Thinning has already shortened the chains of older deletions, so
+  // assume that the longest chain belongs to the latest one.
   let beforeDeletion: Version[] = []
   for (const deletion of order.lastDeletions()) {
     const chain = order.chainTo([deletion])

@@ -20,6 +20,7 @@ export interface Purged extends Dot {
   readonly andEarlier?: true
 }
 
+/** The content that one write gave to a name. */
 export interface Entry {
   readonly dot: Dot
   readonly item: StoredItem
@@ -36,7 +37,9 @@ export interface Version extends Entry {
   readonly by: Dot | undefined
 }
 
+/** Everything that is known about one name in one directory. */
 export interface Row {
+  /** The current entries. Several different ones are a conflict. */
   readonly live: readonly Entry[]
   /** The earlier versions, the most recently ended first. */
   readonly past: readonly Version[]
@@ -58,7 +61,8 @@ export type Summary = Pick<Directory, 'copies' | 'oldestMs' | 'latestMs'>
 export type Vector = ReadonlyMap<string, number>
 
 /**
- * A directory: the root of its rows (`names`), its UnixFS root (`unixfsRoot`), and totals over all visible items below it.
+ * A directory: the root of its rows (`names`), its UnixFS root (`unixfsRoot`), and totals over all visible items below
+ * it.
  */
 export interface Directory {
   readonly names: CID
@@ -85,6 +89,7 @@ export interface Node {
   readonly parts: readonly (Part | undefined)[] | undefined
 }
 
+/** The link from a node to one of its children. */
 export interface Part {
   readonly cid: CID
   /** The encoded size of the rows in this subtree, and their number. */

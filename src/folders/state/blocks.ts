@@ -1,4 +1,6 @@
-// Where the nodes of a folder's map are read from and written to during one change of its state.
+// Where the nodes of a folder's map (its tree of names) are read from and written to during one change of its state.
+// One `Nodes` object serves all changes, so that its cache survives. `during` points it to each change's reader and
+// writer.
 import type { Abortable } from '../../base/abort.ts'
 import type { Breaks } from '../../base/breaks.ts'
 import type { BlockReader, BlockStore, BlockWriter } from '../../core/ports.ts'
@@ -48,8 +50,8 @@ export class StateBlocks {
     work: (changing: Changing) => Promise<T>,
   ): Promise<T> {
     using lease = this.#store.lease(this.#purpose)
-    await using own = given ? undefined : this.#store.writer(lease)
-    const writer = given ?? own!
+    await using ownWriter = given ? undefined : this.#store.writer(lease)
+    const writer = given ?? ownWriter!
 
     this.#reader = reader
     this.#writer = writer

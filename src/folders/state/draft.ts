@@ -1,5 +1,5 @@
-// A draft is a state that this machine has built and stored, but not yet adopted. Drafts use a separate writer ID, so
-// abandoning one leaves no gap in another writer's dots.
+// A draft is a state of a folder that this machine has built and stored, but not yet adopted. Each writer numbers its
+// writes consecutively. Drafts use a separate writer ID, so abandoning one leaves no gap in another writer's numbers.
 
 import { Block, codecs } from '../../core/block.ts'
 import type { BlockWriter } from '../../core/ports.ts'
@@ -26,7 +26,8 @@ export interface Draft {
 export type OnMade = (draft: Draft) => Promise<void>
 
 /**
- * Applies the puts to `base` and stores the result. A changed state has at least form 2, which can hold S3 metadata.
+ * Applies the puts to `base` and stores the result. A changed state has at least form 2, the first revision of the
+ * format that can hold S3 metadata.
  */
 export async function makeDraft(
   deps: { nodes: Nodes; writer: BlockWriter },

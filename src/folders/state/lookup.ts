@@ -1,5 +1,8 @@
 // The queries that a folder's disk (`FolderDisk`) makes of the shared state before it reports local changes: the
 // folder's ignore files, and the versions that a path has had.
+//
+// The state's map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A tag
+// identifies a version by the writes (dots) that made it.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -25,7 +28,8 @@ import type { Edit, FolderState, Item, PathVersion, SharedLookup, SharedRuleFile
 type Source = Pick<FolderState, 'reader' | 'fetchDag'> & { readonly nodes: Nodes; readonly state: State }
 
 /**
- * Returns the caller's saved copy of an ignore file, since the store of a lean folder may no longer have its content.
+ * Returns the caller's saved copy of an ignore file. The store may no longer have its content if the folder is lean,
+ * that is, kept only as files.
  */
 type SavedContent = (cid: CID) => Uint8Array | undefined
 
@@ -72,13 +76,13 @@ export class StateLookup implements SharedLookup {
 
   async #ruleRowsIn({ names }: Directory): Promise<ReadonlyMap<string, Row>> {
     const { nodes } = this.#source
-    const before = this.#ruleRows
-    if (!before) {
+    const cached = this.#ruleRows
+    if (!cached) {
       const ruleFiles = await nodes.rowsOf(names, ruleFileNames)
       if (ruleFiles.size === 0) return new Map()
     }
 
-    const update = async (from: typeof before): Promise<Map<string, Row>> => {
+    const rowsUpdatedFrom = async (from: typeof cached): Promise<Map<string, Row>> => {
       const rows = new Map(from?.rows)
       for await (const differences of nodes.differences(from?.names, names)) {
         for (const [name, , row] of differences) {
@@ -91,7 +95,7 @@ export class StateLookup implements SharedLookup {
 
     // If the incremental update fails, read all rows: garbage collection may have deleted the nodes of the previous top
     // directory.
-    const rows = await update(before).catch(() => update(undefined))
+    const rows = await rowsUpdatedFrom(cached).catch(() => rowsUpdatedFrom(undefined))
     this.#ruleRows = { names, rows }
     return rows
   }
@@ -137,10 +141,14 @@ export class StateLookup implements SharedLookup {
     return markers.map(([path, shown]) => ({ path, before: tagOf(shown), now: undefined }))
   }
 
+  /** True if the state has seen every write in a tag. Each is given as `WRITER.COUNT`. */
   hasSeen(tag: string): boolean {
     return [...parseTag(tag).dots].every((key) => {
-      const at = key.lastIndexOf('.')
-      return hasSeen(this.#source.state.vector, { writer: key.slice(0, at), count: Number(key.slice(at + 1)) })
+      const lastDot = key.lastIndexOf('.')
+      return hasSeen(this.#source.state.vector, {
+        writer: key.slice(0, lastDot),
+        count: Number(key.slice(lastDot + 1)),
+      })
     })
   }
 }

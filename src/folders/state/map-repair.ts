@@ -1,6 +1,6 @@
-// Repairs the maps of open folders after the store has lost blocks. Missing nodes are fetched from other members. If
-// every member is online and none has them, the folder could neither be edited nor merged again, so it starts over from
-// another state.
+// Repairs the maps (the trees of names) of open folders after the store has lost blocks. Missing nodes are fetched from
+// other members. If every member is online and none has them, the folder could neither be edited nor merged again, so
+// it starts over from another state.
 
 import type { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
@@ -33,7 +33,9 @@ export class MapRepair extends WakeableWorker implements Disposable {
    * may have been lost in the previous run.
    */
   #dueMs: number | undefined
+  /** The number of passes in a row that have left something damaged. */
   #attempts = 0
+  /** The names of what the last pass could not repair. */
   #damaged: string[] = []
 
   constructor(deps: FoldersDeps, folders: Folders) {
@@ -114,6 +116,7 @@ export class MapRepair extends WakeableWorker implements Disposable {
     // Keep a partly readable state unless an intact one can replace it.
     const isReadable = !lost.some((node) => node.equals(current.top?.names))
     if (isReadable && !(await this.#hasSoundState(folder, signal))) return false
+    // The state has changed meanwhile, so the result may be outdated.
     if (state.cid !== cid) return false
 
     await this.#folders.startOver(folder)
@@ -129,11 +132,12 @@ export class MapRepair extends WakeableWorker implements Disposable {
     const { groups } = pins.pool
     using _lease = store.lease('repair a file list')
 
-    const nowhere = new Set<CID>()
+    // The walk calls `fetch` for missing nodes. It asks the members for them, and notes those that none of them has.
+    const absentEverywhere = new Set<CID>()
     const fetch = async (nodes: CID[]): Promise<void> => {
       const { absent, isComplete } = await groups.probe(nodes, { first: others.map(({ peer }) => peer), signal })
       if (isComplete) {
-        for (const node of absent) nowhere.add(node)
+        for (const node of absent) absentEverywhere.add(node)
       }
       const elsewhere = nodes.filter((node) => !absent.includes(node))
       await state.fetchAll(elsewhere, { linksOf: () => [], signal })
@@ -152,18 +156,19 @@ export class MapRepair extends WakeableWorker implements Disposable {
 
     if (unreadable.length === 0) return unreadable
     const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
-    const isCertain = !isAnyAway && unreadable.every((node) => nowhere.has(node))
+    const isCertain = !isAnyAway && unreadable.every((node) => absentEverywhere.has(node))
     return isCertain ? unreadable : undefined
   }
 
+  /** True if a state with an intact map is available to start over from. */
   async #hasSoundState(folder: OpenFolder, signal: AbortSignal): Promise<boolean> {
-    // A state in the groups may be much older. Use it only if the whole folder is in a local directory, which still has
-    // the files written since.
+    // A state that only the cluster's stored copies have may be much older than those of other machines. Use it only if
+    // the whole folder is in a local directory, which still has the files written since.
     const { path, only } = folder.options
     const isWholeOnDisk = path !== undefined && !only
-    const kept = isWholeOnDisk ? acceptPartial(await this.#deps.records.kept(folder.ids, { signal })) : []
+    const storedRoots = isWholeOnDisk ? acceptPartial(await this.#deps.records.kept(folder.ids, { signal })) : []
 
-    for (const root of [...folder.others.map((head) => head.root), ...kept.reverse()]) {
+    for (const root of [...folder.others.map((head) => head.root), ...storedRoots.reverse()]) {
       const lost = await this.#fetchMap(folder, root, signal)
       if (lost?.length === 0) return true
     }

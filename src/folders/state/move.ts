@@ -12,9 +12,9 @@ import type { Directory } from '../map/types.ts'
 type Names = readonly string[]
 
 /**
- * The puts of a move, to be applied in one change, and how many files they move. Only the versions that are copied to
- * the target are removed from the source, so an edit that arrives in between is not lost. Throws FOLDER_PATH_UNKNOWN,
- * TARGET_EXISTS, OPTION_CONFLICT and NAME_INVALID.
+ * Returns the writes (`puts`) of a move, to be applied in one change, and how many files they move. Only the versions
+ * that are copied to the target are removed from the source, so an edit that arrives in between is not lost. Throws
+ * FOLDER_PATH_UNKNOWN, TARGET_EXISTS, OPTION_CONFLICT and NAME_INVALID.
  */
 export async function planMove(
   nodes: Nodes,
@@ -38,10 +38,11 @@ export async function planMove(
   }
   await requireParents(nodes, top, to)
 
+  // Visit the moved item and everything in it. `below` is an item's path relative to the moved one.
   const puts: Put[] = []
   const waiting: { below: Names; shown: Shown }[] = [{ below: [], shown: moved }]
-  for (let next = waiting.pop(); next; next = waiting.pop()) {
-    const { below, shown } = next
+  while (waiting.length > 0) {
+    const { below, shown } = waiting.pop()!
     // Paths that came from a disk may exceed the limit already, so check only moves that make them deeper.
     if (to.length > from.length) requireDepth(to.length + below.length)
 
@@ -50,6 +51,7 @@ export async function planMove(
     const staysCopy = shown.isCopy && shown.name === newName
     const copyOfMs = staysCopy ? shown.entries[0]?.atMs : undefined
 
+    // Delete exactly this version at the old path, and add it at the new one without replacing anything.
     const names = [...from, ...below]
     const tag = tagOf(shown)
     puts.push({ names, item: undefined, before: tag })
@@ -69,7 +71,7 @@ export async function planMove(
   return { puts, files: puts.filter(({ item }) => item && item.type !== 'folder').length }
 }
 
-/** Throws NAME_INVALID. A folder's map is walked recursively, so a very deep path would stop the folder on every machine. */
+/** Throws NAME_INVALID. Maps are walked recursively, so a very deep path would stop the folder on every machine. */
 export function requireDepth(levels: number, levelsMax: number = limits.pathDepthMax): void {
   if (levels > levelsMax)
     throw new FilesError('NAME_INVALID', `a path in a folder can have at most ${levelsMax} levels, not ${levels}`)

@@ -43,7 +43,10 @@ export class RemoteStates {
   }
 }
 
-/** Caps `forgottenMs` at the current time, so that a wrong clock or a forged value cannot expire future versions. */
+/**
+ * Caps `forgottenMs`, the time before which versions have expired, at the current time. A wrong clock or a forged value
+ * then cannot expire future versions.
+ */
 export function withoutFuture(state: State, nowMs: number): State {
   return { ...state, forgottenMs: Math.min(state.forgottenMs, Math.max(0, Math.round(nowMs))) }
 }
@@ -67,20 +70,25 @@ export async function joinChecked(
   const isAccepted = other.forgottenMs <= own.forgottenMs || checks.accepts(other.forgottenMs)
   const forgottenMs = isAccepted ? other.forgottenMs : unknownForgottenMs
 
-  let endMs = Number.POSITIVE_INFINITY
+  let earliestEndMs = Number.POSITIVE_INFINITY
   const onArrival = (untilMs: number): void => {
-    endMs = Math.min(endMs, untilMs)
+    earliestEndMs = Math.min(earliestEndMs, untilMs)
   }
 
   const joining = { ...deps, onArrival }
   const joined = await joinAndFollow(joining, [own, { ...other, forgottenMs }], mover)
-  if (Number.isFinite(endMs)) await checks.noteArrival(endMs)
+  if (Number.isFinite(earliestEndMs)) await checks.noteArrival(earliestEndMs)
   return joined
 }
 
-/** Skips writer IDs with an implausibly high counter, so a forged counter exhausts only one ID. */
+/**
+ * Returns `name`, or else `name-2` and so on. It skips writer IDs with an implausibly high count of writes, so that a
+ * forged count exhausts only one ID.
+ */
 export function unusedWriter(vector: Vector, name: string): string {
+  const isExhausted = (writer: string): boolean => (vector.get(writer) ?? 0) > Number.MAX_SAFE_INTEGER / 2
+
   let writer = name
-  for (let next = 2; (vector.get(writer) ?? 0) > Number.MAX_SAFE_INTEGER / 2; next++) writer = `${name}-${next}`
+  for (let next = 2; isExhausted(writer); next++) writer = `${name}-${next}`
   return writer
 }

@@ -1,6 +1,7 @@
 // The roots with which a folder's state is protected from garbage collection. A machine with the whole folder keeps
-// everything below them. If the folder is lean, has only selected paths or has no directory, the machine keeps only
-// metadata, and its own writes until they are in groups.
+// everything below them. If the folder is lean (kept only as files), has only selected paths or has no directory, the
+// machine keeps only metadata. It then also keeps its own writes until they are in groups, the lists of blocks that the
+// cluster replicates.
 
 import type { CID } from 'multiformats/cid'
 import type { Keeps } from '../../content/pins/folder-set.ts'
@@ -37,7 +38,8 @@ export class StateRoots {
     this.#pins = pins
     this.keeps = keeps
     this.#scope = { metadataOnly: this.keeps !== 'all' }
-    // The disk's roots are named by writer: a folder that is opened again, perhaps at another path, has written nothing yet.
+    // The disk's roots are named by writer, because a folder that is opened again, perhaps at another path, has written
+    // nothing yet.
     this.#names = {
       state: `folder/${id}`,
       whole: `folder-whole/${id}`,
@@ -65,6 +67,7 @@ export class StateRoots {
     return this.#pins.kept(this.#names.whole)
   }
 
+  /** True if all content of the current state is stored here. */
   get isWhole(): boolean {
     const { state } = this
     return this.keeps === 'all' && (!state || this.whole?.equals(state) === true)
@@ -91,17 +94,18 @@ export class StateRoots {
    * Makes `state` the folder's stored state. `isOwn` marks a local change, after which all content is here if it was
    * before. `writer` is the `BlockWriter` with the state's new blocks.
    */
-  async keepState(state: CID, { next, written, isOwn, ...how }: StateChange): Promise<void> {
+  async keepState(state: CID, { next, written, isOwn, ...changeOptions }: StateChange): Promise<void> {
     const isWhole = isOwn && this.isWhole
     if (this.keeps !== 'all') await this.adapt()
 
+    // Set those of these roots that have a value. The others stay as they are.
     const edits = [
       { name: this.#names.written + written, root: written },
       { name: this.#names.next, root: next, ...this.#scope },
       { name: this.#names.state, root: state, ...this.#scope },
       { name: this.#names.whole, root: isWhole ? state : undefined },
     ]
-    await this.#pins.change({ edits: edits.filter(({ root }) => root), reason: superseded, ...how })
+    await this.#pins.change({ edits: edits.filter(({ root }) => root), reason: superseded, ...changeOptions })
   }
 
   async keepWhole(state: CID | undefined): Promise<void> {

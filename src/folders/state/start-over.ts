@@ -31,8 +31,10 @@ interface Deps extends Pick<StateDeps, 'store'>, StartOverPorts {
 /** True if the root block of the local state is missing or corrupt, so that the folder cannot be opened. */
 export async function isStateLost({ store }: Deps, id: string): Promise<boolean> {
   const cid = keptState(store.pins, id)
-  const failure = cid && (await readState(store, cid).then(() => undefined, codeOf))
-  return failure === 'NOT_FOUND' || failure === 'CORRUPT'
+  if (!cid) return false
+
+  const errorCode = await readState(store, cid).then(() => undefined, codeOf)
+  return errorCode === 'NOT_FOUND' || errorCode === 'CORRUPT'
 }
 
 /**
@@ -65,10 +67,10 @@ export async function withoutState(
  * Saves the old writer's index and last write time before clearing them. Without them, a file damaged by a crash would
  * count as an edit.
  */
-async function forgetUnopened(table: Table, { id, writer }: OpenFolderOptions, next: string): Promise<void> {
+async function forgetUnopened(table: Table, { id, writer }: OpenFolderOptions, newWriterId: string): Promise<void> {
   const index = new FileIndex(table, writer)
   await saveIndex({ table, index }, writer, id)
   await table.write(baselineOver(writer))
-  if (index.lastWrite) await new FileIndex(table, next).write([{ lastWrite: index.lastWrite }])
+  if (index.lastWrite) await new FileIndex(table, newWriterId).write([{ lastWrite: index.lastWrite }])
   await index.clear()
 }

@@ -1,6 +1,10 @@
-// The shared state of one folder on this machine. Local edits and remote states are applied one at a time. Each result
-// is stored and protected from garbage collection before listeners are notified. It is durable by then too, unless it
-// is a commit (see `adopt`). Content is fetched separately from the map, so an unavailable file delays no other.
+// The shared state of one folder on this machine. Local edits and remote states are applied one at a time, by
+// `#change`. Each result is stored and protected from garbage collection before listeners are notified. It is durable
+// by then too, unless it is a commit (see `adopt`). Content is fetched separately from the map, so an unavailable file
+// delays no other.
+//
+// The "map" is the state's tree of names, and its "form" is the revision of its format. A "commit" is a write to a
+// bucket that a majority has stored. A tag identifies the version of one path.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -70,7 +74,7 @@ export class SharedState implements FolderState {
   authored = 0
   /** The last change, if it was a small edit. */
   edited: Edited | undefined
-  #pushed: Promise<unknown> | undefined
+  #pushInProgress: Promise<unknown> | undefined
   /** The result of the last commit: a write to a bucket, which a majority has already stored. */
   #committed: State | undefined
   readonly policy: StatePolicy
@@ -121,10 +125,12 @@ export class SharedState implements FolderState {
     return this.#content
   }
 
+  /** The CID of the present state as text; empty before the first edit. */
   get root(): string {
     return this.#cid?.toString() ?? ''
   }
 
+  /** The last `root` that has been applied to the local directory. */
   get done(): string | undefined {
     return this.roots.done?.toString()
   }
@@ -148,7 +154,7 @@ export class SharedState implements FolderState {
   edit(edits: readonly Edit[], options: EditOptions = {}): Promise<(string | undefined)[]> {
     const isSmallEdit = edits.length <= folderLimits.pushEditsMax
     return this.#change({ ...options, isSmallEdit }, async (deps) => {
-      const authors = { author: this.#writing(), mover: this.#mover, isUnwritten: options.isUnwritten }
+      const authors = { author: this.#authorFor(), mover: this.#mover, isUnwritten: options.isUnwritten }
       const withRules = this.#withRules(deps, options)
       const base = await this.#upgraded(deps, edits.length)
       const { state, tags } = await editAndFollow(withRules, base, edits, authors)
@@ -174,7 +180,10 @@ export class SharedState implements FolderState {
     return locateReplaced(this.nodes, this.#state.top, directories)
   }
 
-  /** Restores a path to a time, or deletes it if none is given. Returns the number of changed files. Throws FOLDER_PATH_UNKNOWN. */
+  /**
+   * Restores a path to a time, or deletes it if none is given. Returns the number of changed files. Throws
+   * FOLDER_PATH_UNKNOWN.
+   */
   restore(
     names: readonly string[],
     atMs: number | undefined,
@@ -183,14 +192,14 @@ export class SharedState implements FolderState {
     return this.#change(options, async (deps) => {
       const { state, changed } = await restoreState(deps, this.#state, names, {
         ...options,
-        ...this.#writing('r'),
+        ...this.#authorFor('r'),
         atMs,
       })
       if (options.protectsRules) await requireSameRules(deps.nodes, this.#state.top, state.top)
 
-      const had = names.length === 0 ? state.top?.files : await deps.nodes.shownAt(state.top, names)
+      const pathExists = names.length === 0 ? state.top?.files : await deps.nodes.shownAt(state.top, names)
       // Restoring to a time before the path existed must not delete it.
-      if (!had && atMs !== undefined) throw nothingThen(names)
+      if (!pathExists && atMs !== undefined) throw nothingThen(names)
       return { state: options.dryRun ? this.#state : state, result: changed }
     })
   }
@@ -199,20 +208,20 @@ export class SharedState implements FolderState {
    * Applies changes that do not come from the local directory, and returns the new tags. The caller must hold a lease
    * on the new content.
    */
-  async put(given: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
-    await this.#deps.requireContent?.(given, options)
+  async put(requestedPuts: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
+    await this.#deps.requireContent?.(requestedPuts, options)
 
-    const paths = given.map(({ names }) => names.join('/'))
+    const paths = requestedPuts.map(({ names }) => names.join('/'))
     const refused = await this.admitPaths(paths, options)
     for (const [at, path] of paths.entries()) {
-      if (given[at]!.item && refused.has(path)) throw refused.get(path)
+      if (requestedPuts[at]!.item && refused.has(path)) throw refused.get(path)
     }
 
-    const puts = await this.#withStorableDates(given, options)
+    const puts = await this.#withStorableDates(requestedPuts, options)
     return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)
       const base = await this.#upgraded(deps, puts.length)
-      return await putTagged(deps, base, puts, { ...this.#writing('r'), isExact: options.isExact })
+      return await putTagged(deps, base, puts, { ...this.#authorFor('r'), isExact: options.isExact })
     })
   }
 
@@ -222,21 +231,21 @@ export class SharedState implements FolderState {
    */
   async admitPaths(paths: readonly string[], { signal }: Abortable): Promise<ReadonlyMap<string, Error>> {
     const refused = new Map<string, Error>()
-    const long: string[] = []
+    const withLongNames: string[] = []
     for (const path of paths) {
       const fault = pathFault(path)
       if (fault) refused.set(path, new FilesError('NAME_INVALID', `a folder cannot hold this entry: ${fault}`))
-      else if (longNamesIn(path).length > 0) long.push(path)
+      else if (longNamesIn(path).length > 0) withLongNames.push(path)
     }
-    if (long.length === 0 || this.#state.form >= 4) return refused
+    if (withLongNames.length === 0 || this.#state.form >= 4) return refused
 
     const refusal = await this.policy.longNamesRefusal({ signal })
     return await this.#change({ signal }, async (deps) => {
       if (!refusal) return { state: await upgradeState(deps, this.#state, 4), result: refused }
 
       // Without the upgrade, only long names that the map already has are accepted.
-      const stored = await storedLongNames(deps.nodes, this.#state.top, long)
-      for (const path of long) {
+      const stored = await storedLongNames(deps.nodes, this.#state.top, withLongNames)
+      for (const path of withLongNames) {
         if (!longNamesIn(path).every((name) => stored.has(name))) refused.set(path, refusal)
       }
       return { state: this.#state, result: refused }
@@ -259,6 +268,7 @@ export class SharedState implements FolderState {
     if (this.#state.form > 1) return true
     // Called only for its side effect: it queries the members whose version of potluck is not known yet.
     if (!this.mayUpgrade()) await this.policy.requireUpgraded('a date before 1970', { signal }).catch(() => {})
+    // Pretend that the map is large, since a small one is not upgraded.
     await this.adapt({ signal }, Number.POSITIVE_INFINITY)
     return this.#state.form > 1
   }
@@ -287,7 +297,7 @@ export class SharedState implements FolderState {
     return this.#change(options, async (deps) => {
       const base = this.#state
       const puts = await decide(base)
-      const draft = await makeDraft(deps, base, puts, this.#writing('s'), onMade)
+      const draft = await makeDraft(deps, base, puts, this.#authorFor('s'), onMade)
       return { state: base, result: draft }
     })
   }
@@ -321,13 +331,16 @@ export class SharedState implements FolderState {
   async requireForm3(feature: string, options: Abortable = {}): Promise<void> {
     if (this.#state.form >= 3) return
     await this.policy.requireUpgraded(feature, options)
-    await this.#change(options, async (to) => ({ state: await upgradeState(to, this.#state, 3), result: undefined }))
+    await this.#change(options, async (deps) => ({
+      state: await upgradeState(deps, this.#state, 3),
+      result: undefined,
+    }))
   }
 
   /** Makes a change that adds no content. */
   update(change: (deps: Changing, state: State, by: Author) => Promise<State>, options: Abortable = {}): Promise<void> {
     return this.#change(options, async (deps) => ({
-      state: await change(deps, this.#state, this.#writing('r')),
+      state: await change(deps, this.#state, this.#authorFor('r')),
       result: undefined,
     }))
   }
@@ -361,7 +374,7 @@ export class SharedState implements FolderState {
     // Take a separate lease, because the temporary tree must outlast the change, until `read` has finished.
     using _lease = this.#deps.store.lease('an earlier state of a folder')
     const root = await this.#change(options, async (deps) => {
-      const { state } = await restoreState(deps, this.#state, names, { ...options, ...this.#writing('r'), atMs })
+      const { state } = await restoreState(deps, this.#state, names, { ...options, ...this.#authorFor('r'), atMs })
       await deps.writer.flush(options)
       return { state: this.#state, result: state.top?.files ? state.top : undefined }
     })
@@ -389,6 +402,7 @@ export class SharedState implements FolderState {
   /** Removes the earlier versions at and below a path, and returns their number. */
   purge(names: readonly string[], options: Abortable & { only?: (version: Version) => boolean } = {}): Promise<number> {
     return this.#change(options, async (deps) => {
+      // A selective purge upgrades even a small map, as if it were large.
       const addedItems = options.only ? folderLimits.upgradedItems : 0
       const base = await this.#upgraded(deps, addedItems)
       const { state, purged } = await purgeState(deps, base, names, options.only)
@@ -396,13 +410,15 @@ export class SharedState implements FolderState {
     })
   }
 
-  #writing(kind: WriteKind = ''): Author {
+  /** The writer ID and the time for a new change. See `WriteKind` for the kinds. */
+  #authorFor(kind: WriteKind = ''): Author {
     const nowMs = Math.max(0, Math.round(this.#deps.clock.nowMs()))
     return { ...writerOf(this.#options, this.#state.vector, kind), nowMs }
   }
 
+  /** Supplies the author that moves edits after a concurrent rename; undefined if this machine makes no such moves. */
   get #mover(): (() => Author) | undefined {
-    return this.policy.followsRenames ? () => this.#writing('r') : undefined
+    return this.policy.followsRenames ? () => this.#authorFor('r') : undefined
   }
 
   #withRules(deps: Changing, options: Abortable): DirectoriesDeps {
@@ -420,7 +436,7 @@ export class SharedState implements FolderState {
   /** Merges another machine's state. Throws FOLDER_INVALID and fetch errors, in which case nothing has changed. */
   async join(root: CID, options: Abortable = {}): Promise<void> {
     // Wait for a push in progress. It may deliver the same state, which then need not be fetched.
-    if (this.#pushed) await this.#pushed
+    if (this.#pushInProgress) await this.#pushInProgress
     await this.remote.once(root, () => this.#join(root, undefined, options))
   }
 
@@ -429,7 +445,7 @@ export class SharedState implements FolderState {
     this.remote.requireSound(root)
     const byKey = new Map(blocks.map((block) => [keyOfBlock(block.cid), block]))
     const joining = this.#join(root, byKey, options)
-    this.#pushed = joining.catch(handledElsewhere)
+    this.#pushInProgress = joining.catch(handledElsewhere)
     return joining
   }
 
@@ -502,6 +518,10 @@ export class SharedState implements FolderState {
     await this.#content.close()
   }
 
+  /**
+   * Runs `work` under the lock, and makes the state that it returns the current one. Missing blocks are fetched only if
+   * `reader` does that, or if a restore has `evidence` from other machines.
+   */
   #change<T>(
     {
       signal,
@@ -520,14 +540,14 @@ export class SharedState implements FolderState {
 
       return await this.#blocks.during({ reader, signal, given: unflushed }, async (changing) => {
         const { state, result, items = [] } = await work(changing)
-        if (state !== this.#state) await this.#keep(state, changing.writer, { ...origin, items })
+        if (state !== this.#state) await this.#storeAndSwitchTo(state, changing.writer, { ...origin, items })
         return result
       })
     })
   }
 
   /** Stores a new state, makes it current and notifies listeners. `items` are the entries written locally. */
-  async #keep(
+  async #storeAndSwitchTo(
     state: State,
     writer: BlockWriter,
     { joined, isSmallEdit, isDeferred, items }: Origin & { items: (Item | undefined)[] },
@@ -537,13 +557,13 @@ export class SharedState implements FolderState {
 
     const files = items.flatMap((item) => (item && item.type !== 'folder' ? [item] : []))
     const contents = files.map(({ cid }) => cid)
-    const written = this.roots.listOf(contents)
+    const contentList = this.roots.listOf(contents)
     await writer.put(block)
-    if (written) await writer.put(written)
+    if (contentList) await writer.put(contentList)
 
     // Keep the state that is being applied, because the disk will report it as written.
     const next = this.#progress.target === this.#cid ? this.#cid : undefined
-    await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined, writer, isDeferred })
+    await this.roots.keepState(block.cid, { next, written: contentList?.cid, isOwn: !joined, writer, isDeferred })
     this.nodes.flushed()
 
     if (!joined?.equals(block.cid)) this.authored++

@@ -1,7 +1,12 @@
-// Chooses the writer ID under which this machine changes a folder. A home directory that was rolled back cannot know
-// how far it had counted, and other machines would take a repeated dot for a write that they have replaced. So each run
-// of the process adds a random suffix to its ID, unless all members have confirmed in this run that they know of no
-// later write.
+// Chooses the writer ID under which this machine changes a folder. Each write is identified by a dot: its writer ID and
+// that writer's count of writes. A version vector says how many writes of each writer a state has seen.
+//
+// A home directory that was rolled back cannot know how far it had counted, and other machines would take a repeated
+// dot for a write that they have replaced. So each run of the process adds a random suffix to its ID, unless all
+// members have confirmed in this run that they know of no later write.
+//
+// An ID consists of the machine's name, `~` and 8 random characters, and up to three optional parts: `=` and the 6
+// characters of the run's suffix, the `WriteKind`, and `-NUMBER` from `unusedWriter`.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { SleepWatch } from '../../base/sleep.ts'
@@ -32,6 +37,7 @@ function parseWriter(identity: Identity, writer: string): { run: string; kind: s
   const at = writer.lastIndexOf(tail)
   if (at < 0) return undefined
 
+  // The three optional parts must be all that follows the random part.
   const parts = /^(=[\w-]{6})?([rs]?)(?:-\d+)?$/.exec(writer.slice(at + tail.length))
   return parts ? { run: parts[1] ?? '', kind: parts[2]! } : undefined
 }
@@ -41,7 +47,7 @@ export function isCommit({ writer }: Dot): boolean {
   return /~[\w-]{8}(=[\w-]{6})?s(-\d+)?$/.test(writer)
 }
 
-/** How many changes other than commits a state has seen. */
+/** How many changes a state has seen, other than writes to a bucket. */
 export function editsIn(vector: Vector): number {
   let sum = 0
   for (const [writer, count] of vector) {
@@ -68,32 +74,35 @@ export function isDiskWriter(identity: Identity, writer: string): boolean {
 export class Writers {
   readonly #deps: WritersDeps
   readonly #identity: Identity
-  readonly #jumps: SleepWatch
+  readonly #clockJumps: SleepWatch
   /** For each writer ID used in this run, its counter before the first use. */
   readonly #countsBefore = new Map<string, number>()
   /** The state's version vector when it was opened. */
-  #opened: Vector | undefined
-  #run: string | undefined
+  #vectorAtOpening: Vector | undefined
+  /** This run's suffix; undefined until it is needed. */
+  #runSuffix: string | undefined
   #isConfirmed = false
 
   constructor(deps: WritersDeps, identity: Identity) {
     this.#deps = deps
     this.#identity = identity
-    this.#jumps = new SleepWatch(deps.clock, folderLimits.writerJumpMs)
+    this.#clockJumps = new SleepWatch(deps.clock, folderLimits.writerJumpMs)
   }
 
   /** True if the next write needs no new writer ID. */
   get isConfirmed(): boolean {
-    if (this.#jumps.take()) {
+    // After a jump of the clock the machine may have been resumed from a snapshot, so this counts as a new run.
+    if (this.#clockJumps.take()) {
       this.#isConfirmed = false
-      this.#run = undefined
+      this.#runSuffix = undefined
     }
     return this.#isConfirmed
   }
 
   /** Call when the state includes every write of this machine that any member has. */
   confirm(): void {
-    this.#jumps.take()
+    // Discard earlier jumps of the clock, which this confirmation covers.
+    this.#clockJumps.take()
     this.#isConfirmed = true
   }
 
@@ -103,7 +112,7 @@ export class Writers {
   }
 
   opened(vector: Vector): void {
-    this.#opened ??= vector
+    this.#vectorAtOpening ??= vector
   }
 
   /** The writer for a change to a state that has seen `vector`. */
@@ -118,7 +127,7 @@ export class Writers {
   isFromDisk(dot: Dot): boolean {
     if (!isDiskWriter(this.#identity, dot.writer)) return false
     const isOfThisRun = dot.count > (this.#countsBefore.get(dot.writer) ?? Number.POSITIVE_INFINITY)
-    return isOfThisRun || (this.#opened !== undefined && hasSeen(this.#opened, dot))
+    return isOfThisRun || (this.#vectorAtOpening !== undefined && hasSeen(this.#vectorAtOpening, dot))
   }
 
   /**
@@ -126,16 +135,16 @@ export class Writers {
    * picked at random, so that a run that a rollback has erased is unlikely to have used the same one.
    */
   #runFor(vector: Vector): string {
-    if (this.#run !== undefined) return this.#run
+    if (this.#runSuffix !== undefined) return this.#runSuffix
 
     const { random } = this.#deps
     const runs = [...vector.keys()].flatMap((writer) => parseWriter(this.#identity, writer)?.run ?? [])
     const hasRoom = runs.length < folderLimits.ownWritersMax && vector.size < folderLimits.writersMax / 2
 
-    this.#run = hasRoom
+    this.#runSuffix = hasRoom
       ? `=${Buffer.from(random.bytes(4)).toString('base64url')}`
       : (runs[Math.floor(random.unit() * runs.length)] ?? '')
-    return this.#run
+    return this.#runSuffix
   }
 }
 
