@@ -1,5 +1,7 @@
 // Turns the changed paths of a mount (see `Place` in inode.ts) into one atomic change of the folder, called a commit
 // here. Only their net effect counts, so an editor's temporary files and renames leave no trace. Pure.
+//
+// A "local file" stays on this machine. `before` is the tag of the folder's version that a change replaces.
 import { isDiscarded } from '../../folders/map/renames.ts'
 import type { Content, Inode, Place } from './inode.ts'
 import { parentOf } from './paths.ts'
@@ -8,9 +10,12 @@ import type { Attributes, Change, Stored } from './protocol.ts'
 /** A copy of a `Place`'s state from the start of a batch. Programs may change the original during the commit. */
 export interface BatchEntry extends Pick<Place, 'path' | 'before' | 'changes' | 'inode'> {
   place: Place
+  /** The new attributes; undefined for a deletion. */
   now: (Attributes & Pick<Inode, 'copyOfMs'>) | undefined
+  /** The path and version that the inode has in the folder. */
   origin: Inode['origin']
   content: Content | undefined
+  /** Set once the peer has stored the content. */
   stored: Stored | undefined
   /** Set if the entry stays on this machine as a local file: `due` until that file is written. */
   local?: 'due' | 'written' | undefined
@@ -28,6 +33,7 @@ export function lacksContent({ now, stored, local }: BatchEntry): boolean {
   return now !== undefined && now.type !== 'folder' && !stored
 }
 
+/** Copies the present state of a place for a batch. */
 export function take(place: Place): BatchEntry {
   const { path, before, changes, inode } = place
   const now = inode && { type: inode.type, mode: inode.mode, mtimeMs: inode.mtimeMs, copyOfMs: inode.copyOfMs }
@@ -55,6 +61,7 @@ interface Renames {
 
 export function changesOf(batch: readonly BatchEntry[]): Change[] {
   const byPath = new Map(batch.map((entry) => [entry.path, entry]))
+  // An entry was renamed if its origin is another path of this batch, and is still the version at that path.
   const renamed = batch.filter(
     ({ path, origin }) => origin && origin.path !== path && byPath.get(origin.path)?.before === origin.tag,
   )
@@ -70,10 +77,18 @@ export function changesOf(batch: readonly BatchEntry[]): Change[] {
   return batch.map((entry) => {
     const { path, before, now, stored, origin, isBeside } = entry
     const from = moved.has(entry) ? origin : undefined
-    const isOther =
+    // The path has an unrelated entry now if a directory has moved to or from it, or its file has left with one.
+    const isDifferentEntry =
       now?.type === 'folder' ? moved.has(entry) || targets.has(path) : isVacated(entry, renames) && !targets.has(path)
 
-    return { path, before, now: now && { ...now, stored }, from, isDistinct: before !== null && isOther, isBeside }
+    return {
+      path,
+      before,
+      now: now && { ...now, stored },
+      from,
+      isDistinct: before !== null && isDifferentEntry,
+      isBeside,
+    }
   })
 }
 

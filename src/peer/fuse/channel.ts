@@ -7,10 +7,14 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { ByteReader, frameOf } from '../../base/frames.ts'
 import { mountLimits } from './limits.ts'
 
+/** A request if it has `call`, and otherwise the answer to the request with the same `id`. */
 interface Message {
   id: number
+  /** The name of the handler. */
   call?: string
+  /** The argument of a request, or the result of an answer. */
   value?: unknown
+  /** The number of raw bytes that follow the frame. They are the result. */
   bytes?: number
   failure?: { code: string | undefined; message: string }
 }
@@ -31,6 +35,7 @@ export class Channel<Theirs extends object> {
     this.#socket = socket
     this.#handlers = handlers as Handlers
 
+    // Every property of `remote` is a call, except `then`, so that it is not mistaken for a promise.
     const get = (_: object, call: string): unknown =>
       call === 'then' ? undefined : (value: unknown) => this.#call(call, value)
     this.remote = new Proxy({}, { get }) as Theirs
@@ -55,13 +60,13 @@ export class Channel<Theirs extends object> {
 
   async #receive(): Promise<void> {
     const chunks = this.#socket[Symbol.asyncIterator]()
-    let last: Uint8Array | undefined
-    let isInBytes = false
+    let previousChunk: Uint8Array | undefined
+    let isReadingRawBytes = false
     const reader = new ByteReader(async () => {
       // Free the previous chunk: while reading raw bytes, the reader copies each chunk before it asks for the next.
-      if (isInBytes && last) free(last)
-      last = (await chunks.next()).value
-      return last && [last]
+      if (isReadingRawBytes && previousChunk) free(previousChunk)
+      previousChunk = (await chunks.next()).value
+      return previousChunk && [previousChunk]
     })
 
     const text = new TextDecoder()
@@ -69,9 +74,9 @@ export class Channel<Theirs extends object> {
       const frame = await reader.frame(mountLimits.messageBytesMax)
       const message: Message = JSON.parse(text.decode(frame))
 
-      isInBytes = true
+      isReadingRawBytes = true
       if (message.bytes !== undefined) message.value = await reader.exact(message.bytes)
-      isInBytes = false
+      isReadingRawBytes = false
 
       if (message.call) void this.#answer(message.call, message)
       else this.#settle(message)

@@ -1,6 +1,10 @@
 // Shares the changes of a mount. Once writing pauses, the peer stores the closed files and commits them as one change.
 // Files that a rule excludes become local files instead. A failed file stays staged for a retry, and does not block the
 // other files.
+//
+// A `Place` is a path that is open or changed here. Its bytes are "staged": saved in the peer's home directory until
+// they are in the folder. "Local files" stay on this machine. Each round (`#run`) takes a batch of places, sets aside
+// what is ignored, has the peer store the rest, and commits it.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -42,12 +46,14 @@ export class MountCommitter {
   readonly #turns = new Turns()
   /** The error for each `Content` that could not be stored. It is not tried again until `flush` clears this map. */
   #failures = new WeakMap<object, string>()
-  #why: string | undefined
+  /** Why the last round could not share everything. */
+  #failureReason: string | undefined
   #retryMs = 0
   #cancelRetry: (() => void) | undefined
   /** The times of the first and last change since the last batch began. */
-  #waiting: { firstMs: number; lastMs: number } | undefined
-  #reportedPaths = 0
+  #changeTimes: { firstMs: number; lastMs: number } | undefined
+  #reportedPathCount = 0
+  /** The last round has found local files that are no longer ignored. */
   #hasReleased = false
 
   constructor(deps: MountCommitterDeps) {
@@ -57,19 +63,19 @@ export class MountCommitter {
   get pending(): Pending {
     const places = [...this.#deps.overlay.changed]
     const isOpen = ({ inode, isPinned }: Place) => (isPinned ? inode?.writers : isBeingWritten(inode))
-    const open = places.filter(isOpen).length
+    const openCount = places.filter(isOpen).length
     const local = this.#deps.rules.report
 
-    return { paths: places.length, open, why: this.#why, ...(local && { local }) }
+    return { paths: places.length, open: openCount, why: this.#failureReason, ...(local && { local }) }
   }
 
   /** Journals the paths that one operation has changed, and schedules their commit. */
   add(places: readonly Place[]): void {
-    this.#record(places)
+    this.#recordChanges(places)
     this.schedule()
   }
 
-  readonly #record = (places: readonly Place[]): void => {
+  readonly #recordChanges = (places: readonly Place[]): void => {
     for (const place of places) {
       place.changes++
       this.#deps.overlay.settle(place)
@@ -79,12 +85,12 @@ export class MountCommitter {
 
   schedule(): void {
     const nowMs = this.#deps.clock.monotonicMs()
-    if (this.#reportedPaths === 0) this.#report()
+    if (this.#reportedPathCount === 0) this.#report()
 
-    if (this.#waiting) this.#waiting.lastMs = nowMs
+    if (this.#changeTimes) this.#changeTimes.lastMs = nowMs
     else {
-      this.#waiting = { firstMs: nowMs, lastMs: nowMs }
-      this.#runWhenDue(this.#waiting)
+      this.#changeTimes = { firstMs: nowMs, lastMs: nowMs }
+      this.#runWhenDue(this.#changeTimes)
     }
   }
 
@@ -93,7 +99,7 @@ export class MountCommitter {
    * shared. Does not wait if the last attempt to share failed.
    */
   async admit(): Promise<void> {
-    if (this.#deps.overlay.changed.size >= mountLimits.changedPathsMax && !this.#why) await this.flush()
+    if (this.#deps.overlay.changed.size >= mountLimits.changedPathsMax && !this.#failureReason) await this.flush()
   }
 
   /** Shares the changes of all closed files now, retrying earlier failures. Returns what is pending. Never throws. */
@@ -107,16 +113,16 @@ export class MountCommitter {
     })
   }
 
-  #runWhenDue(waiting: { firstMs: number; lastMs: number }): void {
+  #runWhenDue(changeTimes: { firstMs: number; lastMs: number }): void {
     const { clock } = this.#deps
     const leftMs = (): number => {
-      const dueMs = Math.min(waiting.lastMs + mountLimits.quietMs, waiting.firstMs + mountLimits.delayMaxMs)
+      const dueMs = Math.min(changeTimes.lastMs + mountLimits.quietMs, changeTimes.firstMs + mountLimits.delayMaxMs)
       return dueMs - clock.monotonicMs()
     }
     const check = async (): Promise<void> => {
-      if (waiting !== this.#waiting) return
+      if (changeTimes !== this.#changeTimes) return
 
-      if (leftMs() > 0) this.#runWhenDue(waiting)
+      if (leftMs() > 0) this.#runWhenDue(changeTimes)
       else await this.#run()
     }
 
@@ -125,16 +131,16 @@ export class MountCommitter {
 
   async #run(): Promise<void> {
     const { overlay, journal, local, removed } = this.#deps
-    this.#waiting = undefined
+    this.#changeTimes = undefined
     this.#hasReleased = false
 
     try {
       const hasWork = overlay.changed.size > 0 || local.mayExist || !removed.isEmpty
       const why = hasWork ? await this.#share() : undefined
       await journal.compact()
-      this.#why = why
+      this.#failureReason = why
     } catch (error) {
-      this.#why = sentenceOf(error)
+      this.#failureReason = sentenceOf(error)
     }
 
     this.#report()
@@ -158,22 +164,24 @@ export class MountCommitter {
   }
 
   get #hasRetry(): boolean {
-    return this.#why !== undefined || this.#deps.moves.isWaiting
+    return this.#failureReason !== undefined || this.#deps.moves.isWaiting
   }
 
   /** Shares one batch. Returns the reason if some changes could not be shared. */
   async #share(): Promise<string | undefined> {
     const { overlay, databases, rules, local, moves } = this.#deps
-    await setFragmentsAside(this.#deps, this.#record)
-    await dropRepeated(this.#deps, rules.stranded, this.#record)
-    const databaseFailure = await databases.settle(this.#record).catch(sentenceOf)
+    // First deal with incomplete files and with the journals of SQLite databases.
+    await setFragmentsAside(this.#deps, this.#recordChanges)
+    await dropRepeated(this.#deps, rules.stranded, this.#recordChanges)
+    const databaseFailure = await databases.settle(this.#recordChanges).catch(sentenceOf)
 
     // Take the batch before reading the rules, so that no file is checked against rules older than itself.
     let batch = [...overlay.changed].filter((place) => isReady(place) && !databases.isHeldBack(place)).map(take)
     const rulesFailure = await rules.read()
     if (rulesFailure) batch = batch.filter(({ path }) => isRulesPath(path.split('/')))
-    else await this.#release()
+    else await this.#releaseLocalFiles()
 
+    // Decide which entries stay on this machine.
     for (const entry of batch) {
       if (await rules.isLocal(entry)) entry.local = 'due'
       else if (entry.now && local.entryAt(entry.path)?.local) entry.isBeside = true
@@ -197,7 +205,7 @@ export class MountCommitter {
    * Moves local files whose directory another machine has moved. Then adds the local files that are no longer ignored
    * to the next batch.
    */
-  async #release(): Promise<void> {
+  async #releaseLocalFiles(): Promise<void> {
     const { overlay, rules, moves } = this.#deps
     await moves.follow()
 
@@ -220,6 +228,7 @@ export class MountCommitter {
         await local.write(path, entry.now!, entry.content!)
         entry.local = 'written'
 
+        // Report the local files that have unshared data although they are not ignored.
         const hasCommits =
           isLogWithPages(path, entry.content!) &&
           !rules.ignores(path, false) &&
@@ -243,19 +252,19 @@ export class MountCommitter {
     // Sync the journal first: once a renamed local file is removed, its bytes may exist only in a staged file.
     await journal.sync().catch(loggedByPeer(this.#deps.peer, 'write the journal of a mount'))
 
-    for (const path of gone.sort().reverse()) await local.remove(path, (above) => rules.ignores(above, true))
+    for (const path of gone.sort().reverse()) await local.remove(path, (directory) => rules.ignores(directory, true))
     await local.sync()
   }
 
   /** Has the peer store the content of the entries. Returns the reason for the first failure, if any. */
   async #store(entries: readonly BatchEntry[]): Promise<string | undefined> {
     const failures = this.#failures
-    const tried = entries.filter(({ content }) => !failures.has(content!))
-    const contents = tried.map(({ content }): Unstored => (content!.target ? { target: content!.target } : content!))
+    const toStore = entries.filter(({ content }) => !failures.has(content!))
+    const contents = toStore.map(({ content }): Unstored => (content!.target ? { target: content!.target } : content!))
 
-    const results = tried.length > 0 ? await this.#deps.peer.store(contents) : []
+    const results = toStore.length > 0 ? await this.#deps.peer.store(contents) : []
     for (const [at, result] of results.entries()) {
-      const entry = tried[at]!
+      const entry = toStore[at]!
       if ('why' in result) failures.set(entry.content!, result.why)
       else entry.stored = result
     }
@@ -269,6 +278,7 @@ export class MountCommitter {
     const shared = batch.filter(({ before, now, local }) => !local && (before !== null || now))
 
     if (shared.length > 0) {
+      // Record what is being sent, so that the next process can tell whether the commit succeeded.
       for (const { place, stored } of shared) place.sent = stored?.cid
       journal.append(shared.filter(({ stored }) => stored).map(({ place }) => place))
       // Commit even if this sync fails. At worst, a power cut then loses `sent` and causes a needless conflict copy.
@@ -287,6 +297,7 @@ export class MountCommitter {
     for (const { inode } of batch.filter(({ local }) => local)) inode!.origin = undefined
     if (shared.length < batch.length) overlay.noteCommit()
 
+    // Changes that programs have made since the batch was taken remain to be shared.
     for (const { place, changes } of batch) {
       place.changes -= changes
       overlay.settle(place)
@@ -295,7 +306,7 @@ export class MountCommitter {
 
   #report(): void {
     const { pending } = this
-    this.#reportedPaths = pending.paths
+    this.#reportedPathCount = pending.paths
     // This fails only if the peer is gone, which ends this process too.
     this.#deps.peer.report(pending).catch(() => {})
   }
@@ -309,9 +320,10 @@ function adopt({ place, path, inode, content, stored }: BatchEntry, tag: string 
   if (!inode || tag === null) return
   inode.origin = { path, tag, cid: stored?.cid }
 
+  // From now on, read the committed bytes from the folder instead of the staged files.
   if (!content || !stored) return
   const sources = sourcesOf([content])
-  for (const later of new Set([inode.content, inode.saved!, inode.closed!]))
-    later.extents = rebased(later.extents, sources, stored.cid)
+  for (const version of new Set([inode.content, inode.saved!, inode.closed!]))
+    version.extents = rebased(version.extents, sources, stored.cid)
   Object.assign(content, { stored, extents: contentOf(stored).extents })
 }

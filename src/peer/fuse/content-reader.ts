@@ -1,4 +1,5 @@
-// Reads a file in a mount from its extents, which refer to staged files or to stored content. Gaps read as zeros.
+// Reads a file in a mount from its extents. An extent is a byte range together with its source: a staged file, which
+// has bytes that were written here, or the CID of stored content. Gaps read as zeros.
 import { isStaged, within } from './extents.ts'
 import type { Content } from './inode.ts'
 import type { RemoteReader } from './remote-reader.ts'
@@ -24,6 +25,7 @@ export class ContentReader {
     const length = Math.max(0, Math.min(into.byteLength, sizeBytes - offset))
     const parts = within(extents, offset, offset + length)
     const partOf = (start: number, end: number): Uint8Array => into.subarray(start - offset, end - offset)
+    // Content that is stored as a whole has no gaps.
     if (!stored) into.fill(0)
 
     // Read the staged parts first, because their files may be removed during any `await`.
@@ -33,6 +35,7 @@ export class ContentReader {
 
     for (const [start, end, cid] of parts) {
       if (isStaged(cid)) continue
+      // `end` limits the read-ahead, which may go to the end of a file that is stored as a whole.
       const range = { cid, offset: start, end: stored ? sizeBytes : end }
       await this.#deps.reader.read(handle, range, partOf(start, end))
     }

@@ -2,6 +2,9 @@
 // only with the exact file that it was written for. While a database has a journal, it is "pinned" (unrelated to the
 // cluster's pins): the mount neither shares it nor shows newer versions of it. Afterwards it is shared as one file that
 // includes the commits of its write-ahead log.
+//
+// A `Place` is a path that is open or changed in the mount. `overlay.hold` keeps one from changing underneath while it
+// is used. A journal is "hot" if its transaction has changed the database and has not ended.
 
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
@@ -43,7 +46,7 @@ export class MountDatabases {
    * When each file that could be a database, judging by its size, was last written. A program that has just copied a
    * database into the mount may copy its write-ahead log next, which must then be merged into it.
    */
-  readonly #written = new Lru<string, number>(mountLimits.pageEntries)
+  readonly #writtenAtMs = new Lru<string, number>(mountLimits.pageEntries)
 
   constructor(deps: DatabasesDeps) {
     this.#deps = deps
@@ -106,7 +109,7 @@ export class MountDatabases {
     return why
   }
 
-  /** The paths of the databases that may have journals to merge. Also updates `#written`. */
+  /** The paths of the databases that may have journals to merge. Also updates `#writtenAtMs`. */
   #dueDatabases(): Set<string> {
     const { overlay, clock } = this.#deps
     const nowMs = clock.monotonicMs()
@@ -114,10 +117,10 @@ export class MountDatabases {
 
     for (const { path, inode, isPinned } of overlay.changed) {
       const isWritten = inode?.type === 'file' && !inode.content.stored && hasDatabaseSize(inode.content)
-      if (isWritten) this.#written.set(path, nowMs)
+      if (isWritten) this.#writtenAtMs.set(path, nowMs)
       if (isPinned || (isWritten && this.#hasJournal(path))) paths.add(path)
 
-      const databaseWrittenMs = inode && this.#written.get(databaseOf(path) ?? '')
+      const databaseWrittenMs = inode && this.#writtenAtMs.get(databaseOf(path) ?? '')
       const followsDatabase = databaseWrittenMs !== undefined && nowMs - databaseWrittenMs < mountLimits.databaseCopyMs
       if (followsDatabase) paths.add(databaseOf(path)!)
     }
@@ -138,10 +141,11 @@ export class MountDatabases {
     const { overlay } = this.#deps
     using holds = new DisposableStack()
     const places: Place[] = []
-    for (const held of [path, ...journalPaths(path)]) places.push(await overlay.hold(held, holds))
+    for (const placePath of [path, ...journalPaths(path)]) places.push(await overlay.hold(placePath, holds))
     const [database, ...journals] = places as [Place, Place, Place, Place]
     const [wal] = journals
 
+    // Programs keep running during the reads below, so this is checked again before anything is changed.
     const initialContents = places.map(({ inode }) => inode?.content)
     const isInUse = (): boolean =>
       Boolean(database.inode?.writers) ||
@@ -149,6 +153,7 @@ export class MountDatabases {
       places.some(({ inode }, at) => inode?.content !== initialContents[at])
     if (isInUse()) return false
 
+    // Read the header of each file that really is a journal.
     const headers = new Map<Place, Uint8Array>()
     if (database.inode?.type === 'file') {
       for (const place of journals) {
@@ -160,7 +165,7 @@ export class MountDatabases {
 
     const isHot = headers.values().some(isHotJournal)
     const log = !isHot && headers.has(wal) ? wal.inode : undefined
-    const merged = log && (await this.#withLog(database.inode!.content, log.content))
+    const merged = log && (await this.#mergedWithLog(database.inode!.content, log.content))
     if (isInUse()) return false
 
     this.#pin(database, isHot)
@@ -168,18 +173,18 @@ export class MountDatabases {
     if (merged) replaceContent(database.inode!, merged, log.mtimeMs)
 
     // The database now has every commit, so its journals can be removed.
-    const spent: Place[] = []
+    const mergedJournals: Place[] = []
     for (const [place, header] of headers) {
-      if (hasJournalMagic(header) || isCleared(header)) spent.push(place)
+      if (hasJournalMagic(header) || isCleared(header)) mergedJournals.push(place)
     }
-    for (const place of spent) setInode(place, undefined)
-    if (spent.length > 0) onChanged(merged ? [database, ...spent] : spent)
+    for (const place of mergedJournals) setInode(place, undefined)
+    if (mergedJournals.length > 0) onChanged(merged ? [database, ...mergedJournals] : mergedJournals)
 
     return false
   }
 
   /** The database's content with the log's committed pages applied; undefined if the log has no commit. */
-  async #withLog(database: Content, log: Content): Promise<Content | undefined> {
+  async #mergedWithLog(database: Content, log: Content): Promise<Content | undefined> {
     const { contents, staging } = this.#deps
 
     const read = (offset: number, length: number): Promise<Uint8Array> => contents.bytes(log, offset, length)
@@ -189,6 +194,7 @@ export class MountDatabases {
     const { pageBytes, pages, offsets } = index
     const content = { sizeBytes: pages * pageBytes, extents: within(database.extents, 0, pages * pageBytes) }
 
+    // Copy the latest version of each page from the log into a new staged file, and lay it over the database.
     const file = staging.create()
     using _ = { [Symbol.dispose]: () => staging.close(file) }
     for (const [page, offset] of offsets) {

@@ -1,6 +1,6 @@
-// Records which local files of a mount have yet to follow a directory that another machine has moved. A move is noticed
-// by the change of the directory's version tag. The new tags and the moves are saved together, so that no move is
-// planned twice: after a swap, that would move the files back.
+// Records which local files of a mount (those that are not shared) have yet to follow a directory that another machine
+// has moved. A move is noticed by the change of the directory's version tag. The new tags and the moves are saved
+// together, so that no move is planned twice: after a swap, that would move the files back.
 import { existsSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -53,14 +53,14 @@ export class DueMoves {
   readonly #file: string
   /** The last seen tag of each of `#directories`; empty if the folder lacked it. */
   #tags: Map<string, string>
-  #saved: string
+  #savedText: string
 
   constructor(deps: DueMovesDeps, directory: string) {
     this.#deps = deps
     this.#file = join(directory, 'local-moves')
-    this.#saved = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : nothingSaved
+    this.#savedText = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : nothingSaved
 
-    const { tags, targets } = parseSaved(this.#saved)
+    const { tags, targets } = parseSaved(this.#savedText)
     this.#tags = new Map(tags)
     this.targets = new Map(targets)
   }
@@ -82,8 +82,8 @@ export class DueMoves {
   async update(): Promise<void> {
     if (!(await this.isOutdated())) return
 
-    const known = this.#directories().map((path) => ({ path, tag: this.#tags.get(path) }))
-    const found = await this.#deps.peer.locate(known)
+    const lastSeen = this.#directories().map((path) => ({ path, tag: this.#tags.get(path) }))
+    const found = await this.#deps.peer.locate(lastSeen)
     const moves = new Map(found.moves)
 
     // The directory that a waiting entry is to follow may have moved again.
@@ -92,12 +92,14 @@ export class DueMoves {
       this.targets.set(path, childOf(directory, nameOf(target)))
     }
     for (const [from, to] of moves) this.#addFollowers(from, to)
-    for (const [path, target] of this.targets) if (path === target) this.targets.delete(path)
+    for (const [path, target] of this.targets) {
+      if (path === target) this.targets.delete(path)
+    }
 
     this.#tags = new Map(found.tags)
   }
 
-  /** Adds the entries of a moved directory that are ignored at their old or new paths, unless they are due already. */
+  /** Adds the entries of a moved directory that are ignored at their old or new paths, unless they are already due. */
   #addFollowers(from: string, to: string): void {
     const { local, rules } = this.#deps
 
@@ -112,30 +114,32 @@ export class DueMoves {
     }
   }
 
-  /** Forgets the directories at these paths, and the moves out of them. True if there were any. Durable after `save`. */
+  /** Forgets these directories, and the moves out of them. True if any was known. Durable after `save`. */
   forget(paths: readonly string[]): boolean {
-    const known = new Set(paths).intersection(this.#tags)
-    for (const path of known) this.#tags.delete(path)
-    for (const path of this.targets.keys()) if (known.has(parentOf(path))) this.targets.delete(path)
+    const forgotten = new Set(paths).intersection(this.#tags)
+    for (const path of forgotten) this.#tags.delete(path)
+    for (const path of this.targets.keys()) {
+      if (forgotten.has(parentOf(path))) this.targets.delete(path)
+    }
 
-    return known.size > 0
+    return forgotten.size > 0
   }
 
   async save(): Promise<void> {
     // Missing directories are left out, so that each start searches for them once more.
     const tags = [...this.#tags].filter(([, tag]) => tag)
     const text = JSON.stringify({ tags, targets: [...this.targets] })
-    if (text === this.#saved) return
+    if (text === this.#savedText) return
 
     try {
       await replaceFile(this.#file, text)
-      this.#saved = text
+      this.#savedText = text
     } catch (error) {
       if (codeOf(error) !== 'ENOSPC' || this.targets.size > 0) throw error
 
       // Deletions must work on a full disk. Unlike outdated tags, missing ones cannot cause a wrong move.
       await rm(this.#file, { force: true })
-      this.#saved = nothingSaved
+      this.#savedText = nothingSaved
     }
   }
 
@@ -143,9 +147,12 @@ export class DueMoves {
   #directories(): string[] {
     const { local, rules } = this.#deps
 
+    // The loop also visits the directories that it adds.
     const unignored = ['']
     for (const directory of unignored) {
-      for (const path of local.directoriesIn(directory)) if (!rules.ignores(path, true)) unignored.push(path)
+      for (const path of local.directoriesIn(directory)) {
+        if (!rules.ignores(path, true)) unignored.push(path)
+      }
     }
 
     const ofTargets = this.targets.values().map(parentOf)

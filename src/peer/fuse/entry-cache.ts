@@ -11,6 +11,7 @@ type Listing = ReadonlyMap<string, Entry>
 
 // The weight is capped so that one huge listing fits in the cache together with the small listings of its parents.
 const weightOf = ({ size }: Listing): number => Math.min(size + 1, 0.75 * mountLimits.entriesCached)
+/** `entries` has single lookups in directories that are too large to list; null means that the path is absent. */
 const emptyCache = (): { listings: Lru<string, Listing>; entries: Lru<string, Entry | null> } => ({
   listings: new Lru(mountLimits.entriesCached, weightOf),
   entries: new Lru(mountLimits.pageEntries),
@@ -41,8 +42,8 @@ export class EntryCache {
     const name = nameOf(path)
 
     const listing = listings.get(parentOf(path))
-    const known = listing?.get(name) ?? entries.get(path)
-    if (known !== undefined) return known ?? undefined
+    const cached = listing?.get(name) ?? entries.get(path)
+    if (cached !== undefined) return cached ?? undefined
     if (listing && !mayBeUnlisted(path)) return undefined
 
     const answer = await this.#ask(this.#peer.lookup(path))
@@ -54,8 +55,8 @@ export class EntryCache {
 
   async list(path: string): Promise<Listing> {
     const { listings } = this.#cache
-    const known = listings.get(path)
-    if (known) return known
+    const cached = listings.get(path)
+    if (cached) return cached
 
     const listing = new Map<string, Entry>()
     let cursor: number | undefined

@@ -25,25 +25,29 @@ export function within(extents: readonly Extent[], from: number, to: number): Ex
 /** Inserts `added` into `extents` in place, trimming or removing the extents that it overlaps. */
 export function overwrite(extents: Extent[], added: Extent): void {
   const [start, end] = added
+
+  // Take the extents that overlap the new one or border on it, so that neighbors with the same source are merged.
   const first = firstEndingAfter(extents, start - 1)
-  const touched = extents.slice(first, firstEndingAfter(extents, end) + 1)
+  const last = firstEndingAfter(extents, end)
+  const touched = extents.slice(first, last + 1)
 
   const replacing = [...within(touched, 0, start), added, ...within(touched, end, Number.POSITIVE_INFINITY)]
-  extents.splice(first, touched.length, ...joined(replacing))
+  extents.splice(first, touched.length, ...withAdjacentMerged(replacing))
 }
 
 /** Points the extents from `sources` at `cid` instead, once the content made of those sources is stored as `cid`. */
 export function rebased(extents: readonly Extent[], sources: ReadonlySet<string>, cid: string): Extent[] {
-  return joined(extents.map(([start, end, source]) => [start, end, sources.has(source) ? cid : source]))
+  return withAdjacentMerged(extents.map(([start, end, source]) => [start, end, sources.has(source) ? cid : source]))
 }
 
-function joined(extents: readonly Extent[]): Extent[] {
+function withAdjacentMerged(extents: readonly Extent[]): Extent[] {
   const result: Extent[] = []
   for (const extent of extents) {
     const [start, end, source] = extent
-    const last = result.at(-1)
-    const continuesLast = last?.[1] === start && last[2] === source
-    if (continuesLast) result[result.length - 1] = [last[0], end, source]
+    const previous = result.at(-1)
+    const [previousStart, previousEnd, previousSource] = previous ?? []
+    const continuesPrevious = previousEnd === start && previousSource === source
+    if (continuesPrevious) result[result.length - 1] = [previousStart!, end, source]
     else result.push(extent)
   }
 

@@ -2,7 +2,7 @@
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { PeerCalls } from './protocol.ts'
 
-/** The mount's form of `logged`. */
+/** Returns an error handler that reports the failure of `task` to the peer. It is the mount's form of `logged`. */
 export function loggedByPeer(peer: PeerCalls, task: string): (error: unknown) => void {
   return (error) => {
     const code = codeOf((error as Error | undefined)?.cause) ?? codeOf(error)

@@ -28,6 +28,7 @@ import { StagedFiles } from './staging.ts'
 export interface FileSystemDeps {
   peer: PeerCalls
   clock: Clock
+  /** The ID of the machine's current boot, by which the journal notices a restart. */
   boot: string | undefined
   warn: (sentence: string) => void
 }
@@ -39,6 +40,7 @@ export interface FileSystem extends OpenFilesDeps {
   local: LocalFiles
   /** Call this whenever the folder has changed. */
   changed(): Promise<void>
+  /** Call this after the peer has added local files. It shares those that are not ignored. */
   takeIn: MountCalls['takeIn']
 }
 
@@ -81,6 +83,7 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
   const files: OpenFiles = new OpenFiles(parts)
   const replaced = new ReplacedFiles({ ...parts, layers }, files)
 
+  // Take over what an earlier process has left in the journal.
   const damagedCopy = `${directory}-damaged-${Math.floor(deps.clock.nowMs())}`
   const { records, isDamaged } = journal.read(damagedCopy)
   if (isDamaged) deps.warn(`the record of some staged changes is damaged; their bytes are kept in ${damagedCopy}`)
@@ -123,6 +126,7 @@ function restore(overlay: Overlay, record: PathRecord, entry: Entry | undefined)
   const wasCommitted = entry !== undefined && entry.stored?.cid === sent
   const inode = now && Object.assign(newInode(now, now.content), now)
   const place = overlay.add(path, wasCommitted ? entry.tag : before, inode)
+  // A file that was only partly written is marked as incomplete, so that it replaces nothing (fragments.ts).
   if (inode && fragment) Object.assign(inode, { closed: fragment.whole, failed: cutOff() })
   place.isPinned = isPinned
 

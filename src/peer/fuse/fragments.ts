@@ -1,6 +1,9 @@
 // A fragment is an incomplete file: a write to it failed, or the mount stopped while a program was writing it. A
 // fragment never replaces a complete file. It is renamed and kept on this machine, and the original path shows the
 // earlier content again.
+//
+// A `Place` is a path that is open or changed in the mount. An inode's `closed` is its content at the last successful
+// close, and `failed` is set while it is incomplete.
 import type { Clock } from '../../base/clock.ts'
 import { nameBeside, timeInName } from '../../folders/map/conflict-names.ts'
 import type { ContentReader } from './content-reader.ts'
@@ -9,9 +12,10 @@ import type { Overlay } from './overlay.ts'
 import { childOf, nameOf, parentOf } from './paths.ts'
 import { readLimits } from './read-limits.ts'
 
-const suffix = / \(incomplete, \d{4}-\d\d-\d\d \d\d\.\d\d\.\d\d\)(\.[^./]*)?$/
+/** Matches ` (incomplete, TIME).EXT` at the end of a path, and captures the extension. */
+const fragmentSuffix = / \(incomplete, \d{4}-\d\d-\d\d \d\d\.\d\d\.\d\d\)(\.[^./]*)?$/
 
-export const isFragment = (path: string): boolean => suffix.test(path)
+export const isFragment = (path: string): boolean => fragmentSuffix.test(path)
 
 interface FragmentsDeps {
   clock: Clock
@@ -28,24 +32,29 @@ export async function setFragmentsAside(
 
   for (const place of [...overlay.changed].filter(isDue)) {
     using holds = new DisposableStack()
+
+    // Find a free name, by advancing the time in it by a second at each attempt.
     let aside: Place | undefined
     for (let atMs = clock.nowMs(); !aside || aside.inode; atMs += 1_000) {
       const name = nameBeside(nameOf(place.path), `incomplete, ${timeInName(atMs)}`)
       aside = await overlay.hold(childOf(parentOf(place.path), name), holds)
     }
+
+    // A program may have opened the file meanwhile.
     if (!isDue(place) || place.holds > 0) continue
 
     const inode = place.inode!
     const { content, closed, closedMtimeMs: mtimeMs = inode.mtimeMs } = inode
     if (content.sizeBytes > 0) setInode(aside, newInode(inode, content))
 
-    const hasEarlier = closed !== undefined && place.changes > 0
-    if (hasEarlier)
+    // Go back to the last complete content: one that is still waiting to be shared, or else the folder's.
+    const hasUnsharedVersion = closed !== undefined && place.changes > 0
+    if (hasUnsharedVersion)
       Object.assign(inode, { content: closed, saved: closed, mtimeMs, failed: undefined, isTouched: false })
     else overlay.revert(place)
 
     const changed = aside.inode ? [aside] : []
-    if (hasEarlier) changed.push(place)
+    if (hasUnsharedVersion) changed.push(place)
     onChanged(changed)
   }
 }
@@ -60,18 +69,18 @@ export async function dropRepeated(
   onChanged: (places: Place[]) => void,
 ): Promise<void> {
   for (const path of [...fragments].filter(isFragment)) {
-    const whole = overlay.placeAt(path.replace(suffix, '$1'))
-    const content = whole?.changes ? whole.inode?.closed : undefined
+    const original = overlay.placeAt(path.replace(fragmentSuffix, '$1'))
+    const content = original?.changes ? original.inode?.closed : undefined
     if (!content || content.stored) continue
 
     using holds = new DisposableStack()
     const place = await overlay.hold(path, holds)
-    const part = place.inode?.content
-    if (!part) continue
+    const fragmentContent = place.inode?.content
+    if (!fragmentContent) continue
 
-    const isRepeated = await startsWith(contents, content, part).catch(() => false)
+    const isRepeated = await startsWith(contents, content, fragmentContent).catch(() => false)
     if (!isRepeated) continue
-    if (place.inode?.content !== part || place.inode.handles > 0) continue
+    if (place.inode?.content !== fragmentContent || place.inode.handles > 0) continue
 
     setInode(place, undefined)
     onChanged([place])

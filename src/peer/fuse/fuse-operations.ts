@@ -1,4 +1,5 @@
-// Translates the requests of FUSE into calls of the file system, and its errors into error numbers.
+// Translates the requests of FUSE into calls of the file system, and its errors into error numbers. `innerPath`
+// converts a path from the kernel into a path in the folder.
 
 import { constants } from 'node:fs'
 import { constants as system } from 'node:os'
@@ -22,18 +23,21 @@ export type TimeMarks = Pick<typeof Fuse, 'UTIME_NOW' | 'UTIME_OMIT'>
 const typeBits = { file: constants.S_IFREG, folder: constants.S_IFDIR, link: constants.S_IFLNK }
 const uid = process.getuid?.() ?? 0
 const gid = process.getgid?.() ?? 0
+/** The flag RENAME_NOREPLACE, the only one that is supported. */
 const renameNoReplace = 1
 const blockBytes = 4096
-const numbers: Record<string, number | undefined> = system.errno
+const errorNumbers: Record<string, number | undefined> = system.errno
 
-const numberOf = (error: unknown): number => -(numbers[codeOf(error) ?? ''] ?? system.errno.EIO)
+/** FUSE expects negative error numbers. An unknown error becomes EIO. */
+const errorNumberOf = (error: unknown): number => -(errorNumbers[codeOf(error) ?? ''] ?? system.errno.EIO)
 
+/** Runs `work`, and passes its result or its error to FUSE's callback. */
 async function answer<T>(done: Callback<T>, work: () => T | Promise<T>): Promise<void> {
   let value: T
   try {
     value = await work()
   } catch (error) {
-    return done(numberOf(error))
+    return done(errorNumberOf(error))
   }
   done(0, value)
 }
@@ -41,14 +45,15 @@ async function answer<T>(done: Callback<T>, work: () => T | Promise<T>): Promise
 export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATIONS {
   const { names, files } = fs
   const shortNames = new ShortNames(fs.overlay)
-  const { inner } = shortNames
-  const change = async (
+  const { inner: innerPath } = shortNames
+  // Without a path, the file is identified by its handle.
+  const setAttributes = async (
     path: string | null,
     handle: Fuse.FileHandle,
     changes: Parameters<typeof names.setAttributes>[1],
   ) => {
     if (path === null) return names.setAttributes(files.inodeOf(Number(handle)), changes)
-    return names.use(await inner(path), (inode) => names.setAttributes(inode, changes))
+    return names.use(await innerPath(path), (inode) => names.setAttributes(inode, changes))
   }
 
   return {
@@ -59,26 +64,30 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
     // would block all others.
     initWithConfig: (_, done) => done(0, { asyncRead: false }),
     createWithFlags: (path, mode, flags, done) =>
-      answer(done, async () => names.create(await inner(path), mode & 0o7777, flagsOf(flags))),
+      answer(done, async () => names.create(await innerPath(path), mode & 0o7777, flagsOf(flags))),
     read: (_, handle, bytes, length, offset, done) =>
-      files.read(Number(handle), bytes.subarray(0, length), Number(offset)).catch(numberOf).then(done),
+      files.read(Number(handle), bytes.subarray(0, length), Number(offset)).catch(errorNumberOf).then(done),
     write: (_, handle, bytes, length, offset, done) =>
-      files.write(Number(handle), bytes.subarray(0, length), Number(offset)).catch(numberOf).then(done),
+      files.write(Number(handle), bytes.subarray(0, length), Number(offset)).catch(errorNumberOf).then(done),
     renameWithFlags: (from, to, flags, done) =>
       answer(done, async () => {
         if (flags & ~renameNoReplace) throw errno('EINVAL')
-        if (isReplacement(to)) return fs.replaced.rename(await inner(from), await inner(to))
-        return names.rename(await inner(from), await inner(to), { replaces: flags === 0 })
+        // This mount requests such a rename itself, to hide an open file that has a newer version (replaced.ts).
+        if (isReplacement(to)) return fs.replaced.rename(await innerPath(from), await innerPath(to))
+        return names.rename(await innerPath(from), await innerPath(to), { replaces: flags === 0 })
       }),
-    chmodWithHandle: (path, handle, mode, done) => answer(done, () => change(path, handle, { mode: mode & 0o7777 })),
+    chmodWithHandle: (path, handle, mode, done) =>
+      answer(done, () => setAttributes(path, handle, { mode: mode & 0o7777 })),
     // The kernel has checked the permission. The new owner is ignored, because a folder does not store who owns a file.
-    chownWithHandle: (path, handle, _owner, _group, done) => answer(done, () => change(path, handle, {})),
+    chownWithHandle: (path, handle, _owner, _group, done) => answer(done, () => setAttributes(path, handle, {})),
     utimensWithHandle: (path, handle, atime, mtime, done) =>
-      answer(done, () => change(path, handle, timesOf({ atimeMs: atime, mtimeMs: mtime }, marks, fs.clock.nowMs()))),
+      answer(done, () =>
+        setAttributes(path, handle, timesOf({ atimeMs: atime, mtimeMs: mtime }, marks, fs.clock.nowMs())),
+      ),
   }
 }
 
-const dots = ['.', '..'].map((name): [string, { type: 'folder' }] => [name, { type: 'folder' }])
+const dotEntries = ['.', '..'].map((name): [string, { type: 'folder' }] => [name, { type: 'folder' }])
 
 /** An open directory is listed once, when its first page is read. Later pages come from that listing. */
 function directoryOperations(shortNames: ShortNames): Pick<Fuse.OPERATIONS, 'opendir' | 'readdirPaged' | 'releasedir'> {
@@ -96,12 +105,13 @@ function directoryOperations(shortNames: ShortNames): Pick<Fuse.OPERATIONS, 'ope
       const from = Number(offset)
       if (from === 0) {
         const listing = await shortNames.list(await shortNames.inner(open.path))
-        open.entries = [...dots, ...listing]
+        open.entries = [...dotEntries, ...listing]
       }
 
       const page = open.entries.slice(from, from + mountLimits.namesPerRequest)
       const listed = page.map(([name]) => name)
       const types = page.map(([, { type }]) => ({ mode: typeBits[type] }))
+      // Each entry's offset is that of the next one.
       const offsets = page.map((_, at) => from + at + 1)
       done(0, listed, types, offsets)
     },
@@ -112,30 +122,31 @@ function directoryOperations(shortNames: ShortNames): Pick<Fuse.OPERATIONS, 'ope
   }
 }
 
-function pathOperations({ names, files, room }: FileSystem, { inner }: ShortNames): Operations {
+function pathOperations({ names, files, room }: FileSystem, { inner: innerPath }: ShortNames): Operations {
   return {
     getattr: (path, done) =>
-      inner(path!)
+      innerPath(path!)
         .then((found) => names.stat(found))
         .then(
           (inode) => {
             if (!inode) return done(-system.errno.ENOENT)
+            // A file that was deleted while open has only a hidden name, which does not count as a link.
             const hasName = !files.unnamed.has(nameOf(path!))
             return done(0, statOf(inode, hasName))
           },
-          (error: unknown) => done(numberOf(error)),
+          (error: unknown) => done(errorNumberOf(error)),
         ),
-    readlink: (path, done) => answer(done, async () => names.readLink(await inner(path))),
-    open: (path, flags, done) => answer(done, async () => names.open(await inner(path), flagsOf(flags))),
+    readlink: (path, done) => answer(done, async () => names.readLink(await innerPath(path))),
+    open: (path, flags, done) => answer(done, async () => names.open(await innerPath(path), flagsOf(flags))),
     truncate: (path, size, done) =>
-      answer(done, async () => names.use(await inner(path!), (inode) => files.truncate(inode, Number(size)))),
+      answer(done, async () => names.use(await innerPath(path!), (inode) => files.truncate(inode, Number(size)))),
     mkdir: (path, mode, done) =>
-      answer(done, async () => names.make(await inner(path), { type: 'folder', mode: mode & 0o7777 })),
+      answer(done, async () => names.make(await innerPath(path), { type: 'folder', mode: mode & 0o7777 })),
     symlink: (target, path, done) =>
-      answer(done, async () => names.make(await inner(path), { type: 'link', mode: 0o777, target })),
-    unlink: (path, done) => answer(done, async () => names.remove(await inner(path))),
-    rmdir: (path, done) => answer(done, async () => names.remove(await inner(path), { isDirectory: true })),
-    link: (from, to, done) => answer(done, async () => names.link(await inner(from), await inner(to))),
+      answer(done, async () => names.make(await innerPath(path), { type: 'link', mode: 0o777, target })),
+    unlink: (path, done) => answer(done, async () => names.remove(await innerPath(path))),
+    rmdir: (path, done) => answer(done, async () => names.remove(await innerPath(path), { isDirectory: true })),
+    link: (from, to, done) => answer(done, async () => names.link(await innerPath(from), await innerPath(to))),
     // Special files are refused. For regular files, libfuse calls `create` instead.
     mknod: (_path, _mode, _device, done) => done(-system.errno.EPERM),
     statfs: (_, done) =>

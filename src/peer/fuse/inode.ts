@@ -16,7 +16,7 @@ export interface Content {
 export interface Inode extends Attributes, Pick<Entry, 'isFrozen' | 'isImplied' | 'copyOfMs' | 'changedMs'> {
   atimeMs: number
   ctimeMs: number
-  /** The content that programs read. If it is the same object as `saved` or `closed`, it is copied before a change. */
+  /** The content that programs read. It is copied before a change if it is the same object as `saved` or `closed`. */
   content: Content
   /** The content at the last flush, which the journal records. Undefined at first for a new file. */
   saved: Content | undefined
@@ -28,6 +28,7 @@ export interface Inode extends Attributes, Pick<Entry, 'isFrozen' | 'isImplied' 
   origin?: { path: string; tag: string; cid: string | undefined } | undefined
   /** Undefined once the inode is deleted. */
   place?: Place | undefined
+  /** The number of open handles, and of those among them that can write. */
   handles: number
   writers: number
   /** The inode has local timestamps that the folder does not store. */
@@ -87,9 +88,11 @@ export function inodeOf(path: string, entry: Entry): Inode {
 export const isBeingWritten = (inode: Inode | undefined): boolean => inode?.content !== inode?.closed
 
 /**
- * True if sharing the current content could replace a complete file with a half-written one. False for a new or deleted
- * file, for a pinned database, and in three cases that count as safe: the program has called `fsync` (so it keeps its
- * file consistent), a flush appears to have ended the save, or the program has only appended.
+ * True if sharing the current content could replace a complete file with a half-written one. It is false for a new or
+ * deleted file and for a pinned database. It is also false in three cases that count as safe:
+ * - The program has called `fsync`, so it keeps its file consistent.
+ * - A flush appears to have ended the save.
+ * - The program has only appended.
  */
 export function isUnfinished(inode: Inode): boolean {
   const { content, saved, closed, place } = inode
@@ -99,8 +102,11 @@ export function isUnfinished(inode: Inode): boolean {
   if (isEndedByFlush) return false
   if (!closed) return place.before !== null
 
-  const isOnlyAppended =
-    content.sizeBytes >= closed.sizeBytes && `${within(content.extents, 0, closed.sizeBytes)}` === `${closed.extents}`
+  if (content.sizeBytes < closed.sizeBytes) return true
+
+  // The extents are lists of numbers and texts, so they can be compared as text.
+  const extentsOfOldRange = within(content.extents, 0, closed.sizeBytes)
+  const isOnlyAppended = `${extentsOfOldRange}` === `${closed.extents}`
   return !isOnlyAppended
 }
 

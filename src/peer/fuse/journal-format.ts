@@ -1,4 +1,5 @@
-// Encodes the lines of a mount's journal and replays them after a crash. See docs/internals/formats.md. Pure.
+// Encodes the lines of a mount's journal and replays them after a crash. The journal records the paths whose changes
+// are not in the folder yet. Each line is a checksum, a space and JSON. See docs/internals/formats.md. Pure.
 import { crc32 } from 'node:zlib'
 import { type Content, type Inode, isUnfinished, type Place } from './inode.ts'
 import type { Attributes } from './protocol.ts'
@@ -29,6 +30,7 @@ export function recordsOf(places: Iterable<Place>): PathRecord[] {
 }
 
 function recordOf({ path, before, sent, isPinned, inode, changes }: Place): PathRecord {
+  // `saved` is the content at the last flush, and `closed` is the last complete content.
   if (!inode?.saved) return { path, before, sent }
 
   const isFragment = inode.saved !== inode.closed && !isPinned && (inode.failed || isUnfinished(inode))
@@ -51,22 +53,25 @@ export function replay(text: string, boot: string | undefined): { records: PathR
 
   const isSameBoot = boot !== undefined && head?.boot === boot
   // The last element never counts: it is empty, or a line that was cut off.
-  const valid = lines.slice(0, isSameBoot ? -1 : syncedCount(lines))
+  const trustedCount = isSameBoot ? lines.length - 1 : syncedCount(lines)
+  const trusted = lines.slice(0, trustedCount)
 
   const latest = new Map<string, PathRecord>()
-  for (const line of valid) {
+  for (const line of trusted) {
     if (!line || !('records' in line)) continue
     for (const record of line.records) latest.set(record.path, record)
   }
 
-  return { records: [...latest.values()], isDamaged: valid.includes(undefined) }
+  return { records: [...latest.values()], isDamaged: trusted.includes(undefined) }
 }
 
 function syncedCount(lines: readonly (Line | undefined)[]): number {
   return lines.findLast((line) => line !== undefined && 'synced' in line)?.synced ?? 0
 }
 
+/** Undefined for a line that is empty or damaged. */
 function decodeLine(text: string): Line | undefined {
+  // Skip the eight digits of the checksum and the space.
   const json = text.slice(9)
   return json !== '' && text.startsWith(checksumOf(json)) ? JSON.parse(json) : undefined
 }

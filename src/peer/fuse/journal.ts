@@ -1,5 +1,6 @@
 // Records the changed paths of a mount, so that the next mount process can share them after a crash. Appended records
-// survive the end of this process, and synced records survive a power cut.
+// survive the end of this process, and synced records survive a power cut. The bytes of changed files are in separate
+// "staged" files, which must be durable before the records that refer to them.
 import { appendFileSync, closeSync, cpSync, existsSync, fsyncSync, openSync, readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { Turns } from '../../base/turns.ts'
@@ -27,11 +28,12 @@ export class MountJournal {
   readonly #turns = new Turns()
   /** Undefined at the start and after a failed write. The file must then be rewritten before anything is appended. */
   #fd: number | undefined
-  #lines = 0
-  #syncedLines = 0
+  #lineCount = 0
+  #syncedLineCount = 0
+  /** The bytes that were appended since the file was last rewritten. */
   #grownBytes = 0
-  /** The journal file may have synced records, so a rewritten file must be synced before it replaces this one. */
-  #isDurable = true
+  /** If true, a rewritten file must be synced before it replaces the present one. */
+  #mayHaveSyncedRecords = true
 
   constructor(deps: JournalDeps) {
     this.#deps = deps
@@ -64,27 +66,30 @@ export class MountJournal {
    */
   sync({ ifDurable = false } = {}): Promise<void> {
     return this.#turns.run(async () => {
-      const lines = this.#lines
-      if (ifDurable && !this.#isDurable) return
-      const isSynced = this.#fd !== undefined && this.#syncedLines === lines
+      const lineCountBefore = this.#lineCount
+      if (ifDurable && !this.#mayHaveSyncedRecords) return
+      const isSynced = this.#fd !== undefined && this.#syncedLineCount === lineCountBefore
       if (isSynced) return
 
-      if (this.#isDurable) {
+      // Sync the staged bytes, and append a marker that says how many lines they cover. If the file has never been
+      // synced, or an append has failed, rewrite it instead.
+      if (this.#mayHaveSyncedRecords) {
         await this.#deps.staging.sync(this.#savedSources())
-        this.#append({ synced: lines })
+        this.#append({ synced: lineCountBefore })
       }
-      if (!this.#isDurable || this.#fd === undefined) return await this.#rewrite(true)
+      if (!this.#mayHaveSyncedRecords || this.#fd === undefined) return await this.#rewrite(true)
 
-      const hasOnlyMarkerAdded = this.#lines === lines + 1
-      const syncedLines = hasOnlyMarkerAdded ? this.#lines : lines
+      // Lines that were appended during the wait are not covered by the marker.
+      const hasOnlyMarkerAdded = this.#lineCount === lineCountBefore + 1
+      const syncedLineCount = hasOnlyMarkerAdded ? this.#lineCount : lineCountBefore
       await syncPath(this.#path)
-      this.#syncedLines = syncedLines
+      this.#syncedLineCount = syncedLineCount
     })
   }
 
   /** Drops the records and staged files that are no longer needed. */
   compact(): Promise<void> {
-    return this.#turns.run(() => this.#rewrite(this.#isDurable))
+    return this.#turns.run(() => this.#rewrite(this.#mayHaveSyncedRecords))
   }
 
   async #rewrite(isDurable: boolean): Promise<void> {
@@ -108,16 +113,17 @@ export class MountJournal {
       appendFileSync(this.#fd, lines.map(encodeLine).join(''))
       if (isDurable) fsyncSync(this.#fd)
       renameSync(`${this.#path}.new`, this.#path)
+      // Without names, this syncs only the directory, and so the rename.
       if (isDurable) staging.syncNow([])
     } catch (error) {
       this.#close()
       throw error
     }
 
-    this.#lines = lines.length
-    this.#syncedLines = isDurable ? lines.length : 0
+    this.#lineCount = lines.length
+    this.#syncedLineCount = isDurable ? lines.length : 0
     this.#grownBytes = 0
-    this.#isDurable = isDurable && records.length > 0
+    this.#mayHaveSyncedRecords = isDurable && records.length > 0
   }
 
   #append(line: Line): void {
@@ -126,7 +132,7 @@ export class MountJournal {
     const text = encodeLine(line)
     try {
       appendFileSync(this.#fd, text)
-      this.#lines++
+      this.#lineCount++
       this.#grownBytes += text.length
     } catch {
       this.#close()

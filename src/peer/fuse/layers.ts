@@ -1,5 +1,5 @@
-// The two layers beneath a mount's staged changes. Local files are on top, and below them are the folder's entries,
-// except those that were deleted only on this machine.
+// The two layers beneath a mount's unshared changes. Local files, which stay on this machine, are on top. Below them
+// are the folder's entries, except those that were deleted only on this machine.
 import { databaseOf, hasDatabaseSize } from '../../folders/disk/sqlite/journals.ts'
 import type { EntryCache } from './entry-cache.ts'
 import type { Extent } from './extents.ts'
@@ -27,12 +27,13 @@ export class Layers {
     this.#deps.entries.clear()
   }
 
+  /** The entry at a path if that is known without asking the peer. Otherwise undefined, and `lookup` must decide. */
   listed(path: string): Entry | undefined {
     const { entries, local, removed } = this.#deps
     if (databaseOf(path) !== undefined || removed.has(path)) return undefined
 
     const shared = entries.listed(path)
-    return shared && upperOf(local.entryAt(path), shared)
+    return shared && visibleOf(local.entryAt(path), shared)
   }
 
   async lookup(path: string): Promise<Entry | undefined> {
@@ -42,7 +43,7 @@ export class Layers {
     const database = databaseOf(path)
     const isForeign = shared && database !== undefined && isForeignJournal(shared, await entries.lookup(database))
     const isHidden = isForeign || removed.has(path)
-    return upperOf(local.entryAt(path), isHidden ? undefined : shared)
+    return visibleOf(local.entryAt(path), isHidden ? undefined : shared)
   }
 
   async list(path: string): Promise<Map<string, Entry>> {
@@ -54,7 +55,7 @@ export class Layers {
     }
 
     for (const name of local.namesIn(path)) {
-      const entry = upperOf(local.entryAt(childOf(path, name)), listing.get(name))
+      const entry = visibleOf(local.entryAt(childOf(path, name)), listing.get(name))
       if (entry) listing.set(name, entry)
     }
 
@@ -72,7 +73,7 @@ export class Layers {
  * Chooses the visible entry: the local one, unless the shared one is read-only or both are directories. A local entry
  * has no tag, so changing it never affects the shared entry that it hides.
  */
-function upperOf(local: Entry | undefined, shared: Entry | undefined): Entry | undefined {
+function visibleOf(local: Entry | undefined, shared: Entry | undefined): Entry | undefined {
   if (!local || shared?.isFrozen) return shared
 
   const areDirectories = local.type === 'folder' && shared?.type === 'folder'
@@ -84,12 +85,12 @@ function upperOf(local: Entry | undefined, shared: Entry | undefined): Entry | u
  * database changed later. An upload or an earlier potluck version can put a journal into the folder, and SQLite would
  * apply it to any database beside it. Journals are recognized by name and size, since a lookup must not fetch content.
  */
-function isForeignJournal(own: Entry, database: Entry | undefined): boolean {
-  if (own.type !== 'file' || database?.type !== 'file') return false
+function isForeignJournal(journal: Entry, database: Entry | undefined): boolean {
+  if (journal.type !== 'file' || database?.type !== 'file') return false
 
   // A journal's size is a multiple of eight bytes, because its headers, frames and pages all are.
-  if (own.stored!.sizeBytes % 8 !== 0) return false
+  if (journal.stored!.sizeBytes % 8 !== 0) return false
   if (database.stored!.sizeBytes === 0 || !hasDatabaseSize(database.stored!)) return false
 
-  return own.writer !== database.writer || own.changedMs < database.changedMs
+  return journal.writer !== database.writer || journal.changedMs < database.changedMs
 }

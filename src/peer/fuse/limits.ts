@@ -1,4 +1,5 @@
-// The sizes and delays that bound the work of a mount. They apply to its file system and to its staged changes.
+// The sizes and delays that bound the work of a mount. They apply to its file system and to its staged changes, which
+// are saved on this machine until a commit shares them.
 
 import { MiB } from '../../base/quantities.ts'
 
@@ -7,7 +8,7 @@ export const mountLimits = {
   quietMs: 250,
   /** Under continuous writing, changes are shared this often. */
   delayMaxMs: 2_000,
-  /** The pause after a failed attempt to share doubles up to this. */
+  /** The pause after a failed attempt to share doubles with each failure, up to this limit. */
   retryMaxMs: 30_000,
   /**
    * Once this many paths are unshared, operations that create, rename or delete must wait for a commit. Each such path
@@ -18,7 +19,9 @@ export const mountLimits = {
   movedPathsMax: 200_000,
   /** The largest message between a mount and its peer: enough to rename `movedPathsMax` entries with long paths. */
   messageBytesMax: 500 * MiB,
-  /** Cached mappings from shortened to long names, at about 1 KB each. A miss costs a directory listing. */
+  /**
+   * This many shortened names are cached with their long ones, at about 1 KB each. A miss costs a directory listing.
+   */
   shortNamesCached: 10_000,
   /** The largest file. Holes count, because they are shared as zeros, which other machines write to disk. */
   fileBytesMax: MiB * MiB,
@@ -26,11 +29,11 @@ export const mountLimits = {
   kernelCacheSeconds: 1,
   /** FUSE worker threads: the most that fuse-napi allows. Each waiting request occupies one. */
   workers: 64,
-  /** Entries of listings that are cached, at about 500 bytes each. */
+  /** This many entries of directory listings are cached, at about 500 bytes each. */
   entriesCached: 8_000,
   /**
-   * For how many paths the mount remembers the size that it gave the kernel, and the times that the folder does not
-   * store. This is more paths than the kernel can look up in `kernelCacheSeconds`.
+   * For this many paths, the mount remembers the size that it gave the kernel and the times that the folder does not
+   * store. That is more paths than the kernel can look up in `kernelCacheSeconds`.
    */
   pathsRemembered: 30_000,
   /** Directory entries in one message from the peer. A lookup in a smaller directory returns its whole listing. */
@@ -41,9 +44,9 @@ export const mountLimits = {
   answerMs: 10_000,
   /** How long a commit waits for an ignore file to be fetched. After a timeout, the commit is retried later. */
   rulesMs: 5_000,
-  /** Free space is checked again after this many bytes. */
+  /** The disk's free space is checked again after this many bytes have been written. */
   uncheckedBytesMax: 8 * MiB,
-  /** Without this much room no file is created or emptied, since its first write would fail. */
+  /** No file is created or emptied unless this much space is free, since its first write would fail. */
   firstWriteBytes: 128 * 1024,
   /** How long a write to a full disk waits without progress before it fails. */
   roomMs: 5_000,
@@ -59,9 +62,9 @@ export const mountLimits = {
    * within this time.
    */
   databaseCopyMs: 600_000,
-  /** Local files that are written and synced at a time. */
+  /** This many local files, which stay on this machine, are written or synced at a time. */
   localWritesAtOnce: 16,
-  /** The most paths of stranded local files (see `Rules.stranded`) in one report to the peer. */
+  /** A report to the peer names at most this many local files that are unshared although no rule ignores them. */
   pathsNamed: 100,
   /** The journal is rewritten once it has grown by this much. */
   journalGrowthBytes: 16 * MiB,

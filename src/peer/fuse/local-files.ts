@@ -1,6 +1,6 @@
-// The files of a mount that stay on this machine: ignored files, fragments, and files saved in the mount point while
-// it was unmounted. They are ordinary files in the peer's home directory, and only sharing or a change through the
-// mount removes one. A file is never changed in place, because open files and staged changes read it through a hard
+// The files of a mount that stay on this machine: ignored files, incomplete ones, and files saved in the mount point
+// while it was unmounted. They are ordinary files in the peer's home directory, and only sharing or a change through
+// the mount removes one. A file is never changed in place, because open files and staged changes read it through a hard
 // link.
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, renameSync, rmdirSync } from 'node:fs'
 import { chmod, link, lutimes, mkdir, open, realpath, rename, rm, rmdir, symlink } from 'node:fs/promises'
@@ -22,7 +22,7 @@ export class LocalFiles {
   readonly #directory: string
   /** Directories whose entries have changed since the last `sync`. */
   readonly #unsynced = new Set<string>()
-  #drafts = 0
+  #draftCount = 0
   /** False if there are no local files, as in most mounts. That saves a system call for each lookup. */
   mayExist: boolean
 
@@ -96,7 +96,8 @@ export class LocalFiles {
     await this.#makeDirectory(type === 'folder' ? path : parentOf(path))
     if (type === 'folder') return await chmod(place, mode | 0o700)
 
-    const draft = join(this.#deps.staging.directory, `draft-${++this.#drafts}`)
+    // Write a temporary file, and rename it into place.
+    const draft = join(this.#deps.staging.directory, `draft-${++this.#draftCount}`)
     try {
       await rm(draft, { force: true })
       if (type === 'link') await symlink(await this.#deps.contents.target(content), draft)
@@ -113,21 +114,21 @@ export class LocalFiles {
     }
   }
 
-  /** Removes a file or an empty directory, and then its empty parents until `stays` returns true for one. */
-  async remove(path: string, stays: (directory: string) => boolean): Promise<void> {
+  /** Removes a file or an empty directory, and then its empty parents until `shouldStay` returns true for one. */
+  async remove(path: string, shouldStay: (directory: string) => boolean): Promise<void> {
     const isFolder = this.entryAt(path)?.type === 'folder'
     if (!isFolder) await rm(this.diskPathOf(path), { force: true })
 
-    const mayRemove = (directory: string): boolean => directory === path || directory === '' || !stays(directory)
-    let at = isFolder ? path : parentOf(path)
-    while (mayRemove(at)) {
-      const isRemoved = await succeeds(rmdir(this.diskPathOf(at)))
-      if (!isRemoved || at === '') break
-      at = parentOf(at)
+    const mayRemove = (directory: string): boolean => directory === path || directory === '' || !shouldStay(directory)
+    let current = isFolder ? path : parentOf(path)
+    while (mayRemove(current)) {
+      const isRemoved = await succeeds(rmdir(this.diskPathOf(current)))
+      if (!isRemoved || current === '') break
+      current = parentOf(current)
     }
 
     this.mayExist = existsSync(this.#directory)
-    this.#unsynced.add(this.mayExist ? this.diskPathOf(at) : dirname(this.#directory))
+    this.#unsynced.add(this.mayExist ? this.diskPathOf(current) : dirname(this.#directory))
   }
 
   async sync(): Promise<void> {
@@ -163,6 +164,7 @@ export class LocalFiles {
       if (isLinked) return
     }
 
+    // `freeBytes` counts each byte twice, for its copy in the store. A local file has no such copy.
     if (staging.space(staging.directory).freeBytes < sizeBytes / 2)
       throw new Error("the disk with potluck's home directory has too little space for the file")
 
@@ -170,10 +172,10 @@ export class LocalFiles {
     for (const [from, to] of extents) {
       for (let at = from; at < to; at += readLimits.chunkBytes) {
         const bytes = await contents.bytes(content, at, Math.min(readLimits.chunkBytes, to - at))
-        let done = 0
-        while (done < bytes.length) {
-          const { bytesWritten } = await file.write(bytes, done, bytes.length - done, at + done)
-          done += bytesWritten
+        let writtenBytes = 0
+        while (writtenBytes < bytes.length) {
+          const { bytesWritten } = await file.write(bytes, writtenBytes, bytes.length - writtenBytes, at + writtenBytes)
+          writtenBytes += bytesWritten
         }
       }
     }

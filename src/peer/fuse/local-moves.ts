@@ -1,6 +1,9 @@
 // Carries out the plan of folders/moves/plan.ts in a mount: when another machine moves a directory, this moves the
-// mount's ignored files in it too. A file whose new path is taken stays for good, and any other waits until it can move.
-// Each step is a rename to a free path, so after a crash a move is done exactly if its source is gone.
+// mount's ignored files in it too. A file whose new path is taken stays for good, and any other waits until it can
+// move. Each step is a rename to a free path, so after a crash a move is done exactly if its source is gone.
+//
+// `due.targets` is the durable list of the moves that remain. A plan has rounds of moves whose targets are free, and
+// cycles of entries that want each other's paths.
 import type { Clock } from '../../base/clock.ts'
 import { conflictName } from '../../folders/map/conflict-names.ts'
 import { withAncestors } from '../../folders/map/moved-directories.ts'
@@ -80,10 +83,10 @@ export class LocalMoves {
   async noteBatch(batch: readonly BatchEntry[]): Promise<void> {
     const { due, journal } = this.#deps
     const changed = batch.filter(({ path, origin }) => origin?.path !== path)
-    const isKnown = due.forget(changed.map(({ path }) => path))
+    const hasForgottenDirectory = due.forget(changed.map(({ path }) => path))
 
     // A swap overwrites local files whose bytes then exist only in staged files.
-    if (isKnown && batch.some(({ local }) => local)) await journal.sync()
+    if (hasForgottenDirectory && batch.some(({ local }) => local)) await journal.sync()
     await due.save()
   }
 
@@ -92,7 +95,9 @@ export class LocalMoves {
     const { due } = this.#deps
     const plan = planMoves(Array.from(due.targets, ([path, target]) => this.#observe({ path, target })))
 
-    for (const [path, obstacle] of plan.staying) if (obstacle === 'taken') due.targets.delete(path)
+    for (const [path, obstacle] of plan.staying) {
+      if (obstacle === 'taken') due.targets.delete(path)
+    }
     this.isWaiting = plan.staying.values().some((obstacle) => obstacle === 'in use')
 
     return plan
@@ -144,22 +149,23 @@ export class LocalMoves {
   async #breakCycles(cycles: MoveOrder['cycles']): Promise<FollowerMove[]> {
     const { clock, due, local, rules } = this.#deps
 
-    const asides = new Map<FollowerMove, string>()
+    // Record the second half of each detour before its first half is made, so that it survives a crash.
+    const temporaryPaths = new Map<FollowerMove, string>()
     for (const cycle of cycles) {
       const first = cycle[0]!
-      const aside = childOf(parentOf(first.target), conflictName(nameOf(first.target), 'a move', clock.nowMs()))
+      const temporaryPath = childOf(parentOf(first.target), conflictName(nameOf(first.target), 'a move', clock.nowMs()))
       const isFolder = local.entryAt(first.path)?.type === 'folder'
-      if (local.entryAt(aside) || !rules.matches(aside, isFolder)) continue
+      if (local.entryAt(temporaryPath) || !rules.matches(temporaryPath, isFolder)) continue
 
-      asides.set(first, aside)
-      due.targets.set(aside, first.target)
+      temporaryPaths.set(first, temporaryPath)
+      due.targets.set(temporaryPath, first.target)
     }
     await due.save()
 
     const remaining = cycles.flatMap((cycle) => cycle.slice(1))
-    for (const [{ path, target }, aside] of asides) {
-      const isMoved = local.move(path, aside)
-      if (isMoved) remaining.push({ path: aside, target })
+    for (const [{ path, target }, temporaryPath] of temporaryPaths) {
+      const isMoved = local.move(path, temporaryPath)
+      if (isMoved) remaining.push({ path: temporaryPath, target })
     }
     return remaining
   }

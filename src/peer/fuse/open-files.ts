@@ -1,5 +1,10 @@
 // The open files of a mount: reading, writing, syncing and closing by handle. A file's new content is queued for
 // sharing when its last writer closes it.
+//
+// An inode has three contents (inode.ts): `content` is what programs read, `saved` is the content at the last flush,
+// which the journal records, and `closed` is the content at the last close, which gets shared. They are the same object
+// until a write. Written bytes go to a "staged" file in the peer's home directory. `failed` lists the byte ranges of
+// failed writes, and a file with such ranges never replaces a complete one (fragments.ts).
 import type { Clock } from '../../base/clock.ts'
 import type { MountCommitter } from './committer.ts'
 import type { ContentReader } from './content-reader.ts'
@@ -60,7 +65,8 @@ export class OpenFiles {
    */
   async requireRoom(): Promise<void> {
     const bytes = mountLimits.firstWriteBytes
-    if (!this.#deps.staging.take(bytes)) await this.#deps.room.wait(bytes)
+    const isReserved = this.#deps.staging.take(bytes)
+    if (!isReserved) await this.#deps.room.wait(bytes)
   }
 
   open(inode: Inode, isWriter: boolean): number {
@@ -88,18 +94,19 @@ export class OpenFiles {
 
     try {
       if (offset + bytes.byteLength > mountLimits.fileBytesMax) throw errno('EFBIG')
-      if (!staging.take(bytes.byteLength)) await room.wait(bytes.byteLength)
+      const isReserved = staging.take(bytes.byteLength)
+      if (!isReserved) await room.wait(bytes.byteLength)
       this.requireWritable(inode)
 
-      if (inode.file && !staging.takesWrites(inode.file)) this.#closeFile(inode)
+      if (inode.file && !staging.takesWrites(inode.file)) this.#closeStagedFile(inode)
       inode.file ??= staging.create()
       const written = staging.write(inode.file, bytes, offset)
       if (written === 0) return 0
 
-      const content = this.#changing(inode)
+      const content = this.#beginChange(inode)
       overwrite(content.extents, [offset, offset + written, inode.file.name])
       content.sizeBytes = Math.max(content.sizeBytes, offset + written)
-      if (inode.failed) noteRepeated(inode, offset, offset + written)
+      if (inode.failed) clearFailedRange(inode, offset, offset + written)
       return written
     } catch (error) {
       if (!this.#isFinished) this.#noteFailed(inode, offset, offset + bytes.byteLength)
@@ -121,18 +128,18 @@ export class OpenFiles {
     this.requireWritable(inode)
     if (sizeBytes > mountLimits.fileBytesMax) throw errno('EFBIG')
 
-    const content = this.#changing(inode)
+    const content = this.#beginChange(inode)
     content.extents = within(content.extents, 0, sizeBytes)
     content.sizeBytes = sizeBytes
 
     // Use a new staged file for later writes, because the journal may still refer to the bytes of the current one.
-    if (sizeBytes === 0) this.#closeFile(inode)
+    if (sizeBytes === 0) this.#closeStagedFile(inode)
 
     // A truncation can cancel a failed write. After a truncation to 0, the failure is cleared once the program writes
     // the first byte again. A truncation to the size at the last close clears any failed append.
     if (inode.failed && sizeBytes === 0) inode.failed = [[0, 1, '']]
     if (inode.failed && sizeBytes > 0 && sizeBytes === inode.closed?.sizeBytes)
-      noteRepeated(inode, sizeBytes, Number.POSITIVE_INFINITY)
+      clearFailedRange(inode, sizeBytes, Number.POSITIVE_INFINITY)
 
     if (inode.writers === 0) this.#endWriting(inode)
   }
@@ -143,7 +150,7 @@ export class OpenFiles {
     if (!open?.isWriter) return
 
     const expectsRelease = isUnfinished(open.inode) && !open.inode.outlastsFlush
-    if (!this.#save(open.inode)) return
+    if (!this.#saveToJournal(open.inode)) return
 
     if (expectsRelease) this.#expectRelease(open.inode)
     await this.#deps.journal.requireWritten()
@@ -170,7 +177,7 @@ export class OpenFiles {
       const inode = this.inodeOf(handle)
       const wasUnfinished = isUnfinished(inode)
       inode.isSynced = isBeingWritten(inode)
-      if (this.#save(inode, { isForced: wasUnfinished })) await this.#deps.journal.requireWritten()
+      if (this.#saveToJournal(inode, { isForced: wasUnfinished })) await this.#deps.journal.requireWritten()
     }
 
     await this.#deps.journal.sync()
@@ -214,16 +221,17 @@ export class OpenFiles {
 
   /** Returns a copy of the file's content for `link`. Later writes to one file do not affect the other. */
   copyOf(inode: Inode): Content {
-    this.#closeFile(inode)
+    this.#closeStagedFile(inode)
     return { ...inode.content, extents: [...inode.content.extents] }
   }
 
   /** Prepares a change of the file, and returns the content to modify. */
-  #changing(inode: Inode): Content {
+  #beginChange(inode: Inode): Content {
     const { content, place } = inode
     if (content === inode.closed) inode.closedMtimeMs = inode.mtimeMs
     touch(inode, this.#deps.clock.nowMs(), { isModified: true })
 
+    // Copy the content first if the journal refers to it.
     if (content === inode.saved) {
       inode.content = { sizeBytes: content.sizeBytes, extents: [...content.extents] }
       // If the file was flushed with data but not closed, this further change shows that the save was not finished.
@@ -231,6 +239,7 @@ export class OpenFiles {
       if (place && content !== inode.closed && isUnfinished(inode)) this.#deps.journal.append([place])
     }
 
+    // After the first change, or a change of an emptied file, the path must be listed as changed.
     if (place && (content === inode.closed || content.sizeBytes === 0)) {
       this.#deps.overlay.settle(place)
       this.#deps.committer.schedule()
@@ -239,7 +248,8 @@ export class OpenFiles {
     return inode.content
   }
 
-  #save(inode: Inode, { isForced = false } = {}): boolean {
+  /** Records the current content in the journal. False if it was recorded already, or the file has been deleted. */
+  #saveToJournal(inode: Inode, { isForced = false } = {}): boolean {
     if (!inode.place || (inode.saved === inode.content && !isForced)) return false
 
     inode.saved = inode.content
@@ -247,8 +257,9 @@ export class OpenFiles {
     return true
   }
 
+  /** Call when the last writer has closed the file. It queues a complete new content for sharing. */
   #endWriting(inode: Inode): void {
-    this.#closeFile(inode)
+    this.#closeStagedFile(inode)
     inode.isSynced = false
     inode.outlastsFlush = false
 
@@ -258,7 +269,7 @@ export class OpenFiles {
     }
 
     if (inode.failed) {
-      this.#save(inode, { isForced: true })
+      this.#saveToJournal(inode, { isForced: true })
       this.#deps.committer.schedule()
       return
     }
@@ -268,13 +279,14 @@ export class OpenFiles {
     if (inode.place) this.#deps.committer.add([inode.place])
   }
 
-  #closeFile(inode: Inode): void {
+  #closeStagedFile(inode: Inode): void {
     this.#deps.staging.close(inode.file)
     inode.file = undefined
   }
 }
 
-function noteRepeated(inode: Inode, start: number, end: number): void {
-  const left = [...within(inode.failed!, 0, start), ...within(inode.failed!, end, Number.POSITIVE_INFINITY)]
-  inode.failed = left.length > 0 ? left : undefined
+/** Removes a byte range from the failed ones, because it has been written again or cut off. */
+function clearFailedRange(inode: Inode, start: number, end: number): void {
+  const remaining = [...within(inode.failed!, 0, start), ...within(inode.failed!, end, Number.POSITIVE_INFINITY)]
+  inode.failed = remaining.length > 0 ? remaining : undefined
 }

@@ -17,39 +17,41 @@ export class Overlay {
   readonly changed = new Set<Place>()
   /**
    * The end of this mount's last commit; infinite during one. Changes up to this time count as the mount's own, so they
-   * do not invalidate the attributes in `#local`.
+   * do not invalidate `#rememberedAttributes`.
    */
   ownUntilMs = 0
-  readonly #entries: Layers
+  readonly #layers: Layers
   readonly #places = new Map<string, Place>()
   /** For each directory, its children that have a place, or a descendant with a place. */
-  readonly #below = new Map<string, Set<string>>()
+  readonly #childrenInUse = new Map<string, Set<string>>()
   /**
    * The mode and times that each path had when its place was dropped. They override the folder's values, because
    * otherwise sharing a file would change its times, which `tar` and `git` see as an edit.
    */
-  readonly #local = new Lru<string, { tag: string | null; changedMs: number; attributes: LocalAttributes }>(
-    mountLimits.pathsRemembered,
-  )
-  #commits = 0
+  readonly #rememberedAttributes = new Lru<
+    string,
+    { tag: string | null; changedMs: number; attributes: LocalAttributes }
+  >(mountLimits.pathsRemembered)
+  #commitCount = 0
+  /** Set while local files are being moved. */
   #moving: Promise<unknown> | undefined
 
-  constructor(entries: Layers) {
-    this.#entries = entries
+  constructor(layers: Layers) {
+    this.#layers = layers
   }
 
   /** Invalidates cached and pending lookups, which may predate the commit. Call it before dropping committed places. */
   noteCommit(): void {
-    this.#commits++
-    this.#entries.clear()
+    this.#commitCount++
+    this.#layers.clear()
   }
 
   /** Runs `move`, which moves local files to `targets`. Lookups wait meanwhile, so that none sees half a swap. */
   async whileMoving(targets: ReadonlySet<string>, move: () => Promise<void>): Promise<void> {
     const moved = move().finally(() => {
-      for (const [path] of this.#local) {
+      for (const [path] of this.#rememberedAttributes) {
         const isAffected = !withAncestors([path]).isDisjointFrom(targets)
-        if (isAffected) this.#local.delete(path)
+        if (isAffected) this.#rememberedAttributes.delete(path)
       }
       this.#moving = undefined
       this.noteCommit()
@@ -66,7 +68,7 @@ export class Overlay {
 
   /** True if there is a place at or below the path. */
   isInUse(path: string): boolean {
-    return this.#places.has(path) || this.#below.has(path)
+    return this.#places.has(path) || this.#childrenInUse.has(path)
   }
 
   inodes(): Inode[] {
@@ -75,19 +77,19 @@ export class Overlay {
 
   /** Returns the inode at a path, which the caller must not modify. To modify an inode, use `hold`. */
   find(path: string): Inode | Promise<Inode | undefined> {
-    const listed = this.#places.has(path) ? undefined : this.#entries.listed(path)
+    const listed = this.#places.has(path) ? undefined : this.#layers.listed(path)
     if (listed) return this.#inodeOf(path, listed)!
     return this.#withEntry(path, (place, entry) => (place ? place.inode : this.#inodeOf(path, entry)))
   }
 
   /** Returns the place for a path. Changes of the folder do not affect it until `holds` is disposed of. */
   hold(path: string, holds: DisposableStack): Promise<Place> {
-    return this.#withEntry(path, (known, entry) => {
-      const inode = known ? undefined : this.#inodeOf(path, entry)
+    return this.#withEntry(path, (existingPlace, entry) => {
+      const inode = existingPlace ? undefined : this.#inodeOf(path, entry)
       if (inode?.type === 'file' && entry?.local)
-        inode.content.extents = this.#entries.extentsOf(path, entry.local.sizeBytes)
+        inode.content.extents = this.#layers.extentsOf(path, entry.local.sizeBytes)
 
-      const place = known ?? this.add(path, entry?.tag || null, inode)
+      const place = existingPlace ?? this.add(path, entry?.tag || null, inode)
       place.holds++
       return holds.adopt(place, () => {
         place.holds--
@@ -97,12 +99,12 @@ export class Overlay {
   }
 
   async list(path: string): Promise<Map<string, Attributes>> {
-    const commits = this.#commits
-    const listing = new Map<string, Attributes>(await this.#entries.list(path))
+    const commitCountBefore = this.#commitCount
+    const listing = new Map<string, Attributes>(await this.#layers.list(path))
     if (this.#moving) await this.#moving
-    if (commits !== this.#commits) return await this.list(path)
+    if (commitCountBefore !== this.#commitCount) return await this.list(path)
 
-    for (const child of this.#below.get(path) ?? []) {
+    for (const child of this.#childrenInUse.get(path) ?? []) {
       const place = this.#places.get(child)
       const name = nameOf(child)
       // A path that is in use but unchanged is listed with the folder's entry.
@@ -119,10 +121,11 @@ export class Overlay {
     setInode(place, inode)
     this.#places.set(path, place)
 
-    for (let at = path; at !== ''; at = parentOf(at)) {
-      const siblings = this.#below.get(parentOf(at)) ?? new Set<string>()
-      if (siblings.has(at)) break
-      this.#below.set(parentOf(at), siblings.add(at))
+    // Register the path and its ancestors with their parents, up to the first that is registered already.
+    for (let ancestor = path; ancestor !== ''; ancestor = parentOf(ancestor)) {
+      const siblings = this.#childrenInUse.get(parentOf(ancestor)) ?? new Set<string>()
+      if (siblings.has(ancestor)) break
+      this.#childrenInUse.set(parentOf(ancestor), siblings.add(ancestor))
     }
 
     return place
@@ -138,7 +141,11 @@ export class Overlay {
 
     if (inode?.isTouched) {
       const { mode, atimeMs, mtimeMs, ctimeMs, changedMs } = inode
-      this.#local.set(path, { tag: place.before, changedMs, attributes: { mode, atimeMs, mtimeMs, ctimeMs } })
+      this.#rememberedAttributes.set(path, {
+        tag: place.before,
+        changedMs,
+        attributes: { mode, atimeMs, mtimeMs, ctimeMs },
+      })
     }
     this.drop(place)
   }
@@ -147,7 +154,7 @@ export class Overlay {
   revert(place: Place): void {
     place.changes = 0
     this.changed.delete(place)
-    this.#local.delete(place.path)
+    this.#rememberedAttributes.delete(place.path)
     this.drop(place)
   }
 
@@ -157,10 +164,11 @@ export class Overlay {
     setInode(place, undefined)
     this.#places.delete(place.path)
 
-    for (let at = place.path; at !== '' && !this.isInUse(at); at = parentOf(at)) {
-      const siblings = this.#below.get(parentOf(at))!
-      const wasListed = siblings.delete(at)
-      if (wasListed && siblings.size === 0) this.#below.delete(parentOf(at))
+    // Unregister the path and those of its ancestors that nothing else uses.
+    for (let ancestor = place.path; ancestor !== '' && !this.isInUse(ancestor); ancestor = parentOf(ancestor)) {
+      const siblings = this.#childrenInUse.get(parentOf(ancestor))!
+      const wasListed = siblings.delete(ancestor)
+      if (wasListed && siblings.size === 0) this.#childrenInUse.delete(parentOf(ancestor))
     }
   }
 
@@ -173,12 +181,13 @@ export class Overlay {
     }
   }
 
+  /** Calls `use` with a path's place and entry. Repeats the lookup if a commit has made its result outdated. */
   async #withEntry<T>(path: string, use: (place: Place | undefined, entry: Entry | undefined) => T): Promise<T> {
-    const commits = this.#commits
-    const entry = this.#places.has(path) ? undefined : await this.#entries.lookup(path)
+    const commitCountBefore = this.#commitCount
+    const entry = this.#places.has(path) ? undefined : await this.#layers.lookup(path)
     if (this.#moving) await this.#moving
 
-    if (commits !== this.#commits) return await this.#withEntry(path, use)
+    if (commitCountBefore !== this.#commitCount) return await this.#withEntry(path, use)
     return use(this.#places.get(path), entry)
   }
 
@@ -187,18 +196,20 @@ export class Overlay {
     if (!entry) return this.#hasChangesBelow(path) ? newInode(plainDirectory, contentOf(undefined)) : undefined
 
     const inode = inodeOf(path, entry)
-    const local = this.#local.get(path)
-    if (!local) return inode
+    const remembered = this.#rememberedAttributes.get(path)
+    if (!remembered) return inode
 
-    const isCurrent = (local.tag ?? '') === entry.tag && entry.changedMs <= Math.max(local.changedMs, this.ownUntilMs)
-    if (isCurrent) return Object.assign(inode, local.attributes)
+    // The remembered attributes apply as long as nobody else has changed the entry.
+    const isCurrent =
+      (remembered.tag ?? '') === entry.tag && entry.changedMs <= Math.max(remembered.changedMs, this.ownUntilMs)
+    if (isCurrent) return Object.assign(inode, remembered.attributes)
 
-    this.#local.delete(path)
+    this.#rememberedAttributes.delete(path)
     return inode
   }
 
   #hasChangesBelow(path: string): boolean {
-    for (const child of this.#below.get(path) ?? []) {
+    for (const child of this.#childrenInUse.get(path) ?? []) {
       const place = this.#places.get(child)
       if ((place?.inode && this.changed.has(place)) || this.#hasChangesBelow(child)) return true
     }

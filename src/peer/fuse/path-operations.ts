@@ -1,5 +1,8 @@
 // The operations of a mount that take paths. One that changes paths first acquires its paths with `Overlay.hold` and
 // then changes them synchronously, so that no commit contains half an operation. The kernel checks permissions.
+//
+// A `Place` is a path with its current inode, if any. `committer.add` queues changed places for sharing, and
+// `files.unnamed` has the files that were deleted while open.
 
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
@@ -30,7 +33,7 @@ export class PathOperations {
   readonly #files: OpenFiles
   readonly #rules: Rules
   /** The sizes of files that the kernel may have cached. */
-  readonly #reported = new Lru<string, number>(mountLimits.pathsRemembered)
+  readonly #reportedSizes = new Lru<string, number>(mountLimits.pathsRemembered)
 
   constructor(deps: OpenFilesDeps, files: OpenFiles, rules: Rules) {
     this.#deps = deps
@@ -41,7 +44,7 @@ export class PathOperations {
   async stat(path: string): Promise<Inode | undefined> {
     const inode = this.#files.unnamed.get(nameOf(path)) ?? (await this.#deps.overlay.find(path))
     if (!inode && nameOf(path).length > limits.nameUnitsMax) throw errno('ENAMETOOLONG')
-    if (inode?.type === 'file') this.#reported.set(path, inode.content.sizeBytes)
+    if (inode?.type === 'file') this.#reportedSizes.set(path, inode.content.sizeBytes)
     return inode
   }
 
@@ -66,10 +69,10 @@ export class PathOperations {
 
     return await this.use(path, (inode) => {
       // With a stale size, the kernel would cut reads short and append in the middle. ESTALE makes it refresh the size.
-      const isStale = (this.#reported.get(path) ?? inode.content.sizeBytes) !== inode.content.sizeBytes
+      const isStale = (this.#reportedSizes.get(path) ?? inode.content.sizeBytes) !== inode.content.sizeBytes
       const canRefresh = !inode.isTouched && inode.handles === 0
       if (isStale && canRefresh) {
-        this.#reported.delete(path)
+        this.#reportedSizes.delete(path)
         throw errno('ESTALE')
       }
 
@@ -79,7 +82,7 @@ export class PathOperations {
 
   release(handle: number): void {
     const { place, content } = this.#files.inodeOf(handle)
-    if (place) this.#reported.set(place.path, content.sizeBytes)
+    if (place) this.#reportedSizes.set(place.path, content.sizeBytes)
     this.#files.release(handle)
   }
 
@@ -92,26 +95,27 @@ export class PathOperations {
     if (place.inode) return this.#open(place.inode, flags)
 
     const inode = this.#make({ place, parent }, { type: 'file', mode })
+    // A file that is being written has no complete content yet, and is shared when it is closed.
     if (flags.isWriter) Object.assign(inode, { saved: undefined, closed: undefined })
     else this.#deps.committer.add([place])
     return this.#files.open(inode, flags.isWriter)
   }
 
   /** Makes a directory, a symbolic link or an empty file. */
-  async make(path: string, what: Omit<Attributes, 'mtimeMs'> & { target?: string }): Promise<void> {
-    const { target } = what
+  async make(path: string, attributes: Omit<Attributes, 'mtimeMs'> & { target?: string }): Promise<void> {
+    const { target } = attributes
     requireUnicode(target ?? '')
 
     using holds = new DisposableStack()
     const held = await this.#holdNew(path, holds)
     if (held.place.inode) throw errno('EEXIST')
 
-    const { content } = this.#make(held, what)
+    const { content } = this.#make(held, attributes)
     if (target) Object.assign(content, { target, sizeBytes: Buffer.byteLength(target) })
     this.#deps.committer.add([held.place])
   }
 
-  /** A folder has no hard links, so the second name gets a copy, as it does on the other machines of a shared directory. */
+  /** A folder has no hard links, so the second name gets a copy, as on the other machines of a shared directory. */
   async link(from: string, to: string): Promise<void> {
     using holds = new DisposableStack()
     const source = this.#files.unnamed.get(nameOf(from)) ?? (await this.#deps.overlay.hold(from, holds)).inode
@@ -132,7 +136,7 @@ export class PathOperations {
     await this.#requireRemovable(place, isDirectory)
 
     setInode(place, undefined)
-    this.#deps.committer.add([place, ...this.#leave(parent)])
+    this.#deps.committer.add([place, ...this.#noteRemovalFrom(parent)])
   }
 
   async rename(from: string, to: string, { replaces = true } = {}): Promise<void> {
@@ -144,6 +148,7 @@ export class PathOperations {
     this.#files.requireWritable(inode)
     if (from === to) return
 
+    // This is libfuse deleting an open file.
     if (inode.handles > 0 && hiddenName.test(nameOf(to))) {
       this.#files.unnamed.set(nameOf(to), inode)
       return await this.remove(from)
@@ -155,19 +160,21 @@ export class PathOperations {
 
     const moves: [Place, Place][] =
       inode.type === 'folder' ? await this.#holdTrees(from, to, holds) : [[source.place, target.place]]
-    for (const [old, next] of moves) {
-      const moved = old.inode!
+    for (const [oldPlace, newPlace] of moves) {
+      const moved = oldPlace.inode!
+      // The journal records only saved content, and must have the file under its new name.
       moved.saved ??= moved.content
-      next.isPinned ||= old.isPinned
-      setInode(old, undefined)
-      setInode(next, moved)
+      newPlace.isPinned ||= oldPlace.isPinned
+      setInode(oldPlace, undefined)
+      setInode(newPlace, moved)
     }
 
+    // A conflict copy that gets another name is an ordinary file.
     if (nameOf(from) !== nameOf(to)) inode.copyOfMs = undefined
-    this.#reported.set(to, inode.content.sizeBytes)
+    this.#reportedSizes.set(to, inode.content.sizeBytes)
     touch(inode, this.#deps.clock.nowMs())
     touch(target.parent.inode!, inode.ctimeMs, { isModified: true })
-    this.#deps.committer.add([...moves.flat(), ...this.#leave(source.parent)])
+    this.#deps.committer.add([...moves.flat(), ...this.#noteRemovalFrom(source.parent)])
   }
 
   setAttributes(inode: Inode, changes: Partial<Pick<Inode, 'mode' | 'atimeMs' | 'mtimeMs'>>): void {
@@ -176,8 +183,8 @@ export class PathOperations {
     Object.assign(inode, changes)
     touch(inode, this.#deps.clock.nowMs())
 
-    const isShared = inode.mode !== mode || (inode.type === 'file' && inode.mtimeMs !== mtimeMs)
-    if (!isShared || !place || place.path === '') return
+    const affectsFolder = inode.mode !== mode || (inode.type === 'file' && inode.mtimeMs !== mtimeMs)
+    if (!affectsFolder || !place || place.path === '') return
     if (isBeingWritten(inode)) this.#deps.journal.append([place])
     else this.#deps.committer.add([place])
   }
@@ -191,9 +198,9 @@ export class PathOperations {
     return handle
   }
 
-  #make({ place, parent }: Held, what: Omit<Attributes, 'mtimeMs'>): Inode {
+  #make({ place, parent }: Held, attributes: Omit<Attributes, 'mtimeMs'>): Inode {
     const mtimeMs = Math.floor(this.#deps.clock.nowMs())
-    const inode = newInode({ ...what, mtimeMs }, contentOf(undefined))
+    const inode = newInode({ ...attributes, mtimeMs }, contentOf(undefined))
 
     touch(inode, mtimeMs, { isModified: true })
     touch(parent.inode!, mtimeMs, { isModified: true })
@@ -205,7 +212,7 @@ export class PathOperations {
    * Updates the times of a directory that lost an entry. If it existed only through its contents (`isImplied`), returns
    * it to be committed, so that it does not vanish when empty.
    */
-  #leave(parent: Place): Place[] {
+  #noteRemovalFrom(parent: Place): Place[] {
     const inode = parent.inode!
     touch(inode, this.#deps.clock.nowMs(), { isModified: true })
     return inode.isImplied ? [parent] : []
@@ -238,15 +245,16 @@ export class PathOperations {
     return { place, parent }
   }
 
+  /** Holds the old and the new place of a directory and of everything in it, and returns them in pairs. */
   async #holdTrees(from: string, to: string, holds: DisposableStack): Promise<[Place, Place][]> {
     const { overlay } = this.#deps
     const moves: [Place, Place][] = []
 
     for await (const path of overlay.walk(from)) {
-      const next = to + path.slice(from.length)
-      requireDepth(next)
+      const newPath = to + path.slice(from.length)
+      requireDepth(newPath)
       if (moves.length >= mountLimits.movedPathsMax) throw errno('EXDEV')
-      moves.push([await overlay.hold(path, holds), await overlay.hold(next, holds)])
+      moves.push([await overlay.hold(path, holds), await overlay.hold(newPath, holds)])
     }
 
     await this.#rules.keepIgnored(moves.filter(([{ path, inode }]) => inode && path !== from))

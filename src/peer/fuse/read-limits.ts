@@ -16,7 +16,7 @@ export const readLimits = {
    * to wait for the chunks that were already requested.
    */
   aheadMs: 1_000,
-  /** If more reads than this are waiting, stalled ones fail at once, to free FUSE threads for other operations. */
+  /** If more reads than this are waiting, stalled ones fail at once, so that FUSE has threads for other operations. */
   waitingMax: 32,
   /** How long a failed read is cached. The kernel retries at once, and the retry must not wait again. */
   failureMs: 1_000,
@@ -31,22 +31,23 @@ export const readLimits = {
   /** A fetch fails after this many ticks without data. */
   failedTicks: 16,
   /**
-   * Replaces `failedTicks` if a machine that may have the data was connected when the fetch began: disks take up to 30
-   * s to spin up.
+   * Replaces `failedTicks` if a machine that may have the data was connected when the fetch began, because its disk may
+   * take up to 30 s to spin up.
    */
   patientTicks: 160,
   /** After the system has announced that it goes to sleep, fetches fail at once for this long. */
   suspendMs: 3_000,
   /**
-   * Reading a stored block fails after this long, which lets a disk spin up. The interim answers would otherwise keep a program
-   * waiting for ever if the disk hangs, or if the peer's own process fills its file threads with reads of the mount.
+   * Reading a stored block fails after this long, which is enough for a disk to spin up. Without the limit, the
+   * `interim` answers would keep a program waiting for ever if the disk hangs. They would also do so if the peer's own
+   * process reads from the mount, and thereby occupies all of its threads for file access.
    */
   diskMs: 60_000,
-  /** An idle fetch session, and an unfinished read that the mount has stopped repeating, end after this long. */
+  /** A fetch session ends after being idle this long. So does an unfinished read that the mount no longer repeats. */
   idleMs: 2_000,
   /** The size of the cache of decoded file nodes, in links of about 600 bytes each: enough for 16 GiB of content. */
   linksCached: 16_384,
-  /** Bytes evicted from the cache each time that a write finds the disk full. */
+  /** This many bytes are evicted from the cache each time that a write finds the disk full. */
   roomBytes: 64 * MiB,
 } as const
 

@@ -19,7 +19,9 @@ interface ReadRange {
 /** Consecutive reads of one open file. */
 interface Run {
   cid: string
+  /** The offset at which the next read is expected. */
   next: number
+  /** The bytes read since `startMs`. */
   bytes: number
   startMs: number
   /** The index of the last chunk that was requested from the peer. */
@@ -27,7 +29,7 @@ interface Run {
 }
 
 const { chunkBytes } = readLimits
-const indexOf = (offset: number): number => Math.floor(offset / chunkBytes)
+const chunkIndexOf = (offset: number): number => Math.floor(offset / chunkBytes)
 const keyOf = ({ cid, end }: ReadRange, index: number): string =>
   `${cid}/${index}/${Math.min(end, (index + 1) * chunkBytes)}`
 
@@ -41,8 +43,8 @@ export class RemoteReader {
   readonly #requests = new Map<string, Promise<Uint8Array>>()
   readonly #runs = new Map<number, Run>()
   /** The handles that read ahead, and when they last did. */
-  readonly #streams = new Map<number, number>()
-  #waiting = 0
+  readonly #readAheadAtMs = new Map<number, number>()
+  #waitingReads = 0
 
   constructor({ peer, clock }: { peer: PeerCalls; clock: Clock }) {
     this.#peer = peer
@@ -52,33 +54,37 @@ export class RemoteReader {
   /** Fills `into` from `cid` at `offset`. Read-ahead is tracked per open file (`handle`), and stops at `end`. */
   async read(handle: number, range: ReadRange, into: Uint8Array): Promise<void> {
     const { offset } = range
-    const coming: Promise<void>[] = []
-    let isOver = false
+    const awaitedChunks: Promise<void>[] = []
+    let hasEnded = false
 
-    for (let index = indexOf(offset); index * chunkBytes < offset + into.byteLength; index++) {
+    for (let index = chunkIndexOf(offset); index * chunkBytes < offset + into.byteLength; index++) {
+      // The chunk's position in `into`. It is negative if the read begins inside the chunk.
       const start = index * chunkBytes - offset
+
       // Copy each chunk as soon as it is available, because the cache may free it later. Skip the copy if the read has
       // already failed, because FUSE may then have reused `into`.
       const copy = (chunk: Uint8Array): void => {
-        if (!isOver) into.set(chunk.subarray(Math.max(0, -start), into.byteLength - start), Math.max(0, start))
+        if (hasEnded) return
+        const requestedPart = chunk.subarray(Math.max(0, -start), into.byteLength - start)
+        into.set(requestedPart, Math.max(0, start))
       }
 
       const chunk = this.#chunk(range, index)
       if (chunk instanceof Uint8Array) copy(chunk)
-      else coming.push(chunk.then(copy))
+      else awaitedChunks.push(chunk.then(copy))
     }
 
     this.#readAhead(handle, range, into.byteLength)
     try {
-      if (coming.length > 0) await this.#wait(Promise.all(coming))
+      if (awaitedChunks.length > 0) await this.#wait(Promise.all(awaitedChunks))
     } finally {
-      isOver = true
+      hasEnded = true
     }
   }
 
   release(handle: number): void {
     this.#runs.delete(handle)
-    this.#streams.delete(handle)
+    this.#readAheadAtMs.delete(handle)
   }
 
   async readLink(cid: string): Promise<string> {
@@ -87,8 +93,8 @@ export class RemoteReader {
   }
 
   #wait<T>(result: Promise<T>): Promise<T> {
-    this.#waiting++
-    return result.finally(() => this.#waiting--)
+    this.#waitingReads++
+    return result.finally(() => this.#waitingReads--)
   }
 
   #readAhead(handle: number, range: ReadRange, length: number): void {
@@ -106,24 +112,25 @@ export class RemoteReader {
     run.bytes += length
     if (run.bytes < chunkBytes) return
 
-    this.#streams.set(handle, nowMs)
-    for (const [other, atMs] of this.#streams) {
-      if (nowMs - atMs > readLimits.idleMs) this.#streams.delete(other)
+    this.#readAheadAtMs.set(handle, nowMs)
+    for (const [other, atMs] of this.#readAheadAtMs) {
+      if (nowMs - atMs > readLimits.idleMs) this.#readAheadAtMs.delete(other)
     }
 
+    // Read ahead as much as the program reads in `aheadMs`, but no more than its share among all sequential readers.
     const pacedBytes = run.bytes * Math.min(1, readLimits.aheadMs / (nowMs - run.startMs))
-    const fairChunks = Math.floor(readLimits.aheadChunks / this.#streams.size)
+    const fairChunks = Math.floor(readLimits.aheadChunks / this.#readAheadAtMs.size)
     const aheadChunks = Math.min(Math.ceil(pacedBytes / chunkBytes), fairChunks)
 
-    const current = indexOf(run.next - 1)
-    const lastWanted = Math.min(current + aheadChunks, indexOf(end - 1))
+    const current = chunkIndexOf(run.next - 1)
+    const lastWanted = Math.min(current + aheadChunks, chunkIndexOf(end - 1))
     run.asked = Math.max(run.asked, current)
     while (run.asked < lastWanted && this.#requests.size < readLimits.waitingMax) {
       run.asked++
       void this.#chunk(range, run.asked)
     }
 
-    // Free a chunk that the reader has passed, since the kernel has cached it.
+    // Free the chunk two before the current one. The reader has passed it, and the kernel has cached it.
     const key = keyOf(range, current - 2)
     const passed = this.#chunks.get(key)
     if (passed) {
@@ -140,8 +147,8 @@ export class RemoteReader {
   }
 
   #cached(key: string, call: () => Promise<Uint8Array>): Uint8Array | Promise<Uint8Array> {
-    const known = this.#chunks.get(key) ?? this.#requests.get(key)
-    if (known) return known
+    const cached = this.#chunks.get(key) ?? this.#requests.get(key)
+    if (cached) return cached
 
     const request = this.#ask(call)
     const forget = (): void => {
@@ -153,10 +160,12 @@ export class RemoteReader {
     }
 
     this.#requests.set(key, request)
+    // A failure stays cached for a moment, because the kernel retries at once.
     request.then(keep, () => this.#clock.timer(readLimits.failureMs, forget))
     return request
   }
 
+  /** Repeats a call for as long as the peer answers that it is still fetching. */
   async #ask(call: () => Promise<Uint8Array>): Promise<Uint8Array> {
     for (;;) {
       try {
@@ -164,7 +173,7 @@ export class RemoteReader {
       } catch (error) {
         const code = codeOf(error)
         if (code !== interim.moving && code !== interim.stalled) throw error
-        if (code === interim.stalled && this.#waiting > readLimits.waitingMax) throw errno('EIO')
+        if (code === interim.stalled && this.#waitingReads > readLimits.waitingMax) throw errno('EIO')
       }
     }
   }

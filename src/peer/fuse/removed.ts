@@ -12,6 +12,7 @@ export class RemovedPaths {
   constructor(directory: string) {
     this.#file = join(directory, 'removed')
     const text = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : ''
+    // Each path ends with a NUL character.
     this.#paths = new Set(text.split('\0').slice(0, -1))
   }
 
@@ -24,14 +25,14 @@ export class RemovedPaths {
     return !this.isEmpty && path !== '' && (this.#paths.has(path) || this.has(parentOf(path)))
   }
 
-  /** Adds paths, drops those for which `stays` is false, and saves the set. Returns whether it changed. */
-  async update(added: readonly string[], stays: (path: string) => boolean = () => true): Promise<boolean> {
-    const all = new Set([...this.#paths, ...added].filter(stays))
-    const next = new Set([...all].filter((path) => !all.has(parentOf(path))))
-    if (next.symmetricDifference(this.#paths).size === 0) return false
+  /** Adds paths, drops those for which `shouldStay` is false, and saves the set. Returns whether it changed. */
+  async update(added: readonly string[], shouldStay: (path: string) => boolean = () => true): Promise<boolean> {
+    const all = new Set([...this.#paths, ...added].filter(shouldStay))
+    const topmost = new Set([...all].filter((path) => !all.has(parentOf(path))))
+    if (topmost.symmetricDifference(this.#paths).size === 0) return false
 
-    await replaceFile(this.#file, Array.from(next, (path) => `${path}\0`).join(''))
-    this.#paths = next
+    await replaceFile(this.#file, Array.from(topmost, (path) => `${path}\0`).join(''))
+    this.#paths = topmost
     return true
   }
 }

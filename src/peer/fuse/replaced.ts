@@ -1,6 +1,9 @@
 // Lets a path show its new version while programs still read the old one. The kernel would use one size and one page
 // cache for both, so the open file is renamed to a hidden name, which is the only way that libfuse offers to separate
 // them. A file that is open for writing keeps its path until it is closed.
+//
+// `check` finds such files and asks the peer to rename them in the mounted directory. The kernel then passes that
+// rename to this process, where `rename` detaches the open file from its path.
 
 import { Turns } from '../../base/turns.ts'
 import { errno } from './errno.ts'
@@ -22,9 +25,10 @@ export class ReplacedFiles {
   readonly #deps: OpenFilesDeps & { layers: Layers }
   readonly #files: OpenFiles
   readonly #turns = new Turns()
-  #asked: { from: string; to: string; place: Place } | undefined
-  #count = 0
-  #next: Promise<void> | undefined
+  #requestedRename: { from: string; to: string; place: Place } | undefined
+  #renameCount = 0
+  /** The check that has not begun yet. Further calls share it. */
+  #queuedCheck: Promise<void> | undefined
 
   constructor(deps: OpenFilesDeps & { layers: Layers }, files: OpenFiles) {
     this.#deps = deps
@@ -33,24 +37,25 @@ export class ReplacedFiles {
 
   /** Renames outdated open files. Never throws: after a failure, the path shows the old version until it is closed. */
   check(): Promise<void> {
-    this.#next ??= this.#turns.run(async () => {
-      this.#next = undefined
+    this.#queuedCheck ??= this.#turns.run(async () => {
+      this.#queuedCheck = undefined
       for (const { place } of this.#files.inodes()) {
         if (place) await this.#check(place).catch(loggedByPeer(this.#deps.peer, 'replace an open file in a mount'))
       }
     })
-    return this.#next
+    return this.#queuedCheck
   }
 
+  /** Handles the rename that `check` has requested. Refuses any other, and one of a file that has come into use. */
   rename(from: string, to: string): void {
-    const asked = this.#asked
-    if (asked?.from !== from || asked.to !== to) throw errno('EINVAL')
-    if (!isOnlyRead(asked.place) || asked.place.holds > 0) throw errno('EBUSY')
+    const request = this.#requestedRename
+    if (request?.from !== from || request.to !== to) throw errno('EINVAL')
+    if (!isOnlyRead(request.place) || request.place.holds > 0) throw errno('EBUSY')
 
-    this.#files.unnamed.set(nameOf(to), asked.place.inode!)
+    this.#files.unnamed.set(nameOf(to), request.place.inode!)
     // Make the old version read-only. It no longer has a path, so writes to it would be lost.
-    asked.place.inode!.isFrozen = true
-    this.#deps.overlay.drop(asked.place)
+    request.place.inode!.isFrozen = true
+    this.#deps.overlay.drop(request.place)
   }
 
   async #check(place: Place): Promise<void> {
@@ -61,8 +66,9 @@ export class ReplacedFiles {
     const isOutdated = !entry?.local && entry?.tag !== before
     if (!isOutdated || place.before !== before) return
 
-    const to = childOf(parentOf(from), prefix + ++this.#count)
-    this.#asked = { from, to, place }
+    this.#renameCount++
+    const to = childOf(parentOf(from), prefix + this.#renameCount)
+    this.#requestedRename = { from, to, place }
     await this.#deps.peer.rename({ from, to })
   }
 }

@@ -1,6 +1,6 @@
-// Makes a write wait for space in the staging directory. Space is freed as staged files are shared, as other machines
-// fetch their copies, and by eviction from the cache. A write fails after a period without progress, or at once if
-// another write has just failed that way.
+// Makes a write wait for space in the staging directory, where written bytes stay until they are shared. Space is freed
+// as staged files are shared, as other machines fetch their copies, and by eviction from the cache. A write fails after
+// a period without progress, or at once if another write has just failed that way.
 import { withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import type { MountCommitter } from './committer.ts'
@@ -28,12 +28,13 @@ export class StagingRoom {
   /** What `df` shows. */
   async space(): Promise<{ totalBytes: number; freeBytes: number }> {
     const { peer, clock, staging } = this.#deps
-    const asked = withDeadline(clock, mountLimits.delayMaxMs, 'asking the peer', () => peer.room())
-    const { disk } = await asked.catch(() => ({ disk: undefined }))
+    const answer = withDeadline(clock, mountLimits.delayMaxMs, 'asking the peer', () => peer.room())
+    const { disk } = await answer.catch(() => ({ disk: undefined }))
 
-    const own = staging.space()
-    const isDiskLarger = disk && disk.freeBytes / 2 > own.freeBytes
-    return isDiskLarger ? { ...disk, freeBytes: disk.freeBytes / 2 } : own
+    // Only half of an added disk's free space counts, since sharing copies each staged byte into the store.
+    const homeSpace = staging.space()
+    const isDiskLarger = disk && disk.freeBytes / 2 > homeSpace.freeBytes
+    return isDiskLarger ? { ...disk, freeBytes: disk.freeBytes / 2 } : homeSpace
   }
 
   /** Waits until `bytes` can be reserved, or throws ENOSPC. Call it when `StagedFiles.take` has returned false. */
@@ -47,15 +48,18 @@ export class StagingRoom {
 
     let lastProgress = { atMs: clock.monotonicMs(), freeBytes: staging.space().freeBytes, sentBytes: 0 }
     for (let round = 0; ; round++) {
+      // Try an added disk first, if the peer has one.
       const { disk, sentBytes } = (await ask(peer.room())) ?? {}
       staging.spillTo(disk?.directory)
       if (staging.take(bytes)) return
 
+      // Then share the staged files, or wait a moment, and have the peer collect garbage.
       const pause: Promise<unknown> = round === 0 ? committer.flush() : sleep(clock, mountLimits.quietMs)
       await ask(pause)
       await ask(peer.makeRoom())
       if (staging.take(bytes)) return
 
+      // Keep waiting as long as space is being freed, or other machines are fetching copies.
       const current = {
         atMs: clock.monotonicMs(),
         freeBytes: staging.space().freeBytes,

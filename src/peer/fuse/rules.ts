@@ -1,5 +1,8 @@
 // Decides which changes of a mount stay on this machine, by the same ignore rules as in a shared directory, and finds
 // the local files that are no longer ignored. A new rule applies as soon as it is saved.
+//
+// "Local files" stay on this machine. A "moved path" is ignored although no rule matches it, because a rule matched it
+// before its directory was moved. The `IgnoreKeeper` maintains their list.
 
 import { readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
@@ -41,6 +44,7 @@ interface RulesDeps {
   databases: MountDatabases
 }
 
+/** The path with each conflict copy's name replaced by that of its original. */
 const originalPathOf = (path: string): string => path.replace(/[^/]+/g, (name) => originalOf(name) ?? name)
 
 function recordsIn(directory: string): RecordStorage {
@@ -63,24 +67,25 @@ export class Rules {
   /** Local files that are not ignored: incomplete files, unmerged SQLite logs, and files in a read-only mount. */
   readonly stranded = new Set<string>()
   readonly #deps: RulesDeps
-  readonly #moved: MovedPaths
+  readonly #movedPaths: MovedPaths
   readonly #keeper: IgnoreKeeper
   #isRead = false
-  #text = ''
+  #rulesText = ''
   #ignores = ignoring('')
   #systemFiles = new SystemFiles('')
   /** The rules that applied when `released` last scanned the local files. */
-  #walkedText: string | undefined
+  #scannedRulesText: string | undefined
 
   constructor(deps: RulesDeps, directory: string) {
     this.#deps = deps
 
     const hadLocalFiles = deps.local.mayExist
+    // A record without a checksum is trusted only if the mount is new, or the rules have not changed.
     this.#keeper = new IgnoreKeeper(recordsIn(directory), (recorded, present) => {
       const isNew = recorded === '' && !hadLocalFiles
       return isNew || recorded === present ? recorded : undefined
     })
-    this.#moved = this.#keeper.moved
+    this.#movedPaths = this.#keeper.moved
   }
 
   /**
@@ -90,28 +95,30 @@ export class Rules {
   async read(): Promise<string | undefined> {
     const { peer, overlay, local } = this.#deps
 
-    const own: string[] = []
+    const ownRules: string[] = []
     for (const name of ruleFileNames) {
       const isHere = overlay.changed.has(overlay.placeAt(name)!) || local.entryAt(name)
       if (isHere && (await overlay.find(name)))
-        own.push(await this.#parse(name, async () => parseRules(await this.#bytesOf(name))))
+        ownRules.push(await this.#parse(name, async () => parseRules(await this.#bytesOf(name))))
     }
 
     const hasSyncthingRules = (await overlay.find(syncthingRulesName))?.type === 'file'
     const readSyncthing = () => readSyncthingRules((name) => this.#bytesOf(name), platform.name)
     const syncthing = hasSyncthingRules ? await this.#parse(syncthingRulesName, readSyncthing) : undefined
 
+    // A string is the reason for a failure.
     const shared = await peer.rules().catch(sentenceOf)
     if (typeof shared === 'string') return shared
-    const text = rulesText([...own, ...shared], syncthing)
 
-    if (text !== this.#text || !this.#isRead) await this.#keeper.setRules(text, this.#localTree())
+    const text = rulesText([...ownRules, ...shared], syncthing)
+
+    if (text !== this.#rulesText || !this.#isRead) await this.#keeper.setRules(text, this.#localTree())
     if (this.#keeper.needsSearch) await this.#keeper.search(this.#localTree())
     // Only log failures, so that deletions are shared on a full disk.
     await this.#keeper.save().catch(loggedByPeer(peer, 'store the ignore rules of a mount'))
 
     this.#isRead = true
-    if (text !== this.#text) this.#apply(text)
+    if (text !== this.#rulesText) this.#apply(text)
     return undefined
   }
 
@@ -119,7 +126,7 @@ export class Rules {
     const ignores = ignoring(text)
     const systemFiles = new SystemFiles(text)
 
-    this.#text = text
+    this.#rulesText = text
     this.#ignores = ignores
     this.#systemFiles = systemFiles
   }
@@ -164,7 +171,7 @@ export class Rules {
 
   /** A conflict copy of an ignored file is ignored too, because it may contain the same secrets. */
   readonly ignores = (path: string, isFolder: boolean): boolean =>
-    this.#moved.has(path) || this.#moved.has(originalPathOf(path)) || this.matches(path, isFolder)
+    this.#movedPaths.has(path) || this.#movedPaths.has(originalPathOf(path)) || this.matches(path, isFolder)
 
   /** Like `ignores`, but false for a path that is ignored only because of a move. */
   matches(path: string, isFolder: boolean): boolean {
@@ -179,8 +186,9 @@ export class Rules {
   async keepIgnored(moves: readonly (readonly [Place, Place])[]): Promise<void> {
     if (!this.#isRead && this.#deps.local.mayExist)
       await this.read().catch(loggedByPeer(this.#deps.peer, 'read the ignore rules of a mount'))
+    // If the rules are still unknown, all local files are searched once they can be read.
     if (!this.#isRead && this.#deps.local.mayExist) await this.#keeper.searchLater([''])
-    if (!this.#moved.mayApply) return
+    if (!this.#movedPaths.mayApply) return
 
     const { shared = [], local = [] } = Object.groupBy(moves, ([{ path, before }]) => {
       const isShared = before !== null && !this.#deps.local.entryAt(path)
@@ -188,11 +196,11 @@ export class Rules {
     })
     const found = local.flatMap(([{ path, inode }, next]) => {
       if (this.ignores(parentOf(path), true)) return []
-      return this.#moved.after(path, next.path, inode!.type === 'folder') ?? []
+      return this.#movedPaths.after(path, next.path, inode!.type === 'folder') ?? []
     })
 
-    const taken = new Set(shared.map(([, next]) => next.path))
-    await this.#moved.update(found, ({ path }) => !taken.has(path))
+    const sharedTargets = new Set(shared.map(([, next]) => next.path))
+    await this.#movedPaths.update(found, ({ path }) => !sharedTargets.has(path))
   }
 
   /** Keeps local entries that have yet to move ignored, even if their rules match only their targets. */
@@ -200,14 +208,15 @@ export class Rules {
     const added = [...targets]
       .map(([path, origin]) => ({ path, origin, isFolder: this.#deps.local.entryAt(path)?.type === 'folder' }))
       .filter(({ path, origin, isFolder }) => this.ignores(path, isFolder) || this.matches(origin, isFolder))
-    await this.#moved.update(added.filter((entry) => !this.#moved.includes(entry)))
+    await this.#movedPaths.update(added.filter((entry) => !this.#movedPaths.includes(entry)))
   }
 
   /** Undoes `keepLeftBehind` for paths whose entries are gone, so that shared files can use them. */
   async releaseVacated(paths: ReadonlySet<string>): Promise<void> {
-    await this.#moved.update([], ({ path }) => !paths.has(path))
+    await this.#movedPaths.update([], ({ path }) => !paths.has(path))
   }
 
+  /** True if a changed entry must stay on this machine. */
   async isLocal({ path, now, origin, content, stored }: BatchEntry): Promise<boolean> {
     if (!now) return false
     if (isNeverShared(path)) return true
@@ -216,15 +225,16 @@ export class Rules {
     if (!origin) await this.#keeper.screen([{ path, isFolder }], { isShared: this.#isShared })
 
     // An ignored entry that is already in the folder stays shared if it only moves with its directory.
-    const isCarried =
+    const movesWithDirectory =
       origin && (isFolder || stored) && origin.cid === stored?.cid && nameOf(origin.path) === nameOf(path)
-    if (this.ignores(path, isFolder)) return !(isCarried && this.ignores(origin.path, isFolder))
+    if (this.ignores(path, isFolder)) return !(movesWithDirectory && this.ignores(origin.path, isFolder))
 
+    // A system file is shared only if the folder has it already.
     const isOwnSystemFile =
-      this.#systemFiles.has(path, isFolder) && !(isCarried && this.#systemFiles.has(origin.path, isFolder))
+      this.#systemFiles.has(path, isFolder) && !(movesWithDirectory && this.#systemFiles.has(origin.path, isFolder))
     if (isOwnSystemFile) return !(await this.#deps.entries.lookup(path))
 
-    if (now.type !== 'file' || isCarried) return false
+    if (now.type !== 'file' || movesWithDirectory) return false
     return isFragment(path) || (await this.#deps.databases.isJournal(path, content!))
   }
 
@@ -240,14 +250,15 @@ export class Rules {
     }
 
     const deletions = batch.filter(({ path, now }) => !now && !renamedFrom.has(path) && this.#mayIgnore(path))
-    const kept: BatchEntry[] = []
+    const hiddenOnly: BatchEntry[] = []
     for (const deletion of deletions) {
       const shared = await entries.lookup(deletion.path)
-      if (shared && this.ignores(deletion.path, shared.type === 'folder')) kept.push(deletion)
+      if (shared && this.ignores(deletion.path, shared.type === 'folder')) hiddenOnly.push(deletion)
     }
 
-    if (kept.length > 0) await removed.update(kept.map(({ path }) => path))
-    for (const deletion of kept) {
+    if (hiddenOnly.length > 0) await removed.update(hiddenOnly.map(({ path }) => path))
+    // Without a base version, these are no longer deletions of the folder's entries.
+    for (const deletion of hiddenOnly) {
       deletion.place.before = null
       deletion.before = null
     }
@@ -257,13 +268,13 @@ export class Rules {
 
   /** Makes the next call of `released` scan the local files even if the rules are unchanged. */
   forgetWalk(): void {
-    this.#walkedText = undefined
+    this.#scannedRulesText = undefined
   }
 
   /** Returns the local paths that are no longer ignored and should be shared. Scans only if the rules have changed. */
   async released(): Promise<string[]> {
     const { local, removed, overlay } = this.#deps
-    if (this.#walkedText === this.#text) return []
+    if (this.#scannedRulesText === this.#rulesText) return []
 
     if (await removed.update([], this.#mayIgnore)) overlay.noteCommit()
     const isFrozen = local.mayExist && (await overlay.find(''))?.isFrozen
@@ -283,7 +294,7 @@ export class Rules {
       }
     }
 
-    this.#walkedText = this.#text
+    this.#scannedRulesText = this.#rulesText
     return found
   }
 
@@ -296,7 +307,7 @@ export class Rules {
     if (!local.mayExist) return undefined
 
     const stranded = this.stranded.values().take(mountLimits.pathsNamed).toArray()
-    const unmatched = this.#moved.paths.filter(
+    const unmatched = this.#movedPaths.paths.filter(
       (path) => this.#isRead && !this.matches(path, true) && local.entryAt(path),
     )
     const heldBack = unmatched.take(mountLimits.pathsNamed).toArray()
@@ -312,7 +323,8 @@ export class Rules {
 
   async #bytesOf(name: string): Promise<Uint8Array> {
     const path = posix.normalize(name)
-    if (/^(\.\.)?\//.test(path)) throw new Error(`'${name}' is outside the mount`)
+    const isOutside = path.startsWith('/') || path.startsWith('../')
+    if (isOutside) throw new Error(`'${name}' is outside the mount`)
 
     using holds = new DisposableStack()
     const { inode } = await this.#deps.overlay.hold(path, holds)

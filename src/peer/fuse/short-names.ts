@@ -9,7 +9,7 @@ import type { Overlay } from './overlay.ts'
 import { childOf } from './paths.ts'
 import type { Attributes } from './protocol.ts'
 
-const mark = / \(~[0-9a-f]{12}\)/
+const shortNameMark = / \(~[0-9a-f]{12}\)/
 
 export class ShortNames {
   readonly #overlay: Overlay
@@ -33,26 +33,26 @@ export class ShortNames {
   }
 
   /** Converts a path from the kernel to a path in the folder, expanding shortened names. */
-  readonly inner = async (given: string): Promise<string> => {
-    if (!mark.test(given)) return given.slice(1)
+  readonly inner = async (kernelPath: string): Promise<string> => {
+    if (!shortNameMark.test(kernelPath)) return kernelPath.slice(1)
 
     let path = ''
-    for (const name of given.slice(1).split('/')) path = childOf(path, await this.#resolve(path, name))
+    for (const name of kernelPath.slice(1).split('/')) path = childOf(path, await this.#resolve(path, name))
     return path
   }
 
   async #resolve(directory: string, name: string): Promise<string> {
-    if (!mark.test(name) || (await this.#overlay.find(childOf(directory, name)))) return name
+    if (!shortNameMark.test(name) || (await this.#overlay.find(childOf(directory, name)))) return name
 
-    let long = this.#longNames.get(name)
-    if (long === undefined) {
+    let longName = this.#longNames.get(name)
+    if (longName === undefined) {
       const entries = await this.#overlay.list(directory)
-      long = entries.keys().find((other) => isLongName(other) && this.#shorten(other) === name)
+      longName = entries.keys().find((other) => isLongName(other) && this.#shorten(other) === name)
     }
-    if (long === undefined) return name
+    if (longName === undefined) return name
 
-    const inode = await this.#overlay.find(childOf(directory, long))
-    return inode ? long : name
+    const inode = await this.#overlay.find(childOf(directory, longName))
+    return inode ? longName : name
   }
 
   #shorten(name: string): string {

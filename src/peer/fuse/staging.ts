@@ -33,6 +33,7 @@ export interface StagedFile {
   fd: number | undefined
   /** An upper bound of the file's disk usage. */
   bytes: number
+  /** The offset of the end of the last byte written. */
   endBytes: number
   unsyncedWrites: number
   /** The file's directory, if it is on an added disk. */
@@ -43,15 +44,18 @@ export class StagedFiles {
   readonly directory: string
   readonly #files = new Map<string, StagedFile>()
   #lastNumber = 0
-  #uncheckedBytes = 0
+  /** The bytes that `take` may still grant before it checks the disk's free space again. */
+  #reservedBytes = 0
+  /** The number of files created since the staging directory was last synced. */
   #unsyncedNames = 0
   /** The directory on an added disk for new files. Undefined while they are created in `directory`. */
-  #spill: string | undefined
+  #addedDiskDirectory: string | undefined
 
   constructor(directory: string) {
     this.directory = directory
     if (!existsSync(directory)) mkdirSync(directory, { mode: 0o700 })
 
+    // Take over the files of an earlier process, which may not have synced them.
     for (const name of readdirSync(directory).filter(isStaged)) {
       const { blocks = 0, size = 0 } = statSync(join(directory, name), { throwIfNoEntry: false }) ?? {}
       this.#files.set(name, { name, fd: undefined, bytes: 512 * blocks, endBytes: size, unsyncedWrites: 1 })
@@ -63,7 +67,7 @@ export class StagedFiles {
     const name = stagedPrefix + ++this.#lastNumber
     const place = join(this.directory, name)
 
-    const spill = this.#spill
+    const spill = this.#addedDiskDirectory
     const target = spill && join(spill, `${basename(this.directory)}-${name}`)
     const fd = openSync(target ?? place, target ? 'w+' : 'wx+', 0o600)
     if (target) symlinkSync(target, place)
@@ -76,7 +80,7 @@ export class StagedFiles {
 
   /** False if staging has switched disks since the file was created, so that further writes need a new file. */
   takesWrites({ spill }: StagedFile): boolean {
-    return spill === this.#spill
+    return spill === this.#addedDiskDirectory
   }
 
   /** Hard-links or copies an immutable file into the staging directory, and returns its name there. */
@@ -100,9 +104,10 @@ export class StagedFiles {
   spillTo(blocks: string | undefined): void {
     const isBetter =
       blocks !== undefined && existsSync(blocks) && this.space(blocks).freeBytes > this.space(this.directory).freeBytes
-    this.#spill = isBetter ? `${blocks}-staging` : undefined
-    if (this.#spill && !existsSync(this.#spill)) mkdirSync(this.#spill, { mode: 0o700 })
-    this.#uncheckedBytes = 0
+    this.#addedDiskDirectory = isBetter ? `${blocks}-staging` : undefined
+    if (this.#addedDiskDirectory && !existsSync(this.#addedDiskDirectory))
+      mkdirSync(this.#addedDiskDirectory, { mode: 0o700 })
+    this.#reservedBytes = 0
   }
 
   /** Returns how many bytes were written. */
@@ -116,12 +121,12 @@ export class StagedFiles {
   }
 
   read(name: string, into: Uint8Array, offset: number): void {
-    const known = this.#files.get(name)?.fd
-    const fd = known ?? openSync(join(this.directory, name), 'r')
+    const openFd = this.#files.get(name)?.fd
+    const fd = openFd ?? openSync(join(this.directory, name), 'r')
     try {
       if (readSync(fd, into, 0, into.byteLength, offset) < into.byteLength) throw errno('EIO')
     } finally {
-      if (known === undefined) closeSync(fd)
+      if (openFd === undefined) closeSync(fd)
     }
   }
 
@@ -173,26 +178,27 @@ export class StagedFiles {
   /** The disk's size and the space left for writes. Each byte counts twice, since sharing copies it into the store. */
   space(directory = this.#currentDirectory()): { totalBytes: number; freeBytes: number } {
     const { blocks, bavail, bsize } = statfsSync(directory)
+    // Subtract the reserve, and the space that the staged files will take in the store.
     const reserveBytes = reservedOf(blocks * bsize, reserves.mount)
-    const promised = this.#files.values().reduce((sum, { bytes }) => sum + bytes, reserveBytes)
+    const promisedBytes = this.#files.values().reduce((sum, { bytes }) => sum + bytes, reserveBytes)
 
-    const unpromisedBytes = bavail * bsize - promised
+    const unpromisedBytes = bavail * bsize - promisedBytes
     return { totalBytes: blocks * bsize, freeBytes: Math.max(0, Math.floor(unpromisedBytes / 2)) }
   }
 
   #currentDirectory(): string {
-    return this.#spill && existsSync(this.#spill) ? this.#spill : this.directory
+    return this.#addedDiskDirectory && existsSync(this.#addedDiskDirectory) ? this.#addedDiskDirectory : this.directory
   }
 
   /** Reserves space for a write. Returns false if the disk has too little. */
   take(bytes: number): boolean {
-    if (this.#uncheckedBytes < bytes) {
-      if (this.#spill && !existsSync(this.#spill)) this.#spill = undefined
-      this.#uncheckedBytes = Math.min(this.space().freeBytes, bytes + mountLimits.uncheckedBytesMax)
+    if (this.#reservedBytes < bytes) {
+      if (this.#addedDiskDirectory && !existsSync(this.#addedDiskDirectory)) this.#addedDiskDirectory = undefined
+      this.#reservedBytes = Math.min(this.space().freeBytes, bytes + mountLimits.uncheckedBytesMax)
     }
-    if (this.#uncheckedBytes < bytes) return false
+    if (this.#reservedBytes < bytes) return false
 
-    this.#uncheckedBytes -= bytes
+    this.#reservedBytes -= bytes
     return true
   }
 
