@@ -112,18 +112,13 @@ async function serve(
   const { kind, names, format } = asked
   const isPublic = network === 'open'
 
-  const subdomainUrl = subdomainRedirectOf(asked, address)
-  if (subdomainUrl) return await send(movedTo(subdomainUrl))
+  const redirect = redirectFor(asked, address)
+  if (redirect) return await send(redirect)
 
-  if (kind === 'ipns') {
-    const canonical = canonicalIpnsName(names[0]!)
-    if (canonical !== names[0] && !asked.origin) {
-      const location = address.url.replace(/^\/ipns\/[^/?]*/, `/ipns/${canonical}`)
-      return await send({ status: 302, headers: { location } })
-    }
-    if (format === 'ipns-record') return await send(await recordReply(routing, asked, isPublic, signal))
+  if (format === 'ipns-record') {
+    if (kind !== 'ipns') throw new Refused(400, 'an IPNS record can be requested only for /ipns/NAME')
+    return await send(await recordReply(routing, asked, isPublic, signal))
   }
-  if (format === 'ipns-record') throw new Refused(400, 'an IPNS record can be requested only for /ipns/NAME')
 
   // A name of the cluster is resolved as it is. Other paths keep their `/ipfs/` or `/ipns/`.
   const parts = kind === 'name' ? names : ['', kind, ...names]
@@ -145,6 +140,20 @@ async function serve(
     // `space` is set for content of a private folder, which browsers must not cache.
     await send(resolved.space ? unstored(reply) : reply)
   })
+}
+
+/** A redirect to the content's own subdomain, or to the canonical spelling of an IPNS name, if either is needed. */
+function redirectFor(asked: ContentRequest, address: Address): Reply | undefined {
+  const subdomainUrl = subdomainRedirectOf(asked, address)
+  if (subdomainUrl) return movedTo(subdomainUrl)
+  if (asked.kind !== 'ipns') return undefined
+
+  const name = asked.names[0]!
+  const canonicalName = canonicalIpnsName(name)
+  if (canonicalName === name || asked.origin) return undefined
+
+  const location = address.url.replace(/^\/ipns\/[^/?]*/, `/ipns/${canonicalName}`)
+  return { status: 302, headers: { location } }
 }
 
 /** A redirect. Its body explains it to users of programs that do not follow redirects. */

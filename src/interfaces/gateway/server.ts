@@ -13,7 +13,14 @@ import { listen } from '../http/listen.ts'
 import { abortOnDisconnect, drained, writeAndFlush } from '../http/replies.ts'
 import { ConcurrencyLimiter, limitBody, shareConnections } from '../http/request-rate.ts'
 import { showsContent } from './access.ts'
-import { type AnswerDeps, type AnswerOptions, answer, errorReplyFor, type GatewayCaches } from './answer.ts'
+import {
+  type AnswerDeps,
+  type AnswerOptions,
+  answer,
+  errorReplyFor,
+  type GatewayCaches,
+  type PendingRequest,
+} from './answer.ts'
 import { gatewayLimits, gatewayTimes } from './limits.ts'
 import { formIn, hasFiles } from './links/form.ts'
 import type { LinkPages, LinkPagesDeps } from './links/serve.ts'
@@ -198,8 +205,20 @@ function answerTunnels(server: Server): void {
   })
 }
 
+interface RequestDeps extends GatewayDeps, GatewayCaches {
+  pages: () => Promise<LinkPages>
+  /** Removes the time limit for the request's body. */
+  liftLimit: () => void
+}
+
+interface PendingLinkRequest extends PendingRequest {
+  response: ServerResponse
+  /** Removes the time limit for the start of the reply. */
+  liftDeadline: () => void
+}
+
 async function respond(
-  deps: GatewayDeps & GatewayCaches & { pages: () => Promise<LinkPages>; liftLimit: () => void },
+  deps: RequestDeps,
   options: GatewayOptions,
   request: IncomingMessage,
   response: ServerResponse,
@@ -213,36 +232,35 @@ async function respond(
   const send = (reply: Reply) => sendReply(response, reply, { isHead, signal, liftDeadline })
 
   try {
-    const { method = '', url = '', headers, socket } = request
-    if (!isLink(url)) return await answer(deps, options, { request, signal, send })
-
-    const isUpload = hasFiles(method, headers['content-type'])
-    const form = method === 'POST' && !isUpload ? await formIn(request) : undefined
-    const files = (): AsyncIterable<Uint8Array> => {
-      liftDeadline()
-      deps.liftLimit()
-      return request.iterator({ destroyOnReturn: false })
-    }
-    const body = isUpload ? files : undefined
-    const address = socket.remoteAddress ?? ''
-
-    const pages = await deps.pages()
-    await pages.answer({
-      method,
-      url,
-      headers,
-      address,
-      form,
-      body,
-      signal,
-      send,
-      hasBegun: () => response.headersSent,
-    })
+    if (isLink(request.url ?? '')) await respondForLink(deps, { request, response, signal, send, liftDeadline })
+    else await answer(deps, options, { request, signal, send })
   } catch (error) {
     sendFailure(request, response, signal.aborted ? signal.reason : error)
   } finally {
     liftDeadline()
   }
+}
+
+async function respondForLink(
+  deps: RequestDeps,
+  { request, response, signal, send, liftDeadline }: PendingLinkRequest,
+): Promise<void> {
+  const { method = '', url = '', headers, socket } = request
+  const isUpload = hasFiles(method, headers['content-type'])
+  const form = method === 'POST' && !isUpload ? await formIn(request) : undefined
+
+  // An upload may take any time, so the limits end when the link's page begins to read it.
+  const readUpload = (): AsyncIterable<Uint8Array> => {
+    liftDeadline()
+    deps.liftLimit()
+    return request.iterator({ destroyOnReturn: false })
+  }
+  const body = isUpload ? readUpload : undefined
+  const address = socket.remoteAddress ?? ''
+  const hasBegun = () => response.headersSent
+
+  const pages = await deps.pages()
+  await pages.answer({ method, url, headers, address, form, body, signal, send, hasBegun })
 }
 
 function sendFailure(request: IncomingMessage, response: ServerResponse, error: unknown): void {

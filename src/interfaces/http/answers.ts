@@ -79,17 +79,11 @@ export function serveOperations(
       if (named.isLegacyStream && !(request.body instanceof Readable))
         throw new NodeError('REQUEST_INVALID', `send the content in the request body, as ${octets}`)
 
-      const warn: Warn = (warning) => {
-        if (warning) reply.raw.appendHeader('x-potluck-warning', headerText(warning))
-      }
+      const warn = warnerFor(reply)
       const requestArgs = read(request, warn)
       const args = restrict ? restrict(request, operation, requestArgs) : requestArgs
 
-      if (operation.path === 'config') {
-        warn(settingWarning(String(args.key), args.value))
-        if (args.key === 'zone' && typeof args.value === 'string')
-          warn(await askZoneWarning(peerFor(request), args.value))
-      }
+      if (operation.path === 'config') await warnAboutSetting(() => peerFor(request), args, warn)
 
       const run: Run = (context) => perform(peerFor(request), named, args, context)
       const send = named.isLegacyStream ? sendLinesAtOnce : senderFor(operation, request)
@@ -100,6 +94,18 @@ export function serveOperations(
     }
     return reply
   })
+}
+
+/** Warnings reach the client as headers of the response. */
+function warnerFor(reply: FastifyReply): Warn {
+  return (warning) => {
+    if (warning) reply.raw.appendHeader('x-potluck-warning', headerText(warning))
+  }
+}
+
+async function warnAboutSetting(peerOf: () => Peer, { key, value }: Args, warn: Warn): Promise<void> {
+  warn(settingWarning(String(key), value))
+  if (key === 'zone' && typeof value === 'string') warn(await askZoneWarning(peerOf(), value))
 }
 
 /** Percent-encodes the characters that a header cannot carry. */
@@ -220,17 +226,7 @@ async function sendLines({ reply, signal, run }: OperationCall): Promise<void> {
     if (!hasRoom && !signal.aborted) await drained(raw, signal)
   }
 
-  // Throttle progress, because a fetch reports every block. Skip a report if the last one was recent and in the same
-  // phase, or if the response's write buffer is full.
-  let lastReport: { phase: string; atMs: number } | undefined
-  const onProgress = (progress: Progress) => {
-    const atMs = systemClock.monotonicMs()
-    const isTooSoon = lastReport?.phase === progress.phase && atMs - lastReport.atMs < httpTimes.progressMs
-    if (raw.writableNeedDrain || isTooSoon) return
-
-    lastReport = { phase: progress.phase, atMs }
-    write({ progress })
-  }
+  const onProgress = throttled(raw, (progress) => write({ progress }))
 
   try {
     const answer = run({ signal, onProgress })
@@ -241,8 +237,7 @@ async function sendLines({ reply, signal, run }: OperationCall): Promise<void> {
     }
   } catch (error) {
     if (!raw.headersSent) throw error
-    const { http: _http, ...shownError } = describeError(error)
-    write({ error: shownError })
+    write({ error: errorForClient(error) })
   }
 
   // An operation with no results still gets an empty 200 response.
@@ -250,6 +245,30 @@ async function sendLines({ reply, signal, run }: OperationCall): Promise<void> {
   raw.end()
 }
 
+/**
+ * Throttles progress reports, because a fetch reports every block. A report is skipped if the last one was recent and
+ * in the same phase, or if the response's write buffer is full.
+ */
+function throttled(response: FastifyReply['raw'], report: (progress: Progress) => void): (progress: Progress) => void {
+  let lastReport: { phase: string; atMs: number } | undefined
+
+  return (progress) => {
+    const atMs = systemClock.monotonicMs()
+    const isTooSoon = lastReport?.phase === progress.phase && atMs - lastReport.atMs < httpTimes.progressMs
+    if (response.writableNeedDrain || isTooSoon) return
+
+    lastReport = { phase: progress.phase, atMs }
+    report(progress)
+  }
+}
+
+/** Describes an error without its HTTP status, which is of no use once the response has begun. */
+function errorForClient(error: unknown): object {
+  const { http: _http, ...description } = describeError(error)
+  return description
+}
+
+/** Reads the first piece before it sends the headers, so that an early failure still gets an error status. */
 async function sendBytes(
   { request, reply, signal }: OperationCall,
   type: string,
@@ -277,8 +296,7 @@ async function sendBytes(
       return
     }
 
-    const { http: _http, ...shownError } = describeError(error)
-    raw.addTrailers({ 'x-potluck-error': encodeURIComponent(JSON.stringify(shownError)) })
+    raw.addTrailers({ 'x-potluck-error': encodeURIComponent(JSON.stringify(errorForClient(error))) })
     raw.end()
   } finally {
     await pieces.return?.()

@@ -33,11 +33,23 @@ export function serveMetrics(app: FastifyInstance, peer: Pick<Peer, 'status'>): 
 const single = (name: string, value: Sample[0], help: string): Metric => ({ name, help, samples: [[value]] })
 
 export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUse): Metric[] {
-  const { store, replicas, relaying, waiting, workers = [], failures = [] } = status
-  const perWorker = (name: string, of: (worker: (typeof workers)[number]) => number, help: string): Metric => ({
-    name,
-    help,
-    samples: workers.map((worker) => [of(worker), { worker: worker.name }]),
+  return [
+    ...healthMetrics(status),
+    ...storageMetrics(status),
+    ...backlogMetrics(status),
+    ...recordMetrics(status),
+    ...networkMetrics(status),
+    ...failureMetrics(status),
+    single('process_cpu_seconds_total', cpuSeconds, 'CPU time'),
+    single('process_resident_memory_bytes', memoryBytes, 'resident memory'),
+  ]
+}
+
+function healthMetrics(status: Status): Metric[] {
+  const { waiting, problems } = status
+  const problemCounts = problemKinds.map((kind): Sample => {
+    const count = problems?.filter((problem) => problem.kind === kind).length
+    return [count, { kind }]
   })
 
   return [
@@ -48,14 +60,7 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
       status.safety?.ok && !status.safety.unknown,
       '1 if the status is safe or not yet safe, 0 if it is not safe or not known yet; members only',
     ),
-    {
-      name: 'potluck_problems',
-      help: 'current problems of each kind',
-      samples: problemKinds.map((kind) => [
-        status.problems?.filter((problem) => problem.kind === kind).length,
-        { kind },
-      ]),
-    },
+    { name: 'potluck_problems', help: 'current problems of each kind', samples: problemCounts },
     single(
       'potluck_pins_waiting',
       waiting?.pins,
@@ -63,6 +68,11 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
     ),
     single('potluck_members', status.members, 'cluster members'),
     single('potluck_members_alive', status.membersAlive, 'members that respond'),
+  ]
+}
+
+function storageMetrics({ store, replicas }: Status): Metric[] {
+  return [
     single('potluck_store_blocks', store.blocks, 'blocks in the store'),
     single('potluck_store_bytes', store.bytes, 'bytes in the store'),
     single('potluck_capacity_bytes', replicas?.capacity, 'storage offered to the cluster'),
@@ -71,10 +81,21 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
     single('potluck_pins_held', replicas?.pins, 'pins held by this peer'),
     single('potluck_pins_driven', replicas?.driven, 'pins whose replication this peer coordinates'),
     single('potluck_pins_short', replicas?.underReplicated, 'coordinated pins that are under-replicated'),
-    ...backlogMetrics(status),
+  ]
+}
+
+function recordMetrics(status: Status): Metric[] {
+  return [
     single('potluck_records', status.records, 'records stored by this peer'),
     single('potluck_hints', status.hints, 'writes held for offline members'),
     single('potluck_partitions_to_hand_over', status.partitionsToHandOver, 'record partitions awaiting handoff'),
+  ]
+}
+
+function networkMetrics(status: Status): Metric[] {
+  const { relaying } = status
+
+  return [
     single('potluck_connections', status.connections, 'connections to other peers'),
     single('potluck_connections_relayed', status.connectionsRelayed, 'connections that use a relay'),
     single('potluck_dht_servers', status.dhtServers, 'servers in the DHT routing table'),
@@ -83,19 +104,26 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
     single('potluck_relay_reservations', relaying?.reservations, 'peers with a reservation on this relay'),
     single('potluck_relay_circuits', relaying?.circuits, 'connections relayed by this peer'),
     single('potluck_relay_bytes_total', relaying?.relayedBytes, 'bytes relayed'),
-    perWorker('potluck_worker_errors_total', ({ errors }) => errors, 'failed steps per background worker'),
-    perWorker(
-      'potluck_worker_failures',
-      ({ failuresInARow }) => failuresInARow,
-      'consecutive failed steps per background worker',
-    ),
+  ]
+}
+
+function failureMetrics({ workers = [], failures = [] }: Status): Metric[] {
+  return [
+    {
+      name: 'potluck_worker_errors_total',
+      help: 'failed steps per background worker',
+      samples: workers.map(({ name, errors }) => [errors, { worker: name }]),
+    },
+    {
+      name: 'potluck_worker_failures',
+      help: 'consecutive failed steps per background worker',
+      samples: workers.map(({ name, failuresInARow }) => [failuresInARow, { worker: name }]),
+    },
     {
       name: 'potluck_task_failures_total',
       help: 'failures to store, replicate or delete that no caller received, per task',
       samples: failures.map(({ task, count }) => [count, { task }]),
     },
-    single('process_cpu_seconds_total', cpuSeconds, 'CPU time'),
-    single('process_resident_memory_bytes', memoryBytes, 'resident memory'),
   ]
 }
 

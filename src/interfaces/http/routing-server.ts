@@ -5,7 +5,7 @@
 // are for the links that it serves for other peers. They need no token and have limits of their own.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import Fastify, { type FastifyInstance } from 'fastify'
+import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
@@ -69,7 +69,14 @@ export async function openRoutingServer(
 
   divertVisits(app, deps, proxies)
   admit(app, deps, proxies)
+  answerFailures(app)
 
+  routeRouting(app, deps, { hubs: false })
+  const boundPort = await listen(app, { host, port, what: 'the index of this hub', flag: '--routing' })
+  return { address: `http://${host}:${boundPort}`, port: boundPort, [Symbol.asyncDispose]: async () => app.close() }
+}
+
+function answerFailures(app: FastifyInstance): void {
   app.setErrorHandler((error, _request, reply) => {
     const status = (error as { statusCode?: number }).statusCode
     if (status === 415) return refuse(reply, 406, sentenceOf(error))
@@ -85,10 +92,6 @@ export async function openRoutingServer(
       ? refuse(reply, 400, 'there is no such path: this server offers only the Delegated Routing V1 HTTP API')
       : refuse(reply, 501, `${request.method} is not supported for this path`),
   )
-
-  routeRouting(app, deps, { hubs: false })
-  const boundPort = await listen(app, { host, port, what: 'the index of this hub', flag: '--routing' })
-  return { address: `http://${host}:${boundPort}`, port: boundPort, [Symbol.asyncDispose]: async () => app.close() }
 }
 
 function addressOf(request: IncomingMessage, proxies: Proxies): string {
@@ -121,6 +124,7 @@ function divertVisits(app: FastifyInstance, { clock, forwardVisit }: RoutingServ
   })
 }
 
+/** Refuses requests that exceed the limits, and then those that the hub's network does not allow. */
 function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; clock: Clock }, proxies: Proxies): void {
   const rate = new RequestRate(clock)
   // One client may use a quarter of the searches.
@@ -142,24 +146,32 @@ function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; cl
       return refuse(reply, 429, isBusy ? 'this hub is busy; try again later' : 'too many requests; try again later')
     }
 
-    const tokens = index.tokens()
-    const isOpenNetwork = tokens === undefined
-    if (isOpenNetwork) {
-      reply.header('access-control-allow-origin', '*')
-      if (request.method !== 'OPTIONS') return
-      reply.headers({ 'access-control-allow-methods': 'GET, PUT, OPTIONS', 'access-control-allow-headers': '*' })
-      return reply.status(204).send()
-    }
-
-    if (request.headers.origin !== undefined) return refuse(reply, 403, 'this hub does not answer web pages')
-    if (!tokens.some((token) => hasToken(request, token))) {
-      reply.header('www-authenticate', 'Bearer')
-      return refuse(reply, 401, 'this hub requires the token of its private network')
-    }
+    return checkAccess(request, reply, index.tokens())
   })
 
   app.addHook('preHandler', async (_request, reply) => {
     searchCount++
     reply.raw.once('close', () => searchCount--)
   })
+}
+
+/** Returns the reply if it has answered the request itself. `tokens` is undefined in the open network. */
+function checkAccess(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  tokens: ReturnType<RoutingIndex['tokens']>,
+): FastifyReply | undefined {
+  if (tokens === undefined) {
+    reply.header('access-control-allow-origin', '*')
+    if (request.method !== 'OPTIONS') return undefined
+
+    reply.headers({ 'access-control-allow-methods': 'GET, PUT, OPTIONS', 'access-control-allow-headers': '*' })
+    return reply.status(204).send()
+  }
+
+  if (request.headers.origin !== undefined) return refuse(reply, 403, 'this hub does not answer web pages')
+  if (tokens.some((token) => hasToken(request, token))) return undefined
+
+  reply.header('www-authenticate', 'Bearer')
+  return refuse(reply, 401, 'this hub requires the token of its private network')
 }

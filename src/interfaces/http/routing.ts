@@ -102,14 +102,25 @@ async function sendRecords(
     return
   }
 
+  await streamRecords(reply, first, records, gone.signal)
+}
+
+/** Sends `first` and then the `rest` as NDJSON, each as soon as it is found. */
+async function streamRecords(
+  reply: FastifyReply,
+  first: IteratorResult<PeerRecord>,
+  rest: AsyncGenerator<PeerRecord>,
+  signal: AbortSignal,
+): Promise<void> {
   const { raw } = reply
   reply.hijack()
   raw.writeHead(200, reply.getHeaders() as Record<string, string>)
+
   try {
     let next = first
-    while (!next.done && !gone.signal.aborted) {
-      if (!raw.write(`${JSON.stringify(next.value)}\n`)) await drained(raw, gone.signal)
-      next = await records.next()
+    while (!next.done && !signal.aborted) {
+      if (!raw.write(`${JSON.stringify(next.value)}\n`)) await drained(raw, signal)
+      next = await rest.next()
     }
     raw.end()
   } catch {

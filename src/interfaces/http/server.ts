@@ -3,7 +3,7 @@
 // than its own or a configured proxy's, so that other web sites cannot reach it through a browser.
 
 import type { RequestListener } from 'node:http'
-import Fastify, { type FastifyInstance } from 'fastify'
+import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { listOperations } from '../../api/operation.ts'
 import { operations, type Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -73,17 +73,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
       .send({ error: { code: 'REQUEST_INVALID', message: `there is no ${request.method} ${request.url}` } })
   })
 
-  app.get('/health', async ({ headers }) =>
-    entranceOf(headers, hosts()).kind === 'local' ? { ok: true, version: options.version } : { ok: true },
-  )
-  serveMetrics(app, peer)
-  app.get('/api/v1/openapi.json', async () => openApi(options.version))
-  serveOperations(app, () => peer, [...listOperations(operations), ...legacyRoutes])
-  serveEvents(app, () => peer)
-  serveFiles(app, () => peer)
-  if (options.ready) serveReady(app, options.ready)
-  if (options.page) servePage(app, options.page)
-  if (options.index) routeRouting(app, { index: options.index, clock: systemClock }, { hubs: true })
+  addRoutes(app, peer, { ...options, hosts })
 
   const { host } = options
   const everyAddress = host === '[::1]' || host === '::1' ? '::' : '0.0.0.0'
@@ -97,6 +87,25 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
     },
     [Symbol.asyncDispose]: async () => app.close(),
   }
+}
+
+function addRoutes(app: FastifyInstance, peer: Peer, options: ApiServerOptions & Pick<GuardOptions, 'hosts'>): void {
+  const { version, hosts } = options
+
+  app.get('/health', async ({ headers }) => {
+    const isLocal = entranceOf(headers, hosts()).kind === 'local'
+    return isLocal ? { ok: true, version } : { ok: true }
+  })
+  serveMetrics(app, peer)
+
+  app.get('/api/v1/openapi.json', async () => openApi(version))
+  serveOperations(app, () => peer, [...listOperations(operations), ...legacyRoutes])
+  serveEvents(app, () => peer)
+  serveFiles(app, () => peer)
+
+  if (options.ready) serveReady(app, options.ready)
+  if (options.page) servePage(app, options.page)
+  if (options.index) routeRouting(app, { index: options.index, clock: systemClock }, { hubs: true })
 }
 
 const noHosts: HostSettings = { 'page.origins': [], 'links.url': '' }
@@ -130,16 +139,24 @@ function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOp
 
     if (refusal) throw new NodeError('TOKEN_INVALID', refusal)
 
-    const isLocalMetrics = request.url === '/metrics' && kind === 'local'
-    const isProbe = request.url === '/health' || request.routeOptions.url === '/ready'
-    if (isProbe || isLocalMetrics) return
-
-    if (page && (isOpen(request.url) || page.sessions.admits(request))) return
-    if (isFileRequest(request) && page?.sessions.admitsReader(request)) return
-    if (!hasToken(request, token))
+    if (!isExemptFromToken(request, { isLocal: kind === 'local', page }) && !hasToken(request, token))
       throw new NodeError(
         'TOKEN_INVALID',
         "the token is missing or wrong; it is in api.json in potluck's home directory",
       )
   })
+}
+
+/** Health probes, local metrics and the page's files need no token, nor does a browser that has a session. */
+function isExemptFromToken(
+  request: FastifyRequest,
+  { isLocal, page }: { isLocal: boolean; page: PageDeps | undefined },
+): boolean {
+  const isLocalMetrics = request.url === '/metrics' && isLocal
+  const isProbe = request.url === '/health' || request.routeOptions.url === '/ready'
+  if (isProbe || isLocalMetrics) return true
+  if (!page) return false
+
+  if (isOpen(request.url) || page.sessions.admits(request)) return true
+  return isFileRequest(request) && page.sessions.admitsReader(request)
 }

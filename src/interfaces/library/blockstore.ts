@@ -147,21 +147,14 @@ async function* inOrder<T>(items: AsyncIterable<unknown>, work: (item: unknown) 
 
   try {
     for (;;) {
-      // Wait for the oldest result as well as the next item, because `items` may not produce another item until the
-      // caller has received that result.
-      const events: Promise<IteratorResult<unknown> | undefined>[] = []
-      if (running[0]) events.push(running[0].then(() => undefined))
-      if (running.length < writesAtOnce) events.push(next)
-
-      // `undefined` means that the oldest result came first.
-      const item = await Promise.race(events)
-      if (item === undefined) {
+      const event = await firstEvent(running, next)
+      if (event === 'oldestFinished') {
         yield await running.shift()!
         continue
       }
-      if (item.done) break
+      if (event.done) break
 
-      const result = work(item.value)
+      const result = work(event.value)
       running.push(result)
       next = iterator.next()
       // Prevent unhandled rejections. A failure is thrown later, when its promise is awaited.
@@ -173,4 +166,19 @@ async function* inOrder<T>(items: AsyncIterable<unknown>, work: (item: unknown) 
     iterator.return?.().catch(abandoned)
     await Promise.allSettled(running)
   }
+}
+
+/**
+ * Waits for the oldest running work, or for the next item if there is room for more work. Waiting only for the item
+ * could hang, because the source may not produce another until the caller has received the oldest result.
+ */
+function firstEvent(
+  running: readonly Promise<unknown>[],
+  nextItem: Promise<IteratorResult<unknown>>,
+): Promise<IteratorResult<unknown> | 'oldestFinished'> {
+  const events: ReturnType<typeof firstEvent>[] = []
+  if (running[0]) events.push(running[0].then(() => 'oldestFinished' as const))
+  if (running.length < writesAtOnce) events.push(nextItem)
+
+  return Promise.race(events)
 }

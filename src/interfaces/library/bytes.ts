@@ -94,7 +94,7 @@ export function itemsFrom(value: unknown, what: string, signal: AbortSignal): As
   const protocol = [Symbol.asyncIterator, Symbol.iterator].find((name) => hasMethod(value, name))
   if (!protocol || isChunk(value)) throw wrongArgument(what, 'iterable', value)
 
-  const source = value as Record<symbol, () => Iterator<unknown> | AsyncIterator<unknown>>
+  const source = value as Source
   const stream = nodeStreamIn(value)
   requireUnread(source, what)
 
@@ -102,26 +102,38 @@ export function itemsFrom(value: unknown, what: string, signal: AbortSignal): As
   // A flowing stream would lose chunks before reading begins.
   if (stream?.readableFlowing) stream.pause()
 
-  const items = async function* (): AsyncGenerator<unknown> {
-    // Another call may have read the source meanwhile.
-    requireUnread(source, what)
+  return readItems(source, { protocol, stream, what, signal })
+}
 
-    const iterator = hasMethod(source, 'getReader') ? readerOf(value as ReadableStream) : source[protocol]!()
-    // Only a stream, or an iterator that is its own iterable (a generator), cannot be read again.
-    if (stream || iterator === value) consumed.add(source)
+type Source = Record<symbol, () => Iterator<unknown> | AsyncIterator<unknown>>
 
-    const next = (): Promise<IteratorResult<unknown>> => abortable(Promise.resolve(iterator.next()), signal)
-    try {
-      for (let item = await next(); !item.done; item = await next()) yield item.value
-    } finally {
-      // Not awaited: if the source hangs, its `return` would hang too.
-      Promise.try(async () => iterator.return?.()).catch(abandoned)
-      // Destroy a Node.js stream on abort, unless it has a socket: an HTTP request still needs that for its response.
-      if (signal.aborted && stream && !('socket' in stream)) stream.destroy()
-    }
+/** `protocol` names the source's iterator method. `stream` is the source itself, if it is a Node.js stream. */
+async function* readItems(
+  source: Source,
+  {
+    protocol,
+    stream,
+    what,
+    signal,
+  }: { protocol: symbol; stream: Readable | undefined; what: string; signal: AbortSignal },
+): AsyncGenerator<unknown> {
+  // Another call may have read the source since `itemsFrom` checked it.
+  requireUnread(source, what)
+
+  const isWebStream = hasMethod(source, 'getReader')
+  const iterator = isWebStream ? readerOf(source as unknown as ReadableStream) : source[protocol]!()
+  // Only a stream, or an iterator that is its own iterable (a generator), cannot be read again.
+  if (stream || Object.is(iterator, source)) consumed.add(source)
+
+  const next = (): Promise<IteratorResult<unknown>> => abortable(Promise.resolve(iterator.next()), signal)
+  try {
+    for (let item = await next(); !item.done; item = await next()) yield item.value
+  } finally {
+    // Not awaited: if the source hangs, its `return` would hang too.
+    Promise.try(async () => iterator.return?.()).catch(abandoned)
+    // Destroy a Node.js stream on abort, unless it has a socket: an HTTP request still needs that for its response.
+    if (signal.aborted && stream && !('socket' in stream)) stream.destroy()
   }
-
-  return items()
 }
 
 function requireUnread(source: object, what: string): void {

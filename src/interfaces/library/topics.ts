@@ -57,36 +57,24 @@ export class Topics {
     requireTopic(topic)
     requireParticipant(this.#deps.needOnline())
 
-    const { unreadBytesMax, overheadBytes, messageBytesMax, topicsMax } = topicLimits
+    const { messageBytesMax, topicsMax } = topicLimits
     if (!this.#subscriptionCounts.has(topic) && this.#subscriptionCounts.size >= topicsMax)
       throw new NodeError('REQUESTS_FULL', `a peer can subscribe to at most ${topicsMax} topics`)
 
-    // The LRU cache serves as a bounded queue: it iterates from the oldest message, and drops that one when it is full.
-    const unread = new Lru<number, TopicMessage>(unreadBytesMax, ({ data }) => data.byteLength + overheadBytes)
-    let nextNumber = 0
-    let arrived = Promise.withResolvers<void>()
-
+    const unread = new UnreadMessages()
     const unsubscribe = this.#deps.follow((online) =>
       gossipOf(online).subscribe(wireName(online, topic), ({ from, bytes }) => {
         if (bytes.byteLength > messageBytesMax || !mayTalkTo(online, from)) return
 
-        unread.set(nextNumber++, { from, data: new Uint8Array(bytes) })
-        arrived.resolve()
+        unread.add({ from, data: new Uint8Array(bytes) })
       }),
     )
 
     this.#changeSubscriptionCount(topic, 1)
     try {
       for (;;) {
-        await abortable(arrived.promise, signal)
-        arrived = Promise.withResolvers()
-
-        // Use a new iterator for each message: an open one would keep the queue's old hash tables in memory.
-        for (let [oldest] = unread; oldest; [oldest] = unread) {
-          const [number, message] = oldest
-          unread.delete(number)
-          yield message
-        }
+        await unread.waitForArrival(signal)
+        for (let message = unread.takeOldest(); message; message = unread.takeOldest()) yield message
       }
     } finally {
       this.#changeSubscriptionCount(topic, -1)
@@ -128,6 +116,38 @@ export class Topics {
     const count = (this.#subscriptionCounts.get(topic) ?? 0) + change
     if (count > 0) this.#subscriptionCounts.set(topic, count)
     else this.#subscriptionCounts.delete(topic)
+  }
+}
+
+/** The messages that one subscriber has not read yet. When the queue is full, the oldest are dropped. */
+class UnreadMessages {
+  /** The LRU cache serves as a bounded queue: it iterates from the oldest message, and evicts that one first. */
+  readonly #queue = new Lru<number, TopicMessage>(
+    topicLimits.unreadBytesMax,
+    ({ data }) => data.byteLength + topicLimits.overheadBytes,
+  )
+  #nextNumber = 0
+  #arrived = Promise.withResolvers<void>()
+
+  add(message: TopicMessage): void {
+    this.#queue.set(this.#nextNumber++, message)
+    this.#arrived.resolve()
+  }
+
+  /** Resolves once a message has been added since the previous wait. */
+  async waitForArrival(signal: AbortSignal): Promise<void> {
+    await abortable(this.#arrived.promise, signal)
+    this.#arrived = Promise.withResolvers()
+  }
+
+  takeOldest(): TopicMessage | undefined {
+    // Use a new iterator for each message: an open one would keep the queue's old hash tables in memory.
+    const [oldest] = this.#queue
+    if (!oldest) return undefined
+
+    const [number, message] = oldest
+    this.#queue.delete(number)
+    return message
   }
 }
 

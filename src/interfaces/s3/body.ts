@@ -78,12 +78,7 @@ export function openBody(
 
   const headerSum = options.ignoresChecksum ? undefined : headerChecksum(request)
   const trailerAlgorithm = trailingAlgorithm(request)
-  // The header, the trailer and the caller may each name an algorithm. They must all name the same.
-  const [algorithm, secondAlgorithm] = new Set(
-    [headerSum?.algorithm, trailerAlgorithm, options.algorithm].filter(Boolean),
-  )
-  if (secondAlgorithm)
-    throw new S3Error('InvalidRequest', `the request mixes the checksums ${algorithm} and ${secondAlgorithm}`)
+  const algorithm = agreedAlgorithm([headerSum?.algorithm, trailerAlgorithm, options.algorithm])
 
   const decoder = decoderOf(request, signatures)
   if (trailerAlgorithm && !decoder)
@@ -92,12 +87,7 @@ export function openBody(
   const pieces = decoder ? decodeChunked(wire, decoder, declaredLength(request)) : verifySha256(wire, request)
   // The callback runs after the last byte, and compares the computed digests with the declared ones.
   return new DigestedContent(pieces, algorithm, (content) => {
-    const trailers = decoder?.end()
-    const trailer = trailerAlgorithm && trailers?.get(checksumHeader(trailerAlgorithm))
-    const trailerCount = trailers?.size ?? 0
-    const isAsAnnounced = trailerAlgorithm ? trailerCount === 1 && Boolean(trailer) : trailerCount === 0
-    if (!isAsAnnounced)
-      throw new S3Error('MalformedTrailerError', 'the trailers are not those that x-amz-trailer announces')
+    const trailer = trailingChecksum(decoder, trailerAlgorithm)
 
     if (md5 !== undefined && md5 !== base64(content.md5))
       throw new S3Error('BadDigest', 'the body does not match its Content-MD5')
@@ -106,6 +96,25 @@ export function openBody(
         throw new S3Error('BadDigest', `the body does not match its ${algorithm} checksum`)
     }
   })
+}
+
+/** The header, the trailer and the caller may each name an algorithm. They must all name the same. */
+function agreedAlgorithm(candidates: readonly (Algorithm | undefined)[]): Algorithm | undefined {
+  const [first, second] = new Set(candidates.filter(Boolean))
+  if (second) throw new S3Error('InvalidRequest', `the request mixes the checksums ${first} and ${second}`)
+  return first
+}
+
+/** Ends the decoding, and returns the checksum that follows the body. Only the announced trailer may be present. */
+function trailingChecksum(decoder: ChunkDecoder | undefined, announced: Algorithm | undefined): string | undefined {
+  const trailers = decoder?.end()
+  const checksum = announced && trailers?.get(checksumHeader(announced))
+
+  const trailerCount = trailers?.size ?? 0
+  const isAsAnnounced = announced ? trailerCount === 1 && Boolean(checksum) : trailerCount === 0
+  if (!isAsAnnounced)
+    throw new S3Error('MalformedTrailerError', 'the trailers are not those that x-amz-trailer announces')
+  return checksum
 }
 
 function headerChecksum({ headers, sentHeaders }: S3Request): ReturnType<typeof declaredChecksum> {

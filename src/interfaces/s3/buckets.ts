@@ -39,32 +39,41 @@ export async function createBucket(call: S3Call): Promise<Reply> {
   if (hasLock && grant.isAppendOnly) throw new S3Error('AccessDenied', 'an append-only key cannot enable Object Lock')
 
   const successReply = { headers: { location: request.hostBucket ? `/${request.hostBucket}` : request.rawPath } }
-  try {
-    // Look for an existing folder before validating the name. rclone sends CreateBucket before it uploads, and that
-    // must work even for a folder whose name is not a valid bucket name.
-    await served.open(grant, request.bucket, 'write', { signal })
-  } catch (error) {
-    if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
-
+  // Look for an existing folder before validating the name. rclone sends CreateBucket before it uploads, and that
+  // must work even for a folder whose name is not a valid bucket name.
+  if (!(await bucketExists(call))) {
     requireBucketName(request.bucket)
     await served.create(grant, request.bucket, { signal })
     if (hasLock) await lockNewBucket(call)
     return successReply
   }
 
-  if (hasLock) {
-    const bucket = await call.bucket('write')
-    const settings = await bucket.settings()
-    if (!settings.hasLock)
-      throw new S3Error(
-        'BucketAlreadyOwnedByYou',
-        'the bucket exists without Object Lock; PutObjectLockConfiguration enables it',
-      )
-  }
+  if (hasLock) await requireExistingLock(call)
 
   // For an existing bucket, Amazon returns success in us-east-1 and an error in all other regions.
   if ((call.region ?? defaultRegion) === defaultRegion) return successReply
   throw new S3Error('BucketAlreadyOwnedByYou', 'the bucket exists already')
+}
+
+/** Throws if the key may not write to the bucket. */
+async function bucketExists({ served, grant, signal, request }: S3Call): Promise<boolean> {
+  try {
+    await served.open(grant, request.bucket, 'write', { signal })
+    return true
+  } catch (error) {
+    if (codeOf(error) === 'FOLDER_UNKNOWN') return false
+    throw error
+  }
+}
+
+async function requireExistingLock(call: S3Call): Promise<void> {
+  const bucket = await call.bucket('write')
+  const settings = await bucket.settings()
+  if (!settings.hasLock)
+    throw new S3Error(
+      'BucketAlreadyOwnedByYou',
+      'the bucket exists without Object Lock; PutObjectLockConfiguration enables it',
+    )
 }
 
 async function lockNewBucket(call: S3Call): Promise<void> {

@@ -38,13 +38,7 @@ export class Form {
     const { bucket } = this.#request
     if (!fields.has('policy')) throw new S3Error('AccessDenied', 'a form must have a signed policy')
 
-    // `${filename}` in the key stands for the file's name without its directories. Cutting the name just beyond the
-    // limit bounds the key's size, and still makes `checkedKey` refuse it.
-    const filename = Buffer.from(file.filename, 'latin1').toString().split(/[/\\]/).at(-1)!
-    const key = requiredField(fields, 'key').replace(/\$\{filename\}/g, () =>
-      filename.slice(0, s3Limits.keyBytesMax + 1),
-    )
-    fields.set('key', checkedKey(key))
+    fields.set('key', checkedKey(withFilename(requiredField(fields, 'key'), file)))
     if ((fields.get('bucket') ?? bucket) !== bucket) throw new S3Error('AccessDenied', 'the form is for another bucket')
     fields.set('bucket', bucket)
 
@@ -139,6 +133,17 @@ export class Form {
       }
     }
   }
+}
+
+/** Replaces `${filename}` in a key by the name of the uploaded file, without its directories. */
+function withFilename(key: string, file: Part): string {
+  // The parser decodes headers as Latin-1, but browsers send the name as UTF-8.
+  const path = Buffer.from(file.filename, 'latin1').toString()
+  const name = path.split(/[/\\]/).at(-1)!
+
+  // Cutting the name just beyond the limit bounds the key's size, and still makes `checkedKey` refuse it.
+  const boundedName = name.slice(0, s3Limits.keyBytesMax + 1)
+  return key.replace(/\$\{filename\}/g, () => boundedName)
 }
 
 const oneFile = (): S3Error => new S3Error('InvalidArgument', "a form needs exactly one field 'file'")

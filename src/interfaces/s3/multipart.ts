@@ -8,7 +8,7 @@ import { joinParts } from '../../peer/buckets/uploads-join.ts'
 import { attributesOf, checksumFields, etagOf } from './attributes.ts'
 import { DigestedContent, declaredLength } from './body.ts'
 import type { Reply, S3Call } from './call.ts'
-import { base64, checksumFieldOf, checksumHeader } from './checksums.ts'
+import { type Algorithm, base64, checksumFieldOf, checksumHeader } from './checksums.ts'
 import {
   chooseParts,
   completedAttributes,
@@ -53,41 +53,47 @@ export function requestedUpload({ uploads, request, grant }: S3Call, { folder }:
   return upload
 }
 
+/** Where a part is stored, and the checksum that its upload requires. */
+interface PartTarget {
+  bucket: Bucket
+  upload: Upload
+  number: number
+  algorithm: Algorithm | undefined
+}
+
 export async function uploadPart(call: S3Call): Promise<Reply> {
-  const { request, served, uploads, signal } = call
+  const { request, uploads } = call
   const number = partNumberOf(request.query.get('partNumber'))
   const bucket = await call.bucket('write')
   const upload = requestedUpload(call, bucket)
   using _active = uploads.keepActive(upload)
   const { algorithm } = uploadNotes.decode(upload.note)
 
-  const storePart = async (pieces: DigestedContent, expectedBytes: number): Promise<UploadPart> => {
-    await uploads.requireRoom(expectedBytes)
-    await using content = await served.ingest(bucket.folder, pieces, { signal })
-    // Check the space again: the size may have been unknown, and other parts arrive concurrently.
-    await uploads.requireRoom(0)
+  const target = { bucket, upload, number, algorithm }
+  if (request.headers.has('x-amz-copy-source')) return await copyPart(call, target)
+  return await receivePart(call, target)
+}
 
-    const part = { number, cid: content.cid, sizeBytes: content.sizeBytes, note: partNotes.encode(pieces) }
-    return await uploads.putPart(bucket.folder, upload, part)
-  }
+/** UploadPart: the content is the request's body. */
+async function receivePart(call: S3Call, target: PartTarget): Promise<Reply> {
+  requireLength(call.request)
+  const body = call.body({ algorithm: target.algorithm })
+  await storePart(call, target, body, declaredLength(call.request) ?? 0)
 
-  // UploadPart: the content is the request's body.
-  if (!request.headers.has('x-amz-copy-source')) {
-    requireLength(request)
-    const body = call.body({ algorithm })
-    await storePart(body, declaredLength(request) ?? 0)
+  const { md5, checksum } = body
+  const checksumHeaders = checksum && { [checksumHeader(checksum.algorithm)]: base64(checksum.digest) }
+  return { headers: { etag: etagOf({ md5 }), ...checksumHeaders } }
+}
 
-    const { md5, checksum } = body
-    const echoed = checksum && { [checksumHeader(checksum.algorithm)]: base64(checksum.digest) }
-    return { headers: { etag: etagOf({ md5 }), ...echoed } }
-  }
-
-  // UploadPartCopy: the content is a range of another object.
+/** UploadPartCopy: the content is a range of another object. */
+async function copyPart(call: S3Call, target: PartTarget): Promise<Reply> {
+  const { request, served, signal } = call
   const { bucket: source, object } = await copySource(call)
   const range = copiedRange(request.headers.get('x-amz-copy-source-range'), object.sizeBytes)
-  const copy = new DigestedContent(served.read(source.folder, object.cid, { signal, ...range }), algorithm)
+  const copy = new DigestedContent(served.read(source.folder, object.cid, { signal, ...range }), target.algorithm)
+
   using _ = call.keepAlive()
-  const { writtenMs } = await storePart(copy, range.length)
+  const { writtenMs } = await storePart(call, target, copy, range.length)
 
   const result = {
     LastModified: dateOf(writtenMs).toISOString(),
@@ -98,6 +104,21 @@ export async function uploadPart(call: S3Call): Promise<Reply> {
     headers: { 'x-amz-copy-source-version-id': object.versionId },
     xml: resultDocument('CopyPartResult', fields(result)),
   }
+}
+
+async function storePart(
+  { served, uploads, signal }: S3Call,
+  { bucket, upload, number }: PartTarget,
+  pieces: DigestedContent,
+  expectedBytes: number,
+): Promise<UploadPart> {
+  await uploads.requireRoom(expectedBytes)
+  await using content = await served.ingest(bucket.folder, pieces, { signal })
+  // Check the space again: the size may have been unknown, and other parts arrive concurrently.
+  await uploads.requireRoom(0)
+
+  const part = { number, cid: content.cid, sizeBytes: content.sizeBytes, note: partNotes.encode(pieces) }
+  return await uploads.putPart(bucket.folder, upload, part)
 }
 
 export async function completeUpload(call: S3Call): Promise<Reply> {

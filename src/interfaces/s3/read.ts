@@ -41,10 +41,7 @@ export async function getObject(call: S3Call): Promise<Reply> {
     return { status: 304, headers: { ...validators, 'cache-control': contentHeaders['cache-control'] } }
 
   const part = requestedPart(request, attributes, object.sizeBytes)
-  const ifRange = request.headers.get('if-range')
-  const isCurrent = ifRange === undefined || ifRange === validators.etag || ifRange === validators['last-modified']
-  const rangeHeader = isCurrent ? request.headers.get('range') : undefined
-  const range = part ?? requestedRange(rangeHeader, object.sizeBytes)
+  const range = part ?? requestedRange(applicableRange(request, validators), object.sizeBytes)
   const { offset, length } = range ?? { offset: 0, length: object.sizeBytes }
   const isPartial = range !== undefined && length > 0
 
@@ -70,6 +67,16 @@ export async function getObject(call: S3Call): Promise<Reply> {
   const reply = { status: isPartial ? 206 : 200, headers }
   if (request.method === 'HEAD' || length === 0) return reply
   return { ...reply, content: served.read(folder, object.cid, { signal, offset, length, isPassing: 'rehashed' }) }
+}
+
+/** The Range header, unless If-Range shows that the client has another version. It then gets the whole object. */
+function applicableRange(
+  { headers }: S3Request,
+  validators: Record<'etag' | 'last-modified', string>,
+): string | undefined {
+  const ifRange = headers.get('if-range')
+  const isCurrent = ifRange === undefined || ifRange === validators.etag || ifRange === validators['last-modified']
+  return isCurrent ? headers.get('range') : undefined
 }
 
 function versionHeaders({ writtenMs, versionId }: ObjectInfo): { 'last-modified': string; 'x-amz-version-id': string } {

@@ -149,6 +149,7 @@ export class Signer {
     this.#dateAndScope = `${date}\n${scope}`
   }
 
+  /** `kind` is empty for a request, '-PAYLOAD' for a chunk of its body, and '-TRAILER' for its trailers. */
   sign(kind: string, text: string): string {
     return this.signText(`${algorithmV4}${kind}\n${this.#dateAndScope}\n${text}`)
   }
@@ -157,28 +158,31 @@ export class Signer {
     return createHmac('sha256', this.#key).update(text).digest('hex')
   }
 
-  signRequest(
-    { method, query, headers, sentHeaders }: S3Request,
-    path: string,
-    signedNames: readonly string[],
-  ): string {
-    const parameters = [...query]
-      .filter(([name]) => name !== 'X-Amz-Signature')
-      .map((pair) => pair.map(encodeComponent))
-      .sort((a, b) => (a[0]! < b[0]! ? -1 : 1))
-
-    const canonical = [
-      method,
-      path,
-      parameters.map((pair) => pair.join('=')).join('&'),
-      ...signedNames.map((name) => `${name}:${(sentHeaders.get(name) ?? '').replace(/[ \t]+/g, ' ')}`),
-      '',
-      signedNames.join(';'),
-      headers.get('x-amz-content-sha256') ?? 'UNSIGNED-PAYLOAD',
-    ]
-
-    return this.sign('', hash('sha256', Buffer.from(canonical.join('\n'), 'latin1')))
+  signRequest(request: S3Request, path: string, signedNames: readonly string[]): string {
+    const canonical = canonicalRequest(request, path, signedNames)
+    return this.sign('', hash('sha256', Buffer.from(canonical, 'latin1')))
   }
+}
+
+/** The text that AWS specifies as the input of a request's signature. */
+function canonicalRequest(
+  { method, query, headers, sentHeaders }: S3Request,
+  path: string,
+  signedNames: readonly string[],
+): string {
+  const parameters = [...query]
+    .filter(([name]) => name !== 'X-Amz-Signature')
+    .map(([name, value]) => ({ name: encodeComponent(name), value: encodeComponent(value) }))
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+  const queryLine = parameters.map(({ name, value }) => `${name}=${value}`).join('&')
+
+  const headerLines = signedNames.map((name) => {
+    const value = sentHeaders.get(name) ?? ''
+    return `${name}:${value.replace(/[ \t]+/g, ' ')}`
+  })
+
+  const payloadHash = headers.get('x-amz-content-sha256') ?? 'UNSIGNED-PAYLOAD'
+  return [method, path, queryLine, ...headerLines, '', signedNames.join(';'), payloadHash].join('\n')
 }
 
 /** Each signature covers the one before it, so chunks cannot be dropped or reordered. */

@@ -1,7 +1,7 @@
 // GET and HEAD, with ranges. Only the blocks that hold the requested bytes are fetched.
 
 import mime from 'mime'
-import { rangeOf } from '../http/ranges.ts'
+import { type Bytes, rangeOf } from '../http/ranges.ts'
 import type { DavCall } from './call.ts'
 import { requireConditions } from './conditions.ts'
 import { Refusal } from './refusal.ts'
@@ -25,12 +25,7 @@ export async function get(call: DavCall): Promise<void> {
   if (entry.item.type !== 'file') return describeCollection(call, validators)
 
   const { cid, sizeBytes } = entry.item
-  const ifRange = call.header('if-range')
-  const isUnchanged = ifRange === undefined || Object.values(validators).includes(ifRange)
-  const isRanged = call.request.method === 'GET' && isUnchanged
-  const range = isRanged ? rangeOf(call.header('range'), sizeBytes) : undefined
-  if (range === 'none')
-    throw new Refusal(416, 'the range is outside the file', { headers: { 'content-range': `bytes */${sizeBytes}` } })
+  const range = requestedRange(call, sizeBytes, validators)
 
   const { offset, length } = range ?? { offset: 0, length: sizeBytes }
   const status = range ? 206 : 200
@@ -54,6 +49,18 @@ export async function get(call: DavCall): Promise<void> {
   if (sentBytes !== length)
     throw new Refusal(502, 'the content of the file does not have the size that the folder lists for it')
   response.end()
+}
+
+/** The range to send, or undefined for the whole file. If-Range asks for the range only if the file is unchanged. */
+function requestedRange(call: DavCall, sizeBytes: number, validators: Record<string, string>): Bytes | undefined {
+  const ifRange = call.header('if-range')
+  const isUnchanged = ifRange === undefined || Object.values(validators).includes(ifRange)
+  if (call.request.method !== 'GET' || !isUnchanged) return undefined
+
+  const range = rangeOf(call.header('range'), sizeBytes)
+  if (range === 'none')
+    throw new Refusal(416, 'the range is outside the file', { headers: { 'content-range': `bytes */${sizeBytes}` } })
+  return range
 }
 
 function describeCollection({ response }: DavCall, validators: Record<string, string> = {}): void {

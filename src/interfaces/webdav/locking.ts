@@ -23,23 +23,7 @@ export async function lock(call: DavCall): Promise<void> {
   }
 
   // `change` waits for writes that have already passed their lock check, so none completes after the lock is granted.
-  const { granted, isNew } = await call.change(async (resource) => {
-    const { entry } = resource
-    if (!entry) requireCreatable(resource)
-    await requireConditions(call, resource)
-    if (!entry) requireUnlocked(call, resource, 'name')
-
-    const href = hrefOf(call.path, entry?.item.type === 'folder')
-    const granted = locks.acquire({ ...lockRequest, place: placeOf(resource), href }, secondsOf(call))
-    try {
-      if (!entry) await createEmpty(call, resource)
-    } catch (error) {
-      locks.release(granted)
-      throw error
-    }
-
-    return { granted, isNew: !entry }
-  })
+  const { granted, isNew } = await call.change((resource) => acquire(call, resource, lockRequest))
 
   // Release the lock if the client has disconnected: it never got the token, so it could not unlock.
   if (call.signal.aborted) return locks.release(granted)
@@ -61,6 +45,30 @@ export async function unlock(call: DavCall): Promise<void> {
 
   locks.release(heldLock)
   call.end(204)
+}
+
+/** Takes the lock. If nothing is at the path, also creates an empty file there, and reports that as `isNew`. */
+async function acquire(
+  call: DavCall,
+  resource: Resource,
+  lockRequest: Omit<LockRequest, 'place' | 'href'>,
+): Promise<{ granted: Lock; isNew: boolean }> {
+  const { locks } = call.services
+  const isNew = !resource.entry
+  if (isNew) requireCreatable(resource)
+  await requireConditions(call, resource)
+  if (isNew) requireUnlocked(call, resource, 'name')
+
+  const href = hrefOf(call.path, resource.entry?.item.type === 'folder')
+  const granted = locks.acquire({ ...lockRequest, place: placeOf(resource), href }, secondsOf(call))
+  try {
+    if (isNew) await createEmpty(call, resource)
+  } catch (error) {
+    locks.release(granted)
+    throw error
+  }
+
+  return { granted, isNew }
 }
 
 async function refresh(call: DavCall): Promise<void> {

@@ -30,6 +30,14 @@ export interface WebdavOptions {
   clock?: Clock
 }
 
+interface ServerDeps {
+  peer: LocalPeer
+  services: Services
+  logins: FailedLogins
+  backlog: Backlog
+  log: Log
+}
+
 const methods = new Map<string, (call: DavCall) => Promise<void>>([
   ['GET', get],
   ['HEAD', get],
@@ -75,44 +83,54 @@ export function openWebdav(
     properties: new DeadProperties(served.table('webdav')),
     space: new Space(peer, clock),
   }
-  const logins = new FailedLogins(clock)
-  const backlog = new Backlog(clock)
+  const deps = { peer, services, logins: new FailedLogins(clock), backlog: new Backlog(clock), log }
 
-  const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const gone = new AbortController()
-    response.once('close', () => gone.abort())
-    response.setHeaders(everyAnswer)
-
-    try {
-      await served.run({ signal: gone.signal }, async (signal) => {
-        // Close the connection on abort, or a client that stalls would keep the peer from stopping.
-        signal.addEventListener('abort', () => {
-          if (!response.writableEnded) request.socket.destroy()
-        })
-
-        const grant = await authenticate(peer, logins, request)
-        backlog.admit(response)
-
-        using _revocation = peer.keys.onRevoked(grant.id, () => response.destroy())
-        if (request.method === 'OPTIONS') {
-          response.writeHead(200, { allow, dav: '1, 2', 'ms-author-via': 'DAV', 'content-length': 0 }).end()
-        } else {
-          await dispatch(new DavCall({ services, request, response, grant, signal }))
-        }
-      })
-    } catch (error) {
-      if (gone.signal.aborted || request.socket.destroyed) return
-      const refusal = refusalOf(error)
-      if (refusal.status === 500) log.warn(`WebDAV ${request.method} failed: ${refusal.message}`)
-      refuse(response, refusal)
-    } finally {
-      // Discard the rest of the body, because many clients read the response only after they have sent all of it.
-      dropBody(request)
-    }
+  const handler = (request: IncomingMessage, response: ServerResponse): void => {
+    respond(deps, request, response).catch(() => response.destroy())
   }
+  return openExposed(handler, { address, what: 'WebDAV', flag: '--webdav', settings: peer.settings, clock, log })
+}
 
-  const options = { address, what: 'WebDAV', flag: '--webdav', settings: peer.settings, clock, log }
-  return openExposed((request, response) => void handle(request, response).catch(() => response.destroy()), options)
+/** Answers a request, and turns any failure into a refusal. */
+async function respond(deps: ServerDeps, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  const gone = new AbortController()
+  response.once('close', () => gone.abort())
+  response.setHeaders(everyAnswer)
+
+  try {
+    await deps.services.served.run({ signal: gone.signal }, (signal) => answer(deps, request, response, signal))
+  } catch (error) {
+    if (gone.signal.aborted || request.socket.destroyed) return
+
+    const refusal = refusalOf(error)
+    if (refusal.status === 500) deps.log.warn(`WebDAV ${request.method} failed: ${refusal.message}`)
+    refuse(response, refusal)
+  } finally {
+    // Discard the rest of the body, because many clients read the response only after they have sent all of it.
+    dropBody(request)
+  }
+}
+
+async function answer(
+  { peer, services, logins, backlog }: ServerDeps,
+  request: IncomingMessage,
+  response: ServerResponse,
+  signal: AbortSignal,
+): Promise<void> {
+  // Close the connection on abort, or a client that stalls would keep the peer from stopping.
+  signal.addEventListener('abort', () => {
+    if (!response.writableEnded) request.socket.destroy()
+  })
+
+  const grant = await authenticate(peer, logins, request)
+  backlog.admit(response)
+
+  using _revocation = peer.keys.onRevoked(grant.id, () => response.destroy())
+  if (request.method === 'OPTIONS') {
+    response.writeHead(200, { allow, dav: '1, 2', 'ms-author-via': 'DAV', 'content-length': 0 }).end()
+  } else {
+    await dispatch(new DavCall({ services, request, response, grant, signal }))
+  }
 }
 
 async function authenticate(peer: LocalPeer, logins: FailedLogins, request: IncomingMessage): Promise<Grant> {

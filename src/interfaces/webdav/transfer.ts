@@ -40,6 +40,12 @@ interface TransferEntry {
   readonly entry: Entry
 }
 
+/** An item to add, with its path relative to the destination. */
+interface CopiedItem {
+  readonly path: Path
+  readonly item: Entry['item']
+}
+
 export async function transfer(call: DavCall): Promise<void> {
   const destination = call.header('destination')
   if (!destination) throw new Refusal(400, 'the Destination header is missing')
@@ -87,21 +93,7 @@ function withinFolder(request: Transfer): Promise<boolean> {
     })
     await clearDestination(call, requireEntry(source), target)
 
-    const paths = { from: source.names, to: target.names }
-    let puts: Put[]
-    if (isMove && source.entry?.item.type === 'folder') {
-      const move = await planMove(state.nodes, state.state.top, paths)
-      puts = [...keepingParent(source), ...move.puts]
-    } else if (isMove) {
-      // `from` marks the change as a rename, by naming the old path and version.
-      const shown = await state.nodes.shownAt(state.state.top, source.names)
-      const from = shown && { path: source.names.join('/'), tag: tagOf(shown) }
-      const removal = { names: source.names, item: undefined }
-      const arrival = { names: target.names, item: requireEntry(source).item, from }
-      puts = [...keepingParent(source), removal, arrival]
-    } else {
-      puts = entries.map(({ path, entry }) => ({ names: [...target.names, ...path], item: entry.item }))
-    }
+    const puts = isMove ? await putsToMove(source, target) : putsBelow(target, entries.map(withSameItem))
     await state.put(puts, { signal: call.signal })
 
     if (isMove) locks.releaseBelow(placeOf(source), { andOwn: true })
@@ -110,14 +102,37 @@ function withinFolder(request: Transfer): Promise<boolean> {
   })
 }
 
+async function putsToMove(source: Resource, target: Resource): Promise<Put[]> {
+  const { state } = source.folder
+
+  if (source.entry?.item.type === 'folder') {
+    const move = await planMove(state.nodes, state.state.top, { from: source.names, to: target.names })
+    return [...keepingParent(source), ...move.puts]
+  }
+
+  // `from` marks the change as a rename, by naming the old path and version.
+  const shown = await state.nodes.shownAt(state.state.top, source.names)
+  const from = shown && { path: source.names.join('/'), tag: tagOf(shown) }
+  const removal = { names: source.names, item: undefined }
+  const arrival = { names: target.names, item: requireEntry(source).item, from }
+  return [...keepingParent(source), removal, arrival]
+}
+
+function withSameItem({ path, entry }: TransferEntry): CopiedItem {
+  return { path, item: entry.item }
+}
+
+function putsBelow(target: Resource, items: readonly CopiedItem[]): Put[] {
+  return items.map(({ path, item }) => ({ names: [...target.names, ...path], item }))
+}
+
 /**
  * Returns whether an existing destination was replaced. It works in batches: each stores its files' content, and then
  * adds their entries in one change. Only the first batch replaces the destination.
  */
 async function betweenFolders(request: Transfer, source: Resource, destination: Resource): Promise<boolean> {
-  const { call, to, isMove, isDeep } = request
-  const { served, properties, space } = call.services
-  const { signal } = call
+  const { call, isMove } = request
+  const { space } = call.services
 
   const entries = await checkAndList(request, source, destination)
   if (isMove && entries.some(({ entry }) => entry.item.type === 'link'))
@@ -127,43 +142,68 @@ async function betweenFolders(request: Transfer, source: Resource, destination: 
   let hasReplaced = false
   for (let start = 0; start < entries.length; start += davLimits.transferBatchItems) {
     await using leases = new Scope()
-    const batch: { path: Path; item: Entry['item'] }[] = []
-    for (const { path, entry } of entries.slice(start, start + davLimits.transferBatchItems)) {
-      const { item } = entry
-      if (item.type === 'folder') batch.push({ path, item })
-      if (item.type !== 'file') continue
+    const batch = entries.slice(start, start + davLimits.transferBatchItems)
+    const items = await copyContent(call, batch, { source, destination, leases })
 
-      const content = served.read(source.folder, item.cid, { signal })
-      const { cid, dagBytes, sizeBytes } = leases.use(await served.ingest(destination.folder, content, { signal }))
-      batch.push({ path, item: { ...item, cid, dagBytes, sizeBytes } })
-    }
-
-    await call.change(async (target) => {
-      const puts = batch.map(({ path, item }) => ({ names: [...target.names, ...path], item }))
-
-      const isFirstBatch = start === 0
-      if (!isFirstBatch) {
-        requireUnlocked(call, target, 'name')
-        // A file that another client has written there meanwhile is not overwritten; the two files conflict.
-        const creations = puts.map((put) => ({ ...put, before: null }))
-        return await target.folder.state.put(creations, { signal })
-      }
-
-      requireTarget(request, target)
-      hasReplaced = target.entry !== undefined
-      const writeProperties = properties.prepareTransfer(placeOf(source), placeOf(target), {
-        isDeep,
-        removesSource: false,
-      })
-
-      await clearDestination(call, requireEntry(source), target)
-      await target.folder.state.put(puts, { signal })
-      await writeProperties()
-    }, to)
+    if (start === 0) hasReplaced = await addFirstBatch(request, source, items)
+    else await addLaterBatch(request, items)
   }
 
   if (isMove) await removeCopied(call, entries)
   return hasReplaced
+}
+
+/**
+ * Stores the files' content for the destination's folder, and returns the items to add there. `leases` protects the
+ * content from garbage collection until then. Symbolic links are skipped.
+ */
+async function copyContent(
+  { services: { served }, signal }: DavCall,
+  entries: readonly TransferEntry[],
+  { source, destination, leases }: { source: Resource; destination: Resource; leases: Scope },
+): Promise<CopiedItem[]> {
+  const items: CopiedItem[] = []
+
+  for (const { path, entry } of entries) {
+    const { item } = entry
+    if (item.type === 'folder') items.push({ path, item })
+    if (item.type !== 'file') continue
+
+    const content = served.read(source.folder, item.cid, { signal })
+    const { cid, dagBytes, sizeBytes } = leases.use(await served.ingest(destination.folder, content, { signal }))
+    items.push({ path, item: { ...item, cid, dagBytes, sizeBytes } })
+  }
+
+  return items
+}
+
+/** Checks the destination again, and replaces it. Returns whether it existed. */
+function addFirstBatch(request: Transfer, source: Resource, items: readonly CopiedItem[]): Promise<boolean> {
+  const { call, to, isDeep } = request
+
+  return call.change(async (target) => {
+    requireTarget(request, target)
+    const hasReplaced = target.entry !== undefined
+    const writeProperties = call.services.properties.prepareTransfer(placeOf(source), placeOf(target), {
+      isDeep,
+      removesSource: false,
+    })
+
+    await clearDestination(call, requireEntry(source), target)
+    await target.folder.state.put(putsBelow(target, items), { signal: call.signal })
+    await writeProperties()
+    return hasReplaced
+  }, to)
+}
+
+function addLaterBatch({ call, to }: Transfer, items: readonly CopiedItem[]): Promise<void> {
+  return call.change(async (target) => {
+    requireUnlocked(call, target, 'name')
+
+    // A file that another client has written there meanwhile is not overwritten; the two files conflict.
+    const creations = putsBelow(target, items).map((put) => ({ ...put, before: null }))
+    await target.folder.state.put(creations, { signal: call.signal })
+  }, to)
 }
 
 function totalBytes(entries: readonly TransferEntry[]): number {

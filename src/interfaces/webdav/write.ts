@@ -21,14 +21,8 @@ const allow = 'OPTIONS, GET, HEAD, PROPFIND, PROPPATCH, COPY, MOVE, DELETE, LOCK
 
 export async function put(call: DavCall): Promise<void> {
   const { served, space } = call.services
-  if (call.header('content-range') || call.header('oc-chunked'))
-    throw new Refusal(400, 'a PUT must send the whole file')
-  if ((call.header('content-encoding') ?? 'identity') !== 'identity')
-    throw new Refusal(415, 'a PUT with a Content-Encoding is not supported')
-
-  const givenTime = call.header('x-oc-mtime')
-  const mtimeMs = givenTime === undefined ? undefined : parseTime(givenTime)
-  if (givenTime !== undefined && mtimeMs === undefined) throw new Refusal(400, 'X-OC-Mtime must be seconds since 1970')
+  requirePlainBody(call)
+  const mtimeMs = requestedMtimeMs(call)
 
   const resourceAtStart = await call.locate('write')
   await requireWritable(call, resourceAtStart)
@@ -49,7 +43,25 @@ export async function put(call: DavCall): Promise<void> {
     return !resource.entry
   })
 
-  call.end(isNew ? 201 : 204, { etag: `"${content.cid}"`, ...(givenTime && { 'x-oc-mtime': 'accepted' }) })
+  const timeHeaders = mtimeMs !== undefined && { 'x-oc-mtime': 'accepted' }
+  call.end(isNew ? 201 : 204, { etag: `"${content.cid}"`, ...timeHeaders })
+}
+
+function requirePlainBody(call: DavCall): void {
+  if (call.header('content-range') || call.header('oc-chunked'))
+    throw new Refusal(400, 'a PUT must send the whole file')
+  if ((call.header('content-encoding') ?? 'identity') !== 'identity')
+    throw new Refusal(415, 'a PUT with a Content-Encoding is not supported')
+}
+
+/** The modification time that the client asks for in X-OC-Mtime, a header from ownCloud. */
+function requestedMtimeMs(call: DavCall): number | undefined {
+  const text = call.header('x-oc-mtime')
+  if (text === undefined) return undefined
+
+  const mtimeMs = parseTime(text)
+  if (mtimeMs === undefined) throw new Refusal(400, 'X-OC-Mtime must be seconds since 1970')
+  return mtimeMs
 }
 
 /** A file that is replaced keeps its permissions. */

@@ -67,15 +67,16 @@ export class LinkPages {
   }
 
   async answer(request: LinkRequest): Promise<void> {
-    const { url, headers, signal, send } = request
-    // The URL is `/link/SECRET`, optionally followed by a path and a query.
-    const [, secret = '', subPath, search = ''] = /^\/link\/([^/?]*)(\/[^?]*)?(?:\?(.*))?$/s.exec(url) ?? []
+    const { headers, send } = request
+    const url = parseLinkUrl(request.url)
+    const { secret, subPath, search } = url
     // `/link/try/QUESTION` is a test of whether this machine can be reached.
     if (secret === 'try') return await send(plain(200, this.#deps.links.answer(String(subPath).slice(1))))
 
     const isBrowser = /\btext\/html\b/.test(String(headers.accept))
     const link = this.#find(secret)
     const names = namesIn(subPath ?? '')
+
     // A link with an `inbox` receives uploads. `names` is undefined for an invalid path.
     if (link?.inbox && !names && request.body) return await send(plain(400, 'this file name is not allowed'))
     if (!link || !names) return await send(endedReply(isBrowser))
@@ -83,14 +84,23 @@ export class LinkPages {
       return await send(plain(405, 'this link does not accept uploads', { allow: 'GET, HEAD' }))
     if (subPath === undefined && isBrowser) return await send(addingSlash(request, secret, search))
 
+    await this.#answerVisit({ link, names, isBrowser }, url, request)
+  }
+
+  /** Answers a well-formed request for an existing link: first the password, and then the upload or the content. */
+  async #answerVisit(
+    { link, names, isBrowser }: { link: Link; names: string[]; isBrowser: boolean },
+    { subPath = '/', search }: LinkUrl,
+    request: LinkRequest,
+  ): Promise<void> {
+    const { form, headers, signal, send } = request
+
     const passwordResult = await this.#checkPassword(link, request)
     if (passwordResult !== 'open') {
-      const reply = isBrowser
-        ? passwordPage(subPath ?? '/', request.form, passwordResult)
-        : passwordRefusal(passwordResult)
+      const reply = isBrowser ? passwordPage(subPath, form, passwordResult) : passwordRefusal(passwordResult)
       return await send(reply)
     }
-    if (request.form) return await send(formReply(link, request.form, headers))
+    if (form) return await send(formReply(link, form, headers))
 
     if (link.inbox) {
       const visit = { link, names, search, isBrowser, nowMs: this.#deps.clock.nowMs() }
@@ -144,6 +154,20 @@ export class LinkPages {
       await send(space ? unstored(reply) : reply)
     })
   }
+}
+
+/** The parts of `/link/SECRET`, which may be followed by a path and a query. */
+interface LinkUrl {
+  secret: string
+  /** Begins with a slash. Undefined if not even a slash follows the secret. */
+  subPath: string | undefined
+  /** The query, without its question mark. */
+  search: string
+}
+
+function parseLinkUrl(url: string): LinkUrl {
+  const [, secret = '', subPath, search = ''] = /^\/link\/([^/?]*)(\/[^?]*)?(?:\?(.*))?$/s.exec(url) ?? []
+  return { secret, subPath, search }
 }
 
 function viewOf(query: URLSearchParams, isBrowser: boolean): Wanted['view'] {
@@ -362,13 +386,8 @@ function passwordPage(subPath: string, form: URLSearchParams | undefined, passwo
   const returnPath = form?.get('to') ?? subPath
   // One `../` for each directory between the link's root and this page.
   const linkRoot = '../'.repeat(subPath.split('/').length - 2) || './'
-  const warnings = { wrong: 'Wrong password.', busy: 'Too many passwords were tried. Wait a few minutes.' }
-  const warning =
-    passwordResult === 'wrong' || passwordResult === 'busy'
-      ? `<p class="wrong" role="alert">${warnings[passwordResult]}</p>`
-      : ''
   const more = [
-    warning,
+    passwordWarning(passwordResult),
     `<form method="post" action="${linkRoot}">`,
     `<input type="hidden" name="to" value="${escaped(returnPath)}">`,
     '<input type="password" name="password" aria-label="Password" placeholder="Password" required autofocus autocomplete="current-password">',
@@ -379,6 +398,14 @@ function passwordPage(subPath: string, form: URLSearchParams | undefined, passwo
   const title = 'This link has a password'
   const text = 'Ask the person who sent you the link for the password.'
   return page(status, cardPage({ sign: 'locked', title, text, more }))
+}
+
+function passwordWarning(passwordResult: PasswordResult): string {
+  const alert = (text: string): string => `<p class="wrong" role="alert">${text}</p>`
+
+  if (passwordResult === 'wrong') return alert('Wrong password.')
+  if (passwordResult === 'busy') return alert('Too many passwords were tried. Wait a few minutes.')
+  return ''
 }
 
 /** The redirect target after login: the form's `to` path, restricted to paths within the link. */

@@ -137,19 +137,11 @@ export class WebLinkHub {
     channel.followReader?.()
     channel.gone.addEventListener('abort', end)
 
-    let cancelIdle = (): void => {}
-    const pace = async (bytes: number): Promise<void> => {
-      cancelIdle()
-      await relayRate.take(bytes, { signal })
-      signal.throwIfAborted()
-
-      // The other direction may have restarted the timer meanwhile.
-      cancelIdle()
-      cancelIdle = this.#deps.clock.timer(webLimits.idleMs, end)
-    }
+    const pacer = new Pacer({ relayRate, clock: this.#deps.clock, signal, onIdle: end })
+    const pace = (bytes: number) => pacer.pace(bytes)
     scope.defer(() => {
       end()
-      cancelIdle()
+      pacer.cancelIdleTimer()
       channel.abort(signal.reason)
     })
 
@@ -161,6 +153,39 @@ export class WebLinkHub {
     // Both directions run at once, because the owner may refuse an upload without reading it.
     passRequestBody(visit, { channel, signal, pace }).catch(end)
     await passReply(visit, { channel, signal, pace })
+  }
+}
+
+interface PacerDeps {
+  relayRate: ReturnType<WebLinkHubDeps['host']>['relayRate']
+  clock: Clock
+  signal: AbortSignal
+  onIdle: () => void
+}
+
+/** Limits the rate of both directions of a visit, and reports when neither has passed any bytes for too long. */
+class Pacer {
+  readonly #deps: PacerDeps
+  #cancelTimer: (() => void) | undefined
+
+  constructor(deps: PacerDeps) {
+    this.#deps = deps
+  }
+
+  /** Waiting for the rate limit does not count as idle time. */
+  async pace(bytes: number): Promise<void> {
+    const { relayRate, clock, signal, onIdle } = this.#deps
+    this.cancelIdleTimer()
+    await relayRate.take(bytes, { signal })
+    signal.throwIfAborted()
+
+    // The other direction may have restarted the timer meanwhile.
+    this.cancelIdleTimer()
+    this.#cancelTimer = clock.timer(webLimits.idleMs, onIdle)
+  }
+
+  cancelIdleTimer(): void {
+    this.#cancelTimer?.()
   }
 }
 

@@ -44,22 +44,9 @@ export class WebLinkOwner {
     const { method, url, address } = head
     const headers = Object.fromEntries(head.headers.map(({ name, value }) => [name, value]))
 
-    let hasBegun = false
-    const begin = async ({ status, headers }: Reply): Promise<void> => {
-      hasBegun = true
-      liftDeadline()
-      await writeHead(channel, replyHeads, { status, headers: headerList(headers) }, { signal })
-    }
-
-    // The head waits for the first piece, so that an early failure gets an error status.
-    const send = async (reply: Reply): Promise<void> => {
-      const pieces = method === 'HEAD' ? [] : piecesOf(reply)
-      for await (const piece of pieces) {
-        if (!hasBegun) await begin(reply)
-        await channel.write([typeof piece === 'string' ? Buffer.from(piece) : piece], { signal })
-      }
-      if (!hasBegun) await begin(reply)
-    }
+    const writer = new ReplyWriter(channel, { isHead: method === 'HEAD', signal, onBegin: liftDeadline })
+    const send = (reply: Reply) => writer.send(reply)
+    const hasBegun = () => writer.hasBegun
 
     const files = (): AsyncIterable<Uint8Array> => {
       liftDeadline()
@@ -74,11 +61,52 @@ export class WebLinkOwner {
       const isWebLink = this.#links.find(secret)?.web !== undefined
       const form = method === 'POST' && !body && isWebLink ? await formIn(content()) : undefined
 
-      await this.#pages.answer({ method, url, headers, address, form, body, signal, send, hasBegun: () => hasBegun })
+      await this.#pages.answer({ method, url, headers, address, form, body, signal, send, hasBegun })
     } catch (error) {
-      if (hasBegun || !(error instanceof Refused)) throw error
+      if (writer.hasBegun || !(error instanceof Refused)) throw error
       await send(plain(error.status, error.message))
     }
+  }
+}
+
+interface WriterOptions {
+  /** The reply to a HEAD request has no body. */
+  isHead: boolean
+  signal: AbortSignal
+  onBegin: () => void
+}
+
+/** Writes the reply to one request to the hub: first its head (status and headers), then its body. */
+class ReplyWriter {
+  /** Once the head is on its way, a failure can no longer get an error status. */
+  hasBegun = false
+  readonly #channel: Channel
+  readonly #options: WriterOptions
+
+  constructor(channel: Channel, options: WriterOptions) {
+    this.#channel = channel
+    this.#options = options
+  }
+
+  /** The head waits for the first piece, so that an early failure gets an error status. */
+  async send(reply: Reply): Promise<void> {
+    const { isHead, signal } = this.#options
+    const pieces = isHead ? [] : piecesOf(reply)
+
+    for await (const piece of pieces) {
+      if (!this.hasBegun) await this.#begin(reply)
+      const bytes = typeof piece === 'string' ? Buffer.from(piece) : piece
+      await this.#channel.write([bytes], { signal })
+    }
+
+    if (!this.hasBegun) await this.#begin(reply)
+  }
+
+  async #begin({ status, headers }: Reply): Promise<void> {
+    const { signal, onBegin } = this.#options
+    this.hasBegun = true
+    onBegin()
+    await writeHead(this.#channel, replyHeads, { status, headers: headerList(headers) }, { signal })
   }
 }
 

@@ -1,7 +1,7 @@
 // The HTTPS listener for paired devices: its port, its certificate, and the addresses at which it answers.
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
-import { isIPv6 } from 'node:net'
+import { isIPv6, type Server } from 'node:net'
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import * as commands from '../../../advice/commands.ts'
 import { systemClock } from '../../../base/clock.ts'
@@ -26,11 +26,11 @@ export async function openDeviceListener(peer: LocalPeer, request: ListenerReque
   const { home, log } = request
   // Split at the colon before the port, since an IPv6 host has colons too.
   const [configuredHost = '', configuredPort] = peer.settings.devices.split(/:(?=\d+$)/)
-  const bound = unbracketed(configuredHost)
+  const boundHost = unbracketed(configuredHost)
 
   const load = (mayReplace: boolean): Promise<DeviceCertificate> => {
     const { settings } = peer
-    const hosts = [...publicHost(settings), ...hostsFor(bound)]
+    const hosts = [...publicHost(settings), ...hostsFor(boundHost)]
     return certificateFor({ home, settings, clock: systemClock, random: systemRandom }, { hosts, mayReplace })
   }
   let certificate = await load(false)
@@ -44,23 +44,14 @@ export async function openDeviceListener(peer: LocalPeer, request: ListenerReque
   const app = secure as unknown as FastifyInstance
   limitServer(secure.server)
 
-  const isOwnHost = (name: string, { socket }: FastifyRequest): boolean => {
-    if (isLoopback(name)) return true
-
-    const localAddress = socket.localAddress?.replace(/^::ffff:/, '')
-    const ownNames = [bound.toLowerCase(), localAddress, ...publicHost(peer.settings)]
-    return ownNames.includes(name) || isCertified(certificate.x509, name)
-  }
-  routeDevices(app, { peer, log, isOwnHost })
-
-  const sockets = new Set<{ destroy(): void }>()
-  // Track raw sockets, so that closing also ends connections that have not finished the TLS handshake.
-  secure.server.on('connection', (socket) => {
-    sockets.add(socket)
-    socket.once('close', () => sockets.delete(socket))
+  routeDevices(app, {
+    peer,
+    log,
+    isOwnHost: (name, request) => isOwnHost(name, request, { boundHost, certificate, settings: peer.settings }),
   })
 
-  const port = await listenOnOne(app, bound, portsToTry(Number(configuredPort), request))
+  const close = closerOf(secure.server)
+  const port = await listenOnOne(app, boundHost, portsToTry(Number(configuredPort), request))
 
   return {
     port,
@@ -68,16 +59,44 @@ export async function openDeviceListener(peer: LocalPeer, request: ListenerReque
       const next = await load(mayReplace)
       if (next.x509.fingerprint256 !== certificate.x509.fingerprint256) secure.server.setSecureContext(next.pem)
       certificate = next
-      return reachOf(certificate, { bound, port, settings: peer.settings })
+      return reachOf(certificate, { bound: boundHost, port, settings: peer.settings })
     },
-    [Symbol.asyncDispose]: async () => {
-      const closed = once(secure.server.close(), 'close')
-      for (const socket of sockets) socket.destroy()
-      await closed
-    },
+    [Symbol.asyncDispose]: close,
   }
 }
 
+/** Whether the host name in a request is a name or address of this listener. */
+function isOwnHost(
+  name: string,
+  { socket }: FastifyRequest,
+  { boundHost, certificate, settings }: { boundHost: string; certificate: DeviceCertificate; settings: Config },
+): boolean {
+  if (isLoopback(name)) return true
+
+  const localAddress = socket.localAddress?.replace(/^::ffff:/, '')
+  const ownNames = [boundHost.toLowerCase(), localAddress, ...publicHost(settings)]
+  return ownNames.includes(name) || isCertified(certificate.x509, name)
+}
+
+/**
+ * Returns a function that closes the server and all its connections. It tracks raw sockets, so that it also ends
+ * connections that have not finished the TLS handshake.
+ */
+function closerOf(server: Server): () => Promise<void> {
+  const sockets = new Set<{ destroy(): void }>()
+  server.on('connection', (socket) => {
+    sockets.add(socket)
+    socket.once('close', () => sockets.delete(socket))
+  })
+
+  return async () => {
+    const closed = once(server.close(), 'close')
+    for (const socket of sockets) socket.destroy()
+    await closed
+  }
+}
+
+/** `port` is the one that was used before. Other ports are tried only if the listener may move, or has none yet. */
 function portsToTry(configured: number, { port, mayMove }: ListenerRequest): number[] {
   if (configured !== 0) return [configured]
   if (port !== undefined && !mayMove) return [port]

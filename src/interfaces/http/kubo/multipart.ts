@@ -28,39 +28,50 @@ export async function* partsOf(contentType: string | undefined, body: AsyncItera
   const boundary = /^multipart\//i.test(contentType ?? '') ? parametersOf(contentType!).get('boundary') : undefined
   if (!boundary || boundary.length > boundaryMax) throw invalid('the files must be sent as multipart/form-data')
 
-  // The loop below and `nextBytes` read from the same iterator. The loop sees only the start of each part, because
-  // `nextBytes` takes all other events up to the part's end.
+  // This loop and each `PartReader` share one iterator. The loop sees only the start of each part, because the reader
+  // takes all other events up to the part's end.
   const events = eventsOf(boundary, body)
-  let isInPart = false
-
-  // Undefined once the current part has ended.
-  const nextBytes = async (): Promise<Uint8Array | undefined> => {
-    if (!isInPart) return undefined
-
-    const { value } = await events.next()
-    if (typeof value === 'object' && 'bytes' in value) return value.bytes
-    isInPart = false
-    return undefined
-  }
-
-  async function* content(): AsyncGenerator<Uint8Array> {
-    for (let bytes = await nextBytes(); bytes; bytes = await nextBytes()) yield bytes
-  }
 
   try {
     for await (const event of events) {
       const headers = typeof event === 'object' && 'headers' in event ? event.headers : {}
       const description = describePart(headers)
 
-      isInPart = true
-      yield { ...description, content: content() }
-
-      while (await nextBytes()) {
-        // Skip what the caller has not read of this part.
-      }
+      const reader = new PartReader(events)
+      yield { ...description, content: reader.content() }
+      await reader.skipRest()
     }
   } finally {
     void events.return(undefined)
+  }
+}
+
+/** Takes the events of one part, up to its end. */
+class PartReader {
+  readonly #events: AsyncGenerator<Event, undefined>
+  #hasEnded = false
+
+  constructor(events: AsyncGenerator<Event, undefined>) {
+    this.#events = events
+  }
+
+  async *content(): AsyncGenerator<Uint8Array> {
+    for (let bytes = await this.#nextBytes(); bytes; bytes = await this.#nextBytes()) yield bytes
+  }
+
+  async skipRest(): Promise<void> {
+    while (!this.#hasEnded) await this.#nextBytes()
+  }
+
+  /** Undefined once the part has ended. */
+  async #nextBytes(): Promise<Uint8Array | undefined> {
+    if (this.#hasEnded) return undefined
+
+    const { value } = await this.#events.next()
+    if (typeof value === 'object' && 'bytes' in value) return value.bytes
+
+    this.#hasEnded = true
+    return undefined
   }
 }
 

@@ -202,12 +202,7 @@ function shapeOf(options: Options, { fixed, preservesMode, preservesMtime }: Att
   const rawLeaves = options.flag('raw-leaves') ?? (cidVersion === 1 && !hasAttributes)
   if (rawLeaves && hasAttributes) throw invalid('raw-leaves cannot be used with a mode or a modification time')
 
-  const chunker = options.text('chunker') || 'default'
-  // NaN unless the chunker is `size-N`.
-  const chunkBytes = Number(/^size-(\d+)$/.exec(chunker)?.[1])
-  const isSupportedSize = chunkBytes >= 1 && chunkBytes <= chunkBytesMax
-  if (chunker !== 'default' && !isSupportedSize)
-    throw invalid(`option "chunker" supports only size-1 to size-${chunkBytesMax}`)
+  const chunkBytes = chunkBytesOf(options)
 
   options.only('max-hamt-fanout', '256')
   const fileLinksMax = options.integer('max-file-links', 2, linksMax)
@@ -222,6 +217,18 @@ function shapeOf(options: Options, { fixed, preservesMode, preservesMtime }: Att
     ...(chunkBytes && { chunkBytes }),
     ...(fileLinksMax && { linksMax: fileLinksMax }),
   }
+}
+
+/** The chunk size that `chunker` asks for as `size-N`. Undefined for the default chunker. */
+function chunkBytesOf(options: Options): number | undefined {
+  const chunker = options.text('chunker') || 'default'
+  if (chunker === 'default') return undefined
+
+  const [, digits = '0'] = /^size-(\d+)$/.exec(chunker) ?? []
+  const chunkBytes = Number(digits)
+  if (chunkBytes < 1 || chunkBytes > chunkBytesMax)
+    throw invalid(`option "chunker" supports only size-1 to size-${chunkBytesMax}`)
+  return chunkBytes
 }
 
 function hashOf(options: Options, name: string): number {
