@@ -351,27 +351,39 @@ export class AccessKeys implements PeerKeys {
   onRevoked(id: string, end: () => void): Disposable {
     const { clock } = this.#deps
     let isOver = false
+    let cancelCheck: () => void
 
+    const scheduleCheck = (): void => {
+      cancelCheck = clock.timer(keyLimits.recheckMs, () => void check())
+    }
     const check = async (): Promise<void> => {
-      const stillWorks = await this.byId(id).then(Boolean, (error) => codeOf(error) !== 'LEFT_CLUSTER')
+      const stillWorks = await this.#stillWorks(id)
       if (isOver) return
 
-      if (stillWorks) cancel = clock.timer(keyLimits.recheckMs, () => void check())
+      if (stillWorks) scheduleCheck()
       else end()
     }
+    const stop = (): void => {
+      isOver = true
+      cancelCheck()
+      stopListening?.()
+    }
 
-    let cancel = clock.timer(keyLimits.recheckMs, () => void check())
+    scheduleCheck()
     const stopListening = this.#onLeft(() => {
       stop()
       end()
     })
-
-    const stop = (): void => {
-      isOver = true
-      cancel()
-      stopListening?.()
-    }
     return { [Symbol.dispose]: stop }
+  }
+
+  /** A key whose record cannot be read counts as working, unless this machine has left the cluster. */
+  async #stillWorks(id: string): Promise<boolean> {
+    try {
+      return (await this.byId(id)) !== undefined
+    } catch (error) {
+      return codeOf(error) !== 'LEFT_CLUSTER'
+    }
   }
 
   /** A request must not outlast the membership: a watch would report all names of the cluster as removed. */
@@ -405,22 +417,31 @@ export class AccessKeys implements PeerKeys {
     const cached = cache.get(id)
     if (cached && nowMs < cached.untilMs) return cached.known
 
-    // If the record cannot be read, keep using the cached key, just as an offline owner of the record uses its copy.
-    const known = this.#read(id)
-      .then(decodeKeyRecord)
-      .then((found) => found && withPlainIds(this.#deps.needFolders, found))
-      .catch((error: unknown) => cached?.known ?? Promise.reject(error))
-    cache.set(id, { known, untilMs: nowMs + keyLimits.cachedMs })
+    const lookup = this.#lookUp(id, cached)
+    cache.set(id, { known: lookup, untilMs: nowMs + keyLimits.cachedMs })
 
     // Do not cache a miss: a key that another machine has just created must work at once.
     const forget = (): void => {
       cache.delete(id)
     }
-    known.then((found) => {
+    lookup.then((found) => {
       if (!found) forget()
     }, forget)
 
-    return known
+    return lookup
+  }
+
+  /** If the record cannot be read, this uses the `expired` entry, as an offline owner of the record uses its copy. */
+  async #lookUp(id: string, expired: CachedKey | undefined): Promise<Known | undefined> {
+    try {
+      const entry = decodeKeyRecord(await this.#read(id))
+      if (!entry) return undefined
+
+      return await withPlainIds(this.#deps.needFolders, entry)
+    } catch (error) {
+      if (!expired) throw error
+      return await expired.known
+    }
   }
 
   #cache(): Lru<string, CachedKey> {

@@ -78,9 +78,8 @@ export class FolderBucket extends BucketReads implements Bucket {
     requireKey(write.key, write.object?.content)
 
     const isAppendOnly = this.#grant.isAppendOnly === true
-    const forwardResult = await new ForwardedWrite(this.#online, this.folder, { ...write, isAppendOnly }).send(
-      this.signal,
-    )
+    const forwardedWrite = new ForwardedWrite(this.#online, this.folder, { ...write, isAppendOnly })
+    const forwardResult = await forwardedWrite.send(this.signal)
     if (!forwardResult) return await this.writeHere(write)
 
     // Another member has committed the write. This member's settings are current only if they equal that member's.
@@ -91,15 +90,7 @@ export class FolderBucket extends BucketReads implements Bucket {
   /** Commits the write on this member. `forwarded` is set if another member has sent it here. */
   async writeHere({ key, object, check }: ObjectWrite, forwarded?: Change['forwarded']): ReturnType<Bucket['write']> {
     const { annotations = {} } = object ?? {}
-    const item = object && {
-      type: 'file' as const,
-      cid: object.content.cid,
-      sizeBytes: object.content.sizeBytes,
-      dagBytes: object.content.dagBytes,
-      mode: 0o644,
-      extension: object.extension,
-      mtimeMs: fileTimeOf(object.mtimeMs),
-    }
+    const item = object && fileItemOf(object)
     if (annotations.tags?.length) await this.#requireFormatFor('tagging objects')
 
     const after = await this.#change({ key, content: object?.content, forwarded }, async (versions, state) => {
@@ -154,9 +145,12 @@ export class FolderBucket extends BucketReads implements Bucket {
       requireLockEnabled(versions.settings, annotations)
 
       const before = await versions.find(versionId)
+      // A missing version or a delete marker cannot be annotated, and is only reported.
       const after = before?.isMarker === false ? annotated(before, annotations, this.#lockContext(bypasses)) : before
       result = after && infoOf(after)
-      return after && after !== before ? versions.update(after) : []
+
+      if (!after || after === before) return []
+      return versions.update(after)
     })
 
     return result
@@ -215,6 +209,11 @@ export class FolderBucket extends BucketReads implements Bucket {
   #lockContext(bypasses = false): LockContext {
     return { ...this.#online.objects!.lockContext(), isAdmin: this.#grant.isAdmin === true, bypasses }
   }
+}
+
+function fileItemOf({ content, extension, mtimeMs }: NonNullable<ObjectWrite['object']>) {
+  const { cid, sizeBytes, dagBytes } = content
+  return { type: 'file' as const, cid, sizeBytes, dagBytes, mode: 0o644, extension, mtimeMs: fileTimeOf(mtimeMs) }
 }
 
 function requireKey(key: string, content: Change['content']): void {

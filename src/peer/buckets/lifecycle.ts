@@ -79,6 +79,7 @@ export class Lifecycle implements Worker {
       if (expiry && lockContext.hasPassed(expiry)) await uploads.abort(upload)
     }
 
+    // New rules always get a pass. Otherwise there is at most one a day, and none if nothing can have expired.
     const day = Math.floor(lockContext.nowMs / dayMs)
     if (lastPass?.rules === rules) {
       const isNothingDue = lastPass.state === state && lockContext.nowMs < lastPass.nextMs
@@ -94,35 +95,7 @@ export class Lifecycle implements Worker {
   async #expireAll(objects: ObjectFolders, folder: OpenFolder, signal: AbortSignal): Promise<number> {
     const index = objects.indexOf(folder)
     const breaks = new Breaks(this.#deps.clock)
-    const { nodes } = folder.state
-    let nextMs = Number.POSITIVE_INFINITY
-
-    // Returns the changes that expire the key's due versions, and lowers `nextMs` for those that are due later.
-    const plan = async (state: State, key: string): ReturnType<Change['decide']> => {
-      const versions = await KeyVersions.of(nodes, state, key)
-      const lockContext = objects.lockContext()
-      const { due, laterMs } = await dueIn(versions, await rulesOf(nodes, state), lockContext)
-      nextMs = Math.min(nextMs, laterMs)
-
-      const isCurrentDue = due[0] && due[0].id === versions.current?.id
-      // Adding no content deletes the key, as a DELETE request without a version does.
-      if (isCurrentDue) return await versions.add(undefined, unannotated, lockContext.nowMs)
-      return await versions.remove(...due)
-    }
-
-    // One commit deletes a limited number of versions, so repeat until none is due or a commit changes nothing.
-    const expire = async (key: string): Promise<void> => {
-      let state = folder.state.state
-      while (true) {
-        const puts = await plan(state, key)
-        if (puts.length === 0) return
-
-        const change: Change = { key, content: undefined, decide: (base) => plan(base, key) }
-        const after = await objects.committerOf(folder).commit(change, signal)
-        if (after === state) return
-        state = after
-      }
-    }
+    const expirer = new KeyExpirer(objects, folder, signal)
 
     await index.update({ signal })
 
@@ -131,13 +104,58 @@ export class Lifecycle implements Worker {
       const keys = mergeKeys(index.from('live', fromKey), index.from('versioned', fromKey))
         .take(commitLimits.changesMax)
         .toArray()
-      if (keys.length === 0) return nextMs
+      if (keys.length === 0) return expirer.nextMs
 
-      await Promise.all(keys.map(({ key }) => expire(key)))
+      await Promise.all(keys.map(({ key }) => expirer.expire(key)))
       // Appending a zero byte gives the smallest key after the last one of this batch.
       fromKey = Buffer.concat([keys.at(-1)!.bytes, Buffer.of(0)])
       await breaks.due({ signal })
     }
+  }
+}
+
+/** Deletes the expired versions of keys during one pass over a bucket. */
+class KeyExpirer {
+  /** The earliest time at which a version that was seen and kept may expire. */
+  nextMs = Number.POSITIVE_INFINITY
+  readonly #objects: ObjectFolders
+  readonly #folder: OpenFolder
+  readonly #nodes: OpenFolder['state']['nodes']
+  readonly #signal: AbortSignal
+
+  constructor(objects: ObjectFolders, folder: OpenFolder, signal: AbortSignal) {
+    this.#objects = objects
+    this.#folder = folder
+    this.#nodes = folder.state.nodes
+    this.#signal = signal
+  }
+
+  /** One commit deletes a limited number of versions, so this repeats until none is due or a commit changes nothing. */
+  async expire(key: string): Promise<void> {
+    let state = this.#folder.state.state
+
+    while (true) {
+      const puts = await this.#plan(state, key)
+      if (puts.length === 0) return
+
+      const change: Change = { key, content: undefined, decide: (base) => this.#plan(base, key) }
+      const after = await this.#objects.committerOf(this.#folder).commit(change, this.#signal)
+      if (after === state) return
+      state = after
+    }
+  }
+
+  /** Returns the changes that expire the key's due versions, and lowers `nextMs` for those that are due later. */
+  async #plan(state: State, key: string): ReturnType<Change['decide']> {
+    const versions = await KeyVersions.of(this.#nodes, state, key)
+    const lockContext = this.#objects.lockContext()
+    const { due, laterMs } = await dueIn(versions, await rulesOf(this.#nodes, state), lockContext)
+    this.nextMs = Math.min(this.nextMs, laterMs)
+
+    const isCurrentDue = due[0] && due[0].id === versions.current?.id
+    // Adding no content deletes the key, as a DELETE request without a version does.
+    if (isCurrentDue) return await versions.add(undefined, unannotated, lockContext.nowMs)
+    return await versions.remove(...due)
   }
 }
 

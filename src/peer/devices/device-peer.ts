@@ -89,38 +89,51 @@ async function* perform(
   callArgs: unknown[],
 ): AsyncGenerator {
   const fields = Object.keys(operation.positional.fields)
+  const positionalArgs = Object.fromEntries(fields.map((field, index) => [field, callArgs[index]]))
   const { signal: callerSignal, onProgress: _progress, ...options } = (callArgs[fields.length] ?? {}) as Args
+  const args = { ...options, ...positionalArgs }
+
   const signals = callerSignal ? [deviceAccess.signal, callerSignal as AbortSignal] : [deviceAccess.signal]
   const signal = AbortSignal.any(signals)
   const access = { ...deviceAccess, signal }
-  const positionalArgs = Object.fromEntries(fields.map((field, index) => [field, callArgs[index]]))
-  const args = { ...options, ...positionalArgs }
 
   try {
     if (!isForDevices(operation)) throw notForDevices(`'${operation.path}'`)
 
     const filteredOperation = filteredOperations[operation.path]
-    const rule = folderRules[operation.path] as Rule
-    requireArguments(args, filteredOperation?.args ?? ['name', ...rule.args])
-    if (filteredOperation) return yield* filteredOperation.run(access, args)
+    if (!filteredOperation) return yield* performOnFolder(access, { name, operation }, { args, options })
 
-    requireRelative(args)
-    const folder = await openFolder(access, args.name, rule.use)
-    // Pass the folder's ID: the error for an ambiguous name would list folders that the device must not learn of.
-    if (operation.path === 'folder/restore') args.name = typedIdOf(folder.options.id)
-
-    const positional = fields.map((field) =>
-      field === operation.body ? untilAborted(args[field], signal) : args[field],
-    )
-    const change: ChangeOptions = { signal, protectsRules: true }
-    const answer = callMethod(access.peer, name, [...positional, { ...options, ...change }])
-
-    // `for await` also awaits the promise of a single result.
-    const results = (operation.gives === 'one' ? [answer] : answer) as AsyncIterable<never>
-    for await (const result of results) yield rule.show ? rule.show(result) : result
+    requireArguments(args, filteredOperation.args)
+    return yield* filteredOperation.run(access, args)
   } catch (error) {
     throw deviceError(signal.aborted ? signal.reason : error, access.log)
   }
+}
+
+/** Runs an operation on one folder, under its rule in the allowlist. `args` has all arguments, including `options`. */
+async function* performOnFolder(
+  access: Access,
+  { name, operation }: (typeof allOperations)[number],
+  { args, options }: { args: Args; options: Args },
+): AsyncGenerator {
+  const { signal } = access
+  const rule = folderRules[operation.path] as Rule
+  requireArguments(args, ['name', ...rule.args])
+  requireRelative(args)
+
+  const folder = await openFolder(access, args.name, rule.use)
+  // Pass the folder's ID: the error for an ambiguous name would list folders that the device must not learn of.
+  if (operation.path === 'folder/restore') args.name = typedIdOf(folder.options.id)
+
+  const positional = Object.keys(operation.positional.fields).map((field) =>
+    field === operation.body ? untilAborted(args[field], signal) : args[field],
+  )
+  const change: ChangeOptions = { signal, protectsRules: true }
+  const answer = callMethod(access.peer, name, [...positional, { ...options, ...change }])
+
+  // `for await` also awaits the promise of a single result.
+  const results = (operation.gives === 'one' ? [answer] : answer) as AsyncIterable<never>
+  for await (const result of results) yield rule.show ? rule.show(result) : result
 }
 
 /** Calls the method at a path such as `['folders', 'read']`. */

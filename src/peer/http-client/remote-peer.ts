@@ -1,7 +1,7 @@
 // The client of a running peer's HTTP API. It has the same methods as an in-process peer, generated from the table of
 // operations. Results arrive as JSON lines, and content as a plain body. Aborting the signal closes the request, which
 // stops the work in the peer.
-import { type IncomingMessage, request } from 'node:http'
+import { type ClientRequest, type IncomingMessage, request } from 'node:http'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
 import { json } from 'node:stream/consumers'
@@ -220,25 +220,28 @@ class Client {
       const send = url.protocol === 'https:' ? process.getBuiltinModule('node:https').request : request
       const outgoing = send(url, { method, headers, ...(signal && { signal }) }, resolve)
 
-      outgoing.on('error', (error) => {
-        if (signal?.aborted) reject(signal.reason)
-        else if (codeOf(error) === 'ECONNREFUSED') reject(new NodeError('NO_PEER', noPeer))
-        else reject(brokenOff(error))
-      })
+      outgoing.on('error', (error) => reject(connectionFailure(error, signal)))
 
-      if (call.body) {
-        const body = Readable.from(call.body)
-        // Reject with the local read error, not with the connection error that follows from it.
-        body.on('error', (error) => {
-          reject(error)
-          outgoing.destroy()
-        })
-        body.pipe(outgoing)
-      } else {
-        outgoing.end(call.args ? JSON.stringify(call.args) : undefined)
-      }
+      if (call.body) pipeBody(call.body, outgoing, reject)
+      else outgoing.end(call.args ? JSON.stringify(call.args) : undefined)
     })
   }
+}
+
+function connectionFailure(error: Error, signal: AbortSignal | undefined): unknown {
+  if (signal?.aborted) return signal.reason
+  if (codeOf(error) === 'ECONNREFUSED') return new NodeError('NO_PEER', noPeer)
+  return brokenOff(error)
+}
+
+/** If reading the content fails, `onError` gets that error before the connection error that follows from it. */
+function pipeBody(content: AsyncIterable<Uint8Array>, outgoing: ClientRequest, onError: (error: Error) => void): void {
+  const body = Readable.from(content)
+  body.on('error', (error) => {
+    onError(error)
+    outgoing.destroy()
+  })
+  body.pipe(outgoing)
 }
 
 /** The query string with its `?`, or nothing if no argument is set. */

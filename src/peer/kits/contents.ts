@@ -90,23 +90,30 @@ function inventoryOf(survey: Survey, nowMs: number, isLockedOnly: boolean): Inve
     }
 
     const folder = folderOf(survey, id, name)
-    const { isDefined, isRemoved } = folder.records
-    if (hasLocks && !isRemoved) inventory.withLocks.add(name)
+    if (hasLocks && !folder.records.isRemoved) inventory.withLocks.add(name)
 
-    const isRestorable = isDefined || (hasGroups && !isRemoved)
-    if (isLockedOnly || isRestorable) {
-      inventory.found.push(folder)
-    } else if (isRemoved) {
-      const mayBeInTrash = folder.answers.some(({ folders }) => folders.get(id)?.hasTrash !== false)
-      if (mayBeInTrash) inventory.trash.push(folder)
-    } else if (nowMs - statement.atMs < times.removalsKeptMs) {
-      // Report only recently created folders as missing. An older one may have been removed so long ago that the record
-      // of its removal has expired.
-      inventory.unknown.push(name)
-    }
+    // Report only recently created folders as missing. An older one may have been removed so long ago that the record
+    // of its removal has expired.
+    const isRecent = nowMs - statement.atMs < times.removalsKeptMs
+    const status = isLockedOnly ? 'restorable' : statusOf(folder, { hasGroups })
+    if (status === 'restorable') inventory.found.push(folder)
+    if (status === 'inTrash') inventory.trash.push(folder)
+    if (status === 'noData' && isRecent) inventory.unknown.push(name)
   }
 
   return inventory
+}
+
+/** What the holders have of a folder that the kit can open. */
+function statusOf(
+  { id, records, answers }: FolderWithoutDirectory,
+  { hasGroups }: { hasGroups: boolean },
+): 'restorable' | 'inTrash' | 'gone' | 'noData' {
+  if (records.isDefined) return 'restorable'
+  if (!records.isRemoved) return hasGroups ? 'restorable' : 'noData'
+
+  const mayBeInTrash = answers.some(({ folders }) => folders.get(id)?.hasTrash !== false)
+  return mayBeInTrash ? 'inTrash' : 'gone'
 }
 
 function problemsOf({ found, unknown, withLocks, owed, others }: Inventory, isLockedOnly: boolean): string[] {
@@ -172,7 +179,9 @@ function folderOf(survey: Survey, id: string, name: string): FolderWithoutDirect
 
   // The newest answer says which groups the folder consists of. Together, the holders must have them all.
   const neededManifests = new Set(newest?.groups.map(({ manifest }) => manifest))
-  const missingManifests = ranked.reduce((left, { held }) => left.difference(held), neededManifests)
+  let missingManifests = neededManifests
+  for (const { held } of ranked) missingManifests = missingManifests.difference(held)
+
   const isPartial = missingManifests.size > 0 || (records.hasFiles && neededManifests.size === 0)
   const completeAnswers = isPartial ? [] : ranked.filter(({ held }) => neededManifests.isSubsetOf(held))
 

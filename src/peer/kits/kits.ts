@@ -7,6 +7,7 @@ import type { Peer } from '../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { logged } from '../../base/failures.ts'
 import { CoreError } from '../../core/block.ts'
+import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { timeOf } from '../../core/units.ts'
 import { formatKitKey } from '../../folders/private/kit-key.ts'
@@ -161,37 +162,30 @@ async function distributeKeys({ needOnline, clock }: AccessDeps, signal: AbortSi
     if (levelIn(ledger.state, folder, members.self) !== 'none') await keys.handOut(folder)
   }
 
-  const unreachedOf = (peer: PeerId): Promise<PeerId[]> => {
+  const isSynced = async ({ peer, liveness }: Member): Promise<boolean> => {
+    if (liveness === 'dead') return false
+
     const sync = (signal: AbortSignal) => ledger.syncWith(peer, { signal })
-    return withDeadline(clock, ledgerTimes.pushMs, 'sending a kit', sync, { signal }).then(
-      () => [],
-      () => [peer],
-    )
+    try {
+      await withDeadline(clock, ledgerTimes.pushMs, 'sending a kit', sync, { signal })
+      return true
+    } catch {
+      return false
+    }
   }
 
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
-  const unreached = await Promise.all(
-    others.map(({ peer, liveness }) => (liveness === 'dead' ? [peer] : unreachedOf(peer))),
-  )
-  return unreached.flat()
+  const outcomes = await Promise.all(others.map(isSynced))
+  return others.filter((_, at) => !outcomes[at]).map(({ peer }) => peer)
 }
 
 async function infoOf(online: Online, statement: string, signal: AbortSignal): Promise<KitInfo> {
-  const { components, machines, folders } = online
+  const { components, machines } = online
   const { state } = components.ledger
   const kit = state.kits.get(statement)!
   const [maker, ...confirmedBy] = kit.sponsors as [PeerId, ...PeerId[]]
 
-  // List the folders that the kit opens and that are not removed. If that cannot be checked, list the folder.
-  const names: string[] = []
-  const privateFolders = (await folders?.private.current()) ?? []
-  for (const { id, name, access, records } of privateFolders) {
-    if (access === 'none' || !getsKeys(state, kit, id)) continue
-
-    const found = await records.find(name, { signal }).catch(() => 'unreached' as const)
-    if (found === 'unreached' || found?.isEnded === false) names.push(name)
-  }
-
+  const names = await folderNamesOf(online, (id) => getsKeys(state, kit, id), signal)
   const machine = machines.names.get(maker)
   const unstored = !kit.isRevoked && (await isKitUnstored(online, kitIdOf(statement), { signal }))
 
@@ -205,6 +199,25 @@ async function infoOf(online: Online, statement: string, signal: AbortSignal): P
     folders: names.sort(),
     ...(unstored && { unstored }),
   }
+}
+
+/** The names of the private folders that a kit opens. Removed ones are left out, as far as that can be checked. */
+async function folderNamesOf(
+  { folders }: Online,
+  opens: (id: string) => boolean,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const names: string[] = []
+  const privateFolders = (await folders?.private.current()) ?? []
+
+  for (const { id, name, access, records } of privateFolders) {
+    if (access === 'none' || !opens(id)) continue
+
+    const found = await records.find(name, { signal }).catch(() => 'unreached' as const)
+    if (found === 'unreached' || found?.isEnded === false) names.push(name)
+  }
+
+  return names
 }
 
 function stateOf(components: Online['components'], kit: Kit): KitInfo['state'] {

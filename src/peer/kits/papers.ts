@@ -93,66 +93,100 @@ export async function recoverabilityOf(
   folder: string,
   { targets, signal }: Abortable & { targets: ReadonlySet<PeerId> },
 ): Promise<Pick<RiskFinding, 'severity' | 'kits' | 'paper'>> {
-  const { ledger, members } = online.components
+  const shownByReader = await keyShownFlags(online, folder, { signal })
+  const isKeyShown = shownByReader.some((flags) => flags?.includes(true))
+  const isKeyUnrecorded = shownByReader.some((flags) => flags?.length === 0)
 
-  let hasUnreadRecord = false
-  const read = async <T>(key: string, format: Message<T>): Promise<T[]> => {
-    const values = await readValues(online, key, format, { signal })
-    if (!values) hasUnreadRecord = true
-    return values ?? []
+  const { reaching, unrecorded, storedCount, hasUnreadRecord } = await storedKitsOf(online, folder, { targets, signal })
+  const kits = [...reaching, ...unrecorded]
+
+  // From the best case to the worst: known to be usable, unknown, assumed to be usable, and lost.
+  const usable = { severity: 'access', ...(kits.length > 0 && { kits }) } as const
+  if (reaching.length > 0 || isKeyShown) return usable
+  if (hasUnreadRecord || shownByReader.includes(undefined)) return { severity: 'unknown' }
+  if (kits.length > 0 || isKeyUnrecorded) return { ...usable, paper: 'unrecorded' }
+
+  return { severity: 'loss', paper: storedCount > 0 ? 'outdated' : 'unprinted' }
+}
+
+/**
+ * For each machine that has a recovery key of the folder and still reads it, the values of its record of whether the
+ * key was shown. An entry is empty if there is no such record, and undefined if the record cannot be read.
+ */
+function keyShownFlags(online: Peer, folder: string, options: Abortable): Promise<(boolean[] | undefined)[]> {
+  const { state } = online.components.ledger
+  const owners = [...new Set(state.folders.get(folder)?.recovery.values())]
+  const readers = owners.filter((peer) => levelIn(state, folder, peer) !== 'none')
+
+  return Promise.all(readers.map((peer) => readValues(online, shownKey(folder, peer), flagFormat, options)))
+}
+
+/** The kits that open a folder, and that their user has stored. */
+interface StoredKits {
+  storedCount: number
+  /** The IDs of those that have an address of a surviving machine. */
+  reaching: string[]
+  /** The IDs of those whose addresses are not known. */
+  unrecorded: string[]
+  hasUnreadRecord: boolean
+}
+
+async function storedKitsOf(
+  online: Peer,
+  folder: string,
+  { targets, signal }: Abortable & { targets: ReadonlySet<PeerId> },
+): Promise<StoredKits> {
+  const leadsToSurvivor = survivorTest(online, targets)
+  const kitsWithKey = kitsOpening(online.components.ledger.state, folder)
+  const unstoredFlags = await Promise.all(kitsWithKey.map((id) => isKitUnstored(online, id, { signal })))
+  const storedIds = kitsWithKey.filter((_, at) => unstoredFlags[at] === false)
+
+  const kits = await Promise.all(
+    storedIds.map(async (id) => ({ id, lists: await readValues(online, addressesKey(id), addressLists, { signal }) })),
+  )
+
+  return {
+    storedCount: kits.length,
+    reaching: kits.filter(({ lists = [] }) => lists.flat().some(leadsToSurvivor)).map(({ id }) => id),
+    unrecorded: kits.filter(({ lists = [] }) => lists.length === 0).map(({ id }) => id),
+    hasUnreadRecord: unstoredFlags.includes(undefined) || kits.some(({ lists }) => lists === undefined),
   }
+}
 
-  // Recovery keys: was one shown on a machine that still reads the folder?
-  const owners = [...new Set(ledger.state.folders.get(folder)?.recovery.values())]
-  const readers = owners.filter((peer) => levelIn(ledger.state, folder, peer) !== 'none')
-  const shownByReader = await Promise.all(readers.map((peer) => read(shownKey(folder, peer), flagFormat)))
-
-  // Kits: has the user stored one that has an address of a surviving machine?
+/** Returns a test of whether an address on a kit would still reach a machine after the loss of `targets`. */
+function survivorTest(online: Peer, targets: ReadonlySet<PeerId>): (holder: KitCreated['holders'][number]) => boolean {
+  const { members } = online.components
   const connected = new Set([members.self, ...online.host.network.connected().map(({ peer }) => peer)])
-  const leadsToSurvivor = ({ peerId: peer, address }: KitCreated['holders'][number]): boolean => {
+
+  return ({ peerId: peer, address }) => {
     const state = members.member(peer)?.state ?? 'left'
     if (targets.has(peer) || state === 'left') return false
 
     // The current addresses of an offline machine are unknown, so assume that the kit's address still works.
     return !connected.has(peer) || addressesOf(online, peer).includes(address)
   }
+}
 
-  const kitsWithKey = kitsOpening(ledger.state, folder)
-  const unstoredFlags = await Promise.all(kitsWithKey.map((id) => isKitUnstored(online, id, { signal })))
-  if (unstoredFlags.includes(undefined)) hasUnreadRecord = true
-  const storedKits = kitsWithKey.filter((_, at) => unstoredFlags[at] === false)
+type PeerWithFolders = Peer & Pick<Online, 'folders' | 'machines'>
+type PaperFinding = Finding<'kitOutdated' | 'keyUnprinted'>
 
-  const kitsWithAddresses = await Promise.all(
-    storedKits.map(async (id) => ({ id, lists: await read(addressesKey(id), addressLists) })),
-  )
-  const reachingKits = kitsWithAddresses.filter(({ lists }) => lists.flat().some(leadsToSurvivor))
-  const unrecordedKits = kitsWithAddresses.filter(({ lists }) => lists.length === 0)
-  const kits = [...reachingKits, ...unrecordedKits].map(({ id }) => id)
-
-  // From the best case to the worst: known to be usable, unknown, assumed to be usable, and lost.
-  const usable = { severity: 'access', ...(kits.length > 0 && { kits }) } as const
-  const isKeyShown = shownByReader.flat().includes(true)
-  if (reachingKits.length > 0 || isKeyShown) return usable
-  if (hasUnreadRecord) return { severity: 'unknown' }
-
-  const isKeyUnrecorded = shownByReader.some((flags) => flags.length === 0)
-  if (kits.length > 0 || isKeyUnrecorded) return { ...usable, paper: 'unrecorded' }
-
-  return { severity: 'loss', paper: kitsWithAddresses.length > 0 ? 'outdated' : 'unprinted' }
+/** An assumed loss of machines that leaves a folder without a reader. */
+interface ReaderLoss {
+  /** The folder's ID. */
+  id: string
+  readers: PeerId[]
+  lost: readonly PeerId[]
 }
 
 /** The private folders that nobody could open after the loss of their only reader, or of this machine's zone. */
-export async function paperFindings(
-  online: Peer & Pick<Online, 'folders' | 'machines'>,
-  { signal }: Abortable,
-): Promise<Finding[]> {
+export async function paperFindings(online: PeerWithFolders, { signal }: Abortable): Promise<Finding[]> {
   const { ledger, members } = online.components
   const presentPeers = members
     .members()
     .filter(({ state }) => state !== 'left')
     .map(({ peer }) => peer)
   const lostTogether = lostWithThis(online)
-  const findings: Finding<'kitOutdated' | 'keyUnprinted'>[] = []
+  const findings: PaperFinding[] = []
   let isInDoubt = false
 
   for (const id of ledger.state.folders.keys()) {
@@ -171,19 +205,8 @@ export async function paperFindings(
     if (severity === 'unknown') isInDoubt = true
     if (severity !== 'loss') continue
 
-    // Only a reader reports an outdated kit, because it may know addresses of a holder that this machine does not.
-    const otherReader = readers.includes(members.self) ? undefined : readers[0]
-    const isOutdated = paper === 'outdated'
-    if (isOutdated && otherReader) continue
-
-    const openName = online.folders?.all().find(({ options }) => options.id === id)?.options.name
-    const folder = otherReader ? undefined : (openName ?? online.components.keys.nameOf(id))
-    if (openName === undefined && !(await isKept(online, id, { signal }))) continue
-
-    const reader = otherReader && { peer: otherReader, name: online.machines.names.get(otherReader) ?? otherReader }
-    const cause = isOutdated ? 'kitOutdated' : 'keyUnprinted'
-    const affected = isOutdated ? lost : readers
-    findings.push({ cause, folder, reader, loss: affected.length > 1 ? 'zone' : 'machine' })
+    const finding = await findingFor(online, { id, readers, lost }, { isOutdated: paper === 'outdated', signal })
+    if (finding) findings.push(finding)
   }
 
   // The loss of one machine is likelier, so it comes first.
@@ -191,6 +214,26 @@ export async function paperFindings(
   if (!isInDoubt) return findings
 
   return [...findings, { cause: 'doubt', doubt: 'records', unreached: [] }]
+}
+
+/** The finding for a folder that nobody could open after the loss. Undefined if this machine should not report it. */
+async function findingFor(
+  online: PeerWithFolders,
+  { id, readers, lost }: ReaderLoss,
+  { isOutdated, signal }: Abortable & { isOutdated: boolean },
+): Promise<PaperFinding | undefined> {
+  // Only a reader reports an outdated kit, because it may know addresses of a holder that this machine does not.
+  const otherReader = readers.includes(online.components.members.self) ? undefined : readers[0]
+  if (isOutdated && otherReader) return undefined
+
+  const openName = online.folders?.all().find(({ options }) => options.id === id)?.options.name
+  const folder = otherReader ? undefined : (openName ?? online.components.keys.nameOf(id))
+  if (openName === undefined && !(await isKept(online, id, { signal }))) return undefined
+
+  const reader = otherReader && { peer: otherReader, name: online.machines.names.get(otherReader) ?? otherReader }
+  const cause = isOutdated ? 'kitOutdated' : 'keyUnprinted'
+  const affected = isOutdated ? lost : readers
+  return { cause, folder, reader, loss: affected.length > 1 ? 'zone' : 'machine' }
 }
 
 /**

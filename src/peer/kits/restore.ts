@@ -39,6 +39,15 @@ export interface KitsDeps extends AccessDeps, BarrierDeps, Pick<OnlineDeps, 'hom
 
 type Options = Pick<Source, 'atMs'> & LongOptions & { from?: string | undefined; trash?: boolean | undefined }
 
+interface SurveyedKit {
+  key: KitKey
+  /** What is needed to contact the holders again. */
+  visiting: Visiting
+  survey: Survey
+  /** The kit's folders, as the survey shows them. */
+  contents: Contents
+}
+
 /** The most addresses that are dialed for one kit. `kit create` writes fewer. */
 const addressesMax = 64
 
@@ -46,7 +55,7 @@ async function surveyWithKey(
   deps: KitsDeps,
   typedKey: string,
   { atMs, from, isDrill, signal, onProgress }: Options & Pick<Visiting, 'isDrill'>,
-): Promise<{ key: KitKey; visiting: Visiting; survey: Survey; contents: Contents }> {
+): Promise<SurveyedKit> {
   const { environment, needOnline, clock } = deps
   const key = parseKitKey(String(typedKey))
 
@@ -101,15 +110,14 @@ export async function checkKit(
   // Publish this machine's changes first, so that the holders can have them. Returns findings about those left out.
   const omittedChanges = await publishPending(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
   const published = publishedHere(deps.needOnline())
-  const { key, visiting, survey, contents } = await surveyWithKey(deps, typedKey, { ...options, isDrill: true })
+  const surveyed = await surveyWithKey(deps, typedKey, { ...options, isDrill: true })
+  const { key, survey, contents } = surveyed
   const { id } = key
   const { folders, others } = contents
 
   // Repeat the evaluation with only the holders that would survive the loss of this machine.
   const lostPeers = lostInDrill(deps.needOnline(), survey.answers)
-  const answers = survey.answers.filter(({ peer }) => !lostPeers.includes(peer))
-  const survivingSurvey = answers.length > 0 ? { ...survey, ...surveyOf(visiting, key, answers) } : undefined
-  const survivingContents = survivingSurvey && contentsOf(survivingSurvey, deps.clock.nowMs(), visiting)
+  const survivingContents = contentsWithout(deps, surveyed, lostPeers)
   const problems = problemsWithout(contents, survivingContents, [published, publishedHere(deps.needOnline())])
 
   const assumesLoss = lostPeers.length > 0
@@ -119,22 +127,15 @@ export async function checkKit(
     if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
   }
 
-  const isWaiting = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
-  if (problems.length > 0) {
-    const reasons = [...problems, ...silenceIn(survey)]
-    if (isWaiting)
-      reasons.push(
-        `the kit gets no new keys until you run '${commands.kitConfirm(id)}' on a machine that can still read the folders`,
-      )
-    throw new FoldersError('RECOVERY_INCOMPLETE', `the kit would not restore everything: ${reasons.join('; ')}`)
-  }
+  const awaitsConfirmation = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
+  if (problems.length > 0) throw failedDrill(surveyed, problems, { awaitsConfirmation })
 
   const uncovered = await uncoveredBy(deps, contents, options)
   const unshared = assumesLoss ? unsharedIn(folders, findings, omittedChanges) : []
 
   return {
     id,
-    state: isWaiting ? 'unconfirmed' : 'active',
+    state: awaitsConfirmation ? 'unconfirmed' : 'active',
     folders: folders.map(({ name, holders }) => ({ name, holders })),
     uncovered,
     others,
@@ -143,6 +144,33 @@ export async function checkKit(
     ...(unshared.length > 0 && { unshared }),
     ...trashIn(contents.trash),
   }
+}
+
+/** What the kit would restore after the loss of `lostPeers`. Undefined if no holder that has answered would remain. */
+function contentsWithout(
+  { clock }: KitsDeps,
+  { key, visiting, survey }: SurveyedKit,
+  lostPeers: readonly string[],
+): Contents | undefined {
+  const answers = survey.answers.filter(({ peer }) => !lostPeers.includes(peer))
+  if (answers.length === 0) return undefined
+
+  const survivingSurvey = { ...survey, ...surveyOf(visiting, key, answers) }
+  return contentsOf(survivingSurvey, clock.nowMs(), visiting)
+}
+
+function failedDrill(
+  { key, survey }: SurveyedKit,
+  problems: readonly string[],
+  { awaitsConfirmation }: { awaitsConfirmation: boolean },
+): FoldersError {
+  const reasons = [...problems, ...silenceIn(survey)]
+  if (awaitsConfirmation)
+    reasons.push(
+      `the kit gets no new keys until you run '${commands.kitConfirm(key.id)}' on a machine that can still read the folders`,
+    )
+
+  return new FoldersError('RECOVERY_INCOMPLETE', `the kit would not restore everything: ${reasons.join('; ')}`)
 }
 
 /** The findings about changes in the kit's folders that have not reached the other machines. */
@@ -189,7 +217,7 @@ export async function restoreKit(
   path: string,
   options: Options,
 ): Promise<KitRestored> {
-  const { needOnline, placeOf, clock } = deps
+  const { needOnline, placeOf } = deps
   if (typeof path !== 'string' || path === '')
     throw new NodeError('REQUEST_INVALID', 'name the directory to restore into')
   if (options.atMs !== undefined) requireTime('atMs', options.atMs)
@@ -197,22 +225,32 @@ export async function restoreKit(
 
   const parent = await placeOf(path)
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
-  const { key, visiting, survey, contents } = await surveyWithKey(deps, typedKey, options)
+  const surveyed = await surveyWithKey(deps, typedKey, options)
+  const { key, survey, contents } = surveyed
 
+  const { restored, problems } = await restoreFolders(deps, surveyed, parent, options)
+
+  const unrestoredTrash = options.trash ? {} : trashIn(contents.trash)
+  if (problems.length > 0) throw incompleteRestore([...problems, ...silenceIn(survey)], restored, unrestoredTrash)
+
+  return { id: key.id, folders: restored, others: contents.others, holders: survey.holders, ...unrestoredTrash }
+}
+
+/** Restores each folder into its own directory in `parent`. A folder that fails does not stop the others. */
+async function restoreFolders(
+  deps: KitsDeps,
+  { visiting, survey, contents }: SurveyedKit,
+  parent: string,
+  options: Options,
+): Promise<{ restored: KitRestored['folders']; problems: string[] }> {
+  const { needOnline, clock } = deps
   const restored: KitRestored['folders'] = []
   const problems = [...contents.problems]
-
-  // Each folder reports its progress from zero, so add the bytes of the earlier folders.
-  let earlierBytes = 0
-  let doneBytes = 0
-  const onProgress: LongOptions['onProgress'] = (progress) => {
-    doneBytes = earlierBytes + progress.done
-    options.onProgress?.({ ...progress, done: doneBytes })
-  }
+  const progress = new TotalProgress(options)
 
   const foldersToRestore = options.trash ? [...contents.folders, ...contents.trash] : contents.folders
   for (const folder of foldersToRestore) {
-    earlierBytes = doneBytes
+    const onProgress = progress.nextFolder()
     const holders = holdersOf(visiting, folder)
 
     try {
@@ -230,10 +268,28 @@ export async function restoreKit(
     }
   }
 
-  const unrestoredTrash = options.trash ? {} : trashIn(contents.trash)
-  if (problems.length > 0) throw incompleteRestore([...problems, ...silenceIn(survey)], restored, unrestoredTrash)
+  return { restored, problems }
+}
 
-  return { id: key.id, folders: restored, others: contents.others, holders: survey.holders, ...unrestoredTrash }
+/** Reports progress over all folders. Each folder counts from zero, so this adds the bytes of the earlier ones. */
+class TotalProgress {
+  readonly #options: LongOptions
+  #earlierBytes = 0
+  #doneBytes = 0
+
+  constructor(options: LongOptions) {
+    this.#options = options
+  }
+
+  /** Returns the progress callback for the next folder. */
+  nextFolder(): NonNullable<LongOptions['onProgress']> {
+    this.#earlierBytes = this.#doneBytes
+
+    return (progress) => {
+      this.#doneBytes = this.#earlierBytes + progress.done
+      this.#options.onProgress?.({ ...progress, done: this.#doneBytes })
+    }
+  }
 }
 
 /** For each holder that has answered, a function that requests the folder from it. */

@@ -98,18 +98,43 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
       'this key has no address that can be used; enter the whole key, including the part after the dot, or name a machine that stores the folders with --from HOST',
     )
 
-  const answerByPeer = new Map<PeerId, Promise<Answer>>()
-  const outcomes = await Promise.allSettled(
-    // A holder may have several addresses. Read its answer only from the first that connects.
-    addresses.map((address) =>
-      ask(visiting, { address }, (next, { peer }) => {
-        if (!answerByPeer.has(peer)) answerByPeer.set(peer, readAnswer(next, { address, peer }, visiting, key))
-        return answerByPeer.get(peer)!
-      }),
-    ),
-  )
+  const outcomes = await askAll(visiting, key, addresses)
   visiting.signal?.throwIfAborted()
+  const { answers, failures, holders } = sortOutcomes(addresses, outcomes)
 
+  // Fail if any holder reports the kit as revoked: those that still serve it have not received the revocation yet. If
+  // only locked states are wanted, continue as long as some holder has answered.
+  const revoked = failures.find((error) => error instanceof RevokedError)
+  if (revoked && (!visiting.isLockedOnly || answers.length === 0)) throw revoked
+  if (answers.length === 0) throw unanswered(failures, holders)
+
+  return { ...surveyOf(visiting, key, answers), holders }
+}
+
+/**
+ * Returns one outcome for each address. A holder may have several addresses. Its answer is read only from the first
+ * that connects, and the others get that same answer.
+ */
+function askAll(
+  visiting: Visiting,
+  key: KitKey,
+  addresses: readonly string[],
+): Promise<PromiseSettledResult<Answer>[]> {
+  const answerByPeer = new Map<PeerId, Promise<Answer>>()
+  const askAt = (address: string): Promise<Answer> =>
+    ask(visiting, { address }, (next, { peer }) => {
+      if (!answerByPeer.has(peer)) answerByPeer.set(peer, readAnswer(next, { address, peer }, visiting, key))
+      return answerByPeer.get(peer)!
+    })
+
+  return Promise.allSettled(addresses.map(askAt))
+}
+
+/** `answers` has each holder's answer once. `holders` says for each address who answered there, or why nobody did. */
+function sortOutcomes(
+  addresses: readonly string[],
+  outcomes: readonly PromiseSettledResult<Answer>[],
+): { answers: Answer[]; failures: unknown[]; holders: KitHolder[] } {
   const answers: Answer[] = []
   const failures: unknown[] = []
   const holders: KitHolder[] = []
@@ -124,13 +149,7 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
     }
   }
 
-  // Fail if any holder reports the kit as revoked: those that still serve it have not received the revocation yet. If
-  // only locked states are wanted, continue as long as some holder has answered.
-  const revoked = failures.find((error) => error instanceof RevokedError)
-  if (revoked && (!visiting.isLockedOnly || answers.length === 0)) throw revoked
-  if (answers.length === 0) throw unanswered(failures, holders)
-
-  return { ...surveyOf(visiting, key, answers), holders }
+  return { answers, failures, holders }
 }
 
 /** Builds a survey from only these answers. Throws RECOVERY_REFUSED for a revoked kit. */

@@ -194,10 +194,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     const links = () => this.#active()
     const receiving = this.#receiving
     const isTargetGone = this.#isTargetGone.bind(this)
-    const needsLookup = (link: Link): boolean => {
-      if (link.inbox !== undefined || link.wasGone === true) return true
-      return link.follows && !!link.source?.folderIds && !this.#isFolderOpen(link)
-    }
+    const needsLookup = (link: Link): boolean => this.#needsFolderLookup(link)
 
     return operations.stream(options, async function* (signal) {
       const all = links()
@@ -218,6 +215,14 @@ export class Links extends WakeableWorker implements PeerLinks {
         }
       }
     })
+  }
+
+  /** Whether listing this link requires asking which folders still exist. */
+  #needsFolderLookup(link: Link): boolean {
+    if (link.inbox !== undefined || link.wasGone === true) return true
+
+    const followsFolder = link.follows && Boolean(link.source?.folderIds)
+    return followsFolder && !this.#isFolderOpen(link)
   }
 
   remove: PeerLinks['remove'] = (link, options = {}) =>
@@ -320,15 +325,23 @@ export class Links extends WakeableWorker implements PeerLinks {
       .run(link.ref, 'link', { ...options, restrict }, async (content, resolved, signal) => {
         return (await resolvePath(content, resolved, { signal })).cid
       })
-      .catch(async (error: unknown) => {
-        options.signal?.throwIfAborted()
-        if (isGone(error)) await this.#storeFindings(link, { wasGone: true })
-        if (isGone(error) || link.wasGone) throw error
-        return link.shown!
-      })
+      .catch((error: unknown) => this.#lastShownOrThrow(link, error, options))
 
     this.#recentLookups.set(link.secret, { cid, untilMs: nowMs + linkTimes.freshMs, wasOpen: this.#isFolderOpen(link) })
     return cid
+  }
+
+  /** After a failed lookup, a link keeps showing its last content, unless its target is known to be gone. */
+  async #lastShownOrThrow(link: Link, error: unknown, { signal }: Abortable): Promise<CID> {
+    signal?.throwIfAborted()
+
+    if (isGone(error)) {
+      await this.#storeFindings(link, { wasGone: true })
+      throw error
+    }
+    if (link.wasGone) throw error
+
+    return link.shown!
   }
 
   #isFolderOpen({ source }: Link): boolean {
@@ -369,18 +382,24 @@ export class Links extends WakeableWorker implements PeerLinks {
       const link = this.#table.get(secret)
       if (!link) continue
 
-      // Expiry by the local clock, which may be wrong, only disables a link. Its content may be stored nowhere else,
-      // so delete it only once it has expired by proven time: elapsed time that a jump of the clock cannot advance.
-      const periodMs = (link.expiresMs ?? link.madeMs) - link.madeMs
-      const provenBeforeMs = this.#deps.peer.online?.components.pins.passed.expiredBeforeMs(periodMs) ?? -Infinity
-      const provenMs = provenBeforeMs + periodMs
-      if (this.#hasEnded(link, provenMs)) await this.#end(link, { kind: 'expired' })
+      if (this.#hasEnded(link, this.#provenNowMs(link))) await this.#end(link, { kind: 'expired' })
       else if (link.follows && !this.#hasEnded(link)) await this.#updateContent(link, signal)
     }
 
     const expiryTimes = this.#active().flatMap(({ expiresMs }) => expiresMs ?? [])
     const nextMs = Math.min(...expiryTimes.map((endMs) => endMs - clock.nowMs()), linkTimes.followEveryMs)
     return { next: 'later', delayMs: Math.max(nextMs, 0) }
+  }
+
+  /**
+   * The time by which to judge whether a link may be deleted. Expiry by the local clock, which may be wrong, only
+   * disables a link. Its content may be stored nowhere else, so it is deleted only once it has expired by proven time:
+   * elapsed time that a jump of the clock cannot advance. While the peer is offline, no time is proven.
+   */
+  #provenNowMs({ madeMs, expiresMs = madeMs }: Link): number {
+    const lifetimeMs = expiresMs - madeMs
+    const expiredBeforeMs = this.#deps.peer.online?.components.pins.passed.expiredBeforeMs(lifetimeMs) ?? -Infinity
+    return expiredBeforeMs + lifetimeMs
   }
 
   /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */

@@ -2,6 +2,7 @@
 // replaced, and the response does not depend on the directory's contents, so a sender learns nothing about them.
 // A link's *inbox* is its destination directory, its size limit and the totals that it has received.
 
+import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -59,6 +60,12 @@ export interface SentFile {
   content: AsyncIterable<Uint8Array>
   /** The size that the sender has declared. */
   sizeBytes?: number | undefined
+}
+
+interface StoredContent {
+  cid: CID
+  sizeBytes: number
+  dagBytes: number
 }
 
 export class Receiving {
@@ -136,7 +143,7 @@ export class Receiving {
   }
 
   async #receive(secret: string, file: SentFile, progress: { bytes: number }, signal: AbortSignal): Promise<number> {
-    const { needFolders, clock, requireRoom } = this.#deps
+    const { requireRoom } = this.#deps
     const inbox = this.#requireWithinLimits(secret)
     const { store } = requireAccepting(inbox, await this.#folderNamed(inbox.folder, signal))
     await requireRoom(progress.bytes)
@@ -148,26 +155,37 @@ export class Receiving {
     await writer.flush({ signal })
 
     // Update the totals before adding the file, so that a crash cannot let uploads exceed the limits.
-    await this.#totalsTurns.run(async () => {
+    await this.#addToTotals(secret, inbox, progress, sizeBytes)
+    await this.#addToFolder(inbox, file.name, { cid, sizeBytes, dagBytes }, signal)
+    return sizeBytes
+  }
+
+  /** Moves an upload from those in progress to the link's stored totals. */
+  #addToTotals(secret: string, inbox: Inbox, progress: { bytes: number }, sizeBytes: number): Promise<void> {
+    return this.#totalsTurns.run(async () => {
       const { bytes, files } = this.#requireWithinLimits(secret)
       const link = this.#links.find(secret)!
       await this.#links.put({ ...link, inbox: { ...inbox, bytes: bytes + sizeBytes, files: files + 1 } })
       this.#underWay.get(secret)!.delete(progress)
     })
+  }
 
-    await needFolders().write(inbox.folder, signal, async (folder) => {
+  #addToFolder(inbox: Inbox, sentName: string, content: StoredContent, signal: AbortSignal): Promise<void> {
+    const { needFolders, clock } = this.#deps
+    const { cid } = content
+
+    return needFolders().write(inbox.folder, signal, async (folder) => {
       const targets = new Targets(requireAccepting(inbox, folder), this.#listings)
       const { above, contents } = await targets.directory(pathOf(inbox.directory))
+
       // Choose a free name. The outcome is 'skipped' if the directory already has this file.
-      const { name, outcome } = placeArrival(contents, { name: file.name, cid: cid.toString() })
+      const { name, outcome } = placeArrival(contents, { name: sentName, cid: cid.toString() })
       if (outcome === 'skipped') return await folder.state.keepContent([cid], { signal })
 
       const attributes = { mode: modeAfter(undefined), mtimeMs: fileTimeOf(clock.nowMs()) }
-      const item = { type: 'file', cid, sizeBytes, dagBytes, ...attributes } as const
+      const item = { type: 'file', ...content, ...attributes } as const
       await folder.state.put([{ names: [...above, name], before: null, item }], { signal, protectsRules: true })
     })
-
-    return sizeBytes
   }
 
   async *#withLimitChecks(

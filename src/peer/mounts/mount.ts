@@ -227,16 +227,13 @@ export class Mount {
     })
   }
 
+  /** One attempt to reach the wanted state. It throws if the attempt should be repeated. */
   async #step(signal: AbortSignal): Promise<void> {
-    if (await this.#cleanUpIfEnded()) throw new NodeError('MOUNT_FAILED', 'the process of the mount has ended')
+    const hasCrashed = await this.#cleanUpIfEnded()
+    if (hasCrashed) throw new NodeError('MOUNT_FAILED', 'the process of the mount has ended')
 
     try {
-      if (this.#child) {
-        // If the folder has closed, open it again. If that fails too, the process has nothing to serve.
-        await awaitFolder(this.#deps, this.row, signal).catch(async () => {
-          await attachFolder(this.#deps, this.row, signal).catch(() => this.#endChild({ force: true }))
-        })
-      }
+      if (this.#child) await this.#reopenFolderIfClosed(signal)
       if (this.#state === 'mounted') return await this.#trackFolder(await awaitFolder(this.#deps, this.row, signal))
 
       if (!this.#child) await this.#awaitPreviousProcess(signal)
@@ -247,6 +244,15 @@ export class Mount {
       if (shouldMount) await this.#mount(signal, { withParents: false, takesIn: true })
     } finally {
       await this.#tidy()
+    }
+  }
+
+  /** If the folder cannot be opened again, this ends the child process, which has nothing to serve. */
+  async #reopenFolderIfClosed(signal: AbortSignal): Promise<void> {
+    try {
+      await awaitFolder(this.#deps, this.row, signal)
+    } catch {
+      await attachFolder(this.#deps, this.row, signal).catch(() => this.#endChild({ force: true }))
     }
   }
 
@@ -337,13 +343,24 @@ export class Mount {
       await mkdir(dirname(this.#stagingDirectory), { mode: 0o700 })
     const folder = await attachFolder(this.#deps, this.row, signal)
     await this.#trackFolder(folder)
+    await this.#catchUp(folder, signal)
 
-    await this.#withDeadline(mountTimes.catchUpMs, signal, (signal) => folder.catchUp(signal)).catch(async () => {
+    return await this.#launchChild(signal)
+  }
+
+  /** Waits a limited time for the folder to catch up with the other machines. */
+  async #catchUp(folder: OpenFolder, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#withDeadline(mountTimes.catchUpMs, signal, (signal) => folder.catchUp(signal))
+    } catch {
       signal.throwIfAborted()
       // Keep waiting if this machine has no state of the folder yet, or the mount would look empty.
       if (!folder.state.cid) await folder.catchUp(signal)
-    })
+    }
+  }
 
+  /** Starts the process, records it in the row, and has it open the staging directory. A failure undoes all that. */
+  async #launchChild(signal: AbortSignal): Promise<MountChild> {
     // While the child runs, the stored count is unknown (null), so that its changes are looked for after a crash.
     const { staged } = this.row
     const child = this.#spawn()
@@ -469,22 +486,22 @@ export class Mount {
     }
     if (this.row.staged !== 0) return
 
-    if (await hasEntries(this.#localDirectory, { ifUnreadable: true })) {
-      // Keep the mount, but stop reporting the stranded files that the user has taken away.
-      const stranded: string[] = []
-      for (const file of local?.stranded ?? []) {
-        const mayExist = await describe(join(this.#localDirectory, file)).catch(
-          (error: unknown) => codeOf(error) !== 'NOT_FOUND_PATH',
-        )
-        if (mayExist) stranded.push(file)
-      }
-      if (stranded.length !== local?.stranded.length) await this.#save({ local: { ...local, stranded } })
-      return
-    }
+    const hasLocalFiles = await hasEntries(this.#localDirectory, { ifUnreadable: true })
+    if (hasLocalFiles) return await this.#dropRemovedStranded(local)
 
     this.row.local = undefined
     await rm(this.#stagingDirectory, { recursive: true, force: true })
     await this.#forget()
+  }
+
+  /** Stops reporting the stranded files that the user has taken away from the local directory. */
+  async #dropRemovedStranded(local: MountRow['local']): Promise<void> {
+    const stranded: string[] = []
+    for (const file of local?.stranded ?? []) {
+      if (await mayExist(join(this.#localDirectory, file))) stranded.push(file)
+    }
+
+    if (stranded.length !== local?.stranded.length) await this.#save({ local: { ...local, stranded } })
   }
 
   async #forget(): Promise<void> {
@@ -509,6 +526,15 @@ export class Mount {
     work: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     return withDeadline(this.#deps.clock, limitMs, 'the mount', (signal) => abortable(work(signal), signal), { signal })
+  }
+}
+
+/** False only if the path is known not to exist. */
+async function mayExist(path: string): Promise<boolean> {
+  try {
+    return Boolean(await describe(path))
+  } catch (error) {
+    return codeOf(error) !== 'NOT_FOUND_PATH'
   }
 }
 

@@ -183,7 +183,7 @@ export class Publishing {
 
   /** Replaces the server whenever its settings or this machine's role change. The returned function ends that. */
   #attach(online: Online): () => void {
-    const { lifecycle, store } = this.#deps
+    const { lifecycle } = this.#deps
     const { members, ledger } = online.components
     let appliedSettings: string | undefined
 
@@ -198,14 +198,7 @@ export class Publishing {
       if (wantedSettings === appliedSettings) return
       appliedSettings = wantedSettings
 
-      this.#inTurn(async () => {
-        await this.#closeServer()
-        if (online !== lifecycle.online || !isMember) return
-        if (!isServing && !hasPublicCopies(store)) return
-
-        this.#server = new PublicServer({ ...this.#deps, online, config: () => lifecycle.config }, { isServing })
-        await this.#openCalls(online)
-      })
+      this.#inTurn(() => this.#replaceServer(online, { isMember, isServing }))
     }
 
     const stops = [lifecycle.changes.add(update), members.onChange(update), ledger.onChange(update)]
@@ -219,6 +212,21 @@ export class Publishing {
       this.#calls?.then((calls) => calls[Symbol.asyncDispose]()).catch(logged(this.#deps.log, 'close a protocol'))
       this.#calls = undefined
     }
+  }
+
+  /** A member that does not serve still gets a `PublicServer` while its store has public copies. */
+  async #replaceServer(
+    online: Online,
+    { isMember, isServing }: { isMember: boolean; isServing: boolean },
+  ): Promise<void> {
+    const { lifecycle, store } = this.#deps
+    await this.#closeServer()
+
+    if (online !== lifecycle.online || !isMember) return
+    if (!isServing && !hasPublicCopies(store)) return
+
+    this.#server = new PublicServer({ ...this.#deps, online, config: () => lifecycle.config }, { isServing })
+    await this.#openCalls(online)
   }
 
   #inTurn(change: () => Promise<void>): void {

@@ -53,10 +53,9 @@ export async function* changesBelow(
   // Without the nodes of an earlier version, its files count as the follower's own, and so are kept.
   const earlierEntries = await Promise.all(bases.map((base) => entriesOf(stored, base, signal).catch(missingBlock)))
 
-  const earlierNames = new Set(earlierEntries.flatMap((entries) => [...(entries?.keys() ?? [])]))
-  const newNames = [...(newEntries?.keys() ?? [])]
-  const deletedNames = earlierNames.difference(newEntries ?? new Set())
-  const foldedDeleted = new Set([...deletedNames].map(foldedName))
+  const deletedNames = deletedNamesOf(earlierEntries, newEntries)
+  const foldedDeleted = new Set(deletedNames.map(foldedName))
+  const newNames = newEntries?.keys() ?? []
 
   for (const name of [...deletedNames, ...newNames]) {
     signal.throwIfAborted()
@@ -68,27 +67,51 @@ export async function* changesBelow(
     requireEntryName(name, platform.name)
     if (above.length === 0 && (await isReserved(top, name))) continue
 
-    // A disk that ignores case shows the old entry under the new name too, until the deletion has been applied.
+    // If the owner renames `a.txt` to `A.txt`, a disk that ignores case shows the old file under the new name too,
+    // until the deletion has been applied. So do not look at the disk, and treat the name as new.
     const names = [...above, name]
     const isRespelled = after !== undefined && earlierCids.includes(undefined) && foldedDeleted.has(foldedName(name))
     if (isRespelled) yield { names, before: [], after }
-    else yield* changesAt(versions, { names, had: earlierCids, after, isUnchanged })
+    else yield* changesAt(versions, { names, earlierCids, after, isUnchanged })
   }
 }
 
-/** The changes at one path. `had` is its CID in each earlier version. */
+/** A directory's entries by name. Undefined if there is no such directory. */
+type Entries = Map<string, Link> | undefined
+
+/** The names that some earlier version has, and the new one does not. */
+function deletedNamesOf(earlierEntries: readonly Entries[], newEntries: Entries): string[] {
+  const deletedNames = new Set<string>()
+
+  for (const entries of earlierEntries) {
+    for (const name of entries?.keys() ?? []) {
+      if (!newEntries?.has(name)) deletedNames.add(name)
+    }
+  }
+
+  return [...deletedNames]
+}
+
+interface PathVersions extends Pick<Change, 'names' | 'after'> {
+  /** The path's CID in each earlier version, or undefined where that version had nothing there. */
+  earlierCids: (CID | undefined)[]
+  /** True if every earlier version equals the new one here. */
+  isUnchanged: boolean
+}
+
+/** The changes at one path, and below it if it is a directory on the disk. */
 async function* changesAt(
   versions: Versions,
-  { names, had, after, isUnchanged }: Omit<Change, 'before'> & { had: (CID | undefined)[]; isUnchanged: boolean },
+  { names, earlierCids, after, isUnchanged }: PathVersions,
 ): AsyncGenerator<Change> {
   const { top, content, originals, signal } = versions
   const path = join(top, ...names)
   const stats = await describe(path)
-  const before = originals.has(path) ? [] : had.filter((cid) => cid !== undefined)
+  const before = originals.has(path) ? [] : earlierCids.filter((cid) => cid !== undefined)
 
   // A directory on disk: its children change first. If it stays a directory, that is all.
   if (stats?.isDirectory()) {
-    yield* changesBelow(versions, names, had, after?.cid)
+    yield* changesBelow(versions, names, earlierCids, after?.cid)
     if (after && (await isDirectory(content, after.cid, signal))) return
   }
   if (stats && isUnchanged) return
@@ -100,7 +123,7 @@ async function* changesAt(
   }
 
   // The disk already has the new content. Unless an earlier version put it there, it is the follower's original.
-  const isNewToOwner = !had.some((cid) => cid?.equals(after.cid))
+  const isNewToOwner = !earlierCids.some((cid) => cid?.equals(after.cid))
   if (isNewToOwner) originals.add(path)
 }
 
@@ -138,11 +161,7 @@ async function isDirectory(reader: BlockReader, cid: CID, signal: AbortSignal): 
   return type === 'directory' || type === 'shard'
 }
 
-async function entriesOf(
-  reader: BlockReader,
-  cid: CID | undefined,
-  signal: AbortSignal,
-): Promise<Map<string, Link> | undefined> {
+async function entriesOf(reader: BlockReader, cid: CID | undefined, signal: AbortSignal): Promise<Entries> {
   if (!cid || !(await isDirectory(reader, cid, signal))) return undefined
 
   const block = await reader.get(cid, { signal })

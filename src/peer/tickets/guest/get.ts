@@ -31,8 +31,7 @@ export async function getByTicket(deps: GuestDeps, ticket: string, given: GuestG
   await options.requirePlace?.(target.path)
 
   const hasHome = !(await home.isMissing())
-  const name = storeNameOf(target.path)
-  const storeDirectory = hasHome ? join(home.at(guestStores), name) : join(dirname(target.path), downloadPrefix + name)
+  const storeDirectory = storeDirectoryFor(deps, target.path, { hasHome })
   // Without a store, no earlier download can have created the target. `claimTarget` makes the exact check.
   if (target.isForeign && !(await describe(storeDirectory))) throw takenName(target.path)
   await makeFolders(dirname(target.path))
@@ -55,9 +54,16 @@ export async function getByTicket(deps: GuestDeps, ticket: string, given: GuestG
   return got
 }
 
+/** The guest store is in the home directory, or beside the target on a machine without one. */
+function storeDirectoryFor({ home }: GuestDeps, targetPath: string, { hasHome }: { hasHome: boolean }): string {
+  const name = storeNameOf(targetPath)
+  if (hasHome) return join(home.at(guestStores), name)
+  return join(dirname(targetPath), downloadPrefix + name)
+}
+
 /**
- * `isForeign`: the sender chose the name, and something other than a file already has it. The user may not mean to
- * have that filled.
+ * Chooses the path to write. `isForeign` is true if the sender chose the name, and something other than a file, such as
+ * one of the user's directories, already has it. The download then proceeds only if an earlier attempt created that.
  */
 async function targetOf(shown: Shown, output: string | undefined): Promise<{ path: string; isForeign: boolean }> {
   const given = await futurePath(output ?? '.')

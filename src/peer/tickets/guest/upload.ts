@@ -45,26 +45,22 @@ export async function uploadFiles(
   return uploaded
 }
 
-/**
- * `sent` has the files that have arrived in earlier attempts. Sending one again would use up the link's limit twice.
- */
+/** An upload link that this machine has entered. */
+interface Upload {
+  visit: Visit
+  channel: Channel
+  /** The files that have arrived in earlier attempts. Sending one again would use up the link's limit twice. */
+  sent: Table
+}
+
 async function sendAll(
   deps: GuestDeps,
   outgoing: Outgoing,
-  { visit, channel, sent }: { visit: Visit; channel: Channel; sent: Table },
+  { visit, channel, sent }: Upload,
   options: UploadOptions,
 ): Promise<Uploaded> {
   const { signal, onProgress } = options
   const dialog = new Dialog(new ThrottledChannel(channel, deps.throttles))
-
-  const explain = async (error: unknown): Promise<never> => {
-    signal?.throwIfAborted()
-    if (error instanceof FilesError) throw error
-
-    // This throws if the ticket has ended.
-    await visit.enter('upload', undefined, options)
-    throw interrupted(error)
-  }
 
   const result = { files: 0, size: 0, refused: [] as string[] }
   const files = outgoing.isFolder ? filesBelow(outgoing, outgoing.path, result.refused) : [outgoing]
@@ -76,7 +72,11 @@ async function sendAll(
 
     // The mark changes with the file, so a changed file is sent again.
     const key = sha256Text(`${file.path} ${markAt(file.path)?.mark}`, 'hex')
-    const receipt = sent.get(key) ? 'ok' : await sendFile(deps, dialog, file, { onSent, signal }).catch(explain)
+    let receipt: Receipt = 'ok'
+    if (!sent.get(key))
+      receipt = await sendFile(deps, dialog, file, { onSent, signal }).catch((error: unknown) =>
+        throwCause(error, visit, options),
+      )
 
     if (receipt === 'ok') {
       await sent.write([{ put: key, value: Uint8Array.of(1) }])
@@ -89,6 +89,16 @@ async function sendAll(
   }
 
   return { ...result, ignored: outgoing.ignored.size }
+}
+
+/** Throws the best explanation of a failed transfer: a cancellation, a local file, an ended ticket, or the network. */
+async function throwCause(error: unknown, visit: Visit, options: UploadOptions): Promise<never> {
+  options.signal?.throwIfAborted()
+  if (error instanceof FilesError) throw error
+
+  // This throws if the ticket has ended.
+  await visit.enter('upload', undefined, options)
+  throw interrupted(error)
 }
 
 /** Hidden directories are refused here, because the link would not see that their files are hidden. */

@@ -38,12 +38,12 @@ export async function issueTicket(deps: IssueDeps, terms: TicketTerms, options: 
   const { network } = deps.host
   const viaHubs = deps.hubs.flatMap(hubAddresses)
   const viaMembers = furtherAddresses(network.addresses(), deps.members).filter((address) => !isRendezvous(address))
-  const forwarders = [...new Set([...viaHubs, ...viaMembers])].slice(0, ticketAddressesMax / 2)
+  const directAddresses = network.addresses().filter(isDirect).map(withoutPeerId)
 
-  const ownAddresses = widestFirst(network.addresses().filter(isDirect).map(withoutPeerId)).slice(
-    0,
-    ticketAddressesMax / 2,
-  )
+  // Each of the two kinds gets half of the ticket's room.
+  const addressesPerKind = ticketAddressesMax / 2
+  const forwarders = [...new Set([...viaHubs, ...viaMembers])].slice(0, addressesPerKind)
+  const ownAddresses = widestFirst(directAddresses).slice(0, addressesPerKind)
   if (ownAddresses.length + forwarders.length === 0)
     throw new NodeError(
       'REQUEST_INVALID',
@@ -104,11 +104,12 @@ async function firstToForward(
   }
 }
 
+/** Says from where a ticket works. The cases go from the widest reach to the narrowest. */
 function reachOf(ownAddresses: readonly string[], workingForwarder: string | undefined): Omit<Issued, 'ticket'> {
-  const via =
-    workingForwarder === undefined
-      ? ''
-      : `, directly or through ${withoutPeerId(workingForwarder)}, which cannot read the content`
+  let via = ''
+  if (workingForwarder !== undefined)
+    via = `, directly or through ${withoutPeerId(workingForwarder)}, which cannot read the content`
+
   if (workingForwarder !== undefined && worksElsewhere(workingForwarder))
     return { opens: 'everybody', note: `the ticket works from anywhere${via}` }
 
