@@ -95,6 +95,7 @@ export class BitswapPeer {
   /** Resolves when every item of the message has been handled. Answers may still be queued. */
   async receive(message: Uint8Array): Promise<void> {
     const { signal } = this.#dropped
+    // A "full" message carries the peer's whole wantlist, which replaces its earlier wants.
     if (isFull(message)) this.#clearUnmet()
 
     let count = 0
@@ -301,38 +302,41 @@ export class BitswapPeer {
    * returns the parts that it has, or waits for memory if it has none yet.
    */
   async #nextParts(share: Share, signal: AbortSignal): Promise<Part[]> {
-    const parts: Part[] = []
     // Under an upload limit, end the message after about one second of traffic. A longer one would delay our own wants,
     // and the peer could not cancel the blocks in it.
-    const messageBytes = Math.min(messageBytesMax, this.#deps.upload.bytesPerSecond)
-    let sizeBytes = 0
-    const add = (part: Part) => {
-      parts.push(part)
-      sizeBytes += part.sizeBytes
-    }
-
-    for (const [key, want] of this.#wantlist.unsent) {
-      if (sizeBytes >= messageBytes) break
-      this.#wantlist.unsent.delete(key)
-      add(wantPart(want))
-    }
+    const message = new MessageDraft(Math.min(messageBytesMax, this.#deps.upload.bytesPerSecond))
+    this.#addUnsentWants(message)
 
     for (const [key, answer] of this.#answers) {
-      if (sizeBytes >= messageBytes) break
-      const blockBytes = answer.kind === 'block' ? (this.#deps.store.sizeOf(answer.cid) ?? 0) : 0
+      if (message.isFull) break
+
+      const blockBytes = this.#blockBytesOf(answer)
       if (!share.tryTake(blockBytes)) {
-        if (parts.length > 0) break
+        if (message.parts.length > 0) break
         await share.take(blockBytes, { signal })
       }
 
       // The peer may have canceled the want in the meantime.
       if (this.#answers.get(key) !== answer) continue
       this.#answers.delete(key)
-      if (answer.kind === 'block') add(await this.#blockPart(answer.cid))
-      else add(presencePart(answer.cid, answer.kind === 'have'))
+      if (answer.kind === 'block') message.add(await this.#blockPart(answer.cid))
+      else message.add(presencePart(answer.cid, answer.kind === 'have'))
     }
 
-    return parts
+    return message.parts
+  }
+
+  #addUnsentWants(message: MessageDraft): void {
+    for (const [key, want] of this.#wantlist.unsent) {
+      if (message.isFull) return
+      this.#wantlist.unsent.delete(key)
+      message.add(wantPart(want))
+    }
+  }
+
+  #blockBytesOf({ kind, cid }: Answer): number {
+    if (kind !== 'block') return 0
+    return this.#deps.store.sizeOf(cid) ?? 0
   }
 
   async #blockPart(cid: CID): Promise<Part> {
@@ -343,6 +347,25 @@ export class BitswapPeer {
     } catch {
       return presencePart(cid, false)
     }
+  }
+}
+
+/** The parts of a message that is being built. */
+class MessageDraft {
+  readonly parts: Part[] = []
+  #roomBytes: number
+
+  constructor(bytesMax: number) {
+    this.#roomBytes = bytesMax
+  }
+
+  get isFull(): boolean {
+    return this.#roomBytes <= 0
+  }
+
+  add(part: Part): void {
+    this.parts.push(part)
+    this.#roomBytes -= part.sizeBytes
   }
 }
 

@@ -21,6 +21,7 @@ import {
   decodeSample,
   encodeReferral,
   questionBytesMax,
+  type Referral,
   waitingSign,
 } from './blocks-protocol.ts'
 import type { Referrer } from './crowd/crowd.ts'
@@ -69,33 +70,11 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
   const answers = new Answers(channel, share, loans)
   const stream: Stream = { answers, loans, gone: channel.gone, isBulk: false, signDueMs: 0 }
 
-  const answer = async (frame: Uint8Array) => {
-    const refusal = decodeRefusal(frame)
-    if (refusal) return deps.referrer?.()?.refuse(refusal)
-
-    const sampleBytes = decodeSample(frame)
-    if (sampleBytes !== undefined) {
-      await answers.reserve(sampleBytes)
-      return await answers.add(sampleBytes, new Uint8Array(sampleBytes))
-    }
-
-    if (deps.prepare) await deps.prepare([...decodeQuestion(frame).cids])
-
-    const { question, cids } = decodeQuestion(frame)
-    if (question === 'want') return await sendBlocks(cids, deps, stream)
-    if (question === 'share') return await shareBlocks([...cids], deps, stream)
-
-    for (const cid of cids) {
-      await answers.reserve()
-      await answers.add(0, sizePrefix(sizeFor(deps, cid)))
-    }
-  }
-
   try {
     let isOpen = true
     while (isOpen) {
       if (!incoming.hasMore) await answers.flush()
-      isOpen = await incoming.next(questionBytesMax, answer)
+      isOpen = await incoming.next(questionBytesMax, (frame) => answerFrame(frame, deps, stream))
     }
 
     await answers.end()
@@ -120,6 +99,32 @@ interface Stream {
   signDueMs: number
 }
 
+/** A frame is the refusal of a helper, a request for a sample to measure the speed, or a question about blocks. */
+async function answerFrame(frame: Uint8Array, deps: ServingDeps, stream: Stream): Promise<void> {
+  const { answers } = stream
+
+  const refusal = decodeRefusal(frame)
+  if (refusal) return deps.referrer?.()?.refuse(refusal)
+
+  const sampleBytes = decodeSample(frame)
+  if (sampleBytes !== undefined) {
+    await answers.reserve(sampleBytes)
+    return await answers.add(sampleBytes, new Uint8Array(sampleBytes))
+  }
+
+  if (deps.prepare) await deps.prepare([...decodeQuestion(frame).cids])
+
+  const { question, cids } = decodeQuestion(frame)
+  if (question === 'want') return await sendBlocks(cids, deps, stream)
+  if (question === 'share') return await shareBlocks([...cids], deps, stream)
+
+  // The question is `have`, which is answered with sizes only.
+  for (const cid of cids) {
+    await answers.reserve()
+    await answers.add(0, sizePrefix(sizeFor(deps, cid)))
+  }
+}
+
 /** Like `sendBlocks`, but refers the client to helpers once it has made a large request. */
 async function shareBlocks(cids: CID[], deps: ServingDeps, stream: Stream): Promise<void> {
   stream.isBulk ||= isBulkRequest(cids, deps)
@@ -142,85 +147,122 @@ function isBulkRequest(cids: CID[], deps: ServingDeps): boolean {
 }
 
 /**
- * Answers each CID in order, with a referral, the block, or the news that it is missing. Up to `concurrentReads` blocks
- * are read ahead. To keep the order, they are all sent before any answer that bypasses that queue.
+ * Answers each CID in order, with a referral, the block, or the news that it is missing. Blocks go through a queue,
+ * while referrals and waiting signs bypass it. To keep the order, the queue is emptied before either of those.
  */
 async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream, referrer?: Referrer): Promise<void> {
-  const { upload, onSent } = deps
   const { answers, loans } = stream
-  const readsAhead: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
-  let checkedCount = 0
-
-  const startRead = (cid: CID, size: number | undefined) => {
-    // A block that cannot be read, for any reason, is reported as missing.
-    const bytes = size === undefined ? Promise.resolve(undefined) : loans.read(cid, size).catch(missingBlock)
-    readsAhead.push({ size, bytes })
-
-    const isChecked =
-      size !== undefined && size <= limits.inlineBytesMax && checkedCount < exchangeLimits.checkedBlocksMax
-    if (!isChecked) return
-
-    checkedCount++
-    // The store itself records and reports the damage that this read finds.
-    void detectCorruption(deps, cid, bytes).catch(() => {})
-  }
-
-  const sendFirst = async () => {
-    const { size, bytes: reading } = readsAhead.shift()!
-    const bytes = await reading
-
-    // Read the length first: a copy is freed once it is sent, which leaves it empty.
-    const sentBytes = bytes?.byteLength
-    await answers.add(size, sizePrefix(sentBytes), bytes)
-    if (sentBytes !== undefined) onSent(sentBytes)
-  }
-
-  const sendAll = async (): Promise<void> => {
-    while (readsAhead.length > 0) await sendFirst()
-  }
+  const queue = new ReadAheadQueue(deps, stream)
 
   for (const cid of cids) {
-    const recent = deps.recent && deps.mayGet?.(cid) !== false ? deps.recent : undefined
+    // If this peer is still receiving the block, wait for it.
+    const recent = recentBlocksFor(deps, cid)
     const arrival = recent?.arrival(cid)
     if (arrival) {
-      await sendAll()
+      await queue.sendAll()
       await waitFor(arrival, stream, deps)
     }
 
     const recentBytes = recent?.get(cid)
     const size = recentBytes?.byteLength ?? sizeFor(deps, cid)
-    const referral = size && size >= crowdLimits.blockBytesMin ? referrer?.refer(cid, size) : undefined
+    const referral = referralFor(referrer, cid, size)
     if (referral) {
-      await sendAll()
+      await queue.sendAll()
       await answers.reserve()
       await answers.add(0, ...encodeReferral(referral))
       continue
     }
 
-    // Copy a recent block now, because it may be evicted from memory during the waits below.
+    // Copy a recent block before the next `await`, during which it may be evicted from memory.
     const copy = recentBytes && loans.copy(recentBytes)
     recent?.passedOn(cid)
 
-    if (readsAhead.length === concurrentReads) await sendFirst()
-
-    // Reserve memory for the block. If there is none, send earlier blocks to free some.
-    let hasRoom = answers.tryReserve(size)
-    while (!hasRoom && readsAhead.length > 0) {
-      await sendFirst()
-      hasRoom = answers.tryReserve(size)
+    // The block needs a place in the queue, and memory. Sending earlier blocks frees both.
+    if (queue.length === concurrentReads) await queue.sendFirst()
+    let hasMemory = answers.tryReserve(size)
+    while (!hasMemory && queue.length > 0) {
+      await queue.sendFirst()
+      hasMemory = answers.tryReserve(size)
     }
-    if (!hasRoom) await answers.reserve(size)
+    if (!hasMemory) await answers.reserve(size)
 
-    if (copy) readsAhead.push({ size, bytes: Promise.resolve(copy) })
-    else startRead(cid, size)
+    if (copy) queue.addCopy(copy, size)
+    else queue.addFromStore(cid, size)
 
     // Under a low upload limit, do not read ahead: the blocks would hold memory for too long.
-    if (upload.bytesPerSecond >= exchangeLimits.readAheadBytesPerSecondMin) continue
-    await sendAll()
-    await answers.taken()
+    if (deps.upload.bytesPerSecond < exchangeLimits.readAheadBytesPerSecondMin) {
+      await queue.sendAll()
+      await answers.taken()
+    }
   }
 
-  await sendAll()
+  await queue.sendAll()
+}
+
+/** The recently received blocks, if this stream serves them and the client may get this one. */
+function recentBlocksFor({ recent, mayGet }: ServingDeps, cid: CID): PassingBlocks | undefined {
+  if (!recent || mayGet?.(cid) === false) return undefined
+  return recent
+}
+
+/** Undefined if this peer has to answer itself, which it always does for a missing or small block. */
+function referralFor(referrer: Referrer | undefined, cid: CID, size: number | undefined): Referral | undefined {
+  if (!size || size < crowdLimits.blockBytesMin) return undefined
+  return referrer?.refer(cid, size)
+}
+
+/** The blocks of one request that are being read or wait to be sent, in order. The caller reserves their memory. */
+class ReadAheadQueue {
+  readonly #deps: ServingDeps
+  readonly #stream: Stream
+  /** `bytes` resolves to undefined for a missing block. */
+  readonly #blocks: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
+  /** How many blocks were checked for corruption. Only the first few small ones of a request are. */
+  #checkedCount = 0
+
+  constructor(deps: ServingDeps, stream: Stream) {
+    this.#deps = deps
+    this.#stream = stream
+  }
+
+  get length(): number {
+    return this.#blocks.length
+  }
+
+  addCopy(copy: Uint8Array, size: number | undefined): void {
+    this.#blocks.push({ size, bytes: Promise.resolve(copy) })
+  }
+
+  /** Starts reading a block. One that has no size, or that cannot be read for any reason, is reported as missing. */
+  addFromStore(cid: CID, size: number | undefined): void {
+    if (size === undefined) {
+      this.#blocks.push({ size, bytes: Promise.resolve(undefined) })
+      return
+    }
+
+    const bytes = this.#stream.loans.read(cid, size).catch(missingBlock)
+    this.#blocks.push({ size, bytes })
+
+    if (size <= limits.inlineBytesMax && this.#checkedCount < exchangeLimits.checkedBlocksMax) {
+      this.#checkedCount++
+      // The store itself records and reports the damage that this read finds.
+      void detectCorruption(this.#deps, cid, bytes).catch(handledElsewhere)
+    }
+  }
+
+  async sendFirst(): Promise<void> {
+    const { size, bytes: reading } = this.#blocks.shift()!
+    const bytes = await reading
+
+    // Read the length first: a copy is freed once it is sent, which leaves it empty.
+    const sentBytes = bytes?.byteLength
+    await this.#stream.answers.add(size, sizePrefix(sentBytes), bytes)
+    if (sentBytes !== undefined) this.#deps.onSent(sentBytes)
+  }
+
+  async sendAll(): Promise<void> {
+    while (this.#blocks.length > 0) await this.sendFirst()
+  }
 }
 
 /** Waits for a block that this peer is receiving, and keeps telling the client so. */
@@ -260,6 +302,7 @@ function sizeFor({ store, mayGet }: ServingDeps, cid: CID): number | undefined {
   return mayGet?.(cid) === false ? undefined : store.sizeOf(cid)
 }
 
+/** An answer begins with the block's size plus one, or with 0 for a missing block. */
 function sizePrefix(sizeBytes: number | undefined): Uint8Array {
   return varintBytes(sizeBytes === undefined ? 0 : sizeBytes + 1)
 }

@@ -78,13 +78,20 @@ export class Discovery {
       await this.#searchRoot()
       onSearched()
 
+      const pauseMs = Math.max(backoffMs, requestedPauseMs)
       do {
-        await sleep(clock, Math.max(backoffMs, requestedPauseMs), signal).catch(waitCancelled)
+        await sleep(clock, pauseMs, signal).catch(waitCancelled)
       } while (!signal.aborted && !needsMore())
 
-      for (const [want, { isOver }] of this.#lookups) if (isOver) this.#lookups.delete(want)
+      this.#forgetEndedLookups()
       requestedPauseMs = onRepeat()
       backoffMs = Math.min(backoffMs * 2, searchAgainMostMs)
+    }
+  }
+
+  #forgetEndedLookups(): void {
+    for (const [want, { isOver }] of this.#lookups) {
+      if (isOver) this.#lookups.delete(want)
     }
   }
 
@@ -143,24 +150,39 @@ export class Discovery {
    * few of the blocks are looked up. Also stops the lookups of blocks that have been located since.
    */
   widen(lacked: readonly Want[]): void {
-    const { self, root, wants, members, onFound } = this.#deps
+    this.#stopNeedlessLookups()
+    if (lacked.length === 0) return
+
+    this.#proposeMembers(lacked)
+    this.#lookUpSome(lacked)
+  }
+
+  #stopNeedlessLookups(): void {
     for (const [want, { stop }] of this.#lookups) {
-      if (!wants.isLocated(want)) continue
+      if (!this.#deps.wants.isLocated(want)) continue
       stop.abort(new Error('the block has been found'))
       this.#lookups.delete(want)
     }
+  }
 
-    if (lacked.length === 0) return
+  #proposeMembers(lacked: readonly Want[]): void {
+    const { self, wants, members, onFound } = this.#deps
     const isKnownToLackAll = wants.lacksAll(lacked)
     for (const member of members()) {
       if (member.peer !== self && !isKnownToLackAll(member.peer)) onFound(member)
     }
+  }
 
-    for (let freeLookups = exchangeLimits.blockLookupsMax - this.#lookups.size; freeLookups > 0; freeLookups--) {
+  /** Picks one block for each free lookup, spread over the list. The root is left to `run`. */
+  #lookUpSome(lacked: readonly Want[]): void {
+    const freeLookups = exchangeLimits.blockLookupsMax - this.#lookups.size
+
+    for (let picks = 0; picks < freeLookups; picks++) {
       const index = Math.floor(spreadFraction(this.#lookupCount) * lacked.length)
       this.#lookupCount++
+
       const want = lacked[index]!
-      if (!this.#lookups.has(want) && !want.cid.equals(root)) void this.#lookUp(want)
+      if (!this.#lookups.has(want) && !want.cid.equals(this.#deps.root)) void this.#lookUp(want)
     }
   }
 

@@ -44,7 +44,7 @@ import { Gateways } from './gateways.ts'
 import { IdleSuppliers } from './idle-suppliers.ts'
 import { LastSupplier } from './last-supplier.ts'
 import { exchangeLimits } from './limits.ts'
-import { newMemoryBudgets } from './memory-budgets.ts'
+import { type MemoryBudgets, newMemoryBudgets } from './memory-budgets.ts'
 import { MovingSupplier } from './moving-supplier.ts'
 import { Pacing } from './pacing.ts'
 import { Siblings } from './siblings.ts'
@@ -96,8 +96,6 @@ export async function openExchange(givenDeps: ExchangeDeps, options: ExchangeOpt
   const deps = { ...givenDeps, ...throttles, network }
 
   const held = newMemoryBudgets()
-  await using scope = new Scope()
-
   const status: ExchangeStatus = {
     bytesSent: 0,
     bytesReceived: 0,
@@ -105,41 +103,51 @@ export async function openExchange(givenDeps: ExchangeDeps, options: ExchangeOpt
       return held.inbound.taken + held.outbound.taken
     },
   }
+
+  await using scope = new Scope()
+  const crowd = scope.use(new Crowd(givenDeps.clock))
+  const bitswap = await serveAllProtocols(deps, { crowd, held, status }, scope)
+
+  const pacing = new Pacing(deps, { bytesPerSecond: options.backgroundRate })
+  return new Exchange({ ...deps, pacing, crowd }, bitswap, status, scope.move())
+}
+
+/**
+ * Serves Bitswap, the block protocol and the crowd protocol until the scope ends. Storage machines get only the block
+ * protocol, and only sealed blocks.
+ */
+async function serveAllProtocols(
+  deps: ExchangeDeps & Throttles,
+  { crowd, held, status }: { crowd: Crowd; held: MemoryBudgets; status: ExchangeStatus },
+  scope: Scope,
+): Promise<Bitswap> {
+  const { network, isBlind = () => false, mayServe = () => true } = deps
+  const withoutStorageMachines = restricted(network, (peer) => !isBlind(peer))
   const onSent = (bytes: number) => {
     status.bytesSent += bytes
   }
 
-  const { isBlind = () => false, mayServe = () => true } = givenDeps
-  const networkWithoutStorageMachines = restricted(network, (peer) => !isBlind(peer))
-  const crowd = scope.use(new Crowd(givenDeps.clock))
-  const bitswap = scope.use(
-    await Bitswap.open({
-      ...deps,
-      network: networkWithoutStorageMachines,
-      held,
-      onSent: (_peer, bytes) => onSent(bytes),
-    }),
-  )
+  const bitswap = await Bitswap.open({
+    ...deps,
+    network: withoutStorageMachines,
+    held,
+    onSent: (_peer, bytes) => onSent(bytes),
+  })
+  scope.use(bitswap)
 
   const servingDepsFor = (peer: PeerId) => {
     const mayGet = (cid: CID): boolean => mayServe(cid) && (!isBlind(peer) || isSealed(cid))
     const referrer = () => (isBlind(peer) || isBlind(network.self) ? undefined : crowd.referrerFor(peer))
     return { ...deps, held, onSent, mayGet, referrer }
   }
-
-  const handlerOptions = { streamsMax: exchangeLimits.blocksStreamsMax }
-  scope.defer(
-    await network.handle(blocksProtocol, handlerOptions, (channel) =>
-      serveBlocks(channel, servingDepsFor(channel.peer)),
-    ),
-  )
-
+  const serve = (channel: Channel) => serveBlocks(channel, servingDepsFor(channel.peer))
   const serveAsHelper = (channel: Channel) =>
     serveBlocks(channel, { ...servingDepsFor(channel.peer), recent: crowd.recent })
-  scope.defer(await networkWithoutStorageMachines.handle(crowdProtocol, handlerOptions, serveAsHelper))
 
-  const pacing = new Pacing(deps, { bytesPerSecond: options.backgroundRate })
-  return new Exchange({ ...deps, pacing, crowd }, bitswap, status, scope.move())
+  const handlerOptions = { streamsMax: exchangeLimits.blocksStreamsMax }
+  scope.defer(await network.handle(blocksProtocol, handlerOptions, serve))
+  scope.defer(await withoutStorageMachines.handle(crowdProtocol, handlerOptions, serveAsHelper))
+  return bitswap
 }
 
 type ExchangeParts = ExchangeDeps & Throttles & { pacing: Pacing; crowd: Crowd }
@@ -172,15 +180,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
         ...deps,
         // Under a download limit, requests must go through a session, which paces them.
         mayAsk: (peer, cid) => !isSealed(cid) && this.#mayAskConnected(peer, cid) && !deps.pacing.isDownloadLimited,
-        connect: (peer, events) => {
-          // Use only peers that `askConnected` would ask. One check is enough: the oldest connections are listed first,
-          // so a peer stays within the first `askedPeersMax` while its stream is open.
-          const asked = peersToAsk(deps.network.connected())
-          const found = asked.find(
-            (connected) => connected.peer === peer && connected.protocols.includes(blocksProtocol),
-          )
-          return found && this.#connect(found, this.#countingReceivedBytes(events), {})
-        },
+        connect: (peer, events) => this.#connectLastSupplier(peer, events),
       }),
     )
   }
@@ -294,8 +294,10 @@ export class Exchange implements Fetcher, AsyncDisposable {
     const takesPart = ({ peer, protocols }: Connected): boolean => protocols.includes(crowdProtocol) && !isBlind?.(peer)
 
     const connected = network.connected()
-    if (isBlind?.(network.self) || !connected.some((candidate) => candidate.peer === seeder && takesPart(candidate)))
-      return []
+    if (isBlind?.(network.self)) return []
+
+    const canSeederRefer = connected.some((candidate) => candidate.peer === seeder && takesPart(candidate))
+    if (!canSeederRefer) return []
 
     const helpers = peersToAsk(connected).filter(
       (candidate) => candidate.peer !== seeder && !candidate.relayed && takesPart(candidate),
@@ -321,6 +323,20 @@ export class Exchange implements Fetcher, AsyncDisposable {
     }
   }
 
+  /**
+   * Connects only to a peer that `askConnected` would ask. One check is enough: the oldest connections are listed first,
+   * so a peer stays within the first `askedPeersMax` while its stream is open.
+   */
+  #connectLastSupplier(peer: PeerId, events: SupplierEvents): Promise<Supplier> | undefined {
+    const askable = peersToAsk(this.#deps.network.connected())
+    const provider = askable.find(
+      (connected) => connected.peer === peer && connected.protocols.includes(blocksProtocol),
+    )
+    if (!provider) return undefined
+
+    return this.#connect(provider, this.#countingReceivedBytes(events), {})
+  }
+
   /** Prefers libp2p, and falls back on the provider's HTTPS addresses. */
   async #connectAnyWay(provider: PeerInfo, events: SupplierEvents, { signal }: Abortable): Promise<Supplier> {
     const { peer, addresses } = provider
@@ -328,7 +344,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
     if (!this.#gateways || !addresses.some(httpsUrlOf)) return await overLibp2p()
 
     const urls = addresses.flatMap((address) => httpsUrlOf(address) ?? [])
-    const supplier = urls.length < addresses.length ? await overLibp2p().catch(useFallback) : undefined
+    const hasLibp2pAddress = urls.length < addresses.length
+    const supplier = hasLibp2pAddress ? await overLibp2p().catch(useFallback) : undefined
     if (supplier) return supplier
 
     const reached = await this.#gateways.reach(urls.slice(0, exchangeLimits.gatewayUrlsMax), { signal })
@@ -341,6 +358,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
     events: SupplierEvents,
     { signal, joinsCrowds = false }: Abortable & { joinsCrowds?: boolean },
   ): Promise<Supplier> {
+    // `attach` directs a stream's answers to the given events. In a crowd, those are the crowd's and not the fetch's.
     const use = (attach: (events: SupplierEvents) => Seeder): Supplier =>
       joinsCrowds ? this.#inCrowd(attach, events) : attach(events)
 

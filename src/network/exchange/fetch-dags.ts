@@ -23,9 +23,7 @@ export interface DagsDeps {
 /** Fetches the missing blocks below `roots`. Errors of the store and of `until` propagate. */
 export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: DagOptions): Promise<void> {
   const { store, writer, tally } = deps
-  const { signal, rereads = false, isKept = true, onLeaf, shortcuts } = options
-  // `shortcuts` remembers DAGs that are complete. A root that is a single raw block is not worth looking up there.
-  const rawRoots = new Set(shortcuts && roots.filter(({ code }) => code === codecs.raw))
+  const { signal, isKept = true, shortcuts } = options
   const walk = new FetchWalk(deps, roots, options)
 
   for (;;) {
@@ -34,17 +32,12 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       const cid = walk.frontier.next()
       if (!cid) break
       requireKnownHash(cid)
-      if (!rawRoots.has(cid) && shortcuts?.skips(cid)) continue
+      if (walk.isKnownComplete(cid)) continue
 
-      // `touch` returns true if the block is stored, and protects it from garbage collection.
-      const isStoredAndLeased = isKept && !walk.isCopied(cid) && writer.touch(cid)
-      const needsBytes = cid.code !== codecs.raw || rereads || onLeaf !== undefined
-      // An encrypted block that the store can derive again needs no reread.
-      const mayDerive = isStoredAndLeased && rereads && !onLeaf && isSealed(cid)
-      const isDerived = mayDerive && (await store.canDerive?.(cid)) === true
-
-      let isLocal = (isStoredAndLeased && !needsBytes) || isDerived
-      if (!isLocal && (isStoredAndLeased || store.has(cid))) isLocal = await walk.readLocal(cid)
+      const step = walk.stepFor(cid)
+      let isLocal = step === 'nothing'
+      if (step === 'derive or read') isLocal = (await store.canDerive?.(cid)) === true
+      if (!isLocal && step !== 'request') isLocal = await walk.readLocal(cid)
 
       if (isLocal) tally.foundLocally(store.sizeOf(cid) ?? 0)
       else walk.request(cid)
@@ -59,6 +52,13 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
   shortcuts?.done(roots)
 }
 
+/**
+ * What a block needs. `nothing`: it is stored, and nobody needs its bytes. `read`: it is read from the store, and
+ * requested if that fails. `derive or read`: the same, but an encrypted block that the store can derive again needs no
+ * reread. `request`: it is not stored.
+ */
+type BlockStep = 'nothing' | 'read' | 'derive or read' | 'request'
+
 /** The walk goes on when the active requests have fallen to this number. */
 const refillAt = limits.fetchFrontierMax / 2
 
@@ -71,6 +71,7 @@ class FetchWalk {
   readonly #roots: readonly CID[]
   readonly #options: DagOptions
   readonly #isKept: boolean
+  readonly #rawRoots: Set<CID>
   /** The requests that have not ended. */
   #openCount = 0
   /** The open requests, except those that are set aside as unavailable. */
@@ -81,6 +82,7 @@ class FetchWalk {
     this.#roots = roots
     this.#options = options
     this.#isKept = options.isKept ?? true
+    this.#rawRoots = new Set(options.shortcuts && roots.filter(({ code }) => code === codecs.raw))
     this.frontier = new Frontier(roots, { linksOf: options.linksOf ?? deps.linksOf })
   }
 
@@ -90,6 +92,27 @@ class FetchWalk {
 
   get isIdle(): boolean {
     return this.#openCount === 0
+  }
+
+  /** `shortcuts` remembers DAGs that are complete. A root that is a single raw block is not worth looking up there. */
+  isKnownComplete(cid: CID): boolean {
+    if (this.#rawRoots.has(cid)) return false
+    return this.#options.shortcuts?.skips(cid) ?? false
+  }
+
+  /** Decides what a block needs. If it is stored and is to be kept, also protects it from garbage collection. */
+  stepFor(cid: CID): BlockStep {
+    const { store, writer } = this.#deps
+    const { rereads, onLeaf } = this.#options
+
+    const isStoredAndLeased = this.#isKept && !this.isCopied(cid) && writer.touch(cid)
+    if (!isStoredAndLeased) return store.has(cid) ? 'read' : 'request'
+
+    if (onLeaf) return 'read'
+    if (rereads) return isSealed(cid) ? 'derive or read' : 'read'
+
+    const mayHaveLinks = cid.code !== codecs.raw
+    return mayHaveLinks ? 'read' : 'nothing'
   }
 
   /** True if the block is stored as a reference to a user's file, and this fetch must copy it into the store. */

@@ -290,18 +290,29 @@ export class Session implements FetchSession {
     const most = this.#pace.most(room, window.guessBytes)
     if (most === 0) return
 
-    const knowsSizes = isDownloadLimited && window.supplier.query
-    const assigned = knowsSizes
-      ? this.#wants.assign(peer, room, most * window.guessBytes)
-      : this.#wants.assign(peer, most)
+    const assigned = this.#assignBlocks(window, { room, most, isDownloadLimited })
     const notRequestedElsewhere = this.#leaveToSiblings(peer, assigned)
 
+    // An idle supplier for which nothing is left may help with the blocks that others still owe.
     const maySteal = assigned.length === 0 && isIdle && !window.isDoubtful
     const cids = maySteal ? this.#steal(window, most) : notRequestedElsewhere
     if (cids.length === 0) return
 
     const sizeOf = isDownloadLimited ? (cid: CID) => this.#wants.get(cid)?.sizeBytes : undefined
     this.#pace.spend(window.ask(cids, sizeOf))
+  }
+
+  /**
+   * Assigns queued wants to a supplier. Its window has `room` for so many blocks, and the rate limit allows `most` of
+   * the estimated size. Where the real sizes are known, the rate limit is applied in bytes instead of blocks.
+   */
+  #assignBlocks(window: SupplierWindow, allowed: { room: number; most: number; isDownloadLimited: boolean }): CID[] {
+    const { room, most, isDownloadLimited } = allowed
+    const { peer } = window.supplier
+
+    const knowsSizes = isDownloadLimited && window.supplier.query
+    if (knowsSizes) return this.#wants.assign(peer, room, most * window.guessBytes)
+    return this.#wants.assign(peer, most)
   }
 
   /** Waits for the blocks that another fetch has already requested. Returns the rest. */
@@ -317,15 +328,14 @@ export class Session implements FetchSession {
 
   /** Picks blocks to request from an idle supplier although they are already outstanding at others. */
   #steal(idle: SupplierWindow, most: number): CID[] {
-    const { isTotal, moreAskers, withoutBlockMs } = this.#stalls
+    const { isTotal: isAllStalled, moreAskers, withoutBlockMs } = this.#stalls
 
     // While other suppliers deliver, a block requested only from silent ones counts as not requested.
-    const silentWindows = isTotal ? [] : this.#suppliers.lines.filter((window) => this.#suppliers.isSilent(window))
-    const silent = new Set(silentWindows.map(({ supplier }) => supplier.peer))
+    const silent = isAllStalled ? new Set<PeerId>() : this.#silentPeers()
 
     // Under a download limit, do not duplicate requests while data is arriving. The second copy of a block would only
     // take bandwidth from the first.
-    const isLimited = this.#deps.pacing.isDownloadLimited && !isTotal
+    const isLimited = this.#deps.pacing.isDownloadLimited && !isAllStalled
 
     // A background fetch duplicates requests only once no block has arrived for `askMoreMs`. A repair consists of many
     // short fetches, and would otherwise receive the last blocks of each twice. The same delay applies to a supplier
@@ -336,6 +346,12 @@ export class Session implements FetchSession {
     return this.#wants.steal(idle.supplier.peer, { most, few, moreAskers, silent })
   }
 
+  #silentPeers(): Set<PeerId> {
+    const silentWindows = this.#suppliers.lines.filter((window) => this.#suppliers.isSilent(window))
+    return new Set(silentWindows.map(({ supplier }) => supplier.peer))
+  }
+
+  /** Counts part of an answer as progress, so that a large block on a slow link does not look like a stall. */
   #onBytes(window: SupplierWindow, bytes: number): void {
     if (this.#wants.outWith(window.supplier.peer) > 0) this.#pace.received(bytes)
 
@@ -348,6 +364,7 @@ export class Session implements FetchSession {
     window.lastAnswerMs = this.#deps.clock.monotonicMs()
   }
 
+  /** `bytes` is undefined if the supplier lacks the block. `helped` is set if it had another peer send the block. */
   async #onAnswer(
     window: SupplierWindow,
     cid: CID,
@@ -363,22 +380,16 @@ export class Session implements FetchSession {
     window.lastAnswerMs = this.#deps.clock.monotonicMs()
 
     if (!bytes) {
-      this.#stalls.discardPartialBlock(peer)
-      this.#wants.missing(peer, cid)
-      this.#suppliers.missed(window, cid)
-      this.#deps.siblings.missed(cid)
-      this.#dispatch()
+      this.#onMissing(window, cid)
       return
     }
 
     let block: Block
     try {
+      // A block that came from a helper has been verified already.
       block = helped?.block ?? Block.verify(cid, bytes, memory)
     } catch (error) {
-      this.#stalls.discardPartialBlock(peer)
-      this.#wants.wrong(peer, cid, sentenceOf(error))
-      if (this.#wants.isLacked(cid)) this.#arrivals.lacking(cid)
-      this.#suppliers.drop(window, sentenceOf(error))
+      this.#onCorrupt(window, cid, sentenceOf(error))
       return
     }
 
@@ -388,6 +399,23 @@ export class Session implements FetchSession {
     window.received(bytes.byteLength, { isFirst })
     if (isFirst) await Promise.all([...this.#deps.siblings.share(block, from), this.#acceptBlock(block, from)])
     this.#sendRequests(window)
+  }
+
+  #onMissing(window: SupplierWindow, cid: CID): void {
+    const { peer } = window.supplier
+    this.#stalls.discardPartialBlock(peer)
+    this.#wants.missing(peer, cid)
+    this.#suppliers.missed(window, cid)
+    this.#deps.siblings.missed(cid)
+    this.#dispatch()
+  }
+
+  #onCorrupt(window: SupplierWindow, cid: CID, reason: string): void {
+    const { peer } = window.supplier
+    this.#stalls.discardPartialBlock(peer)
+    this.#wants.wrong(peer, cid, reason)
+    if (this.#wants.isLacked(cid)) this.#arrivals.lacking(cid)
+    this.#suppliers.drop(window, reason)
   }
 
   #onPresence(window: SupplierWindow, answers: Presence[]): void {
@@ -449,19 +477,23 @@ export class Session implements FetchSession {
     this.#cancelCheck = this.#deps.clock.timer(checkEveryMs, () => {
       this.#suppliers.tick()
       this.#deps.siblings.review(this.#asSibling)
-
-      const isExcused = this.#wants.size === 0 || this.#isHeldBack() || this.#suppliers.hasUntriedMembers
-      if (isExcused) this.#stalls.reset()
-      if (this.#isHeldBack()) this.#options.onMoving?.()
-
-      const silentMs = this.#stalls.withoutProgressMs
-      if (silentMs > this.#options.patienceMs) this.#fail(this.#suppliers.failure(this.#tally.report()))
-      else if (silentMs > quietMs) this.#reportWaiting(silentMs)
+      this.#checkProgress()
 
       // Flush on every tick, so that a crash loses only about a second of transfer, however slow the link.
       void this.#asSibling.unflushed.advance()
       if (!this.#stop.signal.aborted) this.#watch()
     })
+  }
+
+  /** Reports or fails a fetch that makes no progress. Time in which none can be expected does not count. */
+  #checkProgress(): void {
+    const isExcused = this.#wants.size === 0 || this.#isHeldBack() || this.#suppliers.hasUntriedMembers
+    if (isExcused) this.#stalls.reset()
+    if (this.#isHeldBack()) this.#options.onMoving?.()
+
+    const silentMs = this.#stalls.withoutProgressMs
+    if (silentMs > this.#options.patienceMs) this.#fail(this.#suppliers.failure(this.#tally.report()))
+    else if (silentMs > quietMs) this.#reportWaiting(silentMs)
   }
 
   /** True while no block is requested because the fetch waits for its rate limit or for another fetch. */

@@ -63,23 +63,30 @@ export class Incoming {
   async #readBody(length: number): Promise<Uint8Array> {
     if (this.#reader.buffered >= length) return await this.#reader.exact(length)
 
-    let checkedBytes = this.#receivedBytes
-    let cancel = () => {}
-    const watch = () => {
-      cancel = this.#clock.timer(times.stallMs, () => {
-        const isStalled = this.#receivedBytes - checkedBytes < limits.stallBytes
-        if (isStalled) return this.#giveUp()
-        checkedBytes = this.#receivedBytes
-        watch()
-      })
-    }
-
-    watch()
+    const stopWatching = this.#watchForStall()
     try {
       return await this.#reader.exact(length)
     } finally {
-      cancel()
+      stopWatching()
     }
+  }
+
+  /** Gives up if almost nothing arrives in one period of `times.stallMs`. Returns a function that stops watching. */
+  #watchForStall(): () => void {
+    let bytesAtLastCheck = this.#receivedBytes
+
+    const check = (): void => {
+      if (this.#receivedBytes - bytesAtLastCheck < limits.stallBytes) {
+        this.#giveUp()
+        return
+      }
+
+      bytesAtLastCheck = this.#receivedBytes
+      cancel = this.#clock.timer(times.stallMs, check)
+    }
+
+    let cancel = this.#clock.timer(times.stallMs, check)
+    return () => cancel()
   }
 
   #giveUp(): void {

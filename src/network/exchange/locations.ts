@@ -10,6 +10,14 @@ import { exchangeLimits } from './limits.ts'
 /** A set of the peers of one fetch, one bit per peer. A parameter named `peer` has exactly one bit set. */
 export type PeerSet = bigint
 
+export function hasPeer(peers: PeerSet, peer: PeerSet): boolean {
+  return (peers & peer) !== 0n
+}
+
+export function hasAllPeers(peers: PeerSet, required: PeerSet): boolean {
+  return (peers & required) === required
+}
+
 export interface Locatable {
   readonly cid: CID
   readonly run: Run<this>
@@ -198,7 +206,7 @@ export class SupplierLocations<W extends Locatable> {
     const { run } = want
     want.heldAt |= peer
     run.likely |= peer
-    if (run.unlikely & peer) this.#mix(run)
+    if (hasPeer(run.unlikely, peer)) this.#mix(run)
 
     const tracked = this.#tracked.get(peer)
     if (tracked) this.#enqueue(run, peer, tracked)
@@ -210,7 +218,7 @@ export class SupplierLocations<W extends Locatable> {
     want.missingAt |= peer
     run.unlikely |= peer
 
-    const isPartlyHeld = (run.likely & peer) !== 0n
+    const isPartlyHeld = hasPeer(run.likely, peer)
     if (isPartlyHeld || isStranded(run, suppliers)) this.#mix(run)
   }
 
@@ -232,11 +240,13 @@ export class SupplierLocations<W extends Locatable> {
     run.sampled = 0n
   }
 
+  /** One sample per run is enough, unless the run is mixed or the supplier has to report each block's size. */
   #needsQuery(want: W, peer: PeerSet): boolean {
     const { run } = want
-    const isQueriedByBlock = run.isMixed || (this.#lacksSize(want) && (run.likely & peer) !== 0n)
-    if (!isQueriedByBlock) return needsSample(run, peer)
-    return ((want.queriedAt | want.missingAt) & peer) === 0n
+    const mustReportSize = this.#lacksSize(want) && hasPeer(run.likely, peer)
+    if (!run.isMixed && !mustReportSize) return needsSample(run, peer)
+
+    return !hasPeer(want.queriedAt, peer) && !hasPeer(want.missingAt, peer)
   }
 
   #lacksSize({ sizeBytes }: W): boolean {
@@ -245,7 +255,7 @@ export class SupplierLocations<W extends Locatable> {
 
   #enqueue(run: Run<W>, peer: PeerSet, { toQuery, offered, holding }: Tracked<W>): void {
     if (run.isMixed || this.#needsSizes || needsSample(run, peer)) toQuery.add(run)
-    if (!(run.likely & peer)) return
+    if (!hasPeer(run.likely, peer)) return
     offered.add(run)
     holding.add(run)
   }
@@ -265,9 +275,10 @@ export function holders({ run, heldAt, missingAt }: Locatable, peers: PeerSet): 
 
 /** True if each of the suppliers lacks a block of the run. */
 function isStranded<W>(run: Run<W>, suppliers: PeerSet): boolean {
-  return (suppliers & ~run.unlikely) === 0n
+  return hasAllPeers(run.unlikely, suppliers)
 }
 
+/** True if nothing is known about the peer and this run, and no query is under way. */
 function needsSample<W>(run: Run<W>, peer: PeerSet): boolean {
-  return ((run.sampled | run.likely | run.unlikely) & peer) === 0n
+  return !hasPeer(run.sampled | run.likely | run.unlikely, peer)
 }

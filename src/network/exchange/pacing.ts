@@ -149,6 +149,7 @@ export class Pacing {
     return bytesPerSecond
   }
 
+  /** The background's rate while foreground fetches run: a fraction of theirs, but no less than a minimum. */
   #rateBesideForeground(nowMs: number): number {
     if (nowMs - this.#foreground.atMs > exchangeLimits.foregroundQuietMs) return Number.POSITIVE_INFINITY
 
@@ -166,13 +167,7 @@ export class Pacing {
   #scheduleWake(): void {
     const bytesPerSecond = this.#fillBackground()
     const nowMs = this.#clock.monotonicMs()
-    const untilPaidMs = Math.max(0, (-this.#backgroundBucket.bytes / bytesPerSecond) * 1_000) + paceEveryMs
-
-    // A rate that is derived from foreground fetches can change at any moment, so check again within `reviewMs`. At the
-    // configured rate, wait until the bucket is no longer overdrawn.
-    const waitMs = bytesPerSecond === this.#backgroundRate ? untilPaidMs : Math.min(untilPaidMs, reviewMs)
-    const delayMs = this.#download.isLimited ? paceEveryMs : waitMs
-    const dueMs = nowMs + delayMs
+    const dueMs = nowMs + this.#wakeDelayMs(bytesPerSecond)
     if (this.#timer && this.#timer.dueMs <= dueMs) return
 
     this.#stopTimer()
@@ -181,6 +176,19 @@ export class Pacing {
       this.#giveTurns()
     })
     this.#timer = { dueMs, cancel }
+  }
+
+  /** How long the queued sessions wait, given the current rate of the background bucket. */
+  #wakeDelayMs(bytesPerSecond: number): number {
+    if (this.#download.isLimited) return paceEveryMs
+
+    // At the configured rate, wait until the bucket is no longer overdrawn.
+    const debtBytes = -this.#backgroundBucket.bytes
+    const untilPaidMs = Math.max(0, (debtBytes / bytesPerSecond) * 1_000) + paceEveryMs
+    if (bytesPerSecond === this.#backgroundRate) return untilPaidMs
+
+    // A rate that is derived from foreground fetches can change at any moment, so check again sooner.
+    return Math.min(untilPaidMs, reviewMs)
   }
 
   // Wakes the queued sessions in order. A session that wants more after its turn rejoins at the end of the queue.

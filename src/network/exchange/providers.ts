@@ -22,6 +22,14 @@ export interface ProvidersDeps {
   onDialed: () => void
 }
 
+interface SupplierCounts {
+  all: number
+  /** Those that have never lacked a block. */
+  withoutMisses: number
+  /** Those that have never lacked a block, and are not silent. */
+  useful: number
+}
+
 /** The addresses that are remembered for one provider. Those of an outdated record must leave room for others. */
 const addressesMax = 3 * limits.addressesPerPeerMax
 
@@ -73,13 +81,8 @@ export class Providers {
 
   /** A provider that could not be reached is dialed again as soon as another address is named for it. */
   found({ peer, addresses: namedAddresses }: PeerInfo): void {
-    const knownAddresses = this.#addresses.get(peer) ?? []
-    const newAddresses = namedAddresses
-      .filter((address) => !knownAddresses.includes(address))
-      .slice(0, addressesMax - knownAddresses.length)
-    const addresses = [...newAddresses, ...knownAddresses]
-    this.#addresses.set(peer, addresses)
-    if (newAddresses.length > 0 && this.#unreached.has(peer)) this.#failed.delete(peer)
+    const { addresses, hasNew } = this.#addAddresses(peer, namedAddresses)
+    if (hasNew && this.#unreached.has(peer)) this.#failed.delete(peer)
 
     if (this.#dialing.has(peer) || this.#failed.has(peer)) return
     if (this.#waiting.size < limits.membersMax) this.#waiting.set(peer, { peer, addresses })
@@ -104,15 +107,14 @@ export class Providers {
     if (this.#waiting.size === 0) return
 
     const suppliers = this.#deps.suppliers()
-    const withoutMisses = suppliers.filter(({ lacks }) => !lacks)
-    const usefulCount = withoutMisses.filter(({ isSilent }) => !isSilent).length
+    const counts: SupplierCounts = {
+      all: suppliers.length,
+      withoutMisses: suppliers.filter(({ lacks }) => !lacks).length,
+      useful: suppliers.filter(({ lacks, isSilent }) => !lacks && !isSilent).length,
+    }
 
     for (const provider of this.#waiting.values()) {
-      const isEnough =
-        usefulCount + this.#recentDialCount() >= limits.fetchPeersMax ||
-        withoutMisses.length + this.#dialing.size >= exchangeLimits.fetchPeersTriedMax ||
-        suppliers.length + this.#dialing.size >= exchangeLimits.suppliersMax
-      if (isEnough || this.#isClosed) return
+      if (this.#hasEnough(counts) || this.#isClosed) return
 
       this.#waiting.delete(provider.peer)
       this.#dialing.set(provider.peer, this.#deps.clock.monotonicMs())
@@ -122,6 +124,13 @@ export class Providers {
 
   close(): void {
     this.#isClosed = true
+  }
+
+  /** Three limits apply, each to its kind of supplier together with the dials that may add to them. */
+  #hasEnough({ all, withoutMisses, useful }: SupplierCounts): boolean {
+    if (useful + this.#recentDialCount() >= limits.fetchPeersMax) return true
+    if (withoutMisses + this.#dialing.size >= exchangeLimits.fetchPeersTriedMax) return true
+    return all + this.#dialing.size >= exchangeLimits.suppliersMax
   }
 
   async #dial(provider: PeerInfo): Promise<void> {
@@ -139,12 +148,24 @@ export class Providers {
       this.#deps.log.debug(`cannot fetch blocks from ${peer}: ${sentenceOf(error)}`)
       this.#unreached.set(peer, sentenceOf(error))
 
-      const hasNewAddresses = (this.#addresses.peek(peer)?.length ?? 0) > provider.addresses.length
-      if (hasNewAddresses) this.found(provider)
+      // If more addresses were named during the dial, queue the provider again.
+      const knownAddresses = this.#addresses.peek(peer) ?? []
+      if (knownAddresses.length > provider.addresses.length) this.found(provider)
       else this.refuse(peer, sentenceOf(error))
     }
 
     this.#deps.onDialed()
+  }
+
+  /** Remembers the new addresses that there is room for, and returns all that are known. */
+  #addAddresses(peer: PeerId, namedAddresses: readonly string[]): { addresses: string[]; hasNew: boolean } {
+    const knownAddresses = this.#addresses.get(peer) ?? []
+    const room = addressesMax - knownAddresses.length
+    const newAddresses = namedAddresses.filter((address) => !knownAddresses.includes(address)).slice(0, room)
+
+    const addresses = [...newAddresses, ...knownAddresses]
+    this.#addresses.set(peer, addresses)
+    return { addresses, hasNew: newAddresses.length > 0 }
   }
 
   #recentDialCount(): number {

@@ -14,6 +14,7 @@ import { exchangeLimits } from './limits.ts'
 import { Providers } from './providers.ts'
 import type { StallTracker } from './stall-tracker.ts'
 import type { SupplierWindow } from './supplier-window.ts'
+import type { Want } from './wants.ts'
 
 export interface SuppliersDeps extends SearchContext {
   silence: StallTracker
@@ -172,23 +173,29 @@ export class Suppliers {
 
   failure(report: FetchReport): ExchangeError {
     const { wants, root } = this.#deps
-    const lines = peersOf(this.lines.filter((window) => this.#isProvider(window)))
+    const providers = peersOf(this.lines.filter((window) => this.#isProvider(window)))
 
     // Name a block that all suppliers lack, or else one that all providers among them lack, or else the root.
-    const want = wants.lackedBy(this.#windows.keys())[0] ?? wants.lackedBy(lines)[0] ?? wants.get(root)
+    const want = wants.lackedBy(this.#windows.keys())[0] ?? wants.lackedBy(providers)[0] ?? wants.get(root)
     const cid = want?.cid ?? root
-    const lackers = want ? lines.filter(wants.lacksAll([want])) : []
+    const lackers = want ? providers.filter(wants.lacksAll([want])) : []
 
+    const { failed, unreached } = this.#providerFailures()
+    return noProvidersError({ cid, want, lines: providers, lackers, failed, unreached, lost: this.#lastLoss, report })
+  }
+
+  /** A sentence for each provider that has failed, and how many of them were never reached. */
+  #providerFailures(): { failed: string[]; unreached: number } {
     const reasons = new Map([...this.#providers.failed, ...this.#providers.unreached])
     const failed: string[] = []
     let unreached = 0
+
     for (const [peer, reason] of reasons) {
       if (!this.#discovery.isProvider(peer)) continue
       failed.push(`${peer}: ${reason}`)
       if (this.#providers.unreached.has(peer)) unreached++
     }
-
-    return noProvidersError({ cid, want, lines, lackers, failed, unreached, lost: this.#lastLoss, report })
+    return { failed, unreached }
   }
 
   close(): void {
@@ -234,38 +241,54 @@ export class Suppliers {
    * search, and reports the blocks as unavailable once there is nobody left to dial.
    */
   #review(): void {
-    const { wants, onUnavailable, onChange } = this.#deps
+    const { wants, onChange } = this.#deps
     if (wants.size === 0) return
 
     const responsiveWindows = this.lines.filter((window) => !this.isSilent(window))
     wants.relyOn(peersOf(responsiveWindows))
+    const lackedWants = this.#wantsLackedBy(responsiveWindows)
+
+    if (lackedWants.length > 0) {
+      this.#relocateUnreached()
+      this.#retireIdle()
+    }
+    this.#providers.dialMore()
+
+    // The search goes further only once the known providers have all been dialed.
+    if (this.#providers.isSettled) this.#searchFurther(lackedWants)
+    onChange()
+  }
+
+  #wantsLackedBy(windows: SupplierWindow[]): Want[] {
+    const { wants } = this.#deps
 
     // A busy supplier answers queries only after it has sent the requested blocks. If it is known to have only part of
     // the content, widen the search without waiting for its answers.
-    const promptWindows = responsiveWindows.filter(
-      (window) => !window.lacks || wants.outWith(window.supplier.peer) === 0,
-    )
-    const isHeldBySome = wants.heldBy(peersOf(responsiveWindows))
-    const lackedWants = wants.lackedBy(peersOf(promptWindows)).filter((want) => !isHeldBySome(want))
+    const isWorthWaitingFor = (window: SupplierWindow) => !window.lacks || wants.outWith(window.supplier.peer) === 0
+    const awaitedWindows = windows.filter(isWorthWaitingFor)
 
-    if (lackedWants.length > 0) {
-      const { failed, unreached } = this.#providers
-      this.#discovery.relocate(failed.keys().filter((peer) => unreached.has(peer)))
-      this.#retireIdle()
+    const isHeldBySome = wants.heldBy(peersOf(windows))
+    return wants.lackedBy(peersOf(awaitedWindows)).filter((want) => !isHeldBySome(want))
+  }
+
+  /** Looks up new addresses for the providers that have failed without ever being reached. */
+  #relocateUnreached(): void {
+    const { failed, unreached } = this.#providers
+    this.#discovery.relocate(failed.keys().filter((peer) => unreached.has(peer)))
+  }
+
+  #searchFurther(lackedWants: readonly Want[]): void {
+    const { wants, onUnavailable } = this.#deps
+    if (lackedWants.length > 0) this.#discovery.hurry()
+    if (!this.#hasSearched) return
+
+    // Widening may start new dials. If it does not, nobody is left to ask.
+    this.#discovery.widen(lackedWants)
+    if (!this.#providers.isSettled || this.size === 0) return
+
+    for (const { cid } of lackedWants) {
+      if (wants.isLacked(cid)) onUnavailable(cid)
     }
-
-    this.#providers.dialMore()
-    if (lackedWants.length > 0 && this.#providers.isSettled) this.#discovery.hurry()
-
-    if (this.#hasSearched && this.#providers.isSettled) {
-      this.#discovery.widen(lackedWants)
-      // Widening may have started new dials.
-      if (this.#providers.isSettled && this.size > 0) {
-        for (const { cid } of lackedWants) if (wants.isLacked(cid)) onUnavailable(cid)
-      }
-    }
-
-    onChange()
   }
 
   /**

@@ -27,6 +27,14 @@ export function throttledNetwork(network: Network, throttles: Throttles): Networ
   }
 }
 
+interface Backlog {
+  slices: Iterator<Uint8Array[], undefined>
+  /** The size of the slices that are left. */
+  bytes: number
+  /** Ends the wait for the throttle when the stream is aborted. */
+  aborted: AbortController
+}
+
 export class ThrottledChannel implements Channel {
   readonly peer: PeerId
   readonly protocol: string
@@ -36,7 +44,7 @@ export class ThrottledChannel implements Channel {
   /** The last throttled write, while one is unfinished. Later writes queue behind it. */
   #writing: Promise<void> | undefined
   /** Received bytes that have not passed the throttle. */
-  #backlog: { slices: Iterator<Uint8Array[], undefined>; bytes: number; aborted: AbortController } | undefined
+  #backlog: Backlog | undefined
   /** This stream's part of the throttle's backlog. */
   #reportedBytes = 0
 
@@ -74,14 +82,10 @@ export class ThrottledChannel implements Channel {
     if (!this.#backlog) {
       const pieces = await this.#channel.read(options)
       if (!pieces || !download.isLimited) return pieces
-
-      const slices = inParts(pieces, () => download.sliceBytes)
-      this.#backlog = { slices, bytes: sizeOf(pieces), aborted: new AbortController() }
-      this.gone.addEventListener('abort', this.#reportBacklog)
-      this.#reportBacklog()
+      this.#startBacklog(pieces)
     }
 
-    const backlog = this.#backlog
+    const backlog = this.#backlog!
     const slice = backlog.slices.next().value ?? []
     const { signal } = backlog.aborted
     try {
@@ -110,10 +114,20 @@ export class ThrottledChannel implements Channel {
     this.#channel.abort(reason)
   }
 
+  #startBacklog(pieces: Uint8Array[]): void {
+    const { download } = this.#throttles
+    const slices = inParts(pieces, () => download.sliceBytes)
+    this.#backlog = { slices, bytes: sizeOf(pieces), aborted: new AbortController() }
+
+    this.gone.addEventListener('abort', this.#reportBacklog)
+    this.#reportBacklog()
+  }
+
   async #writeSlices(pieces: Uint8Array[], { signal }: Abortable): Promise<void> {
     signal?.throwIfAborted()
     const { upload } = this.#throttles
     const { controller, detach } = linkedController(signal)
+    // An aborted write may leave a truncated message, so it aborts the whole stream.
     controller.signal.addEventListener('abort', () => this.abort(controller.signal.reason))
 
     const send = async () => {

@@ -12,7 +12,7 @@
 import type { CID } from 'multiformats/cid'
 import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { holders, type Locatable, type PeerSet, SupplierLocations } from './locations.ts'
+import { hasAllPeers, hasPeer, holders, type Locatable, type PeerSet, SupplierLocations } from './locations.ts'
 
 /**
  * A block that the fetch needs. To save memory, all wants share one empty `wrongAt` map until they get a corrupt copy:
@@ -119,9 +119,8 @@ export class Wants {
     const bit = this.#bitOf(peer)
     if (this.#locations.isTracked(bit)) return this.#locations.mayHaveAny(bit)
 
-    const hasLackedAny = (this.#lackers & bit) !== 0n
-    if (!hasLackedAny) return true
-    return this.#wants.values().some(({ missingAt }) => !(missingAt & bit))
+    if (!hasPeer(this.#lackers, bit)) return true
+    return this.#wants.values().some(({ missingAt }) => !hasPeer(missingAt, bit))
   }
 
   /** Adds a supplier. Until `track` is called, it is assumed to have everything. */
@@ -165,7 +164,7 @@ export class Wants {
     for (const queue of [this.#urgent, this.#queue]) {
       for (const want of queue) {
         if (assigned.length >= most) return assigned
-        if (!(want.missingAt & bit)) assigned.push(this.#assignTo(want, peer))
+        if (!hasPeer(want.missingAt, bit)) assigned.push(this.#assignTo(want, peer))
       }
     }
     return assigned
@@ -195,15 +194,12 @@ export class Wants {
   steal(peer: PeerId, { most, few = most, moreAskers = 0, silent = nobody }: StealOptions): CID[] {
     const stolen: CID[] = []
     const bit = this.#bitOf(peer)
-    const isTracked = this.#locations.isTracked(bit)
 
     for (const [other, wants] of this.#outstanding) {
       if (other === peer) continue
       for (const want of [...wants].reverse()) {
         if (stolen.length >= most) return stolen
-
-        const mayHave = isTracked ? holders(want, bit) !== 0n : (want.missingAt & bit) === 0n
-        if (!mayHave || want.askedOf.includes(peer)) continue
+        if (!this.#mayHave(bit, want) || want.askedOf.includes(peer)) continue
 
         const askerCount = want.askedOf.filter((asked) => !silent.has(asked)).length
         if (askerCount >= askersMax + moreAskers) continue
@@ -283,7 +279,7 @@ export class Wants {
   /** The wants that every one of these suppliers lacks. */
   lackedBy(peers: Iterable<PeerId>): Want[] {
     const peerSet = this.#setOf(peers)
-    return [...this.#wants.values().filter(({ missingAt }) => (missingAt & peerSet) === peerSet)]
+    return [...this.#wants.values().filter(({ missingAt }) => hasAllPeers(missingAt, peerSet))]
   }
 
   /**
@@ -296,7 +292,7 @@ export class Wants {
   /** True if the block is wanted and every current supplier lacks it. */
   isLacked(cid: CID): boolean {
     const want = this.get(cid)
-    return want !== undefined && (this.#suppliers & ~want.missingAt) === 0n
+    return want !== undefined && hasAllPeers(want.missingAt, this.#suppliers)
   }
 
   /** Returns a predicate: whether one of these suppliers is likely to have a given want's block. */
@@ -309,7 +305,13 @@ export class Wants {
   lacksAll(wants: readonly Want[]): (peer: PeerId) => boolean {
     const everyPeer: PeerSet = -1n
     const lackingAll = wants.reduce((peers, { missingAt }) => peers & missingAt, everyPeer)
-    return (peer) => (lackingAll & (this.#bits.get(peer) ?? 0n)) !== 0n
+    return (peer) => hasPeer(lackingAll, this.#bits.get(peer) ?? 0n)
+  }
+
+  /** A tracked supplier must be likely to have the block. Any other is assumed to have it until it says otherwise. */
+  #mayHave(supplier: PeerSet, want: Want): boolean {
+    if (this.#locations.isTracked(supplier)) return holders(want, supplier) !== 0n
+    return !hasPeer(want.missingAt, supplier)
   }
 
   #create(cid: CID, isUrgent: boolean): Want {

@@ -131,13 +131,15 @@ export class CrowdSupplier implements Supplier {
     )
   }
 
+  /** Repeats requests that a helper did not serve. One that was referred too often has to be answered by the seeder. */
   #askAgain(requests: Request[]): void {
-    const mayShare = this.#acceptsReferrals()
-    const { share = [], want = [] } = Object.groupBy(requests, ({ referrals }) =>
-      mayShare && referrals < crowdLimits.referralsMax ? 'share' : 'want',
-    )
-    this.#askSeeder(want, 'want')
-    this.#askSeeder(share, 'share')
+    const acceptsReferrals = this.#acceptsReferrals()
+    const mayBeReferred = ({ referrals }: Request): boolean => acceptsReferrals && referrals < crowdLimits.referralsMax
+
+    const forSeederOnly = requests.filter((request) => !mayBeReferred(request))
+    const forAnybody = requests.filter(mayBeReferred)
+    this.#askSeeder(forSeederOnly, 'want')
+    this.#askSeeder(forAnybody, 'share')
   }
 
   #onAnswer(bytes: Uint8Array | undefined, memory: LentMemory | undefined): Promise<void> | void {
@@ -176,6 +178,7 @@ export class CrowdSupplier implements Supplier {
     if (bytes) this.#deps.crowd.noteUse(bytes.byteLength)
   }
 
+  /** Passes the seeder's oldest requests on to the helpers that it names, or back to it if a helper is unusable. */
   #onReferrals(referrals: Referral[]): void {
     const unusableTags = new Set<number>()
     const requestsToRepeat: Request[] = []
@@ -247,22 +250,28 @@ export class CrowdSupplier implements Supplier {
     for (const helper of this.#helpers.values()) helper.check()
 
     const [oldestReferral] = this.#helperRequests.values()
-    // While the seeder is sending to this peer, asking it for more would gain nothing.
-    const isSeederBusy =
-      this.#seederRequests.length > 0 && this.#deps.clock.monotonicMs() - this.#busySinceMs > crowdTimes.checkMs
-    if (!oldestReferral || this.#measuring || isSeederBusy) return
+    if (!oldestReferral || this.#measuring || this.#isSeederBusy()) return
 
     const { isWaiting } = this.#helpers.get(oldestReferral.tag)!
     const owedBytes = this.#helperRequests.values().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
     const verdict = this.#patience.check(oldestReferral, { isWaiting, owedBytes })
     if (verdict === 'measure') void this.#measure()
-    if (verdict !== 'refuse') return
+    else if (verdict === 'refuse') this.#refuseSlowHelper(oldestReferral.tag)
+  }
 
+  /** Whether the seeder is sending to this peer. Asking it for more would then gain nothing. */
+  #isSeederBusy(): boolean {
+    if (this.#seederRequests.length === 0) return false
+    return this.#deps.clock.monotonicMs() - this.#busySinceMs > crowdTimes.checkMs
+  }
+
+  #refuseSlowHelper(tag: number): void {
     // If the seeder can send a whole window in less time than it takes to judge another helper, pause the referrals.
     const isSeederFast = this.#speed.msFor(exchangeLimits.fetchWindowBytes) < crowdTimes.slackMs
     if (isSeederFast)
       this.#helperAvailability = { count: 0, untilMs: this.#deps.clock.monotonicMs() + crowdTimes.silentMs }
-    this.#refuseHelper(oldestReferral.tag, 'it is slower than the seeder')
+
+    this.#refuseHelper(tag, 'it is slower than the seeder')
   }
 
   async #measure(): Promise<void> {

@@ -61,7 +61,7 @@ export class Patience {
     if (isFromSeeder) this.#sinceMeasured = { ms: 0, bytes: 0 }
   }
 
-  /** Begins a measurement, and returns the size of its sample. */
+  /** Begins a measurement. Returns the size of its sample: what arrives in `sampleMs` at the helpers' recent speed. */
   beginSample(): number {
     const { least, most } = crowdLimits.sampleBytes
     const bytes = Math.round((this.#sinceMeasured.bytes * crowdTimes.sampleMs) / this.#sinceMeasured.ms)
@@ -75,7 +75,7 @@ export class Patience {
    * Call this every `checkMs` while a helper owes a block. It counts calls instead of reading a clock, so that a pause
    * of this process is not blamed on a helper.
    */
-  check({ depth, sizeBytes }: Referral, { isWaiting, owedBytes }: { isWaiting: boolean; owedBytes: number }): Verdict {
+  check(oldestReferral: Referral, { isWaiting, owedBytes }: { isWaiting: boolean; owedBytes: number }): Verdict {
     if (isWaiting) this.#sinceCaughtUp.excusedMs += crowdTimes.checkMs
     this.#sinceCaughtUp.ms += crowdTimes.checkMs
     this.#sinceMeasured.ms += crowdTimes.checkMs
@@ -83,20 +83,28 @@ export class Patience {
 
     // How much longer the helpers have taken than the seeder would have.
     const lostMs = this.#sinceCaughtUp.ms - tolerance * this.#speed.msFor(this.#sinceCaughtUp.bytes)
+    if (lostMs > this.#toleratedLossMs(oldestReferral, owedBytes)) return this.#onOverdue()
 
-    // How much of that is tolerated. A helper that waits for a block itself gets extra time, but only a little if the
+    if (lostMs <= 0) this.#startOver()
+    return this.#onInTime()
+  }
+
+  /** The sum of a fixed slack, extra time for a helper that was waiting, and twice the seeder's time for the block. */
+  #toleratedLossMs({ depth, sizeBytes }: Referral, owedBytes: number): number {
+    // A helper waits longer the more helpers are between it and the seeder. It gets only a little extra time if the
     // seeder could send the outstanding bytes quickly.
     const { firstMs, perDepthMs } = crowdTimes.waitingSlack
     const excusableMs = Math.min(firstMs + depth * perDepthMs, 3 * this.#speed.msFor(owedBytes))
     const excusedMs = Math.min(this.#sinceCaughtUp.excusedMs, excusableMs)
-    const slackMs = crowdTimes.slackMs + excusedMs + 2 * this.#speed.msFor(sizeBytes)
 
-    if (lostMs > slackMs) return this.#onOverdue()
-    if (lostMs <= 0) this.#startOver()
+    return crowdTimes.slackMs + excusedMs + 2 * this.#speed.msFor(sizeBytes)
+  }
 
-    // The helpers are not overdue. Still measure the seeder now and then, since its speed may have changed.
+  /** The seeder's speed may change, so it is measured when no block arrives for a while, and at growing intervals. */
+  #onInTime(): Verdict {
     if (this.#withoutBlockMs >= crowdTimes.quietMs) return 'measure'
     if (this.#sinceMeasured.ms < this.#measureAfterMs) return 'wait'
+
     this.#measureAfterMs *= 3
     return 'measure'
   }

@@ -48,8 +48,13 @@ export class Referrals {
     const helper = chooseHelper(takers, { asker, own: ownEntry, nowMs })
     const depth = helper ? helper.depth + 1 : 0
 
-    if (ownEntry) Object.assign(ownEntry, { depth, helper })
-    else takers.push({ asker, atMs: nowMs, depth, helper, followers: 0 })
+    if (ownEntry) {
+      // The peer asks for this block again, for example after it has refused its helper.
+      ownEntry.depth = depth
+      ownEntry.helper = helper
+    } else {
+      takers.push({ asker, atMs: nowMs, depth, helper, followers: 0 })
+    }
     this.#takers.set(key, takers.slice(-crowdLimits.takersMax))
 
     if (!helper) {
@@ -126,18 +131,25 @@ function refuses({ refused }: Asker, helper: Asker, nowMs: number): boolean {
  */
 function hasFailed(helper: Asker, nowMs: number): boolean {
   const { report } = helper
-  const isReportersLatest = report?.by.reported === helper
-  return isReportersLatest && report!.untilMs > nowMs
+  if (!report) return false
+
+  const isReportersLatest = report.by.reported === helper
+  return isReportersLatest && report.untilMs > nowMs
 }
 
 /**
- * A fetcher that is ahead of the others but cannot pass blocks on makes the seeder send every block twice. It waits for
- * as long as it is ahead, and is then served by the others.
+ * Called when the seeder has to send a block to `asker`. If the first taker of that block has failed as a helper, the
+ * seeder is sending every block twice: to that peer, which is ahead, and to the others. So that peer's requests are
+ * delayed by as long as it is ahead. The others then overtake it, and can serve it.
  */
-function letOvertake({ asker: first, atMs }: Taker, asker: Asker, nowMs: number): void {
+function letOvertake(firstTaker: Taker, asker: Asker, nowMs: number): void {
   const { mostMs, everyMs } = crowdTimes.giveWay
-  const isInTheWay = first !== asker && hasFailed(first, nowMs)
-  if (!isInTheWay || nowMs - first.givesWayUntilMs < everyMs) return
+  const leader = firstTaker.asker
+  if (leader === asker || !hasFailed(leader, nowMs)) return
 
-  first.givesWayUntilMs = nowMs + Math.min(nowMs - atMs + crowdTimes.slackMs, mostMs)
+  const gaveWayRecently = nowMs - leader.givesWayUntilMs < everyMs
+  if (gaveWayRecently) return
+
+  const leadMs = nowMs - firstTaker.atMs
+  leader.givesWayUntilMs = nowMs + Math.min(leadMs + crowdTimes.slackMs, mostMs)
 }
