@@ -77,31 +77,7 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
   const phase = startOf(prefixOf(positionOfPeer(deps.self)))
   const worker = new AnnouncingWorker(deps, { roots, phase })
   const newRoots = new NewRoots(deps, { roots, phase })
-
-  let batch: Batch | undefined
-  // There are three cases. A member of a cluster adds the root to its next batch. Otherwise the root takes the faster
-  // path if that has room, and else waits for its region. `roots.add` resolves to true if a root was new.
-  const add = async (key: Uint8Array) => {
-    const position = positionOf(key)
-    const nowMs = deps.clock.nowMs()
-    if (deps.cluster && deps.dht.size() > 0) {
-      batch = batchFor(batch, Math.floor(nowMs))
-      if (await roots.add(key, position, batch.dueMs)) worker.wake()
-      return
-    }
-
-    // Round due times, so that roots added in quick succession reach each server in one batch. Without servers, round
-    // more coarsely, or the backlog would have a separate due time for every second.
-    const periodMs = Math.floor(nowMs / routingTimes.newRootMs) * routingTimes.newRootMs
-    const batchMs = deps.dht.size() > 0 ? Math.ceil(nowMs / newRootEveryMs) * newRootEveryMs : periodMs
-
-    if (newRoots.hasRoom) {
-      const fallbackDueMs = periodMs + 2 * routingTimes.newRootMs
-      await newRoots.add(position, roots.add(key, position, fallbackDueMs))
-    } else if (await roots.add(key, position, batchMs)) {
-      worker.wake()
-    }
-  }
+  const intake = new RootIntake(deps, { roots, newRoots, worker })
 
   return {
     worker,
@@ -119,12 +95,62 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
       signal?.throwIfAborted()
       // An identity CID contains its content, so no peer looks it up.
       if (inlineBytes(cid)) return
-      await Promise.all(dhtKeys(cid.multihash).map(add))
+      await Promise.all(dhtKeys(cid.multihash).map((key) => intake.add(key)))
     },
     async withdraw(cid, { signal } = {}) {
       signal?.throwIfAborted()
       await Promise.all(dhtKeys(cid.multihash).map((key) => roots.remove(positionOf(key))))
     },
+  }
+}
+
+interface IntakeParts {
+  roots: Roots
+  newRoots: NewRoots
+  worker: AnnouncingWorker
+}
+
+/** Adds roots to the table, and decides when each is first announced and by which worker. */
+class RootIntake {
+  readonly #deps: AnnouncerDeps
+  readonly #parts: IntakeParts
+  /** The batch that a member of a cluster is currently filling. */
+  #batch: Batch | undefined
+
+  constructor(deps: AnnouncerDeps, parts: IntakeParts) {
+    this.#deps = deps
+    this.#parts = parts
+  }
+
+  async add(key: Uint8Array): Promise<void> {
+    const { clock, cluster, dht } = this.#deps
+    const { roots, newRoots, worker } = this.#parts
+    const position = positionOf(key)
+    const nowMs = clock.nowMs()
+
+    // A member of a cluster adds the root to its next batch.
+    if (cluster && dht.size() > 0) {
+      this.#batch = batchFor(this.#batch, Math.floor(nowMs))
+      const isNew = await roots.add(key, position, this.#batch.dueMs)
+      if (isNew) worker.wake()
+      return
+    }
+
+    // Round due times, so that roots added in quick succession reach each server in one batch. Without servers, round
+    // more coarsely, or the backlog would have a separate due time for every second.
+    const periodMs = Math.floor(nowMs / routingTimes.newRootMs) * routingTimes.newRootMs
+    const batchMs = dht.size() > 0 ? Math.ceil(nowMs / newRootEveryMs) * newRootEveryMs : periodMs
+
+    // Take the faster path if it has room. The root's due time in the table is then only a fallback.
+    if (newRoots.hasRoom) {
+      const fallbackDueMs = periodMs + 2 * routingTimes.newRootMs
+      await newRoots.add(position, roots.add(key, position, fallbackDueMs))
+      return
+    }
+
+    // Otherwise the root waits for its region.
+    const isNew = await roots.add(key, position, batchMs)
+    if (isNew) worker.wake()
   }
 }
 
@@ -180,13 +206,7 @@ class AnnouncingWorker extends WakeableWorker {
     const { dht, clock } = this.#deps
     const nowMs = clock.nowMs()
     const firstDueRoot = this.#roots.firstDue(nowMs)
-    if (!firstDueRoot) {
-      const waitMs = (this.#roots.nextDueMs(nowMs) ?? Number.POSITIVE_INFINITY) - nowMs
-      // While the peer is idle, a renewal may be delayed, since records live long enough. Roots that await a retry or
-      // are due soon are not delayed.
-      const isUrgent = this.#roots.waiting > 0 || waitMs <= routingTimes.announceRetryMostMs
-      return whileActive(Math.min(waitMs, routingTimes.announcePollMs), { unless: isUrgent })
-    }
+    if (!firstDueRoot) return this.#waitForNextDue(nowMs)
 
     if (dht.size() === 0) return { next: 'later', delayMs: routingTimes.serversPollMs, idleMs: times.idleCheckMs }
 
@@ -203,6 +223,16 @@ class AnnouncingWorker extends WakeableWorker {
       this.#currentActivity = undefined
     }
     return { next: 'now' }
+  }
+
+  #waitForNextDue(nowMs: number): StepResult {
+    const nextDueMs = this.#roots.nextDueMs(nowMs) ?? Number.POSITIVE_INFINITY
+    const waitMs = nextDueMs - nowMs
+
+    // While the peer is idle, a renewal may be delayed, since records live long enough. Roots that await a retry or
+    // are due soon are not delayed.
+    const isUrgent = this.#roots.waiting > 0 || waitMs <= routingTimes.announceRetryMostMs
+    return whileActive(Math.min(waitMs, routingTimes.announcePollMs), { unless: isUrgent })
   }
 
   async #regionAround({ key, position }: Root, signal: AbortSignal): Promise<Region> {

@@ -79,8 +79,7 @@ async function* search(
   skips: Searching['skips'],
 ): AsyncGenerator<Provider> {
   const results = new Results(deps, cid, signal, skips)
-  // Set while this peer is still joining the DHT. The DHT search waits for it, and connected peers are asked again
-  // then.
+  // If this peer is still joining the DHT, this resolves once it has joined.
   const joining = deps.dht.joining?.({ signal })
   signal.addEventListener('abort', () => results.wake(), { once: true })
 
@@ -90,13 +89,12 @@ async function* search(
     results.collect('peers', askConnected),
     results.collect('dht', () => deps.dht.findProviders(cid, { signal, skips }), joining),
   ]
+  // Joining connects more peers, so ask the connected ones again afterwards.
   if (joining) directSources.push(results.collect('peers', askConnected, joining))
 
   if (deps.hubs?.isWorthAsking) {
-    void results.collect('hub', () => {
-      const isFoundDirectly = Promise.all(directSources).then(() => results.hasFound)
-      return askHubs(deps, cid, isFoundDirectly, signal)
-    })
+    const isFoundDirectly = Promise.all(directSources).then(() => results.hasFound)
+    void results.collect('hub', () => askHubs(deps, cid, isFoundDirectly, signal))
   }
 
   while (!signal.aborted) {
@@ -166,7 +164,9 @@ class Results {
 async function* askHubs(deps: SearchDeps, cid: CID, isFoundElsewhere: Promise<boolean>, signal: AbortSignal) {
   const { controller, detach } = linkedController(signal)
   const headStart = sleep(deps.clock, routingTimes.hubHeadStartMs, controller.signal).catch(waitCancelled)
-  await Promise.race([headStart, isFoundElsewhere.then((isFound) => (isFound ? headStart : undefined))])
+  // If the other sources end with a result, the whole head start is still waited for.
+  const nothingFound = isFoundElsewhere.then((isFound) => (isFound ? headStart : undefined))
+  await Promise.race([headStart, nothingFound])
 
   detach()
   controller.abort()
@@ -175,15 +175,18 @@ async function* askHubs(deps: SearchDeps, cid: CID, isFoundElsewhere: Promise<bo
 
 /** A filter that passes each provider once per source, and once more if it first came without addresses. */
 function newProviderFilter(self: PeerId): (provider: Provider) => boolean {
-  const hadAddresses = new Map<string, boolean>()
+  // The sources and peers that have passed, and whether each had addresses.
+  const passed = new Map<string, { hadAddresses: boolean }>()
+
   return ({ peer, addresses, via }) => {
     if (peer === self) return false
 
     const key = `${via} ${peer}`
-    const isRepeat = hadAddresses.has(key) && (hadAddresses.get(key) || addresses.length === 0)
-    if (isRepeat) return false
+    const earlier = passed.get(key)
+    const hasAddresses = addresses.length > 0
+    const isNews = !earlier || (hasAddresses && !earlier.hadAddresses)
 
-    hadAddresses.set(key, addresses.length > 0)
-    return true
+    if (isNews) passed.set(key, { hadAddresses: hasAddresses })
+    return isNews
   }
 }

@@ -80,7 +80,7 @@ export class Follower extends WakeableWorker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, dht, servers, followName } = this.#deps
+    const { clock, dht, followName } = this.#deps
 
     if (!this.#pass) {
       const waitMs = (this.#dueMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs()
@@ -101,15 +101,22 @@ export class Follower extends WakeableWorker {
       throw error
     }
 
+    this.#endPass()
+    return { next: 'now' }
+  }
+
+  #endPass(): void {
+    const { dht, servers } = this.#deps
+    const pass = this.#pass
+
     // Schedule another pass if a server is not connected, because no event would report its loss.
-    const hasDisconnected = this.#pass?.servers.values().some((peer) => !servers.isConnected(peer))
+    const hasDisconnected = pass?.servers.values().some((peer) => !servers.isConnected(peer))
     if (hasDisconnected) this.#schedule()
 
     // If the pass ended for lack of servers, its current region may be unfinished. Make the next pass check it again.
-    if (dht.size() === 0 && this.#pass?.region) this.#checkedRegions.delete(this.#pass.region.prefix)
+    if (dht.size() === 0 && pass?.region) this.#checkedRegions.delete(pass.region.prefix)
 
     this.#pass = undefined
-    return { next: 'now' }
   }
 
   #schedule(): void {
@@ -120,39 +127,60 @@ export class Follower extends WakeableWorker {
 
   /** Checks the next roots. Returns the time until it can go on, or undefined after the last root. */
   async #advance(pass: Pass, signal: AbortSignal): Promise<number | undefined> {
-    const { roots } = this.#deps
-    const [first, second] = roots.after(pass.after, '', 2)
+    const [first, second] = this.#deps.roots.after(pass.after, '', 2)
     if (!first) return undefined
 
-    // The next root is outside the current region, so explore the region around it.
-    if (!pass.region || !isWithin(first.position, pass.region.prefix)) {
-      const waitMs = this.#lookupBudget.waitMs(1)
-      if (waitMs > 0) return Math.ceil(waitMs)
-      this.#lookupBudget.take(1)
-
-      const isAlone = (prefix: string): boolean => !second || !isWithin(second.position, prefix)
-      pass.region = await explore(this.#deps, first.key, isAlone, { signal })
-      for (const peer of pass.region.servers.keys()) pass.servers.add(peer)
-
-      const { prefix } = pass.region
-      const serverIds = [...pass.region.servers.keys()].sort()
-      const fingerprint = [roots.updates, ...serverIds].join()
-      pass.isLost = await this.#haveServersLostRecords(first, pass.region, signal)
-
-      const isUnchanged = !pass.isLost && this.#checkedRegions.get(prefix) === fingerprint
-      if (isUnchanged) {
-        pass.after = lastPositionIn(prefix)
-        return stepPauseMs
-      }
-      this.#checkedRegions.set(prefix, fingerprint)
+    if (pass.region && isWithin(first.position, pass.region.prefix)) {
+      await this.#checkBatch(pass, pass.region, first, signal)
+      return stepPauseMs
     }
 
-    const stored = roots.after(pass.after, pass.region.prefix, limits.announcedAtOnce)
-    const batch = pass.isLost ? stored.map((root) => ({ ...root, holders: [] })) : stored
-    await this.#announceMissing(batch, pass.region, signal)
+    // The next root is in another region, whose servers have to be looked up.
+    const waitMs = this.#lookupBudget.waitMs(1)
+    if (waitMs > 0) return Math.ceil(waitMs)
+    this.#lookupBudget.take(1)
 
-    pass.after = (batch.at(-1) ?? first).position
+    await this.#enterRegion(pass, first, second, signal)
     return stepPauseMs
+  }
+
+  /**
+   * Moves the pass to the region around `first`, its next root. Skips the region if nothing has changed since its last
+   * check, and otherwise checks its first batch. `second` is the root after `first`.
+   */
+  async #enterRegion(pass: Pass, first: Root, second: Root | undefined, signal: AbortSignal): Promise<void> {
+    const isAlone = (prefix: string): boolean => !second || !isWithin(second.position, prefix)
+    const region = await explore(this.#deps, first.key, isAlone, { signal })
+    pass.region = region
+    for (const peer of region.servers.keys()) pass.servers.add(peer)
+
+    const fingerprint = this.#fingerprintOf(region)
+    pass.isLost = await this.#haveServersLostRecords(first, region, signal)
+
+    const isUnchanged = !pass.isLost && this.#checkedRegions.get(region.prefix) === fingerprint
+    if (isUnchanged) {
+      pass.after = lastPositionIn(region.prefix)
+      return
+    }
+
+    this.#checkedRegions.set(region.prefix, fingerprint)
+    await this.#checkBatch(pass, region, first, signal)
+  }
+
+  /** Changes whenever the roots are updated, or a server joins or leaves the region. */
+  #fingerprintOf(region: Region): string {
+    const serverIds = [...region.servers.keys()].sort()
+    return [this.#deps.roots.updates, ...serverIds].join()
+  }
+
+  /** Announces the region's next roots where they are missing, and moves the pass past them, or past `first` if none. */
+  async #checkBatch(pass: Pass, region: Region, first: Root, signal: AbortSignal): Promise<void> {
+    const stored = this.#deps.roots.after(pass.after, region.prefix, limits.announcedAtOnce)
+    const batch = pass.isLost ? stored.map((root) => ({ ...root, holders: [] })) : stored
+    await this.#announceMissing(batch, region, signal)
+
+    const lastChecked = batch.at(-1) ?? first
+    pass.after = lastChecked.position
   }
 
   /**
@@ -168,7 +196,10 @@ export class Follower extends WakeableWorker {
     const resentAtMs = this.#resentAtMs.get(prefix) ?? Number.NEGATIVE_INFINITY
     const wasResent = clock.monotonicMs() - resentAtMs < resendMs
     if (!dht.listsSelf || wasResent || !isSha256Key(key)) return false
-    if (lacksHolders(holders, nearest([...servers.values()], position))) return false
+
+    // The lookup proves a loss only if the nearest servers had accepted the root.
+    const nearestServers = nearest([...servers.values()], position)
+    if (lacksHolders(holders, nearestServers)) return false
 
     const lookUp = (deadline: AbortSignal): Promise<boolean> => dht.listsSelf!(key, { signal: deadline })
     const isListed = await withDeadline(clock, times.lookUpMs, 'checking an announcement in the DHT', lookUp, {

@@ -64,21 +64,28 @@ interface OwnPublication {
  * the value that the user published later wins and gets the higher number. Pure.
  */
 function reconciled(own: OwnPublication, dhtRecord: IpnsRecord): OwnPublication {
-  const { value, publishedAtMs } = dhtRecord
-  const ownPublishedAtMs = own.publishedAtMs ?? 0
-  const isSamePublication = value === own.value || publishedAtMs === ownPublishedAtMs
-  if (dhtRecord.sequence <= own.sequence && isSamePublication) return own
+  const isSamePublication = dhtRecord.value === own.value || dhtRecord.publishedAtMs === (own.publishedAtMs ?? 0)
+  if (isSamePublication && dhtRecord.sequence <= own.sequence) return own
 
-  // A record of an older potluck has no time. Ours then wins if it was never sent, or has the higher sequence.
-  const hasHigherSequence = own.sequence > dhtRecord.sequence
-  const isOwnLater = publishedAtMs === undefined ? own.isPending || hasHigherSequence : ownPublishedAtMs > publishedAtMs
-  if (isOwnLater) return hasHigherSequence ? own : { ...own, sequence: dhtRecord.sequence + 1n }
+  // Our value wins: keep it, with a sequence number above that of the record.
+  if (isOwnLater(own, dhtRecord)) {
+    if (own.sequence > dhtRecord.sequence) return own
+    return { ...own, sequence: dhtRecord.sequence + 1n }
+  }
 
   // The record in the DHT wins: adopt its value, with a sequence number that is above our old one.
+  const { value, publishedAtMs } = dhtRecord
   const sequence = dhtRecord.sequence > own.sequence ? dhtRecord.sequence : own.sequence + 1n
   const adopted: OwnPublication = { value, sequence, lifetimeMs: own.lifetimeMs }
   if (publishedAtMs !== undefined) adopted.publishedAtMs = publishedAtMs
   return adopted
+}
+
+function isOwnLater(own: OwnPublication, dhtRecord: IpnsRecord): boolean {
+  if (dhtRecord.publishedAtMs !== undefined) return (own.publishedAtMs ?? 0) > dhtRecord.publishedAtMs
+
+  // A record of an older potluck has no time. Ours then wins if it was never sent, or has the higher sequence.
+  return own.isPending || own.sequence > dhtRecord.sequence
 }
 
 /** The sequence number that follows both. If both are missing, this is the first record of the name. */
@@ -129,12 +136,7 @@ export class Ipns extends WakeableWorker {
         return undefined
       })
 
-      const sequence = nextSequence(this.#own?.sequence, dhtRecord?.sequence)
-      // The new value must count as later even if the clock was set back.
-      const earlierMs = Math.max(this.#own?.publishedAtMs ?? 0, dhtRecord?.publishedAtMs ?? 0)
-      const publishedAtMs = Math.max(Math.floor(this.#deps.clock.nowMs()), earlierMs + 1)
-      const own = { value, sequence, lifetimeMs, publishedAtMs, isPending: true }
-
+      const own = this.#nextPublication({ value, lifetimeMs }, dhtRecord)
       const record = await this.#sign(own)
       await this.#store(own)
 
@@ -186,8 +188,8 @@ export class Ipns extends WakeableWorker {
     const servers = peers.map((peer) => ({ position: positionOfPeer(peer) }))
 
     await this.#turns.run(async () => {
-      // Widespread means that at least three quarters of the usual number of servers have accepted it.
-      // Always republish if only a few servers have the record, since all of them may have lost it in a restart.
+      // Always republish if fewer than three quarters of the usual number of servers have the record, since all of
+      // them may have lost it in a restart.
       const isWidespread = 4 * (this.#lastPut?.servers ?? 0) >= 3 * limits.dhtReplicas
       if (isWidespread && !lacksHolders(this.#holders, servers)) return
       await this.#renew({ signal })
@@ -216,6 +218,19 @@ export class Ipns extends WakeableWorker {
       if (this.#waitMs() === 0) await this.#renew({ signal })
     })
     return { next: 'now' }
+  }
+
+  /** A publication that supersedes both our stored one and the record in the DHT. */
+  #nextPublication(
+    { value, lifetimeMs }: Pick<OwnPublication, 'value' | 'lifetimeMs'>,
+    dhtRecord: IpnsRecord | undefined,
+  ): OwnPublication {
+    const sequence = nextSequence(this.#own?.sequence, dhtRecord?.sequence)
+
+    // The new value must count as later even if the clock was set back.
+    const earlierMs = Math.max(this.#own?.publishedAtMs ?? 0, dhtRecord?.publishedAtMs ?? 0)
+    const publishedAtMs = Math.max(Math.floor(this.#deps.clock.nowMs()), earlierMs + 1)
+    return { value, sequence, lifetimeMs, publishedAtMs, isPending: true }
   }
 
   async #renew(options: Abortable): Promise<void> {
@@ -266,6 +281,10 @@ export class Ipns extends WakeableWorker {
     return servers
   }
 
+  /**
+   * The newest valid record among those in the DHT, the newest one seen earlier, and our own. Undefined if there is
+   * none. Throws IPNS_EXPIRED if there are only expired ones.
+   */
   async #findNewest(peer: PeerId, options: Abortable): Promise<IpnsRecord | undefined> {
     const { dht, signer, clock, log } = this.#deps
     const values = await dht.getValues(ipnsKeyOf(peer), options)

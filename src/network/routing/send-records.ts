@@ -43,46 +43,69 @@ export interface SendResult {
 
 /** Announces roots to their nearest servers in the region. Rejects only when the signal aborts. */
 export async function sendProviderRecords(
-  { dht, clock, log }: SendDeps,
+  deps: SendDeps,
   { roots, region }: { roots: Root[]; region: Region },
-  { atATime, phase, signal, told = new Set() }: SendOptions,
+  options: SendOptions,
 ): Promise<SendResult> {
+  const { clock, log } = deps
   const { rootsOf, wanted } = assign(roots, [...region.servers.values()], region.spread)
-  const holdersOf = new Map<Root, number[]>(roots.map((root) => [root, []]))
-  let recordCount = 0
-  const failed: Server[] = []
 
-  await eachOf(rootsOf, atATime, async ([server, assigned]) => {
-    const tag = tagOf(server)
-    const notYetAccepted = assigned.filter(({ holders }) => !holders?.includes(tag))
-    const keys = notYetAccepted.map(({ key }) => key)
-    const add = (deadline: AbortSignal) => dht.addProviders(server, keys, { signal: deadline })
-
-    try {
-      if (keys.length > 0 && !told.has(server.peer)) {
-        told.add(server.peer)
-        await withDeadline(clock, routingTimes.announceServerMs, `announcing to ${server.peer}`, add, { signal })
-        recordCount += keys.length
-      }
-      for (const root of assigned) holdersOf.get(root)!.push(tag)
-    } catch (error) {
-      signal.throwIfAborted()
-      log.debug(
-        `${server.peer} did not confirm the announcement of ${counted(keys.length, 'root')}: ${sentenceOf(error)}`,
-      )
-      failed.push(server)
-      told.delete(server.peer)
-    }
-  })
+  const sender = new RecordSender(deps, roots, options)
+  await eachOf(rootsOf, options.atATime, ([server, assigned]) => sender.sendTo(server, assigned))
+  const { holdersOf, failed, recordCount } = sender
 
   const nowMs = clock.nowMs()
   // Without replicas, the roots go only to hubs, and having no hub is not a failure.
   const isOptional = region.spread?.replicas === 0
-  const announced: Announced = { nowMs, wanted, slotMs: nextSlotMs(region.slot, phase, nowMs), isOptional }
+  const announced: Announced = { nowMs, wanted, slotMs: nextSlotMs(region.slot, options.phase, nowMs), isOptional }
   const rescheduled: Root[] = []
   for (const [root, holders] of holdersOf)
     rescheduled.push({ ...afterAnnouncing(root, holders.length, announced), holders })
 
   log.debug(`announced ${counted(roots.length, 'root')} to ${counted(rootsOf.size - failed.length, 'server')}`)
   return { roots: rescheduled, servers: rootsOf.size, failed, records: recordCount }
+}
+
+/** Sends to one server per call, and collects the results. */
+class RecordSender {
+  /** For each root, the tags of the assigned servers that have it now. */
+  readonly holdersOf: Map<Root, number[]>
+  readonly failed: Server[] = []
+  recordCount = 0
+  readonly #deps: SendDeps
+  readonly #signal: AbortSignal
+  readonly #serversToSkip: Set<PeerId>
+
+  constructor(deps: SendDeps, roots: Root[], { signal, told = new Set() }: SendOptions) {
+    this.holdersOf = new Map(roots.map((root) => [root, []]))
+    this.#deps = deps
+    this.#signal = signal
+    this.#serversToSkip = told
+  }
+
+  /** Sends a server those of its roots that it has not accepted before. Rejects only when the signal aborts. */
+  async sendTo(server: Server, assigned: Root[]): Promise<void> {
+    const { dht, clock, log } = this.#deps
+    const signal = this.#signal
+    const tag = tagOf(server)
+    const notYetAccepted = assigned.filter(({ holders }) => !holders?.includes(tag))
+    const keys = notYetAccepted.map(({ key }) => key)
+    const add = (deadline: AbortSignal) => dht.addProviders(server, keys, { signal: deadline })
+
+    try {
+      if (keys.length > 0 && !this.#serversToSkip.has(server.peer)) {
+        this.#serversToSkip.add(server.peer)
+        await withDeadline(clock, routingTimes.announceServerMs, `announcing to ${server.peer}`, add, { signal })
+        this.recordCount += keys.length
+      }
+      for (const root of assigned) this.holdersOf.get(root)!.push(tag)
+    } catch (error) {
+      signal.throwIfAborted()
+      log.debug(
+        `${server.peer} did not confirm the announcement of ${counted(keys.length, 'root')}: ${sentenceOf(error)}`,
+      )
+      this.failed.push(server)
+      this.#serversToSkip.delete(server.peer)
+    }
+  }
 }
