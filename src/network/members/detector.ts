@@ -104,6 +104,7 @@ export class Detector {
     return this.#time.dueMs
   }
 
+  /** The time without the pauses of this process. Deadlines use it, while lag estimates use `#clockMs`. */
   get #nowMs(): number {
     return this.#time.nowMs
   }
@@ -390,6 +391,7 @@ export class Detector {
     this.#onMember(peer, incarnation)
   }
 
+  /** `incarnation` is undefined for a peer that is no longer a member. */
   #onMember(peer: PeerId, incarnation: number | undefined): void {
     const watched = this.#watched.get(peer)
     if (incarnation === undefined) this.#unwatch(peer)
@@ -490,6 +492,7 @@ export class Detector {
     this.#actions.push({ kind: 'refute', incarnation })
   }
 
+  /** Begins a suspicion of a live member, or adds an accuser to a running one. Spreads the opinion if it did either. */
   #suspect(opinion: Opinion): void {
     const { peer, incarnation, from } = opinion
     const watched = this.#watched.get(peer)
@@ -499,20 +502,21 @@ export class Detector {
     if (watched.liveness === 'alive') {
       // Ignore a repeated accusation that direct contact has since disproved, unless our own probe failed.
       if (!isNew && from !== this.#self) return
-
-      const accusers = new Set([from])
-      watched.suspicion = { startMs: this.#nowMs, accusers, wanted: confirmationsWanted(this.living) }
-      this.#setLiveness(peer, watched, 'suspect')
+      this.#beginSuspicion(peer, watched, from)
     } else {
-      const suspicion = watched.suspicion!
-      if (suspicion.accusers.has(from) || suspicion.accusers.size > suspicion.wanted) return
-
-      suspicion.accusers = new Set([...suspicion.accusers, from])
+      const isCounted = addConfirmation(watched.suspicion!, from)
+      if (!isCounted) return
     }
 
     // A broadcast costs every member time, so a suspicion that lag may explain travels only with the probes.
     const urgent = from === this.#self && this.#lagOf(watched) === 0
     this.#actions.push({ kind: 'spread', opinion, urgent })
+  }
+
+  #beginSuspicion(peer: PeerId, watched: Watched, accuser: PeerId): void {
+    const accusers = new Set([accuser])
+    watched.suspicion = { startMs: this.#nowMs, accusers, wanted: confirmationsWanted(this.living) }
+    this.#setLiveness(peer, watched, 'suspect')
   }
 
   /** Records an accusation. True if it is this accuser's first about this incarnation. */
@@ -528,24 +532,42 @@ export class Detector {
   }
 
   #setLiveness(peer: PeerId, watched: Watched, liveness: Liveness): void {
-    const isRevived = watched.liveness === 'dead' && liveness === 'alive'
-    const wasOnlySlow = !watched.isRefusing && this.#nowMs - watched.diedMs < memberTimes.falseAlarmWithinMs
-    if (isRevived && wasOnlySlow) watched.lag.assume(memberTimes.assumedLagMs, this.#clockMs)
+    if (watched.liveness === 'dead' && liveness === 'alive') this.#assumeLagAfterFalseAlarm(watched)
 
     if (liveness === 'dead') watched.diedMs = this.#nowMs
     if (liveness === 'alive') watched.isRefusing = false
     if (liveness !== 'suspect') watched.suspicion = undefined
-
-    this.#suspects.delete(peer)
-    if (liveness === 'suspect') this.#suspects.add(peer)
-
-    const wasDead = this.#dead.delete(peer)
-    const isDead = liveness === 'dead'
-    if (isDead) this.#dead.add(peer)
-    if (isDead !== wasDead) this.#neighbours = undefined
+    this.#updateLivenessSets(peer, liveness)
 
     if (watched.liveness === liveness) return
     watched.liveness = liveness
     this.#actions.push({ kind: 'liveness', peer, liveness })
   }
+
+  /** A member that is back soon after it was declared dead was probably only slow, so it gets more time from now on. */
+  #assumeLagAfterFalseAlarm(watched: Watched): void {
+    const isBackSoon = this.#nowMs - watched.diedMs < memberTimes.falseAlarmWithinMs
+    if (isBackSoon && !watched.isRefusing) watched.lag.assume(memberTimes.assumedLagMs, this.#clockMs)
+  }
+
+  #updateLivenessSets(peer: PeerId, liveness: Liveness): void {
+    const wasDead = this.#dead.has(peer)
+    const isDead = liveness === 'dead'
+
+    this.#suspects.delete(peer)
+    this.#dead.delete(peer)
+    if (liveness === 'suspect') this.#suspects.add(peer)
+    if (isDead) this.#dead.add(peer)
+
+    // The choice of neighbours depends on who is dead.
+    if (isDead !== wasDead) this.#neighbours = undefined
+  }
+}
+
+/** Adds an accuser to a suspicion. False if it is listed already, or the suspicion has all the accusers that count. */
+function addConfirmation(suspicion: Suspicion, accuser: PeerId): boolean {
+  if (suspicion.accusers.has(accuser) || suspicion.accusers.size > suspicion.wanted) return false
+
+  suspicion.accusers = new Set([...suspicion.accusers, accuser])
+  return true
 }

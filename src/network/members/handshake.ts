@@ -128,7 +128,7 @@ export class Handshakes extends WakeableWorker {
 
   // Starts the handshakes that are due. They are not awaited, so that an unresponsive peer does not delay the others.
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { network, clock, memberList } = this.#deps
+    const { network, memberList } = this.#deps
     if (!memberList.own || memberList.own.state === 'left') return { next: 'later', delayMs: times.redialMostMs }
 
     const connections = network.connected()
@@ -140,9 +140,14 @@ export class Handshakes extends WakeableWorker {
       if (!peersToGreet.includes(peer)) this.#backoffs.delete(peer)
     }
 
-    const nowMs = clock.monotonicMs()
+    return { next: 'later', delayMs: this.#startDueHandshakes(peersToGreet, connected, signal) }
+  }
+
+  /** Returns the time until the next backoff ends. A peer that has to be dialed also needs a free dial slot. */
+  #startDueHandshakes(peers: readonly PeerId[], connected: ReadonlySet<PeerId>, signal: AbortSignal): number {
+    const nowMs = this.#deps.clock.monotonicMs()
     let soonestMs = nowMs + times.redialMostMs
-    for (const peer of peersToGreet) {
+    for (const peer of peers) {
       if (this.#running.has(peer)) continue
 
       const dueMs = this.#backoffs.get(peer)?.dueMs ?? nowMs
@@ -151,7 +156,7 @@ export class Handshakes extends WakeableWorker {
       else if (connected.has(peer) || hasDialSlot) void this.#attemptHandshake(peer, signal)
     }
 
-    return { next: 'later', delayMs: soonestMs - nowMs }
+    return soonestMs - nowMs
   }
 
   /** Whether a connected peer may be a member that has yet to prove it. `protocols` is empty before identify. */
@@ -251,18 +256,23 @@ export class Handshakes extends WakeableWorker {
   }
 
   async #dial(peer: PeerId, options: Abortable): Promise<void> {
-    const { network, memberList, onOtherSecret } = this.#deps
+    const { network, memberList } = this.#deps
     try {
       await network.connect({ peer, addresses: memberList.claimOf(peer)?.addresses ?? [] }, options)
     } catch (error) {
-      if (codeOf(error) === 'HUNG_UP') this.#hangUps.set(peer, (this.#hangUps.get(peer) ?? 0) + 1)
-      else if (!options.signal?.aborted) this.#hangUps.delete(peer)
-
-      if (codeOf(error) === 'OTHER_NETWORK' && !this.#withOtherSecret.has(peer)) {
-        this.#withOtherSecret.add(peer)
-        onOtherSecret(peer)
-      }
+      this.#noteDialFailure(peer, codeOf(error), options)
       throw error
+    }
+  }
+
+  #noteDialFailure(peer: PeerId, code: string | undefined, { signal }: Abortable): void {
+    // Any other failure ends a series of hang-ups. A dial that was canceled says nothing about the peer.
+    if (code === 'HUNG_UP') this.#hangUps.set(peer, (this.#hangUps.get(peer) ?? 0) + 1)
+    else if (!signal?.aborted) this.#hangUps.delete(peer)
+
+    if (code === 'OTHER_NETWORK' && !this.#withOtherSecret.has(peer)) {
+      this.#withOtherSecret.add(peer)
+      this.#deps.onOtherSecret(peer)
     }
   }
 

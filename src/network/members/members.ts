@@ -99,50 +99,11 @@ export class Members implements Membership, AsyncDisposable {
     this.#listeners = new Listeners(deps.log, 'members')
     this.#memberList = memberList
 
-    const { network, broadcast, admission, activity, clock, random, log } = deps
+    // The three workers use each other, and the calls exist only after `open`, so they are given functions for both.
     const calls = () => this.#calls!
-
-    this.#reconciling = new Reconciling({
-      calls,
-      network,
-      random,
-      log,
-      memberList,
-      proven: () => this.#handshakes.provenPeers(),
-    })
-
-    this.#handshakes = new Handshakes({
-      calls,
-      network,
-      admission,
-      memberList,
-      clock,
-      random,
-      log,
-      neighbours: () => this.#probing.neighbours,
-      onProven: (peer) => this.#probing.heard(peer),
-      onOtherSecret: (peer) => this.#onOtherSecret(peer),
-      reconcile: (peer, options) => this.#reconciling.with(peer, options),
-    })
-
-    this.#probing = new Probing(
-      {
-        calls,
-        broadcast,
-        memberList,
-        handshakes: this.#handshakes,
-        activity,
-        clock,
-        random,
-        log,
-        onLiveness: () => this.#emitChange({ view: false }),
-        onLatency: () => {
-          this.#cachedMembers = undefined
-        },
-      },
-      { self: this.self },
-    )
-
+    this.#reconciling = this.#createReconciling(calls)
+    this.#handshakes = this.#createHandshakes(calls)
+    this.#probing = this.#createProbing(calls)
     this.workers = [this.#handshakes, this.#probing, this.#reconciling]
   }
 
@@ -154,14 +115,7 @@ export class Members implements Membership, AsyncDisposable {
     scope.defer(() => this.#memberList.close())
 
     // Only a peer that has the cluster secret can make a proof. A hub has none.
-    if (admission.proof()) {
-      this.#memberList.load()
-      this.#wasLeaving = this.#memberList.own?.state === 'leaving'
-      if (this.#wasLeaving) this.#deps.log.warn(memberAdvice.leaveCancelled)
-
-      if (this.standing === 'member') await this.#memberList.claim({})
-      else this.#deps.log.warn(this.status())
-    }
+    if (admission.proof()) await this.#rejoin()
 
     const answer: AnswerCall = (request, from) => this.#answer(requests.decode(request), from)
     this.#calls = scope.use(await openCalls({ protocol, answer }))
@@ -343,6 +297,58 @@ export class Members implements Membership, AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#scope.close()
+  }
+
+  #createReconciling(calls: () => Calls): Reconciling {
+    const { network, random, log } = this.#deps
+    const proven = () => this.#handshakes.provenPeers()
+    return new Reconciling({ calls, network, random, log, memberList: this.#memberList, proven })
+  }
+
+  #createHandshakes(calls: () => Calls): Handshakes {
+    const { network, admission, clock, random, log } = this.#deps
+    return new Handshakes({
+      calls,
+      network,
+      admission,
+      memberList: this.#memberList,
+      clock,
+      random,
+      log,
+      neighbours: () => this.#probing.neighbours,
+      onProven: (peer) => this.#probing.heard(peer),
+      onOtherSecret: (peer) => this.#onOtherSecret(peer),
+      reconcile: (peer, options) => this.#reconciling.with(peer, options),
+    })
+  }
+
+  #createProbing(calls: () => Calls): Probing {
+    const { broadcast, activity, clock, random, log } = this.#deps
+    const probingDeps = {
+      calls,
+      broadcast,
+      memberList: this.#memberList,
+      handshakes: this.#handshakes,
+      activity,
+      clock,
+      random,
+      log,
+      onLiveness: () => this.#emitChange({ view: false }),
+      onLatency: () => {
+        this.#cachedMembers = undefined
+      },
+    }
+    return new Probing(probingDeps, { self: this.self })
+  }
+
+  /** Loads the stored list and signs a new claim, unless this peer has been forgotten. That cancels a leave. */
+  async #rejoin(): Promise<void> {
+    this.#memberList.load()
+    this.#wasLeaving = this.#memberList.own?.state === 'leaving'
+    if (this.#wasLeaving) this.#deps.log.warn(memberAdvice.leaveCancelled)
+
+    if (this.standing === 'member') await this.#memberList.claim({})
+    else this.#deps.log.warn(this.status())
   }
 
   async #leave(state: MemberState): Promise<void> {

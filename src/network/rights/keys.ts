@@ -128,8 +128,10 @@ export class KeyRing {
 
   /**
    * The IDs of keys that only former readers have, such as a key made by the loser of a mutual revocation. Content
-   * encrypted with them is not part of the folder. Empty if the folder has no readers. Also empty if this key ring
-   * lacks a key that a current reader has, since it may then be unable to see which state the readers have accepted.
+   * encrypted with them is not part of the folder.
+   *
+   * No key is rejected if the folder has no readers. Nor is any if a current reader has a key that this key ring lacks:
+   * without that key, it may be unable to see which state the readers have accepted.
    */
   rejected(state: State, folder: string): Set<string> {
     const readers = readersIn(state, folder)
@@ -215,9 +217,21 @@ function admittedSince(statements: readonly Statement[], folder: string, keyId: 
     ({ content }) => content.kind === 'keys' && content.folder === folder && content.ids.includes(keyId),
   )
   const knownToCreator = ancestorsOf(creation, statements)
+  const readers = readersOverTime(statements, folder, knownToCreator)
+  const kits = kitsAdmitted(statements, knownToCreator, readers)
 
-  // `granted` were ever given access to the folder. `raisedSince` gained access or a role that the creator did not know
-  // of.
+  return readers.since.union(kits)
+}
+
+/**
+ * `ever`: the machines that have made the folder or were ever given access to it. `since`: those that were given
+ * access, and that gained it or a role in a statement that is not among `knownIds`.
+ */
+function readersOverTime(
+  statements: readonly Statement[],
+  folder: string,
+  knownIds: ReadonlySet<string>,
+): { ever: Set<PeerId>; since: Set<PeerId> } {
   const granted = new Set<PeerId>()
   const raisedSince = new Set<PeerId>()
   for (const { id, content } of statements) {
@@ -225,14 +239,11 @@ function admittedSince(statements: readonly Statement[], folder: string, keyId: 
     const isPromotion = content.kind === 'role' && ['admin', 'member'].includes(content.standing)
 
     if (isGrant) granted.add(content.peer)
-    if ((isGrant || isPromotion) && !knownToCreator.has(id)) raisedSince.add(content.peer)
+    if ((isGrant || isPromotion) && !knownIds.has(id)) raisedSince.add(content.peer)
   }
 
-  const sharers = statements.filter((statement) => folderIdOf(statement) === folder).map(({ author }) => author)
-  const readers = { ever: granted.union(new Set(sharers)), since: raisedSince.intersection(granted) }
-  const kits = kitsAdmitted(statements, knownToCreator, readers)
-
-  return readers.since.union(kits)
+  const makers = statements.filter((statement) => folderIdOf(statement) === folder).map(({ author }) => author)
+  return { ever: granted.union(new Set(makers)), since: raisedSince.intersection(granted) }
 }
 
 /** The IDs of the statements that `statement` builds on. In `statements`, parents come first. */

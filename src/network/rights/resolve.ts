@@ -118,30 +118,40 @@ interface Frame {
 /**
  * The order of applying statements: parents first, and restrictions as early as `priority` allows. Each frame first
  * places its restrictions, the highest priority first and each after its own ancestors, and then the rest by depth.
+ *
+ * For example, let A be the parent of both B and C, and let R, a restriction, be a child of C. By depth alone, B would
+ * come before R. Here a frame for R places A, C and R, and only then does the frame of the whole graph place B.
  */
 function applicationOrder(heads: readonly Node[]): Set<Node> {
   const order = new Set<Node>()
-  const frameOf = (parents: readonly Node[], last?: Node): Frame => {
-    const ancestors = ancestry(parents, order)
-    const restrictions = ancestors.filter(({ priority }) => priority).sort((a, b) => byPriority(b, a))
-    return { ancestors, restrictions, last }
-  }
 
   // An explicit stack instead of recursion, since the authors of statements control the depth.
-  const stack = [frameOf(heads)]
+  const stack = [frameOf(heads, undefined, order)]
   while (stack.length > 0) {
     const frame = stack.at(-1)!
     const restriction = frame.restrictions.pop()
-    if (restriction) {
-      if (!order.has(restriction)) stack.push(frameOf(restriction.parents, restriction))
-      continue
-    }
 
-    for (const node of frame.ancestors.sort(byDepth)) order.add(node)
-    if (frame.last) order.add(frame.last)
-    stack.pop()
+    if (!restriction) {
+      placeRest(frame, order)
+      stack.pop()
+    } else if (!order.has(restriction)) {
+      stack.push(frameOf(restriction.parents, restriction, order))
+    }
   }
   return order
+}
+
+/** A frame for `parents` and their ancestors, as far as they are not placed yet. */
+function frameOf(parents: readonly Node[], last: Node | undefined, placed: ReadonlySet<Node>): Frame {
+  const ancestors = ancestry(parents, placed)
+  const restrictions = ancestors.filter(({ priority }) => priority).sort((a, b) => byPriority(b, a))
+  return { ancestors, restrictions, last }
+}
+
+/** Finishes a frame whose restrictions are placed. Adding a node that is in `order` already does not move it. */
+function placeRest({ ancestors, last }: Frame, order: Set<Node>): void {
+  for (const node of ancestors.sort(byDepth)) order.add(node)
+  if (last) order.add(last)
 }
 
 /** The nodes and all their ancestors, without those in `except`. */

@@ -125,16 +125,13 @@ export class LedgerSync extends WakeableWorker {
       }
 
       const theirIds = new Set(comparison.ids)
-      const ours = ledger.all()
+      const ourCount = ledger.all().length
       // If the last round added nothing on either side, further ones will not either.
-      const isStuck = lastSizes?.theirs === theirIds.size && lastSizes.ours === ours.length
+      const isStuck = lastSizes?.theirs === theirIds.size && lastSizes.ours === ourCount
       if (isStuck) break
-      lastSizes = { theirs: theirIds.size, ours: ours.length }
+      lastSizes = { theirs: theirIds.size, ours: ourCount }
 
-      const ourIds = new Set(ours.map(({ id }) => id))
-      const offered = this.#mayRead(peer) ? ours.filter(({ id }) => !theirIds.has(id)) : []
-      const wanted = [...theirIds.difference(ourIds)]
-      const answer = await ask({ kind: 'exchange', statements: thoseThatFit(offered), wanted })
+      const answer = await ask({ kind: 'exchange', ...this.#differenceTo(peer, theirIds) })
       await this.#acceptStatements(answer.statements, peer)
     }
 
@@ -163,6 +160,15 @@ export class LedgerSync extends WakeableWorker {
     const wanted = new Set(this.#mayRead(from) ? request.wanted : [])
     const requested = ledger.all().filter(({ id }) => wanted.has(id))
     return answers.encode({ ids: undefined, statements: thoseThatFit(requested) })
+  }
+
+  /** The statements to send to a peer that has `theirIds`, and the IDs of those to request from it. */
+  #differenceTo(peer: PeerId, theirIds: ReadonlySet<string>): { statements: Uint8Array[]; wanted: string[] } {
+    const ours = this.#deps.ledger.all()
+    const ourIds = new Set(ours.map(({ id }) => id))
+
+    const offered = this.#mayRead(peer) ? ours.filter(({ id }) => !theirIds.has(id)) : []
+    return { statements: thoseThatFit(offered), wanted: [...theirIds.difference(ourIds)] }
   }
 
   /** Whether a peer may receive statements. With roles, a former member may too, so that it learns of its removal. */
