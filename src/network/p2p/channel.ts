@@ -109,6 +109,7 @@ export class StreamChannel implements Channel {
     const isFirst = this.#writesWaiting === 0
     this.#writesWaiting++
 
+    // With no earlier write to wait for, start sending synchronously.
     const thisWrite = isFirst
       ? this.#sendAll(pieces, signal)
       : this.#lastWrite.then(() => this.#sendAll(pieces, signal))
@@ -296,6 +297,7 @@ export class StreamChannel implements Channel {
     return taken
   }
 
+  /** After `followReader`: tells the other side how much it may send, by the current load of the connection. */
   #grantWindow(): void {
     if (!this.#followers || this.#hasRemoteEnded) return
 
@@ -347,7 +349,9 @@ export class StreamChannel implements Channel {
 
   #onClose = ({ error }: StreamCloseEvent) => {
     this.#followers?.delete(this)
-    if (error) this.#fail(error instanceof NetError ? error : brokenStreamError(error))
+    // A close without an error is normal only if the other side had ended the stream before.
+    if (error instanceof NetError) this.#fail(error)
+    else if (error) this.#fail(brokenStreamError(error))
     else if (!this.#hasRemoteEnded) this.#fail(connectionLost())
     else this.#onArrival?.()
   }
@@ -359,14 +363,24 @@ export class StreamChannel implements Channel {
   }
 }
 
+interface WindowLoad {
+  /** The connection's streams that share the budget, and their unread bytes together. */
+  streams: number
+  allUnreadBytes: number
+  /** This stream's unread bytes, and all that it has ever received. */
+  unreadBytes: number
+  receivedBytes: number
+}
+
 /**
  * The receive window of an application's stream. The streams of one connection share a budget for unread data, because
  * a connection with too much of it is no longer read at all (libp2p/backpressure.ts). Each stream always gets enough to
  * make progress.
  */
-function windowOf(load: Record<'streams' | 'allUnreadBytes' | 'unreadBytes' | 'receivedBytes', number>): number {
+function windowOf(load: WindowLoad): number {
   const { applicationUnreadBytesMax, applicationWindowBytesMin, streamWindowBytes } = networkLimits
-  const shareBytes = Math.floor((applicationUnreadBytesMax - load.allUnreadBytes) / Math.max(1, load.streams))
+  const freeBytes = applicationUnreadBytesMax - load.allUnreadBytes
+  const shareBytes = Math.floor(freeBytes / Math.max(1, load.streams))
   // A window cannot be taken back, so a stream gets a large one only once it has carried that much.
   const wantedBytes = Math.min(streamWindowBytes, 2 * load.receivedBytes)
 

@@ -185,22 +185,18 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   await using scope = new Scope()
   scope.defer(() => keyring?.close())
 
-  const datastore = TableDatastore.open({
-    table: deps.datastore,
-    clock,
-    log,
-    activity,
-    isPrivate: keyring !== undefined,
-  })
+  const isPrivate = keyring !== undefined
+  const datastore = TableDatastore.open({ table: deps.datastore, clock, log, activity, isPrivate })
   scope.defer(() => datastore.close())
 
   const signer = new Ed25519Signer(options.identity)
   const createdNode = await createNode({ datastore, signer, clock, random, log }, { ...options, keyring })
-  const stack = buildStack(deps, options, { created: createdNode, keyring, datastore })
+  const stack = buildStack(deps, options, createdNode, { keyring, datastore })
   const { node, network, gossip, identify, door, tcp, rendezvous, ownCopy } = stack
   scope.defer(() => rendezvous.change('off'))
   scope.defer(() => stopNode(node, clock, log))
 
+  // Set up what must be in place for the first connection.
   if (keyring) {
     scope.use(tcp.keepSlowHandshakes(clock))
     scope.defer(forwardVisitors({ node, network, door, clock }))
@@ -214,30 +210,37 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
 
   await startNode(stack, options.listen)
 
+  // Start what needs a running node.
   scope.defer(reopenGossipStreams({ node, gossip, identify, clock, log }))
   const broadcast = new GossipBroadcast({ gossip, clock, log, keyring })
-
   const reachable = await startReachability(deps, options, stack, scope)
   scope.defer(forwardGuests({ node, network, door, clock }, reachable))
-
-  startAutoDialer(deps, options, stack, scope)
-  startConnectionLimits(deps, options, { stack, reachable }, scope)
-
-  const selfLookup = new SelfLookup({ dht: stack.dht, self: node.peerId.toMultihash().bytes, clock })
-  runWorkers(scope, deps, [selfLookup, ownCopy, gossipHeartbeat(gossip)])
+  startConnectionWorkers(deps, options, { stack, reachable }, scope)
 
   const envelopes = envelopesOf(options.identity, random)
   return hostOf({ stack, signer, envelopes, broadcast, reachable, scope: scope.move() }, log)
 }
 
+/** Starts the workers that open, limit and maintain connections. */
+function startConnectionWorkers(
+  deps: HostDeps,
+  options: HostOptions,
+  { stack, reachable }: { stack: Stack; reachable: Reachable },
+  scope: Scope,
+): void {
+  const { node, dht, gossip, ownCopy } = stack
+  startAutoDialer(deps, options, stack, scope)
+  startConnectionLimits(deps, options, { stack, reachable }, scope)
+
+  const selfLookup = new SelfLookup({ dht, self: node.peerId.toMultihash().bytes, clock: deps.clock })
+  runWorkers(scope, deps, [selfLookup, ownCopy, gossipHeartbeat(gossip)])
+}
+
 function buildStack(
   deps: HostDeps,
   options: HostOptions,
-  {
-    created: createdNode,
-    keyring,
-    datastore,
-  }: { created: Node; keyring: Keyring | undefined; datastore: TableDatastore },
+  createdNode: Node,
+  { keyring, datastore }: { keyring: Keyring | undefined; datastore: TableDatastore },
 ): Stack {
   const { clock, log } = deps
   const { node, components, neighborhood, ownCopy, dhts } = createdNode
@@ -300,16 +303,7 @@ function hostOf({ stack, signer, envelopes, broadcast, reachable, scope }: Start
  * include and a machine may lack.
  */
 async function startNode({ node, components, webSocket }: Node, listen: string[]): Promise<void> {
-  const transports = components.transportManager.getTransports()
-  const hasTransport = (text: string): boolean =>
-    transports.some((transport) => transport.listenFilter([parseAddress(text)]).length > 0)
-
-  const unserved = listen.find((text) => !hasTransport(text))
-  if (unserved)
-    throw new NetError(
-      'LISTEN_FAILED',
-      `could not listen on ${unserved}: potluck listens only on IP addresses with TCP ports, optionally with /ws or /tls/ws`,
-    )
+  requireTransportsFor(listen, components)
 
   const sharedPort = sharedPortIn(listen)
   if (sharedPort)
@@ -322,6 +316,19 @@ async function startNode({ node, components, webSocket }: Node, listen: string[]
     const { failure } = webSocket
     throw failure ? listenFailure(failure.error, [failure.address]) : listenFailure(error, listen)
   }
+}
+
+function requireTransportsFor(listen: readonly string[], { transportManager }: Node['components']): void {
+  const transports = transportManager.getTransports()
+  const hasTransport = (text: string): boolean =>
+    transports.some((transport) => transport.listenFilter([parseAddress(text)]).length > 0)
+
+  const unserved = listen.find((text) => !hasTransport(text))
+  if (unserved)
+    throw new NetError(
+      'LISTEN_FAILED',
+      `could not listen on ${unserved}: potluck listens only on IP addresses with TCP ports, optionally with /ws or /tls/ws`,
+    )
 }
 
 /** The first host and fixed TCP port that two different addresses have in common. */
@@ -507,7 +514,7 @@ function autoDialerOf(
 function removedAtNextDial(): void {}
 
 function startAutoDialer(deps: HostDeps, options: HostOptions, stack: Stack, scope: Scope): void {
-  const { node, autoDialer, keyring } = stack
+  const { node, autoDialer } = stack
   const [loop] = runWorkers(scope, deps, [autoDialer]) as [WorkerLoop]
 
   const onDiscovered = (id: { toString(): string }, addresses: string[]): void => {
@@ -534,14 +541,20 @@ function startAutoDialer(deps: HostDeps, options: HostOptions, stack: Stack, sco
     loop.wake()
   })
 
+  discoverSavedPeers(stack, deps.log, (id) => onDiscovered(id, []))
+}
+
+/** Reports, in the background, the peers that the peer store knows from earlier runs. */
+function discoverSavedPeers({ node, keyring }: Stack, log: Log, onPeer: (id: { toString(): string }) => void): void {
   void node.peerStore.all({ limit: networkLimits.discoveredMax }).then(
     (peers) => {
       for (const { id, protocols } of peers) {
         // In the open network, a peer that was never connected is only hearsay.
-        if (keyring || protocols.length > 0) onDiscovered(id, [])
+        const wasConnected = protocols.length > 0
+        if (keyring || wasConnected) onPeer(id)
       }
     },
-    (error) => deps.log.warn(`the saved list of peers could not be read: ${sentenceOf(error)}`),
+    (error) => log.warn(`the saved list of peers could not be read: ${sentenceOf(error)}`),
   )
 }
 

@@ -172,6 +172,7 @@ export class Libp2pNetwork implements Network {
     const connection = await this.#dial(info, options)
 
     try {
+      // On a connection that was just made through a relay, negotiating the protocol is slow and may be skipped.
       const isNewRelayed = connection !== existingConnection && !connection.direct
       const proposal = isNewRelayed ? await this.#proposal(info.peer, protocols) : negotiated
       return await this.#openOn(connection, proposal, options)
@@ -332,9 +333,7 @@ export class Libp2pNetwork implements Network {
     }
 
     // libp2p tries the addresses one after the other. If that takes long, `overtake` also dials each by itself.
-    const singleDials = addresses
-      .filter((address) => this.#transports && !isRendezvous(`${address}`))
-      .map((address) => (signal: AbortSignal) => this.#dialAlone(address, signal))
+    const singleDials = this.#singleDials(addresses)
     const dial = (signal: AbortSignal) => overtake(this.#clock, dialQueued, singleDials, signal)
 
     try {
@@ -345,6 +344,14 @@ export class Libp2pNetwork implements Network {
       if ((error as Error).name === 'ConnectionClosedError') throw hungUp(target)
       throw dialFailure(error, target)
     }
+  }
+
+  /** One function for each address that can be dialed outside libp2p's queue. */
+  #singleDials(addresses: Multiaddr[]): ((signal: AbortSignal) => Promise<Connection>)[] {
+    if (!this.#transports) return []
+
+    const outsideRendezvous = addresses.filter((address) => !isRendezvous(`${address}`))
+    return outsideRendezvous.map((address) => (signal) => this.#dialAlone(address, signal))
   }
 
   /**

@@ -47,6 +47,8 @@ export interface DhtNetwork extends ValueNetwork {
   kad: Kad
 }
 
+type PositionedPeer = PeerInfo & { position: Uint8Array }
+
 export const privateDhtProtocol = '/potluck/kad/1.0.0'
 
 const rawCodec = 0x55
@@ -125,30 +127,21 @@ export class Libp2pDht implements Dht {
   async closest(key: Uint8Array, options: Lookup = {}): Promise<PeerInfo[]> {
     await this.joining(options)
 
-    const found = new Map<PeerId, PeerInfo & { position: Uint8Array }>()
-    const target = sha256(key)
-    const lookups = this.#networks.map(async (network) => {
-      for await (const event of network.kad.getClosestPeers(key, signalOf(options))) {
-        this.#onEvent(network, event, options.path)
-        if (event.name !== 'FINAL_PEER') continue
-
-        const info = infoOf(event.peer)
-        this.#rememberFoundIn(info.peer, network)
-        found.set(info.peer, { ...info, position: sha256(event.peer.id.toMultihash().bytes) })
-      }
-    })
-
+    const found = new Map<PeerId, PositionedPeer>()
+    const lookups = this.#networks.map((network) => this.#collectClosest(network, key, found, options))
     const results = await Promise.allSettled(lookups)
     options.signal?.throwIfAborted()
 
-    const failed = results.find((result) => result.status === 'rejected')
-    if (found.size === 0)
+    if (found.size === 0) {
+      const failed = results.find((result) => result.status === 'rejected')
       throw new NetError(
         'NO_DHT_SERVERS',
         'no other peer of the DHT is reachable yet: connect to one, or wait until one connects',
         { retryable: true, cause: failed?.reason },
       )
+    }
 
+    const target = sha256(key)
     const sorted = [...found.values()].sort((a, b) => compareDistance(target, a.position, b.position))
     return sorted.slice(0, closestMax).map(({ peer, addresses }) => ({ peer, addresses }))
   }
@@ -254,7 +247,10 @@ export class Libp2pDht implements Dht {
     return [...storedValues.filter((value) => value !== undefined), ...remote.flat()]
   }
 
-  /** Whether lookups should still wait: a connected server enters the routing table only after identify and a ping. */
+  /**
+   * Whether lookups should still wait for a first server. They wait while the first dials are under way, and for a
+   * limited time for a connected server, which enters the routing table only after identify and a ping.
+   */
   #isJoining(): boolean {
     if (this.#hasJoined) return false
 
@@ -272,6 +268,7 @@ export class Libp2pDht implements Dht {
 
     const isServerArriving = this.#network.connected().some((other) => isAwaited(other.peer) && this.#mayServe(other))
     if (!isServerArriving) {
+      // Nobody is worth waiting for. With some other server in the table, that stays so for good.
       this.#hasJoined = contacts.length > 0
       return false
     }
@@ -283,6 +280,23 @@ export class Libp2pDht implements Dht {
   /** Whether a connected peer serves one of the DHTs, or has not been identified yet. */
   #mayServe({ protocols }: Connected): boolean {
     return protocols.length === 0 || this.#networks.some(({ protocol }) => protocols.includes(protocol))
+  }
+
+  /** Adds the servers of one DHT that are nearest to the key to `found`, which keeps them if the lookup then fails. */
+  async #collectClosest(
+    network: DhtNetwork,
+    key: Uint8Array,
+    found: Map<PeerId, PositionedPeer>,
+    options: Lookup,
+  ): Promise<void> {
+    for await (const event of network.kad.getClosestPeers(key, signalOf(options))) {
+      this.#onEvent(network, event, options.path)
+      if (event.name !== 'FINAL_PEER') continue
+
+      const info = infoOf(event.peer)
+      this.#rememberFoundIn(info.peer, network)
+      found.set(info.peer, { ...info, position: sha256(event.peer.id.toMultihash().bytes) })
+    }
   }
 
   async #serversNear(key: Uint8Array, options: Abortable): Promise<PeerInfo[]> {

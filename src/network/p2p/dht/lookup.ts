@@ -42,23 +42,10 @@ export class DisjointLookup<S extends Positioned> {
 
   /** The servers to ask now. The caller reports each with `answered`, or sets its state. */
   next(): Candidate<S>[] {
-    const chosen: Candidate<S>[] = []
-    for (const path of paths) {
-      const onPath = this.#candidatesOn(path)
-      const askedCount = onPath.filter(({ state }) => state === 'asked').length
-      const room = Math.max(0, atATime - askedCount)
-
-      for (const candidate of nearestNew(onPath, nearestPerPath).slice(0, room)) {
-        if (this.#tryAsk(candidate, path)) chosen.push(candidate)
-      }
-    }
+    const chosen = paths.flatMap((path) => this.#chooseOnPath(path))
 
     const haveAllConverged = paths.every((path) => hasConverged(this.#candidatesOn(path)))
-    if (!haveAllConverged) return chosen
-
-    for (const candidate of nearestNew(this.#candidates, limits.dhtReplicas)) {
-      if (this.#tryAsk(candidate, candidate.paths[0]!)) chosen.push(candidate)
-    }
+    if (haveAllConverged) chosen.push(...this.#chooseRemainingNearKey())
     return chosen
   }
 
@@ -81,7 +68,30 @@ export class DisjointLookup<S extends Positioned> {
     const nearestAwaited = hasEnoughAnswers ? nearestPerPath : limits.dhtReplicas
     if (hasOverdueAmongNearest(this.#candidates, nearestAwaited)) return false
 
+    // Also wait while a path has an overdue server that is nearer than all that have answered on it.
     return !paths.some((path) => hasOverdueAmongNearest(this.#candidatesOn(path), 1))
+  }
+
+  /** Chooses the path's nearest unasked servers, so that it has at most `atATime` questions outstanding. */
+  #chooseOnPath(path: number): Candidate<S>[] {
+    const onPath = this.#candidatesOn(path)
+    const askedCount = onPath.filter(({ state }) => state === 'asked').length
+    const room = Math.max(0, atATime - askedCount)
+
+    const chosen: Candidate<S>[] = []
+    for (const candidate of nearestNew(onPath, nearestPerPath).slice(0, room)) {
+      if (this.#tryAsk(candidate, path)) chosen.push(candidate)
+    }
+    return chosen
+  }
+
+  /** Chooses every unasked server that is near enough to store the key, whichever path has named it. */
+  #chooseRemainingNearKey(): Candidate<S>[] {
+    const chosen: Candidate<S>[] = []
+    for (const candidate of nearestNew(this.#candidates, limits.dhtReplicas)) {
+      if (this.#tryAsk(candidate, candidate.paths[0]!)) chosen.push(candidate)
+    }
+    return chosen
   }
 
   /** The candidates of a path that have not failed, nearest first. */
@@ -104,8 +114,11 @@ export class DisjointLookup<S extends Positioned> {
 
   #add(server: S, path: number): void {
     const existing = this.#byName.get(server.name)
-    if (existing?.state === 'new' && !existing.paths.includes(path)) existing.paths.push(path)
-    if (existing) return
+    if (existing) {
+      // Until a server is asked, any path on which it was named may ask it.
+      if (existing.state === 'new' && !existing.paths.includes(path)) existing.paths.push(path)
+      return
+    }
 
     const candidate: Candidate<S> = { server, state: 'new', paths: [path] }
     const isNearer = (other: Candidate<S>): boolean =>

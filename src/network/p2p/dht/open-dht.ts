@@ -37,6 +37,16 @@ interface Server extends Positioned, PeerInfo {}
 
 type Parts = OpenDhtDeps & { kad: Kad; isLan: boolean; silent: SilentServers }
 
+type Ask = LookupDeps<Server, QueryEvent>['ask']
+
+interface RunningLookup {
+  key: Uint8Array
+  query: KadQuery
+  options: Searching
+  /** The servers of the routing table, and those that answers have named so far. */
+  serversByName: Map<string, Server>
+}
+
 /** Applies for the lifetime of the node. */
 export function fitToOpenNetwork(deps: OpenDhtDeps, { kad, protocol }: { kad: Kad; protocol: string }): void {
   const { node, neighborhood, clock, log } = deps
@@ -91,36 +101,48 @@ function lookUp(
   { key, query }: { key: Uint8Array; query: KadQuery },
   options: Searching,
 ): AsyncGenerator<QueryEvent> {
-  const { node, kad, silent, clock } = parts
+  const { node, silent, clock } = parts
+  const tableServers = serversInTable(parts.kad)
+  const serversByName = new Map(tableServers.map((server) => [server.name, server]))
+
   const isConnected = ({ id }: Server): boolean => node.getConnections(id).length > 0
-  const serversByName = new Map<string, Server>()
-
-  const ask: LookupDeps<Server, QueryEvent>['ask'] = async (server, { signal, path: index, emit }) => {
-    const { id, multiaddrs, position: peerKadId } = server
-    if (!isConnected(server)) await node.peerStore.merge(id, { multiaddrs }, { signal })
-
-    let closer: PeerInfo[] | undefined
-    // kad-dht wants statistics of the path, which are not tracked here.
-    const path = { index, queued: 0, running: 0, total: 0 }
-    for await (const event of query({ key, peer: server, peerKadId, path, signal })) {
-      const trustedEvent = trustedPartOf(parts, event, options)
-      if (trustedEvent.name === 'PEER_RESPONSE') closer = trustedEvent.closer
-      emit(trustedEvent)
-    }
-    if (!closer) throw new NetError('STREAM_BROKEN', 'the server gave no answer')
-
-    kad.routingTable.queueRoutingTableUpdate(id)
-    return closer.flatMap((info) => mergeServer(parts, info, serversByName) ?? [])
-  }
-
-  const tableServers: Server[] = []
-  for (const { peerId: id, kadId } of kad.routingTable.kb.toIterable()) {
-    const server = { id, multiaddrs: [], name: nameOf(id), position: kadId }
-    serversByName.set(server.name, server)
-    tableServers.push(server)
-  }
-
+  const ask: Ask = (server, request) => askServer(parts, { key, query, options, serversByName }, server, request)
   return new LookupRun({ ask, isConnected, silent, clock }, sha256(key), tableServers).events(options)
+}
+
+function serversInTable({ routingTable }: Kad): Server[] {
+  const servers: Server[] = []
+  for (const { peerId: id, kadId } of routingTable.kb.toIterable()) {
+    servers.push({ id, multiaddrs: [], name: nameOf(id), position: kadId })
+  }
+  return servers
+}
+
+/** Asks one server, passes the trusted part of its events on, and returns the usable servers that it names. */
+async function askServer(
+  parts: Parts,
+  { key, query, options, serversByName }: RunningLookup,
+  server: Server,
+  { signal, path: index, emit }: Parameters<Ask>[1],
+): Promise<Server[]> {
+  const { node, kad } = parts
+  const { id, multiaddrs, position: peerKadId } = server
+
+  // kad-dht dials by PeerId, so the peer store must have the addresses.
+  if (node.getConnections(id).length === 0) await node.peerStore.merge(id, { multiaddrs }, { signal })
+
+  let closer: PeerInfo[] | undefined
+  // kad-dht wants statistics of the path, which are not tracked here.
+  const path = { index, queued: 0, running: 0, total: 0 }
+  for await (const event of query({ key, peer: server, peerKadId, path, signal })) {
+    const trustedEvent = trustedPartOf(parts, event, options)
+    if (trustedEvent.name === 'PEER_RESPONSE') closer = trustedEvent.closer
+    emit(trustedEvent)
+  }
+  if (!closer) throw new NetError('STREAM_BROKEN', 'the server gave no answer')
+
+  kad.routingTable.queueRoutingTableUpdate(id)
+  return closer.flatMap((info) => mergeServer(parts, info, serversByName) ?? [])
 }
 
 /** Removes from an event the addresses that its sender cannot vouch for, and the providers that the caller skips. */

@@ -2,12 +2,13 @@
 // among hundreds of peers everybody is connected to everybody. Here a bucket holds at most Kademlia's k servers. Only
 // the first few are dialed to fill it; the rest are added only if already connected. A peer that disconnects is removed
 // at once, instead of when its bucket is full. kad-dht has no setting for either.
+//
 // A "contact" is an entry of the table. Its "distance" is the number of leading bits that its position shares with
 // ours, and there is one bucket for each distance.
 //
 // Source: Maymounkov and Mazieres, "Kademlia: A Peer-to-peer Information System Based on the XOR Metric" (2002).
 import type { Libp2p, PeerId as Libp2pPeerId } from '@libp2p/interface'
-import { withDeadline } from '../../../base/abort.ts'
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
@@ -15,56 +16,79 @@ import { compareDistance, sharedBits } from '../../../core/xor-distance.ts'
 import type { Kad, KadContact, KadTable } from '../libp2p/internals.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 
-/** Applies the limits for the lifetime of the node. With `admits`, only the peers that it accepts are added. */
-export function limitRoutingTable(
-  { node, clock, admits }: { node: Libp2p; clock: Clock; admits?: (peer: Libp2pPeerId) => boolean },
-  { routingTable }: Pick<Kad, 'routingTable'>,
-): void {
-  const { kb } = routingTable
-  const ownPosition = sha256(node.peerId.toMultihash().bytes)
-  /** By distance, the number of contacts that are being dialed. */
-  const beingVerified = new Map<number, number>()
+interface RoutingTableDeps {
+  node: Libp2p
+  clock: Clock
+  /** If given, only the peers that it accepts are added. */
+  admits?: (peer: Libp2pPeerId) => boolean
+}
 
-  const contactsAt = (distance: number): number => {
-    let count = 0
-    for (const { kadId } of kb.toIterable()) {
-      if (sharedBits(ownPosition, kadId) === distance) count++
+/** Applies the limits for the lifetime of the node. */
+export function limitRoutingTable(deps: RoutingTableDeps, { routingTable }: Pick<Kad, 'routingTable'>): void {
+  // kad-dht calls `verify` before it adds a contact, and adds it only if the result is true.
+  const verifier = new ContactVerifier(deps, routingTable)
+  routingTable.kb.verify = (contact, options) => verifier.verify(contact, options)
+
+  deps.node.addEventListener('peer:disconnect', ({ detail }) => void forget(routingTable, detail))
+}
+
+/**
+ * Accepts a contact if its bucket has room and there is a connection to it. kad-dht's own check would also ping after
+ * the handshake, which proves nothing more and fails on a busy machine.
+ */
+class ContactVerifier {
+  readonly #deps: RoutingTableDeps
+  readonly #table: KadTable
+  readonly #ownPosition: Uint8Array
+  /** By distance, the number of contacts that are being dialed. They count against their bucket's limit. */
+  readonly #dialCounts = new Map<number, number>()
+
+  constructor(deps: RoutingTableDeps, table: KadTable) {
+    this.#deps = deps
+    this.#table = table
+    this.#ownPosition = sha256(deps.node.peerId.toMultihash().bytes)
+  }
+
+  async verify({ peerId, kadId }: KadContact, options?: Abortable): Promise<boolean> {
+    const { node, clock, admits } = this.#deps
+    if (admits?.(peerId) === false) return false
+
+    const distance = sharedBits(this.#ownPosition, kadId)
+    const isConnected = node.getConnections(peerId).length > 0
+    const contactsMax = isConnected ? networkLimits.dhtServersPerDistance : networkLimits.dhtDialedPerDistance
+    if (this.#placesTakenAt(distance) >= contactsMax) return false
+    if (isConnected) return this.#accept(peerId)
+
+    this.#countDial(distance, 1)
+    try {
+      // Limit the dial's time: kad-dht verifies one contact after another, so a dead one holds up the rest.
+      const dial = (signal: AbortSignal) => node.dial(peerId, { signal })
+      await withDeadline(clock, networkTimes.dialAddressMs, 'connecting to a server of the DHT', dial, options)
+      return this.#accept(peerId)
+    } catch {
+      return false
+    } finally {
+      this.#countDial(distance, -1)
+    }
+  }
+
+  #accept(peerId: Libp2pPeerId): true {
+    this.#table.safeDispatchEvent('peer:ping', { detail: peerId })
+    return true
+  }
+
+  #placesTakenAt(distance: number): number {
+    let count = this.#dialCounts.get(distance) ?? 0
+    for (const { kadId } of this.#table.kb.toIterable()) {
+      if (sharedBits(this.#ownPosition, kadId) === distance) count++
     }
     return count
   }
 
-  // This `verify` only needs a connection to the contact. kad-dht's own would also ping after the handshake, which
-  // proves nothing more and fails on a busy machine.
-  kb.verify = async (contact, options) => {
-    if (admits?.(contact.peerId) === false) return false
-
-    const distance = sharedBits(ownPosition, contact.kadId)
-    const verifyingCount = beingVerified.get(distance) ?? 0
-    const isConnected = node.getConnections(contact.peerId).length > 0
-    const contactsMax = isConnected ? networkLimits.dhtServersPerDistance : networkLimits.dhtDialedPerDistance
-    if (contactsAt(distance) + verifyingCount >= contactsMax) return false
-
-    if (isConnected) {
-      routingTable.safeDispatchEvent('peer:ping', { detail: contact.peerId })
-      return true
-    }
-
-    beingVerified.set(distance, verifyingCount + 1)
-    try {
-      // Limit the dial's time: kad-dht verifies one contact after another, so a dead one holds up the rest.
-      const dial = (signal: AbortSignal) => node.dial(contact.peerId, { signal })
-      await withDeadline(clock, networkTimes.dialAddressMs, 'connecting to a server of the DHT', dial, options)
-
-      routingTable.safeDispatchEvent('peer:ping', { detail: contact.peerId })
-      return true
-    } catch {
-      return false
-    } finally {
-      beingVerified.set(distance, beingVerified.get(distance)! - 1)
-    }
+  #countDial(distance: number, change: 1 | -1): void {
+    const count = this.#dialCounts.get(distance) ?? 0
+    this.#dialCounts.set(distance, count + change)
   }
-
-  node.addEventListener('peer:disconnect', ({ detail }) => void forget(routingTable, detail))
 }
 
 /**

@@ -94,30 +94,9 @@ export class Door {
 
   async #serve(socket: MultiaddrConnection, site: string): Promise<void> {
     const { clock } = this.#deps
-    const closed = new AbortController()
-    const { signal } = closed
-
-    const leaveWaitingList = this.#waiting.enter(socket, site)
-    const cancelTimeout = clock.timer(doorLimits.acceptMs, () =>
-      socket.abort(dropped('its request was not accepted in time')),
-    )
-    const stopWaiting = () => {
-      leaveWaitingList()
-      cancelTimeout()
-    }
-
-    const onClose = () => {
-      stopWaiting()
-      this.#accepted.delete(socket)
-      this.#guests.delete(socket)
-      for (const { visitors } of this.#services.values()) visitors.delete(socket)
-      closed.abort(dropped('the connection closed'))
-    }
-    if (socket.status !== 'open') {
-      onClose()
-      return
-    }
-    socket.addEventListener('close', onClose)
+    const stopWaiting = this.#awaitAcceptance(socket, site)
+    const signal = this.#releaseOnClose(socket, stopWaiting)
+    if (signal.aborted) return
 
     // Encrypt the socket, wait for the visitor's only stream, and let it select a service.
     const { peer, muxer } = await openSession(socket, { identity: this.#identity, clock, signal })
@@ -137,15 +116,44 @@ export class Door {
     }
     await service.handler(channel, accept, site)
 
-    // A guest that does not close its socket would keep its slot, so drop it after a while.
-    if (service.isForGuests && !signal.aborted) {
-      const drop = (): void => socket.abort(dropped('the visit is over'))
-      const cancelDrop = clock.timer(doorLimits.acceptMs, drop)
-      signal.addEventListener('abort', cancelDrop)
+    // The visitor closes the socket: closing it here could discard data that it has not read yet.
+    if (service.isForGuests && !signal.aborted) this.#dropUnlessClosedSoon(socket, signal)
+    await channel.close({ signal })
+  }
+
+  /** Puts a visitor on the waiting list, and drops it unless the returned function is called in time. */
+  #awaitAcceptance(socket: MultiaddrConnection, site: string): () => void {
+    const leaveWaitingList = this.#waiting.enter(socket, site)
+    const drop = (): void => socket.abort(dropped('its request was not accepted in time'))
+    const cancelDrop = this.#deps.clock.timer(doorLimits.acceptMs, drop)
+
+    return () => {
+      leaveWaitingList()
+      cancelDrop()
+    }
+  }
+
+  /** Frees a visitor's places once its socket is closed, which it may be already. The returned signal then aborts. */
+  #releaseOnClose(socket: MultiaddrConnection, stopWaiting: () => void): AbortSignal {
+    const closed = new AbortController()
+    const release = () => {
+      stopWaiting()
+      this.#accepted.delete(socket)
+      this.#guests.delete(socket)
+      for (const { visitors } of this.#services.values()) visitors.delete(socket)
+      closed.abort(dropped('the connection closed'))
     }
 
-    // The visitor closes the socket: closing it here could discard data that it has not read yet.
-    await channel.close({ signal })
+    if (socket.status === 'open') socket.addEventListener('close', release)
+    else release()
+    return closed.signal
+  }
+
+  /** A guest that does not close its socket after its visit would keep its slot. */
+  #dropUnlessClosedSoon(socket: MultiaddrConnection, closed: AbortSignal): void {
+    const drop = (): void => socket.abort(dropped('the visit is over'))
+    const cancelDrop = this.#deps.clock.timer(doorLimits.acceptMs, drop)
+    closed.addEventListener('abort', cancelDrop)
   }
 
   #takeSlot(socket: MultiaddrConnection): void {

@@ -81,34 +81,43 @@ export async function knockThrough(
   deps: { clock: Clock; log: Log },
   { peer, route = forwardService, ...options }: KnockOptions & { peer: PeerId; route?: string },
 ): Promise<Channel> {
-  const { clock } = deps
-
   for (let tries = 1; ; tries++) {
-    let toMember: Channel | undefined
-    let isForwarded = false
+    const channel = await knockThroughOnce(deps, options, { peer, route })
+    if (channel !== 'declined') return channel
 
-    const open = async (signal: AbortSignal): Promise<Channel> => {
-      const channel = toMember!
-      await askToForward(channel, peer, signal)
-      isForwarded = true
+    if (tries >= doorLimits.forwardTries)
+      throw new NetError('DIAL_FAILED', `${options.address} answers, but cannot forward to that machine`)
+    await sleep(deps.clock, doorLimits.forwardRetryMs, options.signal)
+  }
+}
 
-      channel.followReader?.()
-      return await openChannel(new Tunnel(channel, 'outbound'), { ...options, clock, signal }, peer)
-    }
+async function knockThroughOnce(
+  deps: { clock: Clock; log: Log },
+  options: KnockOptions,
+  { peer, route }: { peer: PeerId; route: string },
+): Promise<Channel | 'declined'> {
+  const { clock } = deps
+  let toMember: Channel | undefined
+  let isForwarded = false
 
-    try {
-      toMember = await knock(deps, { ...options, service: route })
-      return await withDeadline(clock, doorLimits.knockMs, 'connecting through another member', open, options)
-    } catch (error) {
-      toMember?.abort(error as Error)
+  const open = async (signal: AbortSignal): Promise<Channel> => {
+    const channel = toMember!
+    await askToForward(channel, peer, signal)
+    isForwarded = true
 
-      const hasMemberDeclined = !isForwarded && codeOf(error) === 'PROTOCOL_UNSUPPORTED'
-      if (!hasMemberDeclined) throw error
-      if (tries >= doorLimits.forwardTries)
-        throw new NetError('DIAL_FAILED', `${options.address} answers, but cannot forward to that machine`)
+    channel.followReader?.()
+    return await openChannel(new Tunnel(channel, 'outbound'), { ...options, clock, signal }, peer)
+  }
 
-      await sleep(clock, doorLimits.forwardRetryMs, options.signal)
-    }
+  try {
+    toMember = await knock(deps, { ...options, service: route })
+    return await withDeadline(clock, doorLimits.knockMs, 'connecting through another member', open, options)
+  } catch (error) {
+    toMember?.abort(error as Error)
+
+    // Until the channel is forwarded, this code comes from the member. Afterwards it comes from `peer`.
+    if (!isForwarded && codeOf(error) === 'PROTOCOL_UNSUPPORTED') return 'declined'
+    throw error
   }
 }
 

@@ -18,21 +18,70 @@ export interface GossipStreamsDeps {
 }
 
 /** Returns a function that stops the reopening. */
-export function reopenGossipStreams({ node, gossip, identify, clock, log }: GossipStreamsDeps): () => void {
-  /** By peer, the function that cancels its timer. */
-  const scheduledReopens = new Map<string, () => void>()
-  /** How often the stream was lost in a row, and when last. It determines the backoff. */
-  const losses = new WeakMap<Connection, { count: number; atMs: number }>()
-  let isStopped = false
+export function reopenGossipStreams(deps: GossipStreamsDeps): () => void {
+  const { node, gossip } = deps
+  const reopener = new StreamReopener(deps)
 
-  const bestConnection = (peer: PeerId): Connection | undefined => {
-    const open = node.getConnections(peer).filter(({ status, limits }) => status === 'open' && !limits)
-    return open.find(({ direct }) => direct) ?? open[0]
+  const onClose = ({ detail }: CustomEvent<Connection>): void =>
+    reopener.reopenAfter(detail.remotePeer, networkTimes.gossipReopen.firstMs)
+  node.addEventListener('connection:close', onClose)
+  onGossipStreamLost(gossip, (peer) => reopener.onStreamLost(peer))
+
+  return () => {
+    node.removeEventListener('connection:close', onClose)
+    reopener.stop()
+  }
+}
+
+class StreamReopener {
+  readonly #deps: GossipStreamsDeps
+  /** By peer, the function that cancels its timer. */
+  readonly #scheduledReopens = new Map<string, () => void>()
+  /** How often the stream was lost in a row, and when last. It determines the backoff. */
+  readonly #losses = new WeakMap<Connection, { count: number; atMs: number }>()
+  #isStopped = false
+
+  constructor(deps: GossipStreamsDeps) {
+    this.#deps = deps
   }
 
-  const reopen = (peer: PeerId): void => {
-    scheduledReopens.delete(peer.toString())
-    const connection = bestConnection(peer)
+  onStreamLost(peer: PeerId): void {
+    const connection = this.#bestConnection(peer)
+    if (!connection || this.#scheduledReopens.has(peer.toString())) return
+
+    const lossesInARow = this.#countLoss(connection)
+    this.reopenAfter(peer, backOffMs(lossesInARow, networkTimes.gossipReopen))
+  }
+
+  reopenAfter(peer: PeerId, delayMs: number): void {
+    const { node, clock } = this.#deps
+    if (this.#isStopped || this.#scheduledReopens.has(peer.toString())) return
+    if (node.getConnections(peer).length === 0) return
+
+    const cancel = clock.timer(delayMs, () => this.#reopen(peer))
+    this.#scheduledReopens.set(peer.toString(), cancel)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    for (const cancel of this.#scheduledReopens.values()) cancel()
+  }
+
+  /** Returns the number of losses in a row. A long time without one starts the count again. */
+  #countLoss(connection: Connection): number {
+    const atMs = this.#deps.clock.monotonicMs()
+    const last = this.#losses.get(connection)
+    const isRepeated = last !== undefined && atMs - last.atMs < 2 * networkTimes.gossipReopen.mostMs
+
+    const count = isRepeated ? last.count + 1 : 1
+    this.#losses.set(connection, { count, atMs })
+    return count
+  }
+
+  #reopen(peer: PeerId): void {
+    const { identify, log } = this.#deps
+    this.#scheduledReopens.delete(peer.toString())
+    const connection = this.#bestConnection(peer)
     if (!connection) return
 
     identify(connection).catch((error: unknown) =>
@@ -40,34 +89,9 @@ export function reopenGossipStreams({ node, gossip, identify, clock, log }: Goss
     )
   }
 
-  const reopenAfter = (peer: PeerId, delayMs: number): void => {
-    if (isStopped || scheduledReopens.has(peer.toString()) || node.getConnections(peer).length === 0) return
-
-    const cancel = clock.timer(delayMs, () => reopen(peer))
-    scheduledReopens.set(peer.toString(), cancel)
-  }
-
-  const onLost = (peer: PeerId): void => {
-    const connection = bestConnection(peer)
-    if (!connection || scheduledReopens.has(peer.toString())) return
-
-    const atMs = clock.monotonicMs()
-    const last = losses.get(connection)
-    const isRepeated = last !== undefined && atMs - last.atMs < 2 * networkTimes.gossipReopen.mostMs
-    const count = isRepeated ? last.count + 1 : 1
-    losses.set(connection, { count, atMs })
-
-    reopenAfter(peer, backOffMs(count, networkTimes.gossipReopen))
-  }
-
-  const onClose = ({ detail }: CustomEvent<Connection>): void =>
-    reopenAfter(detail.remotePeer, networkTimes.gossipReopen.firstMs)
-  node.addEventListener('connection:close', onClose)
-  onGossipStreamLost(gossip, onLost)
-
-  return () => {
-    isStopped = true
-    node.removeEventListener('connection:close', onClose)
-    for (const cancel of scheduledReopens.values()) cancel()
+  /** An open connection without a relay's limits, preferably a direct one. */
+  #bestConnection(peer: PeerId): Connection | undefined {
+    const usable = this.#deps.node.getConnections(peer).filter(({ status, limits }) => status === 'open' && !limits)
+    return usable.find(({ direct }) => direct) ?? usable[0]
   }
 }

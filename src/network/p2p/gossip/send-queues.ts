@@ -33,6 +33,12 @@ export class SendQueues {
 
   /** Calls `send` once the subscribers have room. The messages of a topic keep their order. */
   whenReady<T>(topic: string, send: () => Promise<T>, { signal }: Abortable): Promise<T> {
+    const sending = this.#turnsByTopic.run(topic, () => this.#waitAndSend(topic, send, signal))
+    return abortable(sending, signal)
+  }
+
+  /** Waits outside `#sendTurns`, so that a full queue of this topic does not hold up the other topics. */
+  async #waitAndSend<T>(topic: string, send: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     const sendIfReady = async (): Promise<{ result: T } | undefined> => {
       signal?.throwIfAborted()
       if (this.#queuesOf(topic).full.length > 0) return undefined
@@ -40,16 +46,13 @@ export class SendQueues {
       return { result: await send() }
     }
 
-    const sending = this.#turnsByTopic.run(topic, async () => {
-      for (;;) {
-        const sent = await this.#sendTurns.run(sendIfReady)
-        if (sent) return sent.result
+    for (;;) {
+      const sent = await this.#sendTurns.run(sendIfReady)
+      if (sent) return sent.result
 
-        const { full } = this.#queuesOf(topic)
-        await Promise.all(full.map((stream) => this.#drainOrGiveUp(stream, topic)))
-      }
-    })
-    return abortable(sending, signal)
+      const { full } = this.#queuesOf(topic)
+      await Promise.all(full.map((stream) => this.#drainOrGiveUp(stream, topic)))
+    }
   }
 
   /** The full queues of the topic's subscribers, and whether any has room. Lagging streams are left out of both. */
@@ -78,25 +81,31 @@ export class SendQueues {
     // The stream writes in a listener of its own, which may run after this one.
     const onDrain = (): void => queueMicrotask(check)
     const giveUp = (): void => resolve(false)
-
-    // Check periodically whether another subscriber is kept waiting. That shows only after a while, because a burst
-    // fills all queues at once.
-    let waitedMs = 0
-    const review = (): void => {
-      waitedMs += networkTimes.slowSubscriberMs
-      if (waitedMs >= times.stallMs || this.#queuesOf(topic).isAnyReady) giveUp()
-      else cancel = this.#clock.timer(networkTimes.slowSubscriberMs, review)
-    }
-    let cancel = this.#clock.timer(networkTimes.slowSubscriberMs, review)
-
+    const stopWatching = this.#whenWaitIsOver(topic, giveUp)
     stream.addEventListener('drain', onDrain)
     stream.addEventListener('close', giveUp)
 
     const hasDrained = await promise
     if (!hasDrained) this.#lagging.add(stream)
 
-    cancel()
+    stopWatching()
     stream.removeEventListener('drain', onDrain)
     stream.removeEventListener('close', giveUp)
+  }
+
+  /**
+   * Calls `giveUp` after `times.stallMs`, or earlier if another subscriber has room and is kept waiting. That shows only
+   * after a while, because a burst fills all queues at once. Returns a function that cancels the checks.
+   */
+  #whenWaitIsOver(topic: string, giveUp: () => void): () => void {
+    let waitedMs = 0
+    const review = (): void => {
+      waitedMs += networkTimes.slowSubscriberMs
+      if (waitedMs >= times.stallMs || this.#queuesOf(topic).isAnyReady) giveUp()
+      else cancel = this.#clock.timer(networkTimes.slowSubscriberMs, review)
+    }
+
+    let cancel = this.#clock.timer(networkTimes.slowSubscriberMs, review)
+    return () => cancel()
   }
 }

@@ -101,29 +101,12 @@ interface NodeDeps {
 }
 
 export async function createNode(deps: NodeDeps, options: NodeOptions): Promise<Node> {
-  const { identity, keyring, announce = [] } = options
+  const { keyring } = options
   const { clock, log } = deps
-  const kads = keyring ? privateKads.map((kad) => ({ ...kad, clientMode: keyring.isStorage })) : openKads
 
-  const { door, tcp, webSocket, rendezvous } = directTransports(deps, options)
-  const ownCopy = new OwnCopy(deps, identity)
-  const order: DialOrder = new DialOrder({ clock, isConnected: (peer) => transports.isConnected(peer) })
-  const transports = createTransports(
-    { order, rendezvous, clock, log },
-    { self: peerIdOf(identity), private: keyring !== undefined, announce },
-  )
-  const neighborhood = new Neighborhood({ clock })
-
-  const libp2p = await configureLibp2p(deps, options, {
-    kads,
-    tcp,
-    webSocket,
-    rendezvous,
-    transports,
-    order,
-    ownCopy,
-    neighborhood,
-  })
+  const modules = createModules(deps, options)
+  const { kads, door, tcp, webSocket, rendezvous, transports, ownCopy, neighborhood } = modules
+  const libp2p = await configureLibp2p(deps, options, modules)
   const node = libp2p as unknown as Libp2p
 
   // Registers the encrypters for the current secrets with libp2p.
@@ -135,15 +118,13 @@ export async function createNode(deps: NodeDeps, options: NodeOptions): Promise<
   ownCopy.attach(components.transportManager, () => node.getMultiaddrs())
   node.addEventListener('self:peer:update', () => ownCopy.moved())
 
-  const services = node.services as unknown as Record<string, Kad> & { gossip: Gossip; identify: Identify }
+  const services = node.services as unknown as Services
   const { gossip } = services
   const dhts = kads.map(({ protocol, datastorePrefix: prefix }) => ({ protocol, prefix, kad: services[protocol]! }))
-  await checkInternals({
-    logger: libp2p.logger,
-    upgrader: components.upgrader,
-    kads: dhts.map(({ kad }) => kad),
-    gossip,
-  })
+
+  // Make sure that the private parts of libp2p on which potluck relies still exist, before changing the DHTs.
+  const kadInstances = dhts.map(({ kad }) => kad)
+  await checkInternals({ logger: libp2p.logger, upgrader: components.upgrader, kads: kadInstances, gossip })
   for (const dht of dhts) adjustDht({ node, neighborhood, clock, log }, dht)
 
   return {
@@ -168,11 +149,31 @@ export async function createNode(deps: NodeDeps, options: NodeOptions): Promise<
   }
 }
 
+/** The services that `servicesOf` configures. Each kad is named by its protocol. */
+type Services = Record<string, Kad> & { gossip: Gossip; identify: Identify }
+
 /** The parts of potluck that are plugged into libp2p. */
-interface Modules extends Pick<Node, 'tcp' | 'webSocket' | 'rendezvous' | 'ownCopy' | 'neighborhood'> {
+interface Modules extends Pick<Node, 'door' | 'tcp' | 'webSocket' | 'rendezvous' | 'ownCopy' | 'neighborhood'> {
   kads: KadInit[]
   transports: ReturnType<typeof createTransports>
   order: DialOrder
+}
+
+function createModules(deps: NodeDeps, options: NodeOptions): Modules {
+  const { identity, keyring, announce = [] } = options
+  const { clock, log } = deps
+  const kads = keyring ? privateKads.map((kad) => ({ ...kad, clientMode: keyring.isStorage })) : openKads
+
+  const { door, tcp, webSocket, rendezvous } = directTransports(deps, options)
+  const ownCopy = new OwnCopy(deps, identity)
+  const order: DialOrder = new DialOrder({ clock, isConnected: (peer) => transports.isConnected(peer) })
+  const transports = createTransports(
+    { order, rendezvous, clock, log },
+    { self: peerIdOf(identity), private: keyring !== undefined, announce },
+  )
+  const neighborhood = new Neighborhood({ clock })
+
+  return { kads, door, tcp, webSocket, rendezvous, transports, order, ownCopy, neighborhood }
 }
 
 function configureLibp2p(deps: NodeDeps, options: NodeOptions, modules: Modules) {

@@ -65,14 +65,15 @@ export function secureOptimistically<C extends MultiaddrConnection>(connection: 
   const inner = rawStream(connection)
   const sendData = inner.sendData.bind(inner)
 
-  // The first write is the proposal.
+  // Intercept only the first write, which is libp2p's proposal.
   inner.sendData = (data) => {
     const proposal = data.slice()
     inner.sendData = sendData
 
-    // A peer accepts a proposal by echoing it. Deliver that echo to libp2p now, and check the real one later.
-    const deliver = compareReply(connection, new ExpectedReply(proposal))
-    queueMicrotask(() => deliver(proposal))
+    // A peer accepts a proposal by echoing it. Hand libp2p a made-up echo now, so that it goes on at once. The real echo
+    // is checked and removed when it arrives.
+    const deliverUnchecked = compareReply(connection, new ExpectedReply(proposal))
+    queueMicrotask(() => deliverUnchecked(proposal))
 
     return sendData(data)
   }

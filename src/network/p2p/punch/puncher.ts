@@ -179,10 +179,7 @@ export class Puncher {
   // request replaces that peer's previous one.
   async #answer(stream: Stream, connection: Connection): Promise<void> {
     const peer = remotePeerOf(connection)
-    const isOutboundRelayed = !connection.direct && connection.direction === 'outbound'
-    const hasRoom = this.#answering.size < networkLimits.punchesAnsweredMax || this.#answering.has(peer)
-    const isAccepted = isOutboundRelayed && !this.#hasPrecedenceOver(peer) && hasRoom && this.#countRequest(peer)
-    if (!isAccepted) {
+    if (!this.#admitRequest(peer, connection)) {
       stream.abort(new NetError('DIAL_FAILED', 'the hole punching request was refused'))
       return
     }
@@ -203,6 +200,16 @@ export class Puncher {
       detach()
       if (this.#answering.get(peer) === controller) this.#answering.delete(peer)
     }
+  }
+
+  #admitRequest(peer: PeerId, connection: Connection): boolean {
+    const isOutboundRelayed = !connection.direct && connection.direction === 'outbound'
+    if (!isOutboundRelayed || this.#hasPrecedenceOver(peer)) return false
+
+    const hasRoom = this.#answering.size < networkLimits.punchesAnsweredMax || this.#answering.has(peer)
+    if (!hasRoom) return false
+
+    return this.#countRequest(peer)
   }
 
   // Whether our running hole punch takes precedence over this peer's request. Two peers that connected to each other at
@@ -307,10 +314,16 @@ export class Puncher {
       return running.done
     }
 
+    return this.#startDial(key, peer, to, dialing)
+  }
+
+  /** The dial outlives its attempt: it ends after `punchHoldMs` at the latest, and is listed under `key` until then. */
+  #startDial(key: string, peer: PeerId, to: Multiaddr, dialing: Dialing): Promise<void> {
     const { controller, detach } = linkedController(this.#stop.signal)
     const tooLong = new NetError('DIAL_FAILED', 'no answer in time')
     const cancel = this.#clock.timer(networkTimes.punchHoldMs, () => controller.abort(tooLong))
 
+    // `done` is set afterwards, because the dial reads `role` from this object as soon as it starts.
     const dial = { role: dialing.role, done: Promise.resolve() }
     const roleNow = () => dial.role
     dial.done = this.#dialUntilConnected(peer, to, { ...dialing, roleNow, signal: controller.signal }).finally(() => {
@@ -347,10 +360,15 @@ export class Puncher {
       await sleep(this.#clock, networkTimes.punchRefusedMs * 2 ** doublings, signal)
     }
 
+    await this.#acceptInstead(peer, to, localPort, signal)
+  }
+
+  /** Listens for the peer's dial, until that or any other direct connection to it is open. */
+  async #acceptInstead(peer: PeerId, from: Multiaddr, localPort: number, signal: AbortSignal): Promise<void> {
     const { controller, detach } = linkedController(signal)
     try {
       await Promise.race([
-        this.#tcp.acceptAt(localPort, to, controller.signal),
+        this.#tcp.acceptAt(localPort, from, controller.signal),
         this.#untilDirect(peer, controller.signal),
       ])
     } finally {

@@ -75,64 +75,31 @@ export interface ReachableDeps
 type Options = ReachOptions & { private: boolean }
 
 export async function keepReachable(deps: ReachableDeps, options: Options, scope: Scope): Promise<Reachable> {
-  const { node, circuit, components, network, clock, log } = deps
+  const { node, circuit, components, clock, log } = deps
   const { registrar, transportManager, upgrader } = components
 
+  // Serve other peers: dial them back, and relay for them.
   const dialBack = { registrar, transportManager, upgrader, interfaces: machineInterfaces, clock, log }
   const stopDialingBack = options.private ? await serveDialBack(dialBack) : await serveAutonat(dialBack)
   scope.defer(stopDialingBack)
-  const { canDialBack, ask } = dialBackClientOf(deps, options)
 
   const rateLimit = new RelayRateLimit({ clock }, { bytesPerSecond: options.relayRate })
   const relay = relayServerOf(deps, options, rateLimit)
   scope.defer(() => relay.close())
   if (options.alwaysRelay) await relay.serve(true)
 
-  const announce = (): void => {
-    deps.announce().catch((error) => log.warn(`could not announce this peer's addresses: ${sentenceOf(error)}`))
-  }
-  const overTcp = () => node.getConnections().filter((connection) => !isThroughRendezvous(connection))
+  // Find out whether this peer can be dialed. The verdict decides whether it relays, or needs relays itself.
+  const reachability: Reachability = reachabilityOf(deps, options, (change) => {
+    if (change.addresses) announceAddresses(deps)
 
-  const reachability: Reachability = new Reachability({
-    candidates: () => candidatesOf(deps),
-    connections: overTcp,
-    canDialBack,
-    ask,
-    strangers: !options.private,
-    confirmed: deps.confirmed,
-    onChange: (change) => {
-      if (change.addresses) announce()
-
-      const shouldRelay = options.alwaysRelay || reachability.verdict === 'dialable'
-      relay.serve(shouldRelay).catch((error) => log.warn(`could not start or stop relaying: ${sentenceOf(error)}`))
-      reservations.wake()
-    },
-    clock,
-    log,
+    const shouldRelay = options.alwaysRelay || reachability.verdict === 'dialable'
+    relay.serve(shouldRelay).catch((error) => log.warn(`could not start or stop relaying: ${sentenceOf(error)}`))
+    reservations.wake()
   })
-
-  const reservations = new Reservations({
-    reservations: circuit.reservations,
-    connections: overTcp,
-    isRelay: (peer) => network.speaks(peer, hopProtocol),
-    isNeeded: () => needsRelay(deps, options, reachability.verdict),
-    isChosen: (peer) => !options.private && deps.isChosen(peer),
-    bridges: () => bridgesOf(deps),
-    onChange: announce,
-    request: requestReservation,
-    clock,
-    random: deps.random,
-    log,
-  })
+  const reservations = reservationsOf(deps, options, reachability)
   forwardEvents(node, scope, { reservations, reachability, relay })
 
-  const keepalive = new Keepalive<Connection>({
-    connections: () => node.getConnections(),
-    isVital: (connection) => reachability.verdict !== 'dialable' && hasReservationOn(deps, connection),
-    ping: (connection, signal) => pingOver(deps, connection, signal),
-    clock,
-    log,
-  })
+  const keepalive = keepaliveOf(deps, reachability)
   const loops = runWorkers(scope, deps, [reachability, reservations, keepalive])
 
   return {
@@ -145,6 +112,55 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
     clocksAheadMs: () => reachability.clocksAheadMs,
     loops,
   }
+}
+
+function reachabilityOf(deps: ReachableDeps, options: Options, onChange: ReachabilityDeps['onChange']): Reachability {
+  const { canDialBack, ask } = dialBackClientOf(deps, options)
+  return new Reachability({
+    candidates: () => candidatesOf(deps),
+    connections: () => connectionsOutsideRendezvous(deps),
+    canDialBack,
+    ask,
+    strangers: !options.private,
+    confirmed: deps.confirmed,
+    onChange,
+    clock: deps.clock,
+    log: deps.log,
+  })
+}
+
+function reservationsOf(deps: ReachableDeps, options: Options, reachability: Reachability): Reservations {
+  return new Reservations({
+    reservations: deps.circuit.reservations,
+    connections: () => connectionsOutsideRendezvous(deps),
+    isRelay: (peer) => deps.network.speaks(peer, hopProtocol),
+    isNeeded: () => needsRelay(deps, options, reachability.verdict),
+    isChosen: (peer) => !options.private && deps.isChosen(peer),
+    bridges: () => bridgesOf(deps),
+    onChange: () => announceAddresses(deps),
+    request: requestReservation,
+    clock: deps.clock,
+    random: deps.random,
+    log: deps.log,
+  })
+}
+
+function keepaliveOf(deps: ReachableDeps, reachability: Reachability): Keepalive<Connection> {
+  return new Keepalive<Connection>({
+    connections: () => deps.node.getConnections(),
+    isVital: (connection) => reachability.verdict !== 'dialable' && hasReservationOn(deps, connection),
+    ping: (connection, signal) => pingOver(deps, connection, signal),
+    clock: deps.clock,
+    log: deps.log,
+  })
+}
+
+function announceAddresses(deps: ReachableDeps): void {
+  deps.announce().catch((error) => deps.log.warn(`could not announce this peer's addresses: ${sentenceOf(error)}`))
+}
+
+function connectionsOutsideRendezvous({ node }: ReachableDeps): Connection[] {
+  return node.getConnections().filter((connection) => !isThroughRendezvous(connection))
 }
 
 /** A private network has its own dial-back protocol. The open network uses AutoNAT. */

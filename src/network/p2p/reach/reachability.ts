@@ -105,18 +105,12 @@ export class Reachability extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, candidates } = this.#deps
 
-    // Every peer that connects or disconnects wakes this worker: changes within a moment are handled together.
-    const isSettled = this.#answers.size >= networkLimits.dialBackAskedMax
-    const debounceMs = isSettled ? networkTimes.reachSettledDebounceMs : networkTimes.reachDebounceMs
-    const waitMs = this.#lastStepMs + debounceMs - clock.monotonicMs()
+    const waitMs = this.#debounceWaitMs()
     if (waitMs > 0) await sleep(clock, waitMs, signal)
     this.#lastStepMs = clock.monotonicMs()
 
     const addresses = candidates()
-    if (addresses.join() !== this.#askedAbout) {
-      this.#askedAbout = addresses.join()
-      for (const answer of this.#answers.values()) answer.dueMs = 0
-    }
+    this.#expireAnswersIfChanged(addresses)
 
     const open = this.#directConnections()
     this.#forgetStale(open)
@@ -130,6 +124,21 @@ export class Reachability extends WakeableWorker {
 
     this.#updateVerdict(addresses)
     return { next: 'later', delayMs: networkTimes.relaysPollMs, idleMs: times.idlePollMs }
+  }
+
+  /** Every peer that connects or disconnects wakes this worker. Waiting a moment handles such changes together. */
+  #debounceWaitMs(): number {
+    const isSettled = this.#answers.size >= networkLimits.dialBackAskedMax
+    const debounceMs = isSettled ? networkTimes.reachSettledDebounceMs : networkTimes.reachDebounceMs
+    return this.#lastStepMs + debounceMs - this.#deps.clock.monotonicMs()
+  }
+
+  /** Answers about other addresses than the current ones are due for renewal at once. */
+  #expireAnswersIfChanged(addresses: readonly string[]): void {
+    if (addresses.join() === this.#askedAbout) return
+
+    this.#askedAbout = addresses.join()
+    for (const answer of this.#answers.values()) answer.dueMs = 0
   }
 
   #directConnections(): Map<PeerId, Connection> {
@@ -177,16 +186,9 @@ export class Reachability extends WakeableWorker {
   #chooseAmong(unasked: readonly Connection[], coveredNetworks: readonly string[]): Connection[] {
     const { dialBackAskedMax, dialBackNetworksMax } = networkLimits
 
-    const networks = new Set(coveredNetworks)
-    const inNewNetworks: Connection[] = []
-    const others: Connection[] = []
-    for (const connection of unasked.toSorted((a, b) => nearness(a) - nearness(b))) {
-      const network = networkOf(connection)
-      if (networks.has(network)) others.push(connection)
-      else inNewNetworks.push(connection)
-      networks.add(network)
-    }
+    const { inNewNetworks, others } = splitByNetwork(unasked, coveredNetworks)
 
+    // Peers of new networks may exceed the usual number of answers by `dialBackNetworksMax`.
     const answerCount = this.#currentAnswers.length
     const roomForNetworks = Math.max(0, dialBackAskedMax + dialBackNetworksMax - answerCount)
     const chosen = inNewNetworks.slice(0, roomForNetworks)
@@ -214,13 +216,10 @@ export class Reachability extends WakeableWorker {
     }
   }
 
-  #noteAnswer(peer: PeerId, connection: Connection, { observed: seen, worked, nowMs }: DialBackAnswer): void {
+  #noteAnswer(peer: PeerId, connection: Connection, answer: DialBackAnswer): void {
     const { clock } = this.#deps
-
-    // A peer on our own IPv6 network sees a public address without crossing the firewall, so count it as local.
-    const remoteIp = ipOfAddress(connection.remoteAddr) ?? ''
-    // `fe80::` stands for any local address.
-    const observed = isSameIpv6Network(seen, remoteIp) ? 'fe80::' : seen
+    const { worked, nowMs } = answer
+    const observed = effectiveIp(answer.observed, connection)
 
     const previousAnswer = this.#answers.get(peer)
     const failures = worked.length > 0 ? 0 : (previousAnswer?.failures ?? 0) + 1
@@ -263,10 +262,8 @@ export class Reachability extends WakeableWorker {
     // then asks for one as soon as it is connected again.
     const keepsVerdict = results.length === 0 && listens
     const verdict = keepsVerdict ? this.#verdict : verdictOf(results, { listens, strangers })
-    const worked = confirmedAddresses(results, { own: ownAddresses, strangers }).slice(
-      0,
-      networkLimits.confirmedAddressesMax,
-    )
+    const believed = confirmedAddresses(results, { own: ownAddresses, strangers })
+    const worked = believed.slice(0, networkLimits.confirmedAddressesMax)
 
     const change = { verdict: verdict !== this.#verdict, addresses: worked.join() !== confirmed.join() }
     if (change.addresses) confirmed.splice(0, confirmed.length, ...worked.map((address) => multiaddr(address)))
@@ -274,6 +271,34 @@ export class Reachability extends WakeableWorker {
 
     if (change.verdict || change.addresses) onChange(change)
   }
+}
+
+/** Separates the first connection to each network that is not covered yet from the others. Public ones come first. */
+function splitByNetwork(
+  connections: readonly Connection[],
+  coveredNetworks: readonly string[],
+): { inNewNetworks: Connection[]; others: Connection[] } {
+  const networks = new Set(coveredNetworks)
+  const inNewNetworks: Connection[] = []
+  const others: Connection[] = []
+
+  for (const connection of connections.toSorted((a, b) => nearness(a) - nearness(b))) {
+    const network = networkOf(connection)
+    if (networks.has(network)) others.push(connection)
+    else inNewNetworks.push(connection)
+    networks.add(network)
+  }
+  return { inNewNetworks, others }
+}
+
+/**
+ * The address to record for this peer, given the one that the other side has observed. A peer on our own IPv6 network
+ * sees a public address without crossing the firewall, so its result counts as local.
+ */
+function effectiveIp(observedIp: string, { remoteAddr }: Connection): string {
+  const anyLocalIp = 'fe80::'
+  const remoteIp = ipOfAddress(remoteAddr) ?? ''
+  return isSameIpv6Network(observedIp, remoteIp) ? anyLocalIp : observedIp
 }
 
 /**

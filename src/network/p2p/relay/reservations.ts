@@ -117,10 +117,15 @@ export class Reservations extends WakeableWorker {
     const wasRefused = newRelays.some((relay) => !reservations.has(relay))
     if (wasRefused && this.#relaysToAsk(nowMs).length > 0) return { next: 'now' }
 
+    return { next: 'later', delayMs: this.#nextStepDelayMs() }
+  }
+
+  /** The time until the next renewal or poll. */
+  #nextStepDelayMs(): number {
+    const { reservations, isNeeded, clock } = this.#deps
     const renewalsInMs = [...reservations.values()].map(({ renewMs }) => renewMs - clock.monotonicMs())
     const pollMs = isNeeded() ? networkTimes.relaysPollMs : times.idlePollMs
-    const soonestMs = Math.min(pollMs, ...renewalsInMs)
-    return { next: 'later', delayMs: Math.max(stepDelayMinMs, soonestMs) }
+    return Math.max(stepDelayMinMs, Math.min(pollMs, ...renewalsInMs))
   }
 
   #dropAllBut(kept: readonly PeerId[]): void {
@@ -144,8 +149,7 @@ export class Reservations extends WakeableWorker {
 
   /**
    * The relays to request reservations from. Chosen relays and `bridges` come first. Others are added only if this peer
-   * needs a relay and has no chosen, unlimited one. Among those, public relays are preferred because peers elsewhere
-   * can reach them, and are also asked in order to replace local ones.
+   * needs a relay and has no content relay.
    */
   #relaysToAsk(nowMs: number): PeerId[] {
     const { reservations, isChosen, isNeeded } = this.#deps
@@ -160,13 +164,21 @@ export class Reservations extends WakeableWorker {
       return preferred.map(({ peer }) => peer).filter((peer) => !this.#setAside.has(peer))
 
     const missingCount = networkLimits.relaysWanted - reservations.size - preferred.length
+    return [...preferred, ...this.#chooseAmong(others, missingCount)].map(({ peer }) => peer)
+  }
+
+  /**
+   * Public relays are preferred, because peers elsewhere can reach them. So they fill the missing places first, and one
+   * more is asked for each local relay in use, to replace it. Local candidates get the places that remain.
+   */
+  #chooseAmong(candidates: readonly Candidate[], missingCount: number): Candidate[] {
     const publicWanted = Math.max(0, missingCount) + this.#localRelays().length
-    const publicOnes = others.filter(({ isLocal }) => !isLocal).slice(0, publicWanted)
+    const publicOnes = candidates.filter(({ isLocal }) => !isLocal).slice(0, publicWanted)
 
     const localWanted = Math.max(0, missingCount - publicOnes.length)
-    const localOnes = others.filter(({ isLocal }) => isLocal).slice(0, localWanted)
+    const localOnes = candidates.filter(({ isLocal }) => isLocal).slice(0, localWanted)
 
-    return [...preferred, ...publicOnes, ...localOnes].map(({ peer }) => peer)
+    return [...publicOnes, ...localOnes]
   }
 
   #hasContentRelay(): boolean {
@@ -219,7 +231,7 @@ export class Reservations extends WakeableWorker {
   }
 
   async #reserve(relay: PeerId, options: Abortable): Promise<void> {
-    const { reservations, clock, log } = this.#deps
+    const { clock, log } = this.#deps
     const connection = this.#directConnections().find((connection) => remotePeerOf(connection) === relay)
 
     try {
@@ -233,18 +245,23 @@ export class Reservations extends WakeableWorker {
       if (connection.status !== 'open')
         throw new NetError('CIRCUIT_FAILED', 'the relay disconnected', { retryable: true })
 
-      const previous = reservations.get(relay)
-      reservations.set(relay, reservation)
-      this.#refusals.delete(relay)
-      this.#lastFailure = undefined
-
-      if (previous?.addresses.join() !== reservation.addresses.join()) this.#deps.onChange()
+      this.#granted(relay, reservation)
     } catch (error) {
       options.signal?.throwIfAborted()
       const why = `the relay ${relay}: ${sentenceOf(error)}`
       log.debug(why)
       this.#refused(relay, why)
     }
+  }
+
+  #granted(relay: PeerId, reservation: Reservation): void {
+    const previous = this.#deps.reservations.get(relay)
+    this.#deps.reservations.set(relay, reservation)
+    this.#refusals.delete(relay)
+    this.#lastFailure = undefined
+
+    const haveAddressesChanged = previous?.addresses.join() !== reservation.addresses.join()
+    if (haveAddressesChanged) this.#deps.onChange()
   }
 
   // Records a refusal and schedules the retry. A reservation whose renewal failed is used until it expires.

@@ -224,10 +224,7 @@ export class RelayServer {
     const target = this.#directConnectionTo(to, connection)
     if (!this.#reservations.has(to) || !target) return await hop.refuse(circuitStatus.noReservation, { signal })
 
-    // A circuit is unlimited if either end is trusted. Requiring both would exclude browsers, which cannot be listed in
-    // `relay.peers` because their identity changes with each visit.
-    const isTargetLimited = this.#termsOf(to).circuit !== undefined
-    const terms = isTargetLimited ? this.#termsOf(from) : this.#termsOf(to)
+    const terms = this.#termsBetween(from, to)
     const circuit: Circuit = { from, to, site: limitedSiteOf(connection), terms }
     if (!this.#hasRoomForCircuit(circuit)) return await hop.refuse(circuitStatus.resourceLimitExceeded, { signal })
 
@@ -239,15 +236,31 @@ export class RelayServer {
       if (!stop) return await hop.refuse(circuitStatus.connectionFailed, { signal })
 
       await hop.write({ type: hopTypes.status, status: circuitStatus.ok, limits: limitsForMessage(terms) }, { signal })
+      // From here on, the count is released when the circuit ends.
       isJoined = true
-
-      const channelOptions = { clock: this.#deps.clock, unreadMost: networkLimits.servedUnreadBytesMax }
-      const callerChannel = new StreamChannel(hop.take(), from, channelOptions)
-      const targetChannel = new StreamChannel(stop, to, channelOptions)
-      void this.#connectStreams(callerChannel, targetChannel, terms).finally(() => this.#countCircuit(circuit, -1))
+      this.#join(circuit, hop.take(), stop)
     } finally {
       if (!isJoined) this.#countCircuit(circuit, -1)
     }
+  }
+
+  /**
+   * A circuit is unlimited if either end is trusted. Requiring both would exclude browsers, which cannot be listed in
+   * `relay.peers` because their identity changes with each visit.
+   */
+  #termsBetween(from: PeerId, to: PeerId): RelayTerms {
+    const isTargetLimited = this.#termsOf(to).circuit !== undefined
+    return isTargetLimited ? this.#termsOf(from) : this.#termsOf(to)
+  }
+
+  /** Relays between the two streams in the background. */
+  #join(circuit: Circuit, callerStream: Stream, targetStream: Stream): void {
+    const options = { clock: this.#deps.clock, unreadMost: networkLimits.servedUnreadBytesMax }
+    const callerChannel = new StreamChannel(callerStream, circuit.from, options)
+    const targetChannel = new StreamChannel(targetStream, circuit.to, options)
+
+    const relaying = this.#connectStreams(callerChannel, targetChannel, circuit.terms)
+    void relaying.finally(() => this.#countCircuit(circuit, -1))
   }
 
   /** Opens a STOP stream to the destination peer. Undefined if that fails or the peer refuses. */

@@ -205,12 +205,13 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     const others = this.#ledger.admitted().filter((peer) => peer !== membership.self)
     const isCutOff = others.length > 0 && !others.some((peer) => membership.proven(peer))
 
-    if (!isMismatch) this.#mismatchSinceMs = undefined
-    else if (isCutOff) this.#mismatchSinceMs = nowMs
-    else this.#mismatchSinceMs ??= nowMs
+    if (!isMismatch) {
+      this.#mismatchSinceMs = undefined
+      return false
+    }
 
-    const mismatchMs = nowMs - (this.#mismatchSinceMs ?? nowMs)
-    return mismatchMs >= rotationLimits.repairDelayMs
+    if (isCutOff || this.#mismatchSinceMs === undefined) this.#mismatchSinceMs = nowMs
+    return nowMs - this.#mismatchSinceMs >= rotationLimits.repairDelayMs
   }
 
   /** Whether this peer may replace the secret, and either the roles or a refused rotation call for that. */
@@ -223,26 +224,33 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     return this.#refusedGenerations.values().some((generation) => generation >= ownSecrets.generation)
   }
 
-  async #createRotation({ exclude, keepsTickets }: RotateRequest): Promise<Rotation> {
-    const { membership, random, clock, signer } = this.#deps
+  async #createRotation(request: RotateRequest): Promise<Rotation> {
+    const { membership, signer } = this.#deps
     const ownSecrets = this.#currentSecrets()
-    const ledger = this.#ledger
 
-    requireRight(ledger, membership.self, 'replaceSecret')
+    requireRight(this.#ledger, membership.self, 'replaceSecret')
     if (ownSecrets?.current.kind !== 'member')
       throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
-    if (exclude.includes(membership.self)) throw refused(`a peer cannot exclude itself; ${memberAdvice.leave}`)
+    if (request.exclude.includes(membership.self)) throw refused(`a peer cannot exclude itself; ${memberAdvice.leave}`)
 
-    const present = membership.members().filter(({ state, peer }) => state !== 'left' || peer === membership.self)
-    const candidates = ledger.hasRoles ? ledger.admitted() : present.map(({ peer }) => peer)
-    const recipients = candidates.filter((peer) => !exclude.includes(peer))
+    const rotation = this.#nextRotation(ownSecrets, request)
+    await this.#adopt(ownSecrets, rotation, signRotation(signer, rotation))
+    return rotation
+  }
+
+  #nextRotation(ownSecrets: Secrets, { exclude, keepsTickets }: RotateRequest): Rotation {
+    const { membership, random, clock } = this.#deps
+    const ledger = this.#ledger
+
+    const recipients = this.#possibleRecipients().filter((peer) => !exclude.includes(peer))
     const isStorage = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
 
     const generation = Math.max(ownSecrets.generation, ...this.#refusedGenerations.values()) + 1
+    // Tickets, the invites of a cluster with roles, are void if they were issued before the generation `ticketsSince`.
     const keptTicketsSince = keepsTickets ? rotationOf(ownSecrets)?.roles?.ticketsSince : undefined
     const ticketsSince = keptTicketsSince ?? generation
 
-    const rotation: Rotation = {
+    return {
       by: membership.self,
       generation,
       secret: newSecret(random),
@@ -251,9 +259,13 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       excluded: exclude,
       startedMs: Math.round(clock.nowMs()),
     }
+  }
 
-    await this.#adopt(ownSecrets, rotation, signRotation(signer, rotation))
-    return rotation
+  /** With roles, the peers that the ledger admits. Otherwise this peer, and the members that have not left. */
+  #possibleRecipients(): PeerId[] {
+    const { membership } = this.#deps
+    const present = membership.members().filter(({ state, peer }) => state !== 'left' || peer === membership.self)
+    return this.#ledger.hasRoles ? this.#ledger.admitted() : present.map(({ peer }) => peer)
   }
 
   async #adopt(ownSecrets: Secrets, rotation: Rotation, signed: Uint8Array): Promise<void> {

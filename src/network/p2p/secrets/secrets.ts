@@ -138,14 +138,7 @@ export function rotated(
   const overlapMs = excludes ? rotationLimits.exclusionOverlapMs : times.rotationOverlapMs
   const untilMs = startedMs + overlapMs
 
-  const members = new Set(receivers)
-  // Older secrets no longer admit peers that this rotation leaves out. After an exclusion, they also expire early.
-  const olderSecrets = secrets.previous.map((previous) => ({
-    ...previous,
-    members: previous.members.filter((peer) => members.has(peer)),
-    untilMs: excludes ? Math.min(previous.untilMs, untilMs) : previous.untilMs,
-    bootstrap: previous.bootstrap && !excludes,
-  }))
+  const olderSecrets = secrets.previous.map((previous) => narrowed(previous, { receivers, excludes, untilMs }))
   const replaced = { secret: secrets.current.bytes, untilMs, members: receivers, bootstrap: !excludes }
 
   const previous = [replaced, ...olderSecrets]
@@ -154,6 +147,21 @@ export function rotated(
     .map((secret) => convertedToKind(secret, secrets.current.kind, current.kind))
 
   return { current, generation: rotation.generation, rotation: signed, previous }
+}
+
+/**
+ * An older secret after another rotation. It no longer admits the peers that the rotation leaves out. After an
+ * exclusion, it also admits no bootstrap peers, and expires by `untilMs`.
+ */
+function narrowed(
+  previous: PreviousSecret,
+  { receivers, excludes, untilMs }: { receivers: readonly PeerId[]; excludes: boolean; untilMs: number },
+): PreviousSecret {
+  const receiverSet = new Set(receivers)
+  const members = previous.members.filter((peer) => receiverSet.has(peer))
+  if (!excludes) return { ...previous, members }
+
+  return { ...previous, members, untilMs: Math.min(previous.untilMs, untilMs), bootstrap: false }
 }
 
 /** A previous secret after the kind of the current key has changed. A storage machine keeps only network keys. */
