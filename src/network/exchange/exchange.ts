@@ -324,8 +324,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
   }
 
   /**
-   * Connects only to a peer that `askConnected` would ask. One check is enough: the oldest connections are listed first,
-   * so a peer stays within the first `askedPeersMax` while its stream is open.
+   * Connects only to a peer that `askConnected` would ask. One check is enough: the oldest connections are listed
+   * first, so a peer stays within the first `askedPeersMax` while its stream is open.
    */
   #connectLastSupplier(peer: PeerId, events: SupplierEvents): Promise<Supplier> | undefined {
     const askable = peersToAsk(this.#deps.network.connected())

@@ -173,7 +173,7 @@ export class Follower extends WakeableWorker {
     return [this.#deps.roots.updates, ...serverIds].join()
   }
 
-  /** Announces the region's next roots where they are missing, and moves the pass past them, or past `first` if none. */
+  /** Announces the region's next roots where they are missing, and moves the pass on, at least past `first`. */
   async #checkBatch(pass: Pass, region: Region, first: Root, signal: AbortSignal): Promise<void> {
     const stored = this.#deps.roots.after(pass.after, region.prefix, limits.announcedAtOnce)
     const batch = pass.isLost ? stored.map((root) => ({ ...root, holders: [] })) : stored

@@ -94,8 +94,8 @@ export class SendQueues {
   }
 
   /**
-   * Calls `giveUp` after `times.stallMs`, or earlier if another subscriber has room and is kept waiting. That shows only
-   * after a while, because a burst fills all queues at once. Returns a function that cancels the checks.
+   * Calls `giveUp` after `times.stallMs`, or earlier if another subscriber has room and is kept waiting. That shows
+   * only after a while, because a burst fills all queues at once. Returns a function that cancels the checks.
    */
   #whenWaitIsOver(topic: string, giveUp: () => void): () => void {
     let waitedMs = 0

@@ -70,8 +70,8 @@ export function secureOptimistically<C extends MultiaddrConnection>(connection: 
     const proposal = data.slice()
     inner.sendData = sendData
 
-    // A peer accepts a proposal by echoing it. Hand libp2p a made-up echo now, so that it goes on at once. The real echo
-    // is checked and removed when it arrives.
+    // A peer accepts a proposal by echoing it. Hand libp2p a made-up echo now, so that it goes on at once. The real
+    // echo is checked and removed when it arrives.
     const deliverUnchecked = compareReply(connection, new ExpectedReply(proposal))
     queueMicrotask(() => deliverUnchecked(proposal))
 
