@@ -53,7 +53,7 @@ type ParentCheck = Pick<Inspected, 'parent' | 'volume'> | Inaccessible
 interface CallCache {
   earlier?: ReadonlyMap<string, Inspected> | undefined
   /** The checks of parent directories, by their paths. */
-  aboves: Map<string, Promise<ParentCheck>>
+  parentChecks: Map<string, Promise<ParentCheck>>
   /** The names in each directory, grouped by their Unicode form NFC. Undefined if it cannot be listed. */
   names: Map<string, Promise<ReadonlyMap<string, string[]> | undefined>>
   mounts: { has(path: string): boolean }
@@ -93,7 +93,7 @@ export class Inspector {
    * Inspects paths, in order. `earlier`: results whose index entries are still valid, for reuse. Throws FOLDER_PAUSED.
    */
   async at(paths: readonly string[], earlier?: ReadonlyMap<string, Inspected>): Promise<(Inspected | Inaccessible)[]> {
-    const { files, root, databases } = this.#deps
+    const { files, root } = this.#deps
     const cache = { ...(await this.#newCache()), earlier }
 
     const results: (Inspected | Inaccessible)[] = []
@@ -109,18 +109,23 @@ export class Inspector {
 
     await this.#markEvicted(results)
     await this.#confirmMissing(results, cache)
+    await this.#addJournals(results)
+    return results
+  }
 
+  /** Sets `journals` for each file that may be a database, and includes them in its stat. */
+  async #addJournals(results: readonly (Inspected | Inaccessible)[]): Promise<void> {
+    const { databases } = this.#deps
     const possibleDatabases = results.filter(
       (each): each is Inspected =>
         !isInaccessible(each) && each.diskStat?.kind === 'file' && hasDatabaseSize(each.diskStat),
     )
+
     const journals = await databases.journalsOf(possibleDatabases.map(({ path }) => path))
     for (const inspected of possibleDatabases) {
       inspected.journals = journals.get(inspected.path) ?? noJournals
       inspected.diskStat = withJournal(inspected.diskStat!, inspected.journals)
     }
-
-    return results
   }
 
   async #newCache(): Promise<CallCache> {
@@ -129,7 +134,7 @@ export class Inspector {
       this.#deepChecks = { sinceMs: clock.monotonicMs(), checked: new Map() }
 
     return {
-      aboves: new Map(),
+      parentChecks: new Map(),
       names: new Map(),
       stats: new Map(),
       deep: this.#deepChecks.checked,
@@ -145,7 +150,7 @@ export class Inspector {
     const needed = new Set<string>()
     for (const start of folders) {
       for (let folder = start; isDeep(folder); folder = parentOf(folder)) {
-        if (needed.has(folder) || cache.aboves.has(folder)) break
+        if (needed.has(folder) || cache.parentChecks.has(folder)) break
         needed.add(folder)
         if (cache.deep.has(folder)) break
       }
@@ -201,18 +206,20 @@ export class Inspector {
 
     const cache = { ...(await this.#newCache()), earlier }
     for (const group of chunksOf(missing, statsAtOnce)) {
-      const reachable: { at: number; path: string; above: ParentCheck }[] = []
+      const reachable: { at: number; path: string; parentCheck: ParentCheck }[] = []
       for (const at of group) {
         const { path } = results[at]!
         const parentCheck = await this.#checkParent(parentOf(path), cache)
         if (isInaccessible(parentCheck)) results[at] = parentCheck
-        else if (parentCheck.parent) reachable.push({ at, path, above: parentCheck })
+        else if (parentCheck.parent) reachable.push({ at, path, parentCheck })
       }
       if (reachable.length === 0) continue
 
       const stats = await files.statAll(reachable.map(({ path }) => root.at(path)))
-      for (const [position, { at, path, above: parentCheck }] of reachable.entries())
-        if (stats[position]) results[at] = await this.#inspectOne(path, parentCheck, stats[position], cache)
+      for (const [position, { at, path, parentCheck }] of reachable.entries()) {
+        const stat = stats[position]
+        if (stat) results[at] = await this.#inspectOne(path, parentCheck, stat, cache)
+      }
     }
   }
 
@@ -255,28 +262,29 @@ export class Inspector {
 
   /** Inspects a parent directory. The result is cached, since many paths share it. */
   #checkParent(folder: string, cache: CallCache): Promise<ParentCheck> {
-    const { root, volumes } = this.#deps
-    const cached = cache.aboves.get(folder)
+    const cached = cache.parentChecks.get(folder)
     if (cached) return cached
 
-    const inspect = async (): Promise<ParentCheck> => {
-      if (folder === '') {
-        const parent = await root.require()
-        return { parent, volume: await volumes.at('', parent) }
-      }
+    const check = this.#inspectParent(folder, cache)
+    cache.parentChecks.set(folder, check)
+    return check
+  }
 
-      const reusedCheck = cache.deep.has(folder) && (await this.#reuseDeepCheck(folder, cache))
-      if (reusedCheck) return reusedCheck
-
-      const parentCheck = await this.#checkParent(parentOf(folder), cache)
-      if (isInaccessible(parentCheck) || !parentCheck.parent)
-        return await this.#asParent(folder, parentCheck, undefined, cache)
-      return await this.#asParent(folder, parentCheck, await this.#statDirectory(folder, cache), cache)
+  /** Checks a directory's ancestors, from the root down, and then the directory itself. */
+  async #inspectParent(folder: string, cache: CallCache): Promise<ParentCheck> {
+    const { root, volumes } = this.#deps
+    if (folder === '') {
+      const parent = await root.require()
+      return { parent, volume: await volumes.at('', parent) }
     }
 
-    const check = inspect()
-    cache.aboves.set(folder, check)
-    return check
+    const reusedCheck = cache.deep.has(folder) && (await this.#reuseDeepCheck(folder, cache))
+    if (reusedCheck) return reusedCheck
+
+    const parentCheck = await this.#checkParent(parentOf(folder), cache)
+    const isReachable = !isInaccessible(parentCheck) && parentCheck.parent !== undefined
+    const stat = isReachable ? await this.#statDirectory(folder, cache) : undefined
+    return await this.#asParent(folder, parentCheck, stat, cache)
   }
 
   /** Inspects a directory as a parent, given its stat and the check of its own parent. */
@@ -321,7 +329,8 @@ export class Inspector {
 
     const { index, root, volumes, databases, readOnly } = this.#deps
     const { parent } = parentCheck
-    const { entry } = cache.earlier?.get(path) ?? { entry: index.get(path) }
+    const earlier = cache.earlier?.get(path)
+    const entry = earlier ? earlier.entry : index.get(path)
 
     let diskStat: FileStat | undefined
     let isTaken = false
@@ -365,16 +374,16 @@ export class Inspector {
     const { files, root, spellings } = this.#deps
     const folder = parentOf(path)
     const name = nameOf(path)
-    // If the directory cannot be listed, trust `stat`.
-    const listed =
-      names.get(folder) ??
-      files.list(root.at(folder)).then(
+    if (!names.has(folder)) {
+      // If the directory cannot be listed, trust `stat`.
+      const listing = files.list(root.at(folder)).then(
         (all) => Map.groupBy(all.names, (listedName) => listedName.normalize()),
         (error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? new Map<string, string[]>() : undefined),
       )
-    names.set(folder, listed)
+      names.set(folder, listing)
+    }
 
-    const formsByName = await listed
+    const formsByName = await names.get(folder)
     if (!formsByName) return true
 
     const forms = formsByName.get(name.normalize()) ?? []

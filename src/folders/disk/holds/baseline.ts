@@ -47,6 +47,18 @@ interface Walk extends Abortable {
   relocation: Relocation | undefined
 }
 
+/** What is known about an existing path before its content is read. */
+interface Evidence {
+  /** The versions of the path that the shared folder still has. */
+  retainedVersions: PathVersion[]
+  /** The path's entry in the closed index, if the shared state has seen its write. */
+  usableEntry: IndexEntry | undefined
+  /** The closed index describes this directory, and lacks the path. */
+  hasAppeared: boolean
+  /** False for a directory that contains something to share. */
+  isAllHeld: boolean
+}
+
 /** `cid` is undefined if it was not needed, or the file cannot be read. */
 type Found = Inspected & Existing & { cid: CID | undefined }
 
@@ -157,8 +169,8 @@ export class Baseline {
   }
 
   /**
-   * The index changes for one existing path. The closed index decides if it can. Otherwise the file is compared with
-   * the versions that the folder retains. `isAllHeld` is the result of `#walk` for a directory, and true for a file.
+   * The index changes for one existing path. The closed index decides if it can, and `#compareWithVersions` otherwise.
+   * `isAllHeld` is the result of `#walk` for a directory, and true for a file.
    */
   async #changesFor(
     inspected: Inspected,
@@ -196,17 +208,27 @@ export class Baseline {
       return [this.#toBeRead(usableEntry)]
     if (isJournal || diskStat.kind === 'other') return []
 
+    const hasAppeared = walk.isSameRoot && !closedEntry
+    return await this.#compareWithVersions(inspected, { retainedVersions, usableEntry, hasAppeared, isAllHeld }, walk)
+  }
+
+  /** The index changes for an existing path, judging by which of its known versions it equals. */
+  async #compareWithVersions(inspected: Inspected, evidence: Evidence, walk: Walk): Promise<IndexChange[]> {
+    const { retainedVersions, usableEntry, hasAppeared, isAllHeld } = evidence
+    const { path, isMount } = inspected
+    const diskStat = inspected.diskStat!
+
     const versions = usableEntry
       ? [...retainedVersions, { item: usableEntry.item, tag: usableEntry.tag!, isCurrent: false }]
       : retainedVersions
-    const existing = { diskStat, versions, hasAppeared: walk.isSameRoot && !closedEntry }
+    const existing = { diskStat, versions, hasAppeared }
     const cid = needsHash(existing) ? await this.#hash(path, diskStat, walk).catch(leaveUnhashed(walk)) : undefined
     const found = { ...inspected, ...existing, cid }
 
     const fate = fateOf(existing, cid)
-
     if (fate.is === 'new') return []
     if (fate.is === 'different') return await this.#displace(found, 'different')
+
     const { item, tag } = fate.version
     const entry = this.#toBeRead({ path, tag, item, stat: diskStat, isMount })
 

@@ -351,29 +351,10 @@ export class FileIndex {
   }
 
   #operations(change: IndexChange): TableOperation[] {
-    if ('entry' in change) {
-      const { entry } = change
-      const value = entryRows.encode(entry)
-      const operations: TableOperation[] = [{ put: this.#entryKey(entry.path), value }]
-      const key = unstoredKey(entry)
-      if (key) operations.push(...this.#putOrDelete(key, value))
-      return operations
-    }
+    if ('entry' in change) return this.#putEntry(change.entry)
     if ('forget' in change) return [{ delete: this.#entryKey(change.forget) }]
-
-    if ('wanted' in change) {
-      const { path, item, tag } = change.wanted
-      const oppositeKey = this.#queueKey(path, item ? 'removal' : 'write')
-      return [
-        { delete: oppositeKey },
-        { put: this.#wantedKey(change.wanted), value: wantedRows.encode({ path, item, tag }) },
-      ]
-    }
-    if ('done' in change) {
-      const { done: path, was } = change
-      if (was) return [{ delete: this.#wantedKey({ path, item: was.item }) }]
-      return [{ delete: this.#queueKey(path, 'removal') }, { delete: this.#queueKey(path, 'write') }]
-    }
+    if ('wanted' in change) return this.#enqueue(change.wanted)
+    if ('done' in change) return this.#dequeue(change.done, change.was)
 
     if ('hold' in change) return this.#putOrDelete(`held/${pathKey(change.hold.path)}`, holdRows.encode(change.hold))
     if ('released' in change) return this.#putOrDelete(`held/${pathKey(change.released)}`, undefined)
@@ -396,19 +377,36 @@ export class FileIndex {
 
     if ('unlocked' in change) {
       const { unlocked: path, mode } = change
-      return this.#putOrDelete(
-        `unlocked/${hashOf(path)}`,
-        mode === undefined ? undefined : unlockedRows.encode({ path, mode }),
-      )
+      const value = mode === undefined ? undefined : unlockedRows.encode({ path, mode })
+      return this.#putOrDelete(`unlocked/${hashOf(path)}`, value)
     }
     if ('evicted' in change) {
       const { evicted: path, inode } = change
-      return this.#putOrDelete(
-        `stub/${hashOf(path)}`,
-        inode === undefined ? undefined : stubRows.encode({ path, inode }),
-      )
+      const value = inode === undefined ? undefined : stubRows.encode({ path, inode })
+      return this.#putOrDelete(`stub/${hashOf(path)}`, value)
     }
     return this.#putOrDelete('latest-stub', latestStubRows.encode(change))
+  }
+
+  #putEntry(entry: IndexEntry): TableOperation[] {
+    const value = entryRows.encode(entry)
+    const operations: TableOperation[] = [{ put: this.#entryKey(entry.path), value }]
+
+    const key = unstoredKey(entry)
+    if (key) operations.push(...this.#putOrDelete(key, value))
+    return operations
+  }
+
+  /** A path has either a write or a removal queued, so this also deletes the row of the other kind. */
+  #enqueue({ path, item, tag }: Wanted): TableOperation[] {
+    const oppositeKey = this.#queueKey(path, item ? 'removal' : 'write')
+    const value = wantedRows.encode({ path, item, tag })
+    return [{ delete: oppositeKey }, { put: this.#wantedKey({ path, item }), value }]
+  }
+
+  #dequeue(path: string, queued: Wanted | undefined): TableOperation[] {
+    if (queued) return [{ delete: this.#wantedKey({ path, item: queued.item }) }]
+    return [{ delete: this.#queueKey(path, 'removal') }, { delete: this.#queueKey(path, 'write') }]
   }
 
   #putOrDelete(key: string, value: Uint8Array | undefined): TableOperation[] {

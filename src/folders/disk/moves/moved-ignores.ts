@@ -126,17 +126,28 @@ function mayBeDirectory(stat: FileStat | Error | undefined): boolean {
   return stat instanceof Error || stat?.kind === 'folder'
 }
 
+/** The state of one call of `keepIgnored`. */
+interface Search {
+  renamed: Renamed
+  /** The old paths of the directories to search, by their new paths. */
+  directories: Map<string, string>
+  /** The paths that must stay ignored although no rule matches them now. */
+  newMovedPaths: MovedPath[]
+  /** The earlier moved paths that no longer have their ignored entry. */
+  vacated: Set<string>
+}
+
 /** Adds the ignored paths of renamed directories to `moved`; true if it changed. Call it before sharing the renames. */
 export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean> {
-  const { files, root, index, keeper, ignores } = deps
+  const { index, keeper } = deps
   const { moved } = keeper
   if (!moved.mayApply || renamed.size === 0) return false
 
   const directories = await directoriesOf(deps, renamed)
-  const newMovedPaths: MovedPath[] = []
-  const vacated = new Set<string>()
+  const search: Search = { renamed, directories, newMovedPaths: [], vacated: new Set() }
+  const { newMovedPaths, vacated } = search
 
-  // The loop adds subdirectories to `directories`, and so visits them too.
+  // `searchUnshared` adds subdirectories to `directories`, so the loop visits them too.
   for (const [to, from] of directories) {
     const names = await namesIn(deps, to)
     if (!names) {
@@ -150,28 +161,37 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
       if (moved.has(path) && index.get(pathIn(from, name))?.tag !== undefined) vacated.add(path)
     }
 
-    const mayBeUnshared = names.filter(
-      (name) => !renamed.has(pathIn(to, name)) && index.get(pathIn(from, name))?.item.type !== 'file',
-    )
-    const stats = await files.statAll(mayBeUnshared.map((name) => root.at(pathIn(to, name))))
-
-    for (const [at, name] of mayBeUnshared.entries()) {
-      const oldPath = pathIn(from, name)
-      const path = pathIn(to, name)
-      const isFolder = mayBeDirectory(stats[at])
-      if (moved.has(oldPath) && !(await root.has(oldPath))) vacated.add(oldPath)
-
-      const movedPath = moved.after(oldPath, path, isFolder)
-      if (movedPath) {
-        newMovedPaths.push(movedPath)
-      } else if (isFolder && !ignores(path, true)) {
-        // Search this subdirectory too. If it has only ignored files, the scan has left it out of `renamed`.
-        directories.set(path, oldPath)
-      }
-    }
+    await searchUnshared(deps, { from, to, names }, search)
   }
 
   return await moved.update(newMovedPaths, ({ path }) => !vacated.has(path))
+}
+
+/** Examines those `names` in a renamed directory that are neither indexed files nor known to be renamed. */
+async function searchUnshared(
+  { files, root, index, keeper: { moved }, ignores }: Deps,
+  { from, to, names }: { from: string; to: string; names: readonly string[] },
+  { renamed, directories, newMovedPaths, vacated }: Search,
+): Promise<void> {
+  const mayBeUnshared = names.filter(
+    (name) => !renamed.has(pathIn(to, name)) && index.get(pathIn(from, name))?.item.type !== 'file',
+  )
+  const stats = await files.statAll(mayBeUnshared.map((name) => root.at(pathIn(to, name))))
+
+  for (const [at, name] of mayBeUnshared.entries()) {
+    const oldPath = pathIn(from, name)
+    const path = pathIn(to, name)
+    const isFolder = mayBeDirectory(stats[at])
+    if (moved.has(oldPath) && !(await root.has(oldPath))) vacated.add(oldPath)
+
+    const movedPath = moved.after(oldPath, path, isFolder)
+    if (movedPath) {
+      newMovedPaths.push(movedPath)
+    } else if (isFolder && !ignores(path, true)) {
+      // Search this subdirectory too. If it has only ignored files, the scan has left it out of `renamed`.
+      directories.set(path, oldPath)
+    }
+  }
 }
 
 /** The names in a directory, as a scan spells them. None if it is missing, and undefined if it is unreadable. */

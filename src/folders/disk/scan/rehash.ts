@@ -21,6 +21,15 @@ interface RehashDeps extends DiskParts {
   onChanged: (path: string) => void
 }
 
+interface GroupResult {
+  /** The files whose content differs from the index, or cannot be read. */
+  changed: IndexEntry[]
+  /** The unchanged files that no longer need their `mayChangeUnseen` mark. */
+  toUnmark: IndexEntry[]
+  /** The last path that was hashed, if the time ran out. */
+  stoppedAt: string | undefined
+}
+
 const filesAtOnce = 200
 
 export class Rehash {
@@ -90,43 +99,11 @@ export class Rehash {
 
   /** Rehashes files until `untilMs`, and records its progress. */
   async #check(after: string | undefined, untilMs: number, { signal }: Abortable): Promise<void> {
-    const { files, index, root, inspector, databases, clock } = this.#deps
+    const { index, clock } = this.#deps
     const rows = index.all(after).filter(({ item }) => item.type === 'file')
 
     for (const group of chunksOf(rows, filesAtOnce)) {
-      const run = new AddRun(discardingWriter, { profile: defaultProfile, signal })
-      const all = await inspector.at(group.map(({ path }) => path))
-      const inspected = all.filter((each): each is Inspected => !isInaccessible(each) && isRehashed(each))
-      const untouched = inspected.map(({ entry }) => entry!)
-      const noLongerOpen = await this.#closedAmong(inspected)
-
-      // Small files are hashed together, and the others one by one below.
-      const small = untouched.filter(
-        ({ stat }) => stat.sizeBytes <= limits.inlineBytesMax && stat.journal === undefined,
-      )
-      const smallPlaces = small.map(({ path }) => root.at(path))
-      const parts = await files.addAll(run, smallPlaces)
-
-      const changed: IndexEntry[] = []
-      const toUnmark: IndexEntry[] = []
-      let stoppedAt: string | undefined
-      for (const entry of untouched) {
-        const { path, item, stat } = entry
-        const smallPosition = small.indexOf(entry)
-        const smallPart = smallPosition < 0 ? undefined : parts[smallPosition]
-        // An unreadable file is scanned again too, which reports the reason.
-        const part = smallPart ?? (await databases.add(run, path, stat).catch(() => undefined))
-        signal?.throwIfAborted()
-
-        if (item.type === 'file' && !part?.cid.equals(item.cid)) changed.push(entry)
-        else if (noLongerOpen.has(path)) toUnmark.push(entry)
-
-        if (clock.monotonicMs() >= untilMs) {
-          stoppedAt = path
-          break
-        }
-      }
-
+      const { changed, toUnmark, stoppedAt } = await this.#hashGroup(group, untilMs, { signal })
       await this.#update(toUnmark, (entry) => ({ ...entry, mayChangeUnseen: undefined }))
       await this.#markForReading(changed)
       if (stoppedAt !== undefined) return await this.#saveProgress(stoppedAt)
@@ -135,6 +112,37 @@ export class Rehash {
     await index.sweepUnstored()
     this.#unsavedDoneAtMs = clock.nowMs()
     if (index.rehash.after !== undefined) await this.#saveProgress(undefined)
+  }
+
+  /** Hashes those files of a group that look unchanged, until `untilMs`. */
+  async #hashGroup(group: readonly IndexEntry[], untilMs: number, { signal }: Abortable): Promise<GroupResult> {
+    const { files, root, inspector, databases, clock } = this.#deps
+    const run = new AddRun(discardingWriter, { profile: defaultProfile, signal })
+    const all = await inspector.at(group.map(({ path }) => path))
+    const inspected = all.filter((each): each is Inspected => !isInaccessible(each) && isRehashed(each))
+    const untouched = inspected.map(({ entry }) => entry!)
+    const noLongerOpen = await this.#closedAmong(inspected)
+
+    // Small files are hashed together, and the others one by one below.
+    const small = untouched.filter(isSmallWithoutJournal)
+    const smallPlaces = small.map(({ path }) => root.at(path))
+    const parts = await files.addAll(run, smallPlaces)
+    const smallParts = new Map(small.map((entry, at) => [entry, parts[at]]))
+
+    const changed: IndexEntry[] = []
+    const toUnmark: IndexEntry[] = []
+    for (const entry of untouched) {
+      const { path, item, stat } = entry
+      // An unreadable file is scanned again too, which reports the reason.
+      const part = smallParts.get(entry) ?? (await databases.add(run, path, stat).catch(() => undefined))
+      signal?.throwIfAborted()
+
+      if (item.type === 'file' && !part?.cid.equals(item.cid)) changed.push(entry)
+      else if (noLongerOpen.has(path)) toUnmark.push(entry)
+
+      if (clock.monotonicMs() >= untilMs) return { changed, toUnmark, stoppedAt: path }
+    }
+    return { changed, toUnmark, stoppedAt: undefined }
   }
 
   /** The paths that are marked `mayChangeUnseen`, but whose files are no longer open for writing or freshly changed. */
@@ -165,6 +173,10 @@ export class Rehash {
       await index.write(changes)
     })
   }
+}
+
+function isSmallWithoutJournal({ stat }: IndexEntry): boolean {
+  return stat.sizeBytes <= limits.inlineBytesMax && stat.journal === undefined
 }
 
 /** True for a file that looks unchanged, except journals, and cloud placeholders, which a read would download. */

@@ -16,6 +16,7 @@ import { discardingWriter } from '../../../content/files/add/add.ts'
 import { Lanes } from '../../../content/files/lanes.ts'
 import { codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
+import type { BlockWriter } from '../../../core/ports.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
 import { folderLimits } from '../../limits.ts'
 import { type Edit, type EditOptions, unappliedKinds, type Wanted } from '../../types.ts'
@@ -28,7 +29,7 @@ import { isStillHeld } from '../holds/held-files.ts'
 import { type IndexChange, type IndexEntry, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { enclosingDirectories, replacedAmong } from '../moves/local/detect-replaced.ts'
-import { LateMoves } from '../moves/local/late-moves.ts'
+import { type LateMove, LateMoves } from '../moves/local/late-moves.ts'
 import { hasReplacement, movedMidScan } from '../moves/local/mid-scan-moves.ts'
 import { inRenameOrder } from '../moves/local/rename-order.ts'
 import type { Origin } from '../moves/local/renames.ts'
@@ -51,22 +52,51 @@ export interface ScannerDeps extends DiskParts {
   onDamaged: (path: string) => void
 }
 
+/** The paths that `#processAll` has collected for its next batch. */
+interface NextBatch {
+  paths: Set<string>
+  /** The number of paths at which the batch is full. */
+  fullAt: number
+}
+
 /** A batch of paths that have been read, and how they relate to the index. */
 interface Batch {
   read: Read[]
+  /** When the paths were inspected. */
+  statAtMs: number
+  /** The files that a program may go on writing to without a trace in their times. */
+  inUse: ReadonlySet<string>
+  /** True if any remote change was queued. */
+  hasWanted: boolean
   /** The origins of renamed paths, by new path. */
   renamed: ReadonlyMap<string, Origin>
+  /** The previous index entries of files whose new content may be bit rot, by path. */
+  suspects: ReadonlyMap<string, IndexEntry>
   /** Directories that another directory has replaced. */
   replaced: ReadonlySet<string>
 }
 
+/** The paths of a batch, sorted by what must be done about them. */
+interface Classified {
+  /** The user's changes. */
+  differing: Read[]
+  /** Files whose new content may be bit rot. They are held. */
+  suspectFiles: Read[]
+  /** Files that a crash has damaged. They must be written again. */
+  damaged: string[]
+  /** What to write to the index. The steps that follow add to this list. */
+  changes: IndexChange[]
+}
+
 /** The edits of a batch after the state has accepted them. */
 interface SharedEdits {
-  edits: readonly Edit[]
   edited: readonly Read[]
+  /** Begins with one edit for each of `edited`. */
+  edits: readonly Edit[]
+  /** Moves whose new path was shared in an earlier batch. */
+  lateMoves: readonly LateMove[]
+  /** Begins with the new version tag of each of `edits`, and then of each of `lateMoves`. */
   tags: readonly (string | undefined)[]
-  /** When the paths were inspected. */
-  statAtMs: number
 }
 
 export class Scanner {
@@ -177,30 +207,11 @@ export class Scanner {
     { makeWay, ...options }: Abortable & WalkOptions,
     unvisited?: Set<string>,
   ): Promise<void> {
-    const { index, origins, turns, clock, exclusions } = this.#deps
+    const { index, origins, exclusions } = this.#deps
     origins.expire()
     this.#lateMoves.expire()
 
-    const collected = new Set<string>()
-    let batchSize: number = folderLimits.editsAtOnce
-    const flush = async () => {
-      const batch = [...collected]
-      collected.clear()
-      if (batch.length === 0) return
-
-      // A rule may have been added since these paths were listed.
-      await exclusions.read(options)
-
-      const askedMs = clock.monotonicMs()
-      const bytes = await turns.run(() => {
-        this.#readMs += clock.monotonicMs() - askedMs
-        return this.#processBatch(batch, options)
-      })
-
-      // Each batch rewrites the map blocks that contain its names, so small files get larger batches.
-      const isSmall = bytes <= diskLimits.editsBytes
-      batchSize = isSmall ? Math.min(2 * batchSize, folderLimits.smallEditsAtOnce) : folderLimits.editsAtOnce
-    }
+    const batch: NextBatch = { paths: new Set(), fullAt: folderLimits.editsAtOnce }
 
     // An ignore file that only lost rules is shared last, since other machines need those rules until they have the
     // rest.
@@ -208,7 +219,7 @@ export class Scanner {
     const collect = (path: string): void => {
       unvisited?.delete(path)
       if (exclusions.shortenedFiles.has(path)) shortenedIgnoreFiles.push(path)
-      else collected.add(path)
+      else batch.paths.add(path)
     }
 
     const isIndexEmpty = index.in('').next().done
@@ -220,7 +231,7 @@ export class Scanner {
         collect(next)
       } else {
         // The paths of a rename begin a batch of their own.
-        await flush()
+        await this.#flush(batch, options)
         if ('parts' in next) {
           await this.#processParts(next.parts, options, unvisited)
           continue
@@ -228,12 +239,33 @@ export class Scanner {
         for (const path of next) collect(path)
       }
 
-      if (collected.size >= batchSize) await flush().then(makeWay)
+      if (batch.paths.size >= batch.fullAt) await this.#flush(batch, options).then(makeWay)
     }
 
-    for (const path of shortenedIgnoreFiles) collected.add(path)
-    await flush()
+    for (const path of shortenedIgnoreFiles) batch.paths.add(path)
+    await this.#flush(batch, options)
     if (shortenedIgnoreFiles.length > 0) await exclusions.read(options)
+  }
+
+  /** Processes the collected paths under the lock, empties `batch`, and chooses its next size. */
+  async #flush(batch: NextBatch, options: Abortable): Promise<void> {
+    const { turns, clock, exclusions } = this.#deps
+    const paths = [...batch.paths]
+    batch.paths.clear()
+    if (paths.length === 0) return
+
+    // A rule may have been added since these paths were listed.
+    await exclusions.read(options)
+
+    const askedMs = clock.monotonicMs()
+    const bytes = await turns.run(() => {
+      this.#readMs += clock.monotonicMs() - askedMs
+      return this.#processBatch(paths, options)
+    })
+
+    // Each batch rewrites the map blocks that contain its names, so small files get larger batches.
+    const isSmall = bytes <= diskLimits.editsBytes
+    batch.fullAt = isSmall ? Math.min(2 * batch.fullAt, folderLimits.smallEditsAtOnce) : folderLimits.editsAtOnce
   }
 
   /**
@@ -389,7 +421,7 @@ export class Scanner {
 
   /** Reads changed paths, shares those that are edits, and brings the index up to date. */
   async #report(changed: Inspected[], statAtMs: number, { signal }: Abortable): Promise<void> {
-    const { store, index, root, files, mode, damage, localChanges, inspector, storage, onDamaged } = this.#deps
+    const { store, index, mode, inspector, onDamaged } = this.#deps
     using lease = store.lease('changes in a folder')
     await using writer = store.writer(lease)
 
@@ -402,20 +434,29 @@ export class Scanner {
     const { hasWanted } = index
     const renamed = await this.#deps.origins.renames.claim(read)
     const suspects = await suspectsAmong(inspector, read, renamed)
-    const batch: Batch = { read, renamed, replaced: this.#replacedAmong(read, renamed) }
+    const replaced = this.#replacedAmong(read, renamed)
+    const batch: Batch = { read, statAtMs, inUse, hasWanted, renamed, suspects, replaced }
 
-    // Separate the user's edits from what only changes the index, from crash damage and from bit rot.
+    const classified = await this.#classify(batch)
+    const shared = await this.#shareEdits(batch, classified, { writer, signal })
+    await this.#updateIndex(batch, classified, shared)
+    for (const path of classified.damaged) onDamaged(path)
+  }
+
+  /** Separates the user's edits from what only changes the index, from crash damage and from bit rot. */
+  async #classify(batch: Batch): Promise<Classified> {
+    const { index, damage } = this.#deps
+    const { read, renamed, replaced, hasWanted, statAtMs } = batch
     const changes: IndexChange[] = []
-    const differing: Read[] = []
-    const damaged: string[] = []
-    const suspectFiles: Read[] = []
+    const classified: Classified = { differing: [], suspectFiles: [], damaged: [], changes }
+
     const unignored = await this.#withoutMovedIgnores(read, renamed)
     for (const result of this.#withoutHeld(unignored, changes)) {
       const { inspected, item } = result
       const { path, entry } = inspected
 
       // The item is unchanged, so only its stat is recorded.
-      if (item && entry?.tag !== undefined && isSameItem(entry.item, item) && !batch.replaced.has(path)) {
+      if (item && entry?.tag !== undefined && isSameItem(entry.item, item) && !replaced.has(path)) {
         changes.push({ entry: this.#entryOf(result, entry, statAtMs) })
         continue
       }
@@ -428,21 +469,46 @@ export class Scanner {
         continue
       }
 
+      // A crash has damaged a file that the puller wrote.
       const repair = await damage.repairOf(inspected, item, wanted)
       if (repair) {
         changes.push(...repair)
-        damaged.push(path)
-      } else if (mode === 'receive') {
-        localChanges.record(inspected)
-      } else if (!item && this.#isSharedParent(inspected)) {
-        changes.push(...this.#withoutSharedParent(inspected))
-      } else if (suspects.has(path)) {
-        suspectFiles.push(result)
-        if (renamed.has(path)) differing.push(asBefore(result, suspects.get(path)!))
-      } else {
-        differing.push(result)
+        classified.damaged.push(path)
+        continue
       }
+
+      this.#classifyLocalChange(result, batch, classified)
     }
+    return classified
+  }
+
+  /** Adds a path to `classified` that neither the puller nor a crash has changed. */
+  #classifyLocalChange(result: Read, { renamed, suspects }: Batch, classified: Classified): void {
+    const { mode, localChanges } = this.#deps
+    const { inspected, item } = result
+    const { path } = inspected
+
+    if (mode === 'receive') {
+      localChanges.record(inspected)
+    } else if (!item && this.#isSharedParent(inspected)) {
+      classified.changes.push(...this.#withoutSharedParent(inspected))
+    } else if (suspects.has(path)) {
+      classified.suspectFiles.push(result)
+      // The rename of a suspect file is still shared, but with the file's previous content.
+      if (renamed.has(path)) classified.differing.push(asBefore(result, suspects.get(path)!))
+    } else {
+      classified.differing.push(result)
+    }
+  }
+
+  /** Gives the state the user's changes that may be shared now, and the content of the suspect files. */
+  async #shareEdits(
+    batch: Batch,
+    { differing, suspectFiles, changes }: Classified,
+    { writer, signal }: Abortable & { writer: BlockWriter },
+  ): Promise<SharedEdits> {
+    const { root, storage } = this.#deps
+    const { renamed, suspects } = batch
 
     const edited = await this.#sharableNow(differing, batch, changes)
     const edits = [...this.#editsOf(edited, batch), ...(await this.#editsBeside(edited, renamed))]
@@ -461,27 +527,29 @@ export class Scanner {
     const tags = await this.#share(allEdits, { signal, unflushed: writer })
     await writer.flush()
 
-    this.#indexEdits({ edits, edited, tags, statAtMs }, changes)
-    if (hasWanted) this.#cancelDeselectedRemovals(edits, changes)
+    return { edited, edits, lateMoves, tags }
+  }
+
+  /** Writes everything that a batch has found and shared to the index. */
+  async #updateIndex(batch: Batch, { suspectFiles, changes }: Classified, shared: SharedEdits): Promise<void> {
+    const { edits, lateMoves, tags } = shared
+    this.#indexEdits(shared, batch.statAtMs, changes)
+    if (batch.hasWanted) this.#cancelDeselectedRemovals(edits, changes)
 
     // Sync new files first, or a file that a power cut empties would look like a user's edit.
-    await this.#sync(changes, files)
+    await this.#sync(changes, this.#deps.files)
 
     const lateTags = tags.slice(edits.length)
     const lateMoveChanges = lateMoves.map(({ entry }, at) => ({ entry: { ...entry, tag: lateTags[at] ?? entry.tag } }))
     await this.#writeIndex([
-      ...changes.map((change) => marked(change, inUse)),
+      ...changes.map((change) => marked(change, batch.inUse)),
       ...lateMoveChanges,
       ...suspectFiles.map(suspectHold),
     ])
-    for (const path of damaged) onDamaged(path)
   }
 
-  /**
-   * Adds the index changes for shared edits to `changes`. `edits` begins with one edit for each of `edited`, and `tags`
-   * begins with the new version tag of each of `edits`.
-   */
-  #indexEdits({ edits, edited, tags, statAtMs }: SharedEdits, changes: IndexChange[]): void {
+  /** Adds the index changes for shared edits to `changes`. */
+  #indexEdits({ edits, edited, tags }: SharedEdits, statAtMs: number, changes: IndexChange[]): void {
     for (const [at, { path, now: item }] of edits.entries()) {
       const result = edited[at]
       if (item && result) changes.push({ entry: this.#entryOf(result, { tag: tags[at] }, statAtMs) })

@@ -23,6 +23,17 @@ interface ScanSchedulerDeps extends DiskParts {
   onChecked: (paths?: ReadonlySet<string>) => void
 }
 
+interface FullScan {
+  signal: AbortSignal
+  makeWay: () => Promise<void>
+  /** The scan runs only because it is due, and no change is expected. */
+  isRoutine: boolean
+  /** The number of watcher events before the pass checked the watcher's paths. */
+  eventsBefore: number
+  /** The number of restarts when the pass began. The scan does not count if there has been another since. */
+  restartsBefore: number
+}
+
 export class ScanScheduler {
   readonly #deps: ScanSchedulerDeps
   /** A full scan has ended since the disk was opened, or came back. */
@@ -105,7 +116,7 @@ export class ScanScheduler {
 
   /** Checks the watcher's paths, and scans everything if that is due. Returns the time until the next pass. */
   async pass(signal: AbortSignal): Promise<number> {
-    const { clock, watchQueue, scanner, exclusions, damage, deletions, turns, onChecked } = this.#deps
+    const { clock, watchQueue, scanner, exclusions, deletions, onChecked } = this.#deps
     const restartsBefore = this.#restartCount
     const makeWay = this.#newMakeWay(signal)
     const beganMs = clock.monotonicMs()
@@ -126,26 +137,7 @@ export class ScanScheduler {
     const mustScan = hasMissed || !this.isScanned || exclusions.needsScan
     if (mustScan || isDue) {
       const isRoutine = !mustScan && scanner.again.size === 0
-      const reportedBefore = scanner.reported
-      exclusions.needsScan = false
-      this.#watcherEventsAtScan = eventsBefore
-      this.#systemEventsAtScan = this.#deps.activity?.parentEvents
-
-      const atMs = clock.nowMs()
-      const cost = await scanner.scan({ signal, makeWay, checksStorage: !this.isScanned })
-      this.last = { atMs, ...cost }
-      this.#scannedAtMs = clock.monotonicMs()
-      this.#unseenWrites.afterScan(cost.files)
-      watchQueue.fitTo(cost.files)
-
-      // If a routine scan finds a change although the watcher reported nothing, the watcher is unreliable here.
-      const hasFoundUnwatchedChange =
-        isRoutine && scanner.reported > reportedBefore && watchQueue.events === eventsBefore
-      if (hasFoundUnwatchedChange) this.#distrustedUntilMs = this.#scannedAtMs + times.batchEveryMs
-
-      await turns.run(() => damage.settle())
-      this.isScanned = restartsBefore === this.#restartCount
-      onChecked()
+      await this.#scanAll({ signal, makeWay, isRoutine, eventsBefore, restartsBefore })
     }
 
     // Share a delayed mass deletion once it has ended.
@@ -161,6 +153,29 @@ export class ScanScheduler {
     if (deletesRules && exclusions.needsScan) return await this.pass(signal)
 
     return this.#untilNextPassMs()
+  }
+
+  async #scanAll({ signal, makeWay, isRoutine, eventsBefore, restartsBefore }: FullScan): Promise<void> {
+    const { clock, watchQueue, scanner, exclusions, damage, turns, onChecked } = this.#deps
+    const reportedBefore = scanner.reported
+    exclusions.needsScan = false
+    this.#watcherEventsAtScan = eventsBefore
+    this.#systemEventsAtScan = this.#deps.activity?.parentEvents
+
+    const atMs = clock.nowMs()
+    const cost = await scanner.scan({ signal, makeWay, checksStorage: !this.isScanned })
+    this.last = { atMs, ...cost }
+    this.#scannedAtMs = clock.monotonicMs()
+    this.#unseenWrites.afterScan(cost.files)
+    watchQueue.fitTo(cost.files)
+
+    // If a routine scan finds a change although the watcher reported nothing, the watcher is unreliable here.
+    const hasFoundUnwatchedChange = isRoutine && scanner.reported > reportedBefore && watchQueue.events === eventsBefore
+    if (hasFoundUnwatchedChange) this.#distrustedUntilMs = this.#scannedAtMs + times.batchEveryMs
+
+    await turns.run(() => damage.settle())
+    this.isScanned = restartsBefore === this.#restartCount
+    onChecked()
   }
 
   #untilNextPassMs(): number {

@@ -49,39 +49,12 @@ export class StoredJournals {
    */
   async editsFor(edited: readonly Read[]): Promise<Edit[]> {
     const edits: Edit[] = []
+    // The databases that have arrived at a path or left one in this batch.
     const identities = new Set<string>()
 
-    for (const { inspected, item } of edited) {
-      const { path, entry, diskStat } = inspected
-      if (entry && item && isSameContent(entry.item, item)) continue
-
-      if (diskStat !== undefined && isDatabaseLike(item)) {
-        const identity = identityOf(item, diskStat)
-        identities.add(identity)
-        this.#arrived.set(identity, path)
-      }
-
-      if (!entry) {
-        // A new file must not get the journals that another database has left at its path.
-        const previousContent = item && this.#vacated.get(path)
-        if (previousContent && !isSameContent(previousContent, item))
-          edits.push(...(await this.#editsForOverwrite(path, undefined)))
-        continue
-      }
-
-      if (!isDatabaseLike(entry.item)) continue
-      const journals = this.#journalsOf(path)
-      if (journals.length === 0) continue
-
-      // A database with stored journals was overwritten, or has left its path.
-      if (item) {
-        edits.push(...(await this.#editsForOverwrite(path, entry.item)))
-      } else {
-        const identity = identityOf(entry.item, entry.stat)
-        identities.add(identity)
-        this.#vacated.set(path, entry.item)
-        this.#noteDeparture(identity, { path, journals })
-      }
+    for (const read of edited) {
+      const overwrite = this.#noteChange(read, identities)
+      if (overwrite) edits.push(...(await this.#editsForOverwrite(read.inspected.path, overwrite.oldContent)))
     }
 
     // Match the two halves of each rename.
@@ -97,6 +70,40 @@ export class StoredJournals {
     }
 
     return edits
+  }
+
+  /**
+   * Notes a database that has arrived at a path or left it, and adds it to `identities`. Returns a result only if the
+   * path has new content, to which its stored journals do not belong.
+   */
+  #noteChange({ inspected, item }: Read, identities: Set<string>): { oldContent: Item | undefined } | undefined {
+    const { path, entry, diskStat } = inspected
+    if (entry && item && isSameContent(entry.item, item)) return undefined
+
+    if (diskStat !== undefined && isDatabaseLike(item)) {
+      const identity = identityOf(item, diskStat)
+      identities.add(identity)
+      this.#arrived.set(identity, path)
+    }
+
+    if (!entry) {
+      // A new file must not get the journals that another database has left at its path.
+      const previousContent = item && this.#vacated.get(path)
+      const isOtherFile = previousContent && !isSameContent(previousContent, item)
+      return isOtherFile ? { oldContent: undefined } : undefined
+    }
+
+    if (!isDatabaseLike(entry.item)) return undefined
+    const journals = this.#journalsOf(path)
+    if (journals.length === 0) return undefined
+    if (item) return { oldContent: entry.item }
+
+    // A database with stored journals has left its path.
+    const identity = identityOf(entry.item, entry.stat)
+    identities.add(identity)
+    this.#vacated.set(path, entry.item)
+    this.#noteDeparture(identity, { path, journals })
+    return undefined
   }
 
   #noteDeparture(identity: string, departure: Departure): void {

@@ -27,6 +27,14 @@ interface Addition {
   mtimeMs: number
 }
 
+interface Batch {
+  edits: readonly Edit[]
+  /** The new paths of the renames that are known already, by their old ones. */
+  knownRenames: ReadonlyMap<string, string>
+  /** The edits that add a path, by that path. */
+  newAdditions: ReadonlyMap<string, Edit>
+}
+
 interface Search {
   /** Accept a copy whose modification time is later than the original's. */
   mayBeNewer: boolean
@@ -58,24 +66,32 @@ export class LateMoves {
    */
   link(edited: readonly Read[], edits: readonly Edit[]): LateMove[] {
     const atMs = this.#deps.clock.monotonicMs()
-    // The new paths of the renames that are known already, by their old ones.
     const knownRenames = new Map<string, string>()
     for (const { path, from } of edits) if (from) knownRenames.set(from.path, path)
 
-    // Remember the additions of this batch, and collect its deletions.
+    const newAdditions = this.#rememberAdditions(edited, edits, atMs)
+    const gone = edited.filter(isDeletionOfShared).map(({ inspected }) => inspected)
+    if (newAdditions.size + gone.length > 0) this.#lastChangeMs = atMs
+    if (this.#recentAdditions.size === 0 || gone.length === 0) return []
+
+    return this.#matchDeletions(gone, { edits, knownRenames, newAdditions })
+  }
+
+  /** Remembers the added paths that are not known to be renames, and returns their edits by path. */
+  #rememberAdditions(edited: readonly Read[], edits: readonly Edit[], atMs: number): Map<string, Edit> {
     const newAdditions = new Map<string, Edit>()
-    const gone: Inspected[] = []
     for (const [at, { inspected, item }] of edited.entries()) {
       const { path, entry, diskStat } = inspected
-      if (!item && entry?.tag !== undefined) gone.push(inspected)
       if (!item || entry || edits[at]!.from) continue
 
       newAdditions.set(path, edits[at]!)
       this.#remember({ path, atMs, mtimeMs: diskStat!.mtimeMs }, keysOf(path, item, diskStat!))
     }
-    if (newAdditions.size + gone.length > 0) this.#lastChangeMs = atMs
-    if (this.#recentAdditions.size === 0 || gone.length === 0) return []
+    return newAdditions
+  }
 
+  /** Looks for the new path of each deleted one. */
+  #matchDeletions(gone: Inspected[], { edits, knownRenames, newAdditions }: Batch): LateMove[] {
     const moves: LateMove[] = []
     const editedPaths = new Set(edits.map(({ path }) => path))
     const inCopiedDirectory = this.#inCopiedDirectories(gone, knownRenames)
@@ -83,9 +99,8 @@ export class LateMoves {
     // Contents come first, since they vote on where their directory has gone.
     for (const inspected of gone.sort((a, b) => b.path.length - a.path.length)) {
       const oldEntry = inspected.entry!
-      const to = knownRenames.has(oldEntry.path)
-        ? undefined
-        : this.#claim(oldEntry, { mayBeNewer: inCopiedDirectory.has(inspected) })
+      const search = { mayBeNewer: inCopiedDirectory.has(inspected) }
+      const to = knownRenames.has(oldEntry.path) ? undefined : this.#claim(oldEntry, search)
       if (to === undefined) {
         this.#vote(oldEntry.path, knownRenames.get(oldEntry.path))
         continue
@@ -208,6 +223,10 @@ const copyMostMs = 600_000
 
 /** The most additions that are remembered for one name and content. A full list may have lost the real copy. */
 const namesakesMax = 32
+
+function isDeletionOfShared({ inspected, item }: Read): boolean {
+  return !item && inspected.entry?.tag !== undefined
+}
 
 /** The number of names that two paths have in common at their ends. */
 function commonSuffixLength(a: string, b: string): number {

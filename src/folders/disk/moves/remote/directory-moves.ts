@@ -92,13 +92,22 @@ export class DirectoryMoves {
 
   /** Finds directories queued for removal whose files are queued at the same relative paths below another directory. */
   async #find(): Promise<DirectoryMove[]> {
-    const { index, mode, clock } = this.#deps
+    const { mode, clock } = this.#deps
     if (mode !== 'both') return []
 
-    // Take samples from each topmost directory that is queued for removal. Siblings are adjacent in the queue, so the
-    // lookup of their parent is reused.
     const breaks = new Breaks(clock)
+    const samples = await this.#sampleRemovedDirectories(breaks)
+    if (samples.size === 0) return []
+
+    return await this.#matchWithWrites(samples, breaks)
+  }
+
+  /** Takes samples from each topmost directory that is queued for removal. */
+  async #sampleRemovedDirectories(breaks: Breaks): Promise<Samples> {
+    const { index } = this.#deps
     const samples: Samples = new Map()
+
+    // Siblings are adjacent in the queue, so the lookup of their parent is reused.
     let parent = { path: '', isRemoved: false }
     for (const { path } of index.queuedRemovals()) {
       await breaks.due()
@@ -107,13 +116,17 @@ export class DirectoryMoves {
 
       if (!parent.isRemoved && index.get(path)?.item.type === 'folder') this.#addSamples(path, samples)
     }
-    if (samples.size === 0) return []
+    return samples
+  }
 
-    // Look for the samples among the queued writes. A target that is not indexed yet wins over one that is.
+  /** Looks for the samples among the queued writes. A target that is not indexed yet wins over one that is. */
+  async #matchWithWrites(samples: Samples, breaks: Breaks): Promise<DirectoryMove[]> {
+    const { index } = this.#deps
     const sources = new Set(samples.values().flatMap((alike) => alike.map(({ from }) => from)))
     const toNewTarget = new Map<string, string>()
     const toIndexedTarget = new Map<string, string>()
     const newTargets = new Set<string>()
+
     for (const wanted of index.queuedWrites()) {
       if (toNewTarget.size === sources.size) break
       await breaks.due()
