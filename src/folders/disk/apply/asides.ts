@@ -174,7 +174,7 @@ export class Asides {
    * and a copy in the store is enough to delete one.
    */
   async tidy({ signal, needsSpace = false }: Abortable & { needsSpace?: boolean } = {}): Promise<boolean> {
-    const { index, places, files, clock, turns, storage } = this.#deps
+    const { index, clock } = this.#deps
     if (!needsSpace && clock.monotonicMs() < this.#tidyAtMs) return false
 
     const beganMs = clock.monotonicMs()
@@ -189,32 +189,36 @@ export class Asides {
       .map(([file]) => index.aside(file))
       .filter((aside) => aside !== undefined)
 
-    for (const group of chunksOf(due, folderLimits.editsAtOnce)) {
-      // Take the lock: the placer records a file before it moves it, and in between the file would seem to be gone.
-      const locations = await turns.run(() => Promise.all(group.map((aside) => places.find(aside))))
-      const inUse = await files.inUse(locations.flatMap((found) => found?.place ?? []))
+    for (const group of chunksOf(due, folderLimits.editsAtOnce)) await this.#tidyGroup(group, { signal, needsSpace })
+    return this.#byName.size < countBefore
+  }
 
-      const changes: IndexChange[] = []
-      const removed: string[] = []
-      for (const [at, aside] of group.entries()) {
-        signal?.throwIfAborted()
-        if (this.#beingReused.has(aside.file)) continue
+  /** Deletes the files that may go, and drops them from the index together with those that are gone already. */
+  async #tidyGroup(group: readonly Aside[], options: Abortable & { needsSpace: boolean }): Promise<void> {
+    const { index, places, files, turns, storage } = this.#deps
 
-        const found = locations[at]
-        if (found) {
-          if (inUse.has(found.place)) continue
-          const isDeleted = await this.#discard(aside, found, { signal, needsSpace })
-          if (!isDeleted) continue
-          removed.push(found.place)
-        }
-        changes.push({ dropped: aside.file })
+    // Take the lock: the placer records a file before it moves it, and in between the file would seem to be gone.
+    const locations = await turns.run(() => Promise.all(group.map((aside) => places.find(aside))))
+    const inUse = await files.inUse(locations.flatMap((found) => found?.place ?? []))
+
+    const changes: IndexChange[] = []
+    const removed: string[] = []
+    for (const [at, aside] of group.entries()) {
+      options.signal?.throwIfAborted()
+      if (this.#beingReused.has(aside.file)) continue
+
+      const found = locations[at]
+      if (found) {
+        if (inUse.has(found.place)) continue
+        const isDeleted = await this.#discard(aside, found, options)
+        if (!isDeleted) continue
+        removed.push(found.place)
       }
-
-      await storage.record(removed.map(storedNothing))
-      if (changes.length > 0) await index.write(changes)
+      changes.push({ dropped: aside.file })
     }
 
-    return this.#byName.size < countBefore
+    await storage.record(removed.map(storedNothing))
+    if (changes.length > 0) await index.write(changes)
   }
 
   /**

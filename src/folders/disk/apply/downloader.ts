@@ -33,6 +33,11 @@ interface ReceiveOptions extends Abortable {
   onWritten: () => void
 }
 
+interface WriteOptions extends ReceiveOptions {
+  reader: BlockReader
+  finish: Finish
+}
+
 export class Downloader {
   readonly #deps: DownloaderDeps
   /** By file CID, the leaf at which the last attempt failed. */
@@ -44,52 +49,70 @@ export class Downloader {
 
   /** Resolves when the file is in place, or no longer wanted. Throws the errors of fetching, writing and placing. */
   async receive(wanted: Wanted, item: FileItem, options: ReceiveOptions): Promise<void> {
-    const { files, root, state, store, storage, placer } = this.#deps
-    const { signal, isRetry, onWritten } = options
-    const isSmall = item.sizeBytes <= defaultProfile.chunkBytes
+    if (this.#deps.storage.isLean) await this.#receiveLean(wanted, item, options)
+    else await this.#receiveIntoStore(wanted, item, options)
+  }
 
-    const write = (reader: BlockReader, finish: Finish) => {
-      const attributes = { mode: ownersMode(item), mtimeMs: item.mtimeMs, isSynced: !isSmall }
-      return files.write(root.at(wanted.path), { reader, cid: item.cid, signal }, attributes, async (path) => {
-        const isPlaced = await finish(path, () => {
-          onWritten()
-          return placer.place(wanted, { path, isSynced: !isSmall })
-        })
-        // The temporary file is unused if the path is up to date or another version is wanted.
-        if (!isPlaced) await files.remove(path).catch(logged(this.#deps.log, 'delete a temporary file'))
-      })
+  async #receiveLean(wanted: Wanted, item: FileItem, options: ReceiveOptions): Promise<void> {
+    const { store } = this.#deps
+    const { signal } = options
+    using lease = store.lease('a file of a folder')
+    await using writer = store.writer(lease)
+    const reader = new LeanReader(this.#deps, writer)
+
+    // A failed attempt keeps none of the leaves that it fetched. So before downloading the file again, check that the
+    // leaf at which the last attempt failed is available.
+    const failedLeaf = this.#failedLeaves.get(`${item.cid}`)
+    if (failedLeaf) await reader.use(failedLeaf, async () => {}, { signal })
+    this.#failedLeaves.delete(`${item.cid}`)
+
+    const finish: Finish = (_, place) => writer.flush({ signal }).then(place)
+    try {
+      await this.#write(wanted, item, { ...options, reader, finish })
+    } finally {
+      if (reader.lacking && !isSmall(item)) this.#failedLeaves.set(`${item.cid}`, reader.lacking)
     }
+  }
 
-    if (storage.isLean) {
-      using lease = store.lease('a file of a folder')
-      await using writer = store.writer(lease)
-      const reader = new LeanReader(this.#deps, writer)
-
-      // A failed attempt keeps none of the leaves that it fetched. So before downloading the file again, check that the
-      // leaf at which the last attempt failed is available.
-      const failedLeaf = this.#failedLeaves.get(`${item.cid}`)
-      if (failedLeaf) await reader.use(failedLeaf, async () => {}, { signal })
-      this.#failedLeaves.delete(`${item.cid}`)
-
-      try {
-        return await write(reader, (_, place) => writer.flush({ signal }).then(place))
-      } finally {
-        if (reader.lacking && !isSmall) this.#failedLeaves.set(`${item.cid}`, reader.lacking)
-      }
-    }
-
-    // The folder is not lean, so the blocks also go into the store.
+  /** Writes the file, and also keeps all its blocks in the store. */
+  async #receiveIntoStore(wanted: Wanted, item: FileItem, options: ReceiveOptions): Promise<void> {
+    const { state, store, storage } = this.#deps
+    const { signal, isRetry } = options
     using _room = await storage.roomFor(item, state.reader, { signal })
 
     // A large file is written as it downloads. A retry fetches all blocks first, because one of them may be unavailable
     // for a long time.
-    const fetchesFirst = isSmall || isRetry
+    const fetchesFirst = isSmall(item) || isRetry
     if (fetchesFirst) await state.fetchDag(item.cid, { signal })
-    await write(fetchesFirst ? store : state.reader, async (path, place) => {
+
+    const reader = fetchesFirst ? store : state.reader
+    const finish: Finish = async (path, place) => {
       if (!fetchesFirst) await state.fetchDag(item.cid, { signal })
       return await placeAndClone(this.#deps, { ...item, path }, place)
+    }
+    await this.#write(wanted, item, { ...options, reader, finish })
+  }
+
+  /** Writes the temporary file from `reader`, and hands it to `finish`. */
+  async #write(wanted: Wanted, item: FileItem, { reader, finish, signal, onWritten }: WriteOptions): Promise<void> {
+    const { files, root, placer } = this.#deps
+    // The placer syncs small files together.
+    const isSynced = !isSmall(item)
+    const attributes = { mode: ownersMode(item), mtimeMs: item.mtimeMs, isSynced }
+
+    await files.write(root.at(wanted.path), { reader, cid: item.cid, signal }, attributes, async (path) => {
+      const isPlaced = await finish(path, () => {
+        onWritten()
+        return placer.place(wanted, { path, isSynced })
+      })
+      // The temporary file is unused if the path is up to date or another version is wanted.
+      if (!isPlaced) await files.remove(path).catch(logged(this.#deps.log, 'delete a temporary file'))
     })
   }
+}
+
+function isSmall({ sizeBytes }: FileItem): boolean {
+  return sizeBytes <= defaultProfile.chunkBytes
 }
 
 /** Reads blocks from this machine or from others. It stores no leaves, and gives inner nodes to `writer`. */

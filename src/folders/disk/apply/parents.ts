@@ -14,7 +14,7 @@ import { foldedName } from '../../../content/files/write/names.ts'
 import { FoldersError } from '../../errors.ts'
 import type { FolderState } from '../../types.ts'
 import { itemOf } from '../decide.ts'
-import { type Inspector, isDeep, isInaccessible, pathIn } from '../fs/inspector.ts'
+import { type Inspected, type Inspector, isDeep, isInaccessible, pathIn } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
 import { type FileIndex, type IndexChange, nameOf, parentOf } from '../index/file-index.ts'
@@ -40,17 +40,26 @@ interface CreatedDirectory {
   stat: FileStat
 }
 
+/**
+ * The nested directories that wait for their parents. Suppose that `a`, `a/b` and `a/b/c` are needed at once, far down
+ * in a tree. Then `a/b` waits for `a`, and `a/b/c` for `a/b`. Once `a` is created, the other two are created straight
+ * away, and their own requests have nothing left to do.
+ */
+interface Chains {
+  /** For a directory that is being prepared, a subdirectory that waits for it. Only deep ones (`isDeep`) are listed. */
+  waitingChildOf: Map<string, string>
+  /** The waiting directories that have already been created together with an ancestor. */
+  madeAhead: Set<string>
+}
+
 export class Parents {
   readonly #deps: ParentsDeps
-  /** The results of recent calls of `need`, by directory. They are reused for at most `parentReadyMs`. */
+  /** The results of the calls of `need` since `#recentSinceMs`, by directory. */
   readonly #recentRequests = new Map<string, Promise<void>>()
+  #recentSinceMs = Number.NEGATIVE_INFINITY
   /** Directories that are being inspected or created. */
   readonly #inProgress = new Map<string, Promise<void>>()
-  /** Maps a directory in `#inProgress` to a subdirectory that waits for it, if that one is deep (`isDeep`). */
-  readonly #waitingChildOf = new Map<string, string>()
-  /** Waiting directories that `#makeChainIn` has already created together with an ancestor. */
-  readonly #madeAhead = new Set<string>()
-  #recentSinceMs = Number.NEGATIVE_INFINITY
+  readonly #chains: Chains = { waitingChildOf: new Map(), madeAhead: new Set() }
 
   constructor(deps: ParentsDeps) {
     this.#deps = deps
@@ -61,34 +70,148 @@ export class Parents {
    * folder.
    */
   need(folder: string): Promise<void> {
-    const { clock, leftovers } = this.#deps
-    if (clock.monotonicMs() - this.#recentSinceMs > diskLimits.parentReadyMs) {
-      this.#recentRequests.clear()
-      this.#recentSinceMs = clock.monotonicMs()
-    }
+    this.#expireRecentRequests()
+    return this.#recentRequests.get(folder) ?? this.#inProgress.get(folder) ?? this.#beginRequest(folder)
+  }
 
-    const existingRequest = this.#recentRequests.get(folder) ?? this.#inProgress.get(folder)
-    if (existingRequest) return existingRequest
+  /** A result is reused for at most `parentReadyMs`, since the user may change the directory at any time. */
+  #expireRecentRequests(): void {
+    const { clock } = this.#deps
+    if (clock.monotonicMs() - this.#recentSinceMs <= diskLimits.parentReadyMs) return
 
-    // If the parent is being created, wait for it. Otherwise each directory in a new chain would inspect all its
-    // missing ancestors.
+    this.#recentRequests.clear()
+    this.#recentSinceMs = clock.monotonicMs()
+  }
+
+  #beginRequest(folder: string): Promise<void> {
+    const { leftovers } = this.#deps
+
+    // If the parent is being created, wait until that has succeeded or failed. Otherwise each directory in a new chain
+    // would inspect all its missing ancestors.
     const parentRequest = this.#inProgress.get(parentOf(folder))
-    const make = async (): Promise<void> => {
-      this.#waitingChildOf.delete(parentOf(folder))
-      const isAlreadyMade = this.#madeAhead.delete(folder)
-      if (!isAlreadyMade) await this.#make(folder)
-    }
+    const make = (): Promise<void> => this.#makeUnlessMadeAhead(folder)
     const attempt = parentRequest ? parentRequest.then(make, make) : make()
     const request = attempt.finally(() => {
       this.#inProgress.delete(folder)
       leftovers.making.delete(folder)
     })
 
+    // Until the request ends, a scan must not take the new directory for one that the user has made.
     leftovers.making.add(folder)
-    if (parentRequest && isDeep(folder)) this.#waitingChildOf.set(parentOf(folder), folder)
+    if (parentRequest && isDeep(folder)) this.#chains.waitingChildOf.set(parentOf(folder), folder)
     this.#recentRequests.set(folder, request)
     this.#inProgress.set(folder, request)
     return request
+  }
+
+  async #makeUnlessMadeAhead(folder: string): Promise<void> {
+    const { waitingChildOf, madeAhead } = this.#chains
+    waitingChildOf.delete(parentOf(folder))
+
+    if (madeAhead.has(folder)) madeAhead.delete(folder)
+    else await this.#make(folder, { isRetry: false })
+  }
+
+  /** Unlocks the directory if it exists. Otherwise prepares its parent, and then creates and indexes it. */
+  async #make(folder: string, { isRetry }: { isRetry: boolean }): Promise<void> {
+    const { files, root, inspector, readOnly } = this.#deps
+    if (folder === '') return
+
+    const [inspected] = await inspector.at([folder])
+    if (!inspected) return
+    if (isInaccessible(inspected)) throw new FoldersError('FOLDER_PAUSED', inspected.why)
+
+    if (inspected.diskStat?.kind === 'folder') return await readOnly.unlock(folder, inspected.diskStat)
+    if (inspected.diskStat)
+      throw new FilesError('TARGET_EXISTS', `'${folder}' should be a directory, but is not one on this machine`)
+
+    await this.need(parentOf(folder))
+    if (inspected.isTaken) {
+      // The disk has a name that it treats as equal, such as `Photos` for `photos`.
+      await this.#renameToNewCase(folder)
+    } else {
+      const isCreated = await files.makeFolder(root.at(folder))
+      if (!isCreated) {
+        // The path was taken meanwhile, perhaps by a symbolic link or another spelling of the name.
+        if (isRetry) throw nameTaken(folder)
+        return await this.#make(folder, { isRetry: true })
+      }
+    }
+
+    await this.#indexCreated(folder, inspected)
+  }
+
+  /**
+   * Creates the directories that wait below a new one, and indexes them all. This cannot be left to their own queue
+   * entries, because a removal may arrive before those are applied.
+   */
+  async #indexCreated(folder: string, { isTaken, volume }: Inspected): Promise<void> {
+    const { files, root, index } = this.#deps
+    const stat = await files.stat(root.at(folder))
+    if (!stat) return
+
+    const isIndexed = index.get(folder)?.stat.fingerprint === stat.fingerprint
+    if (isIndexed) return
+
+    // If the name was taken, the directory is an old one that has only been renamed.
+    const isNewAndEmpty = stat.kind === 'folder' && !isTaken
+    const chain = isNewAndEmpty ? await this.#makeChainIn(folder) : []
+
+    const created = [{ path: folder, stat }, ...chain]
+    await index.write(created.map((directory) => this.#indexChangeOf(directory, volume)))
+    for (const { path } of chain) this.#chains.madeAhead.add(path)
+  }
+
+  /**
+   * Creates the nested directories that wait below `top`. Since `top` is new and empty, they need no individual check
+   * or index write. Stops at anything unexpected, which `#make` then examines.
+   */
+  async #makeChainIn(top: string): Promise<CreatedDirectory[]> {
+    const { files, root, index } = this.#deps
+    const { waitingChildOf } = this.#chains
+    const chain: CreatedDirectory[] = []
+
+    let path = waitingChildOf.get(top)
+    while (path !== undefined && !index.get(path)) {
+      const place = root.at(path)
+      const stat = await files
+        .makeFolder(place)
+        .then((isNew) => (isNew ? files.stat(place) : undefined))
+        .catch(useFallback)
+      if (stat?.kind !== 'folder') break
+
+      chain.push({ path, stat })
+      path = waitingChildOf.get(path)
+    }
+    return chain
+  }
+
+  #indexChangeOf({ path, stat }: CreatedDirectory, volume: Capabilities): IndexChange {
+    const item = itemOf(undefined, stat, undefined, volume)
+    return { entry: { path, tag: undefined, item, stat, isMount: false, receivedAtMs: this.#deps.clock.nowMs() } }
+  }
+
+  /**
+   * Applies a case-only rename to a directory that was kept under its old name for ignored files such as `.DS_Store`.
+   */
+  async #renameToNewCase(folder: string): Promise<void> {
+    const { files, root, index, inspector } = this.#deps
+    const fold = (name: string): string => foldedName(name.toUpperCase())
+
+    // Require exactly one similar name. Disks differ in which names they treat as equal, so with several it is unclear
+    // which one is in the way.
+    const { names } = await inspector.list(parentOf(folder))
+    const foldedTarget = fold(nameOf(folder))
+    const similar = names.filter((name) => fold(name) === foldedTarget)
+    const oldEntry = similar.length === 1 ? index.get(pathIn(parentOf(folder), similar[0]!)) : undefined
+
+    const isLeftover = oldEntry && isUnversioned(oldEntry) && !index.wanted(oldEntry.path)
+    if (!isLeftover) throw nameTaken(folder)
+    const diskStat = await files.stat(root.at(oldEntry.path))
+    if (diskStat?.kind !== 'folder') throw nameTaken(folder)
+
+    await files.rename(root.at(oldEntry.path), root.at(folder))
+    await index.write([{ forget: oldEntry.path }])
   }
 
   /**
@@ -130,91 +253,5 @@ export class Parents {
         inspected.map((each) => (isInaccessible(each) ? undefined : readOnly.lock(each.path, each.diskStat))),
       )
     })
-  }
-
-  async #make(folder: string, isRetry = false): Promise<void> {
-    const { files, root, inspector, index, readOnly } = this.#deps
-    if (folder === '') return
-
-    const [inspected] = await inspector.at([folder])
-    if (!inspected) return
-    if (isInaccessible(inspected)) throw new FoldersError('FOLDER_PAUSED', inspected.why)
-
-    if (inspected.diskStat?.kind === 'folder') return await readOnly.unlock(folder, inspected.diskStat)
-    if (inspected.diskStat)
-      throw new FilesError('TARGET_EXISTS', `'${folder}' should be a directory, but is not one on this machine`)
-
-    await this.need(parentOf(folder))
-    if (inspected.isTaken) {
-      // The disk has a name that it treats as equal, such as `Photos` for `photos`.
-      await this.#renameToNewCase(folder)
-    } else {
-      const isCreated = await files.makeFolder(root.at(folder))
-      if (!isCreated) {
-        // The path was taken meanwhile, perhaps by a symbolic link or another spelling of the name.
-        if (isRetry) throw nameTaken(folder)
-        return await this.#make(folder, true)
-      }
-    }
-
-    const stat = await files.stat(root.at(folder))
-    if (!stat || index.get(folder)?.stat.fingerprint === stat.fingerprint) return
-
-    const chain = stat.kind === 'folder' && !inspected.isTaken ? await this.#makeChainIn(folder) : []
-    // Index it now, in case its removal arrives before its own queue entry is applied.
-    await index.write(
-      [{ path: folder, stat }, ...chain].map((created) => this.#indexChangeOf(created, inspected.volume)),
-    )
-    for (const { path } of chain) this.#madeAhead.add(path)
-  }
-
-  /**
-   * Creates the nested directories that wait below `top`. Since `top` is new and empty, they need no individual check
-   * or index write. Stops at anything unexpected, which `#make` then examines.
-   */
-  async #makeChainIn(top: string): Promise<CreatedDirectory[]> {
-    const { files, root, index } = this.#deps
-    const chain: CreatedDirectory[] = []
-    let path = this.#waitingChildOf.get(top)
-    while (path !== undefined && !index.get(path)) {
-      const place = root.at(path)
-      const stat = await files
-        .makeFolder(place)
-        .then((isNew) => (isNew ? files.stat(place) : undefined))
-        .catch(useFallback)
-      if (stat?.kind !== 'folder') break
-
-      chain.push({ path, stat })
-      path = this.#waitingChildOf.get(path)
-    }
-    return chain
-  }
-
-  #indexChangeOf({ path, stat }: CreatedDirectory, volume: Capabilities): IndexChange {
-    const item = itemOf(undefined, stat, undefined, volume)
-    return { entry: { path, tag: undefined, item, stat, isMount: false, receivedAtMs: this.#deps.clock.nowMs() } }
-  }
-
-  /**
-   * Applies a case-only rename to a directory that was kept under its old name for ignored files such as `.DS_Store`.
-   */
-  async #renameToNewCase(folder: string): Promise<void> {
-    const { files, root, index, inspector } = this.#deps
-    const fold = (name: string): string => foldedName(name.toUpperCase())
-
-    // Require exactly one similar name. Disks differ in which names they treat as equal, so with several it is unclear
-    // which one is in the way.
-    const { names } = await inspector.list(parentOf(folder))
-    const foldedTarget = fold(nameOf(folder))
-    const similar = names.filter((name) => fold(name) === foldedTarget)
-    const oldEntry = similar.length === 1 ? index.get(pathIn(parentOf(folder), similar[0]!)) : undefined
-
-    const isLeftover = oldEntry && isUnversioned(oldEntry) && !index.wanted(oldEntry.path)
-    if (!isLeftover) throw nameTaken(folder)
-    const diskStat = await files.stat(root.at(oldEntry.path))
-    if (diskStat?.kind !== 'folder') throw nameTaken(folder)
-
-    await files.rename(root.at(oldEntry.path), root.at(folder))
-    await index.write([{ forget: oldEntry.path }])
   }
 }

@@ -2,9 +2,8 @@
 // is never overwritten: it is exchanged with the new one or set aside, checked again, and restored if it has just
 // changed. The index records the move beforehand, so that a crash in between is not mistaken for a deletion.
 //
-// For each batch, `#admit` inspects the paths and refuses what cannot be applied. `#placeAll` then changes the disk,
-// syncs it, updates the index (the last known state of each path), and answers the callers. To "set aside" a file is to
-// move it to a hidden place, where it is kept for a while (asides.ts).
+// `#placeAll` is the outline for one batch. The index has the last known state of each path. To "set aside" a file is
+// to move it to a hidden place, where it is kept for a while (asides.ts).
 import { sleep } from '../../../base/clock.ts'
 import { logged } from '../../../base/failures.ts'
 import { FilesError } from '../../../content/files/errors.ts'
@@ -95,9 +94,31 @@ export class Placer {
     this.#isRunning = false
   }
 
+  async #placeAll(batch: Request[]): Promise<void> {
+    const admitted = await this.#admit(batch)
+    await this.#prepare(admitted)
+
+    const results = await this.#changeDisk(admitted)
+    const applied = results.filter(({ changes }) => changes !== undefined)
+
+    // Make the new names durable before the index records them.
+    const directories = new Set(applied.map(({ request }) => parentOf(request.wanted.path)))
+    await this.#syncNames(applied, directories)
+    await this.#record(applied, directories)
+
+    // A rename may have taken the last file out of the hidden directory for set-aside files.
+    const reused = applied.findLast(({ request }) => request.temporary?.aside !== undefined)
+    if (reused) await this.#deps.places.vacated(reused.request.temporary!.path)
+
+    for (const { request, error } of results) {
+      if (error === undefined) request.settled.resolve(request.isMoved)
+      else request.settled.reject(error)
+    }
+  }
+
   /** Returns the requests that can be applied now, and settles the others. */
   async #admit(batch: Request[]): Promise<Admitted[]> {
-    const { index, root, inspector, databases, mode } = this.#deps
+    const { index, root, inspector } = this.#deps
     await root.require()
     const inspected = await inspector.at(batch.map(({ wanted }) => wanted.path))
 
@@ -122,6 +143,14 @@ export class Placer {
       else admitted.push({ ...request, ...inspection, aside: this.#asideOf(wanted, inspection), isMoved: false })
     }
 
+    await this.#noteJournals(admitted)
+    return await this.#withoutFilesInUse(admitted)
+  }
+
+  /** Updates each request's `journals`, and marks the incoming files that are SQLite journals themselves. */
+  async #noteJournals(admitted: Admitted[]): Promise<void> {
+    const { databases } = this.#deps
+
     // A deleted database may have left journals beside the path of an incoming one.
     const newDatabases = admitted.filter(mayBeNewDatabase)
     const orphanedJournals = await databases.journalsOf(newDatabases.map(({ path }) => path))
@@ -132,12 +161,18 @@ export class Placer {
         request.isJournal ||= await databases.isJournal(path, temporary.path)
       if (request.isJournal) request.aside = undefined
     }
+  }
 
-    // Do not move a file that a program is using. A receive-only folder also moves locally changed files.
+  /** Rejects the requests that would move a file that a program is using, and returns the others. */
+  async #withoutFilesInUse(admitted: Admitted[]): Promise<Admitted[]> {
+    const { inspector, mode } = this.#deps
+
+    // Besides the files that are set aside, a receive-only folder moves locally changed files.
     const displacesFile = ({ aside, isJournal, wanted, entry, diskStat }: Admitted): boolean => {
       if (aside !== undefined) return true
       return mode === 'receive' && !isJournal && stepTo(wanted, entry, diskStat) === 'scan'
     }
+
     const pathsInUse = await inspector.inUse(admitted.filter(displacesFile))
     for (const { path, settled } of admitted) {
       if (pathsInUse.has(path)) settled.reject(inUse(path))
@@ -158,9 +193,9 @@ export class Placer {
     return undefined
   }
 
-  async #placeAll(batch: Request[]): Promise<void> {
-    const { index, root, files, readOnly, places, damage, storage, log } = this.#deps
-    const admitted = await this.#admit(batch)
+  /** Unlocks the parent directories, and records the files that will be set aside before any of them is moved. */
+  async #prepare(admitted: Admitted[]): Promise<void> {
+    const { index, readOnly } = this.#deps
 
     const parents = new Map(admitted.map(({ path, parent }) => [parentOf(path), parent]))
     for (const [folder, stat] of parents) {
@@ -168,12 +203,14 @@ export class Placer {
       await readOnly.unlock(folder, stat).catch(() => {})
     }
 
-    // Record the files that will be set aside before any of them is moved.
     const asides = admitted.flatMap(({ aside }) => (aside ? [{ aside }] : []))
     if (asides.length > 0) await index.write(asides)
+  }
 
+  async #changeDisk(admitted: Admitted[]): Promise<Result[]> {
     const { newFiles = [], others = [] } = Object.groupBy(admitted, (each) => (isNewFile(each) ? 'newFiles' : 'others'))
     const results: Result[] = []
+
     // Sequential, because a directory's contents must be removed before it.
     for (const request of others) {
       try {
@@ -182,12 +219,15 @@ export class Placer {
         results.push({ request, error })
       }
     }
-    results.push(...(await this.#putAll(newFiles)))
-    const applied = results.filter(({ changes }) => changes !== undefined)
 
-    // Make the new names durable before the index records them.
+    results.push(...(await this.#putAll(newFiles)))
+    return results
+  }
+
+  async #syncNames(applied: Result[], directories: Set<string>): Promise<void> {
+    const { root, files, log } = this.#deps
+
     await using lanes = new Lanes(limits.filesInFlightMax, {})
-    const directories = new Set(applied.map(({ request }) => parentOf(request.wanted.path)))
     for (const folder of directories) {
       await lanes.start(() => files.sync(root.at(folder)).catch(logged(log, 'flush a directory to its disk')))
     }
@@ -197,6 +237,11 @@ export class Placer {
     const onRemoteDisks = applied.filter(({ request }) => request.isMoved && request.volume.remote)
     const unsynced = onRemoteDisks.map(({ request }) => root.at(request.path))
     await files.syncAll(unsynced).catch(logged(log, 'flush files to their disk'))
+  }
+
+  /** Tells the store where the moved content is now, and updates the index. */
+  async #record(applied: Result[], directories: Set<string>): Promise<void> {
+    const { index, damage, storage } = this.#deps
 
     try {
       await storage.record(applied.flatMap(({ request }) => this.#storedOf(request)))
@@ -205,15 +250,6 @@ export class Placer {
     } catch (error) {
       this.#deps.onUnrecorded()
       throw error
-    }
-
-    // A rename may have taken the last file out of the hidden directory for set-aside files.
-    const reused = applied.findLast(({ request }) => request.temporary?.aside !== undefined)
-    if (reused) await places.vacated(reused.request.temporary!.path)
-
-    for (const { request, error } of results) {
-      if (error === undefined) request.settled.resolve(request.isMoved)
-      else request.settled.reject(error)
     }
   }
 

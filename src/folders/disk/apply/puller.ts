@@ -49,6 +49,12 @@ interface UnderWay {
   isOutdated: boolean
 }
 
+/** The state of one call of `work`. */
+interface Round extends Abortable {
+  /** The earliest monotonic time at which something that this round skips becomes due. */
+  nextRetryAtMs: number | undefined
+}
+
 export class Puller implements AsyncDisposable {
   readonly #deps: PullerDeps
   readonly #underWay = new Map<string, UnderWay>()
@@ -210,85 +216,113 @@ export class Puller implements AsyncDisposable {
 
   /** Starts the work that is due. Returns the delay until the next retry, or undefined if there is none. */
   async work({ signal }: Abortable = {}): Promise<number | undefined> {
-    const { index, clock, pendingFollowers } = this.#deps
-    let nextRetryAtMs = this.#departed.isWaiting ? clock.monotonicMs() + diskLimits.scanMs : undefined
-
-    // Besides answering, `isDue` notes the earliest retry of the paths that are not due.
-    const isBusy = (path: string): boolean => this.#underWay.has(path) || this.#departed.blocks(path)
-    const isDue = (wanted: Wanted) => {
-      const { path } = wanted
-      signal?.throwIfAborted()
-      if (isBusy(path) || this.#deps.deletions.blocks(wanted)) return false
-
-      const untilMs = this.#postponed.get(path)?.untilMs ?? 0
-      if (untilMs <= clock.monotonicMs()) return true
-      nextRetryAtMs = Math.min(nextRetryAtMs ?? Number.POSITIVE_INFINITY, untilMs)
-      return false
-    }
+    const { clock } = this.#deps
+    const nextRetryAtMs = this.#departed.isWaiting ? clock.monotonicMs() + diskLimits.scanMs : undefined
+    const round: Round = { signal, nextRetryAtMs }
 
     await this.#checkInUse()
-    // Apply remote moves by renaming local files first, so that those files need not be downloaded.
-    await this.#deps.stubs.follow()
-    if (pendingFollowers.isInterrupted) await pendingFollowers.resume((path) => this.#parents.need(path))
-    await this.directoryMoves.follow(this.#parents, isBusy)
-    await this.#reusedPaths.follow({ signal })
+    await this.#followMoves({ signal })
+    // Removals come before writes, because they free space and names.
+    await this.#applyRemovals(round)
+    await this.#beginWrites(round)
 
-    // Removals come first, because they free space and names.
+    if (round.nextRetryAtMs === undefined) return undefined
+    return Math.max(0, round.nextRetryAtMs - clock.monotonicMs())
+  }
+
+  /** Applies remote moves by renaming local files, so that those files need not be downloaded. */
+  async #followMoves(options: Abortable): Promise<void> {
+    const { stubs, pendingFollowers } = this.#deps
+
+    await stubs.follow()
+    if (pendingFollowers.isInterrupted) await pendingFollowers.resume((path) => this.#parents.need(path))
+    await this.directoryMoves.follow(this.#parents, (path) => this.#isPathBusy(path))
+    await this.#reusedPaths.follow(options)
+  }
+
+  async #applyRemovals(round: Round): Promise<void> {
+    const dueRemovals = this.#deps.index.queuedRemovals().filter((wanted) => this.#checkDue(wanted, round))
+
     let hasRemoved = false
-    for (const removals of chunksOf(index.queuedRemovals().filter(isDue), folderLimits.smallEditsAtOnce)) {
+    for (const removals of chunksOf(dueRemovals, folderLimits.smallEditsAtOnce)) {
       await this.#remove(removals)
       if (await this.#parents.listLeftBehind(removals)) this.#deps.onFree()
       hasRemoved ||= removals.some(({ path }) => !this.#postponed.has(path))
     }
+
     if (hasRemoved) this.#postponed.retry(this.#postponed.failedWith('DISK_FULL', 'TARGET_EXISTS'))
+  }
 
-    // Then the writes. New small files are collected into batches, and everything else is begun individually.
-    let batch: SmallWanted[] = []
-    let batchBytes = 0
-    const beginBatch = async () => {
-      while (this.#underWay.size + batch.length > diskLimits.filesUnderWay)
-        await abortable(this.#nextProgress.promise, signal)
-      this.#beginBatch(batch)
-      batch = []
-      batchBytes = 0
-    }
-
+  /** Begins the writes that are due: new small files in batches, and everything else individually. */
+  async #beginWrites(round: Round): Promise<void> {
+    const { index, clock, files, root, twins } = this.#deps
+    const { signal } = round
     const breaks = new Breaks(clock)
+    let batch = new SmallBatch()
+
     for (const wanted of index.queuedWrites()) {
       await breaks.due({ signal })
-      const { item } = wanted
-      if (!item || !isDue(wanted)) continue
+      if (!wanted.item || !this.#checkDue(wanted, round)) continue
 
       try {
         requirePath(wanted.path, platform.name)
-        if (!this.#deps.twins.admit(wanted)) throw nameTaken(wanted.path)
+        if (!twins.admit(wanted)) throw nameTaken(wanted.path)
         // Test a long name with `stat`, or each attempt would write the whole file before the disk refuses the name.
-        if (longNamesIn(wanted.path).length > 0) await this.#deps.files.stat(this.#deps.root.at(wanted.path))
+        if (longNamesIn(wanted.path).length > 0) await files.stat(root.at(wanted.path))
       } catch (error) {
         this.#postpone(wanted.path, error)
         continue
       }
 
       if (isSmall(wanted) && this.#isBatchable(wanted)) {
-        batch.push(wanted)
-        batchBytes += wanted.item.sizeBytes
-        if (batch.length >= diskLimits.smallTogether || batchBytes >= diskLimits.smallTogetherBytes) await beginBatch()
-        continue
+        batch.add(wanted)
+      } else {
+        await this.#beginSingle(wanted, { signal })
       }
 
-      const isLarge = this.#isLargeDownload(wanted)
-      if (isLarge && this.#downloadCounts.large >= diskLimits.largeFilesAtOnce) continue
-
-      while (this.#downloadCounts.small >= diskLimits.filesAtOnce || this.#underWay.size >= diskLimits.filesUnderWay)
-        await abortable(this.#nextProgress.promise, signal)
-      const ended = this.#begin(wanted, { isLarge })
-
-      // If this directory replaces a file or link, wait for that, since nothing can be written into it until then.
-      if (this.#changesToDirectory(wanted)) await abortable(ended, signal)
+      if (batch.isFull) {
+        await this.#beginBatchWhenFree(batch.files, { signal })
+        batch = new SmallBatch()
+      }
     }
-    if (batch.length > 0) await beginBatch()
 
-    return nextRetryAtMs === undefined ? undefined : Math.max(0, nextRetryAtMs - clock.monotonicMs())
+    if (batch.files.length > 0) await this.#beginBatchWhenFree(batch.files, { signal })
+  }
+
+  /** True if a change may be applied now. If it is postponed instead, notes the time of its retry in `round`. */
+  #checkDue(wanted: Wanted, round: Round): boolean {
+    const { deletions, clock } = this.#deps
+    round.signal?.throwIfAborted()
+    if (this.#isPathBusy(wanted.path) || deletions.blocks(wanted)) return false
+
+    const untilMs = this.#postponed.get(wanted.path)?.untilMs ?? 0
+    if (untilMs <= clock.monotonicMs()) return true
+
+    round.nextRetryAtMs = Math.min(round.nextRetryAtMs ?? Number.POSITIVE_INFINITY, untilMs)
+    return false
+  }
+
+  #isPathBusy(path: string): boolean {
+    return this.#underWay.has(path) || this.#departed.blocks(path)
+  }
+
+  /** Begins one write once a slot is free. Leaves a large download to a later round if too many are running. */
+  async #beginSingle(wanted: Wanted, { signal }: Abortable): Promise<void> {
+    const isLarge = this.#isLargeDownload(wanted)
+    if (isLarge && this.#downloadCounts.large >= diskLimits.largeFilesAtOnce) return
+
+    while (this.#downloadCounts.small >= diskLimits.filesAtOnce || this.#underWay.size >= diskLimits.filesUnderWay)
+      await abortable(this.#nextProgress.promise, signal)
+    const ended = this.#begin(wanted, { isLarge })
+
+    // If this directory replaces a file or link, wait for that, since nothing can be written into it until then.
+    if (this.#changesToDirectory(wanted)) await abortable(ended, signal)
+  }
+
+  async #beginBatchWhenFree(batch: SmallWanted[], { signal }: Abortable): Promise<void> {
+    while (this.#underWay.size + batch.length > diskLimits.filesUnderWay)
+      await abortable(this.#nextProgress.promise, signal)
+    this.#beginBatch(batch)
   }
 
   #isLargeDownload(wanted: Wanted): boolean {
@@ -516,6 +550,21 @@ export class Puller implements AsyncDisposable {
 
     log.debug(`writing '${path}' is postponed: ${sentenceOf(error)}`)
     if (codeOf(error) === 'FILE_CHANGED') onChanged(path)
+  }
+}
+
+/** New small files that are collected to be pulled together. */
+class SmallBatch {
+  readonly files: SmallWanted[] = []
+  #bytes = 0
+
+  add(wanted: SmallWanted): void {
+    this.files.push(wanted)
+    this.#bytes += wanted.item.sizeBytes
+  }
+
+  get isFull(): boolean {
+    return this.files.length >= diskLimits.smallTogether || this.#bytes >= diskLimits.smallTogetherBytes
   }
 }
 

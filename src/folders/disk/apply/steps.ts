@@ -53,66 +53,102 @@ export class Steps {
    * Changes the disk, and returns the index changes. Sets `isMoved` and `asidePlace` in `placement` as it moves files.
    */
   async carryOut(placement: Placement): Promise<IndexChange[]> {
-    const { files, root } = this.#deps
-    const { wanted, entry, diskStat, aside } = placement
+    const { wanted, entry, diskStat, journals } = placement
     const { path, item, tag } = wanted
-    const done = { done: path, was: wanted }
-    const place = root.at(path)
+    const place = this.#deps.root.at(path)
 
-    if (placement.isJournal) return [skippedJournal(placement), done]
+    if (placement.isJournal) return [skippedJournal(placement), done(wanted)]
 
-    // A case that returns is complete. After the others the path is vacant, and the item is put there below.
-    let lost: readonly Loss[] = []
     switch (stepTo(wanted, entry, diskStat)) {
       case 'none':
-        return entry && !item ? [{ forget: path }, done] : [done]
+        return entry && !item ? [{ forget: path }, done(wanted)] : [done(wanted)]
 
       case 'scan':
-        if (this.#deps.mode !== 'receive') throw changedHere(path)
-        // Wait for a scan to confirm the local change, since the stat may differ although the content is the same.
-        if (entry?.tag !== undefined && !this.#deps.localChanges.confirms(placement)) throw changedHere(path)
-        // If a locally changed file was deleted remotely, keep it on disk and only remove its index entry.
-        if (!item) return [{ forget: path }, done]
-        if (diskStat) await this.#putBeside(path, [path, ...placement.journals.paths])
-        break
+        return await this.#overruleLocalChange(placement, place)
 
       case 'adjust':
-        return [{ entry: await this.#adjust(item!, tag!, placement) }, done]
+        return [{ entry: await this.#adjust(item!, tag!, placement) }, done(wanted)]
 
       case 'remove':
-        if (aside) placement.asidePlace = await this.#setAside(placement, aside)
-        else if (!(await this.#removeDirectory(path))) {
-          if (await this.#isEmptySoon(path)) throw notEmptyYet(path)
-
-          // The directory was deleted remotely, but still contains ignored or unscanned files.
-          return [{ entry: { ...entry!, tag: undefined } }, done]
-        }
-        return [{ forget: path }, done]
+        return [await this.#remove(placement), done(wanted)]
 
       case 'replace':
-        if (item!.type === 'file' && !placement.temporary) throw changedHere(path)
-        if (diskStat!.kind === 'file' && placement.temporary)
-          lost = await files.inherit(place, placement.temporary.path)
-
-        if (aside && (await this.#exchange(placement, aside))) {
-          const stat = (await files.stat(place)) ?? statOfGone(placement)
-          return this.placed(placement, stat, lost)
-        }
-
-        if (aside) placement.asidePlace = await this.#setAside(placement, aside)
-        else if (!(await this.#removeDirectory(path))) throw directoryInTheWay(path)
-        break
+        return await this.#replace(placement, place)
 
       case 'put':
         // Rename the journals of a deleted database out of the way, or SQLite would apply them to the new one.
-        if (placement.journals.paths.length > 0) await this.#putBeside(path, placement.journals.paths)
+        if (journals.paths.length > 0) await this.#putBeside(path, journals.paths)
+        return await this.#fillVacantPath(placement, place)
+    }
+  }
+
+  /**
+   * Handles a path with a local change that has not been shared. A receive-only folder renames the local file out of
+   * the way. Any other folder throws FILE_CHANGED, so that the change is scanned first.
+   */
+  async #overruleLocalChange(placement: Placement, place: string): Promise<IndexChange[]> {
+    const { mode, localChanges } = this.#deps
+    const { wanted, entry, diskStat, journals } = placement
+    const { path, item } = wanted
+    if (mode !== 'receive') throw changedHere(path)
+
+    // Wait for a scan to confirm the local change, since the stat may differ although the content is the same.
+    if (entry?.tag !== undefined && !localChanges.confirms(placement)) throw changedHere(path)
+
+    // If a locally changed file was deleted remotely, keep it on disk and only remove its index entry.
+    if (!item) return [{ forget: path }, done(wanted)]
+
+    if (diskStat) await this.#putBeside(path, [path, ...journals.paths])
+    return await this.#fillVacantPath(placement, place)
+  }
+
+  /** Sets a file or link aside, or removes a directory. */
+  async #remove(placement: Placement): Promise<IndexChange> {
+    const { wanted, entry, aside } = placement
+    const { path } = wanted
+
+    if (aside) {
+      placement.asidePlace = await this.#setAside(placement, aside)
+      return { forget: path }
     }
 
+    if (await this.#removeDirectory(path)) return { forget: path }
+    if (await this.#isEmptySoon(path)) throw notEmptyYet(path)
+
+    // The directory was deleted remotely, but still contains ignored or unscanned files.
+    return { entry: { ...entry!, tag: undefined } }
+  }
+
+  /** Exchanges the old item with the new one if the disk can. Otherwise vacates the path first. */
+  async #replace(placement: Placement, place: string): Promise<IndexChange[]> {
+    const { files } = this.#deps
+    const { wanted, diskStat, aside, temporary } = placement
+    const { path, item } = wanted
+    if (item!.type === 'file' && !temporary) throw changedHere(path)
+
+    let lost: readonly Loss[] = []
+    if (diskStat!.kind === 'file' && temporary) lost = await files.inherit(place, temporary.path)
+
+    if (aside && (await this.#exchange(placement, aside))) {
+      const stat = (await files.stat(place)) ?? statOfGone(placement)
+      return this.placed(placement, stat, lost)
+    }
+
+    if (aside) {
+      placement.asidePlace = await this.#setAside(placement, aside)
+    } else {
+      const isRemoved = await this.#removeDirectory(path)
+      if (!isRemoved) throw directoryInTheWay(path)
+    }
+    return await this.#fillVacantPath(placement, place, lost)
+  }
+
+  /** Puts the item at its path. If that fails, brings back the file that was set aside. */
+  async #fillVacantPath(placement: Placement, place: string, lost: readonly Loss[] = []): Promise<IndexChange[]> {
     try {
       return this.placed(placement, await this.#put(placement), lost)
     } catch (error) {
-      // Bring back the file that was set aside.
-      if (placement.asidePlace !== undefined) await files.move(placement.asidePlace, place)
+      if (placement.asidePlace !== undefined) await this.#deps.files.move(placement.asidePlace, place)
       throw error
     }
   }
@@ -140,7 +176,7 @@ export class Steps {
       receivedAtMs: atMs,
       losses: losses.length > 0 ? losses : undefined,
     }
-    const changes: IndexChange[] = [{ entry }, { done: path, was: wanted }]
+    const changes: IndexChange[] = [{ entry }, done(wanted)]
     if (temporary?.aside) changes.push({ dropped: temporary.aside })
     return changes
   }
@@ -361,6 +397,11 @@ export class Steps {
     await files.move(to, place)
     throw changedHere(aside.path)
   }
+}
+
+/** The index change that takes an applied change off the queue. */
+function done(wanted: Wanted): IndexChange {
+  return { done: wanted.path, was: wanted }
 }
 
 /**
