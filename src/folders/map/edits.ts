@@ -85,6 +85,21 @@ interface IndexedEdit extends Edit {
   names: string[]
 }
 
+/** An edit of a name in the directory that is being changed. `tag` describes the version that it replaces. */
+interface RowEdit {
+  edit: IndexedEdit
+  name: string
+  tag: Tag | undefined
+}
+
+/** The live entries that an edit replaces. */
+interface Replaced {
+  tag: Tag | undefined
+  /** The name of their row. It differs from the edit's name if they were shown as a conflict copy. */
+  rowName: string
+  dots: Set<string>
+}
+
 type Rows = Map<string, Row>
 
 /** The rows of one directory that edits have touched, as they are now and as they were read. */
@@ -154,8 +169,9 @@ class Editing {
     level: number,
   ): Promise<Directory | undefined> {
     const isHere = ({ names }: IndexedEdit) => names.length === level + 1
-    const here = edits.filter(isHere).map((edit) => {
-      return { edit, name: edit.names[level]!, tag: edit.before === undefined ? undefined : parseTag(edit.before) }
+    const here = edits.filter(isHere).map((edit): RowEdit => {
+      const tag = edit.before === undefined ? undefined : parseTag(edit.before)
+      return { edit, name: edit.names[level]!, tag }
     })
 
     const loaded = new LoadedRows(this.#deps.nodes, directory)
@@ -163,10 +179,25 @@ class Editing {
     await loaded.load([...edits.map(({ names }) => names[level]!), ...here.flatMap(({ tag }) => tag?.row ?? [])])
     await loaded.loadCopyNames(here.map(({ name }) => name))
 
+    await this.#editRows(loaded, here)
+    const deeper = edits.filter((edit) => !isHere(edit))
+    await this.#editSubdirectories(rows, deeper, level)
+
+    const changes = new DirectoryUpdate(this.#deps, directory)
+    for (const [name, row] of rows) {
+      if (row !== before.get(name)) changes.set(name, before.get(name), row)
+    }
+    return await changes.finish()
+  }
+
+  async #editRows(loaded: LoadedRows, edits: readonly RowEdit[]): Promise<void> {
+    const { rows } = loaded
+
     // A conflict copy that is deleted together with its file needs no row of its own.
-    const deletions = here.filter(({ edit }) => !edit.now)
+    const deletions = edits.filter(({ edit }) => !edit.now)
     const deleted = new Set(deletions.flatMap(({ tag }) => [...(tag?.dots ?? [])]))
-    for (const { edit, name, tag } of here) {
+
+    for (const { edit, name, tag } of edits) {
       // Earlier edits of this batch may have changed which names are taken.
       if (hasConflict(rows.get(name)!)) await loaded.loadCopyNames([name])
 
@@ -176,72 +207,86 @@ class Editing {
       const result = edit.isSuspect ? this.#addSuspect(rows, name, edit.now!) : this.#edit(rows, name, tag, edit)
       if (result !== undefined) this.tags.set(edit.index, result)
     }
+  }
 
-    // Descend. A write into a directory that has been deleted or renamed is stranded.
-    const deeper = edits.filter((edit) => !isHere(edit))
-    for (const [name, editsBelow] of Map.groupBy(deeper, ({ names }) => names[level]!)) {
+  async #editSubdirectories(rows: Rows, edits: readonly IndexedEdit[], level: number): Promise<void> {
+    for (const [name, editsBelow] of Map.groupBy(edits, ({ names }) => names[level]!)) {
       const row = rows.get(name)!
+
+      // A write into a directory that has been deleted or renamed is stranded.
       const [last] = row.past
       const isGoneDirectory = last?.item.type === 'folder' && !isShown(row)
       if (isGoneDirectory && editsBelow.some(({ now }) => now)) {
         const path = editsBelow[0]!.names.slice(0, level + 1).join('/')
         this.#noteStranded(path, row, last)
       }
+
       rows.set(name, { ...row, below: await this.directory(row.below, editsBelow, level + 1) })
     }
-
-    const changes = new DirectoryUpdate(this.#deps, directory)
-    for (const [name, row] of rows) {
-      if (row !== before.get(name)) changes.set(name, before.get(name), row)
-    }
-    return await changes.finish()
   }
 
   /** Applies one edit to its row. Returns the tag of the result, or undefined if the edit leaves no item. */
-  #edit(
-    rows: Rows,
-    name: string,
-    tag: Tag | undefined,
-    { path, now, copyOfMs, from: origin, alsoFrom = [], isLate, isDistinct }: Edit,
-  ): string | undefined {
-    // The replaced version is in another row if it was shown as a conflict copy.
-    const replacedRow = tag?.row ?? name
+  #edit(rows: Rows, name: string, tag: Tag | undefined, edit: Edit): string | undefined {
+    const { now, isLate, isDistinct } = edit
     const row = rows.get(name)!
-    const affected = replacedRow === name ? [row] : [row, rows.get(replacedRow)!]
-    const replacedDots = tag ? writtenSince(affected, tag.dots, this.#author) : new Set<string>()
+    const replaced = this.#replacedBy(rows, name, tag)
+
     if (!now) {
-      if (replacedDots.size > 0) this.#end(rows, [replacedRow, name], replacedDots, this.#nextDot())
+      if (replaced.dots.size > 0) this.#end(rows, [replaced.rowName, name], replaced.dots, this.#nextDot())
       return undefined
     }
 
+    // `isLate` marks the late link of a rename, which applies only while its file is unchanged.
     const sameContent = row.live.filter(({ item }) => isSameContent(item, now))
     const isAlreadyCurrent = sameContent.some(
-      ({ dot, item }) => replacedDots.has(keyOfDot(dot)) && isSameItem(item, now),
+      ({ dot, item }) => replaced.dots.has(keyOfDot(dot)) && isSameItem(item, now),
     )
     if (isLate && !isAlreadyCurrent) return undefined
 
     // No write is needed: another machine has added the same content, the edit is a repeat, or nothing has changed.
-    // `isDistinct` marks an item that is unrelated to the one it replaces, and `isLate` the late link of a rename.
-    const isAdded = sameContent.length > 0 && replacedDots.size === 0
+    // `isDistinct` marks an item that is unrelated to the one it replaces.
+    const isAdded = sameContent.length > 0 && replaced.dots.size === 0
     const isRepeat = isAlreadyCurrent && !isLate
     const needsNoWrite = isDistinct ? isAdded && tag !== undefined : isAdded || isRepeat
     if (needsNoWrite) return tagOf({ entries: sameContent, row: name })
 
+    this.#write(rows, name, replaced, edit)
+    const entries = rows.get(name)!.live.filter(({ item }) => isSameContent(item, now))
+    return tagOf({ entries, row: name })
+  }
+
+  #replacedBy(rows: Rows, name: string, tag: Tag | undefined): Replaced {
+    if (!tag) return { tag, rowName: name, dots: new Set() }
+
+    const row = rows.get(name)!
+    const rowName = tag.row
+    const affected = rowName === name ? [row] : [row, rows.get(rowName)!]
+    return { tag, rowName, dots: writtenSince(affected, tag.dots, this.#author) }
+  }
+
+  /** Ends the replaced entries and adds the new one. Notes whether it is stranded, and where it was renamed from. */
+  #write(rows: Rows, name: string, replaced: Replaced, edit: Edit): void {
+    const { path, copyOfMs, from: origin, alsoFrom = [], isDistinct } = edit
+    const now = edit.now!
+    const { tag, rowName, dots } = replaced
+    const row = rows.get(name)!
+
     // `base` is the edited version if the name has meanwhile been deleted or renamed.
     const isTagged = ({ dot }: Entry): boolean => tag?.dots.has(keyOfDot(dot)) === true
     const base = row.live.length === 0 ? row.past.find(isTagged) : undefined
-    for (const { dot } of repeatsOf(row, isTagged)) replacedDots.add(keyOfDot(dot))
+    for (const { dot } of repeatsOf(row, isTagged)) dots.add(keyOfDot(dot))
 
     // An unrelated file does not continue the one whose path it takes, so that one ends by a deletion of its own.
     const isFile = now.type !== 'folder'
-    const endsUnrelated = isDistinct && isFile && replacedDots.size > 0 && !this.#author.isMover
-    if (endsUnrelated) this.#end(rows, [replacedRow, name], replacedDots, this.#nextDot())
+    const endsUnrelated = isDistinct && isFile && dots.size > 0 && !this.#author.isMover
+    if (endsUnrelated) this.#end(rows, [rowName, name], dots, this.#nextDot())
 
     const dot = this.#nextDot()
     // The conflict copies of a file that has moved away follow it, so they need no rows here.
-    const continuesFile = tag !== undefined && replacedRow === name && isFile && !isDistinct
-    if (continuesFile) this.#moveCopiesToOwnRows(rows, name, replacedDots)
-    this.#end(rows, [replacedRow, name], replacedDots, dot)
+    const continuesFile = tag !== undefined && rowName === name && isFile && !isDistinct
+    if (continuesFile) this.#moveCopiesToOwnRows(rows, name, dots)
+
+    this.#end(rows, [rowName, name], dots, dot)
     const entry = { dot, item: now, atMs: copyOfMs ?? this.#author.nowMs, isCopy: copyOfMs !== undefined }
     rows.set(name, addEntry(rows.get(name)!, entry))
 
@@ -249,9 +294,6 @@ class Editing {
     if (origin) {
       for (const source of [origin, ...alsoFrom]) this.#renames.push({ from: source, entry })
     }
-
-    const entries = rows.get(name)!.live.filter(({ item }) => isSameContent(item, now))
-    return tagOf({ entries, row: name })
   }
 
   /** Gives the conflict copies of a file that is about to be deleted their own rows, unless they are deleted too. */

@@ -243,29 +243,47 @@ export async function destinationsOf<T extends Departure>(
   const destinations = new Map<T, Located<Entry>>()
 
   // Each hop follows every departure through one more rename.
-  let steps = departures.map((first) => ({ first, path: first.path, by: first.by, atMs: first.atMs }))
-  for (let hop = 0; steps.length > 0 && hop < mapLimits.renamesFollowedMax; hop++) {
-    const stepsByDot = Map.groupBy(steps, ({ by }) => keyOfDot(by))
-    const sinceMs = steps.reduce((least, { atMs }) => Math.min(least, atMs), Number.POSITIVE_INFINITY)
-    const isWanted = ({ latestMs }: Summary): boolean => latestMs >= sinceMs - mapLimits.renameSkewMs
-    const search = searchRows(nodes, top, isWanted, steps[0]!.path)
-
-    steps = []
-    for await (const [path, row] of search) {
-      for (const entry of [...row.live, ...row.past]) {
-        // `first` is the original departure that has led to this entry.
-        for (const { first } of stepsByDot.get(keyOfDot(entry.dot)) ?? []) {
-          if (hop === 0 && isConflictCopyOf(first.path, path, entry)) continue
-
-          const found = lastOf(row, entry)
-          const further = departureOf(row, found)
-          if (further) steps.push({ first, path, ...further })
-          else if (row.live.includes(found)) destinations.set(first, { path, row, found })
-        }
-        stepsByDot.delete(keyOfDot(entry.dot))
-      }
-      if (stepsByDot.size === 0) break
-    }
+  let leads: Lead<T>[] = departures.map((first) => ({ first, path: first.path, by: first.by, atMs: first.atMs }))
+  for (let hop = 0; leads.length > 0 && hop < mapLimits.renamesFollowedMax; hop++) {
+    leads = await followLeads(nodes, top, leads, { destinations, isFirstHop: hop === 0 })
   }
   return destinations
+}
+
+/** The latest known departure of a file or directory. `first` is the departure with which its search began. */
+interface Lead<T> extends Departure {
+  first: T
+}
+
+/**
+ * Finds the entry that each lead's write has added. If that file is still there, adds it to `destinations`. If it has
+ * left that path too, its next departure is among the returned leads.
+ */
+async function followLeads<T extends Departure>(
+  nodes: Nodes,
+  top: Directory | undefined,
+  leads: readonly Lead<T>[],
+  { destinations, isFirstHop }: { destinations: Map<T, Located<Entry>>; isFirstHop: boolean },
+): Promise<Lead<T>[]> {
+  const leadsByDot = Map.groupBy(leads, ({ by }) => keyOfDot(by))
+  const sinceMs = leads.reduce((least, { atMs }) => Math.min(least, atMs), Number.POSITIVE_INFINITY)
+  const isWanted = ({ latestMs }: Summary): boolean => latestMs >= sinceMs - mapLimits.renameSkewMs
+
+  const nextLeads: Lead<T>[] = []
+  for await (const [path, row] of searchRows(nodes, top, isWanted, leads[0]!.path)) {
+    for (const entry of [...row.live, ...row.past]) {
+      const key = keyOfDot(entry.dot)
+      for (const { first } of leadsByDot.get(key) ?? []) {
+        if (isFirstHop && isConflictCopyOf(first.path, path, entry)) continue
+
+        const found = lastOf(row, entry)
+        const further = departureOf(row, found)
+        if (further) nextLeads.push({ first, path, ...further })
+        else if (row.live.includes(found)) destinations.set(first, { path, row, found })
+      }
+      leadsByDot.delete(key)
+    }
+    if (leadsByDot.size === 0) break
+  }
+  return nextLeads
 }

@@ -78,43 +78,60 @@ export async function restoreState(
   const { atMs = 0, deletedOnly, evidence, source, redirects, writer } = how
   const { nodes } = deps
   const isByTime = how.atMs !== undefined && !source
-  const requestedPath = names.join('/')
 
   const witnessed = evidence && (await joinAll(deps, evidence.states))
   const when = { atMs, graceMs: deletedOnly ? bucketLimits.undoneTogetherMs : 0 }
   const versioned = isByTime ? await versionsAt(nodes, state, names, when) : undefined
   const formerNames = isByTime ? await formerPath(nodes, state.top, names, atMs) : names
-  const former = formerNames.join('/')
 
-  const restorer = new RowRestorer(state, how, { named: requestedPath, witnessed, versioned })
+  const restorer = new RowRestorer(state, how, { named: names.join('/'), witnessed, versioned })
   const { restore } = restorer
-  const restoreAlone = (row: Row, path: string): Row => restore(row, path, row)
   const updating = { ...deps, form: state.form }
-  // A clock that was behind gives a later change an earlier time, so rows with versions are read too.
-  const mayDiffer = ({ latestMs, oldestMs }: Summary): boolean => latestMs > atMs || oldestMs !== undefined
 
-  // Visit the rows in one of three ways: under the path's former name, against a snapshot or the holders' states, or
-  // by their own history alone.
-  let top: Directory | undefined
-  if (former !== requestedPath) {
-    const pair = { directory: state.top, snapshot: witnessed?.top }
-    top = await changeRenamed(updating, pair, { from: former, to: requestedPath }, restore)
-  } else if (source || witnessed) {
-    const pair = { directory: state.top, snapshot: source ?? witnessed?.top }
-    const change = (row: Row, path: string, seen: Row): Row => (redirects?.has(path) ? row : restore(row, path, seen))
-    const mayHave = source ? () => false : mayDiffer
-    top = await changeAgainstSnapshot(updating, pair, names, change, mayHave)
-  } else {
-    top = await changeBelow(updating, state.top, names, restoreAlone, mayDiffer)
-  }
-
+  let top = await restoreTree(updating, state.top, how, { names, formerNames, witnessed, restore })
   if (redirects?.size) top = await changeRedirected(updating, top, { names, redirects }, restore)
   // The S3 versions that are left belong to paths that the walk has not visited.
-  if (versioned?.size) top = await changeRows(updating, top, versioned.keys(), (path, row) => restoreAlone(row, path))
+  if (versioned?.size) top = await changeRows(updating, top, versioned.keys(), (path, row) => restore(row, path, row))
 
   const { count, changed } = restorer
   if (count === (state.vector.get(writer) ?? 0)) return { state, changed }
   return { state: { ...state, vector: new Map(state.vector).set(writer, count), top }, changed }
+}
+
+interface TreeRestore {
+  names: Names
+  /** The path that `names` had at the restored time. */
+  formerNames: Names
+  /** The join of the holders' states. */
+  witnessed: State | undefined
+  restore: RowRestorer['restore']
+}
+
+/** Calls `restore` for the rows at and below a path that may have to change, and returns the new top directory. */
+async function restoreTree(
+  deps: UpdateDeps,
+  top: Directory | undefined,
+  { atMs = 0, source, redirects }: Restoring,
+  { names, formerNames, witnessed, restore }: TreeRestore,
+): Promise<Directory | undefined> {
+  // The path has been renamed since, so its history is under its former name.
+  const from = formerNames.join('/')
+  const to = names.join('/')
+  if (from !== to) return await changeRenamed(deps, { directory: top, snapshot: witnessed?.top }, { from, to }, restore)
+
+  // A clock that was behind gives a later change an earlier time, so rows with versions are read too.
+  const mayDiffer = ({ latestMs, oldestMs }: Summary): boolean => latestMs > atMs || oldestMs !== undefined
+
+  // There is a snapshot, or the holders' states, to compare the rows with.
+  if (source || witnessed) {
+    const pair = { directory: top, snapshot: source ?? witnessed?.top }
+    const change = (row: Row, path: string, seen: Row): Row => (redirects?.has(path) ? row : restore(row, path, seen))
+    const mayHave = source ? () => false : mayDiffer
+    return await changeAgainstSnapshot(deps, pair, names, change, mayHave)
+  }
+
+  // Each row is restored by its own history alone.
+  return await changeBelow(deps, top, names, (row, path) => restore(row, path, row), mayDiffer)
 }
 
 interface RestoreSources {

@@ -126,19 +126,10 @@ export async function movesOfEdits(
 ): Promise<Move[]> {
   const parents = await rowsAt(nodes, top, new Set(edits.map(({ path }) => posix.dirname(path))))
   const parentOf = ({ path }: Departure): Row => parents.get(posix.dirname(path)) ?? emptyRow
-  // The same writer ended a version of the directory at the same time.
-  const leftWithParent = (edit: Departure): boolean =>
-    parentOf(edit).past.some(({ untilMs, by }) => untilMs === edit.atMs && by?.writer === edit.by.writer)
+
   // Only a directory that has both a current entry and an earlier version can have been replaced.
   const candidates = edits.filter((edit) => parentOf(edit).live.length > 0 && parentOf(edit).past.length > 0)
-
-  // An earlier edit may have followed the directory in a change of its own, so compare where the two have gone.
-  const uncertain = candidates.filter((edit) => !leftWithParent(edit)).map(({ path }) => posix.dirname(path))
-  const parentMoves = Map.groupBy(await traceDirectories(nodes, top, uncertain), ({ from }) => from)
-  const isCarried = (edit: Departure, to: string): boolean =>
-    leftWithParent(edit) ||
-    parentMoves.get(posix.dirname(edit.path))?.some((move) => move.to === posix.dirname(to)) === true
-
+  const isCarried = await carriedTest(nodes, top, candidates, parentOf)
   const destinations = await destinationsOf(nodes, top, candidates)
   const byDot = new Map(candidates.map((edit) => [keyOfDot(edit.entry.dot), edit]))
 
@@ -165,6 +156,29 @@ export async function movesOfEdits(
   }
 
   return [...moves, ...(await movesOfAdded(nodes, top, revived))]
+}
+
+/** Returns a test of whether the file of one of `edits` went to the path `to` because its directory was moved. */
+async function carriedTest(
+  nodes: Nodes,
+  top: Directory | undefined,
+  edits: readonly StrandedEdit[],
+  parentOf: (edit: Departure) => Row,
+): Promise<(edit: Departure, to: string) => boolean> {
+  // The same writer ended a version of the directory at the same time.
+  const leftWithParent = (edit: Departure): boolean =>
+    parentOf(edit).past.some(({ untilMs, by }) => untilMs === edit.atMs && by?.writer === edit.by.writer)
+
+  // An earlier edit may have followed the directory in a change of its own, so compare where the two have gone.
+  const uncertain = edits.filter((edit) => !leftWithParent(edit)).map(({ path }) => posix.dirname(path))
+  const parentMoves = Map.groupBy(await traceDirectories(nodes, top, uncertain), ({ from }) => from)
+
+  return (edit, to) => {
+    if (leftWithParent(edit)) return true
+
+    const moves = parentMoves.get(posix.dirname(edit.path)) ?? []
+    return moves.some((move) => move.to === posix.dirname(to))
+  }
 }
 
 /** The move of the directory that contained a file until the file's departure. */

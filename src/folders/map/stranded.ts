@@ -48,6 +48,17 @@ interface Side {
   vector: Vector
 }
 
+interface Findings {
+  /** Writes to a path that the other state has renamed. */
+  stranded: Stranded[]
+  /** The deletions of entries that would become needless conflict copies. */
+  outdated: Edit[]
+  /** Additions to a directory that has moved, and whose path another one has taken. */
+  replaced: Replaced[]
+  /** Edits of a file that has moved, and whose path another one has taken. */
+  edited: StrandedEdit[]
+}
+
 /** Joins two states, then moves stranded entries if there is a `mover`. */
 export async function joinAndFollow(deps: DirectoriesDeps, [one, other]: [State, State], mover: Mover): Promise<State> {
   const joined = await joinStates(deps, one, other)
@@ -97,16 +108,9 @@ export async function editAndFollow(
  * Finds the paths that one state renamed or deleted while the other wrote to them. This needs both original states,
  * since `joined` no longer shows it.
  */
-async function strandedBetween(
-  nodes: Nodes,
-  one: State,
-  other: State,
-  joined: State,
-): Promise<{ stranded: Stranded[]; outdated: Edit[]; replaced: Replaced[]; edited: StrandedEdit[] }> {
-  const edited: StrandedEdit[] = []
-  const replaced: Replaced[] = []
-  const stranded: Stranded[] = []
-  const outdated: Edit[] = []
+async function strandedBetween(nodes: Nodes, one: State, other: State, joined: State): Promise<Findings> {
+  const findings: Findings = { stranded: [], outdated: [], replaced: [], edited: [] }
+  const { edited, replaced } = findings
 
   /** `a`, `b` and `both` are the directory in `one`, `other` and `joined`. */
   const compare = async (
@@ -126,10 +130,8 @@ async function strandedBetween(
 
         // Each check runs twice, since either side may be the one that has renamed.
         const found = strandedIn(path, own, theirs) ?? strandedIn(path, theirs, own)
-        if (found) stranded.push(found)
-        for (const entry of [...outdatedIn(own, theirs), ...outdatedIn(theirs, own)]) {
-          outdated.push({ path, before: tagAt(path, entry), now: undefined })
-        }
+        if (found) findings.stranded.push(found)
+        findings.outdated.push(...deletionsOfOutdated(path, own, theirs))
         edited.push(...editedIn(path, own, theirs, parent.byOne), ...editedIn(path, theirs, own, parent.byOther))
 
         const byOne = unseenMove(path, own, theirs)
@@ -145,7 +147,12 @@ async function strandedBetween(
   }
 
   await compare('', { a: one.top, b: other.top, both: joined.top }, {})
-  return { stranded, outdated, replaced, edited }
+  return findings
+}
+
+function deletionsOfOutdated(path: string, one: Side, other: Side): Edit[] {
+  const outdated = [...outdatedIn(one, other), ...outdatedIn(other, one)]
+  return outdated.map((entry) => ({ path, before: tagAt(path, entry), now: undefined }))
 }
 
 /**
@@ -231,33 +238,12 @@ async function moveAll(
 
   const { nodes } = deps
   const rows = await rowsAt(nodes, state.top, new Set(stranded.map(({ path }) => path)))
-  const isStillThere = ({ path, base, entries }: Stranded): boolean => {
-    const row = rows.get(path)
-    if (!row || !isShown(row)) return false
-    if (!base) return row.live.length === 0
-    return row.live.some((entry) => isAmong(entries ?? row.live, entry))
-  }
-  const remaining = await withoutUnrelated(nodes, state.top, stranded.filter(isStillThere))
+  const stillThere = stranded.filter((each) => isStillThere(each, rows.get(each.path)))
+  const remaining = await withoutUnrelated(nodes, state.top, stillThere)
 
   const sources = new Set(remaining.map(({ path }) => path))
-  const edits: Edit[] = []
   const unignored = unignoredIn(deps, state)
-  const movedPaths = new Set<string>()
-  const filledTargets = new Set<string>()
-
-  // `replaced` is the unedited content at the target. Only the first entry that arrives there replaces it.
-  const move = (path: string, to: string, entries: readonly Entry[], replaced?: Entry): void => {
-    if (movedPaths.has(path) || to.split('/').length > folderLimits.levelsMax) return
-    movedPaths.add(path)
-    for (const entry of entries) {
-      const tag = tagAt(path, entry)
-      const before = replaced && !filledTargets.has(to) ? tagAt(to, replaced) : undefined
-      filledTargets.add(to)
-      const copyOfMs = entry.isCopy ? entry.atMs : undefined
-      edits.push({ path, before: tag, now: undefined })
-      edits.push({ path: to, before, now: entry.item, copyOfMs, from: { path, tag } })
-    }
-  }
+  const moves = new MoveEdits()
 
   // A directory's own rename takes precedence over the rename of an ancestor.
   const destinations = await destinationsOf(nodes, state.top, remaining)
@@ -274,17 +260,47 @@ async function moveAll(
     if (base) {
       const files = live.filter((entry) => entry.item.type !== 'folder' && isAmong(entries ?? live, entry))
       const replaced = isSameContent(found.item, base.item) ? found : undefined
-      move(path, to, files, replaced)
+      moves.add(path, to, files, replaced)
     } else if (found.item.type === 'folder') {
       for await (const [end, row] of shownBelow(nodes, below)) {
-        move(path + end, to + end, await unignored(to + end, row.live))
+        moves.add(path + end, to + end, await unignored(to + end, row.live))
       }
     }
   }
 
-  if (edits.length === 0) return state
-  const edited = await editState(deps, state, edits, { ...mover(), isMover: true })
+  if (moves.edits.length === 0) return state
+  const edited = await editState(deps, state, moves.edits, { ...mover(), isMover: true })
   return edited.state
+}
+
+/** True if the row at a stranded path still has something to move. Only a stranded file has a `base`. */
+function isStillThere({ base, entries }: Stranded, row: Row | undefined): boolean {
+  if (!row || !isShown(row)) return false
+  if (!base) return row.live.length === 0
+  return row.live.some((entry) => isAmong(entries ?? row.live, entry))
+}
+
+/** Collects the edits that move entries. Only the first move of each path counts. */
+class MoveEdits {
+  readonly edits: Edit[] = []
+  readonly #movedPaths = new Set<string>()
+  readonly #filledTargets = new Set<string>()
+
+  /** `replaced` is the unedited content at the target. Only the first entry that arrives there replaces it. */
+  add(path: string, to: string, entries: readonly Entry[], replaced?: Entry): void {
+    if (this.#movedPaths.has(path) || to.split('/').length > folderLimits.levelsMax) return
+    this.#movedPaths.add(path)
+
+    for (const entry of entries) {
+      const tag = tagAt(path, entry)
+      const before = replaced && !this.#filledTargets.has(to) ? tagAt(to, replaced) : undefined
+      this.#filledTargets.add(to)
+
+      const copyOfMs = entry.isCopy ? entry.atMs : undefined
+      this.edits.push({ path, before: tag, now: undefined })
+      this.edits.push({ path: to, before, now: entry.item, copyOfMs, from: { path, tag } })
+    }
+  }
 }
 
 /**

@@ -38,7 +38,13 @@ export async function planMove(
   }
   await requireParents(nodes, top, to)
 
-  // Visit the moved item and everything in it. `below` is an item's path relative to the moved one.
+  const puts = await putsOfMove(nodes, moved, { from, to })
+  return { puts, files: puts.filter(({ item }) => item && item.type !== 'folder').length }
+}
+
+/** A deletion and an addition for the moved item, and for everything in it. */
+async function putsOfMove(nodes: Nodes, moved: Shown, { from, to }: { from: Names; to: Names }): Promise<Put[]> {
+  // `below` is an item's path relative to the moved one.
   const puts: Put[] = []
   const waiting: { below: Names; shown: Shown }[] = [{ below: [], shown: moved }]
   while (waiting.length > 0) {
@@ -68,7 +74,7 @@ export async function planMove(
     for (const child of shownIn(rows)) waiting.push({ below: [...below, child.name], shown: child })
   }
 
-  return { puts, files: puts.filter(({ item }) => item && item.type !== 'folder').length }
+  return puts
 }
 
 /** Throws NAME_INVALID. Maps are walked recursively, so a very deep path would stop the folder on every machine. */
