@@ -153,16 +153,7 @@ export class MountDatabases {
       places.some(({ inode }, at) => inode?.content !== initialContents[at])
     if (isInUse()) return false
 
-    // Read the header of each file that really is a journal.
-    const headers = new Map<Place, Uint8Array>()
-    if (database.inode?.type === 'file') {
-      for (const place of journals) {
-        if (place.inode?.type !== 'file') continue
-        const { content } = place.inode
-        if (await this.isJournal(place.path, content)) headers.set(place, await this.#examined(content).header())
-      }
-    }
-
+    const headers = await this.#headersOf(journals, database)
     const isHot = headers.values().some(isHotJournal)
     const log = !isHot && headers.has(wal) ? wal.inode : undefined
     const merged = log && (await this.#mergedWithLog(database.inode!.content, log.content))
@@ -173,14 +164,23 @@ export class MountDatabases {
     if (merged) replaceContent(database.inode!, merged, log.mtimeMs)
 
     // The database now has every commit, so its journals can be removed.
-    const mergedJournals: Place[] = []
-    for (const [place, header] of headers) {
-      if (hasJournalMagic(header) || isCleared(header)) mergedJournals.push(place)
-    }
-    for (const place of mergedJournals) setInode(place, undefined)
-    if (mergedJournals.length > 0) onChanged(merged ? [database, ...mergedJournals] : mergedJournals)
+    const removed = removeJournals(headers)
+    if (removed.length > 0) onChanged(merged ? [database, ...removed] : removed)
 
     return false
+  }
+
+  /** Reads the header of each of these files that really is a journal of the database. */
+  async #headersOf(journals: readonly Place[], database: Place): Promise<Map<Place, Uint8Array>> {
+    const headers = new Map<Place, Uint8Array>()
+    if (database.inode?.type !== 'file') return headers
+
+    for (const place of journals) {
+      if (place.inode?.type !== 'file') continue
+      const { content } = place.inode
+      if (await this.isJournal(place.path, content)) headers.set(place, await this.#examined(content).header())
+    }
+    return headers
   }
 
   /** The database's content with the log's committed pages applied; undefined if the log has no commit. */
@@ -230,6 +230,17 @@ export class MountDatabases {
 /** True for a write-ahead log that is longer than its header, and so may have commits that its database lacks. */
 export function isLogWithPages(path: string, { sizeBytes }: Pick<Content, 'sizeBytes'>): boolean {
   return path === `${databaseOf(path)}-wal` && sizeBytes > walHeaderBytes
+}
+
+/** Removes the journals whose header is SQLite's or has been cleared, and returns their places. */
+function removeJournals(headers: ReadonlyMap<Place, Uint8Array>): Place[] {
+  const removed: Place[] = []
+  for (const [place, header] of headers) {
+    if (hasJournalMagic(header) || isCleared(header)) removed.push(place)
+  }
+
+  for (const place of removed) setInode(place, undefined)
+  return removed
 }
 
 /** Sets the merged content. Clearing `isTouched` lets the next open detect that the kernel's cached size is stale. */

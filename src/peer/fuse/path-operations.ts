@@ -160,14 +160,7 @@ export class PathOperations {
 
     const moves: [Place, Place][] =
       inode.type === 'folder' ? await this.#holdTrees(from, to, holds) : [[source.place, target.place]]
-    for (const [oldPlace, newPlace] of moves) {
-      const moved = oldPlace.inode!
-      // The journal records only saved content, and must have the file under its new name.
-      moved.saved ??= moved.content
-      newPlace.isPinned ||= oldPlace.isPinned
-      setInode(oldPlace, undefined)
-      setInode(newPlace, moved)
-    }
+    for (const [oldPlace, newPlace] of moves) moveInode(oldPlace, newPlace)
 
     // A conflict copy that gets another name is an ordinary file.
     if (nameOf(from) !== nameOf(to)) inode.copyOfMs = undefined
@@ -265,6 +258,16 @@ export class PathOperations {
 interface Held {
   place: Place
   parent: Place
+}
+
+function moveInode(from: Place, to: Place): void {
+  const inode = from.inode!
+  // The journal records only saved content, and must have the file under its new name.
+  inode.saved ??= inode.content
+
+  to.isPinned ||= from.isPinned
+  setInode(from, undefined)
+  setInode(to, inode)
 }
 
 function existing(inode: Inode | undefined): Inode {
