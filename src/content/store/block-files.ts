@@ -194,20 +194,7 @@ export class DiskFiles implements BlockFiles {
 
   async syncShards(names: FileName[]): Promise<void> {
     try {
-      // A clone's content was synced when it was made. A pack has an empty key too, but still needs its sync.
-      const written = names.filter((name) => !isClone(name) || isPack(name.fileId))
-      const paths = written.map((name) => this.#path(name))
-      const shards = Array.from(new Set(names.map(shardOf)), (shard) => join(this.#directory, shard))
-
-      const syncTogether = this.#syncTogether
-      if (syncTogether && paths.length > 1) {
-        const isSynced = await this.#calls(() => syncTogether([...paths, ...shards, this.#directory]))
-        if (isSynced) return
-      }
-
-      await this.#durable.sync(paths, this.#calls)
-      await this.#syncShardNames()
-      await Promise.all(shards.map((shard) => this.#calls(() => syncDirectory(shard))))
+      await this.#syncFilesAndNames(names)
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw writeError(error, this.#directory)
 
@@ -216,6 +203,24 @@ export class DiskFiles implements BlockFiles {
       const why = `files were deleted from ${this.#directory} while they were written; try again`
       throw new StoreError('STORE_FAILED', why, { retryable: true, cause: error })
     }
+  }
+
+  async #syncFilesAndNames(names: FileName[]): Promise<void> {
+    // A clone's content was synced when it was made. A pack has an empty key too, but still needs its sync.
+    const written = names.filter((name) => !isClone(name) || isPack(name.fileId))
+    const paths = written.map((name) => this.#path(name))
+    const shards = Array.from(new Set(names.map(shardOf)), (shard) => join(this.#directory, shard))
+
+    // Where every sync flushes the whole drive, try to make all of them durable with a single flush.
+    const syncTogether = this.#syncTogether
+    if (syncTogether && paths.length > 1) {
+      const isSynced = await this.#calls(() => syncTogether([...paths, ...shards, this.#directory]))
+      if (isSynced) return
+    }
+
+    await this.#durable.sync(paths, this.#calls)
+    await this.#syncShardNames()
+    await Promise.all(shards.map((shard) => this.#calls(() => syncDirectory(shard))))
   }
 
   settle(names: FileName[]): void {
@@ -276,18 +281,23 @@ export class DiskFiles implements BlockFiles {
 
   async quarantine(name: FileName): Promise<void> {
     this.#home.requireBlocks()
-    const move = () =>
-      retry(() => rename(this.#path(name), join(this.#quarantine, fileName(name)))).catch((error) => {
-        if (codeOf(error) !== 'ENOENT') throw error
-        return 'gone'
-      })
 
-    const outcome = await move()
-    if (outcome !== 'gone') return
+    const isMoved = await this.#moveToQuarantine(name)
+    if (isMoved) return
 
-    // Either the file or the quarantine directory is missing.
     const wasDirectoryMissing = await makeDirectory(this.#quarantine)
-    if (wasDirectoryMissing) await move()
+    if (wasDirectoryMissing) await this.#moveToQuarantine(name)
+  }
+
+  /** Returns false if either the file or the quarantine directory is missing. */
+  async #moveToQuarantine(name: FileName): Promise<boolean> {
+    try {
+      await retry(() => rename(this.#path(name), join(this.#quarantine, fileName(name))))
+      return true
+    } catch (error) {
+      if (codeOf(error) !== 'ENOENT') throw error
+      return false
+    }
   }
 
   // Files whose names do not follow the store's pattern are skipped.
@@ -303,6 +313,7 @@ export class DiskFiles implements BlockFiles {
     return this.#underway.has(fileId)
   }
 
+  /** Makes the names of the shards durable. Callers share one sync, until a new shard is used or the sync fails. */
   #syncShardNames(): Promise<void> {
     const synced = this.#shardNamesSynced ?? this.#calls(() => syncDirectory(this.#directory))
     this.#shardNamesSynced = synced

@@ -1,18 +1,20 @@
 // Mark-and-sweep garbage collection, concurrent with reads and writes. Marks are kept in memory (marking.ts), so a
 // collection changes only the entries of blocks that it deletes or whose `held` flag changes.
 //
-// A *lease* protects the blocks of a running operation. A *loose* block is kept on its own, without a root (see
-// `LooseBlocks`). A block is *held* for the cluster if it is loose, a held root reaches it, or a lease for held content
-// protects it. The catalog's *generation* is the counter by which blocks and leases are dated.
+// Blocks and leases are dated by a counter, the catalog's *generation*, and a collection begins by raising it. A lease
+// protects the blocks of a running operation. The collection keeps:
 //
-// A collection begins by raising the generation. Then:
+//   - marked blocks, which a root reaches. A DAG that a running fetch has skipped because it is complete
+//     (whole-dags.ts) counts as a root;
+//   - blocks that were written or touched after the start, and therefore have the new generation;
+//   - blocks under a lease that was open at the start, which have at least that lease's generation. They stay even if
+//     the lease ends meanwhile, because its pin may come too late for the marking;
+//   - loose blocks, which are kept on their own, without a root (see `LooseBlocks`);
+//   - blocks that a mount has read recently, that may be below a lost node, or that were rescued after the loss of the
+//     catalog.
 //
-//   - a block written or touched after the start has the new generation and stays;
-//   - a block under a lease that was open at the start has at least that lease's generation. It stays even if the lease
-//     ends meanwhile, because its pin may come too late for the marking;
-//   - a DAG that a running fetch has skipped because it is complete (whole-dags.ts) is marked like a root;
-//   - any other block stays only if it is marked or loose, was recently read by a mount, may be below a lost node, or
-//     was rescued after the loss of the catalog.
+// It also updates each block's `held` flag, which says that the block is kept for the cluster. A block is held if it is
+// loose, a held root reaches it, or a lease for held content protects it.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -111,17 +113,25 @@ export async function collect(deps: CollectDeps, options: CollectOptions): Promi
   const sweep = new BlockSweep(deps, marking, threshold)
   await sweep.run(options)
 
-  const hasRecounted = count !== undefined && !catalog.knowsHeld
-  const endsRecovery = catalog.isRecovered && isRequested
-  if (hasRecounted) catalog.knowsHeld = true
-  if (endsRecovery) catalog.isRecovered = false
-  // Every change of the catalog saves these flags.
-  if (hasRecounted || endsRecovery) await catalog.change(() => {})
+  const haveFlagsChanged = updateCatalogFlags(deps, { isRequested })
+  // Every change of the catalog saves its flags, even an empty one.
+  if (haveFlagsChanged) await catalog.change(() => {})
   count?.done()
 
   const { blocks, bytes, leasedBytes } = sweep
   const leased = { bytes: leasedBytes, threshold, collection }
   return { blocks, bytes, kept: catalog.counts.blocks, incomplete, leased }
+}
+
+/** Notes in the catalog what a complete collection has achieved. Returns true if a flag has changed. */
+function updateCatalogFlags({ catalog, count }: CollectDeps, { isRequested }: { isRequested: boolean }): boolean {
+  const isFirstHeldCount = count !== undefined && !catalog.knowsHeld
+  if (isFirstHeldCount) catalog.knowsHeld = true
+
+  const endsRecovery = catalog.isRecovered && isRequested
+  if (endsRecovery) catalog.isRecovered = false
+
+  return isFirstHeldCount || endsRecovery
 }
 
 /**
@@ -153,6 +163,7 @@ export async function markAll(deps: MarkingDeps & { pins: GcRoots }, options: Ab
   return marking
 }
 
+/** Returns the roots that are incomplete. */
 async function markRoots({ pins, whole, count }: CollectDeps, marking: Marking): Promise<CID[]> {
   const incomplete = new Map<string, CID>()
 
@@ -217,14 +228,17 @@ function forgetLossesBefore(catalog: Catalog, keys: readonly Uint8Array[], lease
 
 type Action = 'keep' | 'keep for lease' | 'delete' | 'set held' | 'clear held'
 
+/** Goes through all entries of the catalog, deletes the garbage and corrects the `held` flags. */
 class BlockSweep {
   readonly #deps: CollectDeps
   readonly #marking: Marking
   readonly #leaseThreshold: number
   /** Keys to delete or update, gathered across batches because every transaction rewrites the catalog's upper pages. */
   readonly #pendingKeys: Uint8Array[] = []
+  /** The deleted blocks, and their bytes. */
   blocks = 0
   bytes = 0
+  /** Bytes that only a lease kept. */
   leasedBytes = 0
 
   constructor(deps: CollectDeps, marking: Marking, leaseThreshold: number) {
@@ -245,11 +259,7 @@ class BlockSweep {
       if (batch.length === 0) return await this.#commit(this.#pendingKeys.length)
       after = batch.at(-1)!.key
 
-      for (const listed of batch) {
-        const action = this.#actionFor(listed)
-        if (action === 'keep for lease') this.leasedBytes += ownBytesOf(listed.entry)
-        else if (action !== 'keep') this.#pendingKeys.push(listed.key)
-      }
+      for (const listed of batch) this.#classify(listed)
 
       if (this.#pendingKeys.length < storeLimits.collectBatchBlocks) await catalog.pause()
       else await this.#commit(storeLimits.collectBatchBlocks)
@@ -259,6 +269,14 @@ class BlockSweep {
     }
   }
 
+  /** Queues a block for the next transaction if its entry must change. */
+  #classify(listed: Listed): void {
+    const action = this.#actionFor(listed)
+    if (action === 'keep for lease') this.leasedBytes += ownBytesOf(listed.entry)
+    else if (action !== 'keep') this.#pendingKeys.push(listed.key)
+  }
+
+  /** Deletes or updates the first `count` queued blocks. */
   async #commit(count: number): Promise<void> {
     const { catalog, files } = this.#deps
     const keys = this.#pendingKeys.splice(0, count)
@@ -271,7 +289,8 @@ class BlockSweep {
   #actionFor({ key, entry }: Listed): Action {
     const { catalog, count, loose, recent, mayDelete } = this.#deps
     const isMarked = this.#marking.isMarked(key)
-    if (!isMarked && entry.since <= this.#marking.protectedUpTo) return 'keep'
+    const isProtectedByLoss = !isMarked && entry.since <= this.#marking.protectedUpTo
+    if (isProtectedByLoss) return 'keep'
 
     const isLoose = loose?.keeps(key) === true
     const isSpared = !isMarked && mayDelete?.(key) === false
@@ -279,7 +298,9 @@ class BlockSweep {
     if (!isKept && !this.#isLeased(key, entry)) return 'delete'
 
     const isHeld = isLoose || this.#marking.isHeld(key) || this.#isHeldByLease(entry)
-    if (count && isHeld !== catalog.countsAsHeld(entry)) return isHeld ? 'set held' : 'clear held'
+    const isHeldFlagWrong = count !== undefined && isHeld !== catalog.countsAsHeld(entry)
+    if (isHeldFlagWrong) return isHeld ? 'set held' : 'clear held'
+
     return isKept ? 'keep' : 'keep for lease'
   }
 

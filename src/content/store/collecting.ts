@@ -127,23 +127,34 @@ export class Collecting extends WakeableWorker {
 
     const ownBytes = this.#ownBytes()
     const garbage = this.#deps.store.garbage()
-    const { cache } = this.#deps.store
-    cache.bytesMax = cacheBound(this.#capacity, space.freeBytes + cache.bytes)
-    cache.recent.adapt(space)
+    this.#fitCacheTo(space)
 
     const shortage = pressure(ownBytes, this.#capacity, space)
     const usage = { ownBytes, garbage, capacity: this.#capacity, isUnderPressure: shortage !== undefined }
     const waitMs = nextCollectionMs(this.#last, usage, this.#requestDueMs) - this.#deps.clock.monotonicMs()
     if (waitMs <= 0) await this.#collect(shortage ?? this.#reasonWithoutShortage(), garbage, signal)
     else this.#statusText = this.#describe(shortage)
-    const delayMs = waitMs <= 0 ? storeTimes.collectPollMs : Math.min(waitMs, storeTimes.collectPollMs)
 
     if (this.#deletions.dueMs <= this.#deps.clock.monotonicMs()) await this.#finishDeletions(signal)
 
+    return this.#nextStep(waitMs)
+  }
+
+  #fitCacheTo(space: DiskSpace): void {
+    const { cache } = this.#deps.store
+    cache.bytesMax = cacheBound(this.#capacity, space.freeBytes + cache.bytes)
+    cache.recent.adapt(space)
+  }
+
+  /** `collectionWaitMs` is the time until the next collection, or at most 0 if this step has collected. */
+  #nextStep(collectionWaitMs: number): StepResult {
+    const deletionsWaitMs = Math.max(0, this.#deletions.dueMs - this.#deps.clock.monotonicMs())
+    let delayMs = Math.min(storeTimes.collectPollMs, deletionsWaitMs)
+    if (collectionWaitMs > 0) delayMs = Math.min(delayMs, collectionWaitMs)
+
     // An idle peer stops polling, unless a collection or a deletion is due at some time.
-    const deletionsMs = Math.max(0, this.#deletions.dueMs - this.#deps.clock.monotonicMs())
-    const isPending = Number.isFinite(waitMs) || Number.isFinite(deletionsMs)
-    return whileActive(Math.min(delayMs, deletionsMs), { unless: isPending })
+    const isPending = Number.isFinite(collectionWaitMs) || Number.isFinite(deletionsWaitMs)
+    return whileActive(delayMs, { unless: isPending })
   }
 
   #reasonWithoutShortage(): string {

@@ -36,16 +36,15 @@ export interface Held {
   isLeased: boolean
 }
 
-export type Entry = Life &
-  /** Its bytes are in the catalog, under `slot` if it has one, and otherwise under its own key. */
-  (
-    | { kind: 'inline'; slot?: number }
-    | { kind: 'file'; fileId: string }
-    /** It is only in users' files (references.ts). Before version 3, the entry itself held its one location. */
-    | { kind: 'reference'; broken: boolean; legacy?: BlockReference }
-    /** Its bytes are in a clone or pack, a file that holds many blocks. */
-    | { kind: 'cloned'; fileId: string; offset: number }
-  )
+/** The bytes are in the catalog, under `slot` if there is one, and otherwise under the block's own key. */
+type InCatalog = { kind: 'inline'; slot?: number }
+type InOwnFile = { kind: 'file'; fileId: string }
+/** The bytes are only in users' files (references.ts). Before version 3, the entry itself held its one location. */
+type InUsersFiles = { kind: 'reference'; broken: boolean; legacy?: BlockReference }
+/** The bytes are in a clone or pack, a file that holds many blocks. */
+type InSharedFile = { kind: 'cloned'; fileId: string; offset: number }
+
+export type Entry = Life & (InCatalog | InOwnFile | InUsersFiles | InSharedFile)
 
 const kinds = ['inline', 'file', 'reference', 'cloned'] as const
 const idLength = 12
@@ -113,38 +112,68 @@ function heldOf(number: number): Pick<Life, 'held'> {
 }
 
 export function decodeEntry(bytes: Uint8Array): Entry {
-  let position = 0
-  const readNumber = () => {
-    const { value, next } = readVarint(bytes, position)
-    position = next
-    return value
+  const reader = new EntryReader(bytes)
+  const kind = kinds[reader.number()]
+  const life = { sizeBytes: reader.number(), generation: reader.number(), since: Math.floor(reader.number() / 2) }
+
+  switch (kind) {
+    case 'inline': {
+      const held = reader.optionalHeld()
+      const slot = reader.isAtEnd ? {} : { slot: reader.number() }
+      return Object.assign(life, { kind }, held, slot)
+    }
+    case 'file':
+      return { ...life, kind, fileId: reader.fileId(), ...reader.optionalHeld() }
+    case 'cloned':
+      return { ...life, kind, fileId: reader.fileId(), offset: reader.number(), ...reader.optionalHeld() }
+    default:
+      return decodeReference(reader, life)
   }
-  const readHeld = () => (position < bytes.byteLength ? heldOf(readNumber()) : {})
+}
 
-  const kind = kinds[readNumber()]
-  const life = { sizeBytes: readNumber(), generation: readNumber(), since: Math.floor(readNumber() / 2) }
-
-  if (kind === 'inline') {
-    const held = readHeld()
-    const slot = position < bytes.byteLength ? { slot: readNumber() } : {}
-    return Object.assign(life, { kind }, held, slot)
-  }
-
-  if (kind === 'file' || kind === 'cloned') {
-    const fileId = utf8Decoder.decode(bytes.subarray(position, position + idLength))
-    position += idLength
-    if (kind === 'file') return { ...life, kind, fileId, ...readHeld() }
-    return { ...life, kind, fileId, offset: readNumber(), ...readHeld() }
-  }
-
-  const heldAndBroken = readNumber()
+function decodeReference(reader: EntryReader, life: Life): Entry {
+  const heldAndBroken = reader.number()
   const held = heldOf(Math.floor(heldAndBroken / 2))
   const entry = { ...life, ...held, kind: 'reference', broken: heldAndBroken % 2 === 1 } as const
-  if (position === bytes.byteLength) return entry
+  return reader.isAtEnd ? entry : { ...entry, legacy: reader.legacyLocation() }
+}
 
-  const offset = readNumber()
-  const length = readNumber()
-  const mtimeMs = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).readDoubleLE(position)
-  const path = utf8Decoder.decode(bytes.subarray(position + Float64Array.BYTES_PER_ELEMENT))
-  return { ...entry, legacy: { path, offset, length, mtimeMs } }
+/** Reads the fields of an encoded entry, one after the other. */
+class EntryReader {
+  readonly #bytes: Uint8Array
+  #position = 0
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes
+  }
+
+  get isAtEnd(): boolean {
+    return this.#position >= this.#bytes.byteLength
+  }
+
+  number(): number {
+    const { value, next } = readVarint(this.#bytes, this.#position)
+    this.#position = next
+    return value
+  }
+
+  optionalHeld(): Pick<Life, 'held'> {
+    return this.isAtEnd ? {} : heldOf(this.number())
+  }
+
+  fileId(): string {
+    const start = this.#position
+    this.#position += idLength
+    return utf8Decoder.decode(this.#bytes.subarray(start, this.#position))
+  }
+
+  /** Reads what `encodeLegacy` writes. The path takes the rest of the entry. */
+  legacyLocation(): BlockReference {
+    const bytes = this.#bytes
+    const offset = this.number()
+    const length = this.number()
+    const mtimeMs = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).readDoubleLE(this.#position)
+    const path = utf8Decoder.decode(bytes.subarray(this.#position + Float64Array.BYTES_PER_ELEMENT))
+    return { path, offset, length, mtimeMs }
+  }
 }

@@ -83,7 +83,6 @@ export class Marking {
 
   /** Marks what a root keeps. Returns false if a pin lacks a block, or a named root has lost a node. */
   async mark(root: Root, isHeld: boolean): Promise<boolean> {
-    const { catalog } = this.#deps
     const flags = flagsOf(!root.metadataOnly, isHeld)
     let isComplete = true
     const toVisit = [root.cid]
@@ -98,19 +97,14 @@ export class Marking {
 
       const key = cid.multihash.bytes
       const isLeaf = cid.code === codecs.raw || !root.recursive
-      if (!isLeaf) {
-        const earlierWalks = this.#walkedNodes.set(key, flags)
-        const wasWalkedLikeThis = (earlierWalks & flags) === flags
-        if (wasWalkedLikeThis) continue
-      }
+      if (!isLeaf && !this.#beginWalk(key, flags)) continue
 
       // Marked even if absent: it may be restored before the sweep.
-      if (isHeld) this.#held.add(key)
-      else if (!this.#held.has(key)) this.#notHeld.add(key)
+      this.#markKey(key, isHeld)
 
       if (isLeaf) {
-        // A named root may lack leaves. The bytes of some blocks are implied by their CID, and never stored.
-        isComplete &&= root.isNamed || impliedBytes(cid) !== undefined || catalog.has(key)
+        // A named root may lack leaves.
+        isComplete &&= root.isNamed || this.#isAvailable(cid)
       } else {
         const isIntact = await this.#expand(cid, root, toVisit)
         isComplete &&= isIntact
@@ -118,6 +112,22 @@ export class Marking {
     }
 
     return isComplete
+  }
+
+  /** Records a walk of a node. Returns false if earlier walks have covered all that this one would mark. */
+  #beginWalk(key: Uint8Array, flags: number): boolean {
+    const earlierFlags = this.#walkedNodes.set(key, flags)
+    return (earlierFlags & flags) !== flags
+  }
+
+  #markKey(key: Uint8Array, isHeld: boolean): void {
+    if (isHeld) this.#held.add(key)
+    else if (!this.#held.has(key)) this.#notHeld.add(key)
+  }
+
+  #isAvailable(cid: CID): boolean {
+    // The bytes of some blocks are implied by their CID, and never stored.
+    return impliedBytes(cid) !== undefined || this.#deps.catalog.has(cid.multihash.bytes)
   }
 
   /**
@@ -135,12 +145,12 @@ export class Marking {
 
   /** Queues the children of a node. Returns false if the node makes its root incomplete. */
   async #expand(cid: CID, root: Root, toVisit: CID[]): Promise<boolean> {
-    const { catalog, reader, linksOf } = this.#deps
+    const { catalog, reader } = this.#deps
     const { signal } = this.#options
     const key = cid.multihash.bytes
 
     // A node on a missing disk is still listed, so it is not treated as absent; reading it fails below.
-    const isKnown = impliedBytes(cid) || catalog.has(key) || catalog.listed(key)
+    const isKnown = this.#isAvailable(cid) || catalog.listed(key)
     if (!isKnown) return this.#noteAbsent(key, root)
 
     let block: Block
@@ -157,17 +167,23 @@ export class Marking {
     }
 
     try {
-      const skipRaw = root.metadataOnly === true
-      // The plaintext of a private folder is stored under hidden CIDs. Its links are hidden with the node's secret.
-      const secret = secretIn(cid)
-      for (const link of linksOf(block, { skipRaw })) {
-        if (skipRaw && link.code === codecs.raw) continue
-        toVisit.push(secret ? hide(link, secret) : link)
-      }
+      this.#queueLinks(cid, block, root, toVisit)
       return true
     } catch {
       // The block cannot be decoded, so no children were ever fetched through it, and none need protection.
       return root.isNamed
+    }
+  }
+
+  #queueLinks(cid: CID, block: Block, root: Root, toVisit: CID[]): void {
+    const { linksOf } = this.#deps
+    const skipRaw = root.metadataOnly === true
+    // The plaintext of a private folder is stored under hidden CIDs. Its links are hidden with the node's secret.
+    const secret = secretIn(cid)
+
+    for (const link of linksOf(block, { skipRaw })) {
+      if (skipRaw && link.code === codecs.raw) continue
+      toVisit.push(secret ? hide(link, secret) : link)
     }
   }
 

@@ -135,24 +135,35 @@ export class RecentBlocks {
   /** Runs a collection, and then removes the evicted blocks from the index. Until then they count towards the size. */
   async during<T>(collect: () => Promise<T>): Promise<T> {
     const evictedOrder = this.#evictedOrder
-    const { catalog } = this.#deps
     const collected = await collect()
 
+    this.#removeEvicted(evictedOrder)
+    await this.save()
+    return collected
+  }
+
+  /** Removes the blocks up to `evictedOrder` from the index. Those that still count go to its end, as if just read. */
+  #removeEvicted(evictedOrder: number): void {
     const survivors: [string, Use][] = []
     for (const [row, use] of this.#uses) {
       if (use.order > evictedOrder) break
 
-      // Generation 0 means that the block was only ever cached. If it survived the collection, some root keeps it, such
-      // as that of a copy which is not complete yet. Keep counting it against the cache's size, or reading could add
-      // such blocks without limit.
-      const entry = use.isLeaf ? catalog.listed(Buffer.from(row, 'base64url')) : undefined
-      if (entry?.generation === 0 && !catalog.countsAsHeld(entry)) survivors.push([row, use])
+      if (use.isLeaf && this.#isStillOnlyCached(row)) survivors.push([row, use])
       else this.#set(row, undefined)
     }
 
     for (const [row, use] of survivors) this.#set(row, { ...use, order: this.#nextOrder() })
-    await this.save()
-    return collected
+  }
+
+  /**
+   * True for a block that was only ever cached, which generation 0 shows, but has survived the collection. Some root
+   * keeps it, such as that of a copy which is not complete yet. It must still count against the cache's size, or
+   * reading could add such blocks without limit.
+   */
+  #isStillOnlyCached(row: string): boolean {
+    const { catalog } = this.#deps
+    const entry = catalog.listed(Buffer.from(row, 'base64url'))
+    return entry?.generation === 0 && !catalog.countsAsHeld(entry)
   }
 
   /** Writes the changed rows of the index. Never rejects: a block without a row is only collected sooner. */
@@ -179,10 +190,7 @@ export class RecentBlocks {
     const { promise, resolve } = Promise.withResolvers<void>()
     const cancel = clock.timer(storeTimes.evictionWaitMs, resolve)
     const end = (): void => {
-      const tookMs = clock.monotonicMs() - startMs
-      // After a slow or fruitless eviction, pause so that evictions take at most a fifth of the time.
-      const isCheap = tookMs < storeTimes.evictionWaitMs && this.#removedCount > removedBefore
-      this.#nextEvictionMs = isCheap ? 0 : startMs + Math.max(storeTimes.evictionWaitMs, 5 * tookMs)
+      this.#pauseEvictionsIfCostly({ startMs, removedBefore })
       this.#evicting = undefined
       cancel()
       resolve()
@@ -192,6 +200,14 @@ export class RecentBlocks {
     collect().then(end, end)
   }
 
+  /** After a slow or fruitless eviction, pauses so that evictions take at most a fifth of the time. */
+  #pauseEvictionsIfCostly({ startMs, removedBefore }: { startMs: number; removedBefore: number }): void {
+    const tookMs = this.#deps.clock.monotonicMs() - startMs
+    const isCheap = tookMs < storeTimes.evictionWaitMs && this.#removedCount > removedBefore
+    this.#nextEvictionMs = isCheap ? 0 : startMs + Math.max(storeTimes.evictionWaitMs, 5 * tookMs)
+  }
+
+  /** True if the cache, with one more block of this size, stays within `part` of its limit. */
   #fits(sizeBytes: number, part = 1): boolean {
     return this.bytes + costOf(sizeBytes) <= this.bytesMax * part
   }

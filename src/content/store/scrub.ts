@@ -14,6 +14,7 @@ import { times } from '../../core/times.ts'
 import { counted, formatSize, formatTime } from '../../core/units.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
+import type { Examined } from './verify.ts'
 
 export interface ScrubDeps extends ActivityDeps {
   store: Pick<Store, 'examine' | 'stats'>
@@ -74,24 +75,32 @@ export class Scrub implements Worker {
     const cycle = this.#cycle ?? this.#loadCycle() ?? { startedMs: nowMs, doneBytes: 0, upTo: undefined }
     this.#cycle = sane(cycle, nowMs)
 
-    // An idle peer scrubs only once per `times.batchEveryMs`, so read that far ahead to finish the cycle in time.
-    const aheadMs = this.#deps.activities && this.#cycle.upTo ? times.batchEveryMs : 0
-    const waitMs = untilDueMs(this.#cycle, store.stats().bytes, nowMs + aheadMs)
+    const waitMs = this.#waitMs(this.#cycle, nowMs)
     // Check again after at most `scrubPollMs`, because wall time may jump, and timers stop while a machine sleeps.
     if (waitMs > 0) return whileActive(Math.min(waitMs, storeTimes.scrubPollMs))
 
-    const { blocks, bytes, problems, upTo } = await store.examine(this.#cycle.upTo, { signal })
-    for (const { cid, problem } of problems) this.#report(cid, problem)
+    const examined = await store.examine(this.#cycle.upTo, { signal })
+    for (const { cid, problem } of examined.problems) this.#report(cid, problem)
 
-    this.#cycle = upTo
-      ? { startedMs: this.#cycle.startedMs, doneBytes: this.#cycle.doneBytes + bytes, upTo }
-      : cycleAfter(this.#cycle, clock.nowMs())
-    const isSaveDue = !upTo || clock.monotonicMs() - this.#savedMs >= storeTimes.scrubSaveMs
+    this.#cycle = this.#advanced(this.#cycle, examined)
+    const hasCycleEnded = !examined.upTo
+    const isSaveDue = hasCycleEnded || clock.monotonicMs() - this.#savedMs >= storeTimes.scrubSaveMs
     if (isSaveDue) await this.#save(this.#cycle)
 
-    // Even a tiny block costs a seek, so each block counts with a minimum size.
-    const costBytes = Math.max(bytes, blocks * storeLimits.scrubBlockBytes)
-    return { next: 'later', delayMs: Math.ceil((costBytes / storeLimits.scrubBytesPerSecond) * 1_000) }
+    return { next: 'later', delayMs: pauseAfterMs(examined) }
+  }
+
+  #waitMs(cycle: Cycle, nowMs: number): number {
+    const { store, activities } = this.#deps
+    // An idle peer scrubs only once per `times.batchEveryMs`, so read that far ahead to finish the cycle in time.
+    const aheadMs = activities && cycle.upTo ? times.batchEveryMs : 0
+    return untilDueMs(cycle, store.stats().bytes, nowMs + aheadMs)
+  }
+
+  /** The position after a batch, or the next cycle if no block was left. */
+  #advanced(cycle: Cycle, { bytes, upTo }: Examined): Cycle {
+    if (!upTo) return cycleAfter(cycle, this.#deps.clock.nowMs())
+    return { startedMs: cycle.startedMs, doneBytes: cycle.doneBytes + bytes, upTo }
   }
 
   #report(cid: CID, problem: string): void {
@@ -111,9 +120,17 @@ export class Scrub implements Worker {
   }
 }
 
+/** The pause that keeps the scrub within `scrubBytesPerSecond`. */
+function pauseAfterMs({ blocks, bytes }: Examined): number {
+  // Even a tiny block costs a seek, so each block counts with a minimum size.
+  const costBytes = Math.max(bytes, blocks * storeLimits.scrubBlockBytes)
+  return Math.ceil((costBytes / storeLimits.scrubBytesPerSecond) * 1_000)
+}
+
 /** Resets a start time too far in the future, so that correcting a fast clock does not stall the scrub. Pure. */
 export function sane(cycle: Cycle, nowMs: number): Cycle {
-  const latestMs = nowMs + (cycle.upTo ? 0 : storeTimes.scrubCycleMs)
+  // A cycle that is under way has started by now. One that is not starts within one period.
+  const latestMs = cycle.upTo ? nowMs : nowMs + storeTimes.scrubCycleMs
   return cycle.startedMs > latestMs ? { ...cycle, startedMs: nowMs } : cycle
 }
 

@@ -21,7 +21,16 @@ interface ShrinkDeps {
   space: () => Promise<DiskSpace>
 }
 
+/** The part of LMDB's statistics that gives the size of a table. */
 type Tree = Record<'pageSize' | 'treeBranchPageCount' | 'treeLeafPageCount' | 'overflowPages', number>
+
+interface Shrinking {
+  /** The directory of the catalog. */
+  directory: string
+  /** The directory in which the copy is made. */
+  draftDirectory: string
+  oldStats: BigIntStats
+}
 
 /** Requires a third of the file to be unused, so that the copying stays in proportion to what was deleted. Pure. */
 export function isWorthShrinking({ fileBytes, usedBytes }: { fileBytes: number; usedBytes: number }): boolean {
@@ -50,7 +59,7 @@ export async function shrinkCatalog(deps: ShrinkDeps, home: string): Promise<Big
   const oldStats = await statsOf(join(directory, 'data.mdb'))
   if (!oldStats?.isFile() || oldStats.size < storeLimits.shrinkBytesMin) return undefined
 
-  const isReplaced = await replaceWithCopy(deps, { directory, draft: draftDirectory, old: oldStats }).catch(onFailure)
+  const isReplaced = await replaceWithCopy(deps, { directory, draftDirectory, oldStats }).catch(onFailure)
   await removeDraft()
   if (!isReplaced) return undefined
 
@@ -60,37 +69,14 @@ export async function shrinkCatalog(deps: ShrinkDeps, home: string): Promise<Big
 }
 
 /** Copies the catalog into the draft directory, and renames the copy over it. Returns false if nothing was replaced. */
-async function replaceWithCopy(
-  deps: ShrinkDeps,
-  { directory, draft: draftDirectory, old: oldStats }: { directory: string; draft: string; old: BigIntStats },
-): Promise<boolean> {
+async function replaceWithCopy(deps: ShrinkDeps, shrinking: Shrinking): Promise<boolean> {
+  const { directory, draftDirectory, oldStats } = shrinking
   const path = join(directory, 'data.mdb')
   const copy = join(draftDirectory, 'data.mdb')
   // Opening the store reports the damage.
   if (await headProblem(path)) return false
 
-  const isCopied = await withCatalog(directory, async (catalog) => {
-    const fileBytes = Number(oldStats.size)
-    const usedBytes = [catalog, ...tablesOf(catalog).values()].reduce((sum, table) => sum + bytesOf(table), 0)
-    if (!isWorthShrinking({ fileBytes, usedBytes })) return false
-
-    const description = `shrinking the catalog from ${formatSize(fileBytes)} to ${formatSize(usedBytes)}`
-    const neededBytes = usedBytes + storeLimits.shrinkSpareBytes
-    if ((await deps.space()).freeBytes < neededBytes) {
-      deps.log.info(`${description} needs ${formatSize(neededBytes)} of free space, and waits for a later start`)
-      return false
-    }
-
-    deps.log.info(description)
-    await mkdir(draftDirectory, { mode: 0o700 })
-    const compact = true
-    await catalog.backup(draftDirectory, compact)
-
-    const isCopyIntact =
-      !(await headProblem(copy)) && (await withCatalog(draftDirectory, async (other) => hasSameContent(catalog, other)))
-    if (!isCopyIntact) throw new Error('the copy differs from the catalog')
-    return true
-  })
+  const isCopied = await withCatalog(directory, (catalog) => copyIfWorthwhile(deps, catalog, shrinking))
   if (!isCopied) return false
 
   await chmod(copy, Number(oldStats.mode) & 0o777)
@@ -99,6 +85,38 @@ async function replaceWithCopy(
   await syncFile(copy)
   await rename(copy, path)
   return true
+}
+
+/** Writes a compact copy and verifies it. Returns false if that would free too little, or the disk has no room. */
+async function copyIfWorthwhile(
+  deps: ShrinkDeps,
+  catalog: RootDatabase,
+  { draftDirectory, oldStats }: Shrinking,
+): Promise<boolean> {
+  const fileBytes = Number(oldStats.size)
+  const usedBytes = usedBytesOf(catalog)
+  if (!isWorthShrinking({ fileBytes, usedBytes })) return false
+
+  const description = `shrinking the catalog from ${formatSize(fileBytes)} to ${formatSize(usedBytes)}`
+  const neededBytes = usedBytes + storeLimits.shrinkSpareBytes
+  const { freeBytes } = await deps.space()
+  if (freeBytes < neededBytes) {
+    deps.log.info(`${description} needs ${formatSize(neededBytes)} of free space, and waits for a later start`)
+    return false
+  }
+
+  deps.log.info(description)
+  await mkdir(draftDirectory, { mode: 0o700 })
+  const compact = true
+  await catalog.backup(draftDirectory, compact)
+
+  if (!(await isCopyIntact(catalog, draftDirectory))) throw new Error('the copy differs from the catalog')
+  return true
+}
+
+async function isCopyIntact(catalog: RootDatabase, draftDirectory: string): Promise<boolean> {
+  if (await headProblem(join(draftDirectory, 'data.mdb'))) return false
+  return await withCatalog(draftDirectory, async (copy) => hasSameContent(catalog, copy))
 }
 
 async function syncFile(path: string): Promise<void> {
@@ -120,6 +138,11 @@ async function withCatalog<T>(path: string, work: (catalog: RootDatabase) => Pro
 function tablesOf(catalog: RootDatabase): Map<string, Database<Uint8Array, Uint8Array>> {
   const names = Array.from(catalog.getKeys(), String)
   return new Map(names.map((name) => [name, catalog.openDB({ name, encoding: 'binary', keyEncoding: 'binary' })]))
+}
+
+function usedBytesOf(catalog: RootDatabase): number {
+  const tables = [catalog, ...tablesOf(catalog).values()]
+  return tables.reduce((sum, table) => sum + bytesOf(table), 0)
 }
 
 function bytesOf(table: Pick<Database, 'getStats'>): number {

@@ -57,65 +57,32 @@ export class WholeDags implements KnownDags {
    */
   shortcuts({ isHeld }: { isHeld: boolean }): Shortcuts {
     // After `forget`, this fetch marks only the discarded cache.
-    const marks = this.#marks
-    const skippedDags: Reliance[] = []
-    const visited = { nodes: [] as string[], leaves: [] as string[] }
-    // The first few blocks are enough to tell whether the DAG is too small to be worth marking.
-    const firstVisited: CID[] = []
+    const fetch = new TrackedFetch(this.#store, this.#marks, { isHeld })
+    const { skippedDags } = fetch
     this.#fetches.add(skippedDags)
-
-    const skips = (cid: CID): boolean => {
-      if (this.has(cid, { isHeld })) {
-        skippedDags.push({ cid, isHeld })
-        this.#unmarked?.push({ cid, isHeld })
-        return true
-      }
-
-      if (firstVisited.length < limits.rememberedFromBlocks) firstVisited.push(cid)
-      const keys = cid.code === codecs.raw ? visited.leaves : visited.nodes
-      if (keys.length < limits.blocksRememberedMax / 4) keys.push(keyOfNode(cid))
-      return false
-    }
-
-    const markAll = (keys: string[], { isLeaf }: { isLeaf: boolean }): void => {
-      for (const key of keys.reverse()) {
-        const wasHeld = marks.peek(key)?.isHeld === true
-        marks.set(key, { isHeld: isHeld || wasHeld, isLeaf })
-      }
-    }
-
-    const done = (roots: readonly CID[]): void => {
-      if (skippedDags.length === 0 && this.#isCheap(firstVisited)) return
-
-      // The blocks nearest to the root come last, so that they stay longest.
-      markAll(visited.leaves, { isLeaf: true })
-      markAll(visited.nodes, { isLeaf: false })
-
-      // With a single held root, the DAGs that were left out are known to be below it.
-      const [root, secondRoot] = roots
-      if (!isHeld || secondRoot) return
-      for (const { cid } of skippedDags) {
-        const mark = marks.peek(keyOfNode(cid))
-        if (mark && !cid.equals(root)) mark.above = root
-      }
-    }
 
     return {
       get wereTaken() {
         return skippedDags.length > 0
       },
-      skips,
-      done,
-      [Symbol.dispose]: () => void this.#fetches.delete(skippedDags),
+      skips: (cid) => this.#skips(fetch, cid),
+      done: (roots) => fetch.markVisited(roots),
+      [Symbol.dispose]: () => {
+        this.#fetches.delete(skippedDags)
+      },
     }
   }
 
-  /**
-   * True if the blocks are so few and small that a later fetch should read them again, which also finds damage sooner.
-   */
-  #isCheap(blocks: readonly CID[]): boolean {
-    const sizeBytes = blocks.reduce((sum, cid) => sum + (this.#store.sizeOf(cid) ?? 0), 0)
-    return blocks.length < limits.rememberedFromBlocks && sizeBytes <= limits.smallPinBytesMax
+  #skips(fetch: TrackedFetch, cid: CID): boolean {
+    const { isHeld } = fetch
+    if (!this.has(cid, { isHeld })) {
+      fetch.visit(cid)
+      return false
+    }
+
+    fetch.skippedDags.push({ cid, isHeld })
+    this.#unmarked?.push({ cid, isHeld })
+    return true
   }
 
   /** Call when a collection begins, with no `await` between raising the catalog's generation and this call. */
@@ -145,5 +112,62 @@ export class WholeDags implements KnownDags {
       if (!kept) this.#marks.delete(key)
       else mark.isHeld &&= kept === 'held'
     }
+  }
+}
+
+/** The blocks that one fetch has visited or skipped. */
+class TrackedFetch {
+  /** True if the fetched content is held for the cluster. */
+  readonly isHeld: boolean
+  readonly skippedDags: Reliance[] = []
+  readonly #store: Pick<BlockStore, 'sizeOf'>
+  readonly #marks: Lru<string, Mark>
+  readonly #visitedNodes: string[] = []
+  readonly #visitedLeaves: string[] = []
+  /** The first few blocks are enough to tell whether the DAG is too small to be worth marking. */
+  readonly #firstVisited: CID[] = []
+
+  constructor(store: Pick<BlockStore, 'sizeOf'>, marks: Lru<string, Mark>, { isHeld }: { isHeld: boolean }) {
+    this.#store = store
+    this.#marks = marks
+    this.isHeld = isHeld
+  }
+
+  visit(cid: CID): void {
+    if (this.#firstVisited.length < limits.rememberedFromBlocks) this.#firstVisited.push(cid)
+
+    const keys = cid.code === codecs.raw ? this.#visitedLeaves : this.#visitedNodes
+    if (keys.length < limits.blocksRememberedMax / 4) keys.push(keyOfNode(cid))
+  }
+
+  /** Call when the fetch of `roots` has completed. */
+  markVisited(roots: readonly CID[]): void {
+    if (this.skippedDags.length === 0 && this.#isCheap()) return
+
+    // The blocks nearest to the root come last, so that they stay longest.
+    this.#markAll(this.#visitedLeaves, { isLeaf: true })
+    this.#markAll(this.#visitedNodes, { isLeaf: false })
+
+    // With a single held root, the DAGs that were skipped are known to be below it.
+    const [root, secondRoot] = roots
+    if (!this.isHeld || secondRoot) return
+    for (const { cid } of this.skippedDags) {
+      const mark = this.#marks.peek(keyOfNode(cid))
+      if (mark && !cid.equals(root)) mark.above = root
+    }
+  }
+
+  #markAll(keys: string[], { isLeaf }: { isLeaf: boolean }): void {
+    for (const key of keys.reverse()) {
+      const wasHeld = this.#marks.peek(key)?.isHeld === true
+      this.#marks.set(key, { isHeld: this.isHeld || wasHeld, isLeaf })
+    }
+  }
+
+  /** True if the blocks are so few and small that a later fetch should read them again, and so find damage sooner. */
+  #isCheap(): boolean {
+    const blocks = this.#firstVisited
+    const sizeBytes = blocks.reduce((sum, cid) => sum + (this.#store.sizeOf(cid) ?? 0), 0)
+    return blocks.length < limits.rememberedFromBlocks && sizeBytes <= limits.smallPinBytesMax
   }
 }

@@ -200,8 +200,7 @@ export class StoreWriter implements BlockWriter {
     if (!entry || isBrokenReference(entry)) return false
     if ('fileId' in entry) this.#diskTags.add(tagOf(entry.fileId))
 
-    // There is nothing to record if this writer only caches, or if the current generation protects the block: either
-    // its entry has that generation already, or a waiting touch will set it.
+    // There is nothing to record if the block is protected already, or if a touch of it is waiting for the next commit.
     if (this.#isAlreadyProtected(entry) || this.#queued.has(name)) return true
 
     this.#uncommittedCount++
@@ -247,6 +246,7 @@ export class StoreWriter implements BlockWriter {
     return !this.#leased.isCache && !this.#diskTags.isDisjointFrom(this.#catalog.absentDisks)
   }
 
+  /** True if touching the block would change nothing. A writer that only caches protects no blocks. */
   #isAlreadyProtected({ generation, held }: Entry): boolean {
     if (this.#leased.isCache) return true
 
@@ -375,11 +375,7 @@ export class StoreWriter implements BlockWriter {
 
     try {
       this.#throwFailure()
-      if (this.#files.isSpread) {
-        const inline = blocks.filter((pending) => pending.kind === 'inline')
-        const leaves = inline.filter(({ isNode }) => !isNode)
-        await this.#files.pack(leaves, packed)
-      }
+      if (this.#files.isSpread) await this.#files.pack(smallLeavesOf(blocks), packed)
 
       const written = [...files, ...clonesOf(blocks), ...packsOf(packed)]
       for (const { fileId } of written) this.#diskTags.add(tagOf(fileId))
@@ -447,6 +443,11 @@ export class StoreWriter implements BlockWriter {
   #throwFailure(): void {
     if (this.#failure) throw this.#failure
   }
+}
+
+/** The blocks that go into packs if the store has added disks. Nodes stay in the catalog. */
+function smallLeavesOf(blocks: readonly PendingBlock[]): (PendingBlock & { kind: 'inline' })[] {
+  return blocks.filter((pending) => pending.kind === 'inline').filter(({ isNode }) => !isNode)
 }
 
 function clonesOf(blocks: readonly PendingBlock[]): FileName[] {

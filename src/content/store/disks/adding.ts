@@ -96,40 +96,71 @@ function prepareHome(disks: Disks): Prepared {
 async function prepare(deps: AddingDeps, path: string): Promise<Prepared> {
   const { disks, host, random } = deps
   const addedDisks = disks.all().filter((disk) => disk !== disks.home)
-
-  // A known disk whose marker was deleted or damaged is recognized by its directory, and gets a new marker.
-  const directoryChecks = addedDisks.map(({ place }) => host.hasDirectory({ ...place, path }))
-  const hasDirectory = await Promise.all(directoryChecks).catch(cannotUse(path))
-  const diskByDirectory = addedDisks.find((_, index) => hasDirectory[index])
-  const onUnreadableMarker = diskByDirectory ? () => undefined : cannotUse(path)
-  const marker = await host.marker(path).catch(onUnreadableMarker)
-  const knownDisk = marker ? addedDisks.find(({ place }) => place.id === marker.disk) : diskByDirectory
+  const { marker, knownDisk } = await identify(host, addedDisks, path)
 
   await requireOwnMarker(deps, path, marker)
   requireNotNested(deps, path, knownDisk)
-
   const otherAtPath = addedDisks.find((disk) => disk !== knownDisk && disk.place.path === path)
-  if (otherAtPath && !knownDisk)
-    throw refused(`the disk that was added at ${path} is missing; ${diskAdvice.mountOrRemove(path)}`)
-  if (knownDisk?.isReadable && knownDisk.place.path !== path)
-    throw refused(
-      `${path} is the disk that is already in use at ${knownDisk.place.path}, or a copy of it; unmount ${knownDisk.place.path} first`,
-    )
+  requireNoPathConflict(path, { knownDisk, otherAtPath })
 
-  const tag = knownDisk?.place.tag ?? diskTags.find((each) => !disks.byTag(each))
-  if (tag === undefined) throw refused(`a peer can have at most ${diskTags.length} disks`)
+  const tag = knownDisk?.place.tag ?? unusedTag(disks)
   const id = marker?.disk ?? knownDisk?.place.id ?? newId(random)
   const place = { id, tag, path }
 
   // Accept a read-only disk that already has a marker, because its blocks can still be read.
   await host.mark(place, { disk: id, store: disks.registry.store, home: host.home }).catch((error: unknown) => {
-    if (!marker) cannotUse(path)(error)
+    if (!marker) throw unusableError(path, error)
   })
   // Two known disks have swapped their paths.
   if (knownDisk && otherAtPath) await disks.move(knownDisk, path)
 
   if (knownDisk) return { place, arrival: 'known' }
   return { place, arrival: marker ? 'former' : 'new' }
+}
+
+interface Identity {
+  /** Undefined if the disk has none that can be read. */
+  marker: Marker | undefined
+  /** Undefined if it is not one of the added disks. */
+  knownDisk: StoreDisk | undefined
+}
+
+/**
+ * Finds out which disk is at `path`. Its marker normally says so. A known disk whose marker was deleted or damaged is
+ * recognized by its block directory instead.
+ */
+async function identify(host: DiskHost, addedDisks: StoreDisk[], path: string): Promise<Identity> {
+  const directoryChecks = addedDisks.map(({ place }) => host.hasDirectory({ ...place, path }))
+  const hasDirectory = await Promise.all(directoryChecks).catch(cannotUse(path))
+  const diskByDirectory = addedDisks.find((_, index) => hasDirectory[index])
+
+  const marker = await host.marker(path).catch((error: unknown) => {
+    if (!diskByDirectory) throw unusableError(path, error)
+    return undefined
+  })
+  if (!marker) return { marker, knownDisk: diskByDirectory }
+
+  return { marker, knownDisk: addedDisks.find(({ place }) => place.id === marker.disk) }
+}
+
+/** `knownDisk` is the added disk that is at `path` now. `otherAtPath` is another one, which is registered there. */
+function requireNoPathConflict(
+  path: string,
+  { knownDisk, otherAtPath }: { knownDisk: StoreDisk | undefined; otherAtPath: StoreDisk | undefined },
+): void {
+  if (otherAtPath && !knownDisk)
+    throw refused(`the disk that was added at ${path} is missing; ${diskAdvice.mountOrRemove(path)}`)
+
+  if (knownDisk?.isReadable && knownDisk.place.path !== path)
+    throw refused(
+      `${path} is the disk that is already in use at ${knownDisk.place.path}, or a copy of it; unmount ${knownDisk.place.path} first`,
+    )
+}
+
+function unusedTag(disks: Disks): string {
+  const tag = diskTags.find((each) => !disks.byTag(each))
+  if (tag === undefined) throw refused(`a peer can have at most ${diskTags.length} disks`)
+  return tag
 }
 
 /** Refuses a disk of another store, or one that another home directory with the same store ID still uses. */
@@ -167,9 +198,14 @@ export function refused(why: string): StoreError {
   return new StoreError('DISK_REFUSED', why)
 }
 
+function unusableError(path: string, cause: unknown): StoreError {
+  return refused(`${path} cannot be used as a disk: ${sentenceOf(cause)}`)
+}
+
+/** A handler for `catch` that throws DISK_REFUSED. */
 function cannotUse(path: string): (error: unknown) => never {
   return (error) => {
-    throw refused(`${path} cannot be used as a disk: ${sentenceOf(error)}`)
+    throw unusableError(path, error)
   }
 }
 

@@ -131,8 +131,7 @@ export class DiskChanges {
     this.#requireRoom(disk)
 
     await disks.change((registry) => {
-      // The home directory leaves the registry at once, so that it takes no new blocks. An added disk leaves when
-      // empty.
+      // The home directory leaves the registry at once, so that it takes no new blocks. Other disks leave when empty.
       const remaining = disk === disks.home ? this.#registryWithout(disk, registry) : registry
       return { ...remaining, removing: disk.place.tag }
     })
@@ -206,10 +205,7 @@ export class DiskChanges {
     return { path, movedBytes: 0, lostBytes }
   }
 
-  /**
-   * Empties a disk in the background. An unexpected error cancels the removal; a shutdown or refusal leaves it as it
-   * is.
-   */
+  /** Empties a disk in the background. An unexpected error cancels the removal, but a shutdown or refusal does not. */
   #start(disk: StoreDisk): Removal {
     const { disks, log, signal } = this.#deps
     const listeners = new Set<Reporting>()
@@ -240,16 +236,7 @@ export class DiskChanges {
     await this.adoptFiles(disk)
 
     while (!this.#isStaying(disk) && hasBlocks()) {
-      this.#requireRemoving(disk)
-      for await (const blocks of this.#blocksOn(disk)) {
-        for (const batch of inBatches(blocks)) {
-          this.#requireRemoving(disk)
-          if (this.#isStaying(disk)) break
-
-          await alone(() => this.#moveBatch(batch, removed))
-          reportProgress(listeners, { movedBytes: removed.movedBytes, leftBytes: disks.usedBytes(disk) })
-        }
-      }
+      await this.#moveListedBlocks(disk, removed, listeners)
 
       // Wait for writers that chose this disk before the removal began.
       if (hasBlocks()) await sleep(clock, storeTimes.diskWritersMs, signal)
@@ -260,6 +247,22 @@ export class DiskChanges {
     // this cannot happen while the same disk is being added again.
     await this.#inTurn(() => this.#drop(disk, removed))
     return removed
+  }
+
+  /** Goes through the catalog once, and moves the blocks that it lists on the disk. */
+  async #moveListedBlocks(disk: StoreDisk, removed: Removed, listeners: ReadonlySet<Reporting>): Promise<void> {
+    const { disks, alone } = this.#deps
+    this.#requireRemoving(disk)
+
+    for await (const blocks of this.#blocksOn(disk)) {
+      for (const batch of inBatches(blocks)) {
+        this.#requireRemoving(disk)
+        if (this.#isStaying(disk)) break
+
+        await alone(() => this.#moveBatch(batch, removed))
+        reportProgress(listeners, { movedBytes: removed.movedBytes, leftBytes: disks.usedBytes(disk) })
+      }
+    }
   }
 
   /** Moves blocks to other disks, deletes their old files, and adds their sizes to `removed`. */
