@@ -13,7 +13,7 @@ import type { BlockWriter, Clone, OnProgress } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { fileIoLimits } from '../limits.ts'
 import { Seen } from '../read/dag.ts'
-import { closeFile, describe, describeExactly, describeOpen, openToRead, readAt } from '../system/disk.ts'
+import { closeFile, describe, describeExactly, describeOpen, openToRead, readAt, type Stats } from '../system/disk.ts'
 import { attributeBytes } from '../unixfs/attributes.ts'
 import { FileLayout } from '../unixfs/layout.ts'
 import type { Profile } from '../unixfs/profiles.ts'
@@ -130,25 +130,35 @@ export class AddRun {
     const block = cid ? Block.known(cid, bytes, memory) : leafBlock(this.profile, bytes, { more, memory })
     this.#count(block)
 
-    // An empty leaf has no bytes to refer to, so it is stored normally.
     const length = bytes.byteLength
-    const reference = origin && length > 0 && { path: origin.path, mtimeMs: origin.mtimeMs, offset, length }
-    const options = { signal: this.signal }
-
-    if (reference && origin.use !== 'reference') await this.#writer.putLocation?.(block.cid, reference, options)
-
-    const isOnlyLocated = reference && origin.use === 'only' && this.#writer.putLocation !== undefined
-    if (clone && length > 0) {
-      await this.#writer.putCloned!(block.cid, { clone, offset, length }, options)
-    } else if (reference && origin.use === 'reference') {
-      await this.#writer.putReference(block, reference, options)
-    } else if (!isOnlyLocated) {
-      await this.#writer.put(block, options)
-    }
+    await this.#storeLeaf(block, { offset, length }, { origin, clone })
 
     this.sizeBytes += length
     this.reportProgress(path)
     return partOf(block, length)
+  }
+
+  async #storeLeaf(
+    block: Block,
+    range: { offset: number; length: number },
+    { origin, clone }: LeafOptions,
+  ): Promise<void> {
+    const writer = this.#writer
+    const options = { signal: this.signal }
+    // An empty leaf has no bytes to point to.
+    if (range.length === 0) return await writer.put(block, options)
+
+    if (origin) {
+      const position = { path: origin.path, mtimeMs: origin.mtimeMs, ...range }
+      if (origin.use === 'reference') return await writer.putReference(block, position, options)
+
+      await writer.putLocation?.(block.cid, position, options)
+      // A writer that cannot record locations stores the bytes instead.
+      if (origin.use === 'only' && writer.putLocation) return
+    }
+
+    if (clone) await writer.putCloned!(block.cid, { clone, ...range }, options)
+    else await writer.put(block, options)
   }
 
   /** The mode and modification time of a path, encoded for its node; undefined if neither is preserved. */
@@ -183,40 +193,57 @@ export class AddRun {
 
 /** Adds the file at an absolute path. Throws FILE_CHANGED, SPECIAL_FILE, PERMISSION, NOT_FOUND_PATH. */
 export async function addFile(run: AddRun, path: string, options: AddFileOptions): Promise<Part> {
-  const use = useOfOrigin(run.profile, options)
-  let origin: Origin | undefined
-  let sizeBytes: number
-  let clone: Clone | undefined
+  const content = await readOrClone(run, path, options)
+  if ('root' in content) return content.root
 
-  // Either read the file now, or only clone it. In both cases it must not have changed meanwhile.
+  // Read from the clone, which stays unchanged whatever happens to the original.
+  const descriptor = await openToRead(content.clone.path)
+  try {
+    return await addOpenFile(run, { descriptor, path, ...content })
+  } finally {
+    await closeFile(descriptor, path)
+  }
+}
+
+/** A file that has been cloned, and whose content remains to be added. */
+interface ClonedFile {
+  clone: Clone
+  sizeBytes: number
+  origin: Origin | undefined
+}
+
+/** Clones the file if that is possible and useful, and otherwise adds it. Throws if it changes meanwhile. */
+async function readOrClone(run: AddRun, path: string, options: AddFileOptions): Promise<{ root: Part } | ClonedFile> {
+  const use = useOfOrigin(run.profile, options)
   const descriptor = await openToRead(path)
+
   try {
     const before = await describeOpen(descriptor, path)
     if (!before.isFile())
       throw new FilesError('SPECIAL_FILE', `'${path}' is not a file, a directory or a symbolic link`)
 
-    sizeBytes = before.size
+    const sizeBytes = before.size
+    const origin = use && { path, mtimeMs: before.mtimeMs, use }
     const storesBytes = use !== 'reference' && use !== 'only'
-    clone = storesBytes ? await run.clone(path, sizeBytes) : undefined
-    origin = use && { path, mtimeMs: before.mtimeMs, use }
-    const root = clone ? undefined : await addOpenFile(run, { descriptor, path, sizeBytes, origin })
+    const clone = storesBytes ? await run.clone(path, sizeBytes) : undefined
+    if (clone) {
+      await requireUnchanged(path, before)
+      return { clone, sizeBytes, origin }
+    }
 
-    // Check the path instead of the open descriptor, to also detect that another file has replaced this one.
-    const after = await describe(path)
-    const isUnchanged = after?.size === sizeBytes && after.mtimeMs === before.mtimeMs && after.ino === before.ino
-    if (!isUnchanged) throw fileChangedError(path)
-    if (root) return root
+    const root = await addOpenFile(run, { descriptor, path, sizeBytes, origin })
+    await requireUnchanged(path, before)
+    return { root }
   } finally {
     await closeFile(descriptor, path)
   }
+}
 
-  // Read from the clone, which stays unchanged whatever happens to the original.
-  const cloneDescriptor = await openToRead(clone!.path)
-  try {
-    return await addOpenFile(run, { descriptor: cloneDescriptor, path, sizeBytes, origin, clone })
-  } finally {
-    await closeFile(cloneDescriptor, path)
-  }
+/** Checks the path instead of the open descriptor, to also detect that another file has replaced this one. */
+async function requireUnchanged(path: string, before: Pick<Stats, 'size' | 'mtimeMs' | 'ino'>): Promise<void> {
+  const after = await describe(path)
+  const isUnchanged = after?.size === before.size && after.mtimeMs === before.mtimeMs && after.ino === before.ino
+  if (!isUnchanged) throw fileChangedError(path)
 }
 
 function useOfOrigin(profile: Profile, options: AddFileOptions): Origin['use'] | undefined {

@@ -12,7 +12,7 @@ import type { Reporting } from '../../../core/progress.ts'
 import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
 import { fileIoLimits } from '../limits.ts'
-import { describe, type FolderEntry, readFolder, readLink, realPath } from '../system/disk.ts'
+import { describe, type FolderEntry, readFolder, readLink, realPath, type Stats } from '../system/disk.ts'
 import { addAll } from '../system/many-files.ts'
 import { putDirectory } from '../unixfs/change-directory.ts'
 import { type Link, type PackedLink, packed } from '../unixfs/dag-pb.ts'
@@ -84,17 +84,8 @@ export async function addPath(deps: { writer: BlockWriter }, path: string, optio
 
   const realTarget = await realPath(resolve(path))
   const except = options.except && (await realPath(options.except))
-  const isInHome = except && `${realTarget}${sep}`.startsWith(`${except}${sep}`)
-  if (isInHome)
-    throw new FilesError(
-      'SPECIAL_FILE',
-      `'${path}' was not added: it is in potluck's home directory, which holds this machine's secrets`,
-    )
-
-  const stats = await describe(realTarget)
-  if (!stats) throw new FilesError('FILE_CHANGED', `'${path}' vanished while it was being added`)
-  if (!stats.isFile() && !stats.isDirectory())
-    throw new FilesError('SPECIAL_FILE', `'${path}' is a device, a pipe or a socket; ${contentAdvice.pipeIntoAdd}`)
+  requireOutsideHome(path, realTarget, except)
+  const stats = requireAddable(path, await describe(realTarget))
 
   // `lanes` runs a limited number of tasks at a time. `total` measures a directory in the background, for the progress.
   await using lanes = new Lanes(limits.filesInFlightMax, options)
@@ -125,6 +116,24 @@ function requireCompatible({ reference, profile, preserveMode, preserveMtime }: 
       'OPTION_CONFLICT',
       'permissions and times cannot be preserved when adding by reference; choose one or the other',
     )
+}
+
+/** Throws SPECIAL_FILE. `realTarget` and `home` have their symbolic links resolved. */
+function requireOutsideHome(path: string, realTarget: string, home: string | undefined): void {
+  const isInHome = home && `${realTarget}${sep}`.startsWith(`${home}${sep}`)
+  if (isInHome)
+    throw new FilesError(
+      'SPECIAL_FILE',
+      `'${path}' was not added: it is in potluck's home directory, which holds this machine's secrets`,
+    )
+}
+
+/** Returns `stats` if they are those of a file or a directory. Throws FILE_CHANGED, SPECIAL_FILE. */
+function requireAddable(path: string, stats: Stats | undefined): Stats {
+  if (!stats) throw new FilesError('FILE_CHANGED', `'${path}' vanished while it was being added`)
+  if (!stats.isFile() && !stats.isDirectory())
+    throw new FilesError('SPECIAL_FILE', `'${path}' is a device, a pipe or a socket; ${contentAdvice.pipeIntoAdd}`)
+  return stats
 }
 
 /** Adds the content of a stream as one file. */
@@ -244,15 +253,9 @@ class Tree {
       const path = join(folder.path, name)
       const relative = folder.relative === '' ? name : `${folder.relative}/${name}`
 
-      if (this.#isIgnored(relative, entry.isDirectory())) continue
+      if (this.#skipIfExcluded(entry, { path, relative })) continue
 
-      if (name.startsWith('.') && !this.#options.hidden) {
-        this.#run.hidden++
-      } else if (path === this.#home) {
-        this.#run.skip(path, "potluck's home directory")
-      } else if (this.#options.exceptBlocks?.includes(path)) {
-        this.#run.skip(path, "potluck's block directory")
-      } else if (entry.isDirectory()) {
+      if (entry.isDirectory()) {
         folder.waiting++
         await this.#walk({ path, relative, name, parent: folder, entries: [], waiting: 1 }, depth + 1)
       } else if (entry.isFile()) {
@@ -267,6 +270,25 @@ class Tree {
     }
 
     await this.#completeEntry(folder)
+  }
+
+  /** Returns true if the options exclude an entry. Counts it, unless it is ignored. */
+  #skipIfExcluded(entry: FolderEntry, { path, relative }: { path: string; relative: string }): boolean {
+    if (this.#isIgnored(relative, entry.isDirectory())) return true
+
+    if (entry.name.startsWith('.') && !this.#options.hidden) {
+      this.#run.hidden++
+      return true
+    }
+    if (path === this.#home) {
+      this.#run.skip(path, "potluck's home directory")
+      return true
+    }
+    if (this.#options.exceptBlocks?.includes(path)) {
+      this.#run.skip(path, "potluck's block directory")
+      return true
+    }
+    return false
   }
 
   async #collect(file: FoundFile): Promise<void> {

@@ -31,6 +31,8 @@ export type UploadEntry = {
   | { type: 'directory' }
 )
 
+type FileOrLink = Exclude<UploadEntry, { type: 'directory' }>
+
 export interface UploadOptions extends Abortable, Reporting {
   profile: Profile
   wrap: boolean
@@ -102,25 +104,30 @@ class Upload {
     const isTopLevel = !wrap && path.length <= 1
     if (isTopLevel || this.#openRoot?.name !== rootName) await this.finishRoot()
 
-    // A top-level file or symbolic link is a root by itself.
-    if (isTopLevel && type !== 'directory') {
-      const run = this.#newRun()
-      const part = await this.#addFileOrLink(run, entry)
-      this.#addRoot(rootName, part, run)
-      return
-    }
-
     const pathInRoot = wrap ? path : path.slice(1)
-    if (type === 'directory') {
-      const isRootItself = pathInRoot.length === 0
-      this.#ensureRoot(rootName, isRootItself ? entry.attributes : undefined)
-      this.#directoryAt(pathInRoot, entry.attributes)
-      return
-    }
+    if (type === 'directory') this.#addDirectory(rootName, pathInRoot, entry.attributes)
+    else if (isTopLevel) await this.#addAsRoot(rootName, entry)
+    else await this.#addBelowRoot(rootName, pathInRoot, entry)
+  }
 
+  #addDirectory(rootName: string, pathInRoot: readonly string[], attributes: KeptAttributes): void {
+    const isRootItself = pathInRoot.length === 0
+    this.#ensureRoot(rootName, isRootItself ? attributes : undefined)
+    this.#directoryAt(pathInRoot, attributes)
+  }
+
+  /** A top-level file or symbolic link is a root by itself. */
+  async #addAsRoot(name: string, entry: FileOrLink): Promise<void> {
+    const run = this.#newRun()
+    const part = await this.#addFileOrLink(run, entry)
+    this.#addRoot(name, part, run)
+  }
+
+  async #addBelowRoot(rootName: string, pathInRoot: readonly string[], entry: FileOrLink): Promise<void> {
     const { run } = this.#ensureRoot(rootName, undefined)
     const parent = this.#directoryAt(pathInRoot.slice(0, -1), undefined)
     const { cid, tsize } = await this.#addFileOrLink(run, entry)
+
     const name = pathInRoot.at(-1) ?? cid.toString()
     if (parent.entries.has(name)) throw duplicateNameError(name)
     parent.entries.set(name, packed({ name, cid, tsize }))
@@ -177,7 +184,7 @@ class Upload {
     return directory
   }
 
-  async #addFileOrLink(run: AddRun, entry: Exclude<UploadEntry, { type: 'directory' }>): Promise<Part> {
+  async #addFileOrLink(run: AddRun, entry: FileOrLink): Promise<Part> {
     this.#countEntry()
     const path = entry.path.join('/')
 

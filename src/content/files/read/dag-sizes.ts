@@ -3,8 +3,11 @@
 //
 // For each recent block it remembers a *bound*: an upper limit on the bytes at and below that block. Adding up bounds
 // would count shared blocks many times. So each block also belongs to a *family* of related DAGs, and the family's
-// total size caps the sum. When an estimate strays too far from the family's last exact size, the DAG is measured in
-// full and begins a new family. That costs a constant amount per byte of growth.
+// total size caps the sum. For example, a directory of ten snapshots of one 1 GB folder has ten links with a bound of
+// 1 GB each. All ten belong to one family of little more than 1 GB, so that is the estimate.
+//
+// When an estimate strays too far from the family's last exact size, the DAG is measured in full and begins a new
+// family. That costs a constant amount per byte of growth.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Lru } from '../../../base/lru.ts'
@@ -33,9 +36,13 @@ interface Family {
 }
 
 interface KnownBlock {
+  /** The block's bound. */
   bytes: number
   family: Family
 }
+
+/** Looks up a block that an earlier estimate has remembered. */
+type KnownOf = (key: string) => KnownBlock | undefined
 
 /** The result of one walk, which stops at known blocks. */
 interface Survey {
@@ -52,7 +59,9 @@ interface Survey {
 
 /** If a DAG has more unknown blocks than this, only its root is remembered. That limits the memory of a walk. */
 const surveyedBlocksMax = 8 * limits.blocksRememberedMax
+/** The keys of raw blocks begin with this (see `keyOfNode`). */
 const rawPrefix = `${codecs.raw.toString(36)} `
+const nothingKnown: KnownOf = () => undefined
 
 export class DagSizes {
   readonly #knownBlocks = new Lru<string, KnownBlock>(limits.blocksRememberedMax)
@@ -71,7 +80,7 @@ export class DagSizes {
 
     const hasStrayed = dagBytes > 1.25 * family.exactBytes || dagBytes < family.exactBytes / 2
     if (hasStrayed) {
-      const full = await survey(reader, root, () => undefined, options)
+      const full = await survey(reader, root, nothingKnown, options)
       const exact = await this.#beginFamily(reader, root, full, options)
       // A DAG that has shrunk to less than half no longer counts as an extension of the earlier one.
       const keepsBase = 2 * exact.dagBytes >= family.exactBytes
@@ -128,67 +137,124 @@ function distinctLinksOf(block: Block): CID[] {
 }
 
 /** Walks the unknown blocks of a DAG depth-first and computes their bounds. Undefined if there are too many. */
-async function survey(
-  reader: Reader,
-  root: CID,
-  knownOf: (key: string) => KnownBlock | undefined,
-  { signal }: Abortable,
-): Promise<Survey | undefined> {
-  const bounds = new Map<string, number>()
-  const shares = new Map<Family, number>()
-  const bytes = { new: 0, known: 0 }
-  // The bottom of the stack stands for a parent of the root.
-  const stack = [{ key: '', ownBytes: 0, belowBytes: 0, links: [root] }]
-  let rootLinks: CID[] | undefined
+async function survey(reader: Reader, root: CID, knownOf: KnownOf, { signal }: Abortable): Promise<Survey | undefined> {
+  const walk = new SurveyWalk(root, knownOf)
 
-  /**
-   * The bound of a block that needs no walk. The first time that it meets a known block, it counts its family's share.
-   */
-  const boundOf = (key: string): number | undefined => {
-    if (bounds.has(key)) return bounds.get(key)
-    const known = knownOf(key)
-    if (!known) return undefined
+  while (!walk.isFinished) {
+    if (walk.blockCount > surveyedBlocksMax) return undefined
 
-    const shareBefore = shares.get(known.family) ?? 0
-    const share = Math.min(shareBefore + known.bytes, known.family.totalBytes)
-    shares.set(known.family, share)
-    bytes.known += share - shareBefore
-    bounds.set(key, known.bytes)
-    return known.bytes
-  }
-
-  for (;;) {
-    const node = stack.at(-1)!
-    const isFinished = stack.length === 1 && node.links.length === 0
-    if (isFinished) break
-    if (bounds.size + stack.length > surveyedBlocksMax) return undefined
-
-    const cid = node.links.pop()
+    const cid = walk.takeLink()
     if (!cid) {
-      // The node has no links left. All blocks below it have been counted, so the total so far is a bound for it too.
-      bytes.new += node.ownBytes
-      const nodeBound = Math.min(node.ownBytes + node.belowBytes, bytes.new + bytes.known)
-      bounds.set(node.key, nodeBound)
-      stack.pop()
-      stack.at(-1)!.belowBytes += nodeBound
+      walk.leaveBlock()
       continue
     }
 
     const key = keyOfNode(cid)
-    const bound = boundOf(key)
+    const bound = walk.boundOf(key)
     if (bound !== undefined) {
-      node.belowBytes += bound
+      walk.addBelow(bound)
       continue
     }
 
+    // A raw leaf has no links, so it need not be read if the store knows its size.
     const leafBytes = cid.code === codecs.raw ? reader.sizeOf(cid) : undefined
-    const block = leafBytes === undefined ? await reader.get(cid, { signal }) : undefined
-    const links = block ? distinctLinksOf(block) : []
-    rootLinks ??= [...links]
-    stack.push({ key, ownBytes: block?.bytes.byteLength ?? leafBytes ?? 0, belowBytes: 0, links })
+    if (leafBytes !== undefined) {
+      walk.enterBlock(key, leafBytes, [])
+    } else {
+      const block = await reader.get(cid, { signal })
+      walk.enterBlock(key, block.bytes.byteLength, distinctLinksOf(block))
+    }
   }
 
-  const dagBytes = stack[0]!.belowBytes
-  const mainLink = rootLinks?.find((link) => 2 * bounds.get(keyOfNode(link))! >= dagBytes)
-  return { dagBytes, newBytes: bytes.new, bounds, shares, mainLink }
+  return walk.result()
+}
+
+/** A block that the walk has entered and not yet left. */
+interface OpenBlock {
+  key: string
+  ownBytes: number
+  /** The sum of the bounds of the links that have been followed. */
+  belowBytes: number
+  /** The links that remain to be followed. */
+  links: CID[]
+}
+
+/** The position and the sums of one survey. */
+class SurveyWalk {
+  readonly #knownOf: KnownOf
+  readonly #bounds = new Map<string, number>()
+  readonly #shares = new Map<Family, number>()
+  /** The path to the current block. It begins with an imaginary block, whose only link is the root. */
+  readonly #path: OpenBlock[]
+  #rootLinks: CID[] | undefined
+  #newBytes = 0
+  /** The sum of `#shares`. */
+  #knownBytes = 0
+
+  constructor(root: CID, knownOf: KnownOf) {
+    this.#knownOf = knownOf
+    this.#path = [{ key: '', ownBytes: 0, belowBytes: 0, links: [root] }]
+  }
+
+  get isFinished(): boolean {
+    return this.#path.length === 1 && this.#current.links.length === 0
+  }
+
+  /** The number of blocks that the walk keeps in memory. */
+  get blockCount(): number {
+    return this.#bounds.size + this.#path.length
+  }
+
+  get #current(): OpenBlock {
+    return this.#path.at(-1)!
+  }
+
+  /** The next link of the current block; undefined if all have been followed. */
+  takeLink(): CID | undefined {
+    return this.#current.links.pop()
+  }
+
+  /** The bound of a block that needs no walk. The first meeting with a known block adds to its family's share. */
+  boundOf(key: string): number | undefined {
+    if (this.#bounds.has(key)) return this.#bounds.get(key)
+    const known = this.#knownOf(key)
+    if (!known) return undefined
+
+    const shareBefore = this.#shares.get(known.family) ?? 0
+    const share = Math.min(shareBefore + known.bytes, known.family.totalBytes)
+    this.#shares.set(known.family, share)
+    this.#knownBytes += share - shareBefore
+
+    this.#bounds.set(key, known.bytes)
+    return known.bytes
+  }
+
+  /** Counts the bound of a child of the current block. */
+  addBelow(bound: number): void {
+    this.#current.belowBytes += bound
+  }
+
+  enterBlock(key: string, ownBytes: number, links: CID[]): void {
+    // The first block entered is the root.
+    this.#rootLinks ??= [...links]
+    this.#path.push({ key, ownBytes, belowBytes: 0, links })
+  }
+
+  /** Records the bound of the current block, and returns to its parent. */
+  leaveBlock(): void {
+    const { key, ownBytes, belowBytes } = this.#path.pop()!
+    this.#newBytes += ownBytes
+
+    // All blocks below it have been counted, so the total so far is a bound for it too.
+    const bound = Math.min(ownBytes + belowBytes, this.#newBytes + this.#knownBytes)
+    this.#bounds.set(key, bound)
+    this.addBelow(bound)
+  }
+
+  result(): Survey {
+    const bounds = this.#bounds
+    const dagBytes = this.#path[0]!.belowBytes
+    const mainLink = this.#rootLinks?.find((link) => 2 * bounds.get(keyOfNode(link))! >= dagBytes)
+    return { dagBytes, newBytes: this.#newBytes, bounds, shares: this.#shares, mainLink }
+  }
 }

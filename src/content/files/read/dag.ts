@@ -99,44 +99,90 @@ export async function measureLaterDag(
   earlier: MeasuredDag,
   options: Abortable = {},
 ): Promise<number> {
-  // These rules only read the given blocks, without following their links.
-  const rules: WalkRules<CID, Block> = { cidOf: (cid) => cid, expand: (_cid, block) => ({ gives: [block!] }) }
-  const inEarlier = new Seen()
-  const counted = new Seen()
-  let { dagBytes } = earlier
-
-  // Compare the DAGs level by level. Each level has only the nodes that the other DAG lacks.
+  const comparison = new DagComparison(reader, options)
   let earlierLevel = [earlier.root]
   let laterLevel = [root]
+
+  // Descend both DAGs level by level. Each level has only the nodes that the other DAG lacks.
   while (laterLevel.length > 0) {
-    const onlyInEarlier = new Map<string, CID>()
-    for await (const block of walk(reader, earlierLevel, rules, options)) {
-      for (const link of linksOf(block)) {
-        const isNew = inEarlier.add(link)
-        if (isNew && link.code !== codecs.raw) onlyInEarlier.set(keyOf(link), link)
-      }
-    }
-
-    const onlyInLater: CID[] = []
-    for await (const block of walk(reader, laterLevel, rules, options)) {
-      dagBytes += block.bytes.byteLength
-      for (const link of linksOf(block)) {
-        onlyInEarlier.delete(keyOf(link))
-        if (inEarlier.has(link)) continue
-        const isUncounted = counted.add(link)
-        if (!isUncounted) continue
-        if (counted.isFull) throw tooLarge()
-
-        if (link.code !== codecs.raw) onlyInLater.push(link)
-        else dagBytes += reader.sizeOf?.(link) ?? (await reader.get(link, options)).bytes.byteLength
-      }
-    }
-
-    earlierLevel = [...onlyInEarlier.values()]
-    laterLevel = onlyInLater
+    await comparison.readEarlierLevel(earlierLevel)
+    laterLevel = await comparison.countLaterLevel(laterLevel)
+    earlierLevel = comparison.takeNextEarlierLevel()
   }
 
-  return dagBytes
+  return earlier.dagBytes + comparison.addedBytes
+}
+
+/** Rules for a walk that reads the given blocks without following their links. */
+const onlyGivenBlocks: WalkRules<CID, Block> = { cidOf: (cid) => cid, expand: (_cid, block) => ({ gives: [block!] }) }
+
+/** The state of `measureLaterDag`. */
+class DagComparison {
+  /** The bytes of the later DAG's blocks that were not found in the earlier one. */
+  addedBytes = 0
+  readonly #reader: SizingReader
+  readonly #options: Abortable
+  readonly #inEarlier = new Seen()
+  readonly #counted = new Seen()
+  /** The child nodes of the earlier DAG's current level, without those to which the later DAG links too. */
+  readonly #nextEarlierLevel = new Map<string, CID>()
+
+  constructor(reader: SizingReader, options: Abortable) {
+    this.#reader = reader
+    this.#options = options
+  }
+
+  /** Remembers the blocks to which these nodes of the earlier DAG link. */
+  async readEarlierLevel(level: CID[]): Promise<void> {
+    for await (const block of walk(this.#reader, level, onlyGivenBlocks, this.#options)) {
+      for (const link of linksOf(block)) {
+        const isNew = this.#inEarlier.add(link)
+        if (isNew && link.code !== codecs.raw) this.#nextEarlierLevel.set(keyOf(link), link)
+      }
+    }
+  }
+
+  /** Counts these nodes of the later DAG and their new leaves. Returns their new child nodes. */
+  async countLaterLevel(level: CID[]): Promise<CID[]> {
+    const newNodes: CID[] = []
+
+    for await (const block of walk(this.#reader, level, onlyGivenBlocks, this.#options)) {
+      this.addedBytes += block.bytes.byteLength
+      for (const link of linksOf(block)) {
+        this.#nextEarlierLevel.delete(keyOf(link))
+        if (!this.#addIfNew(link)) continue
+
+        if (link.code === codecs.raw) {
+          const leafBytes = this.#reader.sizeOf?.(link) ?? (await this.#readSizeOf(link))
+          this.addedBytes += leafBytes
+        } else {
+          newNodes.push(link)
+        }
+      }
+    }
+
+    return newNodes
+  }
+
+  takeNextEarlierLevel(): CID[] {
+    const level = [...this.#nextEarlierLevel.values()]
+    this.#nextEarlierLevel.clear()
+    return level
+  }
+
+  /** Returns false for a block that the earlier DAG has, or that was counted before. */
+  #addIfNew(link: CID): boolean {
+    if (this.#inEarlier.has(link)) return false
+
+    const isNew = this.#counted.add(link)
+    if (isNew && this.#counted.isFull) throw tooLarge()
+    return isNew
+  }
+
+  async #readSizeOf(leaf: CID): Promise<number> {
+    const { bytes } = await this.#reader.get(leaf, this.#options)
+    return bytes.byteLength
+  }
 }
 
 function tooLarge(): FilesError {

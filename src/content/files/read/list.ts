@@ -103,22 +103,19 @@ export function contentOf(node: UnixfsNode): { type: ContentType; sizeBytes: num
   }
 }
 
-const rootItem = { path: '', depth: 0, shardDepth: 0 }
+/** Where a block is in the tree of directories. */
+type Position = Pick<Item, 'path' | 'depth' | 'shardDepth'>
 
-function itemsIn(block: Block, parent: { path: string; depth: number; shardDepth: number }): Item[] {
+const rootItem: Position = { path: '', depth: 0, shardDepth: 0 }
+
+/** The entries and shards to which a directory block or a shard links. */
+function itemsIn(block: Block, parent: Position): Item[] {
   const node = unixfsOf(block)
   if (parent.depth > limits.pathDepthMax)
     throw new FilesError('DAG_INVALID', `the directory has more than ${limits.pathDepthMax} levels`)
 
-  const pathOf = (name: string) => (parent.path === '' ? name : `${parent.path}/${name}`)
   if (node.type === 'directory' && parent.shardDepth === 0)
-    return node.links.map(({ name, cid, tsize }) => ({
-      ...parent,
-      cid,
-      tsize,
-      path: pathOf(name),
-      kind: 'entry' as const,
-    }))
+    return node.links.map((link) => entryItem(parent, link, link.name))
 
   if (node.type !== 'shard') throw notDirectory(block, parent.shardDepth)
   if (parent.shardDepth >= levelsMax(node.slotBits))
@@ -126,11 +123,19 @@ function itemsIn(block: Block, parent: { path: string; depth: number; shardDepth
 
   // The name of a link in a shard begins with the digits of its slot. A link without more leads to another shard.
   const digits = slotDigits(node.slotBits)
-  return node.links.map(({ name, cid, tsize }): Item => {
-    const isEntry = name.length > digits
-    if (isEntry) return { ...parent, cid, tsize, path: pathOf(name.slice(digits)), kind: 'entry' }
-    return { ...parent, cid, tsize, shardDepth: parent.shardDepth + 1, kind: 'shard' }
+  return node.links.map((link) => {
+    const entryName = link.name.slice(digits)
+    return entryName === '' ? shardItem(parent, link) : entryItem(parent, link, entryName)
   })
+}
+
+function entryItem(parent: Position, { cid, tsize }: Link, name: string): Item {
+  const path = parent.path === '' ? name : `${parent.path}/${name}`
+  return { ...parent, cid, tsize, path, kind: 'entry' }
+}
+
+function shardItem(parent: Position, { cid, tsize }: Link): Item {
+  return { ...parent, cid, tsize, shardDepth: parent.shardDepth + 1, kind: 'shard' }
 }
 
 function notDirectory(block: Block, shardDepth: number): FilesError {

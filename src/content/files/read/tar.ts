@@ -70,38 +70,55 @@ async function* entriesOf(
   topName: string,
   { defaultMtimeMs, ...options }: TarOptions,
 ): AsyncGenerator<TarEntry> {
-  const directorySuffix = defaultMtimeMs === undefined ? '/' : ''
-
-  const attributesAt = async (cid: CID, block?: Block): Promise<Partial<TarHeader>> => {
-    if (defaultMtimeMs === undefined) return {}
-
-    const node = block ?? (await reader.get(cid, options))
-    const { mode, mtimeMs = defaultMtimeMs } = attributesOf(node)
-    const mtime = new Date(Math.min(Math.max(mtimeMs, 0), mtimeMsMax))
-    return mode ? { mtime, mode } : { mtime }
-  }
-
-  if (type === 'directory') yield { name: topName + directorySuffix, type, size: 0, ...(await attributesAt(cid)) }
+  const source = { reader, defaultMtimeMs, options }
+  if (type === 'directory') yield await directoryEntry(source, cid, topName)
 
   const entries =
     type === 'directory' ? listDirectory(reader, cid, { recursive: true, ...options }) : [{ name: '', cid, type }]
   for await (const entry of entries) {
     const name = [topName, ...insideOf(entry.name)].join('/')
-    if (entry.type === 'directory') {
-      yield { name: name + directorySuffix, type: 'directory', size: 0, ...(await attributesAt(entry.cid)) }
-      continue
-    }
-
-    const block = await reader.get(entry.cid, options)
-    const node = unixfsOf(block)
-    const common = { name, ...(await attributesAt(entry.cid, block)) }
-    if (node.type === 'symlink') {
-      yield { ...common, type: 'symlink', size: 0, linkname: bytesToString(node.target) }
-    } else {
-      const { sizeBytes } = fileOf(block)
-      yield { ...common, type: 'file', size: sizeBytes, content: readFile(reader, entry.cid, options) }
-    }
+    if (entry.type === 'directory') yield await directoryEntry(source, entry.cid, name)
+    else yield await fileOrLinkEntry(source, entry.cid, name)
   }
+}
+
+interface EntrySource {
+  reader: BlockReader
+  /** Defined for Kubo's format (see `TarOptions`). */
+  defaultMtimeMs: number | undefined
+  options: Abortable
+}
+
+async function directoryEntry(
+  { reader, defaultMtimeMs, options }: EntrySource,
+  cid: CID,
+  name: string,
+): Promise<TarEntry> {
+  if (defaultMtimeMs === undefined) return { name: `${name}/`, type: 'directory', size: 0 }
+
+  const block = await reader.get(cid, options)
+  return { name, type: 'directory', size: 0, ...headerAttributesOf(block, defaultMtimeMs) }
+}
+
+async function fileOrLinkEntry(
+  { reader, defaultMtimeMs, options }: EntrySource,
+  cid: CID,
+  name: string,
+): Promise<TarEntry> {
+  const block = await reader.get(cid, options)
+  const node = unixfsOf(block)
+  const attributes = defaultMtimeMs === undefined ? {} : headerAttributesOf(block, defaultMtimeMs)
+  if (node.type === 'symlink')
+    return { name, ...attributes, type: 'symlink', size: 0, linkname: bytesToString(node.target) }
+
+  const { sizeBytes } = fileOf(block)
+  return { name, ...attributes, type: 'file', size: sizeBytes, content: readFile(reader, cid, options) }
+}
+
+function headerAttributesOf(block: Block, defaultMtimeMs: number): Partial<TarHeader> {
+  const { mode, mtimeMs = defaultMtimeMs } = attributesOf(block)
+  const mtime = new Date(Math.min(Math.max(mtimeMs, 0), mtimeMsMax))
+  return mode ? { mtime, mode } : { mtime }
 }
 
 /** PAX records for long or non-ASCII names. Unlike a plain header, they declare that a name is UTF-8. */

@@ -44,20 +44,8 @@ export async function* walk<Item, Given>(
   { signal, isPassing }: Abortable & Passing = {},
 ): AsyncGenerator<Given, void> {
   const { controller, detach } = linkedController(signal)
+  const readOptions = { signal: controller.signal, isPassing }
   const stack = items.toReversed().map(toWaiting)
-
-  const readAhead = () => {
-    const lowestIndex = Math.max(0, stack.length - limits.readAheadBlocks)
-    for (let index = stack.length - 1; index >= lowestIndex; index--) {
-      const next = stack[index]!
-      if (next.asked) continue
-      next.asked = true
-
-      const cid = rules.cidOf(next.item)
-      next.block = cid && reader.get(cid, { signal: controller.signal, isPassing })
-      next.block?.catch(handledElsewhere)
-    }
-  }
 
   let itemsDone = 0
   try {
@@ -69,7 +57,7 @@ export async function* walk<Item, Given>(
       }
 
       controller.signal.throwIfAborted()
-      readAhead()
+      readAhead(stack, reader, rules, readOptions)
       const { item, block: reading } = stack.pop()!
       const block = reading && (await reading)
 
@@ -84,22 +72,46 @@ export async function* walk<Item, Given>(
 
       if (!below) continue
       itemsDone += below.length
-      if (stack.length + below.length > limits.walkItemsMax)
-        throw new FilesError(
-          'DAG_TOO_LARGE',
-          `the DAG has more than ${limits.walkItemsMax} links to follow at one time`,
-        )
-
-      // Push in reverse, so that the first child is on top.
-      for (let index = below.length - 1; index >= 0; index--) stack.push(toWaiting(below[index]!))
+      pushChildren(stack, below)
     }
   } finally {
     detach()
     // Abort only if items remain: creating the error's stack trace would cost a fifth of a small read.
     if (stack.length > 0) controller.abort(new DOMException('the walk ended', 'AbortError'))
-    // Blocks that were read ahead may still arrive, and their buffers must be released.
-    for (const { block } of stack) void block?.then(({ memory }) => memory?.release(), abandoned)
+    releaseReadAhead(stack)
   }
+}
+
+/** Requests the blocks of the items that come next, which are at the top of the stack. */
+function readAhead<Item, Given>(
+  stack: readonly Waiting<Item>[],
+  reader: BlockReader,
+  rules: WalkRules<Item, Given>,
+  options: Abortable & Passing,
+): void {
+  const lowestIndex = Math.max(0, stack.length - limits.readAheadBlocks)
+  for (let index = stack.length - 1; index >= lowestIndex; index--) {
+    const next = stack[index]!
+    if (next.asked) continue
+    next.asked = true
+
+    const cid = rules.cidOf(next.item)
+    next.block = cid && reader.get(cid, options)
+    next.block?.catch(handledElsewhere)
+  }
+}
+
+function pushChildren<Item>(stack: Waiting<Item>[], children: readonly Item[]): void {
+  if (stack.length + children.length > limits.walkItemsMax)
+    throw new FilesError('DAG_TOO_LARGE', `the DAG has more than ${limits.walkItemsMax} links to follow at one time`)
+
+  // Push in reverse, so that the first child is on top.
+  for (let index = children.length - 1; index >= 0; index--) stack.push(toWaiting(children[index]!))
+}
+
+/** Releases the buffers of the blocks that were read ahead, some of which may still arrive. */
+function releaseReadAhead<Item>(stack: readonly Waiting<Item>[]): void {
+  for (const { block } of stack) void block?.then(({ memory }) => memory?.release(), abandoned)
 }
 
 function toWaiting<Item>(item: Item): Waiting<Item> {

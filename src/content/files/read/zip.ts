@@ -80,16 +80,18 @@ export async function* zipOf(
 
   for await (const listed of entriesOf(reader, cid, options, memory.take)) {
     const { entry } = listed
-    const isFile = listed.type === 'file'
-    // A range relies on the sizes that directories state, as `zipSize` does. A whole archive tolerates wrong ones.
-    const needsRoot = isFile && !range
-    const root = needsRoot ? await reader.get(listed.cid, { signal }) : undefined
-    const sizeBytes = root ? fileOf(root).sizeBytes : listed.sizeBytes
-    const file = isFile ? new ChecksummedFile(reader, listed.cid, sizeBytes ?? 0) : undefined
-    setSize(entry, sizeBytes)
+    if (listed.type === 'file') {
+      // A range relies on the sizes that directories state, as `zipSize` does. A whole archive tolerates wrong ones.
+      const sizeBytes = range ? listed.sizeBytes : await trueSizeOf(reader, listed, { signal })
+      const file = new ChecksummedFile(reader, listed.cid, sizeBytes ?? 0)
+      setSize(entry, sizeBytes)
 
-    if (file && entry.getMethod() === methods.deflated) yield* streamEntry(zip, entry, file, { signal })
-    else await storeEntry(zip, entry, file, { signal })
+      if (entry.getMethod() === methods.deflated) yield* streamEntry(zip, entry, file, { signal })
+      else await storeEntry(zip, entry, file, { signal })
+    } else {
+      setSize(entry, listed.sizeBytes)
+      await storeEntry(zip, entry, undefined, { signal })
+    }
 
     yield* zip.output.takeAll()
     if (zip.isPastRange) return
@@ -97,6 +99,12 @@ export async function* zipOf(
 
   zip.finish()
   yield* zip.output.takeAll()
+}
+
+/** The size of a file according to its own root block. */
+async function trueSizeOf(reader: BlockReader, { cid }: Listed, options: Abortable): Promise<number> {
+  const root = await reader.get(cid, options)
+  return fileOf(root).sizeBytes
 }
 
 /** The length of the archive that `zipOf` produces. It lists the tree, and reads no content. */
@@ -252,15 +260,9 @@ async function* streamEntry(
   let offset = Math.min(entry.getSize(), unwantedBlocks * contentBytes)
   zip.skip(deflatedSize(offset))
 
-  for await (let unwritten of file.read(offset, options)) {
-    while (unwritten.byteLength > 0) {
-      if (offset % contentBytes === 0) zip.write(blockHeader(entry.getSize() - offset))
-
-      const part = unwritten.subarray(0, contentBytes - (offset % contentBytes))
-      zip.write(part)
-      offset += part.byteLength
-      unwritten = unwritten.subarray(part.byteLength)
-    }
+  for await (const chunk of file.read(offset, options)) {
+    writeDeflated(zip, chunk, { offset, fileBytes: entry.getSize() })
+    offset += chunk.byteLength
 
     yield* zip.output.takeAll()
     if (zip.isPastRange) return
@@ -270,8 +272,29 @@ async function* streamEntry(
   zip.endEntry(entry)
 }
 
+/** Writes the chunk at `offset` of a file, with a header wherever a deflate block begins. */
+function writeDeflated(
+  zip: ZipWriter,
+  chunk: Uint8Array,
+  { offset, fileBytes }: { offset: number; fileBytes: number },
+): void {
+  let writtenBytes = 0
+  while (writtenBytes < chunk.byteLength) {
+    const offsetInFile = offset + writtenBytes
+    const offsetInBlock = offsetInFile % deflateBlock.contentBytes
+    if (offsetInBlock === 0) zip.write(blockHeader(fileBytes - offsetInFile))
+
+    const roomBytes = deflateBlock.contentBytes - offsetInBlock
+    const part = chunk.subarray(writtenBytes, writtenBytes + roomBytes)
+    zip.write(part)
+    writtenBytes += part.byteLength
+  }
+}
+
 /** Whether the block is the last, its length, and the complement of that length (RFC 1951, section 3.2.4). */
 function blockHeader(remainingBytes: number): Uint8Array {
   const length = Math.min(remainingBytes, deflateBlock.contentBytes)
-  return Uint8Array.of(Number(length === remainingBytes), length, length >> 8, ~length, ~length >> 8)
+  const isLast = length === remainingBytes
+  // Both numbers have two bytes, the lower one first. The array keeps only the lowest eight bits of each element.
+  return Uint8Array.of(isLast ? 1 : 0, length, length >> 8, ~length, ~length >> 8)
 }

@@ -1,7 +1,7 @@
 // Detects what a mounted file system can store, by testing it with a few temporary files. Mount options affect the
 // results as much as the type does, so the type is used only for properties that cannot be tested.
 
-import { constants } from 'node:fs'
+import { constants, type Stats } from 'node:fs'
 import fs from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { platform } from '../../../base/platform.ts'
@@ -55,55 +55,87 @@ export async function probeCapabilities(
   const estimate = await estimateCapabilities(directory, type)
   if (!mayWrite) return estimate
 
-  const paths = ['probe', 'probe-\u00e9', 'a', 'b', 'c'].map((name) => temporaryPath(join(directory, name), random))
-  const [file = '', accented = '', symlink = '', hardLink = '', clone = ''] = paths
-  for (const path of paths) underWay.add(path)
+  const testPath = (name: string) => temporaryPath(join(directory, name), random)
+  const paths: TestPaths = {
+    file: testPath('probe'),
+    accented: testPath('probe-\u00e9'),
+    symlink: testPath('a'),
+    hardLink: testPath('b'),
+    clone: testPath('c'),
+  }
+  for (const path of Object.values(paths)) underWay.add(path)
 
   try {
-    await fs.writeFile(file, 'probe', { flag: 'wx', mode: 0o600 })
-    // `storesModes` needs a second file, and borrows the path of the clone.
-    const modes = await storesModes(file, clone)
-    const times = await timesOf(file, modes)
-    const looksLikeFat = type.type === 'unknown' && times.timeStepMs > 1 && !modes
-    const upperCaseFile = join(directory, basename(file).replace('probe', 'PROBE'))
-
-    return {
-      ...estimate,
-      stableInodes: type.stableInodes && !looksLikeFat,
-      probed: true,
-      foldsCase: await succeeds(fs.lstat(upperCaseFile)),
-      unicode: await unicodeOf(directory, basename(accented)),
-      modes,
-      ...times,
-      symlinks: await succeeds(fs.symlink('probe', symlink).then(() => fs.readlink(symlink))),
-      hardLinks: await succeeds(fs.link(file, hardLink)),
-      clones: await succeeds(fs.copyFile(file, clone, constants.COPYFILE_FICLONE_FORCE)),
-    }
+    const results = await runTests(directory, type, paths)
+    return { ...estimate, ...results }
   } catch {
     // The tests could not run, usually because the disk is read-only or full.
     return estimate
   } finally {
-    for (const path of paths) {
+    for (const path of Object.values(paths)) {
       await succeeds(fs.unlink(path))
       underWay.delete(path)
     }
   }
 }
 
+/** Where the tests create their files. */
+type TestPaths = Record<'file' | 'accented' | 'symlink' | 'hardLink' | 'clone', string>
+
+async function runTests(directory: string, type: FileSystemType, paths: TestPaths): Promise<Partial<Capabilities>> {
+  const { file, accented, symlink, hardLink, clone } = paths
+  await fs.writeFile(file, 'probe', { flag: 'wx', mode: 0o600 })
+
+  // `storesModes` needs a second file, and borrows the path of the clone.
+  const modes = await storesModes(file, clone)
+  const times = await timesOf(file, modes)
+  const looksLikeFat = type.type === 'unknown' && times.timeStepMs > 1 && !modes
+  const upperCaseFile = join(directory, basename(file).replace('probe', 'PROBE'))
+
+  return {
+    stableInodes: type.stableInodes && !looksLikeFat,
+    probed: true,
+    foldsCase: await succeeds(fs.lstat(upperCaseFile)),
+    unicode: await unicodeOf(directory, basename(accented)),
+    modes,
+    ...times,
+    symlinks: await succeeds(fs.symlink('probe', symlink).then(() => fs.readlink(symlink))),
+    hardLinks: await succeeds(fs.link(file, hardLink)),
+    clones: await succeeds(fs.copyFile(file, clone, constants.COPYFILE_FICLONE_FORCE)),
+  }
+}
+
 /** How many directory entries `estimateCapabilities` samples for their modes and times. */
 const sampleSize = 32
 
-async function estimateCapabilities(directory: string, type: FileSystemType): Promise<Capabilities> {
-  const directoryStats = await fs.stat(directory)
+/** What the existing entries of a directory reveal about its file system. */
+interface Clues {
+  /** All change times are multiples of 10 ms, as on FAT. */
+  hasRoundTimes: boolean
+  hasFiles: boolean
+  /**
+   * All entries have the directory's own mode. Synthesized modes are the same for files and directories, unless the
+   * mount has a separate mask for each.
+   */
+  isUniform: boolean
+}
+
+async function cluesIn(directory: string, directoryStats: Stats, type: FileSystemType): Promise<Clues> {
   const isKnownType = type.stableInodes && type.type !== 'unknown'
   const names = isKnownType ? [] : await fs.readdir(directory).catch(() => [])
   const entries = names.slice(0, sampleSize).map((name) => fs.lstat(join(directory, name)).catch(() => directoryStats))
   const sample = [directoryStats, ...(await Promise.all(entries))]
 
-  const hasRoundTimes = sample.every(({ ctimeMs }) => ctimeMs % 10 === 0)
-  const hasFiles = sample.some((entry) => entry.isFile())
-  // Synthesized modes are the same for files and directories, unless the mount has a separate mask for each.
-  const isUniform = sample.every(({ mode }) => (mode & 0o777) === (directoryStats.mode & 0o777))
+  return {
+    hasRoundTimes: sample.every(({ ctimeMs }) => ctimeMs % 10 === 0),
+    hasFiles: sample.some((entry) => entry.isFile()),
+    isUniform: sample.every(({ mode }) => (mode & 0o777) === (directoryStats.mode & 0o777)),
+  }
+}
+
+async function estimateCapabilities(directory: string, type: FileSystemType): Promise<Capabilities> {
+  const directoryStats = await fs.stat(directory)
+  const { hasRoundTimes, hasFiles, isUniform } = await cluesIn(directory, directoryStats, type)
 
   // macOS and Windows report no file system type, so recognize FAT by its round times and lack of modes. Do not trust
   // its inode numbers: they come from positions on the disk, which change and are reused.

@@ -68,6 +68,7 @@ export interface Done {
 
 const { O_RDONLY, O_WRONLY, O_CREAT, O_EXCL, O_NOFOLLOW = 0, O_NONBLOCK = 0 } = fs.constants
 
+/** A file's inode number. One that a plain number has rounded is read again as a bigint. */
 function idOf({ ino }: fs.Stats, statAgain: () => fs.BigIntStats | undefined): FileId {
   return isRounded(ino) ? exactId(ino, statAgain()) : ino
 }
@@ -161,21 +162,27 @@ function read(path: string, bytes: Uint8Array): number | undefined {
     const before = fs.fstatSync(descriptor)
     if (!before.isFile() || before.size > bytes.byteLength) return undefined
 
-    let at = 0
-    while (at < before.size) {
-      const count = fs.readSync(descriptor, bytes, at, before.size - at, at)
-      if (count === 0) break
-      at += count
-    }
+    const readBytes = readUpTo(descriptor, bytes, before.size)
 
     // Check the path instead of the descriptor, to also detect a file that was replaced during the read.
     const after = describe(path)
     const ino = idOf(before, () => fs.fstatSync(descriptor, { bigint: true }))
-    const isSame = after?.size === at && after.mtimeMs === before.mtimeMs && after.ino === ino
-    return isSame && at === before.size ? at : undefined
+    const isUnchanged = after?.size === before.size && after.mtimeMs === before.mtimeMs && after.ino === ino
+    return isUnchanged && readBytes === before.size ? readBytes : undefined
   } finally {
     fs.closeSync(descriptor)
   }
+}
+
+/** Returns the number of bytes read, which is below `length` if the file ends early. */
+function readUpTo(descriptor: number, bytes: Uint8Array, length: number): number {
+  let at = 0
+  while (at < length) {
+    const count = fs.readSync(descriptor, bytes, at, length - at, at)
+    if (count === 0) break
+    at += count
+  }
+  return at
 }
 
 /** Does the work for each item. An error becomes the result of its item. */

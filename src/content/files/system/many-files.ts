@@ -180,15 +180,8 @@ export async function writeAll(
   for (const path of temporaries) underWay.add(path)
 
   try {
-    // Join the contents in one buffer, which is transferred to the thread without a copy.
-    let end = 0
-    const tasks = files.map(({ bytes, mode, mtimeMs }, at) => {
-      end += bytes.byteLength
-      return { path: temporaries[at]!, end, mode, mtimeMs }
-    })
-
-    const bytes = Buffer.allocUnsafeSlow(end)
-    for (const [at, file] of files.entries()) bytes.set(file.bytes, tasks[at]!.end - file.bytes.byteLength)
+    const { bytes, ends } = joined(files)
+    const tasks = files.map(({ mode, mtimeMs }, at) => ({ path: temporaries[at]!, end: ends[at]!, mode, mtimeMs }))
 
     const { results } = await perform({ do: 'write', files: tasks, bytes }, [bytes.buffer])
     const written = results.map((result, at) =>
@@ -200,9 +193,28 @@ export async function writeAll(
   }
 }
 
+/** The contents of files in one buffer, which can be transferred to the thread without a copy, and where each ends. */
+function joined(files: readonly SmallFile[]): { bytes: Buffer<ArrayBuffer>; ends: number[] } {
+  const totalBytes = files.reduce((sum, file) => sum + file.bytes.byteLength, 0)
+  const bytes = Buffer.allocUnsafeSlow(totalBytes)
+  const ends: number[] = []
+
+  let offset = 0
+  for (const file of files) {
+    bytes.set(file.bytes, offset)
+    offset += file.bytes.byteLength
+    ends.push(offset)
+  }
+  return { bytes, ends }
+}
+
 /**
- * Renames files and returns their new stats. The result is undefined if the target exists and `replaces` is false, and
- * null if the file disappeared right after the move.
+ * Renames files. The result for each is one of:
+ *
+ *   - its new stats;
+ *   - undefined if it was not moved, because the target exists and `replaces` is false;
+ *   - null if it disappeared right after the move;
+ *   - the error.
  */
 export async function moveAll(
   moves: { from: string; to: string }[],
@@ -216,6 +228,7 @@ export async function moveAll(
   const { results } = await perform({ do: 'move', moves, replaces })
   return results.map((result, at) => {
     if (isFailed(result)) return errorOf(result, 'write', moves[at]!.to)
+    // The thread answers undefined for a file that has disappeared, and no object for one that it has not moved.
     if (result === undefined) return null
     return typeof result === 'object' ? result : undefined
   })

@@ -103,15 +103,7 @@ async function changeSlot(
   depth: number,
 ): Promise<SlotContent> {
   const levelLinks = link && isLevel(link) ? await linksOf(deps, link.cid) : undefined
-  if (levelLinks) {
-    const newLinks = await changeLevel(deps, levelLinks, changes, depth)
-    const [first] = newLinks
-    if (!first) return undefined
-
-    // A level with a single entry collapses into its parent's slot.
-    if (newLinks.length === 1 && !isLevel(first)) return { entry: entryOf(deps.profile, first) }
-    return { part: await putLevel(deps, newLinks) }
-  }
+  if (levelLinks) return await changeSlotWithLevel(deps, levelLinks, changes, depth)
 
   const entries = changedEntries(deps, link, changes)
   const [first] = entries
@@ -119,13 +111,34 @@ async function changeSlot(
   if (entries.length === 1) return { entry: first }
 
   // Several entries share the slot, so they need deeper levels.
-  const blocks = levelBlocks(deps.profile, entries, depth)
+  return { part: await putNewLevels(deps, entries, depth) }
+}
+
+/** Applies changes to a slot that holds a deeper level, which has these links. */
+async function changeSlotWithLevel(
+  deps: ChangeContext,
+  links: Link[],
+  changes: Change[],
+  depth: number,
+): Promise<SlotContent> {
+  const newLinks = await changeLevel(deps, links, changes, depth)
+  const [first] = newLinks
+  if (!first) return undefined
+
+  // A level with a single entry collapses into its parent's slot.
+  if (newLinks.length === 1 && !isLevel(first)) return { entry: entryOf(deps.profile, first) }
+  return { part: await putLevel(deps, newLinks) }
+}
+
+async function putNewLevels({ profile, writer }: ChangeHamtDeps, entries: Hashed[], depth: number): Promise<Part> {
+  // The generator yields the blocks and then returns the top level, which `for … of` would discard.
+  const blocks = levelBlocks(profile, entries, depth)
   let next = blocks.next()
   while (!next.done) {
-    await deps.writer.put(next.value)
+    await writer.put(next.value)
     next = blocks.next()
   }
-  return { part: next.value }
+  return next.value
 }
 
 /** Applies changes to a slot that has one entry or none, and adds to `grownBytes`. */
@@ -178,19 +191,17 @@ function entryOf(profile: Profile, { name: slotAndName, cid, tsize }: Link): Has
 async function isLarge(deps: ChangeHamtDeps, links: Link[]): Promise<boolean> {
   let bytes = 0
   const unreadLevels: CID[] = []
-  const addLevel = (level: Link[]) => {
+  let level = links
+
+  for (;;) {
     for (const link of level) {
       if (isLevel(link)) unreadLevels.push(link.cid)
       else bytes += Buffer.byteLength(link.name) - digits + link.cid.bytes.byteLength
     }
-  }
-
-  addLevel(links)
-  // The list grows while the loop runs.
-  for (const cid of unreadLevels) {
     if (bytes > deps.profile.shardAboveBytes) return true
-    addLevel((await linksOf(deps, cid)) ?? [])
-  }
 
-  return bytes > deps.profile.shardAboveBytes
+    const nextCid = unreadLevels.shift()
+    if (!nextCid) return false
+    level = (await linksOf(deps, nextCid)) ?? []
+  }
 }

@@ -69,6 +69,17 @@ interface MarkedFile {
   mark: string
 }
 
+/** The marks in a directory's note, by file name. */
+type MarksByName = ReadonlyMap<string, string>
+
+/** The entries that the content has in one directory. */
+interface ContentEntries {
+  /** All their names, as `foldedName` returns them. */
+  contentNames: Set<string>
+  /** The files that this `get` or an earlier one wrote, and that are unchanged. */
+  ownFiles: MarkedFile[]
+}
+
 /** `markAt` is synchronous, so an asynchronous call after this many yields to the event loop. */
 const marksPerTurn = 64
 
@@ -91,40 +102,50 @@ class Clearing {
    * undefined if the content no longer has this directory. Returns true if the directory itself was removed.
    */
   async folder(path: string, directory: Block | undefined): Promise<boolean> {
-    const { reader, table } = this.#deps
-    const { signal } = this.#options
     const key = keyOf(path)
-    const note = table.get(key)
-    const notedFiles = note ? decode(note).files : []
-    const earlierMarks = new Map(notedFiles.map(({ name, mark }) => [name, mark]))
+    const note = this.#deps.table.get(key)
+    const earlierMarks = marksIn(note)
 
-    // The files of the content count as ours if this `get` or an earlier one wrote them, and they are unchanged.
-    const ownFiles: MarkedFile[] = []
-    const contentNames = new Set<string>()
-    if (directory) {
-      for await (const { name, cid } of linksIn(reader, directory, { signal })) {
-        contentNames.add(foldedName(name))
-        const entryPath = joinNormalized(path, name)
-        const current = await this.#markOf(entryPath)
-        if (!current) continue
-
-        if (current.isFolder) {
-          await this.folder(entryPath, await reader.get(cid, { signal }))
-        } else if (earlierMarks.get(name) === current.mark || this.#options.placed.has(current)) {
-          ownFiles.push({ name, mark: current.mark })
-        }
-      }
-    }
+    const { contentNames, ownFiles } = await this.#handleContentEntries(path, directory, earlierMarks)
 
     const needsListing = this.#options.remove || earlierMarks.size > 0
     const remaining = needsListing ? await this.#handleExtraEntries(path, { earlierMarks, contentNames }) : []
     // Obsolete files that were not removed stay in the note, so that a later `get --delete` can still remove them.
-    ownFiles.push(...remaining.filter(({ name, mark }) => earlierMarks.get(name) === mark))
+    const obsoleteFiles = remaining.filter(({ name, mark }) => earlierMarks.get(name) === mark)
 
     const isObsolete = !directory && remaining.length === 0 && note !== undefined
     const isGone = isObsolete && (await removeFolder(path))
-    await this.#queueRow(isGone ? { delete: key } : { put: key, value: encode({ path, files: ownFiles }) })
+
+    if (isGone) await this.#queueRow({ delete: key })
+    else await this.#queueRow({ put: key, value: encode({ path, files: [...ownFiles, ...obsoleteFiles] }) })
     return isGone
+  }
+
+  /** Reads the marks of the files that the content has in a directory, and descends into its subdirectories. */
+  async #handleContentEntries(
+    path: string,
+    directory: Block | undefined,
+    earlierMarks: MarksByName,
+  ): Promise<ContentEntries> {
+    const { reader } = this.#deps
+    const { signal, placed } = this.#options
+    const entries: ContentEntries = { contentNames: new Set(), ownFiles: [] }
+    if (!directory) return entries
+
+    for await (const { name, cid } of linksIn(reader, directory, { signal })) {
+      entries.contentNames.add(foldedName(name))
+      const entryPath = joinNormalized(path, name)
+      const current = await this.#markOf(entryPath)
+      if (!current) continue
+
+      if (current.isFolder) {
+        await this.folder(entryPath, await reader.get(cid, { signal }))
+      } else if (earlierMarks.get(name) === current.mark || placed.has(current)) {
+        entries.ownFiles.push({ name, mark: current.mark })
+      }
+    }
+
+    return entries
   }
 
   /**
@@ -133,7 +154,7 @@ class Clearing {
    */
   async #handleExtraEntries(
     path: string,
-    { earlierMarks, contentNames }: { earlierMarks: ReadonlyMap<string, string>; contentNames: ReadonlySet<string> },
+    { earlierMarks, contentNames }: { earlierMarks: MarksByName; contentNames: ReadonlySet<string> },
   ): Promise<MarkedFile[]> {
     const remaining: MarkedFile[] = []
     const { entries } = await readFolder(path)
@@ -204,6 +225,11 @@ class Clearing {
     this.#options.signal?.throwIfAborted()
     return markAt(path)
   }
+}
+
+function marksIn(note: Uint8Array | undefined): MarksByName {
+  const files = note ? decode(note).files : []
+  return new Map(files.map(({ name, mark }) => [name, mark]))
 }
 
 function keyOf(path: string): string {

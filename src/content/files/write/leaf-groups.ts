@@ -123,19 +123,34 @@ export class LeafGroups implements AsyncDisposable {
   }
 
   async #fetchAndWrite(files: LeafFile[]): Promise<void> {
+    const { reader, write } = this.#deps
+    const { signal } = this.#lanes
+
+    // If too many files are postponed already, all files of this group are fetched now.
+    const mayPostpone = this.#postponed.length < limits.fetchFrontierMax
+    const unwritten = await this.#fetchTogether(files, { mayPostpone })
+
+    if (mayPostpone) {
+      this.#postpone(unwritten)
+    } else {
+      for (const file of unwritten) await write(file, await reader.get(file.cid, { signal }))
+    }
+  }
+
+  /** Fetches files with one request, and writes those that arrive. Returns the others. */
+  async #fetchTogether(files: LeafFile[], { mayPostpone }: { mayPostpone: boolean }): Promise<LeafFile[]> {
     const { reader, isKept, write } = this.#deps
     const { signal } = this.#lanes
 
-    // Duplicates are not requested, so they end up postponed. If too many files are postponed already, all files of
-    // this group are fetched now.
-    const mayPostpone = this.#postponed.length < limits.fetchFrontierMax
+    // A duplicate is not requested, so it ends up postponed. `add` returns false for a CID that was seen before.
     const requested = mayPostpone ? files.filter(({ cid }) => this.#seen.add(cid)) : files
     const declaredSizes = new Map(requested.map(({ cid, sizeBytes }) => [cid, sizeBytes]))
 
     const arrivedBlocks = new Map<CID, Block>()
     const onLeaf = (cid: CID, { bytes, memory }: Block) => {
+      const isAsDeclared = bytes.byteLength <= declaredSizes.get(cid)!
       // Use the requested CID, because the block may have been fetched under a CID with another codec.
-      if (bytes.byteLength <= declaredSizes.get(cid)!) arrivedBlocks.set(cid, Block.known(cid, bytes, memory).lasting())
+      if (isAsDeclared) arrivedBlocks.set(cid, Block.known(cid, bytes, memory).lasting())
     }
 
     try {
@@ -148,12 +163,7 @@ export class LeafGroups implements AsyncDisposable {
       }
     }
 
-    const unwritten = files.filter(({ cid }) => !arrivedBlocks.has(cid))
-    if (mayPostpone) {
-      this.#postpone(unwritten)
-      return
-    }
-    for (const file of unwritten) await write(file, await reader.get(file.cid, { signal }))
+    return files.filter(({ cid }) => !arrivedBlocks.has(cid))
   }
 
   /** Starts fetching files into the store, from which `end` writes them. */

@@ -28,12 +28,13 @@ export interface SmallFilesDeps {
 
 /** The smallest batch that is worth sending to the worker thread (system/file-thread.ts). */
 const batchFilesMin = 16
+/** One batch is synced while the next is written. */
+const runningBatchesMax = 2
 
 export class SmallFiles {
   readonly #deps: SmallFilesDeps
   #nextBatch: Gathered[] = []
   #nextBatchBytes = 0
-  /** The batches in flight. Two are allowed, so that one is synced while the next is written. */
   readonly #runningBatches = new Set<Promise<void>>()
   #failure: { error: unknown } | undefined
 
@@ -44,7 +45,7 @@ export class SmallFiles {
   /** Queues a file, which is at its path after the next `place`. Throws if an earlier batch has failed. */
   async write(file: Gathered): Promise<void> {
     while (this.#isFull && !this.#failure) {
-      if (this.#runningBatches.size < 2) this.#startBatch()
+      if (this.#runningBatches.size < runningBatchesMax) this.#startBatch()
       else await Promise.race(this.#runningBatches)
     }
     this.#throwFailure()
@@ -90,10 +91,14 @@ export class SmallFiles {
 async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> {
   // A file that fails in the batch, as with too many open files, is retried individually, which reports the error.
   const unplaced = files.length < batchFilesMin ? files : await placeTogether(deps, files)
+  await placeIndividually(deps, unplaced)
+}
 
+/** Tries every file, and then throws the first failure. */
+async function placeIndividually(deps: SmallFilesDeps, files: Gathered[]): Promise<void> {
   const failures: unknown[] = []
   await using lanes = new Lanes(limits.filesInFlightMax, {})
-  for (const { path, bytes, onPlaced, ...options } of unplaced) {
+  for (const { path, bytes, onPlaced, ...options } of files) {
     await lanes.start(() =>
       writeWhole(deps, path, [bytes], options).then(
         () => onPlaced?.(undefined),
@@ -108,31 +113,47 @@ async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> 
   if (failures.length > 0) throw failures[0]
 }
 
+/** A file that has been written under the temporary name `from`. */
+interface Move {
+  file: Gathered
+  from: string
+}
+
 /** Writes a batch in the worker thread, and returns the files that did not reach their paths. */
 async function placeTogether(deps: SmallFilesDeps, files: Gathered[]): Promise<Gathered[]> {
   const unplaced: Gathered[] = []
-  await writeAll(deps, files, async (written) => {
-    const moves: { file: Gathered; from: string; to: string }[] = []
+
+  await writeAll(deps, files, async (temporaryPaths) => {
+    const moves: Move[] = []
     for (const [index, file] of files.entries()) {
-      const from = written[index]
-      if (typeof from === 'string') moves.push({ file, from, to: file.path })
+      const from = temporaryPaths[index]
+      if (typeof from === 'string') moves.push({ file, from })
       else unplaced.push(file)
     }
 
-    const renames = moves.map(({ from, to }) => ({ from, to }))
-    const syncing = syncTogether(moves.map(({ from, to }) => ({ at: from, path: to })))
-    // If the sync or the whole move fails, no file has a result, and all are retried individually.
-    const moved = await syncing.then(() => moveAll(renames, deps)).catch(() => [])
-
-    for (const [index, { file, from }] of moves.entries()) {
-      const stats = moved[index]
-      if (stats && !(stats instanceof Error)) {
-        file.onPlaced?.(stats)
-      } else {
-        await remove(from).catch(leaveForLater)
-        unplaced.push(file)
-      }
-    }
+    const unmoved = await syncAndMove(deps, moves)
+    unplaced.push(...unmoved)
   })
+
   return unplaced
+}
+
+/** Returns the files that could not be moved to their paths, and deletes their temporary files. */
+async function syncAndMove(deps: SmallFilesDeps, moves: Move[]): Promise<Gathered[]> {
+  const renames = moves.map(({ file, from }) => ({ from, to: file.path }))
+  const syncing = syncTogether(renames.map(({ from, to }) => ({ at: from, path: to })))
+  // If the sync or the whole move fails, no file has a result, and all are retried individually.
+  const results = await syncing.then(() => moveAll(renames, deps)).catch(() => [])
+
+  const unmoved: Gathered[] = []
+  for (const [index, { file, from }] of moves.entries()) {
+    const result = results[index]
+    if (result && !(result instanceof Error)) {
+      file.onPlaced?.(result)
+    } else {
+      await remove(from).catch(leaveForLater)
+      unmoved.push(file)
+    }
+  }
+  return unmoved
 }

@@ -113,6 +113,10 @@ interface Entry {
   path: string
 }
 
+interface SizedEntry extends Entry {
+  sizeBytes: number
+}
+
 /** What is known about a path that is about to be written. */
 interface Place {
   /** True if the path did not exist when this run listed its directory. */
@@ -183,6 +187,25 @@ class TreeWriter implements AsyncDisposable {
 
   async run(root: Block, path: string): Promise<Written> {
     this.#target = path
+    await this.#beginAtRoot(root, path)
+
+    await this.#fillFolders()
+    await this.#groups.end()
+    await this.#writeLacking()
+    await this.#writeReplacements()
+
+    await this.#smallFiles.place()
+    for (const { path, target } of this.#symlinks) await this.#writeSymlink(path, target)
+
+    // Children before parents, because a parent's mode may deny access to its contents.
+    for (const { path, attributes } of this.#folderAttributes.reverse()) await setAttributes(path, attributes)
+
+    if (this.#tooLong) throw longNamesError(this.#tooLong)
+    return { path, sizeBytes: this.#sizeBytes, files: this.#fileCount, kept: this.#keptCount }
+  }
+
+  /** Starts writing the root's entries if it is a directory, and otherwise the root itself. */
+  async #beginAtRoot(root: Block, path: string): Promise<void> {
     const node = unixfsOf(root)
     if (node.type === 'node')
       throw new FilesError('NOT_FILE', `${root.cid} is neither a file nor a directory; export it as a CAR instead`)
@@ -199,20 +222,6 @@ class TreeWriter implements AsyncDisposable {
       await this.#removeLeftovers(dirname(path))
       await this.#writeEntry(root, node, path, { fresh: false })
     }
-
-    await this.#fillFolders()
-    await this.#groups.end()
-    await this.#writeLacking()
-    await this.#writeReplacements()
-
-    await this.#smallFiles.place()
-    for (const { path, target } of this.#symlinks) await this.#writeSymlink(path, target)
-
-    // Children before parents, because a parent's mode may deny access to its contents.
-    for (const { path, attributes } of this.#folderAttributes.reverse()) await setAttributes(path, attributes)
-
-    if (this.#tooLong) throw longNamesError(this.#tooLong)
-    return { path, sizeBytes: this.#sizeBytes, files: this.#fileCount, kept: this.#keptCount }
   }
 
   async #fillFolders(): Promise<void> {
@@ -295,9 +304,7 @@ class TreeWriter implements AsyncDisposable {
   }
 
   async #fillDirectory(directory: Block, path: string, { fresh }: Place): Promise<void> {
-    const attributes = await this.#attributesOf(directory, path, { isFolder: true, wasThere: !fresh })
-    const hasAttributes = attributes.mode !== undefined || attributes.mtimeMs !== undefined
-    if (hasAttributes) this.#folderAttributes.push({ path, attributes })
+    await this.#queueFolderAttributes(directory, path, { fresh })
 
     const namesOnDisk = fresh ? [] : await this.#removeLeftovers(path)
     const foldedOnDisk = new Set(namesOnDisk.map(foldedName))
@@ -311,20 +318,13 @@ class TreeWriter implements AsyncDisposable {
 
       // Whether a long name fits depends on the disk, so ask the disk.
       const mayBeTooLong = Buffer.byteLength(name) > limits.nameBytesMax
-      if (mayBeTooLong && (await describe(entryPath).catch(codeOf)) === 'NAME_INVALID') {
-        this.#tooLong ??= { first: entryPath, count: 0 }
-        this.#tooLong.count++
-        continue
-      }
+      if (mayBeTooLong && (await this.#skipIfTooLong(entryPath))) continue
 
       // Reject duplicate names, and names that this file system treats as equal, because one entry would be lost.
       if (names.has(name))
         throw new FilesError('DAG_INVALID', `directory ${directory.cid} has two entries ${JSON.stringify(name)}`)
       const folded = foldedName(name)
-      if (foldedNames.has(folded)) {
-        this.#foldsNames ??= await foldsNames(path, this.#random)
-        if (this.#foldsNames) throw sameNameError(join(path, name))
-      }
+      if (foldedNames.has(folded)) await this.#requireDistinctNames(path, name)
       names.add(name)
       foldedNames.add(folded)
 
@@ -333,12 +333,36 @@ class TreeWriter implements AsyncDisposable {
         const isGroupFull = this.#groups.add(entry)
         if (isGroupFull) await this.#groups.send()
       } else {
-        await this.#lanes.start(async () => {
-          const block = await this.#reader.get(cid, { signal: this.#lanes.signal })
-          await this.#writeEntry(block, unixfsOf(block), entry.path, entry)
-        })
+        await this.#lanes.start(() => this.#fetchAndWriteEntry(entry))
       }
     }
+  }
+
+  async #queueFolderAttributes(directory: Block, path: string, { fresh }: Place): Promise<void> {
+    const attributes = await this.#attributesOf(directory, path, { isFolder: true, wasThere: !fresh })
+    const hasAttributes = attributes.mode !== undefined || attributes.mtimeMs !== undefined
+    if (hasAttributes) this.#folderAttributes.push({ path, attributes })
+  }
+
+  /** Returns true if the disk rejects the entry's name, and notes that for the end of the run. */
+  async #skipIfTooLong(path: string): Promise<boolean> {
+    const statsOrErrorCode = await describe(path).catch(codeOf)
+    if (statsOrErrorCode !== 'NAME_INVALID') return false
+
+    this.#tooLong ??= { first: path, count: 0 }
+    this.#tooLong.count++
+    return true
+  }
+
+  /** For a name that differs from another only in case or Unicode form: throws if the disk treats them as one. */
+  async #requireDistinctNames(folder: string, name: string): Promise<void> {
+    this.#foldsNames ??= await foldsNames(folder, this.#random)
+    if (this.#foldsNames) throw sameNameError(join(folder, name))
+  }
+
+  async #fetchAndWriteEntry(entry: Entry & Place): Promise<void> {
+    const block = await this.#reader.get(entry.cid, { signal: this.#lanes.signal })
+    await this.#writeEntry(block, unixfsOf(block), entry.path, entry)
   }
 
   async #writeEntry(block: Block, node: UnixfsNode, path: string, place: Place): Promise<void> {
@@ -372,47 +396,57 @@ class TreeWriter implements AsyncDisposable {
 
   async #writeFile(root: Block, path: string, place: Place): Promise<void> {
     const { sizeBytes, links, data } = fileOf(root)
+    const file = { cid: root.cid, path, sizeBytes }
     const attributes = await this.#attributesOf(root, path, { isFolder: false, wasThere: false })
 
     // A single-block file is in memory already. A larger one needs a share of the memory budget for its read-ahead.
     const giveBack = links.length > 0 ? await this.#bytesInFlight.take(sizeBytes) : undefined
     try {
-      const moveIntoPlace = (temporary: string) => this.#moveIntoPlace(temporary, path, { cid: root.cid, sizeBytes })
+      if (!place.fresh && (await this.#keepOrPostpone(file, attributes))) return
 
-      if (!place.fresh && (await this.#isThere(root.cid, path, sizeBytes))) {
-        await setAttributes(path, this.#options.limitAttributes?.(attributes, keptFile) ?? attributes)
-        this.#keptCount++
-        this.#reportProgress(sizeBytes, path)
-        this.#fileCount++
-        return
-      }
-
-      if (!place.fresh && this.#postponedReplacements && (await describe(path))) {
-        this.#postponedReplacements.push({ cid: root.cid, path })
-        return
-      }
-
-      const file = { cid: root.cid, path, sizeBytes }
+      const options = { ...attributes, place: (temporary: string) => this.#moveIntoPlace(temporary, path, file) }
       if (links.length > 0) {
-        const isWritten = await this.#writeLargeFile(file, { ...attributes, place: moveIntoPlace })
-        if (isWritten) this.#fileCount++
-        return
+        const isWritten = await this.#writeLargeFile(file, options)
+        if (!isWritten) return
+      } else {
+        const onPlaced = (placeOnDisk: PlaceOnDisk | undefined) => this.#noteSmallFilePlaced(file, placeOnDisk)
+        await this.#smallFiles.write({ path, bytes: data, ...options, onPlaced })
+        this.#reportProgress(sizeBytes, path)
       }
-
-      const onPlaced = (placeOnDisk: PlaceOnDisk | undefined) => {
-        if (placeOnDisk) this.#options.placed?.add(placeOnDisk)
-        this.#wholeFileRecorder?.add(file)
-      }
-      await this.#smallFiles.write({ path, bytes: data, ...attributes, place: moveIntoPlace, onPlaced })
-      this.#reportProgress(sizeBytes, path)
       this.#fileCount++
     } finally {
       giveBack?.()
     }
   }
 
+  /**
+   * Handles a file whose path may exist. Returns true if it need not be written now, because it is already there or
+   * its replacement is postponed.
+   */
+  async #keepOrPostpone({ cid, path, sizeBytes }: SizedEntry, attributes: Attributes): Promise<boolean> {
+    if (await this.#isThere(cid, path, sizeBytes)) {
+      await setAttributes(path, this.#options.limitAttributes?.(attributes, keptFile) ?? attributes)
+      this.#keptCount++
+      this.#reportProgress(sizeBytes, path)
+      this.#fileCount++
+      return true
+    }
+
+    if (this.#postponedReplacements && (await describe(path))) {
+      this.#postponedReplacements.push({ cid, path })
+      return true
+    }
+
+    return false
+  }
+
+  #noteSmallFilePlaced(file: SizedEntry, placeOnDisk: PlaceOnDisk | undefined): void {
+    if (placeOnDisk) this.#options.placed?.add(placeOnDisk)
+    this.#wholeFileRecorder?.add(file)
+  }
+
   /** Returns false if the file was postponed because no peer has one of its blocks. */
-  async #writeLargeFile(file: Entry & { sizeBytes: number }, options: WholeOptions): Promise<boolean> {
+  async #writeLargeFile(file: SizedEntry, options: WholeOptions): Promise<boolean> {
     const { cid, path } = file
     // If the file is the whole target, there is nothing else to write first.
     const postponed = path === this.#target ? undefined : this.#postponedLacking
@@ -433,6 +467,7 @@ class TreeWriter implements AsyncDisposable {
       if (!hasRoom || codeOf(error) !== 'NO_PROVIDERS') throw error
 
       postponed.push(file)
+      // The file is counted again from its start when it is resumed.
       this.#sizeBytes -= writtenBytes
       return false
     }

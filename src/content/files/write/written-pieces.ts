@@ -36,6 +36,8 @@ const { encode, decode } = message(
 type Note = ReturnType<typeof decode>
 
 const isComplete = ({ path, target }: Note) => path === target
+/** True for a partial file that is not being written now. */
+const isInterrupted = (note: Note) => !isComplete(note) && !underWay.has(note.path)
 
 /** A file that `get` has begun to write. */
 export interface HalfWritten {
@@ -46,7 +48,7 @@ export interface HalfWritten {
 /**
  * The table's key ranges. A `file/ID` row stores the `Note` of a partly written file. Earlier releases kept these rows
  * for complete files too. They also wrote a `piece/MULTIHASH` row with the location of each written block: a file ID,
- * an offset, a length and a path suffix.
+ * an offset, a length and a path suffix. A range ends at its prefix with `0`, the character that follows `/`.
  */
 const filePrefix = 'file/'
 const afterFilePrefix = 'file0'
@@ -98,7 +100,7 @@ export class WrittenPieces implements Worker {
   halfWritten(): Map<string, HalfWritten> {
     const found = new Map<string, HalfWritten>()
     for (const { key, ...note } of this.#notes()) {
-      if (isComplete(note) || underWay.has(note.path)) continue
+      if (!isInterrupted(note)) continue
       found.set(partialFileKey(note.root, note.target), { fileId: key.slice(filePrefix.length), path: note.path })
     }
     return found
@@ -123,22 +125,25 @@ export class WrittenPieces implements Worker {
   }
 
   async step(signal?: AbortSignal): Promise<StepResult> {
-    const { table, references, clock } = this.#deps
     for (const { key, ...note } of this.#notes()) {
-      if (isComplete(note) || underWay.has(note.path)) continue
-
-      const isAbandoned = clock.nowMs() - note.wroteMs > times.trashMs
-      if (isAbandoned && isTemporary(note.path))
-        await remove(note.path).catch(logged(this.#deps.log, 'delete a temporary file'))
-
-      const isObsolete = isAbandoned || (await isMissing(note))
-      if (!isObsolete) continue
-      await references.forget([note.path])
-      await table.write([{ delete: key }])
+      if (isInterrupted(note)) await this.#tidyPartialFile(key, note)
     }
 
-    await references.tidy({ signal })
+    await this.#deps.references.tidy({ signal })
     return whileActive(fileIoTimes.piecesTidyMs)
+  }
+
+  /** Deletes a partial file that was abandoned long ago, and forgets one that was abandoned or is gone. */
+  async #tidyPartialFile(key: string, note: Note): Promise<void> {
+    const { table, references, clock, log } = this.#deps
+    const isAbandoned = clock.nowMs() - note.wroteMs > times.trashMs
+    if (isAbandoned && isTemporary(note.path)) await remove(note.path).catch(logged(log, 'delete a temporary file'))
+
+    const isObsolete = isAbandoned || (await isMissing(note))
+    if (!isObsolete) return
+
+    await references.forget([note.path])
+    await table.write([{ delete: key }])
   }
 
   #notes(): (Note & { key: string })[] {
