@@ -26,38 +26,30 @@ export function bytesField(number: number, ...pieces: Uint8Array[]): Uint8Array[
 
 /** The fields of a message, in order. Their `bytes` share memory with `message`. Throws PROTOBUF_INVALID. */
 export function* fields(message: Uint8Array): Generator<Field> {
-  let position = 0
-  const takeVarint = () => {
-    const { value, next } = wireVarint(message, position)
-    position = next
-    return value
-  }
-  const take = (length: number) => {
-    if (position + length > message.byteLength) throw invalidError()
-    position += length
-    return message.subarray(position - length, position)
-  }
+  const cursor = new MessageCursor(message)
 
-  while (position < message.byteLength) {
-    const tag = takeVarint()
+  while (cursor.position < message.byteLength) {
+    const tag = cursor.takeVarint()
     const number = Math.floor(tag / 8)
     if (number === 0) throw invalidError()
 
     switch (tag % 8) {
       case wireTypes.varint: {
-        const from = position
-        const value = takeVarint()
-        yield { number, value, bytes: message.subarray(from, position) }
+        const from = cursor.position
+        const value = cursor.takeVarint()
+        yield { number, value, bytes: message.subarray(from, cursor.position) }
         break
       }
-      case wireTypes.bytes:
-        yield { number, value: 0, bytes: take(takeVarint()) }
+      case wireTypes.bytes: {
+        const length = cursor.takeVarint()
+        yield { number, value: 0, bytes: cursor.take(length) }
         break
+      }
       case wireTypes.fixed64:
-        take(8)
+        cursor.take(8)
         break
       case wireTypes.fixed32:
-        take(4)
+        cursor.take(4)
         break
       default:
         throw invalidError()
@@ -69,6 +61,30 @@ export function* fields(message: Uint8Array): Generator<Field> {
 export function firstField(message: Uint8Array, number: number): Uint8Array | undefined {
   for (const field of fields(message)) if (field.number === number) return field.bytes
   return undefined
+}
+
+/** Reads a message from its start to its end. */
+class MessageCursor {
+  position = 0
+  readonly #message: Uint8Array
+
+  constructor(message: Uint8Array) {
+    this.#message = message
+  }
+
+  takeVarint(): number {
+    const { value, next } = wireVarint(this.#message, this.position)
+    this.position = next
+    return value
+  }
+
+  take(length: number): Uint8Array {
+    const start = this.position
+    if (start + length > this.#message.byteLength) throw invalidError()
+
+    this.position += length
+    return this.#message.subarray(start, this.position)
+  }
 }
 
 // Reads a varint. Values from 2^53 on and negative values do not fit a safe integer, and are returned as 0.

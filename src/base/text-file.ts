@@ -1,6 +1,9 @@
-// Decodes small text files however an editor or shell saved them. One file can mix encodings: `>>` in Windows
-// PowerShell appends UTF-16 to a file of any encoding, and other shells append 8-bit text even to UTF-16. Below, "wide"
-// means UTF-16 or UTF-32, and "narrow" means 8-bit text. Nothing here does I/O.
+// Decodes small text files however an editor or shell saved them. Below, "wide" means UTF-16 or UTF-32, and "narrow"
+// means 8-bit text. Nothing here does I/O.
+//
+// One file can mix both: `>>` in Windows PowerShell appends UTF-16 to a file of any encoding, and other shells append
+// 8-bit text even to UTF-16. So the wide lines are first converted to UTF-8, and then each line is decoded on its own.
+// The two kinds are told apart by their zero bytes: `ab` is 61 62 in 8-bit text, and 61 00 62 00 in UTF-16.
 
 /** UTF-16 or UTF-32. */
 interface WideEncoding {
@@ -57,6 +60,9 @@ function withoutWideText(bytes: Buffer): Buffer {
 const byteOrderMark = 0xfeff
 const utf8ByteOrderMarks = /^(\xef\xbb\xbf)+/
 const ctrlZ = 0x1a
+const tab = 0x09
+const lineFeed = 0x0a
+const carriageReturn = 0x0d
 /** A control character other than a tab, a line end or a form feed. */
 const controlCharacter = /[^\P{Cc}\t\n\f\r]/u
 
@@ -81,11 +87,12 @@ function decodeLine(raw: string, number: number): TextLine {
 /** Converts to UTF-8 from the encoding that yields the most ASCII, since a wrong byte order or width garbles ASCII. */
 function bestTranscoding(bytes: Buffer, encodings: readonly WideEncoding[]): Buffer {
   const asciiIn = (text: Buffer): number => text.reduce((sum, byte) => sum + Number(byte < 0x80), 0)
-  const readings = encodings.flatMap((encoding) => transcode(bytes, encoding) ?? [])
+  const readings = encodings.map((encoding) => transcode(bytes, encoding)).filter((text) => text !== undefined)
   const [best] = readings.sort((a, b) => asciiIn(b) - asciiIn(a))
 
   // Without a byte order mark to name the encoding, a reading that has no ASCII at all is not believed.
-  if (best && (encodings.length === 1 || asciiIn(best) > 0)) return best
+  const isNamedByMark = encodings.length === 1
+  if (best && (isNamedByMark || asciiIn(best) > 0)) return best
   throw unreadable('it is not text, or mixes encodings within a line')
 }
 
@@ -96,7 +103,8 @@ function transcode(bytes: Buffer, encoding: WideEncoding): Buffer | undefined {
   // Each round takes any number of 8-bit lines, and then one wide line.
   while (rest.length > 0) {
     const narrowBytes = unitAt(rest, 0, encoding) === byteOrderMark ? 0 : narrowLength(rest, encoding)
-    const isStartOfWideText = narrowBytes > 0 || rest === bytes
+    const isStartOfFile = rest === bytes
+    const isStartOfWideText = isStartOfFile || narrowBytes > 0
     parts.push(rest.subarray(0, narrowBytes))
     rest = rest.subarray(narrowBytes)
 
@@ -111,7 +119,7 @@ function transcode(bytes: Buffer, encoding: WideEncoding): Buffer | undefined {
 
 /** The prefix that could be 8-bit text: all bytes before the first control byte other than a tab or a line end. */
 function printableRun(bytes: Buffer): Buffer {
-  const end = bytes.findIndex((byte) => byte < 0x20 && byte !== 0x09 && !isLineEnd(byte))
+  const end = bytes.findIndex((byte) => byte < 0x20 && byte !== tab && !isLineEnd(byte))
   return end < 0 ? bytes : bytes.subarray(0, end)
 }
 
@@ -128,15 +136,22 @@ function narrowLength(bytes: Buffer, encoding: WideEncoding): number {
   if (!encoding.isLittleEndian) return 0
 
   // The 8-bit lines end at the last line feed. The run's final byte is ignored, since it begins a wide character.
-  const end = printable.subarray(0, -1).lastIndexOf(0x0a) + 1
-  // The byte 0x0A (line feed) also occurs in every wide Gujarati letter, and in some Chinese characters. So reject a
-  // run in which every second byte is 0x0A, and below, a split that would leave the next wide line end misaligned.
-  if (end === 0 || /^([^\r\n]\n){2,}$/.test(printable.toString('latin1', 0, end))) return 0
+  const end = printable.subarray(0, -1).lastIndexOf(lineFeed) + 1
+  if (end === 0) return 0
 
-  let next = end
-  while (next < bytes.length && !isLineEnd(unitAt(bytes, next, encoding))) next++
-  const isAligned = (next - end) % encoding.unitBytes === 0
-  return isAligned ? end : 0
+  // The byte of a line feed also occurs in every wide Gujarati letter, where it is every second byte.
+  const looksLikeGujarati = /^([^\r\n]\n){2,}$/.test(printable.toString('latin1', 0, end))
+  if (looksLikeGujarati) return 0
+
+  // It occurs in some Chinese characters too. Splitting inside one would misalign the wide text that follows.
+  return isNextLineEndAligned(bytes, end, encoding) ? end : 0
+}
+
+/** True if the next wide line end, or else the end of the bytes, is a whole number of units after `start`. */
+function isNextLineEndAligned(bytes: Buffer, start: number, encoding: WideEncoding): boolean {
+  let offset = start
+  while (offset < bytes.length && !isLineEnd(unitAt(bytes, offset, encoding))) offset++
+  return (offset - start) % encoding.unitBytes === 0
 }
 
 /** True if the bytes may start with an unterminated 8-bit line, which would decode as Chinese characters. */
@@ -163,8 +178,10 @@ function wideLine(bytes: Buffer, encoding: WideEncoding): { text: string; sizeBy
     if (isLineEnd(unit) || unit === byteOrderMark) break
   }
 
-  // A lone final character from U+0A00 to U+0A7F is really an 8-bit line end, appended to an unterminated wide line.
-  if (/(^|[^\u0a00-\u0aff])[\u0a00-\u0a7f]$/.test(text)) return undefined
+  // If an 8-bit character and line feed were appended to an unterminated wide line, they read as one final character
+  // from U+0A00 to U+0A7F. In real text, another character of that script would come before it.
+  const endsInNarrowLineFeed = /(^|[^\u0a00-\u0aff])[\u0a00-\u0a7f]$/.test(text)
+  if (endsInNarrowLineFeed) return undefined
   return text.isWellFormed() ? { text, sizeBytes } : undefined
 }
 
@@ -178,5 +195,5 @@ function isUtf8(bytes: Buffer): boolean {
 }
 
 function isLineEnd(unit: number | undefined): boolean {
-  return unit === 0x0a || unit === 0x0d
+  return unit === lineFeed || unit === carriageReturn
 }

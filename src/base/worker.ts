@@ -157,8 +157,11 @@ export class WorkerLoop {
       const endedMs = this.#clock.monotonicMs()
       if (result.next === 'later') await this.#wait(result)
 
-      while (!stop.aborted && this.#restLeftMs(endedMs) > 0)
-        await sleep(this.#clock, Math.min(this.#restLeftMs(endedMs), restCheckMs), stop).catch(waitCancelled)
+      // Check the rest in short intervals, because the worker or the activity may shorten it.
+      while (!stop.aborted && this.#restLeftMs(endedMs) > 0) {
+        const sleepMs = Math.min(this.#restLeftMs(endedMs), restCheckMs)
+        await sleep(this.#clock, sleepMs, stop).catch(waitCancelled)
+      }
     }
   }
 
@@ -168,9 +171,7 @@ export class WorkerLoop {
     this.#failuresInARow++
     this.#lastError = sentenceOf(error)
 
-    // Warn only at the 2nd, 32nd, 512th, … failure in a row. The first is usually transient, as when other peers are
-    // just joining, and a lasting failure, as on an offline laptop, should not fill the log.
-    const level = Math.log2(this.#failuresInARow) % 4 === 1 ? 'warn' : 'debug'
+    const level = isWorthWarning(this.#failuresInARow) ? 'warn' : 'debug'
     this.#log[level](`${this.#worker.name}: ${this.#lastError}`)
 
     return { next: 'later', delayMs: backOffMs(this.#failuresInARow, afterFailure) }
@@ -178,7 +179,8 @@ export class WorkerLoop {
 
   #restLeftMs(stepEndedMs: number): number {
     const restMs = Math.max(this.#worker.restMs?.() ?? 0, this.#activity?.restMs() ?? 0)
-    return Math.min(restMs, stepEndedMs + restMs - this.#clock.monotonicMs())
+    const restEndMs = stepEndedMs + restMs
+    return Math.min(restMs, restEndMs - this.#clock.monotonicMs())
   }
 
   async #wait({ delayMs, idleMs }: Later): Promise<void> {
@@ -213,6 +215,16 @@ export class WorkerLoop {
     cancel?.()
     stopListening?.()
   }
+}
+
+/**
+ * True for the 2nd, 32nd, 512th, … failure in a row. The first is usually transient, as when other peers are just
+ * joining, and a lasting failure, as on an offline laptop, should not fill the log.
+ */
+function isWorthWarning(failuresInARow: number): boolean {
+  let warningAt = 2
+  while (warningAt < failuresInARow) warningAt *= 16
+  return warningAt === failuresInARow
 }
 
 /** Runs workers until the scope ends. */

@@ -48,12 +48,14 @@ function quantity(
   code: 'SIZE_INVALID' | 'TIME_INVALID',
   typed: string,
 ): number {
-  const [, number = '', unit = ''] = /^([^a-z]*\d) ?([a-z]*)$/.exec(term) ?? []
+  const numberThenUnit = /^([^a-z]*\d) ?([a-z]*)$/
+  const [, number = '', unit = ''] = numberThenUnit.exec(term) ?? []
   if (!Object.hasOwn(units, unit)) return Number.NaN
 
   const [value = Number.NaN, other] = numberReadings(number)
   if (other === undefined) return value * units[unit]!
 
+  // `unit` is in lowercase. The message repeats it as it was typed.
   const typedUnit = new RegExp(unit, 'i').exec(typed)?.[0] ?? unit
   throw new CoreError(code, `${quoted(typed)} is ambiguous: write ${value}${typedUnit} or ${other}${typedUnit}`)
 }
@@ -84,39 +86,53 @@ const numberWords = ['one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eig
 export function parseTime(text: string): number {
   const terms = durationTerms(text)
 
-  // Refuse `1y6m` and `1h30`: they would mean 6 minutes and 30 seconds, which is unlikely to be intended.
-  const hasYearsThenM = /\d ?(y|yrs?|years?)\|[\d.]+ ?m(\||$)/.test(terms.join('|'))
-  if (hasYearsThenM)
+  if (hasYearsThenM(terms))
     throw new CoreError('TIME_INVALID', `${quoted(text)} is ambiguous: write 'mo' for months or 'min' for minutes`)
 
+  // Refuse `1h30`: its last term would mean 30 seconds, which is unlikely to be intended.
   const lacksUnit = terms.length > 1 && /\d$/.test(terms.at(-1)!)
-  const time = Math.round(terms.reduce((sum, term) => sum + quantity(term, timeUnits, 'TIME_INVALID', text), 0))
+  const termsMs = terms.map((term) => quantity(term, timeUnits, 'TIME_INVALID', text))
+  const time = Math.round(termsMs.reduce((sum, termMs) => sum + termMs, 0))
   if (lacksUnit || !Number.isSafeInteger(time))
     throw new CoreError('TIME_INVALID', `${quoted(text)} is not a time; write 30s, 5m, 12h, 2 days or 1w`)
 
   return time
 }
 
+/** True for terms such as `1y` and `6m`. That would mean 6 minutes, although months are probably intended. */
+function hasYearsThenM(terms: readonly string[]): boolean {
+  const yearsThenM = /\d ?(y|yrs?|years?)\|[\d.]+ ?m(\||$)/
+  return yearsThenM.test(terms.join('|'))
+}
+
 /** Splits a duration into terms of a number and a unit, after rewriting words and ISO 8601 into that form. */
 function durationTerms(text: string): string[] {
-  const isoDuration = /^p((?:[\d.]+[ymwd])*)(?:t((?:[\d.]+[hms])+))?$/
-  const wordBeforeUnit = /\b[a-z]+(?= [a-z])/g
   const betweenTerms = /(?<=[a-z])(?:,? and |,? )?(?=\d)/
   const finalDot = /(?<=[a-z])\.$/
+
+  const value = withoutIsoSyntax(normalizeValue(text))
+  return withoutNumberWords(value).replace(finalDot, '').split(betweenTerms)
+}
+
+/** `1mo2h` for `p1mt2h`: before the `t` of an ISO 8601 duration, `m` means months. Other values stay as they are. */
+function withoutIsoSyntax(value: string): string {
+  const isoDuration = /^p((?:[\d.]+[ymwd])*)(?:t((?:[\d.]+[hms])+))?$/
+  return value.replace(isoDuration, (_, date, time = '') => date.replace('m', 'mo') + time)
+}
+
+/** `2 days` for `two days`, `1 hour` for `an hour`, and `0.5 hour` for `half an hour`. */
+function withoutNumberWords(value: string): string {
+  if (value === 'forever') return '100y'
+
+  const wordBeforeUnit = /\b[a-z]+(?= [a-z])/g
   const wordAsNumber = (word: string): string => {
     const index = numberWords.indexOf(word)
     return index < 0 ? word : String(index + 1)
   }
-
-  // In the date part of an ISO duration, `m` means months.
-  return normalizeValue(text)
-    .replace(/^forever$/, '100y')
-    .replace(isoDuration, (_, date, time = '') => date.replace('m', 'mo') + time)
+  return value
     .replace(/^half an? /, '0.5 ')
     .replace(/^an? /, '1 ')
     .replace(wordBeforeUnit, wordAsNumber)
-    .replace(finalDot, '')
-    .split(betweenTerms)
 }
 
 /** `30 days`, `90 seconds`: exact, and readable by `parseTime`. */

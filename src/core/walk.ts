@@ -41,6 +41,7 @@ export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, option
   if (base) await markShared(deps, { base, root, seen, breaks, signal })
 
   const stack: CID[] = []
+  // Fetches the absent nodes among the links, and pushes the links in reverse, so that the first is visited first.
   const push = async (links: CID[]): Promise<void> => {
     const absent = links.filter((link) => isNode(link) && !seen.has(link) && !deps.readable.has(link))
     if (absent.length > 0) await fetch?.(absent)
@@ -87,7 +88,7 @@ export async function hasAllBlocks(
   // Skip everything once a block is missing, and any DAG that has a verdict already.
   const skips = (node: CID): boolean => {
     const verdict = verdicts?.get(keyOfNode(node))
-    hasAll &&= verdict !== false
+    if (verdict === false) hasAll = false
     return !hasAll || verdict !== undefined
   }
 
@@ -110,25 +111,8 @@ export function kindOf({ code }: CID, links: readonly CID[]): Kind {
  * Adds nodes of `base` to `seen`, so that the walk skips the subtrees that `root` shares with it. Descends both DAGs
  * level by level, and only into nodes that they do not share.
  */
-async function markShared(
-  deps: WalkDeps,
-  { base, root, seen, breaks, signal }: Abortable & { base: CID; root: CID; seen: BlockIndex; breaks: Breaks },
-): Promise<void> {
-  const childNodesOf = async (level: readonly CID[]): Promise<CID[]> => {
-    const collected = new BlockIndex(deps.random)
-    const nodes: CID[] = []
-    for (const cid of level) {
-      await breaks.due({ signal })
-      for (const link of (await linksAt(deps, cid, signal)) ?? []) {
-        if (!isNode(link) || collected.has(link)) continue
-        collected.set(link)
-        nodes.push(link)
-      }
-    }
-
-    return nodes
-  }
-
+async function markShared(deps: WalkDeps, options: Pacing & { base: CID; root: CID; seen: BlockIndex }): Promise<void> {
+  const { base, root, seen } = options
   let baseLevel = [base]
   let rootLevel = [root]
   while (baseLevel.length > 0 && rootLevel.length > 0) {
@@ -140,9 +124,32 @@ async function markShared(
     const onlyInRoot = rootLevel.filter((cid) => !seen.has(cid))
     if (onlyInRoot.length === 0 || onlyInBase.length === 0) return
 
-    baseLevel = await childNodesOf(onlyInBase)
-    rootLevel = await childNodesOf(onlyInRoot)
+    baseLevel = await childNodesOf(deps, onlyInBase, options)
+    rootLevel = await childNodesOf(deps, onlyInRoot, options)
   }
+}
+
+/** Lets a long walk pause for other work, and be cancelled. */
+interface Pacing extends Abortable {
+  breaks: Breaks
+}
+
+/** The distinct nodes to which the nodes of one level link. */
+async function childNodesOf(deps: WalkDeps, level: readonly CID[], { breaks, signal }: Pacing): Promise<CID[]> {
+  const collected = new BlockIndex(deps.random)
+  const nodes: CID[] = []
+
+  for (const cid of level) {
+    await breaks.due({ signal })
+    const links = await linksAt(deps, cid, signal)
+    for (const link of links ?? []) {
+      if (!isNode(link) || collected.has(link)) continue
+      collected.set(link)
+      nodes.push(link)
+    }
+  }
+
+  return nodes
 }
 
 async function linksAt(

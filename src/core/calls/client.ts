@@ -10,7 +10,7 @@ import type { PeerId } from '../peer.ts'
 import type { Channel } from '../ports.ts'
 import { times } from '../times.ts'
 import { formatTime } from '../units.ts'
-import { FrameCutter, FrameWriter, frameKinds, garbled, refusalOf } from './frames.ts'
+import { type CallFrame, FrameCutter, FrameWriter, frameKinds, garbled, refusalOf } from './frames.ts'
 
 interface OpenCall {
   id: number
@@ -115,24 +115,26 @@ export class CallClient {
     const cutter = new FrameCutter()
     for (let pieces = await channel.read(); pieces; pieces = await channel.read()) {
       cutter.push(pieces)
-      for (let frame = cutter.next(); frame; frame = cutter.next()) {
-        const { id, kind, payload } = frame
-        if (id >= this.#nextId || kind === frameKinds.request) throw garbled('an answer that matches no request')
-
-        // The call may have timed out or been cancelled.
-        const call = this.#calls.get(id)
-        if (!call) continue
-
-        this.#forget(call)
-        if (kind === frameKinds.answer) call.resolve(payload)
-        else call.reject(refusalOf(payload))
-      }
+      for (let frame = cutter.next(); frame; frame = cutter.next()) this.#settle(frame)
 
       this.#silentSinceMs = this.#inFlightCount > 0 ? this.#clock.monotonicMs() : undefined
       this.#sendWaiting()
     }
 
     throw new CoreError('STREAM_BROKEN', 'the other peer closed the stream', { retryable: true })
+  }
+
+  /** Resolves or rejects the call that a frame answers. */
+  #settle({ id, kind, payload }: CallFrame): void {
+    if (id >= this.#nextId || kind === frameKinds.request) throw garbled('an answer that matches no request')
+
+    // The call may have timed out or been cancelled.
+    const call = this.#calls.get(id)
+    if (!call) return
+
+    this.#forget(call)
+    if (kind === frameKinds.answer) call.resolve(payload)
+    else call.reject(refusalOf(payload))
   }
 
   #sendWaiting(): void {

@@ -52,10 +52,8 @@ export class FrameCutter {
     if (this.#bufferedBytes - this.#offset < this.#neededBytes) return undefined
 
     const bytes = this.#joinChunks()
-    const available = Math.min(bytes.byteLength - this.#offset, lengthBytesMax)
-    // The last byte of a varint is the first one below 0x80.
-    const hasWholeLength = bytes.subarray(this.#offset, this.#offset + available).some((byte) => byte < 0x80)
-    if (!hasWholeLength && available < lengthBytesMax) return this.#waitFor(available + 1)
+    const lengthPrefix = bytes.subarray(this.#offset, this.#offset + lengthBytesMax)
+    if (isPartialLength(lengthPrefix)) return this.#waitFor(lengthPrefix.byteLength + 1)
 
     const { value: length, next: start } = this.#lengthAt(bytes)
     const end = start + length
@@ -103,6 +101,11 @@ export class FrameCutter {
       throw garbled(`a message of ${length.value} bytes`)
     return length
   }
+}
+
+/** True if these bytes begin a length prefix, and more may follow. A varint ends at its first byte below 0x80. */
+function isPartialLength(bytes: Uint8Array): boolean {
+  return bytes.byteLength < lengthBytesMax && bytes.every((byte) => byte >= 0x80)
 }
 
 function frameOf(bytes: Uint8Array): CallFrame {
@@ -216,7 +219,8 @@ export class FrameWriter {
     for (let turn = 0; turn < gatherTurnsMax && turnsWithoutFrame < quietTurns; turn++) {
       const before = this.#frames.length
       await undefined
-      turnsWithoutFrame = this.#frames.length === before ? turnsWithoutFrame + 1 : 0
+      if (this.#frames.length === before) turnsWithoutFrame++
+      else turnsWithoutFrame = 0
     }
   }
 
@@ -229,9 +233,10 @@ export class FrameWriter {
       count++
     }
 
-    const takesAll = count === this.#frames.length
-    const frames = takesAll ? this.#frames : this.#frames.slice(0, count)
-    this.#frames = takesAll ? [] : this.#frames.slice(count)
+    if (count < this.#frames.length) return { frames: this.#frames.splice(0, count), sizeBytes }
+
+    const frames = this.#frames
+    this.#frames = []
     return { frames, sizeBytes }
   }
 }
@@ -250,7 +255,7 @@ export function encodeFrames(frames: CallFrame[], payloadBytes: number): Uint8Ar
   const target = Buffer.allocUnsafe(payloadBytes + frames.length * (lengthBytesMax + headBytesMax))
   let at = 0
   for (const { id, kind, payload } of frames) {
-    at = putVarint(target, at, varintLength(id) + 1 + payload.byteLength)
+    at = putVarint(target, at, frameLength(id, payload))
     at = putVarint(target, at, id)
     target[at++] = kind
     target.set(payload, at)
@@ -261,15 +266,26 @@ export function encodeFrames(frames: CallFrame[], payloadBytes: number): Uint8Ar
 }
 
 function headOf({ id, kind, payload }: CallFrame): Uint8Array {
-  return Buffer.concat([varintBytes(varintLength(id) + 1 + payload.byteLength), varintBytes(id), Uint8Array.of(kind)])
+  return Buffer.concat([varintBytes(frameLength(id, payload)), varintBytes(id), Uint8Array.of(kind)])
 }
 
+/** The bytes that follow a frame's length prefix: the ID, one byte for the kind, and the payload. */
+function frameLength(id: number, payload: Uint8Array): number {
+  return varintLength(id) + 1 + payload.byteLength
+}
+
+/** Like `varintBytes`, but allocates nothing. Returns the offset after the varint. */
 function putVarint(target: Uint8Array, start: number, value: number): number {
   let at = start
   let rest = value
-  for (; rest >= 0x80; rest = Math.floor(rest / 128)) target[at++] = (rest % 128) | 0x80
-  target[at++] = rest
-  return at
+  while (rest >= 0x80) {
+    target[at] = (rest % 128) | 0x80
+    rest = Math.floor(rest / 128)
+    at++
+  }
+
+  target[at] = rest
+  return at + 1
 }
 
 function varintLength(value: number): number {

@@ -41,18 +41,23 @@ function relativeMoment(value: string, direction: Direction, nowMs: number): num
   try {
     return nowMs + signOf(direction) * parseTime(duration)
   } catch (error) {
-    // `1,500h` and `1y6m` are ambiguous durations and cannot be dates, so keep the error, which explains both meanings.
-    if (/^\d+,\d{3} ?[a-z]*$|^\d+y ?\d+m$/.test(duration)) throw error
+    // An ambiguous duration cannot be a date, so keep the error, which explains both meanings.
+    if (isAmbiguousDuration(duration)) throw error
     return undefined
   }
 }
 
+/** The comma of `1,500h` may be a decimal comma, and the `m` of `1y6m` may mean months or minutes. */
+function isAmbiguousDuration(duration: string): boolean {
+  return /^\d+,\d{3} ?[a-z]*$/.test(duration) || /^\d+y ?\d+m$/.test(duration)
+}
+
 /** `2 days` for `2 days ago`, `2.days.ago`, `-2 days` or `last 2 days`. `last week` gives `1 week`. */
 function pastDurationIn(value: string): string {
-  return value
-    .replace(/^last (?=[a-z])/, '1 ')
-    .replace(/^-|^last |(?<=[a-z])[ .]ago$/, '')
-    .replace(/(?<=\d)\.(?=[a-z])/, ' ')
+  const lastBeforeUnit = /^last (?=[a-z])/
+  const signOfPast = /^-|^last |(?<=[a-z])[ .]ago$/
+  const dotBeforeUnit = /(?<=\d)\.(?=[a-z])/
+  return value.replace(lastBeforeUnit, '1 ').replace(signOfPast, '').replace(dotBeforeUnit, ' ')
 }
 
 /** `2 days` for `in 2 days`, `+2 days` or `2 days from now`. */
@@ -60,41 +65,61 @@ function futureDurationIn(value: string): string {
   return value.replace(/^next /, '1 ').replace(/^\+|^in | from now$/, '')
 }
 
-/**
- * Matches a time at the end of a value, such as ` 18:00`, ` at 6 p.m.` or `t18:00:05+02:00`. Captures hours, minutes,
- * seconds, the `a` or `p` of a.m. or p.m., and the zone.
- */
-const timeOfDay =
-  /(?:^|,? at |,? |(?<=\d)[t_])(\d\d?)(?=:| ?[ap]\.?m)(?::(\d\d)(?::(\d\d(?:\.\d+)?))?)?(?: ?([ap])\.?m\.?)?(?: ?(z|utc|gmt|[+-]\d\d:?\d\d))?$/
+const timeOfDayParts = [
+  // What separates the time from a date, if there is one: ` at `, a space, or a `t` or `_` after a digit.
+  /(?:^|,? at |,? |(?<=\d)[t_])/,
+  // The hours. A colon, a.m. or p.m. must follow, or the number could be a day.
+  /(\d\d?)(?=:| ?[ap]\.?m)/,
+  // The minutes and the seconds.
+  /(?::(\d\d)(?::(\d\d(?:\.\d+)?))?)?/,
+  // The `a` or `p` of a.m. or p.m.
+  /(?: ?([ap])\.?m\.?)?/,
+  // The time zone.
+  /(?: ?(z|utc|gmt|[+-]\d\d:?\d\d))?$/,
+]
+/** Matches a time at the end of a value, such as ` 18:00`, ` at 6 p.m.` or `t18:00:05+02:00`. */
+const timeOfDay = new RegExp(timeOfDayParts.map(({ source }) => source).join(''))
 
 /** NaN if the value is not a date or time. */
 function absoluteMoment(typed: string, direction: Direction, nowMs: number): number {
   // A Unix time, in seconds.
   if (/^@\d+$/.test(typed)) return Number(typed.slice(1)) * 1000
 
-  // Also accept a time with dots after a date, such as `18.05.11`, as in the names of conflict copies.
-  const value = typed
-    .replace(/\bnoon$/, '12:00')
-    .replace(/(?<=\d{4}.* )\d\d(\.\d\d){1,2}$/, (time) => time.replaceAll('.', ':'))
-
+  const value = withColonsInTime(typed)
   const time = timeOfDay.exec(value)
   const date = value.slice(0, time?.index)
-  const isTimeOnly = time && date === ''
-  const candidates = isTimeOnly ? [dayAfter(nowMs, 0)] : dayReadings(date, direction, nowMs)
+  if (time && date === '') return nearestTime(time, direction, nowMs)
+
+  const readings = dayReadings(date, direction, nowMs)
   // The remaining forms of ISO 8601, such as `2026-12`.
-  if (candidates.length === 0) return /^\d{4}-/.test(typed) ? Date.parse(typed.toUpperCase()) : Number.NaN
+  if (readings.length === 0) return /^\d{4}-/.test(typed) ? Date.parse(typed.toUpperCase()) : Number.NaN
 
-  const [day, other] = candidates.filter(exists)
+  const day = onlyExistingDay(readings, typed)
   if (!day) return Number.NaN
-  if (other && isoDay(other) !== isoDay(day))
-    throw invalid(typed, `is ambiguous: write ${describeDay(day)} or ${describeDay(other)}`)
-  if (!time) return direction === 'past' ? startOf(day) : endOf(day)
+  if (time) return atTime(day, time)
+  return direction === 'past' ? startOf(day) : endOf(day)
+}
 
-  // A time without a date means yesterday or tomorrow if today's is on the wrong side of now.
-  const atMs = atTime(day, time)
-  const sign = signOf(direction)
-  const isOtherDay = isTimeOnly && (atMs - nowMs) * sign < 0
-  return isOtherDay ? atTime(dayAfter(nowMs, sign), time) : atMs
+/** Rewrites `noon`, and a time with dots after a date, such as `18.05.11` in the names of conflict copies. */
+function withColonsInTime(typed: string): string {
+  const dottedTimeAfterYear = /(?<=\d{4}.* )\d\d(\.\d\d){1,2}$/
+  return typed.replace(/\bnoon$/, '12:00').replace(dottedTimeAfterYear, (time) => time.replaceAll('.', ':'))
+}
+
+/** A time without a date: today's, or yesterday's or tomorrow's if today's is on the wrong side of now. */
+function nearestTime(time: RegExpExecArray, direction: Direction, nowMs: number): number {
+  const todayMs = atTime(dayAfter(nowMs, 0), time)
+  if (direction === 'past' && todayMs > nowMs) return atTime(dayAfter(nowMs, -1), time)
+  if (direction === 'future' && todayMs < nowMs) return atTime(dayAfter(nowMs, 1), time)
+  return todayMs
+}
+
+/** The reading of a date that exists; undefined if none does. Throws TIME_INVALID if two different ones do. */
+function onlyExistingDay(readings: Day[], typed: string): Day | undefined {
+  const [day, other] = readings.filter(exists)
+  if (day && other && isoDay(other) !== isoDay(day))
+    throw invalid(typed, `is ambiguous: write ${describeDay(day)} or ${describeDay(other)}`)
+  return day
 }
 
 function atTime(day: Day, time: RegExpExecArray): number {
@@ -129,9 +154,12 @@ function dayReadings(date: string, direction: Direction, nowMs: number): Day[] {
   if (dotted) return [dayOf(dotted[3], Number(dotted[2]), Number(dotted[1]))]
 
   // 24/12/2026 or 12/24/2026
-  const [, first, second, year] =
-    /^(\d\d?)\/(\d\d?)(?:\/(\d{4}|\d\d))?$/.exec(date) ?? /^(\d\d?)-(\d\d?)-(\d{4})$/.exec(date) ?? []
-  if (first) return [dayOf(year, Number(second), Number(first)), dayOf(year, Number(first), Number(second))]
+  const slashed = /^(\d\d?)\/(\d\d?)(?:\/(\d{4}|\d\d))?$/.exec(date)
+  const inEitherOrder = slashed ?? /^(\d\d?)-(\d\d?)-(\d{4})$/.exec(date)
+  if (inEitherOrder) {
+    const [, first, second, year] = inEitherOrder
+    return [dayOf(year, Number(second), Number(first)), dayOf(year, Number(first), Number(second))]
+  }
 
   const dateParts = dateInWords(date)
   return dateParts ? [dayOf(dateParts.year, dateParts.month, dateParts.day)] : []
@@ -155,23 +183,26 @@ function dateInWords(date: string): { year: string | undefined; month: number; d
 
 /** Two digits mean a year from 1970 to 2069. */
 function fullYear(typed: string): number {
-  const century = Number(typed) < 70 ? '20' : '19'
-  return Number(typed.padStart(4, century))
+  const year = Number(typed)
+  if (typed.length === 4) return year
+  return year < 70 ? 2000 + year : 1900 + year
 }
 
 /** The year of a date that has none: this year, unless that puts it on the wrong side of today. */
 function nearestYear({ month, day }: Omit<Day, 'year'>, direction: Direction, nowMs: number): number {
   const today = dayAfter(nowMs, 0)
-  const sign = signOf(direction)
   const aheadMs = startOf({ year: today.year, month, day }) - startOf(today)
 
-  return aheadMs * sign < 0 ? today.year + sign : today.year
+  if (direction === 'past' && aheadMs > 0) return today.year - 1
+  if (direction === 'future' && aheadMs < 0) return today.year + 1
+  return today.year
 }
 
 /** Days from today to `yesterday` or `last friday`. */
 function dayOffset(date: string, direction: Direction, nowMs: number): number | undefined {
-  const nearDayIndex = ['yesterday', 'today', 'tomorrow'].indexOf(date)
-  if (nearDayIndex >= 0) return nearDayIndex - 1
+  if (date === 'yesterday') return -1
+  if (date === 'today') return 0
+  if (date === 'tomorrow') return 1
 
   const weekday = indexOfName(weekdays, date.replace(direction === 'past' ? /^last / : /^next /, ''))
   if (weekday < 0) return undefined

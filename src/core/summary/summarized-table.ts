@@ -56,6 +56,12 @@ interface Change {
   witness?: { row: string; value: Uint8Array | undefined }
 }
 
+/** The operation that stores one part. */
+interface PartRow {
+  put: string
+  value: Uint8Array
+}
+
 /** Exists while the summary is stored, and has the wall time of the last recount. */
 const headRow = 'summary/head-1'
 const partPrefix = 'summary/part/'
@@ -68,6 +74,7 @@ const toSortableHex = (value: number): string =>
     .padStart(hexLength, '0')
 const dueRow = (row: string, dueMs: number): string => `${duePrefix}${toSortableHex(dueMs)}/${row}`
 const rowOfDue = (entry: string): string => entry.slice(duePrefix.length + hexLength + 1)
+const partRow = (number: number): string => partPrefix + toSortableHex(number)
 const numberOfPart = (row: string): number => Number.parseInt(row.slice(partPrefix.length), 16)
 const emptyValue = new Uint8Array(0)
 
@@ -81,7 +88,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
   isStored = false
   readonly #deps: SummaryDeps
   readonly #rules: SummaryRules
-  /** The numbers of the durable parts that `tally` includes, and how many cells they have. */
+  /** The numbers of the durable parts that `tally` includes, and how many cells (counters of a tally) they have. */
   #parts = { numbers: [] as number[], cells: 0 }
   #nextPart = 0
   /** True once writes append their differences, which begins before `isStored`. */
@@ -207,14 +214,8 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   #changeOf(operations: readonly TableOperation[]): Change {
     const change: Change = { difference: new Tally(), index: [], partitions: new Set(), added: 0 }
-    // The final value of each row; undefined for a deletion.
-    const values = new Map<string, Uint8Array | undefined>()
-    for (const operation of operations) {
-      if ('put' in operation) values.set(operation.put, operation.value)
-      else values.set(operation.delete, undefined)
-    }
 
-    for (const [row, value] of values) {
+    for (const [row, value] of finalValuesOf(operations)) {
       if (!this.#rules.prefixes.some((prefix) => row.startsWith(prefix))) continue
       const before = this.get(row)
       if (isSame(before, value)) continue
@@ -225,7 +226,8 @@ export class SummarizedTable extends WakeableWorker implements Table {
       if (newEntry !== undefined) change.index.push({ put: newEntry, value: emptyValue })
 
       change.partitions.add(this.#rules.partitionOf(row))
-      change.added += Number(value !== undefined) - Number(before !== undefined)
+      if (before === undefined) change.added++
+      if (value === undefined) change.added--
       change.witness = { row, value }
     }
     return change
@@ -234,27 +236,32 @@ export class SummarizedTable extends WakeableWorker implements Table {
   async #commit(change: Change, commit: (more: TableOperation[]) => Promise<unknown>): Promise<void> {
     const { difference, witness } = change
     const parts = this.#appendsDifferences ? this.#partsOf(difference) : []
-    const apply = (): void => {
-      this.tally.addAll(difference, 1)
-      this.#rowCount += change.added
-      for (const { put } of parts) this.#parts.numbers.push(numberOfPart(put))
-      if (parts.length > 0) this.#parts.cells += difference.size
-      if (this.#isWorthStoring || this.#isWorthMerging) this.wake()
-    }
-
     try {
       const summaryRows = this.#appendsDifferences ? [...parts, ...change.index] : []
       await commit(summaryRows)
     } catch (error) {
       // A write can fail after its commit, for example in the final flush.
-      if (witness && isSame(this.get(witness.row), witness.value)) apply()
+      const isCommitted = witness !== undefined && isSame(this.get(witness.row), witness.value)
+      if (isCommitted) this.#applyInMemory(change, parts)
       throw error
     }
-    apply()
+    this.#applyInMemory(change, parts)
   }
 
-  #partsOf(tally: Tally): { put: string; value: Uint8Array }[] {
-    return tally.encode().map((value) => ({ put: partPrefix + toSortableHex(this.#nextPart++), value }))
+  /** Brings the tally up to date with a committed write. `parts` are the rows in which it has stored its difference. */
+  #applyInMemory({ difference, added }: Change, parts: readonly PartRow[]): void {
+    this.tally.addAll(difference, 1)
+    this.#rowCount += added
+
+    for (const { put } of parts) this.#parts.numbers.push(numberOfPart(put))
+    if (parts.length > 0) this.#parts.cells += difference.size
+
+    if (this.#isWorthStoring || this.#isWorthMerging) this.wake()
+  }
+
+  /** Encodes a tally as new parts, with the next unused numbers. */
+  #partsOf(tally: Tally): PartRow[] {
+    return tally.encode().map((value) => ({ put: partRow(this.#nextPart++), value }))
   }
 
   async #storeSummary(signal?: AbortSignal): Promise<void> {
@@ -271,7 +278,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   /** Replaces the parts with their sum. The parts of writes in flight stay, since `tally` lacks them. */
   async #merge(): Promise<void> {
-    const oldPartRows = this.#parts.numbers.map((number) => partPrefix + toSortableHex(number))
+    const oldPartRows = this.#parts.numbers.map(partRow)
     const savedCells = this.#parts.cells - this.tally.size
     const parts = this.#partsOf(this.tally)
     const head = { put: headRow, value: encode(this.#recountedMs) }
@@ -280,25 +287,19 @@ export class SummarizedTable extends WakeableWorker implements Table {
     for (const { put } of parts) this.#parts.numbers.push(numberOfPart(put))
     await this.#deps.table.write([...oldPartRows.map((row) => ({ delete: row })), ...parts, head])
 
+    // Writes may have appended parts meanwhile, so remove only the merged ones.
     this.#parts = { numbers: this.#parts.numbers.slice(oldPartRows.length), cells: this.#parts.cells - savedCells }
   }
 
   /** Corrects the tally in memory, and the index. A merge must follow. */
   async #recount(pause: () => Promise<void>): Promise<void> {
-    const { table, clock, log } = this.#deps
+    const { clock, log } = this.#deps
     const changed = new Set(this.#inFlight.keys().flatMap(({ partitions }) => partitions))
     const recounted = new Tally()
 
     this.#changedPartitions = changed
     try {
-      for (const prefix of this.#rules.prefixes) {
-        for (const slice of slicesOf(table, rowsBelow(prefix))) {
-          const entries = slice.flatMap(([row, value]) => this.#tallyRow(recounted, row, value, 1) ?? [])
-          const missing = entries.filter((entry) => !table.get(entry))
-          if (missing.length > 0) await table.write(missing.map((entry) => ({ put: entry, value: emptyValue })))
-          await pause()
-        }
-      }
+      await this.#tallyAllRows(recounted, pause)
     } finally {
       this.#changedPartitions = undefined
     }
@@ -312,6 +313,20 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
     await this.#dropStaleEntries(pause)
     this.#recountedMs = Math.max(0, Math.round(clock.nowMs()))
+  }
+
+  /** Adds every summarized row to `tally`, and writes the entries that the index lacks. */
+  async #tallyAllRows(tally: Tally, pause: () => Promise<void>): Promise<void> {
+    const { table } = this.#deps
+
+    for (const prefix of this.#rules.prefixes) {
+      for (const slice of slicesOf(table, rowsBelow(prefix))) {
+        const entries = slice.map(([row, value]) => this.#tallyRow(tally, row, value, 1))
+        const missing = entries.filter((entry) => entry !== undefined).filter((entry) => !table.get(entry))
+        if (missing.length > 0) await table.write(missing.map((entry) => ({ put: entry, value: emptyValue })))
+        await pause()
+      }
+    }
   }
 
   async #dropStaleEntries(pause: () => Promise<void>): Promise<void> {
@@ -330,6 +345,16 @@ export class SummarizedTable extends WakeableWorker implements Table {
       await pause()
     }
   }
+}
+
+/** The value of each row after the operations; undefined for a deletion. */
+function finalValuesOf(operations: readonly TableOperation[]): Map<string, Uint8Array | undefined> {
+  const values = new Map<string, Uint8Array | undefined>()
+  for (const operation of operations) {
+    if ('put' in operation) values.set(operation.put, operation.value)
+    else values.set(operation.delete, undefined)
+  }
+  return values
 }
 
 function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {

@@ -14,11 +14,19 @@ export interface Share {
   sizeBytes?: number
 }
 
-/** The encoding of a cell: its partition, count, size and digest. */
+/** Where the fields of an encoded cell begin. Its first two bytes are the partition. */
 const offsets = { count: 2, sizeBytes: 6, digest: 14 }
 const cellBytes = offsets.digest + digestBytes
 /** Keeps each encoded part within one page of the catalog. */
 const cellsPerPart = 56
+
+/** The cells of one kind of row, and their totals. */
+interface KindSums {
+  /** By partition, the offset of the cell in the tally's buffer. Objects would take four times the memory. */
+  slots: Map<number, number>
+  count: number
+  sizeBytes: number
+}
 
 const noSlots: ReadonlyMap<number, number> = new Map()
 const scratchCell = Buffer.alloc(cellBytes)
@@ -37,8 +45,7 @@ export class Tally {
   changes = 0
   /** The number of cells that are not zero. */
   size = 0
-  /** `slots` has, by partition, the offset of the cell in `#cells`. Objects would take four times the memory. */
-  readonly #kinds = new Map<string, { slots: Map<number, number>; count: number; sizeBytes: number }>()
+  readonly #kinds = new Map<string, KindSums>()
   /** The cells in their encoded form. */
   #cells = Buffer.alloc(0)
   #usedBytes = 0
@@ -132,17 +139,16 @@ export class Tally {
     const sums = this.#kinds.get(kind) ?? { slots: new Map<number, number>(), count: 0, sizeBytes: 0 }
     const partition = source.readUInt16BE(at)
     const slot = sums.slots.get(partition) ?? this.#allocate(partition)
-    const cells = this.#cells
     const count = sign * source.readInt32BE(at + offsets.count)
     const sizeBytes = sign * source.readDoubleBE(at + offsets.sizeBytes)
 
     sums.count += count
     sums.sizeBytes += sizeBytes
-    cells.writeInt32BE(cells.readInt32BE(slot + offsets.count) + count, slot + offsets.count)
-    cells.writeDoubleBE(cells.readDoubleBE(slot + offsets.sizeBytes) + sizeBytes, slot + offsets.sizeBytes)
-    mix(cells, slot + offsets.digest, source, at + offsets.digest)
+    this.#addToSlot(slot, count, sizeBytes)
+    // XOR is its own inverse, so the sign does not matter for the digest.
+    mix(this.#cells, slot + offsets.digest, source, at + offsets.digest)
 
-    if (isZero(cells, slot + offsets.count, slot + cellBytes)) {
+    if (isZero(this.#cells, slot + offsets.count, slot + cellBytes)) {
       sums.slots.delete(partition)
       this.#freeSlots.push(slot)
       this.size--
@@ -155,10 +161,22 @@ export class Tally {
     this.changes++
   }
 
+  #addToSlot(slot: number, count: number, sizeBytes: number): void {
+    const cells = this.#cells
+    const countAt = slot + offsets.count
+    const sizeAt = slot + offsets.sizeBytes
+    cells.writeInt32BE(cells.readInt32BE(countAt) + count, countAt)
+    cells.writeDoubleBE(cells.readDoubleBE(sizeAt) + sizeBytes, sizeAt)
+  }
+
   /** Returns the offset of a zeroed cell. This may replace `#cells` with a larger buffer. */
   #allocate(partition: number): number {
-    const slot = this.#freeSlots.pop() ?? this.#usedBytes
-    this.#usedBytes = Math.max(this.#usedBytes, slot + cellBytes)
+    let slot = this.#freeSlots.pop()
+    if (slot === undefined) {
+      slot = this.#usedBytes
+      this.#usedBytes += cellBytes
+    }
+    // `concat` fills the rest of the new buffer with zeros.
     if (this.#usedBytes > this.#cells.length) this.#cells = Buffer.concat([this.#cells], 2 * this.#usedBytes)
 
     this.#cells.writeUInt16BE(partition, slot)
