@@ -72,7 +72,10 @@ export class Committer {
   #durableBase: State | undefined
   /** The register as this machine last wrote it, or as `settle` last read it. */
   #lastRegister: Register | undefined
-  /** The register after the last commit, if the folder's state includes every commit in it. */
+  /**
+   * The register after the last commit, if the folder's state includes every commit in it. `before` is the version
+   * that this commit replaced.
+   */
   #lastWrite: (Read & { before: string; atMs: number }) | undefined
   /** Counts this machine's commits since the groups last covered a new state. `since` is the CID of that state. */
   #ungrouped: { since?: string | undefined; commits: number } = { commits: 0 }
@@ -158,15 +161,17 @@ export class Committer {
   /** Removes manifests from the register once the groups have their blocks. Returns true if it must be called again. */
   async settle(signal: AbortSignal): Promise<boolean> {
     const last = this.#lastRegister
-    const isLastUsable = this.#isBusy() && last !== undefined
-    const { register } = isLastUsable ? { register: last } : await this.view.sync(signal)
+    let register = this.#isBusy() ? last : undefined
+    if (!register) {
+      const read = await this.view.sync(signal)
+      register = read.register
+    }
+
     // Update `#lastRegister`, unless it has changed meanwhile. Another member may have settled this machine's commits,
     // and `#untilProven` learns of that only through that field.
     if (this.#lastRegister === last) this.#lastRegister = register
 
-    const listedIds = new Set(
-      register.writers.flatMap((writer) => writer.staged.map((staged) => stagedId(writer, staged))),
-    )
+    const listedIds = stagedIdsIn(register)
     for (const id of this.#settledIds.difference(listedIds)) this.#settledIds.delete(id)
     if (listedIds.size === 0) return this.#running !== undefined
 
@@ -247,13 +252,8 @@ export class Committer {
         continue
       }
 
-      const throwRealCause = async (error: unknown): Promise<never> => {
-        // The real cause may be a full disk here or a missing majority. Check both, so that their error is thrown
-        // instead.
-        await draft.store()
-        if (cachedRead && codeOf(error) === 'COPIES_UNAVAILABLE') await this.view.sync(signal)
-        throw error
-      }
+      const throwRealCause = (error: unknown): Promise<never> =>
+        this.#throwRealCause(error, { draft, wasCached: cachedRead !== undefined, signal })
       const isDecided = isEmpty || (await this.#commit(draft, accepted, read, signal).catch(throwRealCause))
       if (isDecided) {
         const erase = (): Promise<void> => records.votes.eraseOutvoted(registerPrefix + this.view.id, { signal })
@@ -263,6 +263,19 @@ export class Committer {
       const backoffMs = random.unit() * commitTimes.contentionMs * Math.min(attempt + 1, 30)
       await sleep(clock, backoffMs, signal)
     }
+  }
+
+  /**
+   * Throws the error of a failed commit. The real cause may be a full disk here or a missing majority, so both are
+   * checked first, and their error is thrown instead.
+   */
+  async #throwRealCause(
+    error: unknown,
+    { draft, wasCached, signal }: { draft: Drafted; wasCached: boolean; signal: AbortSignal },
+  ): Promise<never> {
+    await draft.store()
+    if (wasCached && codeOf(error) === 'COPIES_UNAVAILABLE') await this.view.sync(signal)
+    throw error
   }
 
   /**
@@ -297,8 +310,11 @@ export class Committer {
       return stored
     }
 
-    const ready = replication.set.isSealed ? store() : Promise.race([made.promise, stored])
-    return { ...(await ready), unflushed, store }
+    if (replication.set.isSealed) return { ...(await store()), unflushed, store }
+
+    // `stored` ends first only if the callback is never called, as when drafting fails.
+    const draft = await Promise.race([made.promise, stored])
+    return { ...draft, unflushed, store }
   }
 
   /** Takes the next batch from the queue: at most one change of each key, the oldest first. */
@@ -355,9 +371,36 @@ export class Committer {
    * meanwhile.
    */
   async #commit(draft: Drafted, changes: readonly PendingChange[], read: Read, signal: AbortSignal): Promise<boolean> {
+    const blocks = await this.#newBlocksOf(draft, changes, signal)
+    const unstaged = changes.filter(({ staged }) => !staged).map(({ change }) => change)
+    const [stagedDraft] = await Promise.all([
+      this.#stage(blocks, spaceNeedOf(unstaged), signal, draft),
+      this.#deps.requireCurrent(this.#folder, signal).catch(unavailable),
+    ])
+
+    // Large content was staged before its change was queued.
+    const stagedParts = [...changes.flatMap((pending) => pending.staged ?? []), stagedDraft]
+    const commit: Commit = {
+      writer: draft.writer,
+      count: draft.state.vector.get(draft.writer)!,
+      state: stagedDraft.last,
+      base: draft.base.vector,
+      era: read.register.era,
+      keys: changes.map(({ change }) => change.key),
+      manifests: stagedParts.flatMap(({ manifests }) => manifests),
+      tickets: forwardedTicketsOf(changes),
+    }
+
+    const adopt = lazy(() => this.#adopt(draft, stagedParts))
+    const committing = this.#turns.run(() => this.#appendAndAdopt(commit, read, { changes, adopt, signal }))
+    this.view.committing = committing.catch(handledElsewhere)
+    return await committing.catch(unavailable)
+  }
+
+  /** The blocks that a draft needs staged: small content, the map nodes that no majority has yet, and its own block. */
+  async #newBlocksOf(draft: Drafted, changes: readonly PendingChange[], signal: AbortSignal): Promise<(CID | Block)[]> {
     const { state, replication } = this.#folder
-    const smallContents = changes.flatMap(({ change, staged }) => (change.content && !staged ? [change.content] : []))
-    const contents = smallContents.filter(({ block }) => !block).map(({ cid }) => cid)
+    const { storedRoots, inlineBlocks } = unstagedContentOf(changes)
 
     // Finding the durable state queries other members. Store the draft first, so that edits need not wait for them.
     if (!this.#durableBase) await draft.store()
@@ -371,41 +414,19 @@ export class Committer {
     // and pass only their CIDs.
     const areFew = nodes.length <= commitLimits.nodesInMemoryMax
     if (!areFew) await draft.store()
-    const contentBlocks = await replication.set.blocksOf(contents, { signal })
-    const inlineBlocks = smallContents.flatMap(({ block }) => block ?? [])
+    const contentBlocks = await replication.set.blocksOf(storedRoots, { signal })
     const mapBlocks = areFew ? await Promise.all(nodes.map((cid) => state.nodes.getLocal(cid))) : nodes
-    const blocks = [...contentBlocks, ...inlineBlocks, ...mapBlocks, draft.block]
+    return [...contentBlocks, ...inlineBlocks, ...mapBlocks, draft.block]
+  }
 
-    const unstaged = changes.filter(({ staged }) => !staged).map(({ change }) => change)
-    const need = spaceNeedOf(unstaged)
-    const [stagedDraft] = await Promise.all([
-      this.#stage(blocks, need, signal, draft),
-      this.#deps.requireCurrent(this.#folder, signal).catch(unavailable),
-    ])
+  /** Makes a committed draft the folder's state. */
+  async #adopt(draft: Drafted, stagedParts: readonly Staged[]): Promise<void> {
+    const { state, replication } = this.#folder
+    this.#durableBase = draft.state
 
-    const staged = [...changes.flatMap((pending) => pending.staged ?? []), stagedDraft]
-    const commit: Commit = {
-      writer: draft.writer,
-      count: draft.state.vector.get(draft.writer)!,
-      state: stagedDraft.last,
-      base: draft.base.vector,
-      era: read.register.era,
-      keys: changes.map(({ change }) => change.key),
-      manifests: staged.flatMap(({ manifests }) => manifests),
-      tickets: changes.flatMap(({ change, isIdle }) => (change.forwarded && !isIdle ? [change.forwarded.ticket] : [])),
-    }
-
-    const adopt = lazy(async () => {
-      this.#durableBase = draft.state
-      const stagers = staged.map((part) => part.stagers)
-      if (state.state === draft.base) replication.set.noteStaged(draft.state, stagers)
-      await state.adopt(draft, { isUrgent: this.#countUngrouped() })
-    })
-
-    const committing = this.#turns.run(() => this.#appendAndAdopt(commit, read, { changes, adopt, signal }))
-
-    this.view.committing = committing.catch(handledElsewhere)
-    return await committing.catch(unavailable)
+    const stagers = stagedParts.map((part) => part.stagers)
+    if (state.state === draft.base) replication.set.noteStaged(draft.state, stagers)
+    await state.adopt(draft, { isUrgent: this.#countUngrouped() })
   }
 
   /** Enters a commit in the register, and then makes its draft the folder's state. False if it cannot be entered. */
@@ -443,6 +464,10 @@ export class Committer {
     return this.#ungrouped.commits % commitLimits.ungroupedMax === 0
   }
 
+  /**
+   * Adds a commit to the register, beginning with the value `first`. If another machine has written meanwhile, it reads
+   * the register again and retries. Returns false once the commit may no longer follow what the register lists.
+   */
   async #append(commit: Commit, first: Read, options: WriteOptions): Promise<boolean> {
     const { id, name } = this.#folder.options
     let read = first
@@ -477,6 +502,7 @@ export class Committer {
     return written
   }
 
+  /** Stages blocks on a majority. If they belong to a `draft`, it is stored in the same write as their manifests. */
   async #stage(
     blocks: readonly (CID | Block)[],
     need: SpaceNeed,
@@ -500,6 +526,7 @@ export class Committer {
     return { ...listed, stagers }
   }
 
+  /** A state whose map is stored on a majority, so that its nodes need no staging. */
   async #durableState(signal: AbortSignal): Promise<State | undefined> {
     if (this.#durableBase) return this.#durableBase
     const proven = await this.#provenState(signal)
@@ -512,8 +539,11 @@ export class Committer {
     const { covered } = replication.set
     const { wanted, voters } = this.#majority()
 
-    const state = covered && (await readState(store, covered, { signal }).catch(missingBlock))
-    const proven = state && (await replication.set.provenBy(wanted, state, { voters, signal }))
+    if (!covered) return undefined
+    const state = await readState(store, covered, { signal }).catch(missingBlock)
+    if (!state) return undefined
+
+    const proven = await replication.set.provenBy(wanted, state, { voters, signal })
     return proven && { ...proven, state }
   }
 
@@ -550,4 +580,33 @@ export class Committer {
     const proven = withDeadline(clock, 15 * commitTimes.deadlineMs, 'waiting for copies', wait, { signal })
     await abortable(proven, signal).catch(unavailable)
   }
+}
+
+function stagedIdsIn({ writers }: Register): Set<string> {
+  const ids = new Set<string>()
+  for (const position of writers) {
+    for (const staged of position.staged) ids.add(stagedId(position, staged))
+  }
+  return ids
+}
+
+/** The content of changes that is not staged yet. It is either in the store, or a single block in memory. */
+function unstagedContentOf(changes: readonly PendingChange[]): { storedRoots: CID[]; inlineBlocks: Block[] } {
+  const storedRoots: CID[] = []
+  const inlineBlocks: Block[] = []
+  for (const { change, staged } of changes) {
+    if (!change.content || staged) continue
+    if (change.content.block) inlineBlocks.push(change.content.block)
+    else storedRoots.push(change.content.cid)
+  }
+  return { storedRoots, inlineBlocks }
+}
+
+/** The tickets of the writes that other machines have forwarded, and that change the state. */
+function forwardedTicketsOf(changes: readonly PendingChange[]): Commit['tickets'] {
+  const tickets = []
+  for (const { change, isIdle } of changes) {
+    if (change.forwarded && !isIdle) tickets.push(change.forwarded.ticket)
+  }
+  return tickets
 }

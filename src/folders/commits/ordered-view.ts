@@ -1,11 +1,13 @@
 // Merges the commits listed in a folder's register (register.ts) into its state, so that a read sees every commit that
 // was acknowledged before the read began. The register has a *position* for each writer, which names its last commit.
+import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { handledElsewhere } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
+import type { FolderSet } from '../../content/pins/folder-set.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import type { Membership } from '../../core/ports.ts'
 import { hasSeen } from '../map/entries.ts'
@@ -26,6 +28,8 @@ export interface OrderedViewDeps extends RegisterDeps {
   random: Random
   log: Log
 }
+
+type Probed = Awaited<ReturnType<FolderSet['probe']>>
 
 export class OrderedView {
   readonly #deps: OrderedViewDeps
@@ -122,8 +126,7 @@ export class OrderedView {
 
   /** Merges one writer's last commit. If blocks of it are missing, it waits for offline members or counts as lost. */
   async #merge(register: Register, position: Position, signal: AbortSignal): Promise<void> {
-    const { state, replication, options } = this.#folder
-    const { set } = replication
+    const { state, options } = this.#folder
     if (options.isPaused) this.#folder.requireRunning()
 
     // If the commit is no longer staged, try the published heads first. Its own state may have been compacted away, and
@@ -133,20 +136,11 @@ export class OrderedView {
     if (this.#hasSeen(position)) return
 
     const holders = this.#deps.holders(this.#folder)
-    // If a member was forgotten, it may have been the only one that staged this commit. In that case, check that the
-    // commit's blocks still exist before merging it.
+    // If a member was forgotten, it may have been the only one that staged this commit.
     const hasLostMembers = holders.claims().length !== holders.members().length
-    const isIntact = isStaged && !set.isSealed && !hasLostMembers
-
-    // A probe asks the members which of some blocks they have. Merge only if neither the state nor a map node is
-    // absent.
-    let probed = isIntact ? undefined : await set.probe([position.state], { signal })
-    if (!probed?.absent.length) {
-      const root = await set.stateOf(position.state, manifestsIn(register), { signal })
-      const lacking = hasLostMembers ? await lackingNodes(this.#deps, this.#folder, root, signal) : []
-      probed = lacking.length > 0 ? await set.probe(lacking, { signal }) : undefined
-      if (!probed?.absent.length) return await state.join(root, { signal })
-    }
+    const located = await this.#locate(register, position, { hasLostMembers, signal })
+    if ('root' in located) return await state.join(located.root, { signal })
+    const { probed } = located
 
     // Blocks are absent. They are lost only if every member has answered.
     const away = holders.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'alive')
@@ -161,6 +155,33 @@ export class OrderedView {
       `no member has the last commit of ${position.writer} in the folder '${options.name}'; that commit is lost`,
     )
     this.#lost.set(position.state.toString(), await this.#mergeEarlier(register, position, signal))
+  }
+
+  /**
+   * Finds the root of a commit's state. If its blocks may be gone, it first *probes* for them, which asks the members
+   * which of them they have. Returns the probe instead of the root if the state or a map node is absent.
+   */
+  async #locate(
+    register: Register,
+    position: Position,
+    { hasLostMembers, signal }: { hasLostMembers: boolean; signal: AbortSignal },
+  ): Promise<{ root: CID } | { probed: Probed }> {
+    const { set } = this.#folder.replication
+
+    const isIntact = position.staged.length > 0 && !set.isSealed && !hasLostMembers
+    if (!isIntact) {
+      const probed = await set.probe([position.state], { signal })
+      if (probed.absent.length > 0) return { probed }
+    }
+
+    const root = await set.stateOf(position.state, manifestsIn(register), { signal })
+    if (!hasLostMembers) return { root }
+
+    const lacking = await lackingNodes(this.#deps, this.#folder, root, signal)
+    if (lacking.length === 0) return { root }
+
+    const probed = await set.probe(lacking, { signal })
+    return probed.absent.length > 0 ? { probed } : { root }
   }
 
   /** Merges the commits that precede a lost one, as far as members have staged them without a gap. Returns the last. */

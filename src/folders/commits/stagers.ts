@@ -88,15 +88,16 @@ interface Wanted extends Abortable {
  */
 export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, staging, copies } = deps
-  const isAlone = wanted.count === 1 && wanted.voters?.has(membership.self) && copies() > 1
-  const stagesItself =
-    storageMembersIn(membership).includes(membership.self) && wanted.voters?.has(membership.self) !== false
+  const isOnlyStager = wanted.count === 1 && wanted.voters?.has(membership.self)
+  const needsSecondCopy = isOnlyStager && copies() > 1
+  const isVoter = wanted.voters?.has(membership.self) ?? true
+  const stagesItself = storageMembersIn(membership).includes(membership.self) && isVoter
 
-  const [staged, second] = await Promise.all([
-    stageOnVoters(deps, request, wanted),
-    isAlone ? stageSecondCopy(deps, request, wanted) : [],
-    stagesItself ? undefined : wanted.store(),
-  ])
+  const onVoters = new StagingRound(deps, request, wanted).run()
+  const onSecond = needsSecondCopy ? stageSecondCopy(deps, request, wanted) : []
+  // If this machine stages the blocks itself, that stores them too.
+  const storing = stagesItself ? undefined : wanted.store()
+  const [staged, second] = await Promise.all([onVoters, onSecond, storing])
 
   await wanted.store()
   if (!staged.includes(membership.self)) await staging.keep({ ...request, contentBytes: 0 })
@@ -147,58 +148,92 @@ function rankOf(peer: PeerId, membership: Membership, holders: ReadonlySet<PeerI
   return holders.has(peer) ? rank : rank + 1
 }
 
-/** Asks members in the order of their rank, as many at a time as are still needed, until `count` have the blocks. */
-async function stageOnVoters(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
-  const { membership, records, clock } = deps
-  const { count, voters, sizeBytes, holders, writer, store, signal } = wanted
-  const isDead = (peer: PeerId): boolean => membership.member(peer)?.liveness === 'dead'
-  const rank = (peer: PeerId): number => rankOf(peer, membership, holders)
-  const candidates = storageMembersIn(membership).filter((peer) => voters?.has(peer) ?? true)
-  const unasked = candidates.filter((peer) => !isDead(peer)).sort((a, b) => rank(a) - rank(b))
+/** Asks voters in the order of their rank, as many at a time as are still needed, until enough have the blocks. */
+class StagingRound {
+  readonly #deps: StagersDeps
+  readonly #request: StageRequest
+  readonly #wanted: Wanted
+  /** The members that have the blocks. */
+  readonly #staged: PeerId[] = []
+  /** The reasons of members that have no room. */
+  readonly #refusals: string[] = []
+  /** The errors of failed requests, and the other members that they went to. */
+  readonly #failures: string[] = []
+  readonly #failedPeers = new Set<PeerId>()
+  #runningCount = 0
+  /** How many more members than needed are asked. It grows whenever an answer is overdue. */
+  #spareCount = 0
+  /** Resolves when a member answers or an answer is overdue. */
+  #nextEvent = Promise.withResolvers<void>()
 
-  const staged: PeerId[] = []
-  const refusals: string[] = []
-  const failures: string[] = []
-  const failed = new Set<PeerId>()
-  let runningCount = 0
-  // Resolves when a member answers or an answer is overdue.
-  let nextEvent = Promise.withResolvers<void>()
-  const timeoutMs = commitTimes.deadlineMs + sizeBytes / commitLimits.bytesPerMsMin
+  constructor(deps: StagersDeps, request: StageRequest, wanted: Wanted) {
+    this.#deps = deps
+    this.#request = request
+    this.#wanted = wanted
+  }
 
-  const ask = async (peer: PeerId): Promise<void> => {
-    runningCount++
+  /** Returns the members that have staged the blocks. Throws NO_ROOM or COPIES_UNAVAILABLE. */
+  async run(): Promise<PeerId[]> {
+    const { membership } = this.#deps
+    const { count, voters, holders, signal } = this.#wanted
+    const rank = (peer: PeerId): number => rankOf(peer, membership, holders)
+    const candidates = storageMembersIn(membership).filter((peer) => voters?.has(peer) ?? true)
+    const unasked = candidates.filter((peer) => !this.#isDead(peer)).sort((a, b) => rank(a) - rank(b))
+
+    while (this.#staged.length < count) {
+      while (this.#expectedCount < count + this.#spareCount && unasked.length > 0) void this.#ask(unasked.shift()!)
+
+      signal?.throwIfAborted()
+      if (this.#expectedCount < count) throw this.#shortageAmong(candidates)
+
+      const cancelTimer = this.#startOverdueTimer()
+      await this.#nextEvent.promise
+      cancelTimer()
+      this.#nextEvent = Promise.withResolvers()
+    }
+    return [...this.#staged]
+  }
+
+  /** How many members will have the blocks if all running requests succeed. */
+  get #expectedCount(): number {
+    return this.#staged.length + this.#runningCount
+  }
+
+  /** Asks one member and records the outcome. Never throws. */
+  async #ask(peer: PeerId): Promise<void> {
+    const { sizeBytes, writer, store, signal } = this.#wanted
+    const timeoutMs = commitTimes.deadlineMs + sizeBytes / commitLimits.bytesPerMsMin
+
+    this.#runningCount++
     try {
-      const noRoom = await stageAt(deps, peer, request, { writer, store, signal, timeoutMs })
-      if (noRoom === undefined) staged.push(peer)
-      else refusals.push(noRoom)
+      const noRoom = await stageAt(this.#deps, peer, this.#request, { writer, store, signal, timeoutMs })
+      if (noRoom === undefined) this.#staged.push(peer)
+      else this.#refusals.push(noRoom)
     } catch (error) {
-      failures.push(sentenceOf(error))
-      if (peer !== membership.self) failed.add(peer)
+      this.#failures.push(sentenceOf(error))
+      if (peer !== this.#deps.membership.self) this.#failedPeers.add(peer)
     }
-    runningCount--
-    nextEvent.resolve()
+    this.#runningCount--
+    this.#nextEvent.resolve()
   }
 
-  // Whenever an answer takes too long, one more member than needed is asked.
-  let spareCount = 0
-  while (staged.length < count) {
-    while (staged.length + runningCount < count + spareCount && unasked.length > 0) void ask(unasked.shift()!)
-
-    signal?.throwIfAborted()
-    if (staged.length + runningCount < count) {
-      const absent = candidates.filter((peer) => failed.has(peer) || isDead(peer))
-      throw shortage({ count, refusals, failures }, records.votes.advise(absent))
-    }
-
-    const cancel = clock.timer(commitTimes.hedgeMs + sizeBytes / commitLimits.bytesPerMsExpected, () => {
-      spareCount++
-      nextEvent.resolve()
+  #startOverdueTimer(): () => void {
+    const overdueMs = commitTimes.hedgeMs + this.#wanted.sizeBytes / commitLimits.bytesPerMsExpected
+    return this.#deps.clock.timer(overdueMs, () => {
+      this.#spareCount++
+      this.#nextEvent.resolve()
     })
-    await nextEvent.promise
-    cancel()
-    nextEvent = Promise.withResolvers()
   }
-  return [...staged]
+
+  #shortageAmong(candidates: readonly PeerId[]): Error {
+    const absent = candidates.filter((peer) => this.#failedPeers.has(peer) || this.#isDead(peer))
+    const outcome = { count: this.#wanted.count, refusals: this.#refusals, failures: this.#failures }
+    return shortage(outcome, this.#deps.records.votes.advise(absent))
+  }
+
+  #isDead(peer: PeerId): boolean {
+    return this.#deps.membership.member(peer)?.liveness === 'dead'
+  }
 }
 
 /** Stages the blocks on one machine. Returns undefined on success, or the reason why that machine has no room. */

@@ -86,6 +86,9 @@ interface Staged {
   isCommitted?: boolean
 }
 
+/** Why a manifest is released, or that it is not. */
+type Fate = Reason['kind'] | 'stays'
+
 /** All metadata of a staged manifest is encoded in the name of its root, so that staging takes one write. */
 const prefix = 'staged/'
 const nameOf = ({ id, manifest, atMs, contentBytes }: Staged): string =>
@@ -158,10 +161,7 @@ export class Staging extends WakeableWorker implements Disposable {
     const { manifests, contentBytes } = stageRequest
 
     const roomBytes = contentBytes > 0 ? await this.#roomFor(stageRequest) : 0
-    const reserveBytes = stageRequest.mayUseReserve
-      ? 0
-      : reservedOf((store.heldBytes ?? 0) + roomBytes, reserves.bucket)
-    const leftBytes = Math.max(0, roomBytes - reserveBytes - this.#takenBytes())
+    const leftBytes = this.#usableBytes(roomBytes, stageRequest)
     if (contentBytes > leftBytes)
       return `the write needs ${formatSize(contentBytes - leftBytes)} more space than one machine has available for this folder`
 
@@ -179,6 +179,13 @@ export class Staging extends WakeableWorker implements Disposable {
     } finally {
       this.#incomingBytes -= contentBytes
     }
+  }
+
+  /** The part of the free space that a request may use: what the reserve and other staged content leave of it. */
+  #usableBytes(roomBytes: number, { mayUseReserve }: StageRequest): number {
+    const totalBytes = (this.#deps.store.heldBytes ?? 0) + roomBytes
+    const reserveBytes = mayUseReserve ? 0 : reservedOf(totalBytes, reserves.bucket)
+    return Math.max(0, roomBytes - reserveBytes - this.#takenBytes())
   }
 
   #takenBytes(): number {
@@ -240,52 +247,53 @@ export class Staging extends WakeableWorker implements Disposable {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, log } = this.#deps
+    const { log } = this.#deps
     // Before the sweep, so that a watch outlasts a short pause between commits.
     this.#endUnusedWatches()
 
     const { firstMs, mostMs } = commitTimes.sweep
-    const ageOf = ({ atMs }: Staged): number => Math.abs(clock.nowMs() - atMs)
-    const due = [...this.#staged].filter((staged) => ageOf(staged) >= firstMs / 2)
+    const due = [...this.#staged].filter((staged) => this.#ageOf(staged) >= firstMs / 2)
     for (const [id, ofFolder] of Map.groupBy(due, ({ id }) => id)) {
-      await this.#sweep(id, ofFolder, ageOf, signal).catch((error: unknown) => {
+      await this.#sweep(id, ofFolder, signal).catch((error: unknown) => {
         signal.throwIfAborted()
         log.debug(`the recent commits of ${id} cannot be released yet: ${sentenceOf(error)}`)
       })
     }
 
+    // The older the youngest manifest is, the longer the next sweep can wait.
     let delayMs: number = mostMs
-    for (const staged of this.#staged) delayMs = Math.min(delayMs, ageOf(staged) / 4)
+    for (const staged of this.#staged) delayMs = Math.min(delayMs, this.#ageOf(staged) / 4)
     return { next: 'later', delayMs: Math.max(firstMs, delayMs) }
   }
 
+  #ageOf({ atMs }: Staged): number {
+    return Math.abs(this.#deps.clock.nowMs() - atMs)
+  }
+
   /** Releases those of a folder's `due` manifests that are no longer needed. */
-  async #sweep(id: string, due: Staged[], ageOf: (staged: Staged) => number, signal: AbortSignal): Promise<void> {
+  async #sweep(id: string, due: Staged[], signal: AbortSignal): Promise<void> {
     const { store, adopt, onReleased } = this.#deps
     // Collect these before the read: a manifest that is committed during the read may be missing from its result.
     const committed = new Set(due.filter(({ isCommitted }) => isCommitted))
     const { register } = await readRegister(this.#deps, id, { signal })
     this.noteListed(register)
 
+    // A manifest that stays listed for long is an orphan: its writer does not settle it, so this machine takes over.
     const listed = new Set(manifestsIn(register).map(String))
     const isListed = ({ manifest }: Staged): boolean => listed.has(manifest.toString())
-    const isOrphaned = due.some((staged) => isListed(staged) && ageOf(staged) >= commitTimes.orphanMs)
-    const isRemoved = isOrphaned && !(await adopt(id, register, signal))
+    const hasOrphan = due.some((staged) => isListed(staged) && this.#ageOf(staged) >= commitTimes.orphanMs)
+    const isFolderRemoved = hasOrphan && !(await adopt(id, register, signal))
 
     const slowestMs = Math.max(...due.map(({ contentBytes }) => contentBytes)) / commitLimits.bytesPerMsMin
-    const reasonFor = (staged: Staged): Reason['kind'] | 'stays' => {
-      if (isListed(staged)) {
-        if (isRemoved) return 'ended'
-        // Only the register of a plain folder has a name.
-        if (register.name !== undefined) return 'stays'
-        return this.#hasExpired(staged, commitTimes.abandonedMs) ? 'expired' : 'stays'
-      }
-
+    const fateOf = (staged: Staged): Fate => {
+      if (isListed(staged)) return this.#fateOfListed(staged, register, isFolderRemoved)
+      // It was listed and is not any more, so the groups have its blocks.
       if (committed.has(staged)) return 'grouped'
+      // Its commit has failed, or is still transferring content.
       return this.#hasExpired(staged, commitTimes.uncommittedMs + slowestMs) ? 'expired' : 'stays'
     }
 
-    const { ended = [], grouped = [], expired = [] } = Object.groupBy(due, reasonFor)
+    const { ended = [], grouped = [], expired = [] } = Object.groupBy(due, fateOf)
     await store.pins.release(ended.map(nameOf), { kind: 'ended' })
     await store.pins.release(grouped.map(nameOf), { kind: 'grouped' })
     await store.pins.release(expired.map(nameOf), { kind: 'expired' })
@@ -293,6 +301,15 @@ export class Staging extends WakeableWorker implements Disposable {
     const released = [...ended, ...grouped, ...expired]
     for (const staged of released) this.#staged.delete(staged)
     if (released.some((staged) => !committed.has(staged))) onReleased()
+  }
+
+  /** A listed manifest stays until its folder is removed. That of a private folder also expires when abandoned. */
+  #fateOfListed(staged: Staged, register: Register, isFolderRemoved: boolean): Fate {
+    if (isFolderRemoved) return 'ended'
+
+    // Only the register of a plain folder has a name.
+    if (register.name !== undefined) return 'stays'
+    return this.#hasExpired(staged, commitTimes.abandonedMs) ? 'expired' : 'stays'
   }
 
   /**

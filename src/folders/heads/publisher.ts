@@ -52,6 +52,19 @@ interface Folder {
   readonly needsDailyHead: boolean
 }
 
+/** What the next head would say. */
+interface Reading {
+  root: CID | undefined
+  /** What the disk lacks, and why. */
+  disk: Pick<Head, 'files' | 'bytes' | 'why' | 'trouble'>
+  /** The fields that describe this machine's copy. */
+  replica: Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes' | 'isScanning' | 'isFirstScan'>
+  facts: string
+  /** The states and the facts. A head is due when this changes. */
+  fingerprint: string
+  isDiskQuiet: boolean
+}
+
 export class HeadPublisher extends WakeableWorker {
   readonly name: string
   readonly #deps: Deps
@@ -165,61 +178,19 @@ export class HeadPublisher extends WakeableWorker {
   async #publish(signal: AbortSignal, isUrgent: boolean): Promise<StepResult> {
     if (this.#isClosed) return { next: 'never' }
 
-    const { state, options, disk } = this.#folder
-    const { records, membership, clock } = this.#deps
-    const root = state.cid
-
-    const diskStatus = disk.status()
-    const { files: missingFileCount, bytes: missingBytes, why } = diskStatus.missing
-    const trouble = diskStatus.why ?? diskStatus.failure
-    const replica = {
-      ...this.#folder.replication.head(),
-      ...(diskStatus.state === 'scanning' && { isScanning: true }),
-      ...(this.#folder.completeness.isFirstScan && { isFirstScan: true }),
-    }
-
-    // The day is part of the facts, so that a head that must be published daily counts as changed.
-    if (this.#publishedFingerprint === '' || this.#folder.needsDailyHead)
-      this.#day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
-    const replicaFacts = { ...replica, grouped: !replica.grouped }
-    const facts = JSON.stringify([missingFileCount, missingBytes, why, trouble, replicaFacts, this.#day])
-    const fingerprint = `${root} ${replica.grouped} ${facts}`
-
+    const reading = this.#read()
+    const { root, replica, facts, fingerprint } = reading
     this.#note(fingerprint)
 
     // Poll more often while the disk is busy. Each step of the disk's workers wakes this worker, but writes and scans
     // also make progress between steps.
-    const isDiskQuiet = diskStatus.state === 'watching' && !diskStatus.isWriting && !this.#folder.needsDailyHead
-    const pollMs = isDiskQuiet ? folderLimits.rootMs : folderLimits.echoMs
+    const pollMs = reading.isDiskQuiet && !this.#folder.needsDailyHead ? folderLimits.rootMs : folderLimits.echoMs
 
     // Reveal nothing to a cluster that does not know the folder.
     if (root && fingerprint !== this.#publishedFingerprint && this.#folder.isKnown) {
       const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root, facts === this.#publishedFacts)
       if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, pollMs) }
-
-      const machine = writerPrefix(this.#deps.machine())
-      const atMs = Math.max(0, Math.round(clock.nowMs()))
-      const head = {
-        root,
-        machine,
-        atMs,
-        files: missingFileCount,
-        bytes: missingBytes,
-        why,
-        trouble,
-        edits: editsIn(state.state.vector),
-        ...replica,
-      }
-      const { authored } = state
-      const isQuiet = facts === this.#publishedFacts && this.#isEcho(head)
-      await records.publishHead(options.id, { peer: membership.self, ...head }, { signal, isQuiet })
-
-      this.#publishedAuthored = authored
-      this.#publishedFingerprint = fingerprint
-      this.#publishedFacts = facts
-      this.#publishedGrouped = replica.grouped
-      this.#publishedAtMs = clock.monotonicMs()
-      this.#publishedRoot = replica.grouped ?? root
+      await this.#writeHead(root, reading, signal)
     }
 
     this.#waitingSinceMs = undefined
@@ -227,6 +198,47 @@ export class HeadPublisher extends WakeableWorker {
 
     const isUnpublished = fingerprint !== this.#publishedFingerprint && root !== undefined
     return whileActive(isUnpublished ? folderLimits.echoMs : pollMs, { unless: isUnpublished })
+  }
+
+  #read(): Reading {
+    const root = this.#folder.state.cid
+    const diskStatus = this.#folder.disk.status()
+    const { files, bytes, why } = diskStatus.missing
+    const trouble = diskStatus.why ?? diskStatus.failure
+
+    const replica: Reading['replica'] = { ...this.#folder.replication.head() }
+    if (diskStatus.state === 'scanning') replica.isScanning = true
+    if (this.#folder.completeness.isFirstScan) replica.isFirstScan = true
+
+    // The day is part of the facts, so that a head that must be published daily counts as changed.
+    if (this.#publishedFingerprint === '' || this.#folder.needsDailyHead)
+      this.#day = Math.floor(this.#deps.clock.nowMs() / times.folderForgetEveryMs)
+    // The grouped state itself is no fact, only whether there is one.
+    const replicaFacts = { ...replica, grouped: !replica.grouped }
+    const facts = JSON.stringify([files, bytes, why, trouble, replicaFacts, this.#day])
+
+    const fingerprint = `${root} ${replica.grouped} ${facts}`
+    const isDiskQuiet = diskStatus.state === 'watching' && !diskStatus.isWriting
+    return { root, disk: { files, bytes, why, trouble }, replica, facts, fingerprint, isDiskQuiet }
+  }
+
+  async #writeHead(root: CID, { disk, replica, facts, fingerprint }: Reading, signal: AbortSignal): Promise<void> {
+    const { state, options } = this.#folder
+    const { records, membership, clock } = this.#deps
+
+    const machine = writerPrefix(this.#deps.machine())
+    const atMs = Math.max(0, Math.round(clock.nowMs()))
+    const head = { root, machine, atMs, ...disk, edits: editsIn(state.state.vector), ...replica }
+    const { authored } = state
+    const isQuiet = facts === this.#publishedFacts && this.#isEcho(head)
+    await records.publishHead(options.id, { peer: membership.self, ...head }, { signal, isQuiet })
+
+    this.#publishedAuthored = authored
+    this.#publishedFingerprint = fingerprint
+    this.#publishedFacts = facts
+    this.#publishedGrouped = replica.grouped
+    this.#publishedAtMs = clock.monotonicMs()
+    this.#publishedRoot = replica.grouped ?? root
   }
 
   /** Reports a change of the state or the facts to those who follow the folder's activity. */
@@ -253,8 +265,11 @@ export class HeadPublisher extends WakeableWorker {
   }
 
   /**
-   * How long to delay the head. A state that no machine has published is delayed only within a series of commits, or if
-   * it was sent directly to the other machines (replication/pushes.ts).
+   * How long to delay the head. There are three cases:
+   * - Other machines do not have the state. It is published at once, unless it is part of a series of commits.
+   * - They have it, from another head or a direct push (replication/pushes.ts), and the facts are unchanged. The head
+   *   is withheld, if all of them run a release that allows that.
+   * - Otherwise the head waits briefly, so that further changes can join it.
    */
   #waitMs(root: CID, hasSameFacts: boolean): number {
     const { others, options, replication } = this.#folder

@@ -57,6 +57,7 @@ export function mergeable(heads: Iterable<Head>): Head[] {
   return merged.map((head) => ({ ...head, root: head.grouped ?? head.root }))
 }
 
+/** True if the newest state of a private folder's machine cannot be fetched yet. */
 const isUngrouped = ({ root, grouped }: Head): boolean => grouped?.equals(root) === false
 
 /** What a merge of all heads has missed. */
@@ -133,7 +134,7 @@ export class HeadSubscriber extends WakeableWorker {
 
     // A scan may end without a further change of the state.
     const hasEndedScan = head !== undefined && !head.isFirstScan
-    if (hasEndedScan && this.#mergedRoots.get(peer) === `${head.grouped ?? head.root}`) this.#mergedMidScan.delete(peer)
+    if (hasEndedScan && this.#hasMerged(peer, head.grouped ?? head.root)) this.#mergedMidScan.delete(peer)
 
     if (head) this.#heads.set(peer, head)
     else this.#heads.delete(peer)
@@ -144,8 +145,13 @@ export class HeadSubscriber extends WakeableWorker {
   get firstScanner(): Head | undefined {
     return this.#folder.others.find(({ peer, root, grouped, isFirstScan }) => {
       if (isFirstScan) return true
-      return this.#mergedMidScan.has(peer) && this.#mergedRoots.get(peer) !== `${grouped ?? root}`
+      return this.#mergedMidScan.has(peer) && !this.#hasMerged(peer, grouped ?? root)
     })
+  }
+
+  /** True if `root` is the state of that machine that was merged last. */
+  #hasMerged(peer: PeerId, root: CID): boolean {
+    return this.#mergedRoots.get(peer) === root.toString()
   }
 
   #noteMerged({ peer, root, isFirstScan }: Head): void {
@@ -205,8 +211,8 @@ export class HeadSubscriber extends WakeableWorker {
    * none and cannot fetch any.
    */
   async catchUp(signal: AbortSignal): Promise<MergeGaps> {
-    const { records, membership } = this.#deps
-    const { state, options } = this.#folder
+    const { membership } = this.#deps
+    const { state } = this.#folder
 
     // If the heads cannot be listed, continue with the local state.
     const silent = new Set<PeerId>()
@@ -219,31 +225,40 @@ export class HeadSubscriber extends WakeableWorker {
     let hasFailed = false
     for (const head of heads) {
       const { peer, root } = head
-      const rootText = root.toString()
       const isAway = this.#isAway(peer)
-      if (this.#mergedRoots.get(peer) === rootText) continue
-      if (isAway && state.cid && this.#unavailable.get(peer) === rootText) continue
+      if (this.#hasMerged(peer, root)) continue
+      if (isAway && state.cid && this.#wasUnavailable(head)) continue
 
-      const isJoined = await this.#tryJoin(root, { isAway, signal })
-      if (isJoined) this.#noteMerged(head)
-      else this.#unavailable.set(peer, rootText)
-      hasFailed ||= !isJoined
+      if (await this.#tryJoin(root, { isAway, signal })) {
+        this.#noteMerged(head)
+      } else {
+        this.#unavailable.set(peer, root.toString())
+        hasFailed = true
+      }
     }
 
     const gaps = this.#gapsOf(heads, silent)
-    if (!hasFailed && heads.length > 0) return gaps
+    if (hasFailed || heads.length === 0) await this.#catchUpFromKept(heads, signal)
+    return gaps
+  }
 
-    // Fall back to the states that members keep.
-    const kept = await records.kept(this.#ids, { signal }).then(acceptPartial, () => [])
+  /** The fallback of `catchUp`: merges the states that members keep. Throws if states exist, but none has arrived. */
+  async #catchUpFromKept(heads: readonly Head[], signal: AbortSignal): Promise<void> {
+    const { state, options } = this.#folder
+    const kept = await this.#deps.records.kept(this.#ids, { signal }).then(acceptPartial, () => [])
     const held = await this.#heldStates(signal)
     for (const root of [...held, ...kept]) await this.#tryJoin(root, { isAway: true, signal })
 
-    if (!state.cid && heads.length + kept.length > 0) {
-      if (this.doubt) throw this.doubt
-      const why = `no machine that has the file list of the folder '${options.name}' can be reached`
-      throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
-    }
-    return gaps
+    const isEmptyEverywhere = heads.length === 0 && kept.length === 0
+    if (state.cid || isEmptyEverywhere) return
+
+    if (this.doubt) throw this.doubt
+    const why = `no machine that has the file list of the folder '${options.name}' can be reached`
+    throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
+  }
+
+  #wasUnavailable({ peer, root }: Head): boolean {
+    return this.#unavailable.get(peer) === root.toString()
   }
 
   /** Merges a state, and returns false if that fails. The search for an offline machine's state is cut short. */
@@ -271,8 +286,8 @@ export class HeadSubscriber extends WakeableWorker {
   /** `silent`: the members that did not answer the listing of `heads`. */
   #gapsOf(heads: readonly Head[], silent: ReadonlySet<PeerId>): MergeGaps {
     const { membership } = this.#deps
-    const isMissed = ({ peer, root }: Head): boolean =>
-      this.#unavailable.get(peer) === `${root}` && this.#mergedRoots.get(peer) !== `${root}` && !this.#hasLeft(peer)
+    const isMissed = (head: Head): boolean =>
+      this.#wasUnavailable(head) && !this.#hasMerged(head.peer, head.root) && !this.#hasLeft(head.peer)
 
     return {
       unreached: [...silent].filter((peer) => this.doubt || membership.member(peer)?.liveness !== 'dead'),
@@ -286,9 +301,13 @@ export class HeadSubscriber extends WakeableWorker {
     const { clock } = this.#deps
     const gaps = await this.catchUp(signal)
 
+    // Wait for a machine while it is at work, its newest state is missing here, and it has grouped no further state.
     const isAwaited = ({ peer, root, grouped, acceptsPushes, isScanning }: Head): boolean => {
       const isWorking = acceptsPushes === true && !isScanning && !this.#isAway(peer)
-      return isWorking && !this.#folder.state.remote.has(root) && grouped!.equals(this.#heads.get(peer)?.grouped)
+      if (!isWorking || this.#folder.state.remote.has(root)) return false
+
+      const groupedNow = this.#heads.get(peer)?.grouped
+      return grouped!.equals(groupedNow)
     }
     const awaited = this.#folder.others.filter(isUngrouped).filter(isAwaited)
 
@@ -298,11 +317,12 @@ export class HeadSubscriber extends WakeableWorker {
     return awaited.length > 0 ? await this.catchUp(signal) : gaps
   }
 
+  /** Merges a state. Callers that ask for the same state at the same time share one merge. */
   #join(root: CID, signal: AbortSignal): Promise<void> {
     const key = root.toString()
     const running = this.#runningMerges.get(key)
-    const work =
-      running?.isOver === false ? running : new SharedWork((signal) => this.#folder.state.join(root, { signal }))
+    const isRunning = running !== undefined && !running.isOver
+    const work = isRunning ? running : new SharedWork((signal) => this.#folder.state.join(root, { signal }))
     this.#runningMerges.set(key, work)
 
     return work.wait({ signal }).finally(() => {
@@ -408,43 +428,61 @@ export class HeadSubscriber extends WakeableWorker {
     return unreached
   }
 
+  /** One round: polls for heads if that is due, merges what is new, and says when the next round is due. */
   async #joinAll(signal: AbortSignal): Promise<StepResult> {
-    const { clock, log } = this.#deps
     const poll = this.#duePoll()
     if (poll === 'sample') await this.#sample(signal)
     const unreached = poll === 'listing' ? await this.#list(signal) : undefined
 
     this.#failure = undefined
     for (const head of this.#headsInOrder()) {
-      const { peer, root, machine } = head
       // Let the first scan begin now, instead of after the slow search for an offline machine's state.
-      if (this.#isAway(peer) && this.#folder.state.cid) this.#folder.arrival.complete()
-      if (this.#mergedRoots.get(peer) === root.toString()) continue
-      if (clock.monotonicMs() < (this.#formerDueMs.get(peer) ?? 0) && this.#hasLeft(peer)) continue
+      if (this.#isAway(head.peer) && this.#folder.state.cid) this.#folder.arrival.complete()
+      if (!this.#isMergeDue(head)) continue
 
       try {
-        await this.#join(root, signal)
+        await this.#join(head.root, signal)
         this.#noteMerged(head)
       } catch (error) {
         signal.throwIfAborted()
-        this.#failure = `the changes from ${machine} cannot be fetched now: ${sentenceOf(error)}`
-        log.debug(this.#failure)
-        if (this.#hasLeft(peer)) this.#formerDueMs.set(peer, clock.monotonicMs() + folderLimits.formerHeadMs)
+        this.#noteFailure(head, error)
       }
     }
 
     if (this.#failure || this.#heads.size === 0 || !this.#folder.state.cid) await this.#joinKept(signal)
     await this.#earlier.merge(this.#folder.state, signal)
+
     // Every member's state is merged, so this machine knows all writes that were made under its writer IDs.
     if (unreached?.size === 0 && this.#hasMergedAll()) {
       this.#folder.writers.confirm()
       this.#isConfirmed = true
     }
 
+    return this.#nextRound()
+  }
+
+  /** False if the state is merged already, or if it is a former member's and was searched for in vain recently. */
+  #isMergeDue({ peer, root }: Head): boolean {
+    if (this.#hasMerged(peer, root)) return false
+
+    const isPostponed = this.#deps.clock.monotonicMs() < (this.#formerDueMs.get(peer) ?? 0)
+    return !(isPostponed && this.#hasLeft(peer))
+  }
+
+  #noteFailure({ peer, machine }: Head, error: unknown): void {
+    const { clock, log } = this.#deps
+    this.#failure = `the changes from ${machine} cannot be fetched now: ${sentenceOf(error)}`
+    log.debug(this.#failure)
+    if (this.#hasLeft(peer)) this.#formerDueMs.set(peer, clock.monotonicMs() + folderLimits.formerHeadMs)
+  }
+
+  #nextRound(): StepResult {
     if (this.#failure) return { next: 'later', delayMs: folderLimits.retryMs, idleMs: times.idlePollMs }
-    const askInMs = this.#askedAtMs + folderLimits.headsEveryMs - clock.monotonicMs()
+
+    const askInMs = this.#askedAtMs + folderLimits.headsEveryMs - this.#deps.clock.monotonicMs()
     const calmMs = askInMs > 0 ? askInMs : folderLimits.headsEveryMs
-    return whileActive(this.#isCalm ? calmMs : folderLimits.retryMs, { unless: !this.#earlier.areMerged })
+    const delayMs = this.#isCalm ? calmMs : folderLimits.retryMs
+    return whileActive(delayMs, { unless: !this.#earlier.areMerged })
   }
 
   /**
@@ -465,7 +503,7 @@ export class HeadSubscriber extends WakeableWorker {
   async #heldStates(signal: AbortSignal): Promise<CID[]> {
     const { state, replication } = this.#folder
     const heads = this.#headsInOrder()
-    const isMissed = heads.some(({ peer, root }) => this.#isAway(peer) && this.#mergedRoots.get(peer) !== `${root}`)
+    const isMissed = heads.some(({ peer, root }) => this.#isAway(peer) && !this.#hasMerged(peer, root))
 
     // If there is no state here and all writers have left, accept the holders' states even if they are not trusted. As
     // in a restore from a recovery kit, an unsigned state is better than none.

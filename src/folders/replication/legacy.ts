@@ -154,17 +154,29 @@ export async function legacyStatus(
   if (holders.length >= needed) return { ...counts, state: 'safe' }
 
   // If a member is available, `LegacyStatePinner` will pin the new state on it within half a minute.
-  const isFree = ({ peer, liveness }: (typeof storageMembers)[number]): boolean =>
-    liveness === 'alive' && peer !== self && !others.some((head) => head.peer === peer)
-  const hasCandidate = storageMembers.some(isFree) || (others.length === 0 && storageMembers.length > 1)
-  const willBePinned = !pin && peersWithCopy.size < needed && hasCandidate
+  const willBePinned = !pin && peersWithCopy.size < needed && hasFreeMember(storageMembers, self, others)
   const isFetchedElsewhere = expectedHeads.some((head) => !hasAll(head) && pins.awayMs(head.peer) === 0)
   const isCopying = !roots.isWhole || willBePinned || pin?.state === 'copying' || isFetchedElsewhere
   if (isCopying) return { ...counts, state: 'copying' }
 
   const isAnyAway = expectedHeads.some(({ peer }) => pins.awayMs(peer) > 0)
   const cause = isAnyAway ? 'away' : causeOfWaiting(pin)
-  return { ...counts, state: 'waiting', ...(cause && { cause }), ...(pin?.why !== undefined && { why: pin.why }) }
+  const waiting: Replication = { ...counts, state: 'waiting' }
+  if (cause) waiting.cause = cause
+  if (pin?.why !== undefined) waiting.why = pin.why
+  return waiting
+}
+
+/** True if a member that does not have the folder open could keep a copy. `others` are the heads of those that do. */
+function hasFreeMember(
+  storageMembers: ReturnType<Membership['members']>,
+  self: PeerId,
+  others: readonly Head[],
+): boolean {
+  if (others.length === 0 && storageMembers.length > 1) return true
+
+  const hasOpen = (peer: PeerId): boolean => peer === self || others.some((head) => head.peer === peer)
+  return storageMembers.some(({ peer, liveness }) => liveness === 'alive' && !hasOpen(peer))
 }
 
 function causeOfWaiting(pin: PinInfo | undefined): Replication['cause'] {
@@ -208,6 +220,25 @@ interface Measured extends MeasuredDag {
 /** The most states that are pinned at once while members are still fetching the latest ones. */
 const pinnedStatesMax = 16
 
+function isHeld(pin: PinInfo | undefined): boolean {
+  return pin?.state === 'held' || (pin?.state === 'waiting' && pin.held > 0)
+}
+
+/**
+ * The pinned states to unpin: all before the newest one that members hold. It does not wait until they hold the current
+ * state: in a folder that changes constantly, that may never happen.
+ */
+function obsoleteStates(
+  pinned: readonly string[],
+  { newestHeld, needsPin }: { newestHeld: string | undefined; needsPin: boolean },
+): string[] {
+  const obsolete = newestHeld === undefined ? [] : pinned.slice(0, pinned.indexOf(newestHeld))
+
+  // At the limit, the current state takes the place of the newest pinned one.
+  if (needsPin && pinned.length - obsolete.length >= pinnedStatesMax) obsolete.push(pinned.at(-1)!)
+  return obsolete
+}
+
 /** Pins the folder's state on members that do not have it open, to make up the required copies. */
 export class LegacyStatePinner implements Worker {
   readonly name: string
@@ -229,7 +260,7 @@ export class LegacyStatePinner implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { records, pins, copies } = this.#deps
+    const { records, pins } = this.#deps
     const { state, options } = this.#folder
     const later: StepResult = { next: 'later', delayMs: folderLimits.copiesEveryMs }
     const { cid } = state
@@ -245,42 +276,59 @@ export class LegacyStatePinner implements Worker {
     const recent = pinned.slice(-pinnedStatesMax)
     const recentPins = await Promise.all(recent.map((root) => pins.status(CID.parse(root), { signal })))
 
-    // While machines with the folder tend to sleep, keep as many copies on other members as before, or they would be
-    // transferred again each night. Those copies move on to the current state, so that purged content is released.
-    const formerCopies = areReliable
-      ? 0
-      : Math.min(recentPins.at(-1)?.copies ?? 0, copies() - 1, this.#freeMemberCount())
-    const wantedCopies = Math.max(0, copies() - machines.length, formerCopies)
+    const wantedCopies = this.#wantedCopies(machines, { lastPin: recentPins.at(-1), areReliable })
     const asking = wantedCopies > 0 ? `; other members are asked to keep ${wantedCopies} more` : ''
     this.#statusText = `copies on machines that have the folder open: ${machines.length}${asking}`
 
-    const current = cid.toString()
-    const currentPin = recentPins[recent.indexOf(current)]
-    const isMissing = wantedCopies > (currentPin?.copies ?? 0)
-    const isHeld = (pin: PinInfo | undefined) => pin?.state === 'held' || (pin?.state === 'waiting' && pin.held > 0)
+    const pinsByRoot = recent.map((root, at) => ({ root, pin: recentPins[at] }))
+    const currentPin = pinsByRoot.find(({ root }) => root === cid.toString())?.pin
+    const needsPin = wantedCopies > (currentPin?.copies ?? 0)
+    const newestHeld = pinsByRoot.findLast(({ pin }) => isHeld(pin))?.root
 
-    // Unpin every state before the newest one that members hold. Do not wait until they hold the current state: in a
-    // folder that changes constantly, that may never happen.
-    const held = recent[recentPins.findLastIndex(isHeld)]
-    const beforeHeld = held === undefined ? [] : pinned.slice(0, pinned.indexOf(held))
-    const obsolete = wantedCopies === 0 ? [...pinned] : beforeHeld
-    // At the limit, the current state takes the place of the newest pinned one.
-    if (isMissing && pinned.length - obsolete.length >= pinnedStatesMax) obsolete.push(pinned.at(-1)!)
+    const obsolete = wantedCopies === 0 ? pinned : obsoleteStates(pinned, { newestHeld, needsPin })
     const remaining = pinned.filter((root) => !obsolete.includes(root))
-
     for (const root of obsolete) await pins.unpin(CID.parse(root), { isFinal: true, isAutomatic: true, signal })
     if (obsolete.length > 0) await records.setPinned(options.id, remaining, { signal })
-    if (!isMissing) return later
+
+    if (needsPin) await this.#pin(cid, { remaining, machines, copies: wantedCopies, signal })
+    return later
+  }
+
+  /** How many copies other members must keep, besides the `machines` that have the folder open. */
+  #wantedCopies(
+    machines: readonly PeerId[],
+    { lastPin, areReliable }: { lastPin: PinInfo | undefined; areReliable: boolean },
+  ): number {
+    const copies = this.#deps.copies()
+    const lackingCopies = Math.max(0, copies - machines.length)
+    if (areReliable) return lackingCopies
+
+    // While machines with the folder tend to sleep, keep as many copies on other members as before, or they would be
+    // transferred again each night. Those copies move on to the current state, so that purged content is released.
+    const formerCopies = Math.min(lastPin?.copies ?? 0, copies - 1, this.#freeMemberCount())
+    return Math.max(lackingCopies, formerCopies)
+  }
+
+  /** Pins a state in addition to the `remaining` ones. */
+  async #pin(
+    cid: CID,
+    {
+      remaining,
+      machines,
+      copies,
+      signal,
+    }: { remaining: string[]; machines: PeerId[]; copies: number; signal: AbortSignal },
+  ): Promise<void> {
+    const { records, pins } = this.#deps
+    const { id, name } = this.#folder.options
 
     // Record the pin before making it, so that the machine that continues after a crash can remove it.
-    await records.setPinned(options.id, [...new Set([...remaining, current])], { signal })
+    await records.setPinned(id, [...new Set([...remaining, cid.toString()])], { signal })
 
     // Exclude the machines that have the folder open: they fetch all of it anyway.
     const others = [...new Set([...machines, ...this.#folder.others.map(({ peer }) => peer)])]
-    const series = { name: options.id, others }
     const sizeBytes = await this.#measure(cid, { signal })
-    await pins.pin(cid, { copies: wantedCopies, series, label: options.name, sizeBytes, signal })
-    return later
+    await pins.pin(cid, { copies, series: { name: id, others }, label: name, sizeBytes, signal })
   }
 
   /**

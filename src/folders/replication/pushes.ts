@@ -1,7 +1,9 @@
-// Pushes a small edit of a directory to the other machines in one request, and receives theirs. While every target (see
-// push-plan.ts) has given a receipt for each edit, adding the edits to the groups waits for a checkpoint, which adds
-// them together. A receipt only permits that delay: it never counts as a proven copy. Any other change, a missing
-// receipt, a change of the members or a listing of the heads ends the delay.
+// Pushes a small edit of a directory to the other machines in one request, and receives theirs.
+//
+// Normally each new state is added to the folder's *groups*, the block lists by which it is replicated. While every
+// target (push-plan.ts) answers each pushed edit with a *receipt*, that is delayed: the edits form a *series*, and a
+// *checkpoint* adds them together. A receipt only permits that delay: it never counts as a proven copy. Any other
+// change, a missing receipt, a change of the members or a listing of the heads ends the series.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
@@ -126,35 +128,39 @@ export class Pushes implements AsyncDisposable {
 
   /** Stops delaying the grouping of pushed edits, and waits briefly until their copies are proven. Never throws. */
   async checkpoint(): Promise<void> {
-    const { clock } = this.#deps
+    const { clock, log } = this.#deps
     const { cid } = this.#folder.state
-
-    // Waits for the groups to have proven copies of `cid`, unless a newer state replaces it. If the author does not
-    // group a private folder's state in time, this machine does.
-    const untilProven = async (signal: AbortSignal): Promise<void> => {
-      const authorDueMs = clock.monotonicMs() + folderLimits.checkpointAuthorMs
-      while (this.#folder.state.cid === cid) {
-        if (this.#hasUnreadableState && clock.monotonicMs() >= authorDueMs) this.#set.appendNow()
-        await sleep(clock, folderLimits.checkpointPollMs, signal)
-
-        if (!this.#set.covered?.equals(cid)) continue
-        const { state } = await this.#set.status({ signal })
-        if (state !== 'copying') return
-      }
-    }
 
     const mustPassOn = this.#hasUnreadableState && (this.author !== undefined || this.#isClosed)
     const isDue = this.#series !== undefined || mustPassOn
     if (isDue) {
       this.#endSeries()
-      this.#checkpointing = withDeadline(clock, folderLimits.checkpointWaitMs, 'a checkpoint', untilProven).catch(
-        logged(this.#deps.log, 'complete a checkpoint'),
-      )
+      const untilProven = (signal: AbortSignal): Promise<void> => this.#untilProven(cid, signal)
+      const proven = withDeadline(clock, folderLimits.checkpointWaitMs, 'a checkpoint', untilProven)
+      this.#checkpointing = proven.catch(logged(log, 'complete a checkpoint'))
     }
 
     const checkpointing = this.#checkpointing
     await checkpointing
     if (this.#checkpointing === checkpointing) this.#checkpointing = undefined
+  }
+
+  /**
+   * Waits for the groups to have proven copies of the state `cid`, unless a newer state replaces it. If the author does
+   * not group a private folder's state in time, this machine does.
+   */
+  async #untilProven(cid: CID | undefined, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps
+    const authorDueMs = clock.monotonicMs() + folderLimits.checkpointAuthorMs
+
+    while (this.#folder.state.cid === cid) {
+      if (this.#hasUnreadableState && clock.monotonicMs() >= authorDueMs) this.#set.appendNow()
+      await sleep(clock, folderLimits.checkpointPollMs, signal)
+
+      if (!this.#set.covered?.equals(cid)) continue
+      const { state } = await this.#set.status({ signal })
+      if (state !== 'copying') return
+    }
   }
 
   /** Takes a last checkpoint if one is needed, so call it while the folder's workers still run. */
@@ -177,9 +183,8 @@ export class Pushes implements AsyncDisposable {
    * On each new state: continues the series if the state was pushed here, pushes it if possible, or ends the series.
    */
   #noteChange(): void {
-    const { membership, copies, staging, log } = this.#deps
-    const { state, others, options } = this.#folder
-    const { edited } = state
+    const { log } = this.#deps
+    const { edited } = this.#folder.state
 
     this.#needsHead = false
     if (this.author) {
@@ -187,11 +192,7 @@ export class Pushes implements AsyncDisposable {
       return
     }
 
-    const acceptors = others.filter(({ peer, acceptsPushes }) => acceptsPushes && staging?.isWriter(options.id, peer))
-    const accepting = new Set(acceptors.map(({ peer }) => peer))
-    const dependent = new Set(this.#set.isSealed ? others.map(({ peer }) => peer) : [])
-    const cluster = { self: membership.self, members: membership.members(), copies: copies(), accepting, dependent }
-    const plan = edited && this.#mayPush(edited) && planPush({ ...cluster, holders: this.#set.holders() })
+    const plan = edited && this.#planFor(edited)
     if (!plan) {
       this.#endSeries()
       return
@@ -210,8 +211,29 @@ export class Pushes implements AsyncDisposable {
       })
   }
 
+  /** The machines to push an edit to. Undefined if it must be replicated through the groups instead. */
+  #planFor(edited: Edited): ReturnType<typeof planPush> | undefined {
+    if (!this.#mayPush(edited)) return undefined
+
+    const { membership, copies, staging } = this.#deps
+    const { others, options } = this.#folder
+    const acceptors = others.filter(({ peer, acceptsPushes }) => acceptsPushes && staging?.isWriter(options.id, peer))
+    // Other machines read a private folder only from its groups, so each of them depends on the push.
+    const dependents = this.#set.isSealed ? others : []
+
+    return planPush({
+      self: membership.self,
+      members: membership.members(),
+      copies: copies(),
+      accepting: new Set(acceptors.map(({ peer }) => peer)),
+      dependent: new Set(dependents.map(({ peer }) => peer)),
+      holders: this.#set.holders(),
+    })
+  }
+
   #mayPush({ before, after, contentBytes }: Edited): boolean {
     const series = this.#series
+    // The targets must have the state before the edit: from a series that has room for more, or from the groups.
     const hasBase = series
       ? series.unanswered < folderLimits.pushesWaitingMax && series.sentBytes < folderLimits.checkpointBytes
       : this.#set.covered?.equals(before.cid) === true
