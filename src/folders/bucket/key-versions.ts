@@ -100,10 +100,7 @@ export class KeyVersions {
   /** Reads the newest stored version, and implies further ones if the folder's file no longer matches it. */
   async #readVersions(state: State): Promise<void> {
     const file = this.latest
-    const { row } = this.place
-    const { bucket, top, forgottenMs } = state
-
-    const keyRow = await this.#nodes.row(bucket?.names, nameOfKey(this.key))
+    const keyRow = await this.#nodes.row(state.bucket?.names, nameOfKey(this.key))
     this.#directory = keyRow?.below
     const newest = await firstOf(this.#stored())
     const highestRow = await firstOf(versionRows(this.#nodes, this.#directory, { withDeleted: true }))
@@ -111,24 +108,35 @@ export class KeyVersions {
 
     this.#implied = []
     this.latest = newest
-    const isUpToDate = file ? isSameFile(file, newest) : !row && !newest
+    const isUpToDate = file ? isSameFile(file, newest) : !this.place.row && !newest
     if (isUpToDate) return
 
-    // The file was changed outside S3. Imply a version for each content that it has had since.
-    const sinceMs = await versionedSinceMs(this.#nodes, state)
-    const unstored = this.#endedSince(this.#directory?.latestMs ?? sinceMs)
+    // The file was changed or deleted outside S3.
+    this.#implyContents(file, await versionedSinceMs(this.#nodes, state))
+    if (!file) this.#implyDeleteMarker(state)
+  }
+
+  /** Implies a version for each content that the file has had since its last stored one, ending with `file`. */
+  #implyContents(file: KeyVersion | undefined, versionedMs: number): void {
+    const unstored = this.#endedSince(this.#directory?.latestMs ?? versionedMs)
     if (file) unstored.push(file)
+
     for (const version of unstored) {
       if (isSameFile(version, this.latest)) continue
-      const isNull = !this.latest && version.writtenMs <= sinceMs
+      const isNull = !this.latest && version.writtenMs <= versionedMs
       this.#imply({ ...version, isNull })
     }
+  }
 
+  /** Implies a delete marker, unless the latest version is one already or there is none. */
+  #implyDeleteMarker({ top, forgottenMs }: State): void {
     const { current } = this
-    if (file || !current) return
-    // The file was deleted outside S3, so imply a delete marker. If the time of the deletion was purged or has expired,
-    // use the latest possible time.
-    const deletedMs = row?.past[0]?.untilMs ?? Math.max(current.writtenMs, row ? top!.latestMs : forgottenMs)
+    if (!current) return
+
+    // If the time of the deletion was purged or has expired, use the latest possible time.
+    const { row } = this.place
+    const latestPossibleMs = Math.max(current.writtenMs, row ? top!.latestMs : forgottenMs)
+    const deletedMs = row?.past[0]?.untilMs ?? latestPossibleMs
     this.#imply(this.#version(current.id, undefined, deletedMs))
   }
 
@@ -222,9 +230,7 @@ export class KeyVersions {
     const [version] = removedVersions
     if (!version) return []
 
-    const puts = this.settings.versioning
-      ? [...this.#impliedPuts(), ...removedVersions.flatMap((gone) => this.#puts(gone)).map(removal)]
-      : this.#tagPuts(undefined)
+    const puts = this.#removalPuts(removedVersions)
     if (version.id !== this.latest?.id) return puts
 
     // The latest version is removed, so the next one becomes the folder's file.
@@ -250,6 +256,7 @@ export class KeyVersions {
     return version?.key === this.key ? version : undefined
   }
 
+  /** A version without tags or locks. It is a delete marker if `file` is undefined. */
   #version(id: string, file: FileItem | undefined, writtenMs: number): KeyVersion {
     return {
       id,
@@ -267,11 +274,21 @@ export class KeyVersions {
     }
   }
 
+  #removalPuts(versions: readonly KeyVersion[]): BucketPut[] {
+    if (!this.settings.versioning) return this.#tagPuts(undefined)
+
+    const impliedPuts = this.#impliedPuts()
+    const versionPuts = versions.flatMap((version) => this.#puts(version))
+    return [...impliedPuts, ...versionPuts.map(removal)]
+  }
+
+  /** The puts that store the implied versions. Versions carry their own tags, so the key's tags are removed. */
   #impliedPuts(): BucketPut[] {
     const versionPuts = [this.#displaced, ...this.#implied].flatMap((version) => this.#puts(version))
     return [...versionPuts, ...this.#tagPuts(undefined)]
   }
 
+  /** The puts that store a version. A null version also gets a note with its ID, by which `find` looks it up. */
   #puts(version: KeyVersion | undefined): BucketPut[] {
     if (!version) return []
 
@@ -285,6 +302,7 @@ export class KeyVersions {
     return `${nameOfKey(this.key)}.tags`
   }
 
+  /** The puts that store a version's tags for the key itself, or that remove the key's tags if it has none. */
   #tagPuts(version: KeyVersion | undefined): BucketPut[] {
     const note = version?.tags.length ? tagRecords.encode({ of: identityOf(version), tags: version.tags }) : undefined
     return note || this.#hasTags ? [notePut(this.#tagsPath, note)] : []

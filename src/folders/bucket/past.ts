@@ -63,9 +63,11 @@ export async function versionsAt(
     }
   }
 
+  // If `names` is a single file with S3 versions, only its key must be searched.
   const place = names.length > 0 ? await placeAt(nodes, state.top, names) : undefined
   const keyDirectory = await directoryOf(nodes, state, names)
-  if (keyDirectory && !place?.row?.below) {
+  const isDirectory = place?.row?.below !== undefined
+  if (keyDirectory && !isDirectory) {
     await searchKey(keyDirectory)
     return found
   }

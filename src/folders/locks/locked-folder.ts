@@ -126,18 +126,29 @@ export class LockedFolder implements BlockReader {
     const first = await this.#firstReadable(this.states)
     const cutMs = Math.max(atMs, first?.seenMs ?? 0)
 
-    // For each key, take the newest readable state that had arrived by `cutMs`.
+    const arrived = await this.#newestArrivedBy(cutMs)
+    const found = await this.#withLateArrivals(arrived, cutMs)
+    return await this.#merge(found)
+  }
+
+  /** For each key, the newest readable state that had arrived by `cutMs`. */
+  async #newestArrivedBy(cutMs: number): Promise<Seen[]> {
     const found: Seen[] = []
     for (const ofKey of Map.groupBy(this.states, ({ key }) => key).values()) {
       const newestFirst = ofKey.filter(({ seenMs }) => seenMs <= cutMs).reverse()
       const newest = await this.#firstReadable(newestFirst)
       if (newest) found.push(newest)
     }
+    return found
+  }
 
-    // Also consider states that arrived shortly after `cutMs`, since they may contain the last writes from before it.
+  /** Adds states that arrived shortly after `cutMs`, since they may contain the last writes from before it. */
+  async #withLateArrivals(arrived: readonly Seen[], cutMs: number): Promise<Seen[]> {
     const lagEndMs = cutMs + folderLimits.lockedStateLagMs
-    const lagging = this.states.filter(({ seenMs }) => seenMs > cutMs && seenMs <= lagEndMs)
-    for (const locked of lagging) {
+    const late = this.states.filter(({ seenMs }) => seenMs > cutMs && seenMs <= lagEndMs)
+
+    const found = [...arrived]
+    for (const locked of late) {
       const next = await this.read(locked)
       if (!next) continue
 
@@ -146,8 +157,11 @@ export class LockedFolder implements BlockReader {
       if (changedMs > cutMs && found.length > 0) break
       if (found.every((earlier) => changedMsOf(earlier) < changedMs)) found.push(next)
     }
+    return found
+  }
 
-    // Merge the concurrent states, in the order of their arrival.
+  /** Merges the states that no other one supersedes, in the order of their arrival. */
+  async #merge(found: readonly Seen[]): Promise<Seen | undefined> {
     const latest = found.filter((seen) => !found.some((other) => supersedes(other, seen)))
     const [oldest, ...others] = latest.sort((a, b) => a.seenMs - b.seenMs)
     if (!oldest) return undefined

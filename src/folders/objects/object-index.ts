@@ -111,29 +111,35 @@ export class ObjectIndex {
   }
 
   async #follow(options: Abortable): Promise<void> {
-    const { state, store } = this.#folder
-    const keep = (name: 'next' | 'done', root: CID, more = {}): Promise<void> =>
-      store.pins.keep(this.#rootName(name), root, { metadataOnly: true, ...more })
-
     // Finish an interrupted pass first. It has written some rows of its target state, which no other diff would
-    // correct. The targets are functions, so that the current state is read only after that pass.
-    for (const readTarget of [() => this.#root('next'), () => state.cid]) {
-      const done = this.#root('done')
-      const next = readTarget()
-      if (!next || done?.equals(next)) continue
+    // correct.
+    const interrupted = this.#root('next')
+    if (interrupted && !this.#isIndexed(interrupted)) await this.#indexUpTo(interrupted, options)
 
-      await keep('next', next)
-      const [before, now] = await Promise.all([done, next].map((root) => root && readState(store, root, options)))
+    const current = this.#folder.state.cid
+    if (current && !this.#isIndexed(current)) await this.#indexUpTo(current, options)
+  }
 
-      const batch: TableOperation[] = done ? [] : [{ put: revisionRow, value: Uint8Array.of(1) }]
-      for await (const operation of this.#allChanges(before, now!)) {
-        options.signal?.throwIfAborted()
-        batch.push(operation)
-        if (batch.length === limits.tableBatchMax) await this.#table.write(batch.splice(0))
-      }
-      await this.#table.write(batch)
-      await keep('done', next, { drops: this.#rootName('next') })
+  #isIndexed(root: CID): boolean {
+    return this.#root('done')?.equals(root) === true
+  }
+
+  /** One pass: applies the differences between the last indexed state and the state `next`. */
+  async #indexUpTo(next: CID, options: Abortable): Promise<void> {
+    const { store } = this.#folder
+    const done = this.#root('done')
+    await store.pins.keep(this.#rootName('next'), next, { metadataOnly: true })
+    const [before, now] = await Promise.all([done && readState(store, done, options), readState(store, next, options)])
+
+    const batch: TableOperation[] = done ? [] : [{ put: revisionRow, value: Uint8Array.of(1) }]
+    for await (const operation of this.#allChanges(before, now)) {
+      options.signal?.throwIfAborted()
+      batch.push(operation)
+      if (batch.length === limits.tableBatchMax) await this.#table.write(batch.splice(0))
     }
+    await this.#table.write(batch)
+
+    await store.pins.keep(this.#rootName('done'), next, { metadataOnly: true, drops: this.#rootName('next') })
   }
 
   async *#allChanges(before: State | undefined, now: State): AsyncGenerator<TableOperation> {
@@ -152,6 +158,7 @@ export class ObjectIndex {
     }
   }
 
+  /** The operations for the changes within the directory at the path `above`. `top` is the root of the new state. */
   async *#changes(
     before: Directory | undefined,
     now: Directory | undefined,

@@ -30,18 +30,8 @@ export async function laterMoves(
   extent: Extent,
   ended: readonly EndedFile[],
 ): Promise<Map<string, string>> {
-  const departures: DepartedFile[] = []
-  for (const { path, row, version } of ended) {
-    const departure = departureOf(row, lastOf(row, version))
-    if (departure) departures.push({ path, version, ...departure })
-  }
-  const destinations = await destinationsOf(nodes, top, departures)
-
-  const undamaged = onlyMoved(destinations)
-  let lastDamageMs = snapshot.atMs
-  for (const { version } of ended) {
-    if (belongsTo(extent, version) && !undamaged.has(version)) lastDamageMs = Math.max(lastDamageMs, version.untilMs)
-  }
+  const destinations = await destinationsOf(nodes, top, departuresOf(ended))
+  const lastDamageMs = lastDamageMsOf(snapshot, extent, ended, onlyMoved(destinations))
 
   // A move counts as later work only if it came after the last damage. If it also changed the file's name, it must have
   // come more than `pauseMs` later: ransomware may give the files their new extension only after it has encrypted them
@@ -67,6 +57,29 @@ export async function laterMoves(
   }
 
   return new Map(moves.entries().filter(([from, to]) => from !== to))
+}
+
+function departuresOf(ended: readonly EndedFile[]): DepartedFile[] {
+  const departures: DepartedFile[] = []
+  for (const { path, row, version } of ended) {
+    const departure = departureOf(row, lastOf(row, version))
+    if (departure) departures.push({ path, version, ...departure })
+  }
+  return departures
+}
+
+/** When the mass change last deleted or rewrote a file. The `undamaged` versions were only moved, and do not count. */
+function lastDamageMsOf(
+  snapshot: MassSnapshot,
+  extent: Extent,
+  ended: readonly EndedFile[],
+  undamaged: ReadonlySet<Version>,
+): number {
+  let lastMs = snapshot.atMs
+  for (const { version } of ended) {
+    if (belongsTo(extent, version) && !undamaged.has(version)) lastMs = Math.max(lastMs, version.untilMs)
+  }
+  return lastMs
 }
 
 /** The versions that were ended by a move which kept their name or their content. */

@@ -108,59 +108,98 @@ async function withoutMoved(nodes: Nodes, emptied: Pair[], whole: Pair): Promise
 
 /** Throws if a node cannot be read. */
 export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: Measuring = {}): Promise<Measured> {
-  const { nodes, clock, random } = deps
-  const breaks = new Breaks(clock)
+  const breaks = new Breaks(deps.clock)
   const pair = { before, now, enters: isWatched }
-  const gainedCounts = new BlockIndex(random)
-  const totals = { deleted: 0, rewritten: 0, added: 0, moved: 0, restored: 0, firstMs: undefined as number | undefined }
+  const tally = new LossTally()
 
-  // Count the content that has appeared, by CID. It accounts for files that were moved.
-  for await (const files of differingFiles(nodes, pair)) {
+  // First count the content that has appeared, by CID. It accounts for files that were moved.
+  const gainedCounts = new BlockIndex(deps.random)
+  for await (const files of differingFiles(deps.nodes, pair)) {
     await breaks.due(how)
-    for (const { come, before } of files) {
-      for (const { item, dot } of come) {
-        increment(gainedCounts, item.cid)
-        if (filesOf(before).length === 0) totals.added++
-        if (isRestore(dot) && before?.past.some((version) => isSameContent(version.item, item))) totals.restored++
+    for (const file of files) {
+      for (const entry of file.come) {
+        increment(gainedCounts, entry.item.cid)
+        tally.noteGain(entry, file.before)
       }
     }
   }
 
-  const deletedCounts = new BlockIndex(random)
-  let copyCounts: BlockIndex | undefined
-  // Count the copies only on first use: that may read the whole map, and a plain move does not need it.
-  const isCopied = async ({ item }: FileEntry): Promise<boolean> => {
-    copyCounts ??= await countWritten(deps, now, how)
-    return deletedCounts.get(item.cid)! <= (copyCounts.get(item.cid) ?? 0)
-  }
-
-  const lossesByWriter = new Map<string, number>()
-  const noteLoss = (kind: 'deleted' | 'rewritten', version: Version | undefined): void => {
-    totals[kind]++
-    if (!version?.by) return
-    totals.firstMs = Math.min(totals.firstMs ?? version.untilMs, version.untilMs)
-    lossesByWriter.set(version.by.writer, (lossesByWriter.get(version.by.writer) ?? 0) + 1)
-  }
-
-  // Classify the content that is gone as moved or lost.
-  for await (const files of differingFiles(nodes, pair)) {
+  // Then classify the content that is gone as moved or lost.
+  const deletions = new DeletedCopies(deps, now, how)
+  for await (const files of differingFiles(deps.nodes, pair)) {
     await breaks.due(how)
     for (const file of files) {
       for (const entry of file.gone) {
         const version = versionOf(entry, file.now)
         const isDeleted = filesOf(file.now).length === 0
-        if (isDeleted) increment(deletedCounts, entry.item.cid)
+        if (isDeleted) deletions.add(entry)
 
-        const isMoved = decrement(gainedCounts, entry) || (isDeleted && (await isCopied(entry)))
-        if (isMoved) totals.moved++
-        else if (how.counts?.(version, file) !== false) noteLoss(isDeleted ? 'deleted' : 'rewritten', version)
+        const hasReappeared = decrement(gainedCounts, entry)
+        const isMoved = hasReappeared || (isDeleted && (await deletions.hasCopy(entry)))
+        if (isMoved) tally.noteMove()
+        else if (how.counts?.(version, file) !== false) tally.noteLoss(isDeleted ? 'deleted' : 'rewritten', version)
       }
     }
   }
 
-  const mostLossesFirst = [...lossesByWriter].sort(([, a], [, b]) => b - a)
-  const [writer = ''] = mostLossesFirst[0] ?? []
-  return { ...totals, added: Math.max(0, totals.added - totals.moved), writer, machine: machineOf({ writer }) }
+  return tally.result()
+}
+
+/** Adds up a measurement. */
+class LossTally {
+  readonly #totals = { deleted: 0, rewritten: 0, added: 0, moved: 0, restored: 0 }
+  readonly #lossesByWriter = new Map<string, number>()
+  #firstMs: number | undefined
+
+  /** `before` is the earlier row of the path at which the entry has appeared. */
+  noteGain({ item, dot }: FileEntry, before: Row | undefined): void {
+    if (filesOf(before).length === 0) this.#totals.added++
+    if (isRestore(dot) && before?.past.some((version) => isSameContent(version.item, item))) this.#totals.restored++
+  }
+
+  noteMove(): void {
+    this.#totals.moved++
+  }
+
+  noteLoss(kind: 'deleted' | 'rewritten', version: Version | undefined): void {
+    this.#totals[kind]++
+    if (!version?.by) return
+
+    const { writer } = version.by
+    this.#firstMs = Math.min(this.#firstMs ?? version.untilMs, version.untilMs)
+    this.#lossesByWriter.set(writer, (this.#lossesByWriter.get(writer) ?? 0) + 1)
+  }
+
+  result(): Measured {
+    const mostLossesFirst = [...this.#lossesByWriter].sort(([, a], [, b]) => b - a)
+    const [writer = ''] = mostLossesFirst[0] ?? []
+    // A moved file was also counted as added at its new path.
+    const added = Math.max(0, this.#totals.added - this.#totals.moved)
+    return { ...this.#totals, added, firstMs: this.#firstMs, writer, machine: machineOf({ writer }) }
+  }
+}
+
+/** Matches deleted files with recent copies of them. Each copy accounts for one deletion. */
+class DeletedCopies {
+  readonly #deletedCounts: BlockIndex
+  readonly #countCopies: () => Promise<BlockIndex>
+  /** Counted only on first use: that may read the whole map, and a plain move does not need it. */
+  #copyCounts: BlockIndex | undefined
+
+  constructor(deps: LossesDeps, top: Directory | undefined, how: Measuring) {
+    this.#deletedCounts = new BlockIndex(deps.random)
+    this.#countCopies = () => countWritten(deps, top, how)
+  }
+
+  add({ item }: FileEntry): void {
+    increment(this.#deletedCounts, item.cid)
+  }
+
+  /** True if a copy is left for the file, which must be the last one added. */
+  async hasCopy({ item }: FileEntry): Promise<boolean> {
+    this.#copyCounts ??= await this.#countCopies()
+    return this.#deletedCounts.get(item.cid)! <= (this.#copyCounts.get(item.cid) ?? 0)
+  }
 }
 
 function increment(counts: BlockIndex, cid: CID): void {

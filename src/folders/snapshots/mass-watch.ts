@@ -36,6 +36,13 @@ interface Suspicion {
   isOwn: boolean
 }
 
+/** The files lost since a checkpoint. `lost` has the keys of the writes that had created them. */
+interface Measurement {
+  loss: Measured
+  purged: Put[]
+  lost: Set<string>
+}
+
 export class MassWatch extends WakeableWorker implements AsyncDisposable {
   readonly name: string
   readonly #deps: SnapshotsDeps
@@ -145,10 +152,13 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const now = { cid: cid!, state }
     const states = this.#states
 
+    // With fewer than two states there is no `last`, so the examined state always stays.
     const [before, last] = states.slice(-2)
-    // `last` is a peak if the number of files rose up to it and rises no further. Otherwise the new state replaces it.
-    const isPeak = last && filesIn(last) > filesIn(before!) && filesIn(now) <= filesIn(last)
-    if (last && (!isPeak || states.length > massLimits.checkpointsMax)) states.pop()
+    if (before && last) {
+      // `last` is a peak if the number of files rose up to it and rises no further. If not, the new state replaces it.
+      const isPeak = filesIn(last) > filesIn(before) && filesIn(now) <= filesIn(last)
+      if (!isPeak || states.length > massLimits.checkpointsMax) states.pop()
+    }
     states.push(now)
 
     this.#changedMs = this.#deps.clock.monotonicMs()
@@ -165,14 +175,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
 
   async #examine(): Promise<void> {
     const { clock } = this.#deps
-    const undone = this.#undoneIn
-    let states = this.#states
-    if (undone) {
-      states = [undone, ...states.filter(({ state }) => includes(state, undone.state))]
-      this.#window.checkpoints = []
-      this.#undoneIn = undefined
-    }
-    this.#states = states.slice(-1)
+    const states = this.#takeStates()
     if (states.length > 1) this.#examinedMs = clock.monotonicMs()
 
     this.#window.expire(clock.monotonicMs())
@@ -181,8 +184,22 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
       if (!isOngoing) this.#reported = undefined
     }
 
-    for (const [at, now] of states.slice(1).entries()) await this.#compare(states[at]!, now.state)
+    for (let at = 1; at < states.length; at++) await this.#compare(states[at - 1]!, states[at]!.state)
     await this.#keepCheckpoints()
+  }
+
+  /** Takes the queued states, and leaves the last one queued. After an undo, they begin with the state of the undo. */
+  #takeStates(): Stored[] {
+    const undone = this.#undoneIn
+    let states = this.#states
+    if (undone) {
+      states = [undone, ...states.filter(({ state }) => includes(state, undone.state))]
+      this.#window.checkpoints = []
+      this.#undoneIn = undefined
+    }
+
+    this.#states = states.slice(-1)
+    return states
   }
 
   /** Adds the losses between two states to the reported mass change if they continue it, otherwise to the window. */
@@ -194,8 +211,12 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     if (isPurge(before.state, now) && this.#window.losses < massLimits.smallFilesLeast) this.#window.checkpoints = []
 
     // Treat a failure as no losses: garbage collection may have deleted the earlier state.
+    const onFailure = (error: unknown): Version[] => {
+      logged(this.#deps.log, 'look for mass changes')(error)
+      return []
+    }
     const ended = await endedBetween(this.#folder.state.nodes, { before: before.state.top, now: now.top }).catch(
-      (error: unknown) => logged(this.#deps.log, 'look for mass changes')(error) ?? [],
+      onFailure,
     )
 
     if (this.#reported) {
@@ -216,11 +237,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     if (this.#hasNewLosses && this.#window.start) await this.#reports.current({ signal })
     if (this.#undoneIn) await this.#examine()
 
-    const isWorthMeasuring = this.#hasNewLosses || this.#suspicion !== undefined
-    const start = isWorthMeasuring ? this.#window.start : undefined
-    if (!start) this.#suspicion = undefined
-    this.#hasNewLosses = false
-
+    const start = this.#checkpointToMeasure()
     const nowMs = this.#deps.clock.monotonicMs()
     if (!start) return
 
@@ -232,32 +249,48 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
 
     // Record the suspicion before measuring, so that a failed measurement is retried.
     this.#suspicion = lastSuspicion ?? { atMs: nowMs, moved: 0, isOwn: true }
-    if (!lastSuspicion)
-      await this.#snapshots.removals
-        .refresh({ signal })
-        .catch(loggedUnlessAborted(this.#deps.log, 'read the removals of snapshots', signal))
+    if (!lastSuspicion) await this.#refreshRemovals(signal)
 
-    const { loss, purged, lost } = await this.#measure(start, signal)
+    const measurement = await this.#measure(start, signal)
+    const { loss } = measurement
     const threshold = massThreshold(filesIn(start))
-    if (lostOf(loss) - loss.restored < threshold) {
-      // Too few files are really lost. Forget those of the checkpoint's files that were only moved or restored.
-      const isStillLost = (dot: Dot): boolean => loss.restored === 0 && lost.has(keyOfDot(dot))
-      this.#window.retain((dot) => !hasSeen(start.state.vector, dot) || isStillLost(dot))
-      this.#suspicion = undefined
-      return
-    }
+    if (lostOf(loss) - loss.restored < threshold) return this.#dropSuspicion(start, measurement)
 
     const isOwn = isOwnWriter(this.#folder.options, loss.writer)
-    // An unfinished move looks like deletions alone. Rewrites, or deletions with additions of other content, are none.
-    const isNoMove = loss.rewritten + Math.min(loss.deleted, loss.added) >= threshold
     const hasStalled = isLate && loss.moved <= lastSuspicion.moved && !(isOwn && this.#isDiskBusy)
     this.#suspicion = { atMs: nowMs, moved: loss.moved, isOwn }
 
     // Report the change once it is clearly no move, has ended or has stalled. Another machine's ongoing change waits
     // for a second measurement, so that its author reports it first and it usually gets only one snapshot.
-    const isConfirmed = isNoMove && (isOwn || lastSuspicion !== undefined)
-    if (!isConfirmed && !isOver(isOwn) && !hasStalled) return
+    const isConfirmed = isNoMove(loss, threshold) && (isOwn || lastSuspicion !== undefined)
+    if (isConfirmed || isOver(isOwn) || hasStalled) await this.#report(start, measurement, signal)
+  }
 
+  /** The checkpoint before the recent losses, if they are new or still suspected. Without one, a suspicion ends. */
+  #checkpointToMeasure(): Checkpoint | undefined {
+    const isWorthMeasuring = this.#hasNewLosses || this.#suspicion !== undefined
+    this.#hasNewLosses = false
+
+    const start = isWorthMeasuring ? this.#window.start : undefined
+    if (!start) this.#suspicion = undefined
+    return start
+  }
+
+  /** Learns whether an admin has dismissed a mass change, whose losses then do not count. */
+  #refreshRemovals(signal: AbortSignal): Promise<unknown> {
+    const onFailure = loggedUnlessAborted(this.#deps.log, 'read the removals of snapshots', signal)
+    return this.#snapshots.removals.refresh({ signal }).catch(onFailure)
+  }
+
+  /** Too few files are really lost. Forgets those of the checkpoint's files that were only moved or restored. */
+  #dropSuspicion(start: Checkpoint, { loss, lost }: Measurement): void {
+    const isStillLost = (dot: Dot): boolean => loss.restored === 0 && lost.has(keyOfDot(dot))
+    this.#window.retain((dot) => !hasSeen(start.state.vector, dot) || isStillLost(dot))
+    this.#suspicion = undefined
+  }
+
+  /** Keeps the checkpoint as a snapshot, and warns of the mass change. */
+  async #report(start: Checkpoint, { loss, purged }: Measurement, signal: AbortSignal): Promise<void> {
     const { deleted, rewritten, added, machine, firstMs = 0 } = loss
     const facts = { loss: { deleted, rewritten, added, machine }, atMs: firstMs, purged }
     await this.#snapshots.keepBefore(start.state, facts, { signal })
@@ -274,10 +307,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   }
 
   /** Measures the losses since a checkpoint. `purged` and `lost` are collected as each lost file is counted. */
-  async #measure(
-    start: Checkpoint,
-    signal: AbortSignal,
-  ): Promise<{ loss: Measured; purged: Put[]; lost: Set<string> }> {
+  async #measure(start: Checkpoint, signal: AbortSignal): Promise<Measurement> {
     const { nodes, state } = this.#folder.state
     const purged: Put[] = []
     const lost = new Set<string>()
@@ -344,6 +374,11 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const cids = checkpoints.map(({ cid }) => cid)
     return this.#snapshots.local.keepCheckpoints(cids, { isDeferred })
   }
+}
+
+/** An unfinished move looks like deletions alone. So rewrites rule it out, as do deletions with other content added. */
+function isNoMove({ rewritten, deleted, added }: Measured, threshold: number): boolean {
+  return rewritten + Math.min(deleted, added) >= threshold
 }
 
 /**

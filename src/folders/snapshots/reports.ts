@@ -63,8 +63,14 @@ export class MassReports {
 
       const reports: Report[] = []
       for (const [at, kept] of open.entries()) {
-        if (await this.#isSuperseded(kept, open.slice(at + 1), options)) await this.#markUndone(kept)
-        else reports.push(...(await this.#report(kept, options)))
+        const later = open.slice(at + 1)
+        if (await this.#isSuperseded(kept, later, options)) {
+          await this.#markUndone(kept)
+          continue
+        }
+
+        const report = await this.#report(kept, options)
+        if (report) reports.push(report)
       }
       return reports
     })
@@ -130,30 +136,35 @@ export class MassReports {
 
   #markUndone({ ids }: Kept): Promise<void> {
     const sinceMs = Math.ceil(this.#deps.pins.passed.elapsedAtMostMs)
-    return this.#snapshots.removals.observe((observed) => [
-      ...observed.filter(({ id }) => !ids.includes(id)),
-      ...ids.map((id) => ({ id, sinceMs, ...observed.find((earlier) => earlier.id === id), isUndone: true })),
-    ])
+    return this.#snapshots.removals.observe((observed) => {
+      const others = observed.filter(({ id }) => !ids.includes(id))
+      const undone = ids.map((id) => {
+        // A snapshot that was observed before keeps the time of that observation.
+        const earlier = observed.find((observation) => observation.id === id)
+        return { id, sinceMs: earlier?.sinceMs ?? sinceMs, isUndone: true }
+      })
+      return [...others, ...undone]
+    })
   }
 
-  /** A list with the report of a mass change. It is empty if the change has been undone, which is then recorded. */
-  async #report(kept: Kept, options: Abortable & { isFresh?: boolean }): Promise<Report[]> {
+  /** The report of a mass change. Undefined if the change has been undone, which is then recorded. */
+  async #report(kept: Kept, options: Abortable & { isFresh?: boolean }): Promise<Report | undefined> {
     const { snapshot } = kept
     const { cid, state } = this.#folder.state
-    if (snapshot.kind !== 'massChange') return []
+    if (snapshot.kind !== 'massChange') return undefined
 
     const threshold = massThreshold(snapshot.top.files)
     const currentLoss = await this.#measure({ ...kept, snapshot }, options).catch(unmeasured(options))
     if (currentLoss && lostOf(currentLoss) < threshold / 2) {
       await this.#markUndone(kept)
       this.onUndone({ cid: cid!, state })
-      return []
+      return undefined
     }
 
     const initialLoss = snapshot.loss
     const loss = { ...(currentLoss ?? initialLoss), machine: initialLoss.machine }
     const isDeletion = initialLoss.rewritten + initialLoss.added === 0 && loss.rewritten < threshold
-    return [{ kept, loss, isDeletion }]
+    return { kept, loss, isDeletion }
   }
 
   async #measure(
@@ -182,6 +193,7 @@ export class MassReports {
     const pair = { before: snapshot.top, now: state.top }
     const loss = await measureLoss({ ...this.#deps, nodes }, pair, { counts, signal })
 
+    // The more files a measurement had to compare, the longer its result is reused.
     const fileCount = comparedCount + loss.moved + loss.added
     const nextMs = clock.monotonicMs() + Math.max(0, fileCount - massLimits.cheapFiles) * massLimits.msPerFile
     this.#measured.set(ids[0]!, { loss, unixfsRoot, nextMs })

@@ -4,6 +4,7 @@ import * as historyAdvice from '../../advice/history.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { loggedUnlessAborted } from '../../base/failures.ts'
+import type { BlockWriter } from '../../core/ports.ts'
 import { equalRights, requireRight } from '../../core/rights.ts'
 import { counted, describeDuration } from '../../core/units.ts'
 import { FoldersError } from '../errors.ts'
@@ -171,14 +172,26 @@ export class FolderSnapshots {
       const make = (dot: Dot): Snapshot => ({ kind: 'massChange', dot, label, atMs, top, loss })
       if (isShared) return addSnapshotEntry(state, author, make)
 
-      // At the limit, replace the newest local snapshot, so that repeated damage cannot displace the last good state.
-      const local = await this.local.snapshots()
-      const others = local.sort((a, b) => a.dot.count - b.dot.count)
-      const dot = { writer: author.writer, count: (others.at(-1)?.dot.count ?? 0) + 1 }
-      const kept = [...others.slice(0, massLimits.keptMax - 1), make(dot)]
-      await this.local.keepSnapshots(kept, deps.writer, this.#rootOptions)
+      await this.#addLocal(make, { writerId: author.writer, blocks: deps.writer })
       return state
     }, options)
+  }
+
+  /**
+   * Keeps a snapshot on this machine only. At the limit it replaces the newest local one, so that repeated damage
+   * cannot displace the last good state.
+   */
+  async #addLocal(
+    make: (dot: Dot) => Snapshot,
+    { writerId, blocks }: { writerId: string; blocks: BlockWriter },
+  ): Promise<void> {
+    const local = await this.local.snapshots()
+    const oldestFirst = local.sort((a, b) => a.dot.count - b.dot.count)
+    const lastCount = oldestFirst.at(-1)?.dot.count ?? 0
+
+    const snapshot = make({ writer: writerId, count: lastCount + 1 })
+    const kept = [...oldestFirst.slice(0, massLimits.keptMax - 1), snapshot]
+    await this.local.keepSnapshots(kept, blocks, this.#rootOptions)
   }
 
   /** Removes snapshots. For shared snapshots it can throw ROLE_REFUSED, LOCKED and the errors of writing a record. */
@@ -187,19 +200,26 @@ export class FolderSnapshots {
     const ids = new Set(entries.flatMap(({ ids }) => ids))
     const shared = [...ids.difference(new Set(local.map(idOf)))]
 
-    if (shared.length > 0) {
-      this.#requireRight('removeSnapshot')
-      for (const { name, snapshot } of entries) {
-        if (this.isLocked(snapshot))
-          throw new FoldersError('LOCKED', `the snapshot '${name}' is locked ${untilText(lockOf(snapshot)!)}`)
-      }
+    if (shared.length > 0) await this.#removeShared(shared, entries, options)
+    if (shared.length < ids.size) await this.#removeLocal(ids, options)
+  }
 
-      const dismissedMs = entries.some(isMassChange) ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
-      await this.removals.add(shared, { ...options, dismissedMs })
-      await this.#applyRemovals(options)
+  /** `ids` are those IDs of the `entries` that are in the shared state. */
+  async #removeShared(ids: readonly string[], entries: readonly Listed[], options: Abortable): Promise<void> {
+    this.#requireRight('removeSnapshot')
+    for (const { name, snapshot } of entries) {
+      if (this.isLocked(snapshot))
+        throw new FoldersError('LOCKED', `the snapshot '${name}' is locked ${untilText(lockOf(snapshot)!)}`)
     }
 
-    if (shared.length === ids.size) return
+    // Removing the snapshot of a mass change dismisses its report.
+    const dismissedMs = entries.some(isMassChange) ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
+    await this.removals.add(ids, { ...options, dismissedMs })
+    await this.#applyRemovals(options)
+  }
+
+  async #removeLocal(ids: ReadonlySet<string>, options: Abortable): Promise<void> {
+    // The state stays as it is. `update` provides the block writer, and keeps other changes out meanwhile.
     await this.#folder.state.update(async ({ writer }, state) => {
       const current = await this.local.snapshots()
       const remaining = current.filter((snapshot) => !ids.has(idOf(snapshot)))

@@ -53,65 +53,112 @@ export async function planUndo(
   const moves = await laterMoves({ nodes, top }, snapshot, extent, lost.flatMap(endedVersionsOf))
   const rows = await rowsAt(nodes, top, new Set([...moves].flat()))
 
-  /** The row at the present path, with the versions from before the move. */
-  const movedRow = (path: string): Row => {
-    const row = rows.get(moves.get(path)!) ?? emptyRow
-    return { ...row, past: [...row.past, ...rows.get(path)!.past] }
+  const planner = new UndoPlanner({ snapshot, extent, spans, moves, rows })
+  for (const file of lost) planner.addLostFile(file)
+  planner.addOtherMoves(await rowsAt(nodes, snapshot.top, moves.keys()))
+  return planner.finish()
+}
+
+/** What has happened since the snapshot. */
+interface Changes {
+  snapshot: MassSnapshot
+  extent: Extent
+  /** This mass change and the later ones. */
+  spans: readonly Span[]
+  /** Maps old paths to present ones. */
+  moves: Map<string, string>
+  /** The present rows at both ends of each move. */
+  rows: ReadonlyMap<string, Row>
+}
+
+class UndoPlanner {
+  readonly #changes: Changes
+  /** The paths of the files to restore in place. */
+  readonly #damaged = new Set<string>()
+  readonly #redirects = new Map<string, readonly Entry[]>()
+  readonly #kept: string[] = []
+
+  constructor(changes: Changes) {
+    this.#changes = changes
   }
 
-  // Decide for each lost file whether it is restored in place, restored at its new path, or kept as it is.
-  const damaged = new Set<string>()
-  const kept: string[] = []
-  const redirects = new Map<string, readonly Entry[]>()
-  for (const { path, gone, before, now: rowAtOldPath } of lost) {
-    const to = moves.get(path)
-    const now = moves.has(path) ? movedRow(path) : rowAtOldPath
-    if (gone.every((entry) => hasContent(now?.live ?? [], entry))) continue
+  /** Decides whether a lost file is restored in place, restored at its new path, or kept as it is. */
+  addLostFile({ path, gone, before, now: rowAtOldPath }: Differing): void {
+    const { snapshot, extent, spans, moves } = this.#changes
+    const newPath = moves.get(path)
+    const now = newPath === undefined ? rowAtOldPath : this.#movedRow(path, newPath)
+    const isIntact = gone.every((entry) => hasContent(now?.live ?? [], entry))
+    if (isIntact) return
 
     const versions = gone.map((entry) => versionOf(entry, now)).filter((version) => belongsTo(extent, version))
+    const isLostInMassChange = versions.length > 0
+    if (!isLostInMassChange) return
+
     // If the version has expired or was purged, the time of the loss is unknown, so treat the file as damaged.
     const isLossUndated = versions.includes(undefined)
-    const isLostInMassChange = versions.length > 0
-    if (isLossUndated || (isLostInMassChange && isDamaged(now!, spans))) {
-      if (to === undefined) damaged.add(path)
-      else redirects.set(to, before!.live)
-    } else if (isLostInMassChange && !isRolledBack(snapshot, extent, now)) {
-      kept.push(to ?? path)
+    if (isLossUndated || isDamaged(now!, spans)) {
+      if (newPath === undefined) this.#damaged.add(path)
+      else this.#redirects.set(newPath, before!.live)
+    } else if (!isRolledBack(snapshot, extent, now)) {
+      this.#kept.push(newPath ?? path)
     }
   }
 
-  // At moved paths that had no file in the snapshot, restore a directory that the mass change deleted, or remove
-  // something that it added.
-  const snapshotRows = await rowsAt(nodes, snapshot.top, moves.keys())
-  const movedFiles = moves.entries().filter(([from]) => filesOf(snapshotRows.get(from)).length > 0)
-  const hadFile = new Set(movedFiles.map(([, to]) => to))
-  for (const [from, to] of moves) {
-    if (hadFile.has(to)) continue
+  /** Decides about the moved paths that had no file in the snapshot. `snapshotRows` has its rows at the old paths. */
+  addOtherMoves(snapshotRows: ReadonlyMap<string, Row>): void {
+    const { moves } = this.#changes
+    const newPathsOfFiles = new Set<string>()
+    for (const [from, to] of moves) {
+      if (filesOf(snapshotRows.get(from)).length > 0) newPathsOfFiles.add(to)
+    }
 
-    const { live } = movedRow(from)
-    const entries = snapshotRows.get(from)?.live ?? []
-    if (entries.length > 0) {
-      if (live.length === 0) redirects.set(to, entries)
-      continue
+    for (const [from, to] of moves) {
+      if (!newPathsOfFiles.has(to)) this.#addOtherMove(from, to, snapshotRows.get(from))
+    }
+  }
+
+  /** At the new path, restores a directory that the mass change deleted, or removes something that it added. */
+  #addOtherMove(from: string, to: string, snapshotRow: Row | undefined): void {
+    const { snapshot, extent, rows } = this.#changes
+    const { live } = this.#movedRow(from, to)
+
+    const snapshotEntries = snapshotRow?.live ?? []
+    if (snapshotEntries.length > 0) {
+      if (live.length === 0) this.#redirects.set(to, snapshotEntries)
+      return
     }
 
     const { past } = rows.get(from)!
     const added = past.filter((version) => version.untilMs >= snapshot.atMs && isAddedBy(extent, version))
-    const hadItems = Boolean(snapshotRows.get(from)?.below?.items)
-    if (!hadItems && live.every((entry) => hasContent(added, entry))) redirects.set(to, entries)
+    const hadItems = Boolean(snapshotRow?.below?.items)
+    if (!hadItems && live.every((entry) => hasContent(added, entry))) this.#redirects.set(to, [])
   }
 
-  const movedToPaths = withAncestors(moves.values())
-  // Of the remaining steps, allow those that bring back a directory or remove what the mass change added.
-  const allows = ({ path, coming, going, isFile }: RestoreStep): boolean => {
-    if (redirects.has(path)) return true
-    if (moves.has(path) || movedToPaths.has(path)) return false
-    if (damaged.has(path)) return true
-    return coming.length > 0 ? !isFile : going.every((entry) => isAddedBy(extent, entry))
+  finish(): Undo {
+    const { extent, moves } = this.#changes
+    const movedToPaths = withAncestors(moves.values())
+
+    const allows = ({ path, coming, going, isFile }: RestoreStep): boolean => {
+      if (this.#redirects.has(path)) return true
+      if (moves.has(path) || movedToPaths.has(path)) return false
+      if (this.#damaged.has(path)) return true
+
+      // Of the remaining steps, allow those that bring back a directory or remove what the mass change added.
+      if (coming.length > 0) return !isFile
+      return going.every((entry) => isAddedBy(extent, entry))
+    }
+
+    // A damaged file is not restored if something else has been moved to its path, or below it.
+    const kept = [...this.#kept, ...this.#damaged.intersection(movedToPaths)]
+    return { allows, redirects: this.#redirects, moves, kept }
   }
 
-  kept.push(...damaged.intersection(movedToPaths))
-  return { allows, redirects, moves, kept }
+  /** The row at the present path, with the versions from before the move. */
+  #movedRow(from: string, to: string): Row {
+    const { rows } = this.#changes
+    const row = rows.get(to) ?? emptyRow
+    return { ...row, past: [...row.past, ...rows.get(from)!.past] }
+  }
 }
 
 function endedVersionsOf({ path, gone, now }: Differing): { path: string; row: Row; version: Version }[] {

@@ -7,6 +7,7 @@ import { folderLimits } from '../limits.ts'
 import { idOf } from '../map/snapshots.ts'
 import type { Listed } from './labels.ts'
 import { snapshotLimits } from './limits.ts'
+import type { Observation } from './removals.ts'
 import { expired } from './schedule.ts'
 import type { FolderSnapshots, Kept } from './snapshots.ts'
 import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
@@ -67,7 +68,7 @@ export class SnapshotUpkeep extends WakeableWorker {
 
   /** Takes the snapshots that are due. Returns the delay before the next attempt if one has to wait. */
   async #takeDue(signal: AbortSignal): Promise<number | undefined> {
-    const { clock, membership, log } = this.#deps
+    const { clock, membership } = this.#deps
     const { access, others, disk } = this.#folder
     const isDue = access === 'write' && this.#snapshots.isDue
     if (!isDue) {
@@ -87,18 +88,21 @@ export class SnapshotUpkeep extends WakeableWorker {
     const overdueMs = -waitMs
     if (isImporting && overdueMs < times.folderForgetEveryMs) return folderLimits.headsEveryMs
 
-    // Take the snapshot even if the scan fails, or a persistent failure would leave the period without one.
+    await this.#scanBeforeSnapshot(signal)
+    await this.#snapshots.takeDue({ signal })
+    this.#dueSinceMs = undefined
+    return undefined
+  }
+
+  /** A failed scan is only logged, or a persistent failure would leave the period without a snapshot. */
+  async #scanBeforeSnapshot(signal: AbortSignal): Promise<void> {
     const unshared = await this.#folder
       .beforeSnapshot(signal)
       .catch((error: unknown) => [{ message: sentenceOf(error) }])
     signal.throwIfAborted()
-    if (this.#snapshots.isDue) {
-      for (const { message } of unshared) log.warn(`a scheduled snapshot lacks some changes: ${message}`)
-    }
 
-    await this.#snapshots.takeDue({ signal })
-    this.#dueSinceMs = undefined
-    return undefined
+    if (!this.#snapshots.isDue) return
+    for (const { message } of unshared) this.#deps.log.warn(`a scheduled snapshot lacks some changes: ${message}`)
   }
 
   /** The expired snapshots that this machine may remove. It first records when it saw each new snapshot. */
@@ -109,18 +113,7 @@ export class SnapshotUpkeep extends WakeableWorker {
     const stampMs = Math.ceil(elapsedAtMostMs)
     const ids = all.flatMap(({ ids }) => ids)
 
-    await removals.observe((observed) => {
-      const observations = new Map(observed.map((observation) => [observation.id, observation]))
-      // `sinceMs` is when this machine first saw the snapshot. A value ahead of the elapsed time was recorded during a
-      // clock jump that no other machine has confirmed, and is replaced.
-      const isStamped = (id: string): boolean => observations.has(id) && observations.get(id)!.sinceMs <= stampMs
-      if (observations.size === ids.length && ids.every(isStamped)) return observed
-
-      return ids.map((id) => {
-        if (isStamped(id)) return observations.get(id)!
-        return { id, sinceMs: stampMs, isUndone: observations.get(id)?.isUndone ?? false }
-      })
-    })
+    await removals.observe((observed) => withObservationsOf(ids, observed, stampMs))
 
     const since = new Map(removals.observed.map(({ id, sinceMs }) => [id, sinceMs]))
     const ageMs = ({ ids }: Listed): number => {
@@ -131,4 +124,24 @@ export class SnapshotUpkeep extends WakeableWorker {
     const mayRemove = removals.mayRemove && this.#folder.access === 'write'
     return expired(all, schedule, ageMs).filter((entry) => mayRemove || (entry as Kept).isLocal)
   }
+}
+
+/**
+ * One observation for each of the snapshots `ids`, or `observed` itself if nothing changes. A snapshot that is new here
+ * is noted as first seen at `stampMs`. So is one with a later time, which stems from an unconfirmed clock jump.
+ */
+function withObservationsOf(
+  ids: readonly string[],
+  observed: readonly Observation[],
+  stampMs: number,
+): readonly Observation[] {
+  const byId = new Map(observed.map((observation) => [observation.id, observation]))
+  const next = ids.map((id) => {
+    const earlier = byId.get(id)
+    if (earlier && earlier.sinceMs <= stampMs) return earlier
+    return { id, sinceMs: stampMs, isUndone: earlier?.isUndone ?? false }
+  })
+
+  const isUnchanged = byId.size === ids.length && next.every((observation) => observation === byId.get(observation.id))
+  return isUnchanged ? observed : next
 }

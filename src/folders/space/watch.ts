@@ -130,6 +130,7 @@ export class SpaceWatch implements Worker {
     return true
   }
 
+  /** Retries a folder that was refused space, and switches it to lean or back if that is called for. */
   async #check(folder: OpenFolder, signal: AbortSignal): Promise<void> {
     const { name, id, isShort } = folder.options
     const { refused } = this.#headroom
@@ -144,12 +145,18 @@ export class SpaceWatch implements Worker {
     const sizes = { currentBytes, historyBytes: history.bytes }
     if (isShort) {
       if (fitsAgain(sizes, space)) await this.#folders.configure(name, { lean: false, isShort: false }, { signal })
-    } else if (isHistoryToBlame(sizes, space) && (await folder.replication.isOnAnotherMachine())) {
-      await this.#folders.configure(name, { lean: true, isShort: true }, { signal })
-      this.#collectionCount = 0
-      this.#log.warn(
-        `the store's disk is full, so the folder '${name}' relies on other machines to store its earlier versions`,
-      )
+      return
     }
+
+    if (!isHistoryToBlame(sizes, space)) return
+    if (await folder.replication.isOnAnotherMachine()) await this.#makeLean(name, signal)
+  }
+
+  async #makeLean(name: string, signal: AbortSignal): Promise<void> {
+    await this.#folders.configure(name, { lean: true, isShort: true }, { signal })
+    this.#collectionCount = 0
+    this.#log.warn(
+      `the store's disk is full, so the folder '${name}' relies on other machines to store its earlier versions`,
+    )
   }
 }

@@ -100,7 +100,7 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
    */
   async #expireMisdated(signal: AbortSignal): Promise<void> {
     const { table, clock, pins } = this.#deps
-    const { state, options, retention } = this.#folder
+    const { state, options } = this.#folder
     const key = misdatedKey(options.id)
     const nowMs = clock.nowMs()
     const futureMs = nowMs + times.folderForgetEveryMs
@@ -112,21 +112,36 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
       return
     }
 
-    const [notedAtMs, storedVector] = stored ? decode<Misdated>(stored) : []
-    const { elapsedMs, elapsedAtMostMs } = pins.passed
-    const hasPassed = (): boolean =>
-      elapsedMs - notedAtMs! >= Math.max(retention.enforcedMs(nowMs), times.folderForgetEveryMs)
-    if (stored && notedAtMs! <= elapsedAtMostMs) {
-      if (!hasPassed()) return
-      const isCertain = await this.#folder.refresh(signal)
-      if (!isCertain || !hasPassed()) return
-
-      const vector = new Map(storedVector)
-      const only = ({ untilMs, by, dot }: Version): boolean => untilMs > futureMs && hasSeen(vector, by ?? dot)
-      await state.purge([], { only, signal })
+    // A note that is dated later than the time that can have passed is invalid, and is simply replaced.
+    const { elapsedAtMostMs } = pins.passed
+    const note = stored && decode<Misdated>(stored)
+    if (note && note[0] <= elapsedAtMostMs) {
+      const isPurged = await this.#purgeMisdated(note, { nowMs, futureMs, signal })
+      if (!isPurged) return
     }
 
-    await table.write([{ put: key, value: encode([elapsedAtMostMs, [...state.state.vector]] satisfies Misdated) }])
+    const nextNote: Misdated = [elapsedAtMostMs, [...state.state.vector]]
+    await table.write([{ put: key, value: encode(nextNote) }])
+  }
+
+  /** Purges the noted versions that end after `futureMs`. Returns false if they must be kept for longer. */
+  async #purgeMisdated(
+    [notedAtMs, notedVector]: Misdated,
+    { nowMs, futureMs, signal }: { nowMs: number; futureMs: number; signal: AbortSignal },
+  ): Promise<boolean> {
+    const { state, retention } = this.#folder
+    const ageMs = this.#deps.pins.passed.elapsedMs - notedAtMs
+    const hasPeriodPassed = (): boolean => ageMs >= Math.max(retention.enforcedMs(nowMs), times.folderForgetEveryMs)
+    if (!hasPeriodPassed()) return false
+
+    // Read the retention period again, since it may have been extended.
+    const isCertain = await this.#folder.refresh(signal)
+    if (!isCertain || !hasPeriodPassed()) return false
+
+    const vector = new Map(notedVector)
+    const only = ({ untilMs, by, dot }: Version): boolean => untilMs > futureMs && hasSeen(vector, by ?? dot)
+    await state.purge([], { only, signal })
+    return true
   }
 
   /** Tells the holders the retention period, and lets them give up what a shortened period has removed. */
