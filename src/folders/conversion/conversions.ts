@@ -1,6 +1,7 @@
 // Makes plain folders private. An admin starts and announces a conversion; every machine that has a state of the folder
 // then does its own part when it learns of the conversion, however late. jobs.ts lists the stages, and
-// docs/internals/architecture.md explains why they are safe.
+// docs/internals/architecture.md explains why they are safe. The new private folder is the plain one's *successor*. An
+// *obstacle* is what a conversion waits for before it can go on.
 import type { Abortable } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -12,6 +13,7 @@ import type { Reporting } from '../../core/progress.ts'
 import { counted } from '../../core/units.ts'
 import { levelIn } from '../../network/rights/state.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
+import type { OpenFolder } from '../open/open-folder.ts'
 import { closedRows, putClosedRow } from '../registry/closed-folders.ts'
 import type { Definition } from '../registry/definitions.ts'
 import { keptState } from '../state/roots.ts'
@@ -112,7 +114,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
    * DISK_FULL.
    */
   start(name: string, options: Reporting & { signal: AbortSignal }): Promise<string> {
-    const { plain, records, table } = this.#deps
+    const { plain, records } = this.#deps
     return this.#starting.run(async () => {
       plain.guard.requireRight('makePrivate')
 
@@ -131,23 +133,26 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
         })
 
       await folder.mergeHeads(options.signal)
-      let to = ''
-      await copyFirst(this.#deps, folder, {
-        ...options,
-        commit: async ({ id }) => {
-          const job = {
-            name: definition.name,
-            ids: definition.ids,
-            to: id,
-            stage: 'preparing',
-            wasClosed: false,
-          } as const
-          await storeJob(table, job)
-          to = this.#add(job, { isStored: true }).job.to
-        },
-      })
-      return to
+      return await this.#startJob(folder, definition, options)
     })
+  }
+
+  /** Makes the first private copy of a folder, and stores the job that continues from there. Returns the new ID. */
+  async #startJob(
+    folder: OpenFolder,
+    { name, ids }: Definition,
+    options: Reporting & { signal: AbortSignal },
+  ): Promise<string> {
+    let privateId = ''
+    const commit = async ({ id }: { id: string }): Promise<void> => {
+      const job: Job = { name, ids, to: id, stage: 'preparing', wasClosed: false }
+      await storeJob(this.#deps.table, job)
+      this.#add(job, { isStored: true })
+      privateId = id
+    }
+
+    await copyFirst(this.#deps, folder, { ...options, commit })
+    return privateId
   }
 
   /** Resumes a conversion that this machine had no part in, for example after the admin's machine was lost. */
@@ -178,7 +183,10 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     if (!conversion || isMoved(conversion.job)) return undefined
 
     await this.#advance(conversion, signal, isMoved)
-    return this.#find(id) !== conversion || isMoved(conversion.job) ? undefined : conversion.obstacle
+
+    const isAbandoned = this.#find(id) !== conversion
+    if (isAbandoned || isMoved(conversion.job)) return undefined
+    return conversion.obstacle
   }
 
   /** Advances a conversion as far as possible. An error is recorded as its obstacle instead of being thrown. */
@@ -292,16 +300,13 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   /** Runs the current stage. Returns the next stage if it has completed, otherwise the obstacle. */
   async #attempt(conversion: Conversion, signal: AbortSignal): Promise<Job['stage'] | Obstacle> {
     const { job, copies } = conversion
-    const { plain, membership, private: folders } = this.#deps
-    const current = await folders.current()
+    const current = await this.#deps.private.current()
     const target = current.find(({ id }) => id === job.to)
 
-    const { state } = folders.deps.ledger
-    const wasReader = state.folders.get(job.to)?.readers.has(membership.self)
-    if (wasReader && levelIn(state, job.to, membership.self) === 'none') {
-      // This machine's access was revoked while it was offline. Its files and its plain state stay.
+    if (this.#isRevoked(job)) {
+      // This machine's files and its plain state stay.
       const open = job.stage === 'preparing' ? undefined : openPlain(this.#deps, job)
-      if (open) await plain.close(open.options.name)
+      if (open) await this.#deps.plain.close(open.options.name)
       return 'done'
     }
     if (!target || target.access === 'none') return { waitingFor: 'access' }
@@ -312,11 +317,31 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     const definition = await target.records.get(target.name, { signal })
     if (definition?.isEnded) return await this.#end(job, successor)
 
-    if (job.stage === 'moving') return await moveOver(this.#deps, job, successor).then(() => 'proving' as const)
-    if (job.stage === 'proving') return (await copies.releaseOwn(successor, signal)) ?? 'releasing'
+    if (job.stage === 'moving') {
+      await moveOver(this.#deps, job, successor)
+      return 'proving'
+    }
+
+    if (job.stage === 'proving') {
+      const obstacle = await copies.releaseOwn(successor, signal)
+      return obstacle ?? 'releasing'
+    }
 
     const obstacle = await copies.releaseGroups(successor, signal)
-    if (obstacle) return obstacle
+    return obstacle ?? (await this.#cleanUp(job, successor))
+  }
+
+  /** True if this machine's access to the private folder was revoked, as may happen while it is offline. */
+  #isRevoked({ to }: Job): boolean {
+    const { self } = this.#deps.membership
+    const { state } = this.#deps.private.deps.ledger
+    const wasReader = state.folders.get(to)?.readers.has(self) === true
+    return wasReader && levelIn(state, to, self) === 'none'
+  }
+
+  /** The last step, after the plain copies have been released. */
+  async #cleanUp(job: Job, successor: Successor): Promise<'done'> {
+    const { target } = successor
 
     // If the user had closed the folder, close it again, but only once its copies are proven. It has no directory, so
     // closing it earlier would lose the writes that are not in a proven group.
@@ -332,6 +357,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return 'done'
   }
 
+  /** Announces the conversion, unless that has been done or is no longer possible. */
   async #prepare(conversion: Conversion, successor: Successor, signal: AbortSignal): Promise<'moving' | Obstacle> {
     const { job } = conversion
     const { target } = successor

@@ -26,38 +26,52 @@ export function openPlain({ plain }: Pick<ConversionDeps, 'plain'>, { ids }: Pic
 
 /** Moves this machine's state, snapshots and directory. Idempotent. Throws DISK_FULL and errors of opening a folder. */
 export async function moveOver(deps: ConversionDeps, job: Job, successor: Successor): Promise<void> {
-  const { table, store } = deps
-
   const folder = openPlain(deps, job)
-  if (folder) {
-    // Copy and merge the state first, while the plain folder still serves its users, since this takes longest.
-    await folder.state.storeRoot()
-    const isWhole = folder.state.roots.keeps === 'all'
-    if (folder.state.cid) await successor.mergePlain(folder.state.cid, { isWhole })
-
-    await successor.open()
-    await deps.plain.handOver(folder.options.name, (options) => {
-      const { put, value } = putOpenRow(options)
-      const hasDirectoryOrSelection = options.path !== undefined || options.only
-      return hasDirectoryOrSelection ? [{ put: movingPrefix(job) + put, value }] : []
-    })
-  }
-  if (openRows(table).some(({ id }) => job.ids.includes(id)))
+  if (folder) await closePlain(deps, job, successor, folder)
+  if (openRows(deps.table).some(({ id }) => job.ids.includes(id)))
     throw new Error('the folder could not be opened when this peer started; see the log for the reason')
 
-  // Take over what this machine keeps of the closed plain folder.
-  for (const id of job.ids) {
-    const root = keptState(store.pins, id)
-    if (root) await successor.mergePlain(root)
-    await successor.takeLocalSnapshots(id)
+  for (const id of job.ids) await takeOverClosed(deps, job, successor, id)
+  await takeOverDirectory(deps, job, successor)
+}
 
-    const closed = prefixed(table, `disk/closed.${id}/`)
-    await copyRows(closed, prefixed(privateTable(table, job.to), `disk/closed.${job.to}/`))
-    await deleteRows(closed)
-  }
+/** Closes the plain folder, and sets the options of its directory or selection aside under `movingPrefix`. */
+async function closePlain(deps: ConversionDeps, job: Job, successor: Successor, folder: OpenFolder): Promise<void> {
+  // Copy and merge the state first, while the plain folder still serves its users, since this takes longest.
+  await folder.state.storeRoot()
+  const isWhole = folder.state.roots.keeps === 'all'
+  if (folder.state.cid) await successor.mergePlain(folder.state.cid, { isWhole })
 
-  // Give the private folder the directory, or the selection, that the plain folder had.
+  await successor.open()
+  await deps.plain.handOver(folder.options.name, (options) => {
+    const { put, value } = putOpenRow(options)
+    const hasDirectoryOrSelection = options.path !== undefined || options.only
+    return hasDirectoryOrSelection ? [{ put: movingPrefix(job) + put, value }] : []
+  })
+}
+
+/** Takes over what this machine keeps of the closed plain folder `id`: its state, its snapshots and its disk rows. */
+async function takeOverClosed(
+  { table, store }: ConversionDeps,
+  job: Job,
+  successor: Successor,
+  id: string,
+): Promise<void> {
+  const root = keptState(store.pins, id)
+  if (root) await successor.mergePlain(root)
+  await successor.takeLocalSnapshots(id)
+
+  const plainRows = prefixed(table, `disk/closed.${id}/`)
+  const privateRows = prefixed(privateTable(table, job.to), `disk/closed.${job.to}/`)
+  await copyRows(plainRows, privateRows)
+  await deleteRows(plainRows)
+}
+
+/** Gives the private folder the directory, or the selection, that `closePlain` has set aside. */
+async function takeOverDirectory(deps: ConversionDeps, job: Job, successor: Successor): Promise<void> {
+  const { table } = deps
   const movingTable = prefixed(table, movingPrefix(job))
+
   for (const options of openRows(movingTable)) {
     // Skip this if the user has opened the private folder in a directory meanwhile.
     const open = await successor.open()

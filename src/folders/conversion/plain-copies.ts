@@ -31,6 +31,7 @@ export class PlainCopies {
     this.#job = job
   }
 
+  /** Releases this machine's plain state. Returns the obstacle if that is not safe yet. */
   async releaseOwn(successor: Successor, signal: AbortSignal): Promise<Obstacle | undefined> {
     const { store, records, membership } = this.#deps
     const { ids } = this.#job
@@ -47,8 +48,8 @@ export class PlainCopies {
     return undefined
   }
 
+  /** Releases the plain groups on all machines. Returns the obstacle if that is not safe yet. */
   async releaseGroups(successor: Successor, signal: AbortSignal): Promise<Obstacle | undefined> {
-    const { records, pins } = this.#deps
     const { ids } = this.#job
 
     const peers = await this.#awaitedPeers(signal)
@@ -71,16 +72,20 @@ export class PlainCopies {
       if (unproven) return unproven
     }
 
-    for (const id of ids) {
-      const pinned = requireConclusive(await records.pinned(id, { signal }))
-      for (const cid of pinned) await pins.unpin(CID.parse(cid), { signal, isAutomatic: true })
-      if (pinned.length > 0) await records.setPinned(id, [], { signal })
-      await pins.pool.remove(id, { signal, skipsTrash: true })
-      await pins.history.releaseEarlier(id, new Map(), { signal })
-    }
-
+    for (const id of ids) await this.#removePlainCopies(id, signal)
     await successor.dropRoots()
     return undefined
+  }
+
+  /** Removes what members keep of the plain folder `id`: the pins of whole states, the groups and their history. */
+  async #removePlainCopies(id: string, signal: AbortSignal): Promise<void> {
+    const { records, pins } = this.#deps
+    const pinned = requireConclusive(await records.pinned(id, { signal }))
+    for (const cid of pinned) await pins.unpin(CID.parse(cid), { signal, isAutomatic: true })
+    if (pinned.length > 0) await records.setPinned(id, [], { signal })
+
+    await pins.pool.remove(id, { signal, skipsTrash: true })
+    await pins.history.releaseEarlier(id, new Map(), { signal })
   }
 
   /**
@@ -93,15 +98,15 @@ export class PlainCopies {
   ): Promise<Obstacle | undefined> {
     const { clock } = this.#deps
     for (const root of roots) {
-      const stateOrPeers = await this.#read(root, signal)
-      if (Array.isArray(stateOrPeers)) {
+      const found = await this.#read(root, signal)
+      if ('absentPeers' in found) {
         // Wait for absent members. If all are online and none has the state, it is lost, and waiting does not help.
-        if (stateOrPeers.length > 0) return { waitingFor: 'machines', peers: stateOrPeers }
+        if (found.absentPeers.length > 0) return { waitingFor: 'machines', peers: found.absentPeers }
         continue
       }
 
       const open = await successor.open()
-      if (!includes(open.state.state, stateOrPeers)) await successor.mergePlain(root)
+      if (!includes(open.state.state, found.state)) await successor.mergePlain(root)
     }
 
     const obstacle = await successor.unproven()
@@ -114,11 +119,11 @@ export class PlainCopies {
   }
 
   /** Reads a state. If no reachable member has it, returns the unreachable members that may have it. */
-  async #read(root: CID, signal: AbortSignal): Promise<State | PeerId[]> {
+  async #read(root: CID, signal: AbortSignal): Promise<{ state: State } | { absentPeers: PeerId[] }> {
     const { store, fetcher, membership, pins } = this.#deps
     const { groups } = pins.pool
     const here = await readState(store, root, { signal }).catch(missingBlock)
-    if (here) return here
+    if (here) return { state: here }
 
     const { absent, silent } = await groups.probe([root], { signal })
     if (absent.length > 0) {
@@ -126,11 +131,11 @@ export class PlainCopies {
         .members()
         .map(({ peer }) => peer)
         .filter((peer) => peer !== membership.self)
-      return others.filter((peer) => silent.includes(peer) || groups.isAway(peer))
+      return { absentPeers: others.filter((peer) => silent.includes(peer) || groups.isAway(peer)) }
     }
 
     await using session = fetcher.session(root, undefined, { signal, hints: groups.reachable() })
-    return await readState(session, root, { signal })
+    return { state: await readState(session, root, { signal }) }
   }
 
   /**
@@ -172,17 +177,20 @@ export class PlainCopies {
       .members()
       .filter(({ state }) => state !== 'left')
       .map(({ peer }) => peer)
-    const others = heads
-      .filter(({ peer }) => peer !== membership.self)
-      .map(({ peer, keeps }) => ({
-        peer,
-        keeps,
-        isAway: pins.pool.groups.isAway(peer),
-        isExcluded: !members.includes(peer) || (readers?.get(peer)?.level ?? 'write') !== 'write',
-      }))
-    const silent = members.filter(
-      (peer) => unreached.has(peer) || (peer !== membership.self && pins.pool.groups.isAway(peer)),
-    )
+    const isAway = (peer: PeerId): boolean => pins.pool.groups.isAway(peer)
+    const isExcluded = (peer: PeerId): boolean => {
+      const level = readers?.get(peer)?.level ?? 'write'
+      return !members.includes(peer) || level !== 'write'
+    }
+
+    const otherHeads = heads.filter(({ peer }) => peer !== membership.self)
+    const others = otherHeads.map(({ peer, keeps }) => ({
+      peer,
+      keeps,
+      isAway: isAway(peer),
+      isExcluded: isExcluded(peer),
+    }))
+    const silent = members.filter((peer) => unreached.has(peer) || (peer !== membership.self && isAway(peer)))
     return awaitedMachines(others, silent, members.length)
   }
 }

@@ -104,16 +104,21 @@ export async function announce(
   // Publish the head before announcing. If this machine is then lost, the head is how other readers find the state.
   await privateFolder.publishNow(signal)
 
+  await grantToReaders(deps, target, signal)
+  const converted = { ids: job.ids, to: target.id }
+  await deps.records.set(name, { id: job.ids[0]!, keepMs: known.keepMs, converted }, known.version, { signal })
+  return undefined
+}
+
+/** Lets every machine that may read plain folders write to the private one. Earlier decisions about a machine stay. */
+async function grantToReaders(deps: ConversionDeps, target: PrivateFolder, signal: AbortSignal): Promise<void> {
   deps.plain.guard.requireRight('makePrivate')
+
   const rights = deps.private.deps
   for (const peer of futureReaders(deps)) {
     const isListed = rights.ledger.state.folders.get(target.id)?.readers.has(peer)
     if (!isListed) await setAccess(rights, target, { peer, level: 'write', signal })
   }
-
-  const converted = { ids: job.ids, to: target.id }
-  await deps.records.set(name, { id: job.ids[0]!, keepMs: known.keepMs, converted }, known.version, { signal })
-  return undefined
 }
 
 async function copySettings(

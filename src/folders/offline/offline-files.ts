@@ -6,7 +6,7 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
 import { codecs } from '../../core/block.ts'
-import type { Losses } from '../../core/ports.ts'
+import type { BlockWriter, Lease, Losses } from '../../core/ports.ts'
 import { counted } from '../../core/units.ts'
 import { Selection } from '../disk/selection/selection.ts'
 import { folderLimits } from '../limits.ts'
@@ -192,52 +192,67 @@ export class OfflineFiles implements FolderDisk {
   }
 
   async #fetchSome(signal: AbortSignal): Promise<void> {
-    const { store, fetcher, sources, room } = this.#deps
+    const { store } = this.#deps
     const files = this.#nextBatch()
     using lease = store.lease('files for offline use')
     await using writer = store.writer(lease)
 
-    // Returns at least 1 for an incomplete file, even an empty one. `touch` tells whether a block is stored, and
-    // protects it from a garbage collection that began before the block's root was saved.
-    const lackingBytes = async (cid: CID, sizeBytes: number): Promise<number> => {
-      signal.throwIfAborted()
-      if (store.isReference?.(cid) || !writer.touch(cid)) return Math.max(1, sizeBytes)
-
-      const node = cid.code === codecs.raw ? undefined : unixfsOf(await store.get(cid))
-      if (node?.type !== 'file') return 0
-
-      let sum = 0
-      for (const [at, link] of node.links.entries()) sum += await lackingBytes(link.cid, node.linkSizes[at]!)
-      return sum
-    }
-
-    /** Marks the complete files as stored, and returns the others with the sizes that they lack. */
-    const check = async (candidates: Missing[]): Promise<Missing[]> => {
-      const incomplete: Missing[] = []
-      for (const file of candidates) {
-        const sizeBytes = await lackingBytes(file.cid, file.sizeBytes).catch(() => file.sizeBytes || 1)
-        if (sizeBytes > 0) incomplete.push({ ...file, sizeBytes })
-        else this.#setMissing(file.path, undefined)
-      }
-      return incomplete
-    }
-
-    const lacking = await check(files)
-    if (lacking[0]) {
-      try {
-        using _claim = await room?.claim(lacking.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
-        const cids = lacking.map(({ cid }) => cid)
-        const { patienceMs } = offlineLimits
-        await using session = fetcher.session(lacking[0].cid, lease, { hints: sources(), patienceMs, signal })
-        await session.fetchAll(cids, { signal, copiesReferences: true })
-      } catch (error) {
+    const lacking = await this.#check(files, writer, signal)
+    if (lacking.length > 0) {
+      await this.#fetch(lacking, lease, signal).catch((error: unknown) => {
         this.#fetchError = error
-      }
+      })
     }
 
     // Files that are still incomplete wait for the next retry.
-    for (const { path } of await check(lacking)) this.#due.delete(path)
+    for (const { path } of await this.#check(lacking, writer, signal)) this.#due.delete(path)
     await writer.flush({ signal })
+  }
+
+  async #fetch(files: readonly Missing[], lease: Lease, signal: AbortSignal): Promise<void> {
+    const { fetcher, sources, room } = this.#deps
+    const totalBytes = files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    using _claim = await room?.claim(totalBytes)
+
+    const cids = files.map(({ cid }) => cid)
+    const { patienceMs } = offlineLimits
+    await using session = fetcher.session(cids[0]!, lease, { hints: sources(), patienceMs, signal })
+    await session.fetchAll(cids, { signal, copiesReferences: true })
+  }
+
+  /** Marks the complete files as stored, and returns the others with the sizes that they lack. */
+  async #check(files: readonly Missing[], writer: BlockWriter, signal: AbortSignal): Promise<Missing[]> {
+    const incomplete: Missing[] = []
+    for (const file of files) {
+      const sizeBytes = await this.#lackingBytes(file, writer, signal).catch(() => file.sizeBytes || 1)
+      if (sizeBytes > 0) incomplete.push({ ...file, sizeBytes })
+      else this.#setMissing(file.path, undefined)
+    }
+    return incomplete
+  }
+
+  /** How much of a file or a part of it is not stored. At least 1 if anything is missing, even of an empty file. */
+  async #lackingBytes(
+    { cid, sizeBytes }: Pick<Missing, 'cid' | 'sizeBytes'>,
+    writer: BlockWriter,
+    signal: AbortSignal,
+  ): Promise<number> {
+    const { store } = this.#deps
+    signal.throwIfAborted()
+
+    // `touch` tells whether a block is stored, and protects it from a garbage collection that began before the block's
+    // root was saved.
+    const isStored = !store.isReference?.(cid) && writer.touch(cid)
+    if (!isStored) return Math.max(1, sizeBytes)
+
+    const node = cid.code === codecs.raw ? undefined : unixfsOf(await store.get(cid))
+    if (node?.type !== 'file') return 0
+
+    let sum = 0
+    for (const [at, link] of node.links.entries()) {
+      sum += await this.#lackingBytes({ cid: link.cid, sizeBytes: node.linkSizes[at]! }, writer, signal)
+    }
+    return sum
   }
 
   #nextBatch(): Missing[] {

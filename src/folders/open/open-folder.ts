@@ -169,11 +169,7 @@ export class OpenFolder implements AsyncDisposable {
     )
     scope.defer(() => state.close())
 
-    // Decide whether the first scan has to wait for the others' state.
-    const hasScanned =
-      state.done !== undefined || state.state.vector.keys().some((writer) => isDiskWriter(options, writer))
-    const hasArrived = before !== undefined && before.options.path !== undefined && before.arrival.isComplete
-    const arrival = new Arrival(deps.clock, isNew || hasScanned || hasArrived)
+    const arrival = new Arrival(deps.clock, isNew || mayScanAtOnce(state, options, before))
     const shared = new StateLookup(state, options.id, arrival, async (how) =>
       isNew ? undefined : untilListed(deps, folder!, how),
     )
@@ -408,18 +404,18 @@ export class OpenFolder implements AsyncDisposable {
   }
 
   #start(diskActivity: Activity | undefined): void {
-    const { name, mode, path, isPaused } = this.options
-    const repairsGit = mode !== 'receive' && this.access === 'write' && path !== undefined
-    const gitWorkers = repairsGit ? [new GitRepairer({ ...this.#deps, state: this.state }, name)] : []
-    const diskWorkers = this.disk.workers.map((worker) =>
-      this.#reporting(path === undefined ? worker : this.arrival.delaying(worker)),
-    )
+    const { path, isPaused } = this.options
+    const diskWorkers = this.disk.workers.map((worker) => {
+      // A directory is not scanned before the other machines' state has arrived.
+      const delayed = path === undefined ? worker : this.arrival.delaying(worker)
+      return this.#reporting(delayed)
+    })
 
-    const firstScan = this.completeness.isFirstScan ? [this.completeness] : []
-    const activeWorkers = isPaused
-      ? []
-      : [...firstScan, ...this.replication.workers, ...this.kept.workers, ...gitWorkers]
-    const workers = [this.#subscriber, this.#publisher, ...activeWorkers]
+    // A paused folder only follows and publishes heads.
+    const workers: Worker[] = [this.#subscriber, this.#publisher]
+    const stateWorkers = this.#stateWorkers()
+    if (!isPaused) workers.push(...stateWorkers)
+
     const paced = this.disk === noDisk ? workers.map((worker) => this.lag.pacing(worker)) : workers
     runWorkers(this.#scope, { ...this.#deps, activity: this.activity }, paced)
     if (isPaused) return
@@ -427,6 +423,23 @@ export class OpenFolder implements AsyncDisposable {
     const activity = path === undefined ? this.activity : diskActivity
     runWorkers(this.#scope, { ...this.#deps, activity }, diskWorkers)
   }
+
+  /** The workers that look after the state: its first scan, its copies, its snapshots and its git repositories. */
+  #stateWorkers(): Worker[] {
+    const { name, mode, path } = this.options
+    const repairsGit = mode !== 'receive' && this.access === 'write' && path !== undefined
+    const gitWorkers = repairsGit ? [new GitRepairer({ ...this.#deps, state: this.state }, name)] : []
+    const firstScan = this.completeness.isFirstScan ? [this.completeness] : []
+    return [...firstScan, ...this.replication.workers, ...this.kept.workers, ...gitWorkers]
+  }
+}
+
+/** False if the first scan has to wait for the other machines' state. `before` is the folder's previous instance. */
+function mayScanAtOnce(state: SharedState, options: OpenFolderOptions, before: OpenFolder | undefined): boolean {
+  const hasScanned =
+    state.done !== undefined || state.state.vector.keys().some((writer) => isDiskWriter(options, writer))
+  const hasArrived = before !== undefined && before.options.path !== undefined && before.arrival.isComplete
+  return hasScanned || hasArrived
 }
 
 /** The folder's parts are built on its state, so `folder` returns undefined until the state and the disk are open. */

@@ -54,7 +54,7 @@ const unknownFolderText =
   'the members of this cluster know no folder of this name: to add the folder to the cluster, close it on this machine and share it again'
 
 export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}): Promise<FolderStatus> {
-  const { state, disk, options: folderOptions, self } = folder
+  const { state, disk, options: folderOptions } = folder
   await folder.lag.end(options.signal)
 
   // A machine may hold back its latest head. If one seems behind, ask all to publish theirs first.
@@ -66,19 +66,9 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
   const { top } = state.state
   const diskStatus = disk.status()
 
-  const here = behindHere(folder, diskStatus)
-  const behind = here ? [here] : []
-  for (const head of others) {
-    const there = await behindOf(folder, head, options)
-    if (there) behind.push(there)
-  }
-
+  const behind = await machinesBehind(folder, { others, diskStatus }, options)
   const conflicts = await copiesIn(state.nodes, top, folderLimits.conflictsShown)
-
-  const isBehind = (machine: PeerId | undefined): boolean => behind.some(({ peer }) => peer === machine)
-  const keepsAll = folderOptions.path !== undefined && !folderOptions.only && !folderOptions.lean
-  const holders = others.filter(({ peer, keeps }) => keeps !== 'files' && !isBehind(peer)).map(({ peer }) => peer)
-  if (keepsAll && !isBehind(undefined)) holders.unshift(self)
+  const holders = holdersOf(folder, others, behind)
 
   return {
     name: folderOptions.name,
@@ -99,6 +89,34 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
     changes: await changesIn(state.nodes, top, { most: folderLimits.changesShown }),
     replication: await folder.replication.status(options),
   }
+}
+
+/** The machines that lack something, beginning with this one. */
+async function machinesBehind(
+  folder: OpenFolder,
+  { others, diskStatus }: { others: readonly Head[]; diskStatus: DiskStatus },
+  options: Abortable,
+): Promise<Behind[]> {
+  const here = behindHere(folder, diskStatus)
+  const behind = here ? [here] : []
+  for (const head of others) {
+    const there = await behindOf(folder, head, options)
+    if (there) behind.push(there)
+  }
+  return behind
+}
+
+function holdersOf({ options, self }: OpenFolder, others: readonly Head[], behind: readonly Behind[]): PeerId[] {
+  const holders: PeerId[] = []
+  const isBehindHere = behind.some(({ peer }) => peer === undefined)
+  const keepsAllHere = options.path !== undefined && !options.only && !options.lean
+  if (keepsAllHere && !isBehindHere) holders.push(self)
+
+  for (const { peer, keeps } of others) {
+    const isBehind = behind.some((machine) => machine.peer === peer)
+    if (keeps !== 'files' && !isBehind) holders.push(peer)
+  }
+  return holders
 }
 
 function syncStateOf(

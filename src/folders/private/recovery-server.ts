@@ -93,25 +93,41 @@ export async function serveKit(allDeps: RecoveryServerDeps, channel: Channel, ac
   const { kit: kitId, folder, isDrill } = kitRequests.decode(request ?? new Uint8Array(0))
 
   // Match the kit's ID too: another member could name the same key in a kit of its own, and revoke that kit.
-  const kitIn = ({ state }: Ledger) =>
-    state.kits.entries().find(([id, { key }]) => key === channel.peer && kitIdOf(id) === kitId)?.[1]
+  const kitIn = ({ state }: Ledger) => {
+    for (const [id, kit] of state.kits) {
+      if (kit.key === channel.peer && kitIdOf(id) === kitId) return kit
+    }
+    return undefined
+  }
   const deps = depsForVisitor(allDeps, kitIn)
-  const { ledger, pins, isMember } = deps
+  const { ledger, isMember } = deps
   const kit = kitIn(ledger)
   const isRevoked = kit?.isRevoked === true
   const ids = isRevoked ? rescuedFolderIds(deps) : servedFolderIds(deps)
   const servesOnlyLocked = isRevoked || !isMember
   if (!kit || (servesOnlyLocked && ids.length === 0)) return await send(channel, { kind: 'refused', isRevoked })
 
-  const statements = [...ledger.all()]
-  const idsOpenedByKit = foldersOpenedBy(statements, channel.peer).intersection(new Set(ids))
+  const idsOpenedByKit = foldersOpenedBy([...ledger.all()], channel.peer).intersection(new Set(ids))
   if (folder !== undefined && !idsOpenedByKit.has(folder))
     return await send(channel, { kind: 'refused', isRevoked: false })
 
   accept()
-  if (folder !== undefined) return await sendFolder(deps, channel, folder)
+  if (folder === undefined) await sendSurvey(deps, channel, { ids, idsOpenedByKit, isDrill })
+  else await sendFolder(deps, channel, folder)
+}
 
-  // The rest is a survey: the ledger, and then what this machine holds of each folder.
+interface Survey {
+  /** The folders to report on, and those of them that the visitor's kit can decrypt. */
+  ids: readonly string[]
+  idsOpenedByKit: ReadonlySet<string>
+  /** A drill also checks that the blocks can be read. */
+  isDrill: boolean | undefined
+}
+
+/** Sends the ledger, and then what this machine holds of each folder. */
+async function sendSurvey(deps: RecoveryServerDeps, channel: Channel, survey: Survey): Promise<void> {
+  const options = { signal: channel.gone }
+  const statements = [...deps.ledger.all()]
   for (const { bytes } of statements) await send(channel, { kind: 'statement', statement: bytes })
 
   const confirm = async (blocks: readonly CID[]): Promise<void> => {
@@ -122,26 +138,38 @@ export async function serveKit(allDeps: RecoveryServerDeps, channel: Channel, ac
     }
   }
 
-  for (const id of ids) {
-    const ungrouped = idsOpenedByKit.has(id) ? await sendRecords(deps, channel, id, options) : undefined
+  for (const id of survey.ids) {
+    const isOpenedByKit = survey.idsOpenedByKit.has(id)
+    const ungrouped = isOpenedByKit ? await sendRecords(deps, channel, id, options) : undefined
     if (ungrouped) await sendLabels(deps, channel, await ungrouped.labels(ungrouped.state, options))
 
-    const surveying = { ...options, confirm: isDrill && idsOpenedByKit.has(id) ? confirm : undefined }
-    const held = isMember
-      ? await pins.pool.survey(id, surveying)
-      : { groups: [], keyIds: [], hasTrash: false, hasGaps: false }
-    if (deps.isLettingGo) {
-      for (const group of held.groups) group.isHeld = false
-    }
-    await send(channel, { kind: 'holding', folder: id, hasLocks: lockedFolderIds(deps).includes(id), ...held })
+    const mustConfirm = survey.isDrill && isOpenedByKit
+    await sendHolding(deps, channel, id, mustConfirm ? confirm : undefined)
   }
 
   // Computing the labels may have created a folder key, so send the statements that were added meanwhile.
   const sentStatements = new Set(statements)
-  for (const statement of ledger.all()) {
+  for (const statement of deps.ledger.all()) {
     if (!sentStatements.has(statement)) await send(channel, { kind: 'statement', statement: statement.bytes })
   }
   await send(channel, { kind: 'end', absent: 0 })
+}
+
+/** Sends which of a folder's groups this machine holds. `confirm` is called with their blocks. */
+async function sendHolding(
+  deps: RecoveryServerDeps,
+  channel: Channel,
+  id: string,
+  confirm: ((blocks: readonly CID[]) => Promise<void>) | undefined,
+): Promise<void> {
+  const held = deps.isMember
+    ? await deps.pins.pool.survey(id, { signal: channel.gone, confirm })
+    : { groups: [], keyIds: [], hasTrash: false, hasGaps: false }
+  if (deps.isLettingGo) {
+    for (const group of held.groups) group.isHeld = false
+  }
+
+  await send(channel, { kind: 'holding', folder: id, hasLocks: lockedFolderIds(deps).includes(id), ...held })
 }
 
 /** Sends the folder keys that are sealed for the visitor, and adds their IDs to `sentKeyIds`. */
@@ -166,6 +194,10 @@ function sendLabels({ folders }: RecoveryServerDeps, channel: Channel, labels: U
   return send(channel, { ...noRecords, ungrouped: { peer: folders!.deps.membership.self, labels } })
 }
 
+/**
+ * Sends one folder: the statement that created it, its keys, its records, the blocks of its groups, and last the
+ * blocks that are in no group yet (*ungrouped*).
+ */
 async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string): Promise<void> {
   const options = { signal: channel.gone }
   const keyIds = new Set<string | undefined>()

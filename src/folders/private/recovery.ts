@@ -26,7 +26,7 @@ import { readState } from '../state/state.ts'
 import type { PrivateFolder } from './private-folder.ts'
 import { folderHashOf, type RecoveryKey } from './recovery-key.ts'
 import { RecoveredRecords } from './recovery-records.ts'
-import type { NextFrame } from './recovery-stream.ts'
+import type { NextFrame, RecoveryFrame } from './recovery-stream.ts'
 import { substituteEarlier } from './substitutes.ts'
 import { privateTable } from './tables.ts'
 
@@ -109,31 +109,38 @@ export async function recoverFolder(
   source: Source,
   request: { name: string; path: string },
 ): Promise<Recovered> {
-  const { signal } = source
-  const chosen = { ...request, mode: 'both', signal } as const
-  const fill = async (target: PrivateFolder): Promise<Recovered> => {
-    using lease = target.store.lease('recover a folder')
-    const { roots, ungrouped, ...outcome } = await new Download(folders, source, target).run(lease)
-
-    const open = target.folders.get(target.name)
-    const folder = open ?? (await createFolder(folders, source, target, roots[0], chosen))
-    // A new folder begins with the first root. The others are merged into it.
-    const unmerged = open ? roots : roots.slice(1)
-    for (const root of [...unmerged, ...ungrouped]) await folder.state.join(root, { signal })
-
-    const { table, clock } = folders.private.deps
-    const deliveredState = await joinOf(target.store, lease, [...roots, ...ungrouped], { signal })
-    const substituted = await substituteEarlier(
-      { folder, table: privateTable(table, target.id), clock, signal },
-      deliveredState,
-    )
-    return { folder, substituted, ...outcome }
-  }
+  const chosen = { ...request, mode: 'both', signal: source.signal } as const
+  const fill = (target: PrivateFolder): Promise<Recovered> => fillFolder(folders, source, target, chosen)
 
   const earlier = recoveredAt(folders, source.id, request.path)
   return await (earlier ? fill(earlier) : folders.createPrivate(chosen, fill))
 }
 
+/** Downloads the source into the private folder `target`, opens that if necessary, and merges what has arrived. */
+async function fillFolder(
+  folders: AllFolders,
+  source: Source,
+  target: PrivateFolder,
+  request: Parameters<AllFolders['join']>[0],
+): Promise<Recovered> {
+  const { signal } = source
+  using lease = target.store.lease('recover a folder')
+  const { roots, ungrouped, ...outcome } = await new Download(folders, source, target).run(lease)
+
+  const open = target.folders.get(target.name)
+  const folder = open ?? (await createFolder(folders, source, target, roots[0], request))
+  // A new folder begins with the first root. The others are merged into it.
+  const unmerged = open ? roots : roots.slice(1)
+  for (const root of [...unmerged, ...ungrouped]) await folder.state.join(root, { signal })
+
+  const { table, clock } = folders.private.deps
+  const deliveredState = await joinOf(target.store, lease, [...roots, ...ungrouped], { signal })
+  const substituting = { folder, table: privateTable(table, target.id), clock, signal }
+  const substituted = await substituteEarlier(substituting, deliveredState)
+  return { folder, substituted, ...outcome }
+}
+
+/** Merges the states at `roots` into one, without changing any folder. */
 async function joinOf(
   store: PrivateFolder['store'],
   lease: Lease,
@@ -179,6 +186,8 @@ async function createFolder(
 
 type Lease = Parameters<PrivateFolder['store']['writer']>[0]
 type Found = { root: CID; state: State }
+type Opened = { digest: Uint8Array; plain: Uint8Array }
+type BlockFrame = Extract<RecoveryFrame, { kind: 'block' }>
 
 /** What the holders have delivered so far. `found` includes `ungrouped`, the states that no head names. */
 interface Delivered {
@@ -216,7 +225,7 @@ class Download {
    * commit lacks its UnixFS directories.
    */
   async run(lease: Lease): Promise<Downloaded> {
-    const { holders, records, signal } = this.#source
+    const { holders, signal } = this.#source
     let result: Delivered | undefined
     let failure: unknown
 
@@ -238,16 +247,22 @@ class Download {
         continue
       }
 
-      const ungrouped = await this.#withCompleteMaps(records.ungrouped.flatMap(({ root }) => root ?? []))
-      const found = [...(await this.#states()), ...ungrouped]
-      result = { found, ungrouped, behind: await this.#machinesBehind(found) }
-
+      result = await this.#delivered()
       const lacksNothing = result.behind.length === 0 && this.#absentCount === 0 && this.#alteredCount === alteredBefore
-      if (found.length > 0 && lacksNothing) break
+      if (result.found.length > 0 && lacksNothing) break
     }
 
     if (!result) throw failure
     return this.#conclude(result)
+  }
+
+  async #delivered(): Promise<Delivered> {
+    const ungroupedRoots = this.#source.records.ungrouped.map(({ root }) => root).filter((root) => root !== undefined)
+    const ungrouped = await this.#withCompleteMaps(ungroupedRoots)
+    const grouped = await this.#states()
+
+    const found = [...grouped, ...ungrouped]
+    return { found, ungrouped, behind: await this.#machinesBehind(found) }
   }
 
   /** Throws if no state has arrived, unless the folder is known to be empty. */
@@ -274,8 +289,9 @@ class Download {
     return { roots, ungrouped, behind: result.behind, altered: this.#alteredCount, isLocked }
   }
 
+  /** Stores the blocks of one holder's stream, and notes its keys and records. */
   async #receive(next: NextFrame, lease: Lease): Promise<void> {
-    const { id, name, ring, records, rejected, signal, onProgress } = this.#source
+    const { id, ring, records, signal } = this.#source
     await using writer = this.#store.writer(lease)
     for (;;) {
       const frame = await next()
@@ -290,26 +306,37 @@ class Download {
       records.take(frame)
       if (frame.kind !== 'block') continue
 
-      const key = ring.keyFor(id, frame.sealed)
-      const opened = key?.open(frame.sealed)
-      if (!opened) {
-        const keyId = keyIdIn(frame.sealed)
-        if (key) this.#alteredCount++
-        else if (keyId && !rejected?.has(keyId)) this.#undecryptableCount++
-        continue
-      }
-
+      const opened = this.#decrypt(frame.sealed)
+      if (!opened) continue
       await writer.put(Block.known(plainCid(opened.digest), opened.plain), { signal })
-      if (frame.isLast) {
-        const last = plainCid(opened.digest, codecs.dagCbor)
-        this.#lastBlocks.set(`${last}`, last)
-      }
-      if (frame.lockedMs !== undefined)
-        this.#lockedStates.push({ root: plainCid(opened.digest, codecs.dagCbor), seenMs: frame.lockedMs })
-
-      this.#doneBytes += opened.plain.byteLength
-      onProgress?.({ phase: 'fetching', done: this.#doneBytes, unit: 'bytes', note: name })
+      this.#noteStored(frame, opened)
     }
+  }
+
+  /** Undefined if the block cannot be decrypted, which is then counted. */
+  #decrypt(sealed: Uint8Array): Opened | undefined {
+    const { id, ring, rejected } = this.#source
+    const key = ring.keyFor(id, sealed)
+    const opened = key?.open(sealed)
+    if (opened) return opened
+
+    const keyId = keyIdIn(sealed)
+    if (key) this.#alteredCount++
+    else if (keyId && !rejected?.has(keyId)) this.#undecryptableCount++
+    return undefined
+  }
+
+  /** Remembers a block if it may be a state, and reports the progress. */
+  #noteStored({ isLast, lockedMs }: BlockFrame, { digest, plain }: Opened): void {
+    if (isLast) {
+      const last = plainCid(digest, codecs.dagCbor)
+      this.#lastBlocks.set(`${last}`, last)
+    }
+    if (lockedMs !== undefined) this.#lockedStates.push({ root: plainCid(digest, codecs.dagCbor), seenMs: lockedMs })
+
+    const { name, onProgress } = this.#source
+    this.#doneBytes += plain.byteLength
+    onProgress?.({ phase: 'fetching', done: this.#doneBytes, unit: 'bytes', note: name })
   }
 
   /**

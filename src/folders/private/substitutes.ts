@@ -62,31 +62,20 @@ export async function substituteEarlier(deps: SubstitutesDeps, source: State): P
     async (parts, state, { writer, nowMs }) => {
       let writeCount = state.vector.get(writer) ?? 0
       const next = (): Dot => ({ writer, count: ++writeCount })
-
       const changeRow = (path: string, row: Row): Row => {
-        const { own = [], replaced = [] } = substitutesByPath.get(path) ?? {}
-        const isOwn = (entry: Entry): boolean => own.some((dot) => isSameDot(dot, entry.dot))
-
-        // The substitute is no longer current, so the user has changed or deleted the file. Leave it alone.
-        if (own.length > 0 && !row.live.some(isOwn)) {
-          substitutesByPath.delete(path)
-          return row
-        }
-
-        // Also leave a file alone that has writes which the holders' states lack.
-        const otherDots = row.live.filter((entry) => !isOwn(entry)).map(({ dot }) => dot)
-        const isKnown = [...replaced, ...otherDots].every((dot) => hasSeen(source.vector, dot))
-        if (!isKnown) return row
-
-        const wanted = bestEntries.get(path)!
-        const changed = withContents(row, wanted, { next, nowMs })
-
         const newest = sourceRows.get(path)?.live ?? []
-        const earlier = wanted.filter((entry) => !newest.includes(entry))
-        const standIns = changed.live.filter((entry) => earlier.some((old) => isAlike(old, entry)))
-        if (standIns.length > 0) substitutesByPath.set(path, { path, own: dotsOf(standIns), replaced: dotsOf(newest) })
+        const outcome = substituteIn(row, {
+          path,
+          earlierSubstitute: substitutesByPath.get(path),
+          source,
+          newest,
+          best: bestEntries.get(path)!,
+          writing: { next, nowMs },
+        })
+
+        if (outcome.substitute) substitutesByPath.set(path, outcome.substitute)
         else substitutesByPath.delete(path)
-        return changed
+        return outcome.row
       }
 
       const top = await changeRows({ ...parts, form: state.form }, state.top, paths, changeRow)
@@ -98,6 +87,39 @@ export async function substituteEarlier(deps: SubstitutesDeps, source: State): P
   )
 
   return [...substitutesByPath.keys()].sort()
+}
+
+/** What is known about one path. */
+interface Situation {
+  path: string
+  /** What an earlier recovery has put there, if anything. */
+  earlierSubstitute: Substitute | undefined
+  source: State
+  /** The path's live entries in `source`, and the newest entries whose content has arrived. They may be the same. */
+  newest: readonly Entry[]
+  best: readonly Entry[]
+  writing: { next: () => Dot; nowMs: number }
+}
+
+/** Gives a row the best content that has arrived. Returns the new row, and its substitute if it has one afterwards. */
+function substituteIn(row: Row, situation: Situation): { row: Row; substitute: Substitute | undefined } {
+  const { path, earlierSubstitute, source, newest, best, writing } = situation
+  const { own = [], replaced = [] } = earlierSubstitute ?? {}
+  const isOwn = (entry: Entry): boolean => own.some((dot) => isSameDot(dot, entry.dot))
+
+  // The substitute is no longer current, so the user has changed or deleted the file. Leave it alone.
+  if (own.length > 0 && !row.live.some(isOwn)) return { row, substitute: undefined }
+
+  // Also leave a file alone that has writes which the holders' states lack.
+  const otherDots = dotsOf(row.live.filter((entry) => !isOwn(entry)))
+  const isKnown = [...replaced, ...otherDots].every((dot) => hasSeen(source.vector, dot))
+  if (!isKnown) return { row, substitute: earlierSubstitute }
+
+  const changed = withContents(row, best, writing)
+  const earlier = best.filter((entry) => !newest.includes(entry))
+  const standIns = changed.live.filter((entry) => earlier.some((old) => isAlike(old, entry)))
+  if (standIns.length === 0) return { row: changed, substitute: undefined }
+  return { row: changed, substitute: { path, own: dotsOf(standIns), replaced: dotsOf(newest) } }
 }
 
 const dotsOf = (entries: readonly Entry[]): Dot[] => entries.map(({ dot }) => dot)

@@ -331,21 +331,24 @@ export class AllFolders implements AsyncDisposable {
 
     const named = privateFolders.filter((folder) => folder.id === name || folder.name === name.normalize('NFC'))
     if (named.length === 0) return plain
-    const open = this.#openRoute(name)
-    if (open) return open
+    return this.#openRoute(name) ?? (await this.#routeToUnopened(name, named, options))
+  }
 
-    // No folder of this name is open here, so find out which ones exist.
+  /** Finds out which folders of a name exist, when none of them is open here. `named` are the private candidates. */
+  async #routeToUnopened(name: string, named: readonly PrivateFolder[], options: Abortable): Promise<Route> {
     const defined: PrivateFolder[] = []
     for (const folder of named) {
       if (folder.access !== 'none' && requireConclusive(await isDefined(folder, options))) defined.push(folder)
     }
     const plainDefinition = requireConclusive(await this.#plainDefinition(name, options))
-    const plainIds = plainDefinition?.ids.slice(0, 1) ?? []
+    const plainId = plainDefinition?.ids[0]
 
-    const namesakes = [...defined, ...plainIds.map((id) => ({ id }))]
+    const namesakes = plainId === undefined ? defined : [...defined, { id: plainId }]
     if (namesakes.length > 1) throw ambiguousName(name, namesakes)
     if (defined[0]) return routeTo(defined[0])
-    if (plainIds.length > 0) return plain
+    if (plainId !== undefined) return { folders: this.plain, name }
+
+    // None is known to exist. Choose a private set, so that the name is not looked up among the plain folders.
     if (named.some(({ access }) => access === 'none')) throw noAccess(name)
     return { folders: named[0]!.folders, name: named[0]!.name }
   }

@@ -123,42 +123,43 @@ export class ClosedFolders extends WakeableWorker {
     allEnded: () => Promise<Ended[]>,
     options: Abortable,
   ): Promise<void> {
-    const { records, pins, table } = this.#deps
-    // Check again, since a removed folder may have been restored meanwhile.
+    const { records, pins } = this.#deps
+    // Check again, since a removed folder may have been restored meanwhile. Undefined means that this is uncertain.
     const hasEnded = hadEnded && (await records.lacksId(name, id, options))
     if (hasEnded === undefined) return
 
     const endedFolders = hasEnded ? await allEnded() : []
-    const ended = endedFolders.find(({ ids }) => ids.includes(id))
-    // A removal can grant a grace period (`sparedMs`), during which all copies stay.
-    if (ended?.sparedMs && ended.atMs > pins.passed.expiredBeforeMs(ended.sparedMs)) return
+    const removal = endedFolders.find(({ ids }) => ids.includes(id))
+    const isOlderThan = (sinceMs: number, periodMs: number): boolean => sinceMs <= pins.passed.expiredBeforeMs(periodMs)
 
-    // Stop holding the folder's groups.
-    if (hasEnded) {
-      const pinned = requireConclusive(await records.pinned(id, options))
-      for (const cid of pinned) await pins.unpin(CID.parse(cid), { ...options, isAutomatic: true })
-      if (pinned.length > 0) await records.setPinned(id, [], options)
-      await pins.pool.remove(id, options)
-    } else {
-      await this.#turns.run(async () => {
-        if (table.get(prefix + id)) await pins.pool.resign(id, options)
-      })
-    }
+    // A removal can grant a grace period (`sparedMs`), during which all copies stay.
+    if (removal?.sparedMs && !isOlderThan(removal.atMs, removal.sparedMs)) return
+    if (hasEnded) await this.#removeMembersCopies(id, options)
+    else await this.#whileClosed(id, () => pins.pool.resign(id, options))
 
     // Once the trash period is over, release the local state.
-    const expiredMs = pins.passed.expiredBeforeMs(times.trashMs)
-    if (atMs > expiredMs) return
-    if (ended && ended.atMs > pins.passed.expiredBeforeMs(restorableMs(ended))) return
+    if (!isOlderThan(atMs, times.trashMs)) return
+    if (removal && !isOlderThan(removal.atMs, restorableMs(removal))) return
 
     const { rights = equalRights, membership } = this.#deps
-    if (ended && may(rights, membership.self, 'removeFolder')) await records.forgetEnded(ended, options)
+    if (removal && may(rights, membership.self, 'removeFolder')) await records.forgetEnded(removal, options)
     const reason: Reason | undefined = hasEnded ? { kind: 'ended' } : await this.#proofElsewhere(id, name, options)
-    if (!reason) return
+    if (reason) await this.#whileClosed(id, () => forgetFolder(this.#deps, id, reason))
+  }
 
-    await this.#turns.run(async () => {
-      // The row is gone if the folder was opened again meanwhile. Its data must then stay.
-      if (table.get(prefix + id) === undefined) return
-      await forgetFolder(this.#deps, id, reason)
+  /** Unpins the states of an ended folder, and moves its groups to the trash. */
+  async #removeMembersCopies(id: string, options: Abortable): Promise<void> {
+    const { records, pins } = this.#deps
+    const pinned = requireConclusive(await records.pinned(id, options))
+    for (const cid of pinned) await pins.unpin(CID.parse(cid), { ...options, isAutomatic: true })
+    if (pinned.length > 0) await records.setPinned(id, [], options)
+    await pins.pool.remove(id, options)
+  }
+
+  /** Runs `work` unless the folder has been opened again meanwhile, in which case its row is gone. */
+  #whileClosed(id: string, work: () => Promise<unknown>): Promise<void> {
+    return this.#turns.run(async () => {
+      if (this.#deps.table.get(prefix + id) !== undefined) await work()
     })
   }
 

@@ -115,11 +115,7 @@ export function definitionOf(
   // The values cannot be decoded, so a newer potluck wrote them. Treat the folder as unknown.
   if (values.length === 0 && !isEnded) return undefined
 
-  const ordered = values.toSorted(earliestFirst)
-  const areUnrelated = values.every(({ origin }) => origin !== undefined)
-  const nameOwners = areUnrelated ? ordered.filter(({ id }) => id === ordered[0]!.id) : ordered
-  const others = ordered.filter((defined) => !nameOwners.includes(defined))
-  const rivals = others.filter(({ id }, at) => others.findIndex((other) => other.id === id) === at) // One for each ID.
+  const { nameOwners, rivals } = ownersAndRivals(values)
 
   return {
     name: key.slice(folderPrefix.length),
@@ -133,6 +129,21 @@ export function definitionOf(
     version: context,
     authors: siblings.map(({ author }) => author),
   }
+}
+
+/** Splits the values into those of the folder that keeps the name, and one for each unrelated folder. */
+function ownersAndRivals<T extends Defined>(values: readonly T[]): { nameOwners: T[]; rivals: T[] } {
+  const ordered = values.toSorted(earliestFirst)
+  const areUnrelated = values.every(({ origin }) => origin !== undefined)
+  if (!areUnrelated) return { nameOwners: ordered, rivals: [] }
+
+  const nameOwners: T[] = []
+  const rivals: T[] = []
+  for (const value of ordered) {
+    if (value.id === ordered[0]!.id) nameOwners.push(value)
+    else if (!rivals.some(({ id }) => id === value.id)) rivals.push(value)
+  }
+  return { nameOwners, rivals }
 }
 
 function creationOf(values: readonly Defined[]): number | undefined {

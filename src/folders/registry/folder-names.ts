@@ -70,35 +70,38 @@ export class FolderNames implements Worker {
 
   /** Rereads the definitions, because a notification may have been missed. */
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { records, table } = this.#deps
-    const { guard } = this.#folders
     const isListed = await this.relist({ signal })
     await this.#restoreLost({ signal })
 
     const all = this.#folders.all()
-    for (const folder of all) {
-      const { name } = folder.options
-      const definition = await records.find(name, { signal })
-      // Skip a folder that was shared again meanwhile: the definition just read is outdated, and would close it.
-      if (this.#folders.get(name) !== folder || definition === 'unreached' || isWithdrawn(table, name)) continue
-
-      if (definition) {
-        this.applyDefinition(definition)
-        continue
-      }
-      const followed = await this.#turns.run(() => this.#followRename(folder, { signal }))
-      if (followed === true) continue
-
-      // The definition is missing. If it was seen before, or other machines have heads, this is still the folder's
-      // cluster, so somebody removed it. The guard writes it again if it is certain that no admin did.
-      if (guard.isRestricted && (folder.isKnown || folder.others.length > 0))
-        await guard.confirmEnd(folder.options, undefined, { signal })
-      else if (!folder.isKnown) folder.isKnown = false
-    }
+    for (const folder of all) await this.#checkDefinitionOf(folder, signal)
 
     if (!isListed) return { next: 'later', delayMs: times.folderBusyMs }
     const areKnown = all.every(({ isKnown }) => isKnown)
     return areKnown ? whileActive(folderLimits.headsEveryMs) : { next: 'later', delayMs: folderLimits.retryMs }
+  }
+
+  async #checkDefinitionOf(folder: OpenFolder, signal: AbortSignal): Promise<void> {
+    const { records, table } = this.#deps
+    const { guard } = this.#folders
+    const { name } = folder.options
+
+    const definition = await records.find(name, { signal })
+    // Skip a folder that was shared again meanwhile: the definition just read is outdated, and would close it.
+    if (this.#folders.get(name) !== folder || definition === 'unreached' || isWithdrawn(table, name)) return
+    if (definition) return this.applyDefinition(definition)
+
+    const followed = await this.#turns.run(() => this.#followRename(folder, { signal }))
+    if (followed === true) return
+
+    // The definition is missing. If it was seen before, or other machines have heads, this is still the folder's
+    // cluster, so somebody removed it. The guard writes it again if it is certain that no admin did.
+    if (guard.isRestricted && (folder.isKnown || folder.others.length > 0)) {
+      await guard.confirmEnd(folder.options, undefined, { signal })
+    } else {
+      // `isKnown` is undefined until the first check.
+      folder.isKnown ??= false
+    }
   }
 
   /**
@@ -165,18 +168,20 @@ export class FolderNames implements Worker {
       folder.follow(ids)
     }
 
-    const mustSeparate = rivals.some(({ author }) => folder !== undefined || author === this.#deps.membership.self)
-    if (!mustSeparate && (!folder || isListed)) return
-    this.#turns
-      .run(async () => {
-        if (mustSeparate) await this.#separate(name)
-        if (folder && !isListed) await this.#followOrClose(folder, found)
-      })
-      .catch((error: unknown) =>
-        this.#deps.log.warn(
-          `a rename, merge or removal of the folder '${name}' could not be applied here: ${sentenceOf(error)}`,
-        ),
-      )
+    // Rivals are renamed by the machines that have a folder of this name open, and by the rivals' authors.
+    const isConcerned = folder !== undefined || rivals.some(({ author }) => author === this.#deps.membership.self)
+    const mustSeparate = rivals.length > 0 && isConcerned
+    const unlistedFolder = isListed ? undefined : folder
+    if (!mustSeparate && !unlistedFolder) return
+
+    const apply = async (): Promise<void> => {
+      if (mustSeparate) await this.#separate(name)
+      if (unlistedFolder) await this.#followOrClose(unlistedFolder, found)
+    }
+    this.#turns.run(apply).catch((error: unknown) => {
+      const what = `a rename, merge or removal of the folder '${name}'`
+      this.#deps.log.warn(`${what} could not be applied here: ${sentenceOf(error)}`)
+    })
   }
 
   /**
@@ -218,8 +223,9 @@ export class FolderNames implements Worker {
   }
 
   /** Publishes one withdrawn definition. False if too few members answered to choose its name. */
-  async #relist({ name, ids, keepMs }: Withdrawn, options: Abortable): Promise<boolean> {
+  async #relist(withdrawn: Withdrawn, options: Abortable): Promise<boolean> {
     const { records, table } = this.#deps
+    const { name, ids } = withdrawn
     const found = await records.find(name, options)
     if (found === 'unreached') return false
     const others = await records.list(options)
@@ -235,18 +241,7 @@ export class FolderNames implements Worker {
       if (ended.some(isOwn)) newName = name
     }
 
-    if (newName === undefined) {
-      const origin = this.origin(false)
-      const isFree = !all.some((other) => other.name === name && !other.isEnded)
-      newName = isFree ? name : await this.#freeName(name, { id: ids[0]!, keepMs, origin }, options)
-      if (newName !== name) {
-        for (const id of ids) await records.setRenamed(id, { name: newName, isMerged: false }, options)
-      }
-      for (const id of ids) {
-        const defined = ids.length === 1 ? { id, keepMs, origin } : { id, keepMs }
-        await records.set(newName, defined, undefined, options)
-      }
-    }
+    newName ??= await this.#publishUnderFreeName(withdrawn, all, options)
 
     const folder = this.#folders.get(name)
     if (newName !== name) {
@@ -258,6 +253,29 @@ export class FolderNames implements Worker {
     const listed = this.#folders.get(newName) && (await records.get(newName, options))
     if (listed) this.applyDefinition(listed)
     return true
+  }
+
+  /** Writes the definition of a withdrawn folder, and returns its name. That is a new one if the old one is taken. */
+  async #publishUnderFreeName(
+    { name, ids, keepMs }: Withdrawn,
+    existing: readonly Definition[],
+    options: Abortable,
+  ): Promise<string> {
+    const { records } = this.#deps
+    const origin = this.origin(false)
+    const isTaken = existing.some((other) => other.name === name && !other.isEnded)
+    const newName = isTaken ? await this.#freeName(name, { id: ids[0]!, keepMs, origin }, options) : name
+
+    if (newName !== name) {
+      for (const id of ids) await records.setRenamed(id, { name: newName, isMerged: false }, options)
+    }
+
+    for (const id of ids) {
+      // The IDs of a merged folder get no origin, which would mark them as unrelated folders.
+      const defined = ids.length === 1 ? { id, keepMs, origin } : { id, keepMs }
+      await records.set(newName, defined, undefined, options)
+    }
+    return newName
   }
 
   /** Renames unrelated folders that share a name. Machines may do so concurrently, as they choose the same names. */
@@ -348,19 +366,25 @@ export class FolderNames implements Worker {
     const other = this.#folders.get(found.name)
     if (other && !found.ids.includes(other.options.id)) return 'unreached'
 
-    // After a merge this machine may have the folder open twice. One is closed, and its directory keeps its files.
-    const keepsThis = other?.options.path === undefined && path !== undefined
-    const kept = keepsThis ? folder : other
-    const closed = keepsThis ? other : folder
-    if (kept && closed) {
-      await closed.disk.scan(options).catch(logged(this.#deps.log, 'scan a folder before closing it', options.signal))
-      if (closed.state.cid) await kept.state.join(closed.state.cid, options)
-      await this.#folders.close(closed.options.name)
+    // After a merge this machine may have the folder open twice. One is closed, and its directory keeps its files. The
+    // one that has the new name already stays, unless only this one has a directory.
+    if (!other) {
+      await this.#folders.rename(folder, found.name)
+    } else if (other.options.path === undefined && path !== undefined) {
+      await this.#mergeAndClose(other, { into: folder }, options)
+      await this.#folders.rename(folder, found.name)
+    } else {
+      await this.#mergeAndClose(folder, { into: other }, options)
     }
 
-    if (!other || kept === folder) await this.#folders.rename(folder, found.name)
     this.applyDefinition(found)
     return true
+  }
+
+  async #mergeAndClose(folder: OpenFolder, { into }: { into: OpenFolder }, options: Abortable): Promise<void> {
+    await folder.disk.scan(options).catch(logged(this.#deps.log, 'scan a folder before closing it', options.signal))
+    if (folder.state.cid) await into.state.join(folder.state.cid, options)
+    await this.#folders.close(folder.options.name)
   }
 
   async #beforeRename(from: string, to: string): Promise<void> {

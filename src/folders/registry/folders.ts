@@ -47,6 +47,14 @@ interface TopOptions extends Abortable {
   path?: readonly string[]
 }
 
+interface MergedTopOptions {
+  /** The top of the newest published state. If the states cannot be merged, that is still a whole state. */
+  fallback: State['top']
+  isFirstScan: boolean
+  path: readonly string[] | undefined
+  signal: AbortSignal
+}
+
 export class Folders implements AsyncDisposable {
   readonly ended: FolderTrash
   readonly guard: FolderGuard
@@ -224,26 +232,32 @@ export class Folders implements AsyncDisposable {
     if (!open && (!definition || definition.isEnded)) return undefined
 
     const published = definition && (await publishedStates(this.#deps, definition.ids, { signal }))
-    const [first, ...others] = published?.states ?? []
-    let top = first?.top
+    const [newest, ...others] = published?.states ?? []
+    const isFirstScan = published?.isFirstScan === true
 
-    // Concurrent states that no machine has merged yet are merged here.
-    const areConcurrent = first !== undefined && !others.every((other) => includes(first, other))
-    if (open || areConcurrent || published?.isFirstScan) {
-      using handle = await this.read(name, signal).catch((error: unknown) => {
-        if (signal.aborted || isUnanswered(error) || published?.isFirstScan) throw error
-        // If the states cannot be merged, the newest of them is still a whole state of the folder.
-        return undefined
-      })
-      // `doubt` is the error to throw if the file list is not complete yet.
-      const doubt = await handle?.folder.completeness.doubt(signal, path)
-      top = handle?.folder.state.state.top ?? top
-      if (top && doubt) throw doubt
-    }
-
+    // The newest published state will do, unless there are concurrent states that no machine has merged yet.
+    const areConcurrent = newest !== undefined && !others.every((other) => includes(newest, other))
+    const mustMerge = open !== undefined || areConcurrent || isFirstScan
+    let top = newest?.top
+    if (mustMerge) top = await this.#mergedTop(name, { fallback: top, isFirstScan, path, signal })
     if (top) return top
+
     const why = `no files of the folder '${name}' are known yet: it is empty, its first scan is still running, or its machines are offline`
     throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
+  }
+
+  /** Merges a folder's states, and returns the top of the result. Throws FOLDER_INCOMPLETE during the first scan. */
+  async #mergedTop(name: string, { fallback, isFirstScan, path, signal }: MergedTopOptions): Promise<State['top']> {
+    using handle = await this.read(name, signal).catch((error: unknown) => {
+      if (signal.aborted || isUnanswered(error) || isFirstScan) throw error
+      return undefined
+    })
+    if (!handle) return fallback
+
+    const incompleteError = await handle.folder.completeness.doubt(signal, path)
+    const top = handle.folder.state.state.top ?? fallback
+    if (top && incompleteError) throw incompleteError
+    return top
   }
 
   known(options: Abortable = {}): Promise<Concluded<Definition[]>> {
@@ -318,12 +332,17 @@ export class Folders implements AsyncDisposable {
     this.guard.requireRight('removeFolder')
     const { records } = this.#deps
 
-    // A folder is defined in the cluster, or was withdrawn for a join and not published again, or is removed already.
-    // In the last case, removing it again ends its grace period.
+    // There are three cases. A folder that was withdrawn for a join and not published again has no record to change.
     const wasWithdrawn = await this.names.drop(name)
     const definition = wasWithdrawn ? undefined : await records.get(name, { signal })
-    const isDefined = wasWithdrawn || definition?.isEnded === false
-    const ids = isDefined ? (definition?.ids ?? []) : await this.ended.stopSparing(name, { signal })
+    let ids: readonly string[] = []
+    if (definition && !definition.isEnded) {
+      // The folder is defined in the cluster.
+      ids = definition.ids
+    } else if (!wasWithdrawn) {
+      // The folder may be removed already. Removing it again ends its grace period.
+      ids = await this.ended.stopSparing(name, { signal })
+    }
     if (ids.length === 0 && !this.get(name) && !wasWithdrawn) throw unknownFolder(name)
 
     if (definition && !definition.isEnded) {
