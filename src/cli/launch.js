@@ -10,10 +10,7 @@ const root = new URL('../../', import.meta.url)
 const bundle = 'dist/bundle/main.js'
 const major = Number(process.versions.node.split('.')[0])
 const isWindows = process.platform === 'win32'
-// True for `potluck start`, but not for `potluck service start`, unless `service` is the value of `--home`.
-const startsPeer = process.argv.some(
-  (arg, at, all) => arg === 'start' && (all[at - 1] !== 'service' || all[at - 2] === '--home'),
-)
+const startsPeer = hasStartCommand(process.argv)
 
 // V8 reads this flag only at startup (see src/peer/node/heap.ts), and BusyBox's `env` cannot pass it in a shebang line.
 // So the launcher passes it when it restarts Node.js.
@@ -53,6 +50,14 @@ async function runInThisProcess() {
     fail(({ loadFailure }) => loadFailure(error)),
   )
   await main(keepCompiled)
+}
+
+/** True for `potluck start`, but not for `potluck service start`, unless `service` is the value of `--home`. */
+function hasStartCommand(args) {
+  return args.some((arg, at) => {
+    const followsService = args[at - 1] === 'service' && args[at - 2] !== '--home'
+    return arg === 'start' && !followsService
+  })
 }
 
 /**

@@ -71,24 +71,31 @@ export function copiesText({ held, copies }: { held: number; copies: number }): 
 
 /** For example, `photos, 1.2 GiB, 3 May, from laptop, on 3 machines`, followed by the reason if copies are missing. */
 export function pinLine(pin: PinInfo, nowMs: number): string {
-  const { copies, why, state, open = 0 } = pin
+  const { why, state, open = 0 } = pin
+  const isEverywhere = isOnEveryMachine(pin)
+
+  // If every machine has the pin already, no more copies are possible, so the shortage is not mentioned.
+  const showsTarget = state !== 'held' && !isEverywhere && pin.held >= 2
+  const where = showsTarget ? `on ${pin.held} of ${pin.copies} machines` : machinesText(pin.held, open)
+
+  const parts = [...origin(pin, nowMs), where]
+  // Machines that have a folder open also have its content, even if they are not holders.
+  if (open === 1) parts.push('besides the one where it is open')
+  else if (open > 0) parts.push(`besides the ${open} where it is open`)
+  if (state === 'copying') parts.push('being copied')
+
+  const line = parts.join(', ')
+  return why === undefined || isEverywhere ? line : `${line}: ${why}`
+}
+
+/** True if several machines have the pin, and it lacks copies only because there are no further members. */
+function isOnEveryMachine(pin: PinInfo): boolean {
   // A coordinator of an earlier release reports no cause, so derive it from the pin's status.
   const reportsCause = pin.cause || pin.places.length === 0
   const { cause } = reportsCause ? pin : causeOf(pin)
 
-  // If every machine has the pin already, no more copies are possible, so the shortage is not mentioned.
-  const lacksOnlyMembers = state === 'waiting' && cause === 'members'
-  const isEverywhere = lacksOnlyMembers && pin.held + open > 1
-
-  const showsTarget = state !== 'held' && !isEverywhere && pin.held >= 2
-  const where = showsTarget ? `on ${pin.held} of ${copies} machines` : machinesText(pin.held, open)
-  // Machines that have a folder open also have its content, even if they are not holders.
-  const openOn = open === 1 ? 'one' : open
-  const besides = open > 0 ? `, besides the ${openOn} where it is open` : ''
-  const doing = state === 'copying' ? ', being copied' : ''
-  const reason = why === undefined || isEverywhere ? '' : `: ${why}`
-
-  return `${origin(pin, nowMs).join(', ')}, ${where}${besides}${doing}${reason}`
+  const machineCount = pin.held + (pin.open ?? 0)
+  return pin.state === 'waiting' && cause === 'members' && machineCount > 1
 }
 
 function machinesText(held: number, open: number): string {

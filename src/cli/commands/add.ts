@@ -77,7 +77,7 @@ const addPaths: Action = async (context, paths, given) => {
     return peer.add(source, { ...options, ...how })
   }
   // Show the copies only if the command has waited for them; otherwise no holder has confirmed one yet.
-  const showsCopies = pinOptions.wait !== undefined || flags.offload
+  const showsCopies = pinOptions.wait !== undefined || Boolean(flags.offload)
 
   let misnamedCount = 0
   // `follows` is true as long as every earlier path was added.
@@ -86,12 +86,10 @@ const addPaths: Action = async (context, paths, given) => {
     if (name !== undefined) await peer.names.set(name, added.cid, { signal })
     misnamedCount += added.misnamed
 
-    const document = { ...added, path, ...(name !== undefined && { name }) }
-    const named = name === undefined ? '' : `  named ${name}`
-    const copies = showsCopies && isPinned(added) ? `  ${copiesText(added)}` : ''
-    const text = `${added.cid}  ${oneLine(path)}  (${formatSize(added.size)})${copies}${named}`
     // Scripts match piped CIDs to paths by position, so print a bare CID only while no earlier path has failed.
-    await output.result(document, text, follows ? added.cid : undefined)
+    const pipedValue = follows ? added.cid : undefined
+    const document = name === undefined ? { ...added, path } : { ...added, path, name }
+    await output.result(document, addedLine(added, { path, name, showsCopies }), pipedValue)
 
     if (added.note) output.say(added.note)
     if (previousValue !== null && previousValue !== added.cid && isCid(previousValue))
@@ -101,6 +99,16 @@ const addPaths: Action = async (context, paths, given) => {
   }
 
   if (misnamedCount > 0) throw new NodeError('ADD_INCOMPLETE', misnamedText(misnamedCount))
+}
+
+function addedLine(
+  added: Added,
+  { path, name, showsCopies }: { path: string; name: string | undefined; showsCopies: boolean },
+): string {
+  const columns = [added.cid, oneLine(path), `(${formatSize(added.size)})`]
+  if (showsCopies && isPinned(added)) columns.push(copiesText(added))
+  if (name !== undefined) columns.push(`named ${name}`)
+  return columns.join('  ')
 }
 
 function peerFor(context: Context, { pin, onlyHash, name }: AddFlags): Promise<Peer> {

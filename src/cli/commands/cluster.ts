@@ -191,34 +191,40 @@ const registerRotate: Register = (parent) =>
     summary: 'replace the cluster secret, which invalidates earlier invites',
     flags: [['--exclude <peer...>', 'members to exclude immediately, by name or peer ID']],
     examples: ['potluck rotate', 'potluck rotate --exclude laptop'],
-    action: onPeer(async ({ peer, output, signal }, _args, { exclude = [] }) => {
-      const excluded = exclude as string[]
-      const rotated = await peer.rotate({ exclude: excluded, signal })
-
-      const reachedCount = rotated.reached.length
-      const reachedText = reachedCount === 1 ? '1 other member has it' : `${reachedCount} other members have it`
-      await output.result(rotated, `the cluster has a new secret; ${reachedText}`)
-
-      // Members that missed the rotation may need a new invite, which depends on their role.
-      const needsRoles = rotated.missed.length > 0 && excluded.length > 0
-      const members = needsRoles ? await Array.fromAsync(peer.members({ signal })) : undefined
-      const roleOf = (id: string): string | undefined => members?.find(({ peerId }) => peerId === id)?.role
-      for (const [role, missed] of Map.groupBy(rotated.missed, roleOf))
-        output.say(missedHint(missed, members && inviteFor(role)))
-
-      if (excluded.length === 0)
-        output.say(
-          `members can still connect with the old secret for 7 days; '${commands.rotateExclude('MACHINE')}' excludes a machine immediately`,
-        )
-      for (const line of affectedLines(rotated)) output.say(line)
-      output.say(
-        excluded.length > 0
-          ? `hubs need a new invite from '${commands.inviteHub()}'`
-          : `hubs that are connected get their new key by themselves; others need a new invite from '${commands.inviteHub()}'`,
-      )
-    }),
+    action: onPeer((on, _args, { exclude = [] }) => rotate(on, exclude as string[])),
   })
 
+async function rotate({ peer, output, signal }: OnPeer, excluded: string[]): Promise<void> {
+  const rotated = await peer.rotate({ exclude: excluded, signal })
+  const hasExcluded = excluded.length > 0
+
+  const reachedCount = rotated.reached.length
+  const reachedText = reachedCount === 1 ? '1 other member has it' : `${reachedCount} other members have it`
+  await output.result(rotated, `the cluster has a new secret; ${reachedText}`)
+
+  // Members that missed the rotation may need a new invite, which depends on their role.
+  const needsRoles = rotated.missed.length > 0 && hasExcluded
+  const members = needsRoles ? await Array.fromAsync(peer.members({ signal })) : undefined
+  const roleOf = (id: string): string | undefined => members?.find(({ peerId }) => peerId === id)?.role
+  for (const [role, missed] of Map.groupBy(rotated.missed, roleOf)) {
+    const inviteAdvice = members ? inviteFor(role) : undefined
+    output.say(missedHint(missed, inviteAdvice))
+  }
+
+  if (!hasExcluded)
+    output.say(
+      `members can still connect with the old secret for 7 days; '${commands.rotateExclude('MACHINE')}' excludes a machine immediately`,
+    )
+  for (const line of affectedLines(rotated)) output.say(line)
+  output.say(hubsText(hasExcluded))
+}
+
+function hubsText(hasExcluded: boolean): string {
+  if (hasExcluded) return `hubs need a new invite from '${commands.inviteHub()}'`
+  return `hubs that are connected get their new key by themselves; others need a new invite from '${commands.inviteHub()}'`
+}
+
+/** What a rotation means for private folders and recovery kits. */
 function affectedLines({ folders = [], kits = [] }: Rotated): string[] {
   const ofFolders = folders.map(({ id, name = id, recoveryKeys, readers }) => {
     if (readers.length === 0)

@@ -8,7 +8,7 @@ import { times } from '../../core/times.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
-import { define, onPeer, type Register } from '../define.ts'
+import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { durationFlag } from '../typed-flags.ts'
 import { sayExisting } from './folder-checks.ts'
 import { confirmPrivate, privateText, sayConverted } from './folder-private.ts'
@@ -86,29 +86,56 @@ const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) =>
     signal,
   })
 
-  const { directory, conversion } = settings
-  const changed = [
-    conversion && privateText(conversion),
-    (keepMs ?? historyMax) !== undefined && retentionText(settings),
-    isScheduled && scheduleText(settings),
-    lean !== undefined && `lean mode is ${lean ? 'on' : 'off'} here`,
-    reads && readsText(reads),
-    directory && `${directory.moved ? 'moved to' : 'is at'} ${directory.path}`,
-  ]
-  await output.result(settings, `${settings.name}  ${changed.filter(Boolean).join('; ')}`)
+  const changes = changeTexts(settings, {
+    hasRetention: (keepMs ?? historyMax) !== undefined,
+    isScheduled,
+    lean,
+    reads,
+  })
+  await output.result(settings, `${settings.name}  ${changes.join('; ')}`)
 
-  if (keepMs !== undefined && keepMs < times.folderRetentionGraceMs)
-    output.say(
-      `such a short retention period applies only after an hour, in case it was mistyped; '${commands.folderPurge(name, 'FILE')}' deletes versions at once`,
-    )
-  if (lean)
-    output.say(
-      `the space is freed after other machines have proven their copies; '${commands.wait()}' and then '${commands.gc()}' free it as early as possible`,
-    )
+  if (keepMs !== undefined && keepMs < times.folderRetentionGraceMs) output.say(shortRetentionNote(name))
+  if (lean) output.say(leanNote())
+
+  const { directory, conversion } = settings
   if (conversion) sayConverted(output, settings.name, conversion, { isListed })
   if (directory?.left) output.say(`${directory.from} is no longer synchronized, and still has files`)
   if (directory) sayExisting(output, settings.name, directory)
 })
+
+/** Which settings the command line has given. */
+interface Given {
+  hasRetention: boolean
+  isScheduled: boolean
+  lean: boolean | undefined
+  reads: FolderInfo['reads']
+}
+
+/** Describes the new value of each setting that was given. */
+function changeTexts(
+  settings: Awaited<ReturnType<OnPeer['peer']['folders']['set']>>,
+  { hasRetention, isScheduled, lean, reads }: Given,
+): string[] {
+  const { directory, conversion } = settings
+  const texts: string[] = []
+
+  if (conversion) texts.push(privateText(conversion))
+  if (hasRetention) texts.push(retentionText(settings))
+  if (isScheduled) texts.push(scheduleText(settings))
+  if (lean !== undefined) texts.push(lean ? 'lean mode is on here' : 'lean mode is off here')
+  if (reads) texts.push(readsText(reads))
+  if (directory) texts.push(directory.moved ? `moved to ${directory.path}` : `is at ${directory.path}`)
+
+  return texts.filter((text) => text !== '')
+}
+
+function shortRetentionNote(name: string): string {
+  return `such a short retention period applies only after an hour, in case it was mistyped; '${commands.folderPurge(name, 'FILE')}' deletes versions at once`
+}
+
+function leanNote(): string {
+  return `the space is freed after other machines have proven their copies; '${commands.wait()}' and then '${commands.gc()}' free it as early as possible`
+}
 
 export const registerFolderMerge: Register = (folder) =>
   define(folder, {

@@ -12,7 +12,7 @@ import { times } from '../../core/times.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { leftOutTexts } from '../../peer/operations/folders/recovered-text.ts'
-import { define, onPeer, type Register } from '../define.ts'
+import { type Action, define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pointInHistory } from './history-flags.ts'
 
@@ -113,54 +113,47 @@ const registerRestore: Register = (folder) =>
       'potluck folder restore photos 2026/beach.jpg',
       'potluck folder restore photos 2026 --at 2026-12-24 -o /tmp/as-it-was',
     ],
-    async action(context, [name = '', file], flags) {
-      const { output, signal } = context
-      const {
-        at,
-        snapshot: label,
-        output: outputPath,
-        deletedOnly,
-        affectedOnly,
-        dryRun,
-        skipUnavailable,
-        locked,
-      } = flags as Flags
-      const undoesLast = (at ?? label) === undefined
-      if (locked && undoesLast) throw new NodeError('REQUEST_INVALID', '--locked needs --at or --snapshot')
-
-      await using peer = await context.runningPeer()
-      const { atMs, snapshot } = undoesLast
-        ? { atMs: await beforeLast(peer, name, file, signal), snapshot: undefined }
-        : await pointInHistory({ peer, output, signal }, name, ['--at', at], label)
-
-      const onlyUndeletes = deletedOnly || (undoesLast && file === undefined)
-      const options = {
-        file,
-        snapshot,
-        output: outputPath === undefined ? undefined : resolve(outputPath),
-        ...(onlyUndeletes && { deletedOnly: true }),
-        affectedOnly,
-        dryRun,
-        skipUnavailable,
-        locked,
-        signal,
-      }
-      const undo = undoesLast && file !== undefined ? true : undefined
-      // An older peer lacks `undo`, so fall back to the plain restore.
-      const restored = await peer.folders.restore(name, atMs, { ...options, undo }).catch((error: unknown) => {
-        if (!undo || codeOf(error) !== 'PEER_OUTDATED') throw error
-        return peer.folders.restore(name, atMs, options)
-      })
-
-      const changes = (restored.changes ?? []).map(({ change, path }) => `${change}  ${oneLine(path)}\n`)
-      const point = snapshot === undefined ? shownTime(atMs) : `snapshot ${snapshot}`
-      const summary = `${restored.path}  ${counted(restored.files, 'file')} as of ${point}`
-      await output.result(restored, changes.join('') + summary)
-
-      for (const note of notesOn(restored)) output.say(note)
-      if (dryRun) output.say('this was a dry run: nothing was changed')
-    },
+    action: restore,
   })
+
+const restore: Action = async (context, [name = '', file], given) => {
+  const { output, signal } = context
+  const flags = given as Flags
+  const undoesLast = flags.at === undefined && flags.snapshot === undefined
+  if (flags.locked && undoesLast) throw new NodeError('REQUEST_INVALID', '--locked needs --at or --snapshot')
+
+  await using peer = await context.runningPeer()
+  const { atMs, snapshot } = undoesLast
+    ? { atMs: await beforeLast(peer, name, file, signal), snapshot: undefined }
+    : await pointInHistory({ peer, output, signal }, name, ['--at', flags.at], flags.snapshot)
+
+  // Without a time, a whole folder gets back only its last deletions, and a file has its last change undone.
+  const onlyUndeletes = flags.deletedOnly || (undoesLast && file === undefined)
+  const undo = undoesLast && file !== undefined ? true : undefined
+  const options = { file, snapshot, ...restoreOptionsOf(flags, { onlyUndeletes }), signal }
+
+  const restored = await peer.folders.restore(name, atMs, { ...options, undo }).catch((error: unknown) => {
+    if (!undo || codeOf(error) !== 'PEER_OUTDATED') throw error
+    // An older peer lacks `undo`, so fall back to the plain restore.
+    return peer.folders.restore(name, atMs, options)
+  })
+
+  const point = snapshot === undefined ? shownTime(atMs) : `snapshot ${snapshot}`
+  await output.result(restored, restoredText(restored, point))
+  for (const note of notesOn(restored)) output.say(note)
+  if (flags.dryRun) output.say('this was a dry run: nothing was changed')
+}
+
+function restoreOptionsOf(flags: Flags, { onlyUndeletes }: { onlyUndeletes: boolean }) {
+  const { affectedOnly, dryRun, skipUnavailable, locked } = flags
+  const output = flags.output === undefined ? undefined : resolve(flags.output)
+  return { output, ...(onlyUndeletes && { deletedOnly: true }), affectedOnly, dryRun, skipUnavailable, locked }
+}
+
+function restoredText({ path, files, changes }: RestoredFolder, point: string): string {
+  const changeLines = (changes ?? []).map((changed) => `${changed.change}  ${oneLine(changed.path)}`)
+  return [...changeLines, `${path}  ${counted(files, 'file')} as of ${point}`].join('\n')
+}
 
 const gapTexts = {
   thinned: 'the version of that time is no longer kept (fewer versions are kept as they age)',
@@ -285,16 +278,23 @@ async function beforeDeletions(
       // The newest changes had no deletion.
       if (seriesStartMs === undefined && atMs < newestMs) return undefined
 
-      // This change precedes the series. Go back as far as this change, but at most `deletionGapMs` before the first
-      // deletion: the series may have begun with deletions of empty directories, which are not listed.
-      const endsSeries = change !== 'deleted' || (seriesStartMs ?? atMs) - atMs > deletionGapMs
-      if (endsSeries) return seriesStartMs && Math.min(seriesStartMs - 1, Math.max(atMs, seriesStartMs - deletionGapMs))
+      const isTooEarly = seriesStartMs !== undefined && seriesStartMs - atMs > deletionGapMs
+      if (change !== 'deleted' || isTooEarly) return seriesStartMs && timeBeforeSeries(seriesStartMs, atMs)
 
       seriesStartMs = atMs
     }
 
     if (listedCount < most) return seriesStartMs && seriesStartMs - 1
   }
+}
+
+/**
+ * Goes back as far as the change that precedes a series of deletions, but at most `deletionGapMs` before its start.
+ * The series may have begun with deletions of empty directories, which are not listed.
+ */
+function timeBeforeSeries(seriesStartMs: number, precedingMs: number): number {
+  const earliestMs = Math.max(precedingMs, seriesStartMs - deletionGapMs)
+  return Math.min(earliestMs, seriesStartMs - 1)
 }
 
 export function changeLine({ at, machine, change, path, size, renamedFrom, suspect }: FolderChange): string {

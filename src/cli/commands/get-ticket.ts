@@ -3,7 +3,7 @@
 import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import type { GetOptions } from '../../api/content.ts'
-import { sleep } from '../../base/clock.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
 import { countingLog } from '../../base/failures.ts'
 import { silentLog } from '../../base/log.ts'
 import { nodesIn } from '../../core/rendezvous.ts'
@@ -45,19 +45,28 @@ export async function getTicket(context: Context, ticket: string, flags: Record<
   else await reportGot(output, await getByTicket(deps, ticket, options))
 }
 
+/**
+ * Returns a function that gives the time before which things count as expired after `periodMs`. Without a peer, only
+ * the time for which this command has run is certain to have passed, so nothing expires until it has run that long.
+ */
+function expirySinceNow(clock: Clock): (periodMs: number) => number {
+  const startWallMs = clock.nowMs()
+  const startMonotonicMs = clock.monotonicMs()
+
+  return (periodMs) => {
+    const runningMs = clock.monotonicMs() - startMonotonicMs
+    const beyondMs = runningMs - periodMs
+    if (beyondMs <= 0) return Number.NEGATIVE_INFINITY
+    return Math.min(startWallMs + beyondMs, clock.nowMs() - periodMs)
+  }
+}
+
 async function follow(context: Context, deps: GuestDeps, ticket: string, options: GetOptions): Promise<void> {
   const { output, signal } = context
   const { clock } = deps
   const log = countingLog({ ...silentLog, info: (text) => output.say(text), warn: (text) => output.warn(text) }, clock)
 
-  // The time before which things count as expired after `periodMs`. Without a peer, only the time for which this
-  // command has run is certain to have passed.
-  const start = { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() }
-  const expiredBeforeMs = (periodMs: number): number => {
-    const beyondMs = clock.monotonicMs() - start.monotonicMs - periodMs
-    return beyondMs > 0 ? Math.min(start.wallMs + beyondMs, clock.nowMs() - periodMs) : Number.NEGATIVE_INFINITY
-  }
-  const follows = new Follows({ ...deps, log, expiredBeforeMs })
+  const follows = new Follows({ ...deps, log, expiredBeforeMs: expirySinceNow(clock) })
 
   await using peer = await context.peerIfRunning()
   if (peer) {

@@ -80,13 +80,14 @@ const rendezvousNotice =
 
 function visibleLines({ folders, pins, names, keys }: Visible, members: readonly string[] = []): string[] {
   const current = members.length > 0 ? ` (now ${members.join(', ')})` : ''
-  const things = [
-    folders.length > 0 &&
-      `the ${folders.length === 1 ? 'folder' : 'folders'} ${folders.join(', ')} with all earlier versions`,
-    pins > 0 && counted(pins, 'pin'),
-    names > 0 && counted(names, 'name'),
-    keys > 0 && counted(keys, 'access key'),
-  ].filter(Boolean)
+  const things: string[] = []
+  if (folders.length > 0) {
+    const noun = folders.length === 1 ? 'folder' : 'folders'
+    things.push(`the ${noun} ${folders.join(', ')} with all earlier versions`)
+  }
+  if (pins > 0) things.push(counted(pins, 'pin'))
+  if (names > 0) things.push(counted(names, 'name'))
+  if (keys > 0) things.push(counted(keys, 'access key'))
 
   const lines: string[] = []
   if (things.length > 0) lines.push(`every member of the cluster${current} can read and change: ${things.join('; ')}`)

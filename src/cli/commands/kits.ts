@@ -96,30 +96,37 @@ const registerCheck: Register = (kit) =>
       const key = await agreedKey({ peer, output, signal }, words.join(' '))
       const checked = await peer.kits.check(key, { from: from as string | undefined, signal })
 
-      const { id, folders, state } = checked
-      const lines = folders.map(({ name, holders }) =>
-        holders.length > 0
-          ? `  ${name}  complete on ${holders.join(', ')}`
-          : `  ${name}  needs several holders at once`,
-      )
-      await output.result(checked, [`the kit ${id} restores ${counted(folders.length, 'folder')}`, ...lines].join('\n'))
-
-      if (state === 'unconfirmed')
-        output.say(
-          `warning: the kit gets no new folder keys until a machine that can still read the folders runs '${commands.kitConfirm(id)}'`,
-        )
-      if (folders.length === 0) output.say('warning: the holders have no private folder yet')
-      for (const { message } of checked.unshared ?? [])
-        output.say(`warning: a restore would lack some changes: ${oneLine(message)}`)
-      for (const { name, private: isPrivate } of checked.uncovered) {
-        const advice = isPrivate
-          ? `'${commands.kitCreate()}' here makes one that opens it`
-          : `it is not private; see '${commands.folderSetPrivate(name)}'`
-        output.say(`warning: this machine's folder ${oneLine(name)} is not in the kit: ${advice}`)
-      }
+      await output.result(checked, checkedText(checked))
+      sayCheckWarnings(output, checked)
       sayNotIncluded(output, checked)
     }),
   })
+
+function checkedText({ id, folders }: KitChecked): string {
+  const lines = [`the kit ${id} restores ${counted(folders.length, 'folder')}`]
+  for (const { name, holders } of folders) {
+    const where = holders.length > 0 ? `complete on ${holders.join(', ')}` : 'needs several holders at once'
+    lines.push(`  ${name}  ${where}`)
+  }
+  return lines.join('\n')
+}
+
+function sayCheckWarnings(output: OnPeer['output'], { id, state, folders, unshared, uncovered }: KitChecked): void {
+  if (state === 'unconfirmed')
+    output.say(
+      `warning: the kit gets no new folder keys until a machine that can still read the folders runs '${commands.kitConfirm(id)}'`,
+    )
+  if (folders.length === 0) output.say('warning: the holders have no private folder yet')
+  for (const { message } of unshared ?? [])
+    output.say(`warning: a restore would lack some changes: ${oneLine(message)}`)
+
+  for (const { name, private: isPrivate } of uncovered) {
+    const advice = isPrivate
+      ? `'${commands.kitCreate()}' here makes one that opens it`
+      : `it is not private; see '${commands.folderSetPrivate(name)}'`
+    output.say(`warning: this machine's folder ${oneLine(name)} is not in the kit: ${advice}`)
+  }
+}
 
 const registerRestore: Register = (kit) =>
   define(kit, {
@@ -204,15 +211,14 @@ function sayNotIncluded(
 }
 
 function lineOf({ id, state, maker, machine, created, confirmedBy, folders, unstored }: KitInfo): string {
-  const parts = [
-    `made on ${machine ?? maker}, ${created.slice(0, 10)}`,
-    confirmedBy.length > 0 && `confirmed on ${confirmedBy.join(', ')}`,
-    folders.length > 0 && `opens ${folders.join(', ')}`,
-    unstored && `not known to be stored: if you have it, run '${commands.kitConfirm(id)}'`,
-    state === 'unconfirmed' && `needs '${commands.kitConfirm(id)}' on a machine that can still read the folders`,
-  ]
+  const parts = [`made on ${machine ?? maker}, ${created.slice(0, 10)}`]
+  if (confirmedBy.length > 0) parts.push(`confirmed on ${confirmedBy.join(', ')}`)
+  if (folders.length > 0) parts.push(`opens ${folders.join(', ')}`)
+  if (unstored) parts.push(`not known to be stored: if you have it, run '${commands.kitConfirm(id)}'`)
+  if (state === 'unconfirmed')
+    parts.push(`needs '${commands.kitConfirm(id)}' on a machine that can still read the folders`)
 
-  return `${id}  ${state}  ${parts.filter(Boolean).join('; ')}`
+  return `${id}  ${state}  ${parts.join('; ')}`
 }
 
 /**

@@ -66,26 +66,20 @@ const createLink: Action = async (context, [ref = ''], flags) => {
   const maxSize = flags.maxSize === undefined ? undefined : parseSize(String(flags.maxSize))
 
   await using peer = await context.runningPeer()
-  const common = { signal, onProgress: output.progress }
   const password = await passwordFlag(flags, signal)
-  const options = { expiresMs, password, asItIsNow, upload, ticket, web, maxSize, ...common }
-
-  const linkToPath = async () => {
-    const path = ticket ? realpathSync(ref) : resolve(ref)
-    const found = await refOfPath(peer, path, { ...common, upload, ticket })
-    return await peer.links.create(found, { ...options, name: name ?? basename(resolve(ref)) })
+  const options = {
+    expiresMs,
+    password,
+    asItIsNow,
+    upload,
+    ticket,
+    web,
+    maxSize,
+    signal,
+    onProgress: output.progress,
+    name,
   }
-
-  // An argument that exists on disk is a path if it begins with `/`, `./` or `../`, or if it is no valid REF.
-  const isOnDisk = existsSync(ref)
-  const linkToRefOrPath = () =>
-    peer.links.create(ref, { ...options, name }).catch((error) => {
-      if (isOnDisk && /^REF_/.test(describeError(error).code)) return linkToPath()
-      throw error
-    })
-  const looksLikePath = /^\.{0,2}\//.test(ref)
-  const isPath = isOnDisk && looksLikePath
-  const link = isPath ? await linkToPath() : await linkToRefOrPath()
+  const link = await linkTo(peer, ref, options)
 
   // A peer of an older version ignores these flags, and has made another kind of link. Revoke it.
   const ignoredFlag = (['upload', 'ticket', 'web'] as const).find((kind) => flags[kind] && !link[kind])
@@ -95,6 +89,33 @@ const createLink: Action = async (context, [ref = ''], flags) => {
   }
 
   await reportLink(output, link)
+}
+
+type CreateOptions = NonNullable<Parameters<Peer['links']['create']>[1]>
+
+/**
+ * Creates a link to `given`, which is a REF or a local path. An argument that exists on disk is a path if it begins
+ * with `/`, `./` or `../`, or if it is no valid REF.
+ */
+async function linkTo(peer: Peer, given: string, options: CreateOptions): Promise<LinkInfo> {
+  const isOnDisk = existsSync(given)
+  const looksLikePath = /^\.{0,2}\//.test(given)
+  if (isOnDisk && looksLikePath) return await linkToPath(peer, given, options)
+
+  try {
+    return await peer.links.create(given, options)
+  } catch (error) {
+    const mayBePath = isOnDisk && describeError(error).code.startsWith('REF_')
+    if (!mayBePath) throw error
+    return await linkToPath(peer, given, options)
+  }
+}
+
+async function linkToPath(peer: Peer, given: string, options: CreateOptions): Promise<LinkInfo> {
+  const { signal, onProgress, upload, ticket, name } = options
+  const path = ticket ? realpathSync(given) : resolve(given)
+  const ref = await refOfPath(peer, path, { signal, onProgress, upload, ticket })
+  return await peer.links.create(ref, { ...options, name: name ?? basename(resolve(given)) })
 }
 
 /** Prints the ticket, the URL or both, whichever was asked for. */

@@ -41,10 +41,10 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
     )
 
   const isNew = (await context.home.readSecret('cluster.key')) === undefined
-  // An empty argument, such as an unset shell variable, must not resolve to the working directory.
-  const absolute = (path: string): string => path && resolve(expandPath(path))
   const invite = flags.invite === undefined ? undefined : (await readInvite([flags.invite], context)).line
-  const given = { ...flags, invite, share: flags.share?.map(absolute), disk: flags.disk && absolute(flags.disk) }
+  const share = flags.share?.map(absolutePath)
+  const disk = flags.disk && absolutePath(flags.disk)
+  const given = { ...flags, invite, share, disk }
   await checkAnswers(given, { mayReceive: !isNew || invite !== undefined })
 
   if (isNew) await warnOfSystemService(context)
@@ -62,6 +62,11 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
 
   const status = await settledStatus(context)
   await showStatus(context, { ...status, ...applied, ...service })
+}
+
+function absolutePath(path: string): string {
+  // An empty argument, such as an unset shell variable, must not resolve to the working directory.
+  return path === '' ? '' : resolve(expandPath(path))
 }
 
 /**
@@ -99,17 +104,11 @@ async function apply(context: Context, answers: SetupOptions, { second = false }
   if (answers.invite !== undefined) await agreeToRendezvous({ peer, output, signal }, answers.invite)
   const questions = hasTerminal() ? folderQuestions({ peer, output, signal }) : undefined
   const applied = await applyAnswers(peer, answers, systemClock, questions)
-  const { changed, joined, unconfirmed } = applied
 
   output.names = new Map(Object.entries(await peer.machines()))
-  if (isNew && answers.invite === undefined) output.say('this is the first machine of a new cluster')
-  if (unconfirmed)
-    output.say(
-      'warning: this machine joined that cluster earlier, but no member answers, and the invite was not used; if it was forgotten since, repeat this while the inviter is on',
-    )
-  else if (answers.invite !== undefined)
-    output.say(joined ? 'joined the cluster' : 'this machine is in that cluster already')
+  sayMembership(output, applied, { isNew, hasInvite: answers.invite !== undefined })
 
+  const { changed, joined } = applied
   if (joined) {
     await sayJoined({ peer, output, signal }, joined, context.customHome)
     changed.push(...(await offerGranted({ peer, output, signal })))
@@ -117,6 +116,23 @@ async function apply(context: Context, answers: SetupOptions, { second = false }
   for (const change of changed) output.say(oneLine(changeText(change)))
 
   return { home: home.path, second, ...applied }
+}
+
+/** Says which cluster this machine is in now. */
+function sayMembership(
+  output: Context['output'],
+  { joined, unconfirmed }: Pick<Applied, 'joined' | 'unconfirmed'>,
+  { isNew, hasInvite }: { isNew: boolean; hasInvite: boolean },
+): void {
+  if (isNew && !hasInvite) output.say('this is the first machine of a new cluster')
+
+  if (unconfirmed) {
+    output.say(
+      'warning: this machine joined that cluster earlier, but no member answers, and the invite was not used; if it was forgotten since, repeat this while the inviter is on',
+    )
+  } else if (hasInvite) {
+    output.say(joined ? 'joined the cluster' : 'this machine is in that cluster already')
+  }
 }
 
 function changeText({ what, value, why }: SetupChange): string {

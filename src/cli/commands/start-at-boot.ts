@@ -65,11 +65,7 @@ const serviceCommands: CommandDoc[] = [
       const { name, log } = await autostart.need()
       const { installed, enabled, running, starts } = await autostart.status()
 
-      const idle = (await isTaken(home))
-        ? `${name} is installed; the peer that runs now was started by hand`
-        : `${name} is installed and does not run; ${log} says why`
-      const installedText = installed ? idle : 'not installed'
-      const text = running ? `${name} runs` : installedText
+      const text = statusText({ name, log, installed, running, isHomeTaken: await isTaken(home) })
 
       if (installed && !enabled)
         output.say(
@@ -126,6 +122,21 @@ const serviceCommands: CommandDoc[] = [
   },
 ]
 
+interface ServiceState {
+  name: string
+  log: string
+  installed: boolean
+  running: boolean
+  isHomeTaken: boolean
+}
+
+function statusText({ name, log, installed, running, isHomeTaken }: ServiceState): string {
+  if (running) return `${name} runs`
+  if (!installed) return 'not installed'
+  if (isHomeTaken) return `${name} is installed; the peer that runs now was started by hand`
+  return `${name} is installed and does not run; ${log} says why`
+}
+
 export function sayPorts(output: Output, ports: Ports): void {
   const settings = Object.entries(ports).map(([key, value]) => `${key} is ${[value].flat().join(' ')}`)
   if (settings.length > 0)
@@ -142,7 +153,8 @@ interface Installed extends Record<'name' | 'file' | 'log' | 'home' | 'text', st
 export async function installService(context: Context, { starts: startsNow }: { starts: boolean }): Promise<Installed> {
   const { autostart, home, output } = context
   const { launch, status } = await autostart.need()
-  const isBesideAnother = status && !(await autostart.status()).running && (await isTaken(home))
+  // A peer that was started by hand has locked the home directory, so the service's peer has to wait for it.
+  const isBesideAnother = Boolean(status) && !(await autostart.status()).running && (await isTaken(home))
   const isNew = await home.isMissing()
 
   const { name, file, log, starts, versionedPath, user, ports } = await autostart.install()
@@ -160,19 +172,25 @@ export async function installService(context: Context, { starts: startsNow }: { 
   if (versionedPath)
     output.say(`the service uses ${versionedPath}; run '${commands.serviceInstall()}' again if an upgrade removes that`)
 
-  const when = `, and starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`
-  let state: string
-  if (!startsNow) {
-    state = `is installed${when}`
-  } else if (isBesideAnother) {
-    state = 'is installed, and takes over as soon as you stop the peer that runs now'
-  } else {
-    state = isUp ? 'runs' : 'is installed but does not answer yet'
-    if (starts !== 'session') state += when
-  }
-
-  const text = `${name} ${state}; its log: ${log}`
+  const text = `${name} ${installedText({ startsNow, isBesideAnother, isUp, starts })}; its log: ${log}`
   return { name, file, log, home: home.path, lingers: starts === 'boot', isSession: starts === 'session', text }
+}
+
+interface InstallOutcome {
+  startsNow: boolean
+  isBesideAnother: boolean
+  isUp: boolean
+  /** When the service starts by itself. */
+  starts: string | undefined
+}
+
+function installedText({ startsNow, isBesideAnother, isUp, starts }: InstallOutcome): string {
+  const when = starts === 'boot' ? 'with this machine' : 'when you log in'
+  if (!startsNow) return `is installed, and starts ${when}`
+  if (isBesideAnother) return 'is installed, and takes over as soon as you stop the peer that runs now'
+
+  const state = isUp ? 'runs' : 'is installed but does not answer yet'
+  return starts === 'session' ? state : `${state}, and starts ${when}`
 }
 
 /** Starts the service and waits for its peer. Throws SERVICE_FAILED if the peer does not come up. */

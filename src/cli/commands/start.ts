@@ -206,20 +206,12 @@ async function start(
     home: home.path,
     created: isNew,
   }
-
-  const readyLines = [
-    `${peer.settings.name} is ready: peer ${peerId}`,
-    ...addresses.map((address) => `  ${address}`),
-    `API ${ready.api}, home ${home.path}`,
-  ]
-  if (gateway) readyLines.push(gatewayText(gateway, peer.page.gateway))
-  readyLines.push(...protocols.lines, pageText(form, ready.page))
-  if (routing) readyLines.push(`this is a hub: it answers light clients at ${routing}/routing/v1`)
+  const readyText = readyTextOf(ready, { peer, gateway, protocolLines: protocols.lines, form })
 
   if (peer.settings.priority === 'low') scope.defer(lowerPriority(systemClock))
   scope.defer(returnFreeMemory(systemClock))
 
-  await output.result(ready, readyLines.join('\n'))
+  await output.result(ready, readyText)
   if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)
     output.say(`no bootstrap peers are set; ${publicBootstrapHint}`)
   if (opensPage) await showPage(output, peer.page.link())
@@ -228,6 +220,35 @@ async function start(
   // All modules are loaded now, so the compiled code can be cached.
   loaded()
   await runUntilStopped({ output, signal }, peer)
+}
+
+/** Who the peer is, and where it listens. */
+interface Ready {
+  peerId: string
+  addresses: readonly string[]
+  api: string
+  routing: string | null
+  page: string
+  home: string
+}
+
+interface ReadyDetails {
+  peer: LocalPeer
+  gateway: Gateway | null | undefined
+  protocolLines: readonly string[]
+  form: LogForm
+}
+
+function readyTextOf(ready: Ready, { peer, gateway, protocolLines, form }: ReadyDetails): string {
+  const lines = [`${peer.settings.name} is ready: peer ${ready.peerId}`]
+  for (const address of ready.addresses) lines.push(`  ${address}`)
+  lines.push(`API ${ready.api}, home ${ready.home}`)
+
+  if (gateway) lines.push(gatewayText(gateway, peer.page.gateway))
+  lines.push(...protocolLines, pageText(form, ready.page))
+  if (ready.routing) lines.push(`this is a hub: it answers light clients at ${ready.routing}/routing/v1`)
+
+  return lines.join('\n')
 }
 
 function pageText(form: LogForm, link: string): string {

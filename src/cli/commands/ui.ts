@@ -46,26 +46,27 @@ export const registerUi: Register = (parent) =>
       if (!pair && [folders, readOnly, name, expires].some((value) => value !== undefined))
         throw new NodeError('REQUEST_INVALID', '--folder, --read-only, --name and --expires need --pair')
 
-      if (pair) {
-        const validMs = expires === undefined ? undefined : parseTime(expires)
-        const chosen = folders ?? (await foldersForDevice({ peer, output, signal }))
-        const pairing = await peer.ui({ pair, folders: chosen, readOnly, name, validMs, signal })
-        return await showPairing(output, pairing as Pairing)
-      }
+      if (!pair) return await showLoginLink({ peer, output, signal }, { wantsBrowser: open !== false })
 
-      const { url } = await peer.ui()
-      const proxied = await proxiedLinks(peer)
-      await output.result({ url, ...(proxied.length > 0 && { proxied }) }, [url, ...proxied].join('\n'))
-
-      const wantsBrowser = open !== false
-      const isOpened = wantsBrowser && (await openInBrowser(url))
-      if (wantsBrowser)
-        output.say(
-          isOpened ? 'opened in your browser; the link works once' : 'open this link in a browser; it works once',
-        )
-      if (!isOpened && proxied.length === 0 && process.env.SSH_CONNECTION) output.say(tunnelAdvice(url))
+      const validMs = expires === undefined ? undefined : parseTime(expires)
+      const chosen = folders ?? (await foldersForDevice({ peer, output, signal }))
+      const pairing = await peer.ui({ pair, folders: chosen, readOnly, name, validMs, signal })
+      await showPairing(output, pairing as Pairing)
     }),
   })
+
+async function showLoginLink({ peer, output }: OnPeer, { wantsBrowser }: { wantsBrowser: boolean }): Promise<void> {
+  const { url } = await peer.ui()
+  const proxied = await proxiedLinks(peer)
+  const document = proxied.length > 0 ? { url, proxied } : { url }
+  await output.result(document, [url, ...proxied].join('\n'))
+
+  if (wantsBrowser) {
+    if (await openInBrowser(url)) return output.say('opened in your browser; the link works once')
+    output.say('open this link in a browser; it works once')
+  }
+  if (proxied.length === 0 && process.env.SSH_CONNECTION) output.say(tunnelAdvice(url))
+}
 
 /** Asks which private folders the device may use. Returns undefined for the default: all that are not private. */
 async function foldersForDevice({ peer, output, signal }: OnPeer): Promise<string[] | undefined> {
@@ -131,18 +132,19 @@ async function showPairing(output: Output, pairing: Pairing): Promise<void> {
   const leftMs = Date.parse(expires) - systemClock.nowMs()
   const validMs = Math.max(0, Math.round(leftMs / shownStepMs) * shownStepMs)
 
-  const lines = [
-    `the device '${name}' will be able to ${readOnly ? 'read' : 'read and change'} ${scope}`,
-    selfSigned &&
+  output.say(`the device '${name}' will be able to ${readOnly ? 'read' : 'read and change'} ${scope}`)
+  if (selfSigned) {
+    output.say(
       "the device's browser will warn that the connection is not private, because potluck made the certificate itself; choose 'Advanced' or 'Show Details' and continue",
-    selfSigned &&
-      `to be sure that it is this machine, compare the certificate's SHA-256 fingerprint:\n  ${fingerprint}`,
-    reachNotes[opens],
-    `scan the code or open the link on the device; it works once, for ${formatTime(validMs)}, and '${commands.keyRm(name)}' revokes the device`,
-  ]
-  for (const line of lines) {
-    if (line) output.say(line)
+    )
+    output.say(`to be sure that it is this machine, compare the certificate's SHA-256 fingerprint:\n  ${fingerprint}`)
   }
+
+  const reachNote = reachNotes[opens]
+  if (reachNote) output.say(reachNote)
+  output.say(
+    `scan the code or open the link on the device; it works once, for ${formatTime(validMs)}, and '${commands.keyRm(name)}' revokes the device`,
+  )
 
   await output.result(pairing, `\n${renderUnicodeCompact(url, { border: 2 })}\n\n${url}`, url)
   if (otherUrls.length > 0) output.say(`if the device cannot open that, try:\n  ${otherUrls.join('\n  ')}`)
