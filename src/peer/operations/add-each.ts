@@ -27,45 +27,25 @@ export async function* addEach<Added>(
   { signal, onProgress }: LongOptions,
 ): AsyncGenerator<{ path: string; added: Added; follows: boolean }> {
   const { controller, detach } = linkedController(signal)
-  const underway: Underway<Added>[] = []
-  let yieldedCount = 0
-  let bytesInFlight = 0
-
-  const hasRoomFor = (bytes: number): boolean =>
-    underway.length < filesInFlightMax && bytesInFlight + bytes <= bytesInFlightMax
-
-  /** Waits for the oldest add, and frees its share of the budget. */
-  const finishOldest = async () => {
-    const { path, bytes, adding } = underway[0]!
-    const added = await adding
-
-    underway.shift()
-    bytesInFlight -= bytes
-    yieldedCount++
-    return { path, added, follows: true }
-  }
+  const queue = new AddQueue<Added>()
 
   try {
     for (const [index, path] of paths.entries()) {
       const bytes = await weightOf(path)
-      while (!hasRoomFor(bytes)) yield await finishOldest()
+      while (!queue.hasRoomFor(bytes)) yield await queue.finishOldest()
 
       // Report progress only for the next path to be yielded, so that the user sees one progress bar at a time.
       const report: LongOptions['onProgress'] = (progress) => {
-        if (index === yieldedCount) onProgress?.(progress)
+        if (index === queue.finishedCount) onProgress?.(progress)
       }
-      const adding = add(path, { signal: controller.signal, onProgress: report })
-      adding.catch(handledElsewhere)
-
-      underway.push({ path, bytes, adding })
-      bytesInFlight += bytes
+      queue.push({ path, bytes, adding: add(path, { signal: controller.signal, onProgress: report }) })
     }
 
-    while (underway.length > 0) yield await finishOldest()
+    while (queue.underway.length > 0) yield await queue.finishOldest()
   } catch (error) {
     controller.abort(error)
 
-    for (const { path, adding } of underway) {
+    for (const { path, adding } of queue.underway) {
       const added = await adding.catch(keepFirstError)
       if (added) yield { path, added, follows: false }
     }
@@ -74,6 +54,36 @@ export async function* addEach<Added>(
   } finally {
     controller.abort()
     detach()
+  }
+}
+
+/** The adds that have begun and have not been yielded yet, oldest first, and their share of the budget. */
+class AddQueue<Added> {
+  readonly underway: Underway<Added>[] = []
+  finishedCount = 0
+  #bytesInFlight = 0
+
+  hasRoomFor(bytes: number): boolean {
+    return this.underway.length < filesInFlightMax && this.#bytesInFlight + bytes <= bytesInFlightMax
+  }
+
+  push(add: Underway<Added>): void {
+    // A failure is thrown by `finishOldest`, when it is this add's turn.
+    add.adding.catch(handledElsewhere)
+
+    this.underway.push(add)
+    this.#bytesInFlight += add.bytes
+  }
+
+  /** Waits for the oldest add, and frees its share of the budget. */
+  async finishOldest(): Promise<{ path: string; added: Added; follows: boolean }> {
+    const { path, bytes, adding } = this.underway[0]!
+    const added = await adding
+
+    this.underway.shift()
+    this.#bytesInFlight -= bytes
+    this.finishedCount++
+    return { path, added, follows: true }
   }
 }
 

@@ -68,7 +68,7 @@ export function contentOf(
   { root, lease, ...options }: FetchOptions & { root: CID; lease: Lease },
 ): Content {
   const { store, online, offline = false } = deps
-  if (!online || offline) return offlineContent(store, lease, { isChosen: offline })
+  if (!online || offline) return new OfflineContent(store, lease, { isChosen: offline })
 
   const { exchange } = online.components
   // If the content is only cached, first ask the peer that supplied the previous read. Do not do so for a dag-pb root,
@@ -159,58 +159,85 @@ export class OnlineContent implements Content {
   }
 }
 
-/** `isChosen`: the caller asked for local blocks only, so a missing one needs no advice to start a peer. */
-function offlineContent(store: BlockStore, lease: Lease, { isChosen }: { isChosen: boolean }): Content {
-  const get = async (cid: CID, options?: Abortable & Passing) => {
+/** Content that only the store can supply. A fetch merely makes sure that the store has the blocks, and leases them. */
+class OfflineContent implements Content {
+  readonly #store: BlockStore
+  readonly #lease: Lease
+  /** The caller asked for local blocks only, so a missing one needs no advice to start a peer. */
+  readonly #isChosen: boolean
+
+  constructor(store: BlockStore, lease: Lease, { isChosen }: { isChosen: boolean }) {
+    this.#store = store
+    this.#lease = lease
+    this.#isChosen = isChosen
+  }
+
+  async get(cid: CID, options?: Abortable & Passing): Promise<Block> {
     try {
-      return await store.get(cid, options)
+      return await this.#store.get(cid, options)
     } catch (error) {
-      if (isChosen || codeOf(error) !== 'NOT_FOUND') throw error
+      if (this.#isChosen || codeOf(error) !== 'NOT_FOUND') throw error
 
       const why = `${cid} is not in this store, and no peer is running: start one with '${commands.start()}'`
       throw new NodeError('NO_PEER', why, { cause: error })
     }
   }
 
-  /** Stands in for a fetch: makes sure that the store itself has every block of these DAGs. */
-  const fetchHere = async (roots: readonly CID[], { signal, linksOf, copiesReferences }: DagOptions = {}) => {
-    await using writer = store.writer(lease)
+  fetchDag(root: CID, options?: DagOptions): Promise<void> {
+    return this.#leaseDags([root], options)
+  }
+
+  prefetch(root: CID, options?: DagOptions): Promise<void> {
+    return this.#leaseDags([root], options)
+  }
+
+  async fetchAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
+    const { isKept = true, onLeaf, copiesReferences, signal } = options
+    if (isKept) return await this.#leaseDags(roots, { copiesReferences, signal })
+
+    for (const cid of roots) onLeaf?.(cid, await this.get(cid, { signal }))
+  }
+
+  report(): FetchReport {
+    return { blocks: 0, bytes: 0, sources: {} }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {}
+
+  async #leaseDags(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
+    const { signal } = options
+    await using writer = this.#store.writer(this.#lease)
+    const reader = this.#leasingReader(writer, options)
+
+    // `measureDag` is called only to walk every block.
+    for (const root of roots) await measureDag(reader, root, { signal })
+    await writer.flush({ signal })
+  }
+
+  /**
+   * A reader that leases each block that a walk passes. The walk reads a leaf only if `sizeOf` returns undefined. That
+   * is so for a leaf that exists only in a user's file, which `get` then copies into the store. If `linksOf` is given,
+   * such leaves are not copied, since the caller reads them itself.
+   */
+  #leasingReader(writer: BlockWriter, { linksOf, copiesReferences }: DagOptions) {
     /** Protects a block with the lease. False if the block first has to be written to the store. */
     const touch = (cid: CID): boolean => {
-      const needsCopy = copiesReferences && store.isReference?.(cid)
+      const needsCopy = copiesReferences && this.#store.isReference?.(cid)
       return !needsCopy && writer.touch(cid)
     }
 
-    // `measureDag` walks each DAG through this reader, which touches every block on the way. The walk reads a leaf only
-    // if `sizeOf` returns undefined. That is so for a leaf that exists only in a user's file, which `get` then copies
-    // into the store. If `linksOf` is given, such leaves are not copied, since the caller reads them itself.
-    const reader = {
+    return {
       get: async (cid: CID, options?: Abortable) => {
         const isInStore = touch(cid)
-        const block = await get(cid, options)
+        const block = await this.get(cid, options)
         if (!isInStore) await writer.put(block, options)
         return block
       },
       sizeOf: (cid: CID) => {
         const isInStore = touch(cid)
-        return isInStore || linksOf ? store.sizeOf(cid) : undefined
+        return isInStore || linksOf ? this.#store.sizeOf(cid) : undefined
       },
     }
-
-    for (const root of roots) await measureDag(reader, root, { signal })
-    await writer.flush({ signal })
-  }
-
-  return {
-    get,
-    fetchDag: (root, options) => fetchHere([root], options),
-    async fetchAll(roots, { isKept = true, onLeaf, copiesReferences, signal } = {}) {
-      if (isKept) return await fetchHere(roots, { copiesReferences, signal })
-      for (const cid of roots) onLeaf?.(cid, await get(cid, { signal }))
-    },
-    prefetch: (root, options) => fetchHere([root], options),
-    report: () => ({ blocks: 0, bytes: 0, sources: {} }),
-    [Symbol.asyncDispose]: async () => {},
   }
 }
 
@@ -324,10 +351,7 @@ export async function writeContent(
   // Prefetch the directory structure, which is faster in one batch. File contents are written as they arrive.
   await content.prefetch(target.cid, { signal, linksOf: linksBesidesPieces })
 
-  // Like `cp`: if the destination of a file is a directory, the file is written into it under its own name.
-  const destination = output ?? name
-  const goesInside = target.type === 'file' && (await isDirectory(destination))
-  const path = goesInside ? join(destination, name) : destination
+  const path = await pathToWrite({ output, name, isFile: target.type === 'file' })
   await requirePlace?.(path)
 
   const placedFiles = new PlacedFiles()
@@ -361,6 +385,14 @@ export async function writeContent(
     sources: content.report().sources,
     ...(remove && cleared),
   }
+}
+
+/** Like `cp`: if the destination of a file is a directory, the file is written into it under its own name. */
+async function pathToWrite(target: { output: string | undefined; name: string; isFile: boolean }): Promise<string> {
+  const destination = target.output ?? target.name
+  const goesInside = target.isFile && (await isDirectory(destination))
+
+  return goesInside ? join(destination, target.name) : destination
 }
 
 async function isDirectory(path: string): Promise<boolean> {

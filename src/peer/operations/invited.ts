@@ -32,64 +32,76 @@ const defaultPort = 4101
  * Throws CONFIG_INVALID in an open network, and NO_MEMBER on a forgotten machine, whose invite would lead to no other
  * member. For a ticket also REQUEST_INVALID, ROLE_REFUSED and UPGRADE_NEEDED.
  */
-export async function invitation(
-  { host, components, access, folders }: Inviter,
-  options: InviteOptions,
-  clock: Clock,
-): Promise<Invited> {
-  requireMayGrant(options)
-
-  // An invite that grants folders can be used once, and expires soon.
-  const { hub = false, role: givenRole, folders: foldersAsked, signal } = options
-  const once = foldersAsked !== undefined || (options.once ?? false)
-  const expiresMs = options.expiresMs ?? (foldersAsked && Math.round(clock.nowMs()) + ticketLimits.grantingMs)
-
+export async function invitation(inviter: Inviter, options: InviteOptions, clock: Clock): Promise<Invited> {
+  const { host, components, access } = inviter
   const { members, ledger } = components
+  const { hub = false } = options
+
+  requireMayGrant(options)
+  const { once, expiresMs } = validityOf(options, clock)
   // On a forgotten machine, `requireMember` throws the error that explains its state.
   if (members.standing === 'forgotten') requireMember(components)
 
   const secrets = host.secrets()
   if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invite: anybody may connect')
 
-  const addresses = host.network.addresses()
-  // Leave out other members' addresses for a hub, because it trusts every machine in its invite.
-  const memberAddresses = hub ? [] : furtherAddresses(addresses, otherLiveMembers(members))
-  const directAddresses = addresses.filter((address) => !isRendezvous(address))
-  const advice = adviceOn([...directAddresses, ...memberAddresses], host.status().rendezvous, { hub })
-
+  const { addresses, further, advice } = addressesToOffer(inviter, { hub })
   const zone = options.zone === undefined ? undefined : (parseSetting('zone', options.zone, 'invite') as string)
   const warning = zone && zoneWarning(zone, members.members())
   const notes = { ...advice, ...(zone !== undefined && { zone }), ...(warning && { warning }) }
 
-  const hasTerms = givenRole !== undefined || expiresMs !== undefined || once
+  const hasTerms = options.role !== undefined || expiresMs !== undefined || once
   if (hub && (hasTerms || zone !== undefined))
     throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, a zone, an expiry or a single use')
 
   // Check the secret too: it still shows that roles are in use if this machine has lost its ledger.
   const usesRoles = ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
   const needsTicket = !hub && (hasTerms || usesRoles)
-  if (!needsTicket || !access)
-    return { line: inviteLine(secrets, { hub, addresses, further: memberAddresses, zone }), ...notes }
+  if (!needsTicket || !access) return { line: inviteLine(secrets, { hub, addresses, further, zone }), ...notes }
 
-  const role = parseRole(givenRole ?? 'admin')
+  const role = parseRole(options.role ?? 'admin')
   if (expiresMs !== undefined) requireFutureExpiry(expiresMs, clock)
   requireAddress(addresses)
 
-  const granted = foldersAsked && folders && (await foldersToGrant(folders, foldersAsked, { signal }))
-  const namesRole = givenRole !== undefined
-  const terms = {
-    role,
-    namesRole,
-    expiresMs,
-    once,
-    zone,
-    further: memberAddresses,
-    folders: granted?.map(({ id }) => id),
-  }
-  const { line, rotated } = await access.tickets.issue(terms, { signal })
+  const terms = { role, namesRole: options.role !== undefined, expiresMs, once, zone, further }
+  const { line, ...ticket } = await issueTicket({ access, folders: inviter.folders }, terms, options)
+  return { line, ...notes, ...ticket }
+}
 
-  const grants = granted && { grants: granted.map(({ name }) => name), expires: timeOf(expiresMs!) }
-  return { line, ...notes, role, ...grants, ...(rotated && { rotated }) }
+/** An invite that grants folders can be used only once, and expires soon unless an expiry is given. */
+function validityOf(options: InviteOptions, clock: Clock): { once: boolean; expiresMs: number | undefined } {
+  const { folders, once, expiresMs } = options
+  if (folders === undefined) return { once: once ?? false, expiresMs: expiresMs ?? undefined }
+
+  return { once: true, expiresMs: expiresMs ?? (folders && Math.round(clock.nowMs()) + ticketLimits.grantingMs) }
+}
+
+/** This machine's `addresses`, the `further` ones of other members, and advice on where they work. */
+function addressesToOffer({ host, components }: Inviter, { hub }: { hub: boolean }) {
+  const addresses = host.network.addresses()
+  // Leave out other members' addresses for a hub, because it trusts every machine in its invite.
+  const further = hub ? [] : furtherAddresses(addresses, otherLiveMembers(components.members))
+
+  const directAddresses = addresses.filter((address) => !isRendezvous(address))
+  const advice = adviceOn([...directAddresses, ...further], host.status().rendezvous, { hub })
+  return { addresses, further, advice }
+}
+
+type Access = NonNullable<Inviter['access']>
+type Terms = Parameters<Access['tickets']['issue']>[0]
+
+/** Issues a ticket with these terms, and with a grant of the folders that were asked for. */
+async function issueTicket(
+  { access, folders }: Pick<Inviter, 'folders'> & { access: Access },
+  terms: Terms,
+  { folders: foldersAsked, signal }: InviteOptions,
+): Promise<Invited> {
+  const granted = foldersAsked && folders && (await foldersToGrant(folders, foldersAsked, { signal }))
+  const folderIds = granted?.map(({ id }) => id)
+  const { line, rotated } = await access.tickets.issue({ ...terms, folders: folderIds }, { signal })
+
+  const grants = granted && { grants: granted.map(({ name }) => name), expires: timeOf(terms.expiresMs!) }
+  return { line, role: terms.role, ...grants, ...(rotated && { rotated }) }
 }
 
 function otherLiveMembers(members: Inviter['components']['members']) {

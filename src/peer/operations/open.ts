@@ -84,13 +84,7 @@ export async function openPeer(options: OpenOptions): Promise<LocalPeer> {
   if (oldCatalog) await noteNewCatalog({ home, store }, oldCatalog).catch(logged(log, 'note the new catalog'))
   await finishChange({ home, store })
 
-  // Read the settings.
-  const settings = await readSettings(home)
-  const logLevel = flags['log.level'] ?? settings['log.level']
-  if (logLevel) output.setLevel?.(logLevel)
-
-  warnOfSettings(log, settings, flags)
-  const config = mergeConfig(flags, withDiskDefaults(settings, store.disks))
+  const config = await readConfig({ home, store, log, output }, flags)
   if (secrets) await adoptSecret({ home, store }, secrets, config)
 
   const pieces = new WrittenPieces({ table: store.table('pieces'), references: store.references, clock, random, log })
@@ -100,21 +94,42 @@ export async function openPeer(options: OpenOptions): Promise<LocalPeer> {
   const peer = createLocalPeer(realPorts({ store, pieces, log }, config, options), config, scope.move())
   if (!online) return peer
 
-  // Go online. The scope closes the peer if that fails.
+  // The scope closes the peer if it fails to go online.
   scope.use(peer)
-  await peer.goOnline()
-
-  // Without `cluster.expect`, give the peer a moment to reach a known member before it serves requests.
-  if (config['cluster.expect'] === 0)
-    await awaitFirstMember({ ...peer.rpc.deps.needOnline(), clock }, config.bootstrap, { signal })
-
-  const isPresenceUndecided = doing === 'start' && config.presence === '' && config.network === 'private'
-  const suggestion = isPresenceUndecided && suggestPresence(await presenceFacts(store))
-  if (suggestion) log.info(adviceOn(suggestion))
+  await goOnline(peer, { store, log, config }, { doing, signal })
 
   // The peer is open, so take it out of the scope, which would close it.
   scope.move()
   return peer
+}
+
+/** Merges config.json with the flags, and applies the log level. */
+async function readConfig(
+  { home, store, log, output }: Pick<PeerPorts, 'home' | 'store' | 'log'> & { output: Partial<AdjustableLog> },
+  flags: Partial<Config>,
+): Promise<Config> {
+  const settings = await readSettings(home)
+  const logLevel = flags['log.level'] ?? settings['log.level']
+  if (logLevel) output.setLevel?.(logLevel)
+
+  warnOfSettings(log, settings, flags)
+  return mergeConfig(flags, withDiskDefaults(settings, store.disks))
+}
+
+async function goOnline(
+  peer: LocalPeer,
+  { store, log, config }: Pick<PeerPorts, 'store' | 'log'> & { config: Config },
+  { doing, signal }: Pick<OpenOptions, 'doing' | 'signal'>,
+): Promise<void> {
+  await peer.goOnline()
+
+  // Without `cluster.expect`, give the peer a moment to reach a known member before it serves requests.
+  if (config['cluster.expect'] === 0)
+    await awaitFirstMember({ ...peer.rpc.deps.needOnline(), clock: systemClock }, config.bootstrap, { signal })
+
+  const isPresenceUndecided = doing === 'start' && config.presence === '' && config.network === 'private'
+  const suggestion = isPresenceUndecided && suggestPresence(await presenceFacts(store))
+  if (suggestion) log.info(adviceOn(suggestion))
 }
 
 /** An identity key alone does not prove earlier use: the user may have copied it into a new home directory. */

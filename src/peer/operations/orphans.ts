@@ -53,18 +53,22 @@ export async function manageOrphans(
   }
 
   const answers = await askMembers(components, { id, action }, { signal })
-  const orphansAfter = infosOf(answers)
+  requireResolved(id, copies, answers)
 
+  return infosOf(answers)
+}
+
+/** Throws PINS_UNREACHED unless every machine that had a copy of the orphan has answered, and none still lists it. */
+function requireResolved(id: string, copiesBefore: readonly OrphanInfo[], answers: Answers): void {
   const hasAnswered = ({ peerId }: OrphanInfo): boolean => answers.some((byPeer) => byPeer.has(peerId))
-  const isStillListed = orphansAfter.some((orphan) => orphan.id === id)
-  if (isStillListed || !copies.every(hasAnswered))
-    throw new PinsError(
-      'PINS_UNREACHED',
-      `${id} is still an orphan, because too few members answer; try again when they are back`,
-      { retryable: true },
-    )
+  const isStillListed = infosOf(answers).some((orphan) => orphan.id === id)
+  if (!isStillListed && copiesBefore.every(hasAnswered)) return
 
-  return orphansAfter
+  throw new PinsError(
+    'PINS_UNREACHED',
+    `${id} is still an orphan, because too few members answer; try again when they are back`,
+    { retryable: true },
+  )
 }
 
 /** Refuses to release an orphan whose pin or folder still exists, as happens if only some of its records were lost. */
@@ -76,6 +80,7 @@ async function requireUnused(
   let cid = copies.find((copy) => copy.cid)?.cid
   if (cid === undefined && id.startsWith(pinSetPrefix)) cid = await pins.pinOfSet(id, { signal })
 
+  // An orphan with a CID belongs to a pin, and any other to a folder.
   const knownFolders = requireConclusive(await folders().known({ signal }))
   const pinOrFolder = cid
     ? (await pins.status(CID.parse(cid), { signal }))?.cid
@@ -107,9 +112,10 @@ function askMembers(components: Pools, ruling: Ruled | undefined, options: Abort
 }
 
 function infosOf(answers: Answers): OrphanInfo[] {
-  return answers
-    .flatMap((byPeer) => [...byPeer])
-    .flatMap(([peerId, orphans]) =>
-      orphans.map(({ id, cid, label, sizeBytes }) => ({ id, cid, label, peerId, size: sizeBytes })),
-    )
+  const infos: OrphanInfo[] = []
+  for (const [peerId, orphans] of answers.flatMap((byPeer) => [...byPeer])) {
+    for (const { id, cid, label, sizeBytes } of orphans) infos.push({ id, cid, label, peerId, size: sizeBytes })
+  }
+
+  return infos
 }

@@ -72,6 +72,24 @@ function refusePrivateBlock(cid: CID): CID {
   return cid
 }
 
+/** Refuses a ticket or an invite as a REF, because a lookup would show its secret to other machines. */
+function refuseSecrets(ref: string): void {
+  if (ref.search(ticketStart) >= 0) throw new NodeError('REQUEST_INVALID', ticketAdvice.onlyForGet)
+  if (hasInvite(ref)) throw new NodeError('REQUEST_INVALID', ticketAdvice.notATicket)
+}
+
+/** How an operation, named by `reason`, resolves its REF. */
+function resolveOptionsFor(reason: string, options: ReadOptions): ResolveOptions {
+  const { signal, offline, isByKey, restrict, isAnonymous } = options
+  const revealsCid = revealingOperations.has(reason)
+  const isLasting = revealsCid || reason === 'link'
+
+  // For operations on an existing pin, do not look the CID up in private folders. It means the pin, even if a private
+  // folder has the same file.
+  const isAboutPin = revealsCid && reason !== 'pin add'
+  return { signal, offline, isLasting, isByKey, restrict, isAnonymous: isAnonymous || isAboutPin }
+}
+
 export class Reading {
   readonly #store: BlockStore
   readonly #operations: Operations
@@ -98,9 +116,7 @@ export class Reading {
   async resolve(ref: string, options: ResolveOptions): Promise<Resolved> {
     const { isAnonymous = false, isByKey, offline, isLasting, restrict, signal } = options
 
-    // A lookup would show the secret to other machines.
-    if (ref.search(ticketStart) >= 0) throw new NodeError('REQUEST_INVALID', ticketAdvice.onlyForGet)
-    if (hasInvite(ref)) throw new NodeError('REQUEST_INVALID', ticketAdvice.notATicket)
+    refuseSecrets(ref)
 
     const online = this.#online()
     const folders = isByKey ? undefined : online?.folders
@@ -109,7 +125,8 @@ export class Reading {
     let resolvers = online && lookup.resolvers(online, { offline })
     if (resolvers && restrict) resolvers = restrict(resolvers)
 
-    // A local root is accepted even if members that do not answer may have a better match for the REF.
+    // A local root is accepted even if members that do not answer may have a better match for the REF. A folder's root
+    // always counts as local, and any other stored root only if the result is not lasting.
     const isHere = (root: CID): boolean => lookup.found?.root === root || (!isLasting && this.#store.has(root))
     const resolved = await resolveRef(ref, resolvers && { ...resolvers, isHere }, { signal, dnslinks: this.dnslinks })
     if (isByKey) refusePrivateBlock(resolved.root)
@@ -216,27 +233,13 @@ export class Reading {
   async #open(
     ref: string,
     reason: string,
-    {
-      signal,
-      onProgress,
-      patienceMs,
-      isAnonymous,
-      isByKey,
-      offline,
-      restrict,
-      resolved: resolvedByCaller,
-    }: ReadOptions,
+    options: ReadOptions,
   ): Promise<{ content: Content; resolved: Resolved } & AsyncDisposable> {
-    const revealsCid = revealingOperations.has(reason)
-    // For operations on an existing pin, do not look the CID up in private folders. It means the pin, even if a private
-    // folder has the same file.
-    const isAboutPin = revealsCid && reason !== 'pin add'
-    const isLasting = revealsCid || reason === 'link'
+    const { signal, onProgress, patienceMs, offline } = options
 
-    const resolveOptions = { signal, offline, isLasting, isByKey, restrict, isAnonymous: isAnonymous || isAboutPin }
-    const resolved = resolvedByCaller ?? (await this.resolve(ref, resolveOptions))
+    const resolved = options.resolved ?? (await this.resolve(ref, resolveOptionsFor(reason, options)))
     const { root, space } = resolved
-    if (space && revealsCid)
+    if (space && revealingOperations.has(reason))
       throw new NodeError(
         'REQUEST_INVALID',
         `'${ref}' is in a private folder, which has no pins; '${commands.folderStatus()}' shows its copies, and '${commands.add()}' publishes a file unencrypted`,

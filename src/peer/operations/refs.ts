@@ -99,14 +99,20 @@ export async function publishable(
   return [`/ipns/${formatIpnsName(ipns.peer)}`, ...ipns.path].join('/')
 }
 
+/** Tries the text as a CID first. If it is none, its shape decides what else it may be, and which error fits. */
 async function refOrName(text: string, resolvers: NameResolvers | undefined, options: Abortable): Promise<Ref> {
-  let cidError: unknown
   try {
     return parseRef(text)
-  } catch (error) {
-    cidError = error
+  } catch (cidError) {
+    return await refOfNonCid({ text, cidError }, resolvers, options)
   }
+}
 
+async function refOfNonCid(
+  { text, cidError }: { text: string; cidError: unknown },
+  resolvers: NameResolvers | undefined,
+  options: Abortable,
+): Promise<Ref> {
   const trimmed = text.replace(/\/+$/, '')
   if (/^https?:\/\//i.test(trimmed))
     throw new CoreError(
@@ -116,12 +122,15 @@ async function refOrName(text: string, resolvers: NameResolvers | undefined, opt
 
   if (almostCid.test(trimmed)) {
     // Still try it as a name: a folder called `baffin` also starts like a CID.
-    const match = resolvers && isName(trimmed) && (await namedRef(trimmed, resolvers, options).catch(unlessUnavailable))
+    if (!resolvers || !isName(trimmed)) throw cidError
+
+    const match = await namedRef(trimmed, resolvers, options).catch(unlessUnavailable)
     if (match) return match
     throw cidError
   }
 
   if (!isName(trimmed)) {
+    // Only a pin's label can have characters that a name cannot.
     const pinMatch = await searchWithDoubts(resolvers, (doubts) => resolvePinLabel(trimmed, resolvers, doubts, options))
     if (pinMatch) return pinMatch
     throw cidError
@@ -163,56 +172,79 @@ async function searchWithDoubts(
 
 /** The folder, name or pin that the text starts with, if there is one. */
 function namedRef(trimmed: string, resolvers: NameResolvers, options: Abortable): Promise<MatchedRef | undefined> {
-  return searchWithDoubts(resolvers, (doubts) => longestMatch(trimmed, resolvers, doubts, options))
+  return searchWithDoubts(resolvers, (doubts) => new PrefixSearch(resolvers, doubts, options).longestMatch(trimmed))
 }
 
-/** Tries each prefix from the longest to the shortest, first as a folder and then as a name. Pin labels come last. */
-async function longestMatch(
-  trimmed: string,
-  resolvers: NameResolvers,
-  doubts: Error[],
-  options: Abortable,
-): Promise<Ref | undefined> {
-  const noteDoubt = (error: unknown): undefined => {
-    if (!(error instanceof ExistenceUnknown)) throw error
-    doubts.push(error)
-    return undefined
+/** One search for the longest prefix of a REF that is a folder or a name. */
+class PrefixSearch {
+  readonly #resolvers: NameResolvers
+  readonly #doubts: Error[]
+  readonly #options: Abortable
+  /**
+   * Set once a prefix could not be read as a name for lack of a quorum. The search goes on, but may then end only in a
+   * folder at a shorter prefix. Any other outcome throws this error.
+   */
+  #quorumError: unknown
+
+  constructor(resolvers: NameResolvers, doubts: Error[], options: Abortable) {
+    this.#resolvers = resolvers
+    this.#doubts = doubts
+    this.#options = options
   }
 
-  const parts = trimmed.split('/')
-  let quorumError: unknown
+  /** Tries each prefix from the longest to the shortest, first as a folder and then as a name. Pin labels come last. */
+  async longestMatch(text: string): Promise<Ref | undefined> {
+    const parts = text.split('/')
 
-  for (let length = parts.length; length > 0; length--) {
-    const name = parts.slice(0, length).join('/')
-    const path = parts.slice(length)
+    for (let length = parts.length; length > 0; length--) {
+      const name = parts.slice(0, length).join('/')
+      const path = parts.slice(length)
 
-    const folder = await resolvers.folder?.(name, { ...options, path }).catch(noteDoubt)
-    if (folder) return { root: folder, path }
+      const folder = await this.#resolvers.folder?.(name, { ...this.#options, path }).catch(this.#noteDoubt)
+      if (folder) return { root: folder, path }
 
-    const reading = resolvers.names.get(name, options).catch((error: unknown) => {
+      const value = (await this.#readName(name))?.value ?? null
+      if (value === null) continue
+      if (this.#quorumError) throw this.#quorumError
+
+      const target = [value.trim(), ...path].join('/')
+      if (isIpnsRef(target)) return await resolveRef(target, this.#resolvers, this.#options)
+      return this.#parseTarget(name, target)
+    }
+
+    if (this.#quorumError) throw this.#quorumError
+    return await resolvePinLabel(text, this.#resolvers, this.#doubts, this.#options)
+  }
+
+  /** Reads a name. Without a quorum, it asks one owner instead, only to learn whether the search can go on. */
+  #readName(name: string): Promise<{ value: string | null } | undefined> {
+    const { names } = this.#resolvers
+
+    const reading = names.get(name, this.#options).catch((error: unknown) => {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE' || error instanceof ExistenceUnknown) throw error
-      // This name needs a quorum, which is missing. Ask one owner instead, so that a folder at a shorter prefix can
-      // still be found. In every other case the error is rethrown below.
-      quorumError = error
-      return resolvers.names.get(name, { ...options, r: 'one' })
+
+      this.#quorumError = error
+      return names.get(name, { ...this.#options, r: 'one' })
     })
-    const value = (await reading.catch(noteDoubt))?.value ?? null
-    if (value === null) continue
-    if (quorumError) throw quorumError
+    return reading.catch(this.#noteDoubt)
+  }
 
-    const target = [value.trim(), ...path].join('/')
-    if (isIpnsRef(target)) return await resolveRef(target, resolvers, options)
-
+  #parseTarget(name: string, target: string): Ref {
     try {
       return parseRef(target)
     } catch (error) {
       const why = `the name '${name}' holds text that is not a CID; '${commands.nameGet()}' shows it`
-      throw doubts[0] ?? new NodeError('REF_NOT_FOUND', why, { cause: error })
+      throw this.#doubts[0] ?? new NodeError('REF_NOT_FOUND', why, { cause: error })
     }
   }
 
-  if (quorumError) throw quorumError
-  return await resolvePinLabel(trimmed, resolvers, doubts, options)
+  /** Treats a lookup that silent members left undecided as no match, and records the doubt. */
+  readonly #noteDoubt = (error: unknown): undefined => {
+    if (!(error instanceof ExistenceUnknown)) throw error
+
+    this.#doubts.push(error)
+    return undefined
+  }
 }
 
 /** Resolves a pin label, optionally followed by a path. Throws REQUEST_INVALID if several pins have the label. */

@@ -81,13 +81,7 @@ async function onlineStatus(
   const problems = await monitor.list(options)
   const notices = monitor.notices().map(sentenceOfTrouble)
 
-  // The verdict says whether the content is safe. There is one only if this machine has replicas or was excluded.
-  const exclusion = exclusionOf(online)
-  const evidence = { ...safety, exclusion }
-  const verdict = (exclusion ?? safety.replicas) && safetyOf(evidence)
-  // The verdict already states one of the problems, which is therefore not repeated as a trouble.
-  const problemInVerdict = verdict && problemOfVerdict(evidence, problems)
-  const troubles = problems.filter((problem) => problem !== problemInVerdict)
+  const { verdictFields, troubles } = verdictOf(online, safety, problems)
 
   const away = members.filter(({ liveness }) => liveness !== 'alive')
   const isLeaving = components.members.member(host.network.self)?.state === 'leaving'
@@ -98,16 +92,10 @@ async function onlineStatus(
     running: true,
     peerId: host.network.self,
     name: machines.names.get(host.network.self),
-    safety: verdict,
-    ...(verdict && { findings: findingInfos(evidence) }),
+    ...verdictFields,
     ...offSiteOf(safety),
 
-    addresses: host.network.addresses(),
-    reachability: host.reach(),
-    connections: connected.length,
-    connectionsRelayed: connected.filter(({ relayed }) => relayed).length,
-    relaying: host.status().relaying,
-    dhtServers: host.dht.size(),
+    ...networkOf(online, connected),
 
     membership: missingAdmission(components)?.what ?? components.members.status(),
     problems: problems.map(infoOf),
@@ -135,6 +123,33 @@ async function onlineStatus(
   }
 }
 
+/**
+ * The verdict says whether the content is safe. There is one only if this machine has replicas or was excluded. The
+ * `troubles` are the problems except for the one that the verdict already states.
+ */
+function verdictOf(online: Online, safety: Safety, problems: Awaited<ReturnType<Monitor['list']>>) {
+  const exclusion = exclusionOf(online)
+  const evidence = { ...safety, exclusion }
+  const verdict = (exclusion ?? safety.replicas) && safetyOf(evidence)
+  const problemInVerdict = verdict && problemOfVerdict(evidence, problems)
+
+  return {
+    verdictFields: { safety: verdict, ...(verdict && { findings: findingInfos(evidence) }) },
+    troubles: problems.filter((problem) => problem !== problemInVerdict),
+  }
+}
+
+function networkOf({ host }: Online, connected: readonly { relayed: boolean }[]) {
+  return {
+    addresses: host.network.addresses(),
+    reachability: host.reach(),
+    connections: connected.length,
+    connectionsRelayed: connected.filter(({ relayed }) => relayed).length,
+    relaying: host.status().relaying,
+    dhtServers: host.dht.size(),
+  }
+}
+
 function offSiteOf({ offSite }: Safety): Pick<Status, 'offSite'> {
   if (!offSite) return {}
 
@@ -150,6 +165,7 @@ function replicasOf({ replicas, waiting }: Safety, pins: Pins): Pick<Status, 're
     reasons: [],
     unreached: [],
   }
+  // These fields are internal, and are not part of the status.
   const { isCopying: _isCopying, doubt: _doubt, backlogs: _backlogs, ...shown } = shortage
 
   return { replicas: { ...replicas, bytesToHandOver: pins.bytesToHandOver() }, waiting: shown }

@@ -43,47 +43,63 @@ export interface AccessDeps extends Pick<FolderFilesDeps, 'operations' | 'needFo
 }
 
 export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'revoke' | 'key' | 'recover'> {
-  const { operations, needOnline } = deps
-
-  const changeAccess = (name: string, machine: string, level: 'write' | 'read' | 'none', options: Abortable) =>
-    operations.run(options, async (signal) => {
-      const { components } = needOnline()
-      const folder = await needPrivate(deps, name, { signal })
-      await learnMachines(needOnline(), [machine], { clock: deps.clock, signal })
-      const peer = machineNamed(needOnline(), folder, machine, { isFormerAllowed: level === 'none' })
-
-      if (level !== 'none' && components.ledger.roleOf(peer) === 'storage')
-        throw new CoreError(
-          'ROLE_REFUSED',
-          `${machine} is a storage machine, which holds private folders without a grant and cannot read them; '${commands.role('MACHINE', 'member')}' makes it a member`,
-        )
-      if (level !== 'none') await components.pins.pool.upgrades.requireRoles('a private folder', { signal })
-
-      const changed = await setAccess(components, folder, { peer, level, signal })
-      return { name: folder.name, peerId: peer, changed, readers: shownReaders(needOnline(), folder.id) }
-    })
+  const { operations } = deps
 
   return {
     grant: async (name, machine, { readOnly, ...options } = {}) => {
       requireFlag('readOnly', readOnly)
-      return await changeAccess(name, machine, readOnly ? 'read' : 'write', options)
+      const level = readOnly ? 'read' : 'write'
+      return await operations.run(options, (signal) => changeAccess(deps, { name, machine, level }, signal))
     },
-    revoke: (name, machine, options = {}) => changeAccess(name, machine, 'none', options),
+    revoke: (name, machine, options = {}) =>
+      operations.run(options, (signal) => changeAccess(deps, { name, machine, level: 'none' }, signal)),
     key: (name, { preview, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        requireFlag('preview', preview)
-        const folder = await needPrivate(deps, name, { signal })
-        if (folder.access === 'none')
-          throw new CoreError(
-            'ROLE_REFUSED',
-            `this machine can no longer read '${folder.name}', so its recovery key would not work; print the key on a machine that has access`,
-          )
-
-        return { name: folder.name, key: await ownRecoveryKey(needOnline(), folder.id, { isShown: !preview }) }
-      }),
+      operations.run(options, (signal) => keyToPrint(deps, name, { preview, signal })),
     recover: (key, path, { from, name, ...options } = { from: '' }) =>
       operations.run(options, (signal) => recover(deps, { key, path, from, name }, { ...options, signal })),
   }
+}
+
+async function changeAccess(
+  deps: AccessDeps,
+  { name, machine, level }: { name: string; machine: string; level: 'write' | 'read' | 'none' },
+  signal: AbortSignal,
+) {
+  const { needOnline, clock } = deps
+  const { components } = needOnline()
+  const isGrant = level !== 'none'
+
+  const folder = await needPrivate(deps, name, { signal })
+  await learnMachines(needOnline(), [machine], { clock, signal })
+  const peer = machineNamed(needOnline(), folder, machine, { isFormerAllowed: !isGrant })
+
+  if (isGrant && components.ledger.roleOf(peer) === 'storage')
+    throw new CoreError(
+      'ROLE_REFUSED',
+      `${machine} is a storage machine, which holds private folders without a grant and cannot read them; '${commands.role('MACHINE', 'member')}' makes it a member`,
+    )
+  if (isGrant) await components.pins.pool.upgrades.requireRoles('a private folder', { signal })
+
+  const changed = await setAccess(components, folder, { peer, level, signal })
+  return { name: folder.name, peerId: peer, changed, readers: shownReaders(needOnline(), folder.id) }
+}
+
+/** With `preview`, the key is not noted as one that the user has seen. */
+async function keyToPrint(
+  deps: AccessDeps,
+  name: string,
+  { preview, signal }: Abortable & { preview: boolean | undefined },
+): ReturnType<PeerFolders['key']> {
+  requireFlag('preview', preview)
+
+  const folder = await needPrivate(deps, name, { signal })
+  if (folder.access === 'none')
+    throw new CoreError(
+      'ROLE_REFUSED',
+      `this machine can no longer read '${folder.name}', so its recovery key would not work; print the key on a machine that has access`,
+    )
+
+  return { name: folder.name, key: await ownRecoveryKey(deps.needOnline(), folder.id, { isShown: !preview }) }
 }
 
 /** Throws UPGRADE_NEEDED, FOLDER_EXISTS and ROLE_REFUSED. */
@@ -160,22 +176,45 @@ function machineNamed(
   }
 }
 
+type RecoverOptions = Omit<NonNullable<Parameters<PeerFolders['recover']>[2]>, 'from' | 'name'>
+
 /** Downloads a private folder from the machine at `from`, with a recovery key, and writes it to `path`. */
 async function recover(
   deps: AccessDeps,
   given: { key: string; path: string; from: string; name: string | undefined },
-  options: Omit<NonNullable<Parameters<PeerFolders['recover']>[2]>, 'from' | 'name'>,
+  options: RecoverOptions,
 ): ReturnType<PeerFolders['recover']> {
-  if (options.atMs !== undefined) requireTime('atMs', options.atMs)
-  const { needFolders, needOnline, environment, clock } = deps
+  const { needOnline, clock } = deps
 
+  if (options.atMs !== undefined) requireTime('atMs', options.atMs)
   const key = parseRecoveryKey(String(given.key))
   if (!given.from)
     throw new NodeError('REQUEST_INVALID', 'give --from with the address of a machine that stores the folder')
   const address = typedAddress(String(given.from))
   const path = await deps.placeOf(given.path)
-
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
+
+  const recovered = await download(deps, { key, address, path, name: given.name }, options)
+  const recoveryKey = await ownRecoveryKey(needOnline(), recovered.folder.options.id, { isShown: false })
+  const report = await writtenOut(recovered, { ...options, clock })
+
+  requireNewestState(recovered, report)
+  return { ...report, key: recoveryKey }
+}
+
+interface Download {
+  key: ReturnType<typeof parseRecoveryKey>
+  address: ReturnType<typeof typedAddress>
+  path: string
+  name: string | undefined
+}
+
+async function download(
+  deps: AccessDeps,
+  { key, address, path, name }: Download,
+  options: RecoverOptions,
+): Promise<Recovered> {
+  const { needFolders, environment, clock } = deps
 
   // Connect as a visitor, with an identity that is derived from the key instead of this machine's own.
   const visitor = environment.visitor(deps, seedOf(key))
@@ -187,20 +226,22 @@ async function recover(
     )
   })
 
-  const download = async (): Promise<Recovered> => {
+  try {
     const keyRing = new KeyRing(visitor.identity, visitor.envelopes)
     const source = await sourceOf(framesOf(channel, { ...options, clock }), key, keyRing)
 
     // Create the directory first, so that a failure wastes no download and leaves no folder that occupies the name.
     await environment.makeDirectory(path)
-    return await recoverFolder(needFolders(), { ...options, ...source }, { name: given.name ?? source.name, path })
+    return await recoverFolder(needFolders(), { ...options, ...source }, { name: name ?? source.name, path })
+  } finally {
+    channel.abort(new Error('the recovery has ended'))
   }
-  const recovered = await download().finally(() => channel.abort(new Error('the recovery has ended')))
+}
 
-  const recoveryKey = await ownRecoveryKey(needOnline(), recovered.folder.options.id, { isShown: false })
-  const report = await writtenOut(recovered, { ...options, clock })
+/** Throws RECOVERY_INCOMPLETE if only an older state was recovered. */
+function requireNewestState(recovered: Recovered, report: Awaited<ReturnType<typeof writtenOut>>): void {
   const reasons = outdatedReasons(recovered)
-  if (reasons.length === 0) return { ...report, key: recoveryKey }
+  if (reasons.length === 0) return
 
   const advice = recovered.isLocked
     ? 'The machine that printed this key was removed; use a recovery kit or a recovery key from a machine that had access later'

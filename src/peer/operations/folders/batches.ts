@@ -22,77 +22,113 @@ import { existsAlready, Targets } from './targets.ts'
 type Methods = Pick<PeerFolders, 'deleteMany' | 'moveMany' | 'undelete' | 'makeDirectory'>
 
 export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Methods {
+  return {
+    deleteMany: folderDeleteMany(deps),
+    undelete: folderUndelete(deps),
+    moveMany: folderMoveMany(deps, listings),
+    makeDirectory: folderMakeDirectory(deps, listings),
+  }
+}
+
+function folderDeleteMany(deps: FolderFilesDeps): Methods['deleteMany'] {
   const { clock } = deps
   const change = changerOf(deps)
 
-  return {
-    deleteMany: (name, files, options = {}) =>
-      change(name, options, async (folder, changeOptions) => {
-        await requireListed(folder, files, changeOptions.signal)
+  return (name, files, options = {}) =>
+    change(name, options, async (folder, changeOptions) => {
+      await requireListed(folder, files, changeOptions.signal)
 
-        const { nodes, state } = folder.state
-        const atMs = Math.max(0, Math.floor(clock.nowMs()))
-        const result = await applyAll(folder, files, changeOptions, (names) => planDelete(nodes, state.top, names))
+      const { nodes, state } = folder.state
+      const atMs = Math.max(0, Math.floor(clock.nowMs()))
+      const result = await applyAll(folder, files, changeOptions, (names) => planDelete(nodes, state.top, names))
 
-        return { atMs, ...result }
-      }),
-    undelete: (name, files, { sinceMs, ...options } = {}) =>
-      change(name, options, async (folder, changeOptions) => {
-        await commitPendingDeletions(clock, folder, changeOptions.signal)
+      return { atMs, ...result }
+    })
+}
 
-        const { nodes, state } = folder.state
-        requireTime('sinceMs', sinceMs ?? 0)
+function folderUndelete(deps: FolderFilesDeps): Methods['undelete'] {
+  const { clock } = deps
+  const change = changerOf(deps)
 
-        const remaining: { file: string; files: number }[] = []
-        const result = await applyAll(folder, files, changeOptions, async (names) => {
-          const plan = await planUndelete(nodes, state.top, names, sinceMs)
-          if (plan.remaining > 0) remaining.push({ file: names.join('/'), files: plan.remaining })
-          return plan.puts
-        })
+  return (name, files, { sinceMs, ...options } = {}) =>
+    change(name, options, async (folder, changeOptions) => {
+      await commitPendingDeletions(clock, folder, changeOptions.signal)
 
-        return { ...result, remaining }
-      }),
-    moveMany: (name, files, to, { keepBoth, ...options } = {}) =>
-      change(name, options, async (folder, changeOptions) => {
-        await requireListed(folder, files, changeOptions.signal)
+      const { nodes, state } = folder.state
+      requireTime('sinceMs', sinceMs ?? 0)
 
-        const { nodes, state } = folder.state
-        const target = pathOf(to).length === 0 ? [] : newPath(to)
-        const targets = new Targets(folder, listings)
-        const renamed: { file: string; storedAs: string }[] = []
+      // For each path, how many files below it stay deleted.
+      const remaining: { file: string; files: number }[] = []
+      const result = await applyAll(folder, files, changeOptions, async (names) => {
+        const plan = await planUndelete(nodes, state.top, names, sinceMs)
+        if (plan.remaining > 0) remaining.push({ file: names.join('/'), files: plan.remaining })
+        return plan.puts
+      })
 
-        const result = await applyAll(folder, files, changeOptions, async (from) => {
-          const ownName = from.at(-1)!
-          const { above, contents } = await targets.directory(target)
-          const wantedPath = [...above, ownName].join('/')
-          if (wantedPath === from.join('/'))
-            throw new FilesError('OPTION_CONFLICT', `'${wantedPath}' is already in that directory`)
+      return { ...result, remaining }
+    })
+}
 
-          const occupant = contents.find(ownName)
-          if (occupant && !keepBoth) throw existsAlready([...above, occupant.name])
-          const freeName = occupant ? numberedName(ownName, contents) : ownName
-          const { puts } = await planMove(nodes, state.top, { from, to: [...above, freeName] })
+function folderMoveMany(deps: FolderFilesDeps, listings: ListingCache): Methods['moveMany'] {
+  const change = changerOf(deps)
 
-          // Reserve the name, so that a later file of this batch does not take it too.
-          contents.add(freeName, { type: 'file', cid: null })
-          if (freeName !== ownName) renamed.push({ file: from.join('/'), storedAs: [...above, freeName].join('/') })
-          return puts
-        })
+  return (name, files, to, { keepBoth, ...options } = {}) =>
+    change(name, options, async (folder, changeOptions) => {
+      await requireListed(folder, files, changeOptions.signal)
 
-        return { ...result, renamed }
-      }),
-    makeDirectory: (name, file, options = {}) =>
-      change(name, options, async (folder, changeOptions) => {
-        const given = newPath(file)
-        const { above, contents } = await new Targets(folder, listings).directory(given.slice(0, -1))
-        const occupant = contents.find(given.at(-1)!)
-        if (occupant) throw existsAlready([...above, occupant.name])
+      const { nodes, state } = folder.state
+      const target = pathOf(to).length === 0 ? [] : newPath(to)
+      const targets = new Targets(folder, listings)
+      const renamed: { file: string; storedAs: string }[] = []
 
-        const names = [...above, given.at(-1)!]
-        await folder.state.put([{ names, item: { type: 'folder', mode: 0o755 } }], changeOptions)
-        return { name, file: names.join('/') }
-      }),
-  }
+      const result = await applyAll(folder, files, changeOptions, async (from) => {
+        const directory = await targets.directory(target)
+        const newName = nameAfterMove(from, directory, { keepBoth })
+        const destination = [...directory.above, newName]
+        const { puts } = await planMove(nodes, state.top, { from, to: destination })
+
+        // Reserve the name, so that a later file of this batch does not take it too.
+        directory.contents.add(newName, { type: 'file', cid: null })
+        if (newName !== from.at(-1)) renamed.push({ file: from.join('/'), storedAs: destination.join('/') })
+        return puts
+      })
+
+      return { ...result, renamed }
+    })
+}
+
+/** The name that `from` gets in the target directory: its own, or with `keepBoth` a numbered one if that is taken. */
+function nameAfterMove(
+  from: readonly string[],
+  { above, contents }: Awaited<ReturnType<Targets['directory']>>,
+  { keepBoth }: { keepBoth: boolean | undefined },
+): string {
+  const ownName = from.at(-1)!
+  const wantedPath = [...above, ownName].join('/')
+  if (wantedPath === from.join('/'))
+    throw new FilesError('OPTION_CONFLICT', `'${wantedPath}' is already in that directory`)
+
+  const occupant = contents.find(ownName)
+  if (!occupant) return ownName
+  if (!keepBoth) throw existsAlready([...above, occupant.name])
+
+  return numberedName(ownName, contents)
+}
+
+function folderMakeDirectory(deps: FolderFilesDeps, listings: ListingCache): Methods['makeDirectory'] {
+  const change = changerOf(deps)
+
+  return (name, file, options = {}) =>
+    change(name, options, async (folder, changeOptions) => {
+      const given = newPath(file)
+      const { above, contents } = await new Targets(folder, listings).directory(given.slice(0, -1))
+      const occupant = contents.find(given.at(-1)!)
+      if (occupant) throw existsAlready([...above, occupant.name])
+
+      const names = [...above, given.at(-1)!]
+      await folder.state.put([{ names, item: { type: 'folder', mode: 0o755 } }], changeOptions)
+      return { name, file: names.join('/') }
+    })
 }
 
 function requirePaths(files: readonly string[]): void {

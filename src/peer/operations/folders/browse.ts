@@ -37,7 +37,7 @@ export function folderBrowse(
   { operations, needFolders }: FolderFilesDeps,
   listings: ListingCache,
 ): PeerFolders['browse'] {
-  const lastSorted = new WeakMap<Entries, { order: string; sorted: FolderEntry[] }>()
+  const sortedEntries = new SortedEntries()
 
   return (name, file, options = {}) =>
     operations.run(options, async (signal) => {
@@ -52,16 +52,10 @@ export function folderBrowse(
       // `incomplete` says why files may be missing from the folder's list, if any may be.
       const incomplete = await folder.completeness.why(signal)
 
-      const entryAtPath = names.length > 0 ? await folder.state.nodes.shownAt(folder.state.state.top, names) : undefined
-      if (names.length > 0 && !entryAtPath)
-        throw incomplete ? new FoldersError('FOLDER_INCOMPLETE', incomplete, { retryable: true }) : unknownPath(file)
-      if (entryAtPath && entryAtPath.item.type !== 'folder') throw notADirectory(file)
+      if (names.length > 0) await requireDirectory(folder, file, incomplete)
 
       const { entries, version: contentVersion } = await listings.at(folder, names)
-      const order = `${sort}${descending ? '-' : '+'}`
-      const lastSort = lastSorted.get(entries)
-      const sorted = lastSort?.order === order ? lastSort.sorted : sortEntries(entries.values(), sort, descending)
-      lastSorted.set(entries, { order, sorted })
+      const { order, sorted } = sortedEntries.of(entries, sort, descending)
 
       // If the listing has changed since the client's last page, start again from the first entry.
       const version = order + contentVersion
@@ -81,6 +75,35 @@ export function folderBrowse(
         entries: sorted.slice(start, offset + limit).map((entry) => ({ ...entry })),
       }
     })
+}
+
+/** Remembers the last order of each listing, so that the next page needs no sorting. */
+class SortedEntries {
+  readonly #lastSorted = new WeakMap<Entries, { order: string; sorted: FolderEntry[] }>()
+
+  /** `order` identifies the order, such as `name+` or `date-`. */
+  of(entries: Entries, sort: SortKey, descending: boolean): { order: string; sorted: FolderEntry[] } {
+    const order = `${sort}${descending ? '-' : '+'}`
+    const last = this.#lastSorted.get(entries)
+    if (last?.order === order) return last
+
+    const result = { order, sorted: sortEntries(entries.values(), sort, descending) }
+    this.#lastSorted.set(entries, result)
+    return result
+  }
+}
+
+/** Throws unless `file` is a directory. In an incomplete list, a missing path may yet arrive. */
+async function requireDirectory(
+  { state }: OpenFolder,
+  file: string | undefined,
+  incomplete: string | undefined,
+): Promise<void> {
+  const entry = await state.nodes.shownAt(state.state.top, pathOf(file))
+
+  if (!entry && incomplete) throw new FoldersError('FOLDER_INCOMPLETE', incomplete, { retryable: true })
+  if (!entry) throw unknownPath(file)
+  if (entry.item.type !== 'folder') throw notADirectory(file)
 }
 
 function whyReadOnly(folder: OpenFolder): string | undefined {

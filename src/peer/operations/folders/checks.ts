@@ -29,36 +29,48 @@ export function folderChecks(
         return await statusOf(folder, signal)
       }),
     accept: (name, { paths, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        const folder = withDirectory(needFolders().need(name))
-        folder.requireRunning()
-        if (folder.options.mode === 'receive')
-          throw new NodeError('REQUEST_INVALID', `'${name}' is receive-only here, and shares no local files`)
-
-        const files = await folder.disk.accept!({ paths: chosenPaths(folder, paths), signal })
-        requireMatch(files, paths)
-
-        await folder.publish()
-        return { name: folder.options.name, files }
-      }),
+      operations.run(options, async (signal) => await accept(needFolders().need(name), { name, paths, signal })),
     revert: (name, { paths, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        const folder = needFolders().need(name)
-        const { disk, options: folderOptions } = folder
-        const { held, state } = disk.status()
-        const isOneWay = folderOptions.mode === 'receive' || folder.access === 'read'
-        const isRevertible = isOneWay || held || state === 'paused'
-        if (!isRevertible || !disk.revert)
-          throw new NodeError(
-            'REQUEST_INVALID',
-            `'${name}' is not receive-only here, and has no held files; '${commands.folderRestore()}' undoes changes that were shared`,
-          )
-
-        const reverted = await disk.revert({ paths: chosenPaths(folder, paths), signal })
-        requireMatch(reverted.files + reverted.skipped.length, paths)
-        return { name: folderOptions.name, ...reverted }
-      }),
+      operations.run(options, async (signal) => await revert(needFolders().need(name), { name, paths, signal })),
   }
+}
+
+/** The files that the user decides on. `name` is the folder's name as it was typed. */
+interface Choice {
+  name: string
+  paths: readonly string[] | undefined
+  signal: AbortSignal
+}
+
+/** Shares held files. */
+async function accept(folder: OpenFolder, { name, paths, signal }: Choice): ReturnType<PeerFolders['accept']> {
+  withDirectory(folder).requireRunning()
+  if (folder.options.mode === 'receive')
+    throw new NodeError('REQUEST_INVALID', `'${name}' is receive-only here, and shares no local files`)
+
+  const files = await folder.disk.accept!({ paths: chosenPaths(folder, paths), signal })
+  requireMatch(files, paths)
+
+  await folder.publish()
+  return { name: folder.options.name, files }
+}
+
+/** Undoes local changes that were not shared. */
+async function revert(folder: OpenFolder, { name, paths, signal }: Choice): ReturnType<PeerFolders['revert']> {
+  const { disk, options } = folder
+  const { held, state } = disk.status()
+
+  const isOneWay = options.mode === 'receive' || folder.access === 'read'
+  const isRevertible = isOneWay || held || state === 'paused'
+  if (!isRevertible || !disk.revert)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `'${name}' is not receive-only here, and has no held files; '${commands.folderRestore()}' undoes changes that were shared`,
+    )
+
+  const reverted = await disk.revert({ paths: chosenPaths(folder, paths), signal })
+  requireMatch(reverted.files + reverted.skipped.length, paths)
+  return { name: options.name, ...reverted }
 }
 
 /** Parses paths in the folder, or full paths on disk. Undefined means all files. Throws SELECTION_INVALID. */

@@ -95,12 +95,7 @@ interface Visit {
  * The last deletion of `path` and of each path below it. A path below it is skipped if its content has been restored.
  */
 async function deletedAt(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Deleted[]> {
-  let startRow: Row | undefined
-  let directory = top
-  for (const name of path) {
-    startRow = await nodes.row(directory?.names, name)
-    directory = startRow?.below
-  }
+  const startRow = await rowAt(nodes, top, path)
   if (!startRow) return []
 
   const found: Deleted[] = []
@@ -108,9 +103,9 @@ async function deletedAt(nodes: Nodes, top: Directory | undefined, path: Names):
   for (let next = toVisit.pop(); next; next = toVisit.pop()) {
     const { names, row } = next
     const versions = lastDeleted(row)
-    const isRestored = versions.every(({ item }) => row.live.some((entry) => isSameContent(entry.item, item)))
     const isRequested = names === path
-    if (versions.length > 0 && (isRequested || !isRestored)) found.push(deletionOf(next, versions))
+    const isWanted = versions.length > 0 && (isRequested || !isRestored(row, versions))
+    if (isWanted) found.push(deletionOf(next, versions))
 
     // `oldestMs` is set only where past versions exist, so everything without it can be skipped.
     if (row.below?.oldestMs === undefined) continue
@@ -123,6 +118,24 @@ async function deletedAt(nodes: Nodes, top: Directory | undefined, path: Names):
   }
 
   return found
+}
+
+/** The row of a path, whether or not the path still exists. */
+async function rowAt(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Row | undefined> {
+  let row: Row | undefined
+  let directory = top
+
+  for (const name of path) {
+    row = await nodes.row(directory?.names, name)
+    directory = row?.below
+  }
+
+  return row
+}
+
+/** Whether the content of every deleted version is back under its name. */
+function isRestored({ live }: Row, versions: readonly Version[]): boolean {
+  return versions.every(({ item }) => live.some((entry) => isSameContent(entry.item, item)))
 }
 
 function deletionOf({ names, row, fileAbove }: Visit, versions: Version[]): Deleted {
@@ -145,5 +158,6 @@ function lastDeleted({ live, past }: Row): Version[] {
   const isOverwritten = ({ by }: Version) => by && writes.has(keyOfDot(by))
   const deleted = past.filter((version) => !isOverwritten(version))
 
-  return deleted.filter(({ untilMs }) => untilMs === deleted[0]!.untilMs)
+  const latestMs = deleted[0]?.untilMs
+  return deleted.filter(({ untilMs }) => untilMs === latestMs)
 }

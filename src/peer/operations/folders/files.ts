@@ -63,19 +63,11 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
           ? undefined
           : await handle.folder.completeness.doubt(signal, pathOf(file))
 
-        const { nodes, state } = handle.folder.state
-        const names = pathOf(file)
-        const entryAtPath = names.length > 0 ? await nodes.shownAt(state.top, names) : undefined
-        const isFile = entryAtPath && !entryAtPath.below && entryAtPath.item.type !== 'folder'
-        if (isFile) throw notADirectory(file)
-
-        // An empty directory has no `below`, just like a file.
-        const isEmpty = entryAtPath && !entryAtPath.below
-        const found = isEmpty ? [] : await listShown(nodes, state.top, names)
-        if (!found && entryAtPath) throw notADirectory(file)
+        const found = await contentsOf(handle.folder, file)
         if (!found) throw incompleteError ?? unknownPath(file)
 
         // Convert the entries one at a time: converting 100,000 at once would block the event loop.
+        const names = pathOf(file)
         for (const shown of found) {
           if (!isMarkerIn(names, shown)) yield entryOf(shown)
         }
@@ -83,58 +75,91 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
       }),
     put: (name, file, content, options = {}) =>
       operations.run(options, (signal) => putFile(deps, { name, file, content }, { ...options, signal })),
-    delete: (name, file, options = {}) =>
-      change(name, options, async ({ state, completeness }, changeOptions) => {
-        const names = pathOf(file)
-        await completeness.require(changeOptions.signal, names)
-
-        const shown = await state.nodes.shownAt(state.state.top, names)
-        if (!shown) throw unknownPath(file)
-
-        let files = 1
-        if (shown.item.type === 'folder') {
-          // Restoring a directory without a time deletes it with everything in it.
-          files = await state.restore(names, undefined, changeOptions)
-        } else {
-          await state.put([{ names, item: undefined }], changeOptions)
-        }
-
-        return { name, file: names.join('/'), files }
-      }),
-    move: (name, from, to, options = {}) =>
-      change(name, options, async (folder, changeOptions) => {
-        const { state, completeness } = folder
-        await completeness.require(changeOptions.signal, pathOf(from))
-
-        const targets = new Targets(folder, listings)
-        const paths = await pathsOfMove(targets, pathOf(from), newPath(to, fileLimits.diskDepthMax))
-        const { puts, files } = await planMove(state.nodes, state.state.top, paths)
-
-        await state.put(puts, changeOptions)
-        return { name, from: paths.from.join('/'), to: paths.to.join('/'), files }
-      }),
-    settle: (name, file, keep, options = {}) =>
-      change(name, options, async (folder, changeOptions) => {
-        requireChoice('keep', keep, ['copy', 'file', 'both'])
-
-        const original = originalOf(pathOf(file).join('/'))
-        const copy = await folder.state.nodes.shownAt(folder.state.state.top, pathOf(file))
-        if (original === undefined || !copy || copy.item.type === 'folder')
-          throw new FoldersError(
-            'FOLDER_PATH_UNKNOWN',
-            `'${file}' is not a conflict copy; '${commands.folderStatus()}' lists the conflicts`,
-          )
-
-        // The conflict copy is always removed. 'copy' moves its content over the original, 'both' moves it to an unused
-        // name, and 'file' drops it.
-        const names = keep === 'both' ? await freeName(folder, original) : original.split('/')
-        const deletion = { names: pathOf(file), item: undefined }
-        const puts = keep === 'file' ? [deletion] : [{ names, item: copy.item }, deletion]
-        await folder.state.put(puts, changeOptions)
-
-        return { name, file: names.join('/') }
-      }),
+    delete: (name, file, options = {}) => change(name, options, deletePath(name, file)),
+    move: (name, from, to, options = {}) => change(name, options, movePath(name, { from, to }, listings)),
+    settle: (name, file, keep, options = {}) => change(name, options, settleConflict(name, file, keep)),
     places: (path = homedir()) => placesIn(path, needFolders()),
+  }
+}
+
+/** The entries of a directory. Undefined if nothing is at this path; throws if a file is. */
+async function contentsOf(folder: OpenFolder, file: string | undefined): ReturnType<typeof listShown> {
+  const { nodes, state } = folder.state
+  const names = pathOf(file)
+  const entry = names.length > 0 ? await nodes.shownAt(state.top, names) : undefined
+
+  // Neither a file nor an empty directory has anything `below` it.
+  if (entry && !entry.below) {
+    if (entry.item.type !== 'folder') throw notADirectory(file)
+    return []
+  }
+
+  const contents = await listShown(nodes, state.top, names)
+  if (!contents && entry) throw notADirectory(file)
+  return contents
+}
+
+type ResultOf<Method extends 'delete' | 'move' | 'settle'> = Awaited<ReturnType<Methods[Method]>>
+
+function deletePath(name: string, file: string): Work<ResultOf<'delete'>> {
+  return async ({ state, completeness }, changeOptions) => {
+    const names = pathOf(file)
+    await completeness.require(changeOptions.signal, names)
+
+    const shown = await state.nodes.shownAt(state.state.top, names)
+    if (!shown) throw unknownPath(file)
+
+    if (shown.item.type === 'folder') {
+      // Restoring a directory without a time deletes it with everything in it.
+      const files = await state.restore(names, undefined, changeOptions)
+      return { name, file: names.join('/'), files }
+    }
+
+    await state.put([{ names, item: undefined }], changeOptions)
+    return { name, file: names.join('/'), files: 1 }
+  }
+}
+
+function movePath(
+  name: string,
+  { from, to }: { from: string; to: string },
+  listings: ListingCache,
+): Work<ResultOf<'move'>> {
+  return async (folder, changeOptions) => {
+    const { state, completeness } = folder
+    await completeness.require(changeOptions.signal, pathOf(from))
+
+    const targets = new Targets(folder, listings)
+    const paths = await pathsOfMove(targets, pathOf(from), newPath(to, fileLimits.diskDepthMax))
+    const { puts, files } = await planMove(state.nodes, state.state.top, paths)
+
+    await state.put(puts, changeOptions)
+    return { name, from: paths.from.join('/'), to: paths.to.join('/'), files }
+  }
+}
+
+/**
+ * Removes the conflict copy `file`. To keep 'copy' moves its content over the original, to keep 'both' moves it to an
+ * unused name, and to keep 'file' drops it.
+ */
+function settleConflict(name: string, file: string, keep: Parameters<Methods['settle']>[2]): Work<ResultOf<'settle'>> {
+  return async (folder, changeOptions) => {
+    requireChoice('keep', keep, ['copy', 'file', 'both'])
+
+    const original = originalOf(pathOf(file).join('/'))
+    const copy = await folder.state.nodes.shownAt(folder.state.state.top, pathOf(file))
+    if (original === undefined || !copy || copy.item.type === 'folder')
+      throw new FoldersError(
+        'FOLDER_PATH_UNKNOWN',
+        `'${file}' is not a conflict copy; '${commands.folderStatus()}' lists the conflicts`,
+      )
+
+    const names = keep === 'both' ? await freeName(folder, original) : original.split('/')
+    const deletion = { names: pathOf(file), item: undefined }
+    const puts = keep === 'file' ? [deletion] : [{ names, item: copy.item }, deletion]
+    await folder.state.put(puts, changeOptions)
+
+    return { name, file: names.join('/') }
   }
 }
 

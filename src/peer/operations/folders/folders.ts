@@ -67,6 +67,37 @@ export function peerFolders(deps: Deps): PeerFolders {
   return withFolderArguments(folderMethods(deps), deps.needFolders)
 }
 
+function folderMethods(deps: Deps): PeerFolders {
+  const { operations, needFolders } = deps
+  const listings = new ListingCache()
+  const statusOf = (folder: OpenFolder, signal: AbortSignal, measures = false): Promise<FolderInfo> =>
+    fullStatusOf(deps, folder, { signal, measures })
+
+  return {
+    create: folderCreate(deps),
+    share: folderShare(deps),
+    open: folderOpen(deps),
+    set: folderSet(deps),
+    list: (options = {}) => operations.stream(options, (signal) => listFolders(needFolders(), { ...options, signal })),
+    hidden: folderHidden(deps),
+    status: folderStatus(deps),
+    locks: folderLocks(deps),
+    merge: folderMerge(deps),
+    ...folderHistory(deps),
+    ...folderSnapshots(deps),
+    ...folderAccess(deps),
+    ...folderChecks(deps, statusOf),
+    ...folderFiles(deps, listings),
+    ...folderReads(deps),
+    ...folderBatches(deps, listings),
+    ...folderUploads(deps, listings),
+    browse: folderBrowse(deps, listings),
+    ...localOptions(deps),
+    remove: folderRemove(deps),
+    close: folderClose(deps),
+  }
+}
+
 type PlaceDeps = Pick<Deps, 'home' | 'store' | 'environment'>
 
 /** Resolves the symbolic links of a path that may not exist yet. Throws if a folder's files may not be put there. */
@@ -145,15 +176,8 @@ function folderOpen(deps: Deps): PeerFolders['open'] {
       using handle = typedSelection && (await needFolders().read(name, signal).catch(ignoreUnlessAborted))
       const selection = handle && (await selectionIn(handle.folder, typedSelection))
 
-      const join = (): Promise<OpenFolder> =>
-        needFolders().join({ name, path: real, mode, only: selection?.only ?? typedSelection, lean, signal })
-      const folder = await join().catch(async (error: unknown) => {
-        if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
-
-        // Catch up with the members and retry, since access to a private folder may have been granted a moment ago.
-        await catchUp(deps.needOnline(), deps.clock, signal)
-        return await join()
-      })
+      const request = { name, path: real, mode, only: selection?.only ?? typedSelection, lean, signal }
+      const folder = await joinFolder(deps, request)
 
       const existing = await comparisonOf(deps, () => needFolders().get(name), { signal })
       return {
@@ -164,6 +188,18 @@ function folderOpen(deps: Deps): PeerFolders['open'] {
         ...warning,
       }
     })
+}
+
+/** If the folder is unknown, catches up with the members and retries: access may have been granted a moment ago. */
+async function joinFolder(deps: Deps, request: Parameters<AllFolders['join']>[0]): Promise<OpenFolder> {
+  try {
+    return await deps.needFolders().join(request)
+  } catch (error) {
+    if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
+  }
+
+  await catchUp(deps.needOnline(), deps.clock, request.signal)
+  return await deps.needFolders().join(request)
 }
 
 /** Adds the warnings about files stored only in a cloud to a note. Throws DOWNLOAD_NEEDED. */
@@ -180,122 +216,137 @@ async function withDownloads(
   return notes.length > 0 ? { note: notes.join('; ') } : {}
 }
 
+type SetRequest = NonNullable<Parameters<PeerFolders['set']>[1]>
+type Settings = Pick<SetRequest, 'keepMs' | 'historyMax' | 'lean' | 'path' | 'keepMonthly' | 'keepYearly' | 'reads'>
+
+/** `set` first converts the folder to a private one if that is asked for, and then changes its settings. */
 function folderSet(deps: Deps): PeerFolders['set'] {
   const { operations, needFolders } = deps
 
   return (name, { keepMs, historyMax, lean, path, keepMonthly, keepYearly, reads, ...options } = {}) =>
     operations.run(options, async (signal) => {
       const folders = needFolders()
-
-      requireFlag('lean', lean)
-      requireSchedule({ keepMonthly, keepYearly })
-      requireBudget(historyMax)
-      if (reads !== undefined) requireChoice('reads', reads, readPolicies)
-
-      const otherSetting = historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly ?? reads
-      const changesSettings = keepMs !== undefined || otherSetting !== undefined
-
-      // A request that changes nothing is refused as one that lacks `keepMs`.
-      const isEmpty = !changesSettings && options.private === undefined
-      if (isEmpty || keepMs !== undefined) validKeepMs(keepMs)
-      requireConversionOptions(options, { isAlone: !changesSettings })
+      const settings = { keepMs, historyMax, lean, path, keepMonthly, keepYearly, reads }
+      requireValidSet(settings, options)
 
       const conversion = options.private && (await makePrivate(deps, name, { ...options, signal }))
-      if (conversion && !changesSettings) {
+      if (conversion && !changesAny(settings)) {
         using handle = await folders.read(name, signal, { isKnown: async () => true })
         return { name, ...retentionOf(handle.folder), private: handle.folder.isPrivate, conversion }
       }
 
-      const schedule = await scheduleIfAsked(folders, name, { keepMonthly, keepYearly, signal })
-      const directory = await relocateIfAsked(deps, name, path, { ...options, signal })
-      if (lean !== undefined) {
-        withDirectory(folders.need(name))
-        await folders.configure(name, { lean, isShort: false }, { signal })
-      }
+      const applied = await applySettings(deps, { folders, name, settings }, { ...options, signal })
+      return conversion ? { ...applied, private: true, conversion } : applied
+    })
+}
 
-      const changesRetention = (keepMs ?? historyMax) !== undefined
-      const change = { keepMs, historyMaxBytes: historyMax }
-      const newRetention = changesRetention ? await folders.setRetention(name, change, { signal }) : undefined
-      if (reads) await setReadPolicy(await folders.attach(name, signal), reads, { signal })
+function changesAny({ keepMs, historyMax, lean, path, keepMonthly, keepYearly, reads }: Settings): boolean {
+  const otherSetting = historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly ?? reads
+  return keepMs !== undefined || otherSetting !== undefined
+}
 
-      const folder = folders.get(name)
-      const retention = folder ? retentionOf(folder) : retentionPeriod(validKeepMs(newRetention?.keepMs))
+function requireValidSet(settings: Settings, options: SetRequest): void {
+  const { keepMs, historyMax, lean, keepMonthly, keepYearly, reads } = settings
+  requireFlag('lean', lean)
+  requireSchedule({ keepMonthly, keepYearly })
+  requireBudget(historyMax)
+  if (reads !== undefined) requireChoice('reads', reads, readPolicies)
 
-      return {
-        name,
-        ...retention,
-        ...(newRetention?.historyMaxBytes && { historyMax: newRetention.historyMaxBytes }),
-        ...schedule,
-        ...(lean !== undefined && { lean }),
-        ...(reads && { reads }),
-        ...(directory && { directory }),
-        ...(conversion && { private: true, conversion }),
+  // A request that changes nothing is refused as one that lacks `keepMs`.
+  const isEmpty = !changesAny(settings) && options.private === undefined
+  if (isEmpty || keepMs !== undefined) validKeepMs(keepMs)
+
+  requireConversionOptions(options, { isAlone: !changesAny(settings) })
+}
+
+async function applySettings(
+  deps: Deps,
+  { folders, name, settings }: { folders: AllFolders; name: string; settings: Settings },
+  options: SetRequest & { signal: AbortSignal },
+): ReturnType<PeerFolders['set']> {
+  const { keepMs, historyMax, lean, path, keepMonthly, keepYearly, reads } = settings
+  const { signal } = options
+
+  const schedule = await scheduleIfAsked(folders, name, { keepMonthly, keepYearly, signal })
+  const directory = await relocateIfAsked(deps, name, path, options)
+  if (lean !== undefined) {
+    // This throws for a folder without a directory, which cannot be lean.
+    withDirectory(folders.need(name))
+    await folders.configure(name, { lean, isShort: false }, { signal })
+  }
+
+  const changesRetention = (keepMs ?? historyMax) !== undefined
+  const change = { keepMs, historyMaxBytes: historyMax }
+  const newRetention = changesRetention ? await folders.setRetention(name, change, { signal }) : undefined
+  if (reads) await setReadPolicy(await folders.attach(name, signal), reads, { signal })
+
+  const folder = folders.get(name)
+  const retention = folder ? retentionOf(folder) : retentionPeriod(validKeepMs(newRetention?.keepMs))
+
+  return {
+    name,
+    ...retention,
+    ...(newRetention?.historyMaxBytes && { historyMax: newRetention.historyMaxBytes }),
+    ...schedule,
+    ...(lean !== undefined && { lean }),
+    ...(reads && { reads }),
+    ...(directory && { directory }),
+  }
+}
+
+function folderStatus(deps: Deps): PeerFolders['status'] {
+  const { operations, needFolders } = deps
+
+  return (name, { disk = false, ...options } = {}) =>
+    operations.stream(options, async function* (signal) {
+      const folders = needFolders()
+      // Fail for a closed folder, because scripts use its status to check that it is still synchronized here.
+      if (name !== undefined) await folders.requireNotClosed(name, { signal })
+
+      using handle = name === undefined ? undefined : await folders.read(name, signal)
+      const chosen = handle ? [handle.folder] : folders.all()
+
+      for (const folder of chosen) {
+        const reads = handle && (await readPolicyOf(folder, { signal }))
+        const info = await fullStatusOf(deps, folder, { signal, measures: disk })
+        const status = { ...info, ...(reads === 'available' && { reads }) }
+
+        if (disk) yield { ...status, disk: await diskUsageOf(folder, status.extra, signal) }
+        else yield status
       }
     })
 }
 
-function folderMethods(deps: Deps): PeerFolders {
+function folderRemove(deps: Deps): PeerFolders['remove'] {
   const { operations, needFolders } = deps
-  const listings = new ListingCache()
-  const statusOf = (folder: OpenFolder, signal: AbortSignal, measures = false): Promise<FolderInfo> =>
-    fullStatusOf(deps, folder, { signal, measures })
 
-  return {
-    create: folderCreate(deps),
-    share: folderShare(deps),
-    open: folderOpen(deps),
-    set: folderSet(deps),
-    list: (options = {}) => operations.stream(options, (signal) => listFolders(needFolders(), { ...options, signal })),
-    hidden: folderHidden(deps),
-    status: (name, { disk = false, ...options } = {}) =>
-      operations.stream(options, async function* (signal) {
-        const folders = needFolders()
-        // Fail for a closed folder, because scripts use its status to check that it is still synchronized here.
-        if (name !== undefined) await folders.requireNotClosed(name, { signal })
+  return (name, options = {}) =>
+    operations.run(options, async (signal) => {
+      await needFolders().requireUnambiguous(name, { signal })
+      const openFolder = needFolders().get(name)
+      if (openFolder) deps.mounts().requireNone(openFolder)
 
-        using handle = name === undefined ? undefined : await folders.read(name, signal)
-        const chosen = handle ? [handle.folder] : folders.all()
-        for (const folder of chosen) {
-          const reads = handle && (await readPolicyOf(folder, { signal }))
-          const status = { ...(await statusOf(folder, signal, disk)), ...(reads === 'available' && { reads }) }
-          yield disk ? { ...status, disk: await diskUsageOf(folder, status.extra, signal) } : status
-        }
-      }),
-    locks: folderLocks(deps),
-    merge: folderMerge(deps),
-    ...folderHistory(deps),
-    ...folderSnapshots(deps),
-    ...folderAccess(deps),
-    ...folderChecks(deps, statusOf),
-    ...folderFiles(deps, listings),
-    ...folderReads(deps),
-    ...folderBatches(deps, listings),
-    ...folderUploads(deps, listings),
-    browse: folderBrowse(deps, listings),
-    ...localOptions(deps),
-    remove: (name, options = {}) =>
-      operations.run(options, async (signal) => {
-        await needFolders().requireUnambiguous(name, { signal })
-        const openFolder = needFolders().get(name)
-        if (openFolder) deps.mounts().requireNone(openFolder)
+      await needFolders().end(name, { signal })
+      return { name }
+    })
+}
 
-        await needFolders().end(name, { signal })
-        return { name }
-      }),
-    close: (name, options = {}) =>
-      operations.run(options, async (signal) => {
-        const folders = needFolders()
-        deps.mounts().requireNone(folders.need(name))
+function folderClose(deps: Deps): PeerFolders['close'] {
+  const { operations, needFolders } = deps
 
-        const hasDirectory = folders.need(name).options.path !== undefined
-        if (!hasDirectory) await requireReplicated({ clock: deps.clock, folders }, name, { signal })
+  return (name, options = {}) =>
+    operations.run(options, async (signal) => {
+      const folders = needFolders()
+      deps.mounts().requireNone(folders.need(name))
 
-        await commitPendingDeletions(deps.clock, folders.get(name), signal)
-        const closed = folders.need(name).options
-        await folders.close(name)
-        return { name: closed.name, path: closed.path ?? '' }
-      }),
-  }
+      const hasDirectory = folders.need(name).options.path !== undefined
+      if (!hasDirectory) await requireReplicated({ clock: deps.clock, folders }, name, { signal })
+
+      await commitPendingDeletions(deps.clock, folders.get(name), signal)
+      const closed = folders.need(name).options
+      await folders.close(name)
+      return { name: closed.name, path: closed.path ?? '' }
+    })
 }
 
 /** For `get`: looks up the permissions and times of files under a REF. Undefined if the REF is not in a folder. */
@@ -351,14 +402,22 @@ function retentionOf({ retention, others }: OpenFolder): Pick<FolderInfo, 'keepM
 
 const privateIdIn = (ids: readonly string[]): string | undefined => ids.find(isPrivateId)
 
+interface ListEntry {
+  name: string
+  ids: readonly string[]
+  /** Set if the folder is open here. */
+  folder: OpenFolder | undefined
+}
+
 async function* listFolders(
   folders: AllFolders,
   { partial, signal }: { partial?: boolean | undefined; signal: AbortSignal },
 ): AsyncGenerator<ListedFolder> {
   // Begin with the folders that the cluster lists. Then add those that are open here and missing from that list.
   const unlistedFolders = new Set(folders.all())
-  const entries: { name: string; ids: readonly string[]; folder: OpenFolder | undefined }[] = []
+  const entries: ListEntry[] = []
   const listing = await folders.known({ signal })
+
   for (const { name, ids } of acceptPartial(listing)) {
     const id = privateIdIn(ids)
     const folder = id === undefined ? folders.plain.get(name) : folders.get(id)
@@ -368,26 +427,35 @@ async function* listFolders(
   for (const folder of unlistedFolders) entries.push({ name: folder.options.name, ids: folder.ids, folder })
 
   const byName = Map.groupBy(entries, ({ name }) => name)
-  for (const { name, ids, folder } of entries) {
-    const top = folder?.state.state.top
-    const id = privateIdIn(ids)
-    const incomplete = await folder?.completeness.why(signal)
-    const hasNamesake = byName.get(name)!.length > 1
-    const isReadOnly = folders.private.all().some((other) => other.id === id && other.access !== 'write')
-
-    yield {
-      name,
-      path: folder?.options.path ?? null,
-      files: folder ? (top?.files ?? 0) : null,
-      size: folder ? (top?.bytes ?? 0) : null,
-      ...(incomplete && { incomplete }),
-      ...(id === undefined && hasNamesake && { id: typedIdOf(ids[0]!) }),
-      ...(id !== undefined && { private: true, id }),
-      ...(isReadOnly && { readOnly: true }),
-    }
+  for (const entry of entries) {
+    const hasNamesake = byName.get(entry.name)!.length > 1
+    yield await listedFolder(folders, entry, { hasNamesake, signal })
   }
 
   if (!partial) requireConclusive(listing)
+}
+
+/** A private folder always shows its ID. A plain one shows it only if another folder has the same name. */
+async function listedFolder(
+  folders: AllFolders,
+  { name, ids, folder }: ListEntry,
+  { hasNamesake, signal }: { hasNamesake: boolean; signal: AbortSignal },
+): Promise<ListedFolder> {
+  const top = folder?.state.state.top
+  const privateId = privateIdIn(ids)
+  const incomplete = await folder?.completeness.why(signal)
+  const isReadOnly = folders.private.all().some(({ id, access }) => id === privateId && access !== 'write')
+
+  return {
+    name,
+    path: folder?.options.path ?? null,
+    files: folder ? (top?.files ?? 0) : null,
+    size: folder ? (top?.bytes ?? 0) : null,
+    ...(incomplete && { incomplete }),
+    ...(privateId === undefined && hasNamesake && { id: typedIdOf(ids[0]!) }),
+    ...(privateId !== undefined && { private: true, id: privateId }),
+    ...(isReadOnly && { readOnly: true }),
+  }
 }
 
 async function fullStatusOf(

@@ -29,59 +29,72 @@ export function folderHidden({ operations, needOnline, clock }: AccessDeps): Pee
  * Lists the private folders that this machine cannot read; with `name`, only the ones that could have that name. A
  * folder that was granted to this machine is listed until its keys and its record have arrived.
  */
-async function hiddenFolders(
-  { components, machines, folders }: Online,
-  name: string | undefined,
-  options: Abortable,
-): Promise<HiddenFolder[]> {
+async function hiddenFolders(online: Online, name: string | undefined, options: Abortable): Promise<HiddenFolder[]> {
+  const { components, machines, folders } = online
   const { ledger, keys, members } = components
-  const unknownUnlessAborted = (): undefined => {
-    options.signal?.throwIfAborted()
-    return undefined
-  }
+  const isListingAll = name === undefined
 
   const hidden: HiddenFolder[] = []
+  // The names of folders that were plain before they were made private, by ID. They are read when first needed.
   let convertedNames: Map<string, string> | undefined
 
   for (const [id, { readers }] of ledger.state.folders) {
-    if (name !== undefined && !keys.mayHaveName(id, String(name).normalize('NFC'))) continue
+    if (!isListingAll && !keys.mayHaveName(id, String(name).normalize('NFC'))) continue
 
     const granted = levelIn(ledger.state, id, members.self) !== 'none'
     const [creator] = readers.keys()
     if (granted && creator === members.self) continue
 
-    // Read the record that defines the folder. Its `siblings` are its concurrent values; a removed one has no `winner`.
-    const { records } = await components.openVault()
-    const definition = await records.get(folderPrefix + id, options).then(acceptPartial, unknownUnlessAborted)
-    const isRemoved = definition && definition.siblings.length > 0 && !definition.winner
-    const isReadable = granted && definition?.winner && keys.nameOf(id)
-    if (isRemoved || isReadable) continue
+    const definition = await definitionStateOf(components, id, options)
+    const isReadable = granted && definition === 'present' && keys.nameOf(id)
+    if (definition === 'removed' || isReadable) continue
 
     // An interrupted `folder share` leaves keys without a folder. A check of one name stays cautious about those.
-    const lacksDefinition = definition?.siblings.length === 0 && !definition.stale
-    if (lacksDefinition && !granted && name === undefined) continue
+    if (isListingAll && definition === 'absent' && !granted) continue
 
-    const writers = readersIn(ledger.state, id)
-      .filter((peer) => peer !== members.self && levelIn(ledger.state, id, peer) === 'write')
-      .filter((peer) => !members.isForgotten(peer))
-    // When listing all folders, skip one that no other machine can write to. Such a folder stays in the ledger even
-    // after a kit has restored it as a new folder, so it would be listed forever.
-    if (name === undefined && writers.length === 0) continue
+    // A folder without another writer stays in the ledger even after a kit has restored it as a new folder, so it
+    // would be listed forever.
+    const writers = otherWritersOf(components, id)
+    if (isListingAll && writers.length === 0) continue
 
-    convertedNames ??= await folders?.convertedNames(options).catch(unknownUnlessAborted)
+    convertedNames ??= await folders?.convertedNames(options).catch(() => unknownUnlessAborted(options))
     const knownName = keys.nameOf(id) ?? convertedNames?.get(id)
-    const hasOtherName = knownName && name !== undefined && knownName !== name.normalize('NFC')
+    const hasOtherName = knownName && !isListingAll && knownName !== name.normalize('NFC')
     if (hasOtherName) continue
 
-    hidden.push({
-      id,
-      ...(knownName && { name: knownName }),
-      granted,
-      writers: writers.map((peer) => machines.names.get(peer) ?? peer),
-    })
+    const writerNames = writers.map((peer) => machines.names.get(peer) ?? peer)
+    hidden.push({ id, ...(knownName && { name: knownName }), granted, writers: writerNames })
   }
 
   return hidden
+}
+
+/** The state of the record that defines a private folder. */
+async function definitionStateOf(
+  components: Online['components'],
+  id: string,
+  options: Abortable,
+): Promise<'present' | 'removed' | 'absent' | 'unknown'> {
+  const { records } = await components.openVault()
+  const record = await records.get(folderPrefix + id, options).then(acceptPartial, () => unknownUnlessAborted(options))
+  if (!record) return 'unknown'
+  if (record.winner) return 'present'
+
+  // A removed record still has versions (`siblings`), but none of them is a value.
+  if (record.siblings.length > 0) return 'removed'
+  return record.stale ? 'unknown' : 'absent'
+}
+
+function otherWritersOf({ ledger, members }: Online['components'], id: string) {
+  return readersIn(ledger.state, id)
+    .filter((peer) => peer !== members.self && levelIn(ledger.state, id, peer) === 'write')
+    .filter((peer) => !members.isForgotten(peer))
+}
+
+/** The result of a lookup that failed. Only an abort is passed on. */
+function unknownUnlessAborted({ signal }: Abortable): undefined {
+  signal?.throwIfAborted()
+  return undefined
 }
 
 /**

@@ -74,32 +74,40 @@ function folderRestore(deps: Deps): PeerFolders['restore'] {
     operations.run(options, async (signal) => {
       requireTimeOrSnapshot('atMs', atMs, options.snapshot)
       const request = { ...options, names: pathOf(file), atMs: atMs ?? 0, signal }
-      requireFlag('locked', options.locked)
-      requireFlag('affectedOnly', options.affectedOnly)
-      if (options.affectedOnly && (options.snapshot === undefined || output !== undefined))
-        throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
-      if (options.locked && output === undefined)
-        throw new NodeError('REQUEST_INVALID', '--locked writes a copy; give its destination with -o')
+      requireRestoreFlags({ ...options, output })
 
-      // When writing to `output`, ignore most errors here: locked states must stay readable without the cluster.
       try {
         await needFolders().requireUnambiguous(name, { signal })
         await commitPendingDeletions(clock, needFolders().get(name), signal)
       } catch (error) {
-        if (output === undefined || codeOf(error) === 'FOLDER_EXISTS') throw error
+        // A copy is still attempted after most errors, because locked states must stay readable without the cluster.
+        const mayGoOn = output !== undefined && codeOf(error) !== 'FOLDER_EXISTS'
+        if (!mayGoOn) throw error
       }
 
       if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)
 
-      if (request.dryRun || request.skipUnavailable)
-        throw new NodeError(
-          'REQUEST_INVALID',
-          '--dry-run and --skip-unavailable are for restoring in place, without -o',
-        )
-
+      requireCopyFlags(options)
       await requireNoMount(deps, output)
       return await restoreCopy(deps, name, { ...request, output })
     })
+}
+
+type RestoreOptions = NonNullable<Parameters<PeerFolders['restore']>[2]>
+
+function requireRestoreFlags({ locked, affectedOnly, snapshot, output }: RestoreOptions): void {
+  requireFlag('locked', locked)
+  requireFlag('affectedOnly', affectedOnly)
+
+  if (affectedOnly && (snapshot === undefined || output !== undefined))
+    throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
+  if (locked && output === undefined)
+    throw new NodeError('REQUEST_INVALID', '--locked writes a copy; give its destination with -o')
+}
+
+function requireCopyFlags({ dryRun, skipUnavailable }: RestoreOptions): void {
+  if (dryRun || skipUnavailable)
+    throw new NodeError('REQUEST_INVALID', '--dry-run and --skip-unavailable are for restoring in place, without -o')
 }
 
 function folderPurge({ clock, operations, needFolders }: Deps): PeerFolders['purge'] {

@@ -21,32 +21,42 @@ export function localOptions({
       })
 
   return {
-    // Without `only`, `select` reports the stored selection and changes nothing.
     select: (name, { only, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        const folder = needFolders().need(name)
-        const hasDirectory = folder.options.path !== undefined
-        const chosenPaths = only === undefined ? folder.options.only : only
-
-        const isNothingSelected = chosenPaths === undefined || (Array.isArray(chosenPaths) && chosenPaths.length === 0)
-        if (!hasDirectory && isNothingSelected) {
-          if (only) await needFolders().configure(name, { only: undefined }, { signal })
-          return { name: folder.options.name, only: [], missing: [] }
-        }
-
-        const typed = chosenPaths === undefined ? undefined : readSelection(chosenPaths)
-        const selection = await selectionIn(folder, typed)
-        // With a directory, no selection means the whole folder. Without a directory it means nothing, so the whole
-        // folder has to be stored explicitly.
-        const everything = hasDirectory ? undefined : [wholeFolder]
-        const stored = selection.only ?? everything
-        if (only !== undefined) await needFolders().configure(name, { only: stored }, { signal })
-
-        return { name: folder.options.name, only: selection.only ?? null, missing: selection.missing }
-      }),
+      operations.run(options, (signal) => select({ needFolders }, name, { only, signal })),
     pause: setPaused(true),
     resume: setPaused(false),
   }
+}
+
+/**
+ * Stores `only` as the folder's selection; without `only`, reports the stored one. A folder with no stored selection
+ * keeps all its files here if it has a directory, and none otherwise.
+ */
+async function select(
+  { needFolders }: Pick<FolderFilesDeps, 'needFolders'>,
+  name: string,
+  { only, signal }: { only: readonly string[] | undefined; signal: AbortSignal },
+): ReturnType<PeerFolders['select']> {
+  const folder = needFolders().need(name)
+  const hasDirectory = folder.options.path !== undefined
+  const chosenPaths = only === undefined ? folder.options.only : only
+
+  const isNothingSelected = chosenPaths === undefined || (Array.isArray(chosenPaths) && chosenPaths.length === 0)
+  if (!hasDirectory && isNothingSelected) {
+    if (only) await needFolders().configure(name, { only: undefined }, { signal })
+    return { name: folder.options.name, only: [], missing: [] }
+  }
+
+  const typed = chosenPaths === undefined ? undefined : readSelection(chosenPaths)
+  const selection = await selectionIn(folder, typed)
+
+  if (only !== undefined) {
+    // Without a directory, a selection of the whole folder has to be stored explicitly.
+    const everything = hasDirectory ? undefined : [wholeFolder]
+    await needFolders().configure(name, { only: selection.only ?? everything }, { signal })
+  }
+
+  return { name: folder.options.name, only: selection.only ?? null, missing: selection.missing }
 }
 
 /** Parses a list of selected paths, written with `/` or this system's separator. Throws SELECTION_INVALID. */

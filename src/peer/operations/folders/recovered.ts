@@ -22,13 +22,7 @@ export async function writtenOut(
   const lost = await searchLostFiles({ state, clock }, { absent, away: [] }, { signal })
   const lostFiles = lost?.files ?? 0
 
-  await disk.untilWritten?.({ signal })
-  // If an earlier recovery failed to write some files, their next retry may be minutes away. Scan to retry them now.
-  if (disk.status().missing.files > lostFiles && disk.status().why === undefined) {
-    // The status below reports what is still missing, and why.
-    await disk.scan({ signal }).catch(() => signal?.throwIfAborted())
-    while (isRetrying(disk.status())) await sleep(clock, times.folderDiskPollMs, signal)
-  }
+  await finishWriting(disk, lostFiles, { clock, signal })
 
   const { why, failure, missing } = disk.status()
   const whyMissing = missing.files > lostFiles ? missing.why : undefined
@@ -51,6 +45,23 @@ export async function writtenOut(
     lostFiles: lostFiles + substituted.length,
     lostVersions: Math.max(0, (lost?.versions ?? 0) - substituted.length),
   }
+}
+
+/** Waits until the directory has every file that can be written. The `lostFiles` lack blocks, and cannot be. */
+async function finishWriting(
+  disk: Recovered['folder']['disk'],
+  lostFiles: number,
+  { clock, signal }: Abortable & { clock: Clock },
+): Promise<void> {
+  await disk.untilWritten?.({ signal })
+
+  const isWorthRetrying = disk.status().missing.files > lostFiles && disk.status().why === undefined
+  if (!isWorthRetrying) return
+
+  // If an earlier recovery failed to write some files, their next retry may be minutes away. A scan retries them now.
+  // Its failure is ignored, because the disk's status says what is still missing, and why.
+  await disk.scan({ signal }).catch(() => signal?.throwIfAborted())
+  while (isRetrying(disk.status())) await sleep(clock, times.folderDiskPollMs, signal)
 }
 
 function isRetrying({ isWriting, why, failure }: DiskStatus): boolean {

@@ -40,33 +40,58 @@ export async function relocateIfAsked(
 
   if (busyPaths.has(from) || busyPaths.has(to))
     throw new NodeError('REQUEST_INVALID', 'a move of this folder, or to this path, is under way already')
+
   busyPaths.add(from).add(to)
   try {
-    // The files are moved only into an empty place. Otherwise the user is assumed to have moved them already.
-    const isMoving = (await isVacant(to)) && (await hasItsFiles(folder, options))
-
-    // The new path must not overlap another folder's directory, nor, for a move, this folder's old one.
-    for (const open of folders.all()) {
-      if (open !== folder || isMoving) requireApart({ name: '', path: to, mode: 'both' }, open.options)
-    }
-
-    if (from.startsWith(to + sep) && (await describe(from)))
-      throw new NodeError(
-        'REQUEST_INVALID',
-        `'${to}' contains the folder's present directory, and everything else in it would be shared`,
-      )
-    await requireNoParent(folder, to, join(to, basename(from)))
-
-    if (isMoving) await move(deps, name, { from, to }, options)
-    else await folders.relocate(name, { from, to, way: 'find' })
-
-    const hasLeftFiles = (await namesOrNone(from)).length > 0
-    const comparison = await comparisonOf(deps, () => folders.get(name), options)
-    return { path: to, from, moved: isMoving, ...(hasLeftFiles && { left: true }), ...comparison }
+    return await relocate(deps, { folders, folder, name, from, to }, options)
   } finally {
     busyPaths.delete(from)
     busyPaths.delete(to)
   }
+}
+
+interface Relocation {
+  folders: ReturnType<Deps['needFolders']>
+  folder: OpenFolder
+  name: string
+  from: string
+  to: string
+}
+
+async function relocate(deps: Deps, relocation: Relocation, options: LongOptions): Promise<Relocated> {
+  const { folders, folder, name, from, to } = relocation
+
+  // The files are moved only into an empty place. Otherwise the user is assumed to have moved them already.
+  const isMoving = (await isVacant(to)) && (await hasItsFiles(folder, options))
+  await requireNoOverlap(relocation, { isMoving })
+  await requireNoParent(folder, to, join(to, basename(from)))
+
+  if (isMoving) await move(deps, name, { from, to }, options)
+  else await folders.relocate(name, { from, to, way: 'find' })
+
+  const hasLeftFiles = (await namesOrNone(from)).length > 0
+  const comparison = await comparisonOf(deps, () => folders.get(name), options)
+  return { path: to, from, moved: isMoving, ...(hasLeftFiles && { left: true }), ...comparison }
+}
+
+/**
+ * The new path must not overlap another folder's directory, nor contain this folder's old one if that still exists. If
+ * the files are to be moved, it must not overlap the old directory at all.
+ */
+async function requireNoOverlap(
+  { folders, folder, from, to }: Relocation,
+  { isMoving }: { isMoving: boolean },
+): Promise<void> {
+  for (const open of folders.all()) {
+    if (open !== folder || isMoving) requireApart({ name: '', path: to, mode: 'both' }, open.options)
+  }
+
+  const containsOldDirectory = from.startsWith(to + sep) && (await describe(from))
+  if (containsOldDirectory)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `'${to}' contains the folder's present directory, and everything else in it would be shared`,
+    )
 }
 
 /**

@@ -46,51 +46,27 @@ type Report = Omit<RestoredFolder, 'name' | 'path' | 'note'>
 /** The options of `FolderState.restore`. `kept` lists the paths that undoing a mass change leaves as they are. */
 type Restoring = RestoreOptions & ChangeOptions & { kept?: string[] }
 
+interface InPlaceDeps {
+  folders: AllFolders
+  clock: Clock
+}
+
 export async function restoreInPlace(
-  { folders, clock }: { folders: AllFolders; clock: Clock },
+  { folders, clock }: InPlaceDeps,
   typedName: string,
   request: RestoreRequest,
 ): Promise<RestoredFolder> {
-  const { names, atMs, dryRun, skipUnavailable, signal } = request
-  if (dryRun) {
-    using handle = await folders.read(typedName, signal)
-    const restoreOptions = await optionsOf(folders, handle.folder, request)
-    const { report } = await plan(handle.folder, names, atMs, restoreOptions)
-    return { ...placeOf(handle.folder, names), ...report, ...keptOf(restoreOptions) }
-  }
+  const { names, dryRun, signal } = request
+  if (dryRun) return await preview(folders, typedName, request)
 
-  const {
-    folder,
-    since: topBefore,
-    report,
-  } = await folders.write(typedName, signal, async (folder) => {
-    const { state } = writable(folder)
-    const restoreOptions = await optionsOf(folders, folder, request)
-    const { report, skipped: unavailablePaths } = await plan(folder, names, atMs, restoreOptions)
-    if (unavailablePaths.size > 0 && !skipUnavailable) throw unavailable([...unavailablePaths])
-
-    const topBefore = state.state.top
-    const files = await state.restore(names, atMs, {
-      ...restoreOptions,
-      allows: (step) => !unavailablePaths.has(step.path) && (restoreOptions.allows?.(step) ?? true),
-    })
-
-    // Count the reports of mass changes again, since this restore may have undone one.
-    await folder.kept.reports.current({ signal, isFresh: true })
-    return { folder, since: topBefore, report: { ...report, ...keptOf(restoreOptions), changes: undefined, files } }
-  })
-
+  const committed = await folders.write(typedName, signal, (folder) => commitRestore(folders, folder, request))
+  const { folder, topBefore, report } = committed
   // Only a dry run reports the single changes.
   const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
-  if (names.length === 0 && (await folder.disk.wasRemoved?.())) {
-    const { path, mode, only, lean } = folder.options
-    // The directory was removed. Reopening the folder resets its index, so the missing files do not count as deleted.
-    // No signal is passed, because an abort between the two calls would leave the folder closed.
-    await folders.close(typedName)
-    const reopened = await folders.join({ name: typedName, path, mode, only, lean })
-    await untilWritten(reopened, { clock, signal })
 
-    const { size: _, ...written } = await countWritten(reopened, { clock, signal })
+  const isDirectoryGone = names.length === 0 && (await folder.disk.wasRemoved?.())
+  if (isDirectoryGone) {
+    const written = await recreateDirectory({ folders, clock }, folder, { typedName, signal })
     return { ...restored, ...written }
   }
 
@@ -104,6 +80,53 @@ export async function restoreInPlace(
   if (!leftOut) return restored
 
   return { ...restored, leftOut, files: Math.max(0, restored.files - leftOut.files) }
+}
+
+/** Reports what a restore would change. */
+async function preview(folders: AllFolders, typedName: string, request: RestoreRequest): Promise<RestoredFolder> {
+  const { names, atMs, signal } = request
+  using handle = await folders.read(typedName, signal)
+
+  const restoreOptions = await optionsOf(folders, handle.folder, request)
+  const { report } = await plan(handle.folder, names, atMs, restoreOptions)
+  return { ...placeOf(handle.folder, names), ...report, ...keptOf(restoreOptions) }
+}
+
+/** Changes the folder's state; its directory follows in the background. `topBefore` is the tree before the change. */
+async function commitRestore(folders: AllFolders, folder: OpenFolder, request: RestoreRequest) {
+  const { names, atMs, skipUnavailable, signal } = request
+  const { state } = writable(folder)
+
+  const restoreOptions = await optionsOf(folders, folder, request)
+  const { report, skipped: unavailablePaths } = await plan(folder, names, atMs, restoreOptions)
+  if (unavailablePaths.size > 0 && !skipUnavailable) throw unavailable([...unavailablePaths])
+
+  const topBefore = state.state.top
+  const files = await state.restore(names, atMs, {
+    ...restoreOptions,
+    allows: (step) => !unavailablePaths.has(step.path) && (restoreOptions.allows?.(step) ?? true),
+  })
+
+  // Count the reports of mass changes again, since this restore may have undone one.
+  await folder.kept.reports.current({ signal, isFresh: true })
+  return { folder, topBefore, report: { ...report, ...keptOf(restoreOptions), files } }
+}
+
+/** Writes a removed directory again. Reopening resets the index, so missing files do not count as deleted. */
+async function recreateDirectory(
+  { folders, clock }: InPlaceDeps,
+  folder: OpenFolder,
+  { typedName, signal }: { typedName: string; signal: AbortSignal },
+) {
+  const { path, mode, only, lean } = folder.options
+
+  // No signal is passed, because an abort between the two calls would leave the folder closed.
+  await folders.close(typedName)
+  const reopened = await folders.join({ name: typedName, path, mode, only, lean })
+  await untilWritten(reopened, { clock, signal })
+
+  const { size: _, ...written } = await countWritten(reopened, { clock, signal })
+  return written
 }
 
 /** Waits a limited time until the folder's directory has the restored files. */
@@ -203,6 +226,8 @@ async function optionsForSnapshot(
   const isUndo = affectedOnly && snapshot.kind === 'massChange'
   const undo = isUndo ? await planUndo({ nodes, top: state.top }, snapshot, all) : undefined
 
+  // `moves` maps paths in the snapshot to where they have been moved since. A path that contains such a destination can
+  // be restored even if the snapshot lacks it.
   const path = names.join('/')
   const hasMoveTarget = undo?.moves.values().some((to) => `${to}/`.startsWith(`${path}/`))
   if (!hasMoveTarget && undo?.moves.has(path))

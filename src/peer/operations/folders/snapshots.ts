@@ -30,78 +30,100 @@ type Schedule = Pick<FolderInfo, 'keepMonthly' | 'keepYearly'>
 type Deps = Pick<FolderFilesDeps, 'clock' | 'log' | 'operations' | 'needFolders'>
 type Methods = Pick<PeerFolders, 'snapshot' | 'snapshots' | 'removeSnapshot' | 'dismiss'>
 
-export function folderSnapshots({ operations, needFolders, clock, log }: Deps): Methods {
-  const remove = async (name: string, choose: (all: Kept[]) => Kept[], signal: AbortSignal) => {
-    const removeChosen = async ({ kept: { snapshots }, options }: OpenFolder) => {
-      await snapshots.refresh({ signal })
-      const chosen = choose(await snapshots.list())
-      await snapshots.remove(chosen, { signal })
-      return { name: options.name, removed: chosen.map((kept) => kept.name) }
-    }
-
-    // A read-only machine can still dismiss its own local reports of mass changes.
-    const openFolder = needFolders().get(name)
-    const isLocal =
-      openFolder?.access === 'read' && choose(await openFolder.kept.snapshots.list()).every((kept) => kept.isLocal)
-    return isLocal ? await removeChosen(openFolder) : await needFolders().write(name, signal, removeChosen)
-  }
+export function folderSnapshots(deps: Deps): Methods {
+  const { operations } = deps
 
   return {
     snapshot: (name, label, { lockMs, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        parseLabel(label)
-        const lockedUntilMs = lockMs === undefined ? undefined : Number(lockMs)
-
-        const unshared = await catchUp(needFolders(), name, signal)
-        const { folder, taken } = await needFolders().write(name, signal, async (folder) => {
-          // Require the whole file list only while another machine is on its first scan. What a first scan on this
-          // machine has not reached yet is reported in `unshared`.
-          if (folder.firstScanner) await folder.completeness.require(signal)
-
-          return { folder, taken: await folder.kept.snapshots.take(label, { lockedUntilMs, signal }) }
-        })
-        const lockPending = lockMs !== undefined && !(await announceLock({ clock, log }, folder, signal))
-
-        // Look for lost files if another machine keeps the folder lean, that is, only as files in its directory. Until
-        // those files have proven copies elsewhere, a snapshot taken here cannot protect them.
-        const hasLean = folder.others.some(({ keeps }) => keeps === 'files')
-        const mayLackFiles = hasLean && (await folder.replication.status({ signal })).state !== 'safe'
-        const lostFiles = mayLackFiles ? await lostFilesIn(folder, taken, { clock, signal }) : 0
-
-        return {
-          ...shownSnapshot(taken),
-          ...(unshared.length > 0 && { unshared }),
-          ...(lockPending && { lockPending }),
-          ...(lostFiles > 0 && { lostFiles }),
-        }
-      }),
-    snapshots: (name, options = {}) =>
-      operations.stream(options, async function* (signal) {
-        using handle = await needFolders().read(name, signal)
-        const { folder } = handle
-        const { snapshots } = folder.kept
-        // A view is a folder that is opened only for this read. It runs no workers that would keep it up to date.
-        if (folder.options.isView) await snapshots.refresh({ signal })
-        const { lost } = folder.options.isView ? {} : await folder.replication.status({ signal })
-
-        for (const kept of await snapshots.list()) {
-          const lostFiles = lost ? await lostFilesIn(folder, kept, { clock, signal }) : 0
-          yield { ...shownSnapshot(kept), ...(lostFiles > 0 && { lostFiles }) }
-        }
-      }),
+      operations.run(options, (signal) => takeSnapshot(deps, name, { label, lockMs, signal })),
+    snapshots: (name, options = {}) => operations.stream(options, (signal) => listSnapshots(deps, name, signal)),
     removeSnapshot: (name, label, options = {}) =>
-      operations.run(options, (signal) => remove(name, (all) => [findListed(all, label)], signal)),
+      operations.run(options, (signal) => removeSnapshots(deps, name, (all) => [findListed(all, label)], signal)),
     dismiss: (name, { snapshot, ...options } = {}) =>
-      operations.run(options, (signal) => {
-        const choose = (all: Kept[]): Kept[] => {
-          const chosen = snapshot === undefined ? all.filter(isMassChange) : [findListed(all, snapshot)]
-          if (chosen.every(isMassChange)) return chosen
-          throw new NodeError('REQUEST_INVALID', `the snapshot '${snapshot}' does not belong to a mass change`)
-        }
-
-        return remove(name, choose, signal)
-      }),
+      operations.run(options, (signal) => removeSnapshots(deps, name, (all) => toDismiss(all, snapshot), signal)),
   }
+}
+
+async function takeSnapshot(
+  { needFolders, clock, log }: Deps,
+  name: string,
+  { label, lockMs, signal }: { label: string; lockMs: number | undefined; signal: AbortSignal },
+): ReturnType<Methods['snapshot']> {
+  // Refuse an invalid label before doing any work.
+  parseLabel(label)
+  const lockedUntilMs = lockMs === undefined ? undefined : Number(lockMs)
+
+  const unshared = await catchUp(needFolders(), name, signal)
+  const { folder, taken } = await needFolders().write(name, signal, async (folder) => {
+    // Require the whole file list only while another machine is on its first scan. What a first scan on this machine
+    // has not reached yet is reported in `unshared`.
+    if (folder.firstScanner) await folder.completeness.require(signal)
+
+    return { folder, taken: await folder.kept.snapshots.take(label, { lockedUntilMs, signal }) }
+  })
+  const lockPending = lockMs !== undefined && !(await announceLock({ clock, log }, folder, signal))
+
+  // Look for lost files if another machine keeps the folder lean, that is, only as files in its directory. Until those
+  // files have proven copies elsewhere, a snapshot taken here cannot protect them.
+  const hasLean = folder.others.some(({ keeps }) => keeps === 'files')
+  const mayLackFiles = hasLean && (await folder.replication.status({ signal })).state !== 'safe'
+  const lostFiles = mayLackFiles ? await lostFilesIn(folder, taken, { clock, signal }) : 0
+
+  return {
+    ...shownSnapshot(taken),
+    ...(unshared.length > 0 && { unshared }),
+    ...(lockPending && { lockPending }),
+    ...(lostFiles > 0 && { lostFiles }),
+  }
+}
+
+async function* listSnapshots({ needFolders, clock }: Deps, name: string, signal: AbortSignal) {
+  using handle = await needFolders().read(name, signal)
+  const { folder } = handle
+  const { snapshots } = folder.kept
+
+  // A view is a folder that is opened only for this read. It runs no workers that would keep it up to date.
+  if (folder.options.isView) await snapshots.refresh({ signal })
+  const { lost } = folder.options.isView ? {} : await folder.replication.status({ signal })
+
+  for (const kept of await snapshots.list()) {
+    const lostFiles = lost ? await lostFilesIn(folder, kept, { clock, signal }) : 0
+    yield { ...shownSnapshot(kept), ...(lostFiles > 0 && { lostFiles }) }
+  }
+}
+
+/** Removes the snapshots that `choose` picks from all of the folder's. */
+async function removeSnapshots(
+  { needFolders }: Deps,
+  name: string,
+  choose: (all: Kept[]) => Kept[],
+  signal: AbortSignal,
+): Promise<{ name: string; removed: string[] }> {
+  const removeChosen = async ({ kept: { snapshots }, options }: OpenFolder) => {
+    await snapshots.refresh({ signal })
+    const chosen = choose(await snapshots.list())
+    await snapshots.remove(chosen, { signal })
+    return { name: options.name, removed: chosen.map((kept) => kept.name) }
+  }
+
+  // A read-only machine can still dismiss its own local reports of mass changes.
+  const openFolder = needFolders().get(name)
+  if (openFolder?.access === 'read') {
+    const chosen = choose(await openFolder.kept.snapshots.list())
+    if (chosen.every((kept) => kept.isLocal)) return await removeChosen(openFolder)
+  }
+
+  return await needFolders().write(name, signal, removeChosen)
+}
+
+/** A mass change is dismissed by removing its snapshot. Without a label, all mass changes are. */
+function toDismiss(all: Kept[], label: string | undefined): Kept[] {
+  if (label === undefined) return all.filter(isMassChange)
+
+  const chosen = findListed(all, label)
+  if (isMassChange(chosen)) return [chosen]
+
+  throw new NodeError('REQUEST_INVALID', `the snapshot '${label}' does not belong to a mass change`)
 }
 
 /** False if the lock has not been announced to the holders in time. The announcement continues in the background. */

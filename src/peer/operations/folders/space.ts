@@ -23,19 +23,27 @@ export async function spaceOf(folder: OpenFolder, options: Abortable & { measure
   const isLean = folder.options.isShort === true
   if (!isLean && !isWaitingForSpace(folder) && !options.measures) return budget
 
-  const measured = await historyOfFolder(folder, options).catch(() => void options.signal?.throwIfAborted())
-  const largest = (measured?.files ?? []).slice(0, filesNamed).filter(({ bytes }) => bytes > 0)
-  const history = {
-    size: measured?.bytes ?? 0,
-    largest: largest.map(({ path, bytes, versions }) => ({ path, size: bytes, versions: versions.length })),
-  }
-  if (!isLean && !isWaitingForSpace(folder)) return { ...budget, ...(measured && { history }) }
+  const measured = await measureHistory(folder, options)
+  if (!isLean && !isWaitingForSpace(folder)) return { ...budget, ...(measured && { history: measured }) }
 
+  const history = measured ?? { size: 0, largest: [] }
   const sizes = { currentBytes: folder.state.state.top?.bytes ?? 0, historyBytes: history.size }
   const isHistory = isLean || isHistoryToBlame(sizes, await folder.headroom!.space())
   const trouble = troubleOf(folder.options.name, { isLean, isHistory, ...history })
 
   return { ...budget, history, shortage: { state: isLean ? 'lean' : 'waiting', why: trouble.what, mend: trouble.mend } }
+}
+
+/** The size of the earlier versions, and the files with the largest share. Undefined if they cannot be read. */
+async function measureHistory(folder: OpenFolder, options: Abortable): Promise<FolderInfo['history']> {
+  const measured = await historyOfFolder(folder, options).catch(() => options.signal?.throwIfAborted())
+  if (!measured) return undefined
+
+  const largest = measured.files.slice(0, filesNamed).filter(({ bytes }) => bytes > 0)
+  return {
+    size: measured.bytes,
+    largest: largest.map(({ path, bytes, versions }) => ({ path, size: bytes, versions: versions.length })),
+  }
 }
 
 /** Throws REQUEST_INVALID. */
@@ -55,6 +63,7 @@ function isWaitingForSpace({ headroom, options, disk }: OpenFolder): boolean {
   return headroom?.refused.has(options.id) === true && (failure !== undefined || missing.files > 0)
 }
 
+/** `isHistory`: deleting earlier versions would help, so the text names them. */
 function troubleOf(
   name: string,
   facts: { isLean: boolean; isHistory: boolean } & NonNullable<FolderInfo['history']>,

@@ -35,81 +35,113 @@ export interface FolderUploadsDeps extends FolderFilesDeps {
 }
 
 export function folderUploads(deps: FolderUploadsDeps, listings: ListingCache): Methods {
-  const { operations, needFolders, clock } = deps
-  const availability = new Availability(clock)
-  let uploadParts: UploadParts | undefined
-  const parts = (): UploadParts => {
-    uploadParts ??= new UploadParts({ clock, ...deps.uploading() })
-    return uploadParts
+  const { operations } = deps
+  const uploads = new ResumableUploads(deps, listings)
+
+  return {
+    uploadCheck: (name, file, cid, size, options = {}) =>
+      operations.run(options, async (signal) => await uploads.check(name, claimOf({ file, cid, size }), signal)),
+    uploadWrite: (name, file, cid, size, offset, content, options = {}) =>
+      operations.run(options, async (signal) => {
+        const claim = claimOf({ file, cid, size })
+        return await uploads.write(name, claim, { offset, content, signal })
+      }),
+    uploadFinish: (name, files, { replace, ...options } = {}) =>
+      operations.run(options, (signal) => uploads.finish(name, files, { ...options, replace, signal })),
+    uploadCancel: (name, file, cid, size, options = {}) =>
+      operations.run(options, async (signal) => await uploads.cancel(name, claimOf({ file, cid, size }), signal)),
+  }
+}
+
+/** A claim is what the client declares about a file: its path, CID and size. */
+class ResumableUploads {
+  readonly #deps: FolderUploadsDeps
+  readonly #listings: ListingCache
+  readonly #availability: Availability
+  #createdParts: UploadParts | undefined
+
+  constructor(deps: FolderUploadsDeps, listings: ListingCache) {
+    this.#deps = deps
+    this.#listings = listings
+    this.#availability = new Availability(deps.clock)
   }
 
-  const open = async (name: string, signal: AbortSignal): Promise<OpenFolder> => {
-    const folder = requireAcceptsUploads(await needFolders().attach(name, signal))
+  /** Returns the offset from which the client has to send. It is the file's size if nothing needs to be sent. */
+  async check(name: string, claim: Claim, signal: AbortSignal): Promise<{ offset: number }> {
+    const folder = await this.#open(name, signal)
+    await folder.catchUp(signal)
+
+    const { contents } = await new Targets(folder, this.#listings).directory(claim.names.slice(0, -1))
+    const isListed = contents.namesWith(claim.cid).length > 0
+    if (isListed && (await this.#availability.check(folder, claim.cid, signal))) return { offset: claim.size }
+
+    const offset = this.#parts.offset(folder, claim)
+    if (offset < claim.size) await this.#parts.requireRoom(folder, claim, offset)
+    return { offset }
+  }
+
+  async write(
+    name: string,
+    claim: Claim,
+    part: { offset: number; content: AsyncIterable<Uint8Array>; signal: AbortSignal },
+  ): Promise<{ offset: number }> {
+    requireCount('offset', part.offset)
+
+    const offset = await this.#parts.write(await this.#open(name, part.signal), claim, part)
+    return { offset }
+  }
+
+  /** Adds the files to the folder in one change. A file that fails is reported, and does not hold up the others. */
+  async finish(
+    name: string,
+    files: readonly UploadedFile[],
+    { replace, ...options }: ChangeOptions & { replace: boolean | undefined; signal: AbortSignal },
+  ): Promise<{ results: Results }> {
+    const { needFolders, clock } = this.#deps
+    requireBatch(files)
+
+    return await needFolders().write(name, options.signal, async (folder) => {
+      await using batch = new UploadBatch(requireAcceptsUploads(folder), {
+        ...options,
+        parts: this.#parts,
+        listings: this.#listings,
+        availability: this.#availability,
+      })
+
+      const results: Results = []
+      for (const file of files) {
+        const datedFile = { ...file, modifiedMs: file.modifiedMs ?? clock.nowMs() }
+        try {
+          results.push({ placed: await batch.add(datedFile, replace) })
+        } catch (error) {
+          results.push({ failed: failureOf(file.file, error) })
+        }
+      }
+
+      await batch.commit()
+      return { results }
+    })
+  }
+
+  /** Discards what has been sent, and returns its size. */
+  async cancel(name: string, claim: Claim, signal: AbortSignal): Promise<{ bytes: number }> {
+    using handle = await this.#deps.needFolders().read(name, signal)
+
+    const bytes = this.#parts.offset(handle.folder, claim)
+    await this.#parts.discard(handle.folder, claim)
+    return { bytes }
+  }
+
+  async #open(name: string, signal: AbortSignal): Promise<OpenFolder> {
+    const folder = requireAcceptsUploads(await this.#deps.needFolders().attach(name, signal))
     folder.requireRunning()
     return folder
   }
 
-  return {
-    uploadCheck: (name, file, cid, size, options = {}) =>
-      operations.run(options, async (signal) => {
-        const claim = claimOf({ file, cid, size })
-        const folder = await open(name, signal)
-        await folder.catchUp(signal)
-
-        const { contents } = await new Targets(folder, listings).directory(claim.names.slice(0, -1))
-        const isListed = contents.namesWith(claim.cid).length > 0
-        if (isListed && (await availability.check(folder, cid, signal))) return { offset: size }
-
-        const offset = parts().offset(folder, claim)
-        if (offset < size) await parts().requireRoom(folder, claim, offset)
-        return { offset }
-      }),
-    uploadWrite: (name, file, cid, size, offset, content, options = {}) =>
-      operations.run(options, async (signal) => {
-        const claim = claimOf({ file, cid, size })
-        requireCount('offset', offset)
-
-        const written = await parts().write(await open(name, signal), claim, { offset, content, signal })
-        return { offset: written }
-      }),
-    uploadFinish: (name, files, { replace, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        requireBatch(files)
-
-        const results = await needFolders().write(name, signal, async (folder) => {
-          await using batch = new UploadBatch(requireAcceptsUploads(folder), {
-            ...options,
-            parts: parts(),
-            listings,
-            availability,
-            signal,
-          })
-
-          const results: Results = []
-          for (const file of files) {
-            const placing = batch.add({ ...file, modifiedMs: file.modifiedMs ?? clock.nowMs() }, replace)
-            const result = await placing.then(
-              (placed) => ({ placed }),
-              (error) => ({ failed: failureOf(file.file, error) }),
-            )
-            results.push(result)
-          }
-
-          await batch.commit()
-          return results
-        })
-
-        return { results }
-      }),
-    uploadCancel: (name, file, cid, size, options = {}) =>
-      operations.run(options, async (signal) => {
-        const claim = claimOf({ file, cid, size })
-        using handle = await needFolders().read(name, signal)
-
-        const bytes = parts().offset(handle.folder, claim)
-        await parts().discard(handle.folder, claim)
-        return { bytes }
-      }),
+  /** The stored parts of unfinished uploads. */
+  get #parts(): UploadParts {
+    this.#createdParts ??= new UploadParts({ clock: this.#deps.clock, ...this.#deps.uploading() })
+    return this.#createdParts
   }
 }
 
@@ -149,23 +181,32 @@ class UploadBatch implements AsyncDisposable {
     if (outcome === 'skipped') {
       await this.#skip(claim)
     } else {
-      requirePermitted([{ names }], this.#deps)
-      const { cid, sizeBytes, dagBytes } = await this.#content(claim, above)
-      const mtimeMs = fileTimeOf(file.modifiedMs)
-
-      const { nodes, state } = this.#folder.state
-      const replaced = outcome === 'replaced' ? await nodes.shownAt(state.top, names) : undefined
-      const mode = modeAfter(replaced?.item)
-
-      // `before: null` says that the name was free; undefined replaces the file that the folder has now.
-      // If two files of this batch replace the same file, the second becomes a conflict copy.
-      const before = outcome === 'replaced' ? undefined : null
-      this.#puts.push({ names, before, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } })
+      const put = await this.#putOf(claim, { names, modifiedMs: file.modifiedMs, isReplacing: outcome === 'replaced' })
+      this.#puts.push(put)
       contents.add(name, { type: 'file', cid: claim.cid })
     }
 
     this.#placedClaims.push(claim)
     return { file: claim.names.join('/'), storedAs: names.join('/'), outcome }
+  }
+
+  /** The edit that stores the file at the path `names`. */
+  async #putOf(
+    claim: Claim,
+    { names, modifiedMs, isReplacing }: { names: string[]; modifiedMs: number; isReplacing: boolean },
+  ): Promise<Put> {
+    requirePermitted([{ names }], this.#deps)
+    const { cid, sizeBytes, dagBytes } = await this.#content(claim, names.slice(0, -1))
+    const mtimeMs = fileTimeOf(modifiedMs)
+
+    const { nodes, state } = this.#folder.state
+    const replaced = isReplacing ? await nodes.shownAt(state.top, names) : undefined
+    const mode = modeAfter(replaced?.item)
+
+    // `before: null` says that the name was free; undefined replaces the file that the folder has now.
+    // If two files of this batch replace the same file, the second becomes a conflict copy.
+    const before = isReplacing ? undefined : null
+    return { names, before, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } }
   }
 
   /** Adds the files to the folder. The stored uploads are discarded last, so a failure loses nothing that was sent. */

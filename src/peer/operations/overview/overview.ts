@@ -176,12 +176,7 @@ export class Overview implements PeerOverview, Worker {
     yield { ...shownSample(current), available: Math.min(quotaBytes, current.freeBytes) }
   }
 
-  async *#happenings({
-    most,
-    isVerbose,
-    onGap,
-    signal,
-  }: Gathering & { most: number; isVerbose: boolean }): AsyncGenerator<Happening> {
+  async *#happenings({ most, isVerbose, onGap, signal }: ActivityQuery): AsyncGenerator<Happening> {
     const online = this.#deps.online()
     const nameOf = (peer: PeerId) => online?.machines.names.get(peer) ?? peer
     const copyEvents = (subjectOf: (id: string) => Subject): Happening[] =>
@@ -192,16 +187,22 @@ export class Overview implements PeerOverview, Worker {
       return
     }
 
-    const happenings = this.#machines.events.map((event) => ofMachine(event, nameOf))
+    const ofMachines = this.#machines.events.map((event) => ofMachine(event, nameOf))
+    const ofFolders = await folderHappenings(online)
+    const { ofPins, pinLabels } = await this.#pinHappenings(online, nameOf, { isVerbose, onGap, signal })
+    const ofCopies = isVerbose ? copyEvents(await namedSubjects(online?.folders, pinLabels, { signal })) : []
 
-    for (const { options, state } of online?.folders?.all() ?? []) {
-      const changes = await changesIn(state.nodes, state.state.top, { most: operationLimits.activityChangesRead })
-      happenings.push(
-        ...inFolder(options.name, changes, { isAll: changes.length < operationLimits.activityChangesRead }),
-      )
-    }
+    const happenings = [...ofMachines, ...ofFolders, ...ofPins, ...ofCopies]
+    yield* happenings.sort(newestFirst).slice(0, most)
+  }
 
-    // Skip the pins of open folders, whose changes are already listed above.
+  /** The additions and removals of pins. With `isVerbose`, also all their labels, to name them in other events. */
+  async #pinHappenings(
+    online: Online | undefined,
+    nameOf: (peer: PeerId) => string,
+    { isVerbose, onGap, signal }: Omit<ActivityQuery, 'most'>,
+  ) {
+    // Skip the pins of open folders, whose changes are listed file by file.
     const folderNames = new Set(online?.folders?.all().map(({ options }) => options.name))
     const isOfFolder = ({ label }: PinInfo) => folderNames.has(label ?? '')
     const pinLabels: Pick<PinInfo, 'cid' | 'label'>[] = []
@@ -213,20 +214,15 @@ export class Overview implements PeerOverview, Worker {
       if (addedPin) addedPins.push(addedPin)
       if (isVerbose) pinLabels.push({ cid: pin.cid, label: pin.label })
     }
-    happenings.push(...pinAddedEntries(addedPins, nameOf))
+    const ofPins: Happening[] = [...pinAddedEntries(addedPins, nameOf)]
 
     for await (const pin of untilGap(this.#deps.pins({ signal, removed: true }), onGap)) {
       const removal = !isOfFolder(pin) && pinRemovedEntry(pin)
-      if (removal) happenings.push(removal)
+      if (removal) ofPins.push(removal)
       if (isVerbose) pinLabels.push({ cid: pin.cid, label: pin.label })
     }
 
-    if (isVerbose) {
-      const subjectOf = await namedSubjects(online?.folders, pinLabels, { signal })
-      happenings.push(...copyEvents(subjectOf))
-    }
-
-    yield* happenings.sort(newestFirst).slice(0, most)
+    return { ofPins, pinLabels }
   }
 
   async *#matches(matches: (text: string) => boolean, { onGap, signal }: Gathering): AsyncGenerator<Match> {
@@ -256,6 +252,19 @@ export class Overview implements PeerOverview, Worker {
   }
 }
 
+/** The latest changes in the folders that are open here. */
+async function folderHappenings(online: Online | undefined): Promise<Happening[]> {
+  const most = operationLimits.activityChangesRead
+  const happenings: Happening[] = []
+
+  for (const { options, state } of online?.folders?.all() ?? []) {
+    const changes = await changesIn(state.nodes, state.state.top, { most })
+    happenings.push(...inFolder(options.name, changes, { isAll: changes.length < most }))
+  }
+
+  return happenings
+}
+
 function newestFirst(a: Happening, b: Happening): number {
   if (a.at === b.at) return 0
   return a.at < b.at ? 1 : -1
@@ -266,6 +275,8 @@ interface Gathering {
   onGap: (error: unknown) => void
   signal: AbortSignal
 }
+
+type ActivityQuery = Gathering & { most: number; isVerbose: boolean }
 
 /** Yields what all sources have. Then throws if one of them may be incomplete, unless `partial` is set. */
 async function* failingAtEnd<T>(

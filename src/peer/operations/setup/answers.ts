@@ -94,12 +94,7 @@ export async function applyAnswers(
 
   const joined = joinDecision === 'skip' ? undefined : await join(peer, invite!, { joining: joinDecision, signal })
 
-  if (await setIfChanged('alerts.url', alerts)) {
-    const host = URL.parse(alerts!)?.host
-    const tested = host ? await peer.alerts.test({ signal }) : undefined
-    const why = tested?.channels.find(({ channel }) => channel === 'url')?.why
-    changed.push({ what: 'alerts', value: host ?? 'off', ...(why && { why }) })
-  }
+  if (await setIfChanged('alerts.url', alerts)) changed.push(await testAlerts(peer, alerts!, signal))
 
   for (const given of share) {
     const path = await realpath(given).catch(() => resolve(given))
@@ -110,6 +105,16 @@ export async function applyAnswers(
 
   if (joined) return { changed, joined }
   return joinDecision === 'skip' ? { changed } : { changed, unconfirmed: true }
+}
+
+/** Sends a test alert to the new URL. The result says why that failed, if it did. */
+async function testAlerts(peer: Peer, url: string, signal: AbortSignal | undefined): Promise<SetupChange> {
+  const host = URL.parse(url)?.host
+  if (!host) return { what: 'alerts', value: host ?? 'off' }
+
+  const { channels } = await peer.alerts.test({ signal })
+  const why = channels.find(({ channel }) => channel === 'url')?.why
+  return { what: 'alerts', value: host, ...(why && { why }) }
 }
 
 /** `try` means that no member answers: the join is attempted, and a failure to connect is tolerated. */
@@ -142,27 +147,42 @@ async function decideJoin(
   if (origin === 'outdated') return 'skip'
 
   const isOwn = await isOwnCluster(peer, line)
-
-  // Poll for a while: a peer that has just started may not have learned yet that it was excluded.
   const untilMs = clock.monotonicMs() + times.welcomeMs
-  for (;;) {
-    const { findings = [], members = 0, network } = await peer.status({ signal })
-    // Outside: the cluster has excluded this machine, or this machine has not met any of its members yet.
-    const isOutside = findings.some(({ cause }) => cause === 'excluded' || cause === 'unmet')
 
-    const hasJoined = isOutside || members > 1 || network === 'open'
-    if (!isOwn && hasJoined) throw inOtherCluster({ isOutside })
-    if (!isOwn || isOutside || (await grantsMore(peer, line, signal))) return 'join'
+  if (!isOwn) {
+    const { isOutside, hasJoined } = await standingOf(peer, signal)
+    if (hasJoined) throw inOtherCluster({ isOutside })
+    return 'join'
+  }
+
+  // Poll until a member answers: a peer that has just started may not have learned yet that it was excluded.
+  for (;;) {
+    const { isOutside } = await standingOf(peer, signal)
+    if (isOutside || (await grantsMore(peer, line, signal))) return 'join'
 
     const all = await Array.fromAsync(peer.members({ signal })).catch(() => [])
     const others = all.filter(({ self }) => !self)
-    // `used` is known only for a member that has answered.
+    // The disk usage (`used`) is known only for a member that has answered.
     const hasAnswer = others.some(({ used }) => used !== null)
     if (hasAnswer) return 'skip'
     if (clock.monotonicMs() > untilMs) return others.length > 0 ? 'try' : 'skip'
 
     await sleep(clock, times.welcomeMs / 20, signal)
   }
+}
+
+interface Standing {
+  /** Its cluster has excluded this machine, or this machine has not met any of the members yet. */
+  isOutside: boolean
+  /** This machine has joined a cluster or the open network, whether or not it is accepted there. */
+  hasJoined: boolean
+}
+
+async function standingOf(peer: Peer, signal: AbortSignal | undefined): Promise<Standing> {
+  const { findings = [], members = 0, network } = await peer.status({ signal })
+  const isOutside = findings.some(({ cause }) => cause === 'excluded' || cause === 'unmet')
+
+  return { isOutside, hasJoined: isOutside || members > 1 || network === 'open' }
 }
 
 function inOtherCluster({ isOutside }: { isOutside: boolean }): NodeError {

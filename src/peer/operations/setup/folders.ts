@@ -52,33 +52,17 @@ export async function addFolder(peer: Peer, path: string, options: Options): Pro
   const untilMs = clock.monotonicMs() + times.welcomeMs
   for (;;) {
     const hidden = await listHidden(peer, { name, signal })
-    const folders = await Array.fromAsync(peer.folders.list({ signal }))
-    const namesakes = folders.filter((folder) => folder.name === name)
+    const { outcome, hasMetCluster } = await openIfKnown(peer, { path, name }, signal)
+    if (outcome === 'present') return []
+    if (outcome === 'opened') return [{ what: 'open', value: path }]
 
-    // A plain folder that is open here is not enough if another folder has its name: that one may be meant.
-    const folderAtPath = folders.find((folder) => folder.path === path)
-    const mayMeanOther = folderAtPath && !folderAtPath.private && folderAtPath.name === name && namesakes.length !== 1
-    if (folderAtPath && !mayMeanOther) return []
-
-    const { findings = [] } = await peer.status({ signal })
-    // Do nothing if this machine has the folder but its disk is missing. The folder opens when the disk is back.
-    if (findings.some(({ cause, folder }) => cause === 'unopened' && folder === name)) return []
-
-    if (namesakes.length === 1) await requireReceivable(path, namesakes[0]!)
-    if (namesakes.length > 0) {
-      // If several folders have this name, `open` throws an error that lists them.
-      await peer.folders.open(name, path, { signal })
-      return [{ what: 'open', value: path }]
-    }
-
-    const hasNotMetCluster = findings.some(({ cause }) => cause === 'unmet')
-    const mayLearnMore = hasNotMetCluster || hidden.length > 0
+    const mayLearnMore = !hasMetCluster || hidden.length > 0
     if (mayLearnMore && clock.monotonicMs() < untilMs) {
       await sleep(clock, times.welcomeMs / 10, signal)
       continue
     }
 
-    if (hasNotMetCluster && (await isEmpty(path)))
+    if (!hasMetCluster && (await isEmpty(path)))
       throw notShared(
         path,
         'this machine has not reached its cluster yet, and does not know its folders. Start another machine of the cluster',
@@ -86,6 +70,40 @@ export async function addFolder(peer: Peer, path: string, options: Options): Pro
 
     return [await shareNew(peer, { path, name, hidden }, options)]
   }
+}
+
+interface Lookup {
+  /** `present`: this machine has the folder already. `unknown`: it knows of no folder with this name. */
+  outcome: 'present' | 'opened' | 'unknown'
+  /** Set with `unknown`. False if this machine has not reached any member yet, and so cannot know their folders. */
+  hasMetCluster?: boolean
+}
+
+/** Opens the cluster's folder of this name in the directory, if there is one and it is not here yet. */
+async function openIfKnown(
+  peer: Peer,
+  { path, name }: { path: string; name: string },
+  signal: AbortSignal | undefined,
+): Promise<Lookup> {
+  const folders = await Array.fromAsync(peer.folders.list({ signal }))
+  const namesakes = folders.filter((folder) => folder.name === name)
+
+  // A plain folder that is open here is not enough if another folder has its name: that one may be meant.
+  const folderAtPath = folders.find((folder) => folder.path === path)
+  const mayMeanOther = folderAtPath && !folderAtPath.private && folderAtPath.name === name && namesakes.length !== 1
+  if (folderAtPath && !mayMeanOther) return { outcome: 'present' }
+
+  // This machine may have the folder on a disk that is missing. The folder then opens when the disk is back.
+  const { findings = [] } = await peer.status({ signal })
+  if (findings.some(({ cause, folder }) => cause === 'unopened' && folder === name)) return { outcome: 'present' }
+
+  if (namesakes.length === 0)
+    return { outcome: 'unknown', hasMetCluster: !findings.some(({ cause }) => cause === 'unmet') }
+
+  // If several folders have this name, `open` throws an error that lists them.
+  if (namesakes.length === 1) await requireReceivable(path, namesakes[0]!)
+  await peer.folders.open(name, path, { signal })
+  return { outcome: 'opened' }
 }
 
 async function shareNew(

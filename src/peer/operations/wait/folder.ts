@@ -46,7 +46,7 @@ export class FolderWork {
     if (folder.access === 'none') return waitReasonsOf([{ cause: 'revoked', folder: name }])
     if (isPaused) return [{ kind: 'paused' }]
 
-    // Merge.
+    // Merge. Only a view can go on without being known to the cluster, or before the folder's state has arrived.
     if (this.#isMerged && this.#isScannedElsewhere) this.#isMerged = false
     const mergeReasons = this.#isMerged ? [] : await this.#merge(signal, onStep)
     if (!isView && !folder.isKnown) return [{ kind: 'foreign' }]
@@ -55,20 +55,28 @@ export class FolderWork {
     // Scan.
     const scanReasons = this.#isScanned ? [] : await this.#scan(signal, onStep)
     if (!isView && this.#isScanned) await folder.kept.watch.check(signal, { isComplete: true })
+    const directoryReasons = scanReasons.length > 0 ? scanReasons : diskReasons(folder.disk.status(), name)
 
-    // Remember the state, to detect below whether it changed during the remaining steps.
+    // Write.
+    const [firstReason] = directoryReasons
+    if (firstReason?.kind === 'scanning') return [...mergeReasons, ...directoryReasons]
+    if (firstReason?.kind === 'writing') return [...mergeReasons, ...(await this.#whileWriting(firstReason, signal))]
+
+    return await this.#proveAndPublish([...mergeReasons, ...directoryReasons], { name, signal })
+  }
+
+  /** The last step. It sets `settled` if neither it nor an earlier step has found a reason to wait. */
+  async #proveAndPublish(
+    earlierReasons: WaitReason[],
+    { name, signal }: { name: string; signal: AbortSignal },
+  ): Promise<WaitReason[]> {
+    const { folder } = this
+    const { isView } = folder.options
     const { root } = folder.state
     const { top } = folder.state.state
 
-    // Write.
-    const directoryReasons = scanReasons.length > 0 ? scanReasons : diskReasons(folder.disk.status(), name)
-    if (directoryReasons[0]?.kind === 'scanning') return [...mergeReasons, ...directoryReasons]
-    if (directoryReasons[0]?.kind === 'writing')
-      return [...mergeReasons, ...(await this.#whileWriting(directoryReasons[0], signal))]
-
-    // Prove the copies, and publish.
     const replication = await folder.replication.status({ signal })
-    const reasons = [...mergeReasons, ...directoryReasons, ...this.#copyReasons(replication)]
+    const reasons = [...earlierReasons, ...this.#copyReasons(replication)]
     if (!isView) await folder.publishNow(signal)
     if (reasons.length > 0) return reasons
 

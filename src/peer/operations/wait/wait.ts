@@ -78,7 +78,14 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
   deps.activities?.members.note()
   deps.activities?.store.note()
 
+  return await runUntilTimeout(deps, { ...options, folder, timeoutMs })
+}
+
+/** On a timeout, throws UNSETTLED with the reasons that remain. */
+async function runUntilTimeout(deps: WaitDeps, { folder, timeoutMs, ...options }: WaitOptions): Promise<Settled> {
   const { signal = new AbortController().signal } = options
+
+  // The run is created inside the deadline, whose signal it needs. It is kept here to report its reasons afterwards.
   let currentRun: WaitRun | undefined
   const run = (signal: AbortSignal): Promise<Settled> => {
     currentRun = new WaitRun(deps, signal, options.onProgress)
@@ -103,6 +110,10 @@ function isTimeout(error: unknown, callerSignal: AbortSignal): boolean {
   return codeOf(error) === 'TIMED_OUT'
 }
 
+/**
+ * One call of `wait`. Each thing to wait for is a check, which is polled until it returns no reasons. A check that is
+ * blocked stops being polled but leaves its reasons behind, and those make the whole run fail at its end.
+ */
 class WaitRun {
   readonly #deps: WaitDeps
   readonly #online: Online
@@ -174,17 +185,22 @@ class WaitRun {
     const pinsDone = isStorage ? undefined : this.#poll(() => pins.check(this.#signal))
     const [settled] = await Promise.all([foldersDone, pinsDone])
 
-    // Run `holdingReasons` only if nothing else is blocked, because it would repeat the reasons of the pins.
-    if (this.#reasonsByCheck.size === 0) {
-      const except = openFolders.flatMap(({ ids }) => ids)
-      const pools = isStorage ? [] : [components.pins]
-      if (!components.ledger.isEmpty) pools.push((await components.openVault()).pins)
-
-      const cluster = { except, membership: components.members, copies: this.#deps.pinning().copies }
-      await Promise.all(pools.map((pool) => this.#poll(() => holdingReasons(pool, cluster, this.#signal))))
-    }
+    // Run this only if nothing else is blocked, because it would repeat the reasons of the pins.
+    if (this.#reasonsByCheck.size === 0) await this.#awaitOtherContent(openFolders, { isStorage })
 
     return { folders: settled.flat(), pins: pins.count }
+  }
+
+  /** Waits for the copies of the content besides the open folders, both plain and encrypted. */
+  async #awaitOtherContent(openFolders: readonly OpenFolder[], { isStorage }: { isStorage: boolean }): Promise<void> {
+    const { components } = this.#online
+    const except = openFolders.flatMap(({ ids }) => ids)
+
+    const pools = isStorage ? [] : [components.pins]
+    if (!components.ledger.isEmpty) pools.push((await components.openVault()).pins)
+
+    const cluster = { except, membership: components.members, copies: this.#deps.pinning().copies }
+    await Promise.all(pools.map((pool) => this.#poll(() => holdingReasons(pool, cluster, this.#signal))))
   }
 
   async #awaitNamed(typed: string): Promise<SettledFolder[]> {
@@ -260,11 +276,7 @@ class WaitRun {
       const folder = isView ? initial : folders.all().find(({ options }) => options.id === currentId)
       if (!folder) return []
 
-      if (work?.folder !== folder) {
-        const { vault, readable } = this.#online.components.circles
-        const { membership } = folder.isPrivate ? vault : readable
-        work = new FolderWork(this.#deps, folder, folders, membership)
-      }
+      if (work?.folder !== folder) work = this.#newWork(folder, folders)
       return await work.check(this.#signal, onStep)
     }
 
@@ -273,6 +285,14 @@ class WaitRun {
 
     await abortable(conversions.finish(id, this.#signal), this.#signal)
     return [work.settled]
+  }
+
+  #newWork(folder: OpenFolder, folders: AllFolders): FolderWork {
+    // The copies of a private folder are kept by other members than those of a plain one.
+    const { vault, readable } = this.#online.components.circles
+    const { membership } = folder.isPrivate ? vault : readable
+
+    return new FolderWork(this.#deps, folder, folders, membership)
   }
 
   /** Repeats a check until it is done or blocked. `subject` is added to its reasons. */
