@@ -65,32 +65,44 @@ export async function siteOf(home: Home): Promise<string | undefined> {
 /** Uses the process ID and start time where they identify the holder, and its liveness socket where they do not. */
 export async function isAlive(home: Home, holder: Holder): Promise<boolean> {
   const own = await thisProcess()
-  const answersOnSocket = async (): Promise<boolean> =>
-    holder.pulse === undefined || (await hasPulse(home.at(holder.pulse)))
 
   const isSameBoot = own.boot !== undefined && holder.boot === own.boot
   // Containers on one machine have separate process IDs, but can connect to each other's liveness socket.
-  if (isSameBoot && holder.namespace !== own.namespace) return await answersOnSocket()
+  if (isSameBoot && holder.namespace !== own.namespace) return await answersOnSocket(home, holder)
+
+  const hasStartTimes = holder.started !== '' && own.started !== ''
+  const hasSocket = holder.pulse !== undefined
 
   // Another host name may mean another machine, whose processes cannot be checked, or this machine under a new name.
-  const hasOtherHostName = !isSameBoot && holder.host !== own.host
-  const mayBeElsewhere = hasOtherHostName && (holder.site === undefined || holder.site !== (await siteOf(home)))
-  if (mayBeElsewhere) return true
+  if (!isSameBoot && holder.host !== own.host) {
+    const isSameMachine = holder.site !== undefined && holder.site === (await siteOf(home))
+    if (!isSameMachine) return true
 
-  // The holder is on this machine. Without start times, a reused process ID cannot be told from the holder's.
-  const hasStartTimes = holder.started !== '' && own.started !== ''
-  if (!hasStartTimes && (holder.pulse !== undefined || hasOtherHostName)) return await answersOnSocket()
+    // Some containers have their own boot ID, so the holder may be running here with a PID that we cannot see.
+    if (hasSocket) return await answersOnSocket(home, holder)
+    if (!hasStartTimes) return true
+  }
 
-  // Some containers have their own boot ID, so the holder may be running here with a PID that we cannot see.
-  if (hasOtherHostName && holder.pulse !== undefined) return await answersOnSocket()
+  if (hasStartTimes) return await isSameProcess(home, holder)
 
-  // The process must exist, and must have started when the holder did.
+  // Without start times, a reused process ID cannot be told from the holder's, so the socket is better evidence.
+  return hasSocket ? await answersOnSocket(home, holder) : exists(holder.pid)
+}
+
+/** Whether the process with the holder's ID exists, and started when the holder did. */
+async function isSameProcess(home: Home, holder: Holder): Promise<boolean> {
   if (!exists(holder.pid)) return false
-  const started = hasStartTimes ? await startOf(holder.pid) : undefined
-  if (started === undefined) return await answersOnSocket()
+
+  const started = await startOf(holder.pid)
+  if (started === undefined) return await answersOnSocket(home, holder)
   if (started !== holder.started) return false
 
-  return holder.isThread ? await answersOnSocket() : true
+  return holder.isThread ? await answersOnSocket(home, holder) : true
+}
+
+/** A holder that has no liveness socket counts as answering. */
+async function answersOnSocket(home: Home, { pulse }: Holder): Promise<boolean> {
+  return pulse === undefined || (await hasPulse(home.at(pulse)))
 }
 
 function exists(pid: number): boolean {

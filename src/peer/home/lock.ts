@@ -45,32 +45,41 @@ export async function lockHome(
   const stopPulse = await startPulse(home.at(pulse))
 
   try {
-    const own: Holder = {
-      ...(await thisProcess()),
-      site: await siteOf(home),
-      ...(stopPulse && { pulse }),
-      ...(isWorkerThread() && { isThread: true }),
-      doing: options.doing,
-    }
-    await writeFile(home.at(draft), JSON.stringify(own), { mode: 0o600 })
+    const ownText = JSON.stringify(await ownHolder(home, { doing: options.doing, pulse: stopPulse && pulse }))
+    await writeFile(home.at(draft), ownText, { mode: 0o600 })
     await take(deps, home.at(draft), options)
 
     return async () => {
       // Remove only our own lock. If the directory was replaced or the lock deleted, another process may hold it now.
       const text = await readFile(home.at('lock'), 'utf8').catch(() => '')
-      if (text === JSON.stringify(own)) await remove(home.at('lock'))
+      if (text === ownText) await remove(home.at('lock'))
       await stopPulse?.()
     }
   } catch (error) {
     await stopPulse?.()
     if (error instanceof NodeError || options.signal?.aborted) throw error
-
-    const isFull = ['ENOSPC', 'EDQUOT'].includes(codeOf(error) ?? '')
-    const why = isFull ? 'the disk is full; free some space and try again' : sentenceOf(error)
-    throw new NodeError('HOME_INVALID', `${home.at('lock')} cannot be written: ${why}`, { cause: error })
+    throw unwritable(home, error)
   } finally {
     await remove(home.at(draft))
   }
+}
+
+/** The content of this process's lock file. */
+async function ownHolder(home: Home, { doing, pulse }: { doing: string; pulse: string | undefined }): Promise<Holder> {
+  return {
+    ...(await thisProcess()),
+    site: await siteOf(home),
+    ...(pulse && { pulse }),
+    ...(isWorkerThread() && { isThread: true }),
+    doing,
+  }
+}
+
+function unwritable(home: Home, cause: unknown): NodeError {
+  const isFull = ['ENOSPC', 'EDQUOT'].includes(codeOf(cause) ?? '')
+  const why = isFull ? 'the disk is full; free some space and try again' : sentenceOf(cause)
+
+  return new NodeError('HOME_INVALID', `${home.at('lock')} cannot be written: ${why}`, { cause })
 }
 
 /** True while a peer holds the lock, even if it is starting or stopping and does not answer requests. */

@@ -145,18 +145,21 @@ export async function openMembership(
   const circles = scope.use(openCircles({ members, ledger, sync, log }))
   ledger.links = linksOf(members, sync)
   followChanges(ports, { members, ledger, sync }, scope)
-
-  // Under overload, the workers of replication and upkeep rest between steps. That leaves the processor to the workers
-  // that keep the cluster together.
-  if (activities) {
-    activities.cluster.restMs = () => members.restMs
-    activities.store.restMs = () => members.restMs
-  }
+  if (activities) restUnderOverload(activities, members)
 
   const workers = calls ? [...members.workers, sync] : members.workers
   const loops = runWorkers(scope, { clock, log, activity }, workers)
   const closing = scope.move()
   return { members, ledger, circles, loops, [Symbol.asyncDispose]: () => closing.close() }
+}
+
+/**
+ * Makes the workers of replication and upkeep rest between steps while the peer is overloaded. That leaves the
+ * processor to the workers that keep the cluster together.
+ */
+function restUnderOverload(activities: NonNullable<ClusterPorts['activities']>, members: Members): void {
+  activities.cluster.restMs = () => members.restMs
+  activities.store.restMs = () => members.restMs
 }
 
 /** With roles, a peer needs only a role in the ledger, since Noise has verified its identity and the network key. */
@@ -211,22 +214,10 @@ function linksOf(members: Members, sync: LedgerSync): LedgerLinks {
 /** Opens the calls of a protocol that only the members of a circle speak. */
 export function callsAmong(
   ports: Pick<ClusterPorts, 'network' | 'admission' | 'clock' | 'log'>,
-  { membership, includes, noteUnanswered, load }: Circle,
+  circle: Circle,
 ): ReturnType<typeof callsOf> {
-  const { admission, clock, log } = ports
-  const network = membersOnly(restricted(ports.network, includes), { membership, admission, clock })
-
-  const openStream: Network['open'] = async (peer, protocols, options) => {
-    // Without the addresses of its claim, the first call to a new member would search the DHT for it.
-    const target = typeof peer === 'string' ? { peer, addresses: membership.member(peer)?.addresses ?? [] } : peer
-
-    // While this peer is behind on its connections, do not dial. Wait until the membership, which backs off, has.
-    while (load.isBehindOnConnections && !membership.proven(target.peer))
-      await sleep(clock, nodeTimes.connectedPollMs, options?.signal)
-
-    return await network.open(target, protocols, options)
-  }
-  const openCircleCalls = callsOf({ network: { ...network, open: openStream }, clock, log })
+  const { includes, noteUnanswered, load } = circle
+  const openCircleCalls = callsOf({ network: networkAmong(ports, circle), clock: ports.clock, log: ports.log })
 
   // Check on every call, because a stream stays open across a change of roles.
   const requireIncluded = (peer: PeerId): void => {
@@ -256,6 +247,28 @@ export function callsAmong(
       [Symbol.asyncDispose]: () => calls[Symbol.asyncDispose](),
     }
   }
+}
+
+/** The network as the members of a circle use it: it reaches only them, and dials by their known addresses. */
+function networkAmong(
+  ports: Pick<ClusterPorts, 'network' | 'admission' | 'clock'>,
+  { membership, includes, load }: Circle,
+) {
+  const { admission, clock } = ports
+  const network = membersOnly(restricted(ports.network, includes), { membership, admission, clock })
+
+  const open: Network['open'] = async (peer, protocols, options) => {
+    // Without the addresses that it has announced, the first call to a new member would search the DHT for it.
+    const target = typeof peer === 'string' ? { peer, addresses: membership.member(peer)?.addresses ?? [] } : peer
+
+    // While this peer has a backlog of connections to make, leave the dialing to the membership, which backs off.
+    while (load.isBehindOnConnections && !membership.proven(target.peer))
+      await sleep(clock, nodeTimes.connectedPollMs, options?.signal)
+
+    return await network.open(target, protocols, options)
+  }
+
+  return { ...network, open }
 }
 
 /** Opens the calls of a protocol over the network. */

@@ -66,29 +66,16 @@ function folderOf(statement: Statement): string {
 
 /** Extends a join or leave to save the ledgers and keys of locked folders. `successor` is the new identity, if any. */
 export async function withFormerRights(deps: KeepingDeps, change: Change, successor?: Uint8Array): Promise<Change> {
-  const { home, store, clock, random, log } = deps
+  const { home, store, random } = deps
   const lockedIds = lockedFolderIds(store.pins)
   if (lockedIds.size === 0) return { ...change, tables: { ...change.tables, [formerRightsTable]: [] } }
 
   const identity = await home.readSecret('identity.key')
   if (!identity) return change
 
-  // Gather the keys that this machine has, from its present cluster and from former ones.
-  const signer = new Ed25519Signer(identity)
   const envelopes = envelopesOf(identity, random)
-  const keyRing = new KeyRing(signer.self, envelopes)
-  const presentLedger = new Ledger({ table: store.table(clusterTables.members), signer, clock, log })
-  keyRing.read(presentLedger.all())
-  const formerLedgers = openFormerRights(
-    { table: store.table(formerRightsTable), signer, clock, log },
-    store.pins,
-    keyRing,
-  )
-
-  const rows: [string, Uint8Array][] = []
-  for (const [index, ledger] of neededLedgers([presentLedger, ...formerLedgers], lockedIds).entries()) {
-    for (const [row, bytes] of ledgerRows(ledger.statements())) rows.push([`${index}/${row}`, bytes])
-  }
+  const { ledgers, keyRing } = rightsHeld(deps, identity, envelopes)
+  const rows = rowsOfLedgers(neededLedgers(ledgers, lockedIds))
 
   // If the change deletes the identity, generate the next one now instead of at the next start, because the keys must
   // be encrypted for it.
@@ -106,6 +93,32 @@ export async function withFormerRights(deps: KeepingDeps, change: Change, succes
       [formerRightsTable]: rows.map(([row, bytes]) => [row, Buffer.from(bytes).toString('base64')]),
     },
   }
+}
+
+/** The ledgers of this machine's present and former clusters, the newest first, and the keys that they give it. */
+function rightsHeld(
+  { store, clock, log }: KeepingDeps,
+  identity: Uint8Array,
+  envelopes: ReturnType<typeof envelopesOf>,
+): { ledgers: Ledger[]; keyRing: KeyRing } {
+  const signer = new Ed25519Signer(identity)
+  const keyRing = new KeyRing(signer.self, envelopes)
+
+  const presentLedger = new Ledger({ table: store.table(clusterTables.members), signer, clock, log })
+  keyRing.read(presentLedger.all())
+
+  const formerDeps = { table: store.table(formerRightsTable), signer, clock, log }
+  const formerLedgers = openFormerRights(formerDeps, store.pins, keyRing)
+  return { ledgers: [presentLedger, ...formerLedgers], keyRing }
+}
+
+function rowsOfLedgers(ledgers: readonly Ledger[]): [string, Uint8Array][] {
+  const rows: [string, Uint8Array][] = []
+  for (const [index, ledger] of ledgers.entries()) {
+    for (const [row, bytes] of ledgerRows(ledger.statements())) rows.push([`${index}/${row}`, bytes])
+  }
+
+  return rows
 }
 
 /** The ledgers that name a locked folder and are not contained in a newer one. */

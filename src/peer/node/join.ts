@@ -173,61 +173,91 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
   return { ...plan, change: await withFormerRights(deps, plan.change) }
 }
 
-/** Plans a join with a ticket. Each time that it learns more, it checks again that no local content would be lost. */
+/** What a join would do to this machine. */
+interface Effects {
+  /** The machine stays in its cluster. */
+  isSame: boolean
+  becomesStorage: boolean
+}
+
+type LossCheck = (effects: Effects) => Promise<void>
+
+/**
+ * Plans a join with a ticket. A join must not lose local content, but its effects are certain only once the issuer has
+ * answered. So they are checked as far as they can be guessed before the ticket is used up, and again afterwards.
+ */
 async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, options: Abortable): Promise<Joining> {
-  const { home, store } = deps
   const issuer = issuerOf(ticket)
-  const currentIdentity = await identityOf(home)
+  const currentIdentity = await identityOf(deps.home)
   const self = peerIdOf(currentIdentity)
-  if (issuer === self)
-    throw new NetError(
-      'INVITE_INVALID',
-      `this machine issued the invite; run '${commands.join()}' on the other machine`,
-    )
+  if (issuer === self) throw ownTicketError()
 
   const ownLedgerState = await ownLedger(deps, online)
   const ledger = ownLedgerState?.ledger
   const components = online?.components
-  const isStorage = (await secretsIn(home))?.current.kind === 'storage'
+  const requireNoLoss = await lossCheckOf(deps, ownLedgerState, options)
 
-  const requireNoLoss = async ({
-    isSame,
-    becomesStorage,
-  }: {
-    isSame: boolean
-    becomesStorage: boolean
-  }): Promise<void> => {
-    if (!isSame) await requireNoPrivateFolders(ownLedgerState, options)
-    if (becomesStorage && !isStorage) requireNoReadableContent(store)
-  }
-
-  // Check before the ticket is used up, and again once the issuer has sent its ledger.
   const seemsSame = components ? isRenewal(components, ticket.addresses) : knowsAny(deps, ticket.addresses)
   const isForgotten = components?.members.standing === 'forgotten' || ledger?.standingOf(self) === 'forgotten'
   const hasRole = !ledger || ledger.roleOf(self) !== undefined
   const keepsRole = seemsSame && !isForgotten && hasRole
   await requireNoLoss({ isSame: seemsSame, becomesStorage: ticket.role === 'storage' && !keepsRole })
 
-  // A forgotten identity cannot redeem the ticket, so the machine tries again with a new one.
-  let identity = currentIdentity
-  let redeemed = isForgotten ? undefined : await redeem(deps, ticket, { ...options, identity })
-  if (!redeemed) {
-    await requireNoLoss({ isSame: seemsSame, becomesStorage: ticket.role === 'storage' })
-    identity = successorOf(currentIdentity, ticket)
-    redeemed = await redeem(deps, ticket, { ...options, identity })
-  }
-  if (!redeemed) throw refused('forgotten')
+  const attempt = { currentIdentity, isForgotten, seemsSame, requireNoLoss }
+  const { identity, redeemed } = await redeemAsSelfOrSuccessor(deps, ticket, attempt, options)
 
   const isSame = ledger ? sharesStatement(ledger, redeemed.statements) : seemsSame
   const isAdmitted = isSame && ledger?.roleOf(self) !== undefined
   await requireNoLoss({ isSame, becomesStorage: redeemed.secrets.current.kind === 'storage' && !isAdmitted })
 
-  const plan = await changeTo(home, redeemed, ticket, isSame)
+  const plan = await changeTo(deps.home, redeemed, ticket, isSame)
   if (identity !== currentIdentity) plan.change.files['identity.key'] = secretText(identity)
 
   const role = isSame ? roleInStatements(redeemed.statements, identity) : undefined
   const keptRole = role === ticket.role ? undefined : role
   return { ...plan, keptRole, change: await withFormerRights(deps, plan.change, identity) }
+}
+
+function ownTicketError(): NetError {
+  return new NetError('INVITE_INVALID', `this machine issued the invite; run '${commands.join()}' on the other machine`)
+}
+
+/** Returns a check that throws if a join with the given effects would lose content of this machine. */
+async function lossCheckOf(
+  { home, store }: JoinDeps,
+  ownLedgerState: OwnLedger | undefined,
+  options: Abortable,
+): Promise<LossCheck> {
+  const isStorage = (await secretsIn(home))?.current.kind === 'storage'
+
+  return async ({ isSame, becomesStorage }) => {
+    if (!isSame) await requireNoPrivateFolders(ownLedgerState, options)
+    if (becomesStorage && !isStorage) requireNoReadableContent(store)
+  }
+}
+
+/** Redeems a ticket. If this machine is known to be forgotten, or the issuer says so, it uses a new identity. */
+async function redeemAsSelfOrSuccessor(
+  deps: JoinDeps,
+  ticket: Ticket,
+  attempt: { currentIdentity: Uint8Array; isForgotten: boolean; seemsSame: boolean; requireNoLoss: LossCheck },
+  options: Abortable,
+): Promise<{ identity: Uint8Array; redeemed: Redeemed }> {
+  const { currentIdentity, isForgotten, seemsSame, requireNoLoss } = attempt
+
+  if (!isForgotten) {
+    const redeemed = await redeem(deps, ticket, { ...options, identity: currentIdentity })
+    if (redeemed) return { identity: currentIdentity, redeemed }
+  }
+
+  // A new identity has no role to keep, so it gets the ticket's.
+  await requireNoLoss({ isSame: seemsSame, becomesStorage: ticket.role === 'storage' })
+
+  const successor = successorOf(currentIdentity, ticket)
+  const redeemed = await redeem(deps, ticket, { ...options, identity: successor })
+  if (!redeemed) throw refused('forgotten')
+
+  return { identity: successor, redeemed }
 }
 
 /** The new identity is derived, not random, so that a retry after a crash can still use a single-use ticket. */

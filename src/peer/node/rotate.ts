@@ -42,14 +42,15 @@ export async function openClusterSecrets(
   { bootstrap }: Pick<Config, 'bootstrap'>,
   scope: Scope,
 ): Promise<{ rotations: Rotations | undefined; access: Access | undefined; workers: Worker[] }> {
-  const { home, host, components, table, clock, random, log } = deps
-  const { members, ledger, keys, pins, records } = components
+  const { home, host, components, clock, random, log } = deps
+  const { members, ledger } = components
   const { network, signer } = host
 
   const currentSecrets = host.secrets()
   if (!currentSecrets) return { rotations: undefined, access: undefined, workers: [] }
 
   const secrets = () => host.secrets()
+  // `renewal` is created below, because it needs `adopt` itself. Nothing is adopted before then.
   const adopt = async (next: Secrets, options?: Parameters<Host['changeSecrets']>[1]) => {
     await home.writeSecret('cluster.key', encodeSecrets(next))
     host.changeSecrets(next, options)
@@ -57,10 +58,8 @@ export async function openClusterSecrets(
   }
   const common = { network, membership: members, secrets, adopt, clock, random, log }
 
-  // The peer IDs at the ends of the bootstrap addresses (`…/p2p/PEER_ID`).
-  const bootstrapPeers = bootstrap.flatMap(
-    (address) => (/\/p2p\/([^/]+)$/.exec(address)?.[1] as PeerId | undefined) ?? [],
-  )
+  const bootstrapPeers = peersOf(bootstrap)
+
   // A machine that is in the ledger must not be treated as a hub, whatever protocols it speaks.
   const isForgotten = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) !== undefined
   const renewalDeps = { ...common, isForgotten, known: bootstrapPeers }
@@ -72,13 +71,33 @@ export async function openClusterSecrets(
   const rotations = scope.use(await openRotations({ ...common, ledger, signer }))
   if (isHub) return { rotations, access: undefined, workers: [rotations, renewal] }
 
+  const access = await openAccess(deps, rotations, scope)
+  return { rotations, access, workers: [rotations, renewal, access.roles] }
+}
+
+async function openAccess(deps: ClusterDeps, rotations: Rotations, scope: Scope): Promise<Access> {
+  const { host, components, table, clock, random, log } = deps
+  const { members, ledger, keys, pins, records } = components
+
+  const secrets = () => host.secrets()
   const requireUpgraded = async (options: Abortable): Promise<void> => {
     // Throw if this machine has yet to meet some members: they may have roles already, or be left out of new ones.
     records.formation.require()
     await pins.pool.upgrades.requireRoles('using roles', options)
   }
+
   const roles = scope.use(new RoleChanges({ ledger, members, rotations, secrets, requireUpgraded, table }))
   const tickets = scope.use(await TicketIssuer.open({ host, ledger, keys, members, roles, table, clock, random, log }))
+  return { roles, tickets }
+}
 
-  return { rotations, access: { roles, tickets }, workers: [rotations, renewal, roles] }
+/** The peer IDs of the addresses that end in `/p2p/PEER_ID`. */
+function peersOf(addresses: readonly string[]): PeerId[] {
+  const peers: PeerId[] = []
+  for (const address of addresses) {
+    const peer = /\/p2p\/([^/]+)$/.exec(address)?.[1]
+    if (peer !== undefined) peers.push(peer as PeerId)
+  }
+
+  return peers
 }

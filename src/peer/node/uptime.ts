@@ -43,40 +43,56 @@ export function afterTick(before: Uptime | undefined, nowMs: number): Uptime {
   }
 }
 
-/** Samples the uptime. An idle peer keeps the totals in memory, and stores them when it is next active or stops. */
-export function uptimeWorker(
-  { table, clock, log, activity }: ActivityDeps & { table: Table; clock: Clock; log: Log },
-  isWanted: () => boolean,
-): Worker & AsyncDisposable {
-  let unstored: Uptime | undefined
-  let stopListening: (() => void) | undefined
+type UptimeDeps = ActivityDeps & { table: Table; clock: Clock; log: Log }
 
-  const storeTotals = async (): Promise<void> => {
-    if (unstored) await table.write([{ put: key, value: uptimeCodec.encode(unstored) }])
-    unstored = undefined
+/** Samples the uptime. An idle peer keeps the totals in memory, and stores them when it is next active or stops. */
+export function uptimeWorker(deps: UptimeDeps, isWanted: () => boolean): Worker & AsyncDisposable {
+  return new UptimeWorker(deps, isWanted)
+}
+
+class UptimeWorker implements Worker, AsyncDisposable {
+  readonly name = 'noting how long this machine is on'
+  readonly #deps: UptimeDeps
+  readonly #isWanted: () => boolean
+  /** The totals, while they are newer than those in the table. */
+  #unstored: Uptime | undefined
+  #stopListening: (() => void) | undefined
+
+  constructor(deps: UptimeDeps, isWanted: () => boolean) {
+    this.#deps = deps
+    this.#isWanted = isWanted
   }
 
-  return {
-    name: 'noting how long this machine is on',
-    status: () => (isWanted() ? 'records the uptime every hour' : 'does nothing, because presence is set'),
-    onWork(wake) {
-      stopListening = activity?.onResume(() => {
-        if (unstored) wake()
-      })
-    },
-    async step(): Promise<StepResult> {
-      if (isWanted()) {
-        const before = unstored ?? uptimeIn(table)
-        const nowMs = Math.max(0, Math.round(clock.nowMs()))
-        unstored = afterTick(before, nowMs)
-      }
-      if (!activity?.isIdle) await storeTotals()
+  status(): string {
+    return this.#isWanted() ? 'records the uptime every hour' : 'does nothing, because presence is set'
+  }
 
-      return { next: 'later', delayMs: everyMs }
-    },
-    async [Symbol.asyncDispose]() {
-      stopListening?.()
-      await storeTotals().catch(logged(log, 'store the uptime'))
-    },
+  onWork(wake: () => void): void {
+    this.#stopListening = this.#deps.activity?.onResume(() => {
+      if (this.#unstored) wake()
+    })
+  }
+
+  async step(): Promise<StepResult> {
+    const { table, clock, activity } = this.#deps
+
+    if (this.#isWanted()) {
+      const before = this.#unstored ?? uptimeIn(table)
+      const nowMs = Math.max(0, Math.round(clock.nowMs()))
+      this.#unstored = afterTick(before, nowMs)
+    }
+    if (!activity?.isIdle) await this.#storeTotals()
+
+    return { next: 'later', delayMs: everyMs }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopListening?.()
+    await this.#storeTotals().catch(logged(this.#deps.log, 'store the uptime'))
+  }
+
+  async #storeTotals(): Promise<void> {
+    if (this.#unstored) await this.#deps.table.write([{ put: key, value: uptimeCodec.encode(this.#unstored) }])
+    this.#unstored = undefined
   }
 }

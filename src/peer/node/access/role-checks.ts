@@ -100,9 +100,9 @@ async function requireOtherReaders(cluster: Readers, peer: PeerId, options: Abor
   )
 }
 
+/** Throws if `peer`, which is to become a storage machine, has the only copy of a record, pin or group. */
 async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: number, options: Abortable): Promise<void> {
-  const { members, ledger, records, pins } = cluster
-  const advice = `give another member room for a copy, or run '${commands.leave()}' there and invite it as a storage machine`
+  const { members, ledger, records } = cluster
   const others = members
     .members()
     .filter((member) => member.peer !== peer && member.state === 'joined' && ledger.roleOf(member.peer) !== 'storage')
@@ -111,32 +111,46 @@ async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: numbe
   const otherOwnerCount = Math.min(copies - 1, others.filter(({ capacity }) => capacity > 0).length)
   const storesRecords = (members.member(peer)?.capacity ?? 0) > 0
   if (otherOwnerCount === 0 && storesRecords)
-    throw refused(`${peer} is the only machine that stores some records of names, pins and folders; ${advice}`)
+    throw onlyCopy(`${peer} is the only machine that stores some records of names, pins and folders`)
 
   // Only copies on machines that are online can replace the copy on `peer`.
   const alive = others.filter(({ liveness }) => liveness === 'alive')
   const onlinePeers = new Set(alive.map((member) => member.peer))
 
-  // Check every pin and every group of blocks. If too many members are silent, some records may be missing.
   for (const prefix of [pinPrefix, groupPrefix]) {
     for await (const listing of pagesBelow(records, prefix, options)) {
-      const page = acceptPartial(listing)
-      if (listing instanceof Inconclusive || page.unreached.length > otherOwnerCount)
-        throw refused(`cannot check what only ${peer} holds without an answer from ${page.unreached.join(', ')}`)
+      const { entries, unreached } = acceptPartial(listing)
+      const mayLackRecords = listing instanceof Inconclusive || unreached.length > otherOwnerCount
+      if (mayLackRecords)
+        throw refused(`cannot check what only ${peer} holds without an answer from ${unreached.join(', ')}`)
 
-      for (const entry of page.entries) {
-        const pin = pinOf(entry)
-        if (!pin || !isOnlyHolder(pin, peer, onlinePeers)) continue
-
-        const proven = await pins.provenHolders(entry.key, options)
-        if (proven.some((holder) => onlinePeers.has(holder))) continue
-
-        throw refused(
-          `${peer} is the only holder of ${describe(pin)}: no other online machine has a proven copy; ${advice}`,
-        )
-      }
+      await requireProvenElsewhere(cluster, entries, { peer, onlinePeers }, options)
     }
   }
+}
+
+/** Throws unless each pin or group that `peer` may hold has a proven copy on one of `onlinePeers`. */
+async function requireProvenElsewhere(
+  { pins }: Cluster,
+  entries: readonly Parameters<typeof pinOf>[0][],
+  { peer, onlinePeers }: { peer: PeerId; onlinePeers: ReadonlySet<PeerId> },
+  options: Abortable,
+): Promise<void> {
+  for (const entry of entries) {
+    const pin = pinOf(entry)
+    if (!pin || !isOnlyHolder(pin, peer, onlinePeers)) continue
+
+    // The record names no other proven copy. Ask for the current proofs before refusing.
+    const proven = await pins.provenHolders(entry.key, options)
+    if (!proven.some((holder) => onlinePeers.has(holder)))
+      throw onlyCopy(`${peer} is the only holder of ${describe(pin)}: no other online machine has a proven copy`)
+  }
+}
+
+function onlyCopy(sentence: string): CoreError {
+  return refused(
+    `${sentence}; give another member room for a copy, or run '${commands.leave()}' there and invite it as a storage machine`,
+  )
 }
 
 function isOnlyHolder(
