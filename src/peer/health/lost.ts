@@ -26,43 +26,58 @@ export async function lostFilesOfPin(
   if (!losses) return undefined
 
   await using session = exchange.session(root, undefined, options)
-  // Ask whether any member has a block before fetching it, because a fetch would only fail after its timeout.
-  const reader: BlockReader = {
+  const reader = probingReader(pins, session)
+
+  let files = 0
+  const paths: string[] = []
+  const noteLost = (path: string): void => {
+    options.signal?.throwIfAborted()
+    if (files < limits.lostPathsNamed) paths.push(path)
+    files++
+  }
+
+  const allFiles = filesOfPin(root, { reader, label, options, onUnlisted: noteLost })
+  for await (const { path } of incompleteFiles({ ...losses, reader }, allFiles, options)) noteLost(path)
+
+  return files > 0 ? { files, versions: 0, paths: paths.sort(), away: losses.away } : undefined
+}
+
+/** Asks whether any member has a block before fetching it, because a fetch would only fail after its timeout. */
+function probingReader(pins: Components['pins'], session: BlockReader): BlockReader {
+  return {
     async get(cid, options) {
       const { absent } = await pins.pool.groups.probe([cid], options)
       if (absent.length > 0) throw new PinsError('NOT_KEPT', `no member has ${cid}`)
       return await session.get(cid, options)
     },
   }
+}
 
-  const lost: LostFiles = { files: 0, versions: 0, paths: [], away: losses.away }
-  const paths: string[] = []
-  const noteLost = (path: string): void => {
-    options.signal?.throwIfAborted()
-    if (lost.files < limits.lostPathsNamed) paths.push(path)
-    lost.files++
-  }
+interface PinWalk {
+  reader: BlockReader
+  /** Stands for the path of the pin's root. */
+  label: string
+  options: Abortable
+  /** Called with the path of each directory that cannot be listed. */
+  onUnlisted: (path: string) => void
+}
 
-  async function* filesIn(directory: CID, above: string): AsyncGenerator<{ cid: CID; path: string }> {
-    try {
-      for await (const { name, cid, type } of listDirectory(reader, directory, options)) {
-        if (type === 'directory') yield* filesIn(cid, `${above}${name}/`)
-        else yield { cid, path: above + name }
-      }
-    } catch {
-      noteLost(above || label)
+async function* filesOfPin(root: CID, walk: PinWalk): AsyncGenerator<{ cid: CID; path: string }> {
+  // An unreadable root is reported as one lost file.
+  const top = await resolvePath(walk.reader, { root, path: [] }, walk.options).catch(() => undefined)
+  if (top?.type === 'directory') yield* filesIn(root, '', walk)
+  else yield { cid: root, path: walk.label }
+}
+
+async function* filesIn(directory: CID, above: string, walk: PinWalk): AsyncGenerator<{ cid: CID; path: string }> {
+  try {
+    for await (const { name, cid, type } of listDirectory(walk.reader, directory, walk.options)) {
+      if (type === 'directory') yield* filesIn(cid, `${above}${name}/`, walk)
+      else yield { cid, path: above + name }
     }
+  } catch {
+    walk.onUnlisted(above || walk.label)
   }
-
-  async function* allFiles(): AsyncGenerator<{ cid: CID; path: string }> {
-    // An unreadable root is reported as one lost file.
-    const top = await resolvePath(reader, { root, path: [] }, options).catch(() => undefined)
-    if (top?.type === 'directory') yield* filesIn(root, '')
-    else yield { cid: root, path: label }
-  }
-
-  for await (const { path } of incompleteFiles({ ...losses, reader }, allFiles(), options)) noteLost(path)
-  return lost.files > 0 ? { ...lost, paths: paths.sort() } : undefined
 }
 
 /** Examines the pins and folders in `down`, which have parts without a proven copy. Open folders are skipped. */

@@ -41,28 +41,33 @@ export function offSiteOf(facts: SiteFacts): OffSiteFacts | undefined {
   const isSecondZoneOnlyStorage = !hasSites(facts.members.filter(({ isStorage }) => !isStorage))
   const missing = mergeUnnamed(facts.onOne).map((content) => lackOf(content, isSecondZoneOnlyStorage, facts.except))
 
-  // Lacks that need action come first, then temporary ones, and then accepted ones.
-  const rankOf = (lack: OffSiteLack): number => 2 * Number(lack.accepted) + Number(isTemporary(lack))
   missing.sort((a, b) => rankOf(a) - rankOf(b) || a.message.localeCompare(b.message, 'en'))
 
   return { zones, missing, warnings }
 }
 
+/** The sort position: lacks that need action come first and accepted ones last, each before its temporary kind. */
+function rankOf(lack: OffSiteLack): number {
+  if (lack.accepted) return isTemporary(lack) ? 3 : 2
+  return isTemporary(lack) ? 1 : 0
+}
+
 /** The named zones that offer space, each in the spelling of its first member. */
 function zonesOf(members: readonly RingMember[]): string[] {
   const zones: string[] = []
-  for (const [site, [first]] of Map.groupBy(offeringSpace(members), siteOf)) {
-    if (site !== undefined) zones.push(first!.zone)
+  for (const [site, inSite] of Map.groupBy(offeringSpace(members), siteOf)) {
+    if (site !== undefined) zones.push(inSite[0]!.zone)
   }
   return zones.sort()
 }
 
 /** Content without a name here can only be counted, so entries of the same kind and cause become one. */
 function mergeUnnamed(all: readonly SingleZoneContent[]): SingleZoneContent[] {
-  // Named content is its own key, and so forms a group of one.
-  const alike = Map.groupBy(all, (content) =>
-    content.name === undefined ? `${content.cause} ${content.isFolder} ${content.isPrivate}` : content,
-  )
+  const alike = Map.groupBy(all, (content) => {
+    // Named content is its own key, and so forms a group of one.
+    if (content.name !== undefined) return content
+    return `${content.cause} ${content.isFolder} ${content.isPrivate}`
+  })
 
   return Array.from(alike.values(), (same) => {
     const count = same.reduce((sum, content) => sum + content.count, 0)

@@ -44,22 +44,16 @@ export async function safetyFacts(
   const shortageQuery = { ...options, except: openFolders.flatMap(({ ids }) => ids), hasSites: hasSites(namedMembers) }
 
   const vault = components.vault()?.pins
-  const queries: Promise<Shortage>[] = []
-  if (!isStorage) queries.push(plainShortage({ components, folders }, shortageQuery))
-  if (vault) queries.push(vault.shortage(shortageQuery))
-  const shortages = await Promise.all(queries)
+  const shortages = await askForShortages({ components, folders }, shortageQuery, { vault, isStorage })
   const waiting = jointShortage(shortages)
 
   // Look for lost files only in plain content: the groups of private folders do not say which folder they belong to.
   const contentWithoutProof = isStorage ? undefined : shortages[0]?.down
   const lost = contentWithoutProof ? await lostContent({ components, folders }, contentWithoutProof, options) : []
+  const replicas = replicaTotals(pins, vault)
 
-  const replicas = pins.summary()
-  const vaultReplicas = vault?.summary()
-  replicas.pins += vaultReplicas?.pins ?? 0
-  replicas.reservedBytes += vaultReplicas?.reservedBytes ?? 0
-
-  // Refresh the cached software versions of the members, which the list of problems relies on.
+  // If a folder uses format 3 or later, refresh the cache of the members that are too old for it. The list of problems
+  // relies on that cache.
   if (openFolders.some(({ state }) => state.state.form >= 3)) await pins.pool.upgrades.withoutForm3(options)
   const copies = await Promise.all(openFolders.map((folder) => copiesOf({ components, folders }, folder, options)))
 
@@ -75,6 +69,32 @@ export async function safetyFacts(
   const offSite = offSiteOf({ members: namedMembers, except, ...siteFacts(shortages, openFolders) })
 
   return { ...machine, replicas, waiting, offSite, lost, revoked, folders: copies, machines: countStorers(allMachines) }
+}
+
+type Pins = Online['components']['pins']
+type ShortageQuery = Abortable & { except: readonly string[]; hasSites: boolean }
+
+/** The shortage of plain content, which a storage machine does not have, and then that of the vault, if it is open. */
+function askForShortages(
+  online: Pick<Online, 'components' | 'folders'>,
+  query: ShortageQuery,
+  { vault, isStorage }: { vault: Pins | undefined; isStorage: boolean },
+): Promise<Shortage[]> {
+  const answers: Promise<Shortage>[] = []
+  if (!isStorage) answers.push(plainShortage(online, query))
+  if (vault) answers.push(vault.shortage(query))
+
+  return Promise.all(answers)
+}
+
+/** The summary of plain content, with the vault's pins and reserved space added. */
+function replicaTotals(pins: Pins, vault: Pins | undefined): ReturnType<Pins['summary']> {
+  const replicas = pins.summary()
+  const vaultReplicas = vault?.summary()
+
+  replicas.pins += vaultReplicas?.pins ?? 0
+  replicas.reservedBytes += vaultReplicas?.reservedBytes ?? 0
+  return replicas
 }
 
 /** `revoked`: the names of the folders that have a directory here, and that this machine may no longer read. */
@@ -137,7 +157,7 @@ function storerFacts(
  */
 async function plainShortage(
   { components: { pins }, folders }: Pick<Online, 'components' | 'folders'>,
-  shortageQuery: Abortable & { except: readonly string[]; hasSites: boolean },
+  shortageQuery: ShortageQuery,
 ): Promise<Shortage> {
   const all = await pins.shortage(shortageQuery)
 

@@ -23,7 +23,7 @@ import { forOutside, type Problem } from '../problems/problem.ts'
 import { StoredRow } from '../problems/stored.ts'
 import { failedCheck } from '../safety.ts'
 import { Heartbeat } from './heartbeat.ts'
-import { type Incident, nextStep } from './incidents.ts'
+import { type Incident, type Moment, nextStep, type Step } from './incidents.ts'
 import { Outbox } from './outbox.ts'
 import { formatOfUrl } from './requests.ts'
 
@@ -120,21 +120,9 @@ export class Alerts {
     let nextMs = Number.POSITIVE_INFINITY
 
     for (const id of new Set([...this.#incidents.keys(), ...problemsById.keys()])) {
-      const previousIncident = this.#incidents.get(id)
-      const problem = problemsById.get(id)
-      const listing = problem && { hasWaited: slowKinds.includes(problem.kind) }
-      const { incident, event, dueMs = nextMs } = nextStep(previousIncident, listing, moment)
-
-      const alert = event === 'begin' ? this.#beginAlertFor(problem!, self) : previousIncident?.alert
-      if (incident) this.#incidents.set(id, { ...incident, alert })
-      else this.#incidents.delete(id)
-      nextMs = Math.min(nextMs, dueMs)
-
-      if (!event) continue
-
-      if (event === 'begin') this.#send(alert!)
-      else this.#send(this.#endAlertFor(alert!))
-      isChanged = true
+      const { event, dueMs } = this.#advanceIncident(id, problemsById.get(id), moment, self)
+      if (event) isChanged = true
+      if (dueMs !== undefined) nextMs = Math.min(nextMs, dueMs)
     }
 
     const wasWell = this.#isWell
@@ -143,6 +131,21 @@ export class Alerts {
 
     if (isChanged) await this.#flush()
     return nextMs - clock.monotonicMs()
+  }
+
+  /** Moves an incident to its next state, and queues its alert if one is due. `problem` is unset if it is gone. */
+  #advanceIncident(id: string, problem: Problem | undefined, moment: Moment, self: PeerId | undefined): Step {
+    const previous = this.#incidents.get(id)
+    const listing = problem && { hasWaited: slowKinds.includes(problem.kind) }
+    const step = nextStep(previous, listing, moment)
+
+    const alert = step.event === 'begin' ? this.#beginAlertFor(problem!, self) : previous?.alert
+    if (step.incident) this.#incidents.set(id, { ...step.incident, alert })
+    else this.#incidents.delete(id)
+
+    if (step.event === 'begin') this.#send(alert!)
+    if (step.event === 'end') this.#send(this.#endAlertFor(alert!))
+    return step
   }
 
   /** Sends alerts for one-time events, which are never resolved. Their text already names the machine. */
@@ -190,13 +193,13 @@ export class Alerts {
       const attempt = async (channel: ChannelResult['channel'], isOn: boolean, send: Send): Promise<ChannelResult> => {
         if (!isOn) return { channel, state: 'off' }
 
-        return await withDeadline(clock, alertLimits.requestMs, 'the request', send, { signal }).then(
-          (result): ChannelResult => {
-            const isMissed = result === 'unavailable' || result === 'unseen'
-            return { channel, state: isMissed ? 'unavailable' : 'sent' }
-          },
-          (error: unknown): ChannelResult => ({ channel, state: 'failed', why: sentenceOf(error) }),
-        )
+        try {
+          const result = await withDeadline(clock, alertLimits.requestMs, 'the request', send, { signal })
+          const isMissed = result === 'unavailable' || result === 'unseen'
+          return { channel, state: isMissed ? 'unavailable' : 'sent' }
+        } catch (error) {
+          return { channel, state: 'failed', why: sentenceOf(error) }
+        }
       }
 
       const channels = await Promise.all([
@@ -206,6 +209,8 @@ export class Alerts {
       ])
 
       signal.throwIfAborted()
+
+      // The URL works again, so the alerts that wait for it need not wait for their next retry.
       if (channels[0].state === 'sent') this.#urlOutbox.wake()
       return { channels }
     })

@@ -38,39 +38,49 @@ export interface Step {
 export function nextStep(
   before: Incident | undefined,
   listed: { hasWaited: boolean } | undefined,
-  { nowMs, holdMs, isComplete }: Moment,
+  moment: Moment,
 ): Step {
-  const { state = 'closed', repeats = 0, sinceMs = nowMs } = before ?? {}
-  /** The incident in the given state. Its time is kept if it is in that state already. */
-  const incidentIn = (next: Incident['state']): Incident => ({
-    state: next,
-    repeats,
-    sinceMs: next === state ? sinceMs : nowMs,
-  })
-  const isAnnounced = state === 'open' || state === 'clearing'
+  const incident = before ?? { state: 'closed', repeats: 0, sinceMs: moment.nowMs }
+  const isAnnounced = incident.state === 'open' || incident.state === 'clearing'
 
-  // The problem exists: it stays open, or is announced once it has lasted long enough.
-  if (listed && isAnnounced) return { incident: incidentIn('open') }
-  if (listed) {
-    const waitMs = listed.hasWaited ? 0 : holdMs
-    const dueMs = incidentIn('pending').sinceMs + waitMs
-    if (dueMs > nowMs) return { incident: incidentIn('pending'), dueMs }
+  if (listed && isAnnounced) return { incident: inState(incident, 'open', moment) }
+  if (listed) return announceWhenDue(incident, listed, moment)
+  if (!isAnnounced) return closeUnannounced(incident, moment)
+  if (!moment.isComplete) return { incident }
 
-    return { incident: incidentIn('open'), event: 'begin' }
-  }
+  return resolveWhenDue(incident, moment)
+}
 
-  // It is gone, and no alert is open. Remember it for a while only if it has been resolved before.
-  if (!isAnnounced) {
-    const isRemembered = repeats > 0 && nowMs - incidentIn('closed').sinceMs < alertLimits.rememberedMs
-    return { incident: isRemembered ? incidentIn('closed') : undefined }
-  }
+/** The problem exists, and is announced once it has lasted long enough. */
+function announceWhenDue(incident: Incident, { hasWaited }: { hasWaited: boolean }, moment: Moment): Step {
+  const pending = inState(incident, 'pending', moment)
+  const waitMs = hasWaited ? 0 : moment.holdMs
+  const dueMs = pending.sinceMs + waitMs
+  if (dueMs > moment.nowMs) return { incident: pending, dueMs }
 
-  // It is gone, and was announced. It is resolved once it has stayed away long enough.
-  if (!isComplete) return { incident: before }
+  return { incident: inState(incident, 'open', moment), event: 'begin' }
+}
 
-  const quietMs = Math.min(holdMs * alertLimits.holdFactor ** repeats, alertLimits.holdMostMs)
-  const dueMs = incidentIn('clearing').sinceMs + quietMs
-  if (dueMs > nowMs) return { incident: incidentIn('clearing'), dueMs }
+/** The problem is gone, and no alert is open. It is remembered for a while only if it has been resolved before. */
+function closeUnannounced(incident: Incident, moment: Moment): Step {
+  const closed = inState(incident, 'closed', moment)
+  const isRemembered = closed.repeats > 0 && moment.nowMs - closed.sinceMs < alertLimits.rememberedMs
 
-  return { incident: { ...incidentIn('closed'), repeats: repeats + 1 }, event: 'end' }
+  return { incident: isRemembered ? closed : undefined }
+}
+
+/** The problem was announced and is gone. It is resolved once it has stayed away long enough. */
+function resolveWhenDue(incident: Incident, moment: Moment): Step {
+  const { repeats } = incident
+  const clearing = inState(incident, 'clearing', moment)
+  const quietMs = Math.min(moment.holdMs * alertLimits.holdFactor ** repeats, alertLimits.holdMostMs)
+  const dueMs = clearing.sinceMs + quietMs
+  if (dueMs > moment.nowMs) return { incident: clearing, dueMs }
+
+  return { incident: { ...inState(incident, 'closed', moment), repeats: repeats + 1 }, event: 'end' }
+}
+
+/** The incident in the given state. Its time is kept if it is in that state already. */
+function inState(incident: Incident, state: Incident['state'], { nowMs }: Moment): Incident {
+  return { state, repeats: incident.repeats, sinceMs: state === incident.state ? incident.sinceMs : nowMs }
 }

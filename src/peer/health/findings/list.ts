@@ -60,7 +60,7 @@ function* ofMachine({ exclusion, hasMetNobody, hasLostCatalog, machines, waiting
 }
 
 function* ofCopies(facts: SafetyFacts): Generator<Finding> {
-  const { folders, machines, waiting, isOffline, isAlone } = facts
+  const { folders, waiting, isOffline, isAlone } = facts
 
   const losses = lossesIn(facts)
   for (const loss of losses) {
@@ -69,25 +69,39 @@ function* ofCopies(facts: SafetyFacts): Generator<Finding> {
   }
 
   const shortages = [...ofFolders(facts), ...ofPins(facts)]
-  const isUnsafe = ({ cause }: Finding): boolean => usualLevelOf(cause) === 'unsafe'
-  const isShort = shortages.some(isUnsafe)
-  const canBeCopied = machines > 1 && !folders.some(({ hasOnlyStorage }) => hasOnlyStorage)
+  const excuse = excuseOf(facts, { hasLosses: losses.length > 0, isShort: shortages.some(isUnsafe) })
+  if (excuse) yield { cause: excuse }
 
-  // Missing copies are excused, and count as pending, while this machine is offline or only sleepers are away.
-  const needsOthers = canBeCopied && (isShort || waiting?.isPartial)
-  const awaitsNetwork = isOffline && (losses.length > 0 || needsOthers)
-  const isAwaited = isShort && canBeCopied && awaitsSleepers(facts)
-  if (awaitsNetwork) yield { cause: 'offline' }
-  else if (isAwaited) yield { cause: 'sleepers' }
-
-  if (waiting?.isPartial) yield { cause: 'hidden', ...(awaitsNetwork && { isExcused: true }) }
+  if (waiting?.isPartial) yield { cause: 'hidden', ...(excuse === 'offline' && { isExcused: true }) }
   for (const finding of shortages) {
-    const isExcused = isUnsafe(finding) && (awaitsNetwork || isAwaited)
-    yield isExcused ? { ...finding, isExcused: true } : finding
+    yield excuse && isUnsafe(finding) ? { ...finding, isExcused: true } : finding
   }
 
   const isCopying = waiting?.isCopying || folders.some(({ is, why }) => is === 'copying' && !why)
   if (isAlone && isCopying) yield { cause: 'unconnected' }
+}
+
+function isUnsafe({ cause }: Finding): boolean {
+  return usualLevelOf(cause) === 'unsafe'
+}
+
+/**
+ * Why missing copies count only as pending, if they do: this machine is offline, or only sleepers are away. They are
+ * not excused if no other machine could store them anyway.
+ */
+function excuseOf(
+  facts: SafetyFacts,
+  { hasLosses, isShort }: { hasLosses: boolean; isShort: boolean },
+): 'offline' | 'sleepers' | undefined {
+  const { folders, machines, waiting, isOffline } = facts
+  if (isOffline && hasLosses) return 'offline'
+
+  const canBeCopied = machines > 1 && !folders.some(({ hasOnlyStorage }) => hasOnlyStorage)
+  if (!canBeCopied) return undefined
+
+  if (isOffline && (isShort || waiting?.isPartial)) return 'offline'
+  if (isShort && awaitsSleepers(facts)) return 'sleepers'
+  return undefined
 }
 
 /** The folders and pins with files that cannot be read. */
@@ -135,21 +149,25 @@ function causeOf(
 function* ofPins({ replicas, waiting }: SafetyFacts): Generator<Finding> {
   if (!replicas || !waiting) return
 
-  // A reason's number of copies counts only if more members are needed, or if offline ones leave two copies or more.
-  // Any other reason means that copying is blocked, and is treated as having no copies.
   const { reasons } = waiting
-  const pinsByCopies = reasons.map(({ cause, copies = 0, pins }) => {
-    const countsCopies = cause === 'members' || (cause === 'away' && copies > 1)
-    return { pins, copies: countsCopies ? copies : 0 }
-  })
-  const pinsWithoutCopies = pinsIn(pinsByCopies.filter(({ copies }) => copies === 0))
-  const pinsWithOneCopy = pinsIn(pinsByCopies.filter(({ copies }) => copies === 1))
+  const pinsWithoutCopies = pinsIn(reasons.filter((reason) => countedCopies(reason) === 0))
+  const pinsWithOneCopy = pinsIn(reasons.filter((reason) => countedCopies(reason) === 1))
   const hasUnexplained = pinsIn(reasons) < waiting.pins
 
   if (hasUnexplained || pinsWithoutCopies > 0) yield { cause: 'pinsShort' }
   else if (pinsWithOneCopy > 0) yield { cause: 'pinsSingle', count: pinsWithOneCopy }
 
   if (waiting.isCopying) yield { cause: 'pinsCopying' }
+}
+
+/**
+ * The copies that pins count as having, given the reason why they lack some. The reported number counts if the cluster
+ * has too few members, or if two copies or more remain while members are away. Otherwise copying is blocked.
+ */
+function countedCopies({ cause, copies = 0 }: NonNullable<SafetyFacts['waiting']>['reasons'][number]): number {
+  if (cause === 'members') return copies
+  if (cause === 'away' && copies > 1) return copies
+  return 0
 }
 
 export function pinsIn(reasons: readonly { pins: number }[]): number {

@@ -98,7 +98,7 @@ export class AbsenceTracker {
     return { absences, isolatedMs: this.isolatedMs, networks: this.#networks }
   }
 
-  /** A string that changes when a member's `Sight` or the remembered networks change. */
+  /** A string that changes when a member's `Sight` or the remembered networks change. It is only ever compared. */
   get signature(): string {
     return [...this.#sights, this.#networks].join()
   }
@@ -138,20 +138,8 @@ export class AbsenceTracker {
 
     for (const member of others) {
       const { peer } = member
-      const previousAbsence = this.absenceOf(peer)
-      const previousSight = this.#sights.get(peer)
       const sight = sightOf(member, settings, vantage)
-
-      const countedMs = previousSight === 'gone' && sight === 'gone' ? vantage.passedMs : 0
-      const watchedMs = sight === 'here' ? 0 : previousAbsence.watchedMs + countedMs
-
-      // Right after a sleep, a dead connection still looks open, so it does not count as having seen the member.
-      const isSeen = previousSight === 'here' ? vantage.isTrusted || !this.#hasSlept : sight === 'here'
-
-      // If the clock was set back, the last sighting must still lie at least `watchedMs` in the past.
-      const earlierMs = previousAbsence.seenAtMs && Math.max(0, Math.min(previousAbsence.seenAtMs, nowMs - watchedMs))
-
-      absences.set(peer, { seenAtMs: isSeen ? nowMs : earlierMs, watchedMs })
+      absences.set(peer, this.#nextAbsence(peer, sight, { nowMs, vantage }))
       sights.set(peer, sight)
     }
 
@@ -159,17 +147,39 @@ export class AbsenceTracker {
     this.#sights = sights
   }
 
+  #nextAbsence(peer: PeerId, sight: Sight, { nowMs, vantage }: { nowMs: number; vantage: Vantage }): Absence {
+    const previous = this.absenceOf(peer)
+    const previousSight = this.#sights.get(peer)
+
+    // The time between two observations counts only if the member was gone at both.
+    const countedMs = previousSight === 'gone' && sight === 'gone' ? vantage.passedMs : 0
+    const watchedMs = sight === 'here' ? 0 : previous.watchedMs + countedMs
+
+    // A member that was here at the previous observation counts as seen until now. That does not hold right after a
+    // sleep, when a dead connection still looks open.
+    const hasJustWoken = this.#hasSlept && !vantage.isTrusted
+    const isSeen = previousSight === 'here' ? !hasJustWoken : sight === 'here'
+    if (isSeen) return { seenAtMs: nowMs, watchedMs }
+
+    // If the clock was set back, the last sighting must still be at least `watchedMs` in the past.
+    const seenAtMs = previous.seenAtMs && Math.max(0, Math.min(previous.seenAtMs, nowMs - watchedMs))
+    return { seenAtMs, watchedMs }
+  }
+
   #countIsolation({ settings, others }: Observation, { passedMs, isTrusted, here, isHome, isWitness }: Vantage): void {
     const isAlone = others.length > 0 && here.length === 0
     const isIsolated = isAlone && !isWitness
+
     if (!isAlone) this.isolatedMs = 0
     else if (isIsolated && this.#wasIsolated) this.isolatedMs += passedMs
     this.#wasIsolated = isIsolated
 
-    const hasMoved = !isHome && !isTrusted && this.#hasSlept
+    // Besides isolation, three situations explain why members are unreachable: this machine has just woken up in
+    // another network, it is a sleeper with nobody in reach, or it misses a member from a place where it cannot judge.
+    const hasWokenElsewhere = this.#hasSlept && !isTrusted && !isHome
     const isLoneSleeper = isAlone && settings.presence === 'sometimes'
     const isNonSleeperDead = others.some(({ liveness, presence }) => liveness === 'dead' && presence !== 'sometimes')
-    this.isOffline = isIsolated || hasMoved || isLoneSleeper || (!isWitness && isNonSleeperDead)
+    this.isOffline = isIsolated || hasWokenElsewhere || isLoneSleeper || (!isWitness && isNonSleeperDead)
   }
 
   /** True while the absence of a machine that should be on is being counted. */

@@ -40,22 +40,14 @@ export interface EvidenceDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock
 export type LocalEvidence = Omit<Evidence, 'machines' | 'isolatedMs' | 'content' | 'rotten' | 'listed'>
 
 export async function localEvidence(deps: EvidenceDeps, options: Abortable): Promise<LocalEvidence> {
-  const { home, store, clock } = deps
+  const { store, clock } = deps
   const online = deps.online()
   const settings = deps.config()
+  const disks = await diskEvidence(deps)
 
-  // Without a measurement there is no warning about space. A missing home directory stops the peer.
-  const space = await home.space().catch(() => undefined)
-  const addedDisksSpace = await store.disks.space({ mayBeOld: deps.activities?.store.isIdle === true })
-  const blockSpace = addedDisksSpace ?? space
-  const trend = blockSpace && fullInMs(deps.spaceSamples(), { ...blockSpace, atMs: clock.nowMs() })
-
-  // The trend is that of the space for blocks, which is on the added disks if there are any.
-  const disks: DiskEvidence[] = []
-  if (space) disks.push({ path: home.path, ...space, fullInMs: addedDisksSpace ? undefined : trend })
-  if (addedDisksSpace?.totalBytes) disks.push({ path: undefined, ...addedDisksSpace, fullInMs: trend })
-
-  const pins = online?.components.members.standing === 'member' ? online.components.pins : undefined
+  // `member` is unset unless this machine is online and a member of a cluster.
+  const member = online?.components.members.standing === 'member' ? online : undefined
+  const pins = member?.components.pins
   const openFolders = online?.folders?.all() ?? []
   const outdatedFor = online ? outdatedMembers(online) : () => []
 
@@ -64,7 +56,7 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     self: online?.components.members.self,
     mayForget: online && may(online.components.ledger, online.components.members.self, 'forgetMachine'),
     exclusion: online && exclusionOf(online),
-    voting: pins && online?.components.records.votes.status(),
+    voting: member?.components.records.votes.status(),
     folders: await Promise.all(
       openFolders.map((folder) => folderEvidence(folder, outdatedFor(folder), { ...options, clock })),
     ),
@@ -72,17 +64,36 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     hasIncompleteLocks: online && lockedHere(online.components).some(({ incomplete }) => incomplete),
     orphans: online && orphansHere(online.components),
     disks,
-    mounts: deps
-      .mounts()
-      .all()
-      .flatMap((mount) => mountProblems(mount, online?.components.members.self)),
-    kits: pins && online && kitProblems(online),
+    mounts: mountEvidence(deps.mounts(), online),
+    kits: member && kitProblems(member),
     failedDisks: store.disks.lastStatuses().filter(({ state }) => state !== 'ok'),
     capacity: pins && { heldBytes: store.heldBytes ?? pins.summary().heldBytes, bytes: settings.capacity },
     certificate: await certificateCheck(settings, clock.nowMs()),
     withholds: online?.components.publicPins !== undefined,
     hasLostCatalog: store.hasLostCatalog,
   }
+}
+
+/** The space on the home directory's disk, and on all added disks together. */
+async function diskEvidence(deps: EvidenceDeps): Promise<DiskEvidence[]> {
+  const { home, store, clock } = deps
+
+  // Without a measurement there is no warning about space. A missing home directory stops the peer.
+  const homeSpace = await home.space().catch(() => undefined)
+  const addedSpace = await store.disks.space({ mayBeOld: deps.activities?.store.isIdle === true })
+
+  // The trend is that of the space for blocks, which is on the added disks if there are any.
+  const blockSpace = addedSpace ?? homeSpace
+  const trend = blockSpace && fullInMs(deps.spaceSamples(), { ...blockSpace, atMs: clock.nowMs() })
+
+  const disks: DiskEvidence[] = []
+  if (homeSpace) disks.push({ path: home.path, ...homeSpace, fullInMs: addedSpace ? undefined : trend })
+  if (addedSpace?.totalBytes) disks.push({ path: undefined, ...addedSpace, fullInMs: trend })
+  return disks
+}
+
+function mountEvidence(mounts: Mounts, online: Online | undefined): Evidence['mounts'] {
+  return mounts.all().flatMap((mount) => mountProblems(mount, online?.components.members.self))
 }
 
 /** Why the other members exclude this machine, if they do. No other local check would reveal that. */

@@ -1,6 +1,7 @@
 // Computes the exposure of a group or pin: whether it survives the loss of given machines, and which obstacles prevent
 // a proven copy elsewhere. Content on those machines is `proven` only if a surviving machine answers and has proven its
-// copy; missing evidence makes it `unknown`. Pure.
+// copy; missing evidence makes it `unknown`. The evidence comes from the content's coordinator, the member that audits
+// its copies. These are pure functions.
 
 import type { PlaceInfo } from '../../../api/pins.ts'
 import type { Obstacle } from '../../../api/risk.ts'
@@ -51,34 +52,41 @@ const reasons: Record<PlaceInfo['state'], Obstacle['reason']> = {
   full: 'full',
 }
 
-export function exposureOfCopies(evidence: CopyEvidence, { targets, silent, offline }: Scenario): Exposure {
-  const { holders, isBehind, keepers, involved } = evidence
-
-  // Without a report from the coordinator (the member that audits the copies), little can be said.
-  if (!holders && offline) {
-    const obstacles = offline.map((peerId): Obstacle => ({ reason: 'offline', peerId }))
-    return { level: offline.length > 0 ? levels.unknown : levels.loss, obstacles }
-  }
-  if (!holders) return { level: levels.unknown, obstacles: [{ reason: isBehind ? 'copying' : 'untracked' }] }
+export function exposureOfCopies(evidence: CopyEvidence, scenario: Scenario): Exposure {
+  const { holders, keepers, involved } = evidence
+  const { targets, silent } = scenario
+  if (!holders) return exposureWithoutReport(evidence, scenario)
 
   const survivors = holders.filter(({ peer }) => !targets.has(peer))
   const hasProvenCopy = survivors.some(({ peer, state }) => state === 'held' && !silent.has(peer))
   if (hasProvenCopy) return proven
 
-  // No survivor has a proven copy. That matters only if the lost machines have some of the content.
+  // No survivor has a proven copy. That matters only if the lost machines have some of the content. A holder that is
+  // `full` had no room, and has none of it.
   const assigned = holders.filter(({ state }) => state !== 'full').map(({ peer }) => peer)
   const isOnLostMachine = [...assigned, ...keepers, ...involved].some((peer) => targets.has(peer))
   if (!isOnLostMachine) return proven
 
-  const obstacles = survivors.map(({ peer, state }): Obstacle => {
-    const isOffline = silent.has(peer) && state !== 'full'
-    return { reason: isOffline ? 'offline' : reasons[state], peerId: peer }
-  })
+  const obstacles = survivors.map((holder) => obstacleOf(holder, scenario))
   const unaudited = keepers.filter((peer) => !targets.has(peer) && !assigned.includes(peer))
   for (const peerId of unaudited) obstacles.push({ reason: 'unproven', peerId })
 
   const mayHaveCopy = obstacles.some(({ reason }) => reason !== 'full')
   return { level: mayHaveCopy ? levels.unknown : levels.loss, obstacles }
+}
+
+/** Without a report from the coordinator, the content is known to be lost only if no member survives. */
+function exposureWithoutReport({ isBehind }: CopyEvidence, { offline }: Scenario): Exposure {
+  if (!offline) return { level: levels.unknown, obstacles: [{ reason: isBehind ? 'copying' : 'untracked' }] }
+  if (offline.length === 0) return { level: levels.loss, obstacles: [] }
+
+  return { level: levels.unknown, obstacles: offline.map((peerId) => ({ reason: 'offline', peerId })) }
+}
+
+/** Why a surviving holder does not count as a proven copy. */
+function obstacleOf({ peer, state }: { peer: PeerId; state: PlaceInfo['state'] }, { silent }: Scenario): Obstacle {
+  const isOffline = silent.has(peer) && state !== 'full'
+  return { reason: isOffline ? 'offline' : reasons[state], peerId: peer }
 }
 
 /** Combines the exposures of content that needs all of its parts: the highest level, and all obstacles. */

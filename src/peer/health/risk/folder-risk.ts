@@ -70,20 +70,36 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
     return [findingOf('unchecked', 'unknown', { why: 'update potluck on all machines first' })]
   if (isComplete && overall.level === levels.proven) return []
 
+  return await riskByFile(folder, { cid, state, groups, overall }, check)
+}
+
+/** A state of a folder, the groups that cover it, and the worst of their exposures. */
+interface Survey {
+  cid: CID
+  state: State
+  groups: Judged[]
+  overall: Exposure
+}
+
+/** Walks the folder, and rates every file and version by its least safe block. */
+async function riskByFile(
+  folder: OpenFolder,
+  { cid, state, groups, overall }: Survey,
+  check: FolderCheck,
+): Promise<RiskFinding[]> {
   const levelOf = await blockLevels(folder, groups, check)
-  const indexLevels = groups.filter(({ pin }) => pin?.group.kind === 'index').map(({ level }) => level)
-  // A file is no safer than the safest index group: if all of the file list is lost, no file can be found.
-  const minimumLevel = indexLevels.length > 0 ? (Math.min(...indexLevels) as Level) : levelOf(cid)
+  // A file is no safer than the file list: if that is lost, no file can be found.
+  const listLevel = safestIndexLevel(groups) ?? levelOf(cid)
   const obstacles = distinct([...overall.obstacles, ...leanMachines(folder, check)])
   const lastSeenMs = lastSeenOf(folder, overall.obstacles, check)
 
-  // Rate every file and version by its least safe block.
   const files = new RiskTally('files')
   const versions = new RiskTally('versions')
   for await (const entry of keptIn(folder.state.nodes, state, new Breaks(check.clock), check)) {
-    const ofBlocks =
-      minimumLevel === levels.loss ? minimumLevel : await levelOfContent(folder, entry.cid, levelOf, check)
-    const level = levelOfWrite(Math.max(minimumLevel, ofBlocks) as Level, { atMs: entry.atMs, lastSeenMs })
+    const blockLevel = listLevel === levels.loss ? listLevel : await levelOfContent(folder, entry.cid, levelOf, check)
+    const worstLevel = Math.max(listLevel, blockLevel) as Level
+    const level = levelOfWrite(worstLevel, { atMs: entry.atMs, lastSeenMs })
+
     const tally = entry.isCurrent ? files : versions
     tally.add({ level, obstacles: [] }, entry.path, entry.sizeBytes)
   }
@@ -95,6 +111,12 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
   if (isProven || found.length > 0) return found
 
   return [findingOf('changes', 'unknown', { obstacles })]
+}
+
+/** Undefined if the folder has no index groups. */
+function safestIndexLevel(groups: readonly Judged[]): Level | undefined {
+  const indexLevels = groups.filter(({ pin }) => pin?.group.kind === 'index').map(({ level }) => level)
+  return indexLevels.length > 0 ? (Math.min(...indexLevels) as Level) : undefined
 }
 
 /**

@@ -3,8 +3,9 @@
 // pending changes in this machine's folders and mounts.
 //
 // The `targets` are the machines that are assumed to be lost, and an exposure says whether an item survives that.
-// Content is replicated in groups of blocks; those of one folder or large pin are a set. `untracked` rates content
-// whose record would be lost. The vault is the separate instance of records and pins for private folders.
+// Content is replicated in groups of blocks. The groups of one folder or large pin are called a set. Every pin and
+// group also has a record, without which the cluster no longer maintains its copies; `untracked` rates that risk.
+// The vault is the separate instance of records and pins for private folders.
 
 import type { Obstacle, RiskFinding, RiskFolder, RiskReport } from '../../../api/risk.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -92,7 +93,7 @@ export interface RiskQuestion {
 
 /** Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
 export async function riskReport(online: Online, question: RiskQuestion): Promise<RiskReport> {
-  const { mounts, safety, copies, store, isOwnPart = false, clock, signal } = question
+  const { safety, store, isOwnPart = false, clock, signal } = question
   const components = requireMember(online.components)
   const { members, ledger } = components
   const { self } = members
@@ -101,25 +102,76 @@ export async function riskReport(online: Online, question: RiskQuestion): Promis
   const { peers, zone } = subjectOf(online, question)
   const at = new Date(clock.nowMs()).toISOString()
   const check = newCheck(components, { peers, zone }, question)
-  const { targets } = check
-  const isSelfLost = targets.has(self)
+  const isSelfLost = check.targets.has(self)
   const isStorage = ledger.roleOf(self) === 'storage'
 
-  // If this machine is among the lost ones, share its pending changes first. What remains unshared is at risk.
-  const ownFolders = isSelfLost ? (online.folders?.all() ?? []) : []
-  const scope = { folders: ownFolders, mounts: isSelfLost ? 'all' : 'none', scanMs: riskLimits.scanMs, signal } as const
-  const unshared = await commitPending({ mounts: () => mounts, clock }, scope)
-  const scans = [...(await localRisks(unshared.mounts)), ...ownFolders.flatMap((folder) => scanRisk(folder, unshared))]
+  const unshared = await sharePendingChanges(online, question, { isSelfLost })
 
-  // Run this concurrently with the checks below, since both wait for members that do not answer.
+  // Gather the facts concurrently with the checks, since both wait for members that do not answer.
   const facts = safety(check)
   facts.catch(handledElsewhere)
+  const stored = await storedRisk(online, check, { components, isStorage, copies: question.copies })
+  const statusFindings = statusFindingsOf(online, { ...(await facts), mounts: unshared.mounts }, store)
 
-  // Check names, pins and folders. Each step also adds the records that would be lost to `records`.
+  const { folders, pins } = stored
+  const fileFindings = [...folders.findings, ...unshared.findings, ...pins.findings, ...stored.names.findings]
+  const content = withListed(fileFindings, statusFindings, { isSelfLost, targets: check.targets, isOwnPart })
+  // Drop the findings about records that add nothing to those about content.
+  const recordFindings = stored.records.findings.filter((finding) => !repeats(finding, content, folders.sources))
+  const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
+
+  const { verdict, findings } = conclude([
+    ...content,
+    ...recordFindings,
+    ...stored.unchecked,
+    ...(await remoteRisk(online, { remote, zone, signal })),
+    ...(await blockstoreRisk(store, components, check)),
+    ...adminRisk(components, check),
+  ])
+  addMachineNames(findings, names)
+
+  return {
+    peerId: peers[0]!,
+    self: peers[0] === self,
+    at,
+    verdict,
+    findings,
+    ...shownSubject({ peers, zone }, names),
+    folders: folders.sources,
+    checked: { folders: folders.checked, pins: pins.checked, names: stored.names.checked },
+    itemsMax: riskLimits.itemsMax,
+    proofAgeMs: times.proofCountsMs,
+  }
+}
+
+/** If this machine is among the lost ones, shares its pending changes. The findings are about what remains unshared. */
+async function sharePendingChanges(
+  online: Online,
+  { mounts, clock, signal }: RiskQuestion,
+  { isSelfLost }: { isSelfLost: boolean },
+) {
+  const folders = isSelfLost ? (online.folders?.all() ?? []) : []
+  const scope = { folders, mounts: isSelfLost ? 'all' : 'none', scanMs: riskLimits.scanMs, signal } as const
+  const remainder = await commitPending({ mounts: () => mounts, clock }, scope)
+
+  const ofMounts = await localRisks(remainder.mounts)
+  const ofDirectories = folders.flatMap((folder) => scanRisk(folder, remainder))
+  return { mounts: remainder.mounts, findings: [...ofMounts, ...ofDirectories] }
+}
+
+/**
+ * Checks the cluster's names, pins and folders. Each of these steps also adds the records that would be lost to
+ * `records`. A storage machine has only the vault, so it skips all plain content.
+ */
+async function storedRisk(
+  online: Online,
+  check: FolderCheck,
+  { components, isStorage, copies }: { components: Components; isStorage: boolean; copies: number },
+) {
   const records = new RiskTally('records')
   const replaced = isStorage ? [] : ((await online.folders?.conversions.replaced(check)) ?? [])
-  const nameSection = isStorage ? emptySection : await nameRisk(components, records, check, replaced)
-  const pinSection = isStorage ? emptySection : await pinRisk(components, records, check)
+  const names = isStorage ? emptySection : await nameRisk(components, records, check, replaced)
+  const pins = isStorage ? emptySection : await pinRisk(components, records, check)
   const unchecked = uncheckedRecords(check, copies)
 
   const vault = components.vault()
@@ -127,42 +179,24 @@ export async function riskReport(online: Online, question: RiskQuestion): Promis
   const privateSets = vault ? await folderSets(vault, check) : []
   const folders = await folderRisk(online, new Map([...plainSets, ...privateSets]), check)
 
-  const statusFindings = findingsOf({ ...(await facts), mounts: unshared.mounts, exclusion: exclusionOf(online) })
+  return { names, pins, folders, records, unchecked }
+}
+
+/** The findings that `status` would show. */
+function statusFindingsOf(online: Online, facts: SafetyFacts, store: RiskQuestion['store']) {
+  const findings = findingsOf({ ...facts, exclusion: exclusionOf(online) })
+
   // Always report a lost catalog: other members cannot know about content that only this machine's catalog listed.
-  if (store.hasLostCatalog && !statusFindings.some(({ cause }) => cause === 'catalog'))
-    statusFindings.push({ cause: 'catalog' })
+  if (store.hasLostCatalog && !findings.some(({ cause }) => cause === 'catalog')) findings.push({ cause: 'catalog' })
+  return findings
+}
 
-  // Combine the results. `repeats` drops findings about records that add nothing to those about content.
-  const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
-  const fileResults = [...folders.findings, ...scans, ...pinSection.findings, ...nameSection.findings]
-  const content = withListed(fileResults, statusFindings, { isSelfLost, targets, isOwnPart })
-  const { verdict, findings } = conclude([
-    ...content,
-    ...records.findings.filter((finding) => !repeats(finding, content, folders.sources)),
-    ...unchecked,
-    ...(await remoteRisk(online, { remote, zone, signal })),
-    ...(await blockstoreRisk(store, components, check)),
-    ...adminRisk(components, check),
-  ])
-  addMachineNames(findings, names)
-
-  const target = peers[0]!
-  const subject =
-    zone === undefined
-      ? { machine: names.get(target) }
-      : { zone, machines: peers.map((peer) => names.get(peer) ?? peer) }
-  return {
-    peerId: target,
-    self: target === self,
-    at,
-    verdict,
-    findings,
-    ...subject,
-    folders: folders.sources,
-    checked: { folders: folders.checked, pins: pinSection.checked, names: nameSection.checked },
-    itemsMax: riskLimits.itemsMax,
-    proofAgeMs: times.proofCountsMs,
-  }
+function shownSubject(
+  { peers, zone }: { peers: readonly PeerId[]; zone: string | undefined },
+  names: Online['machines']['names'],
+) {
+  if (zone === undefined) return { machine: names.get(peers[0]!) }
+  return { zone, machines: peers.map((peer) => names.get(peer) ?? peer) }
 }
 
 function newCheck(
@@ -320,14 +354,19 @@ async function folderSets(
 
   const states = await statesOf(circle.pins.pool.groups, folderGroups, check)
   const sets = new Map<string, GroupSet>()
-  for (const [id, groups] of Map.groupBy(states, ({ key }) => setOfKey(key))) {
-    const judged = groups.map((state) => ({ ...exposureOfState(state, check), bytes: state.pin?.sizeBytes ?? 0 }))
-    const exposed = judged.filter(({ level }) => level !== levels.proven)
-    const exposedBytes = exposed.reduce((sum, { bytes }) => sum + bytes, 0)
-    const survivors = groups.filter(({ pin }) => pin?.group.blocks !== 0).map((state) => survivorsOf(state, check))
-    sets.set(id, { ...worstOf(judged), exposedBytes, survivors })
-  }
+  for (const [id, groups] of Map.groupBy(states, ({ key }) => setOfKey(key))) sets.set(id, judgeSet(groups, check))
+
   return sets
+}
+
+function judgeSet(groups: Awaited<ReturnType<typeof statesOf>>, check: Check): GroupSet {
+  const judged = groups.map((state) => ({ ...exposureOfState(state, check), bytes: state.pin?.sizeBytes ?? 0 }))
+  const exposed = judged.filter(({ level }) => level !== levels.proven)
+  const exposedBytes = exposed.reduce((sum, { bytes }) => sum + bytes, 0)
+
+  const groupsWithBlocks = groups.filter(({ pin }) => pin?.group.blocks !== 0)
+  const survivors = groupsWithBlocks.map((state) => survivorsOf(state, check))
+  return { ...worstOf(judged), exposedBytes, survivors }
 }
 
 async function folderRisk(
@@ -341,15 +380,7 @@ async function folderRisk(
   const soleReads = ledger.soleReaderOf(...check.targets)
   const isPrivate = (id: string): boolean => ledger.state.folders.has(id)
 
-  const readerRisk = async (id: string): Promise<RiskFinding[]> => {
-    if (soleReads.includes(id)) return [findingOf('soleReader', 'loss', await recoverabilityOf(online, id, check))]
-
-    const readers = readersOf(components, id).map(({ peer }) => peer)
-    const heirs = readers.filter((peer) => !check.targets.has(peer))
-    if (heirs.length === readers.length) return []
-
-    return absentHeirs('soleReader', heirs, isAbsent(components.members, check))
-  }
+  const readerRisk = (id: string): Promise<RiskFinding[]> => lastReaderRisk(online, { id, soleReads }, check)
 
   const findings: RiskFinding[] = []
   for (const folder of all) {
@@ -373,6 +404,24 @@ async function folderRisk(
 
   const sources = all.filter(({ open }) => open?.access !== 'none').map((folder) => sourcesOf(online, folder, sets))
   return { checked: all.length + unreadableSets.length, findings: [...findings, ...encrypted.findings], sources }
+}
+
+/**
+ * The risk that no machine could read a private folder any more. `soleReads` lists the folders that only the lost
+ * machines can read. For another folder, it matters whether the surviving readers (its heirs) are reachable.
+ */
+async function lastReaderRisk(
+  online: Online,
+  { id, soleReads }: { id: string; soleReads: readonly string[] },
+  check: FolderCheck,
+): Promise<RiskFinding[]> {
+  if (soleReads.includes(id)) return [findingOf('soleReader', 'loss', await recoverabilityOf(online, id, check))]
+
+  const readers = readersOf(online.components, id).map(({ peer }) => peer)
+  const heirs = readers.filter((peer) => !check.targets.has(peer))
+  if (heirs.length === readers.length) return []
+
+  return absentHeirs('soleReader', heirs, isAbsent(online.components.members, check))
 }
 
 /** The risk to a folder's content. One that is not open here is read only if some of its groups are exposed. */
