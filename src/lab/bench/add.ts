@@ -27,24 +27,15 @@ export async function benchAdd({ directory, runs, sizeBytes, files, signal, say 
   for (let run = 0; run < runs; run++) {
     signal.throwIfAborted()
     say(`run ${run + 1} of ${runs}`)
-    const outputPath = (name: string) => join(directory, `${name}-${run}`)
+    const seconds = await timeRun({ file, folder, hasOpenssl, signal }, (name) => join(directory, `${name}-${run}`))
 
-    largeFileRate.ceiling.values.push(megabytes / (await copySeconds(file, outputPath('copied-large'))))
-    largeFileRate.values.push(megabytes / (await addSeconds(file, outputPath('home-large'), signal)))
-
-    smallFilesRate.ceiling.values.push(files / (await copySeconds(folder, outputPath('copied-small'))))
-    smallFilesRate.values.push(files / (await addSeconds(folder, outputPath('home-small'), signal)))
-    runningPeerRate.values.push(
-      files / (await addSeconds(folder, outputPath('home-running'), signal, { online: true })),
-    )
-
-    if (hasOpenssl) {
-      const seconds = await secondsOf(() => runProgram('openssl', ['dgst', '-sha256', file]))
-      hashingRate.values.push(megabytes / seconds)
-    }
-    byReferenceRate.values.push(
-      megabytes / (await addSeconds(file, outputPath('home-by'), signal, { reference: true })),
-    )
+    largeFileRate.ceiling.values.push(megabytes / seconds.copyLarge)
+    largeFileRate.values.push(megabytes / seconds.addLarge)
+    smallFilesRate.ceiling.values.push(files / seconds.copySmall)
+    smallFilesRate.values.push(files / seconds.addSmall)
+    runningPeerRate.values.push(files / seconds.addSmallOnline)
+    if (seconds.hash !== undefined) hashingRate.values.push(megabytes / seconds.hash)
+    byReferenceRate.values.push(megabytes / seconds.addByReference)
   }
 
   const peak: Figure = {
@@ -53,6 +44,23 @@ export async function benchAdd({ directory, runs, sizeBytes, files, signal, say 
     values: [process.resourceUsage().maxRSS / 1024],
   }
   return { bench: 'add', figures: [largeFileRate, smallFilesRate, runningPeerRate, byReferenceRate, peak] }
+}
+
+/** Returns the seconds that each operation took. They run one after another, each with its own output directory. */
+async function timeRun(
+  { file, folder, hasOpenssl, signal }: { file: string; folder: string; hasOpenssl: boolean; signal: AbortSignal },
+  outputPath: (name: string) => string,
+) {
+  const hashFile = () => runProgram('openssl', ['dgst', '-sha256', file])
+  return {
+    copyLarge: await copySeconds(file, outputPath('copied-large')),
+    addLarge: await addSeconds(file, outputPath('home-large'), signal),
+    copySmall: await copySeconds(folder, outputPath('copied-small')),
+    addSmall: await addSeconds(folder, outputPath('home-small'), signal),
+    addSmallOnline: await addSeconds(folder, outputPath('home-running'), signal, { online: true }),
+    hash: hasOpenssl ? await secondsOf(hashFile) : undefined,
+    addByReference: await addSeconds(file, outputPath('home-by'), signal, { reference: true }),
+  }
 }
 
 async function addSeconds(

@@ -59,155 +59,230 @@ interface Work {
   source: string
 }
 
+/** A program that takes part in a comparison. */
 interface Contender {
+  name: string
   fetch: OtherFetcher['fetch']
   /** The rate of each run. */
-  values: number[]
+  rates: number[]
+  /** The CPU time of each run, if it can be measured for this program. */
+  cpuSeconds: number[] | undefined
+  /** Once a program has failed, it is left out of the comparison. */
+  hasFailed: boolean
 }
 
 /** Times the fetch with potluck and with each installed program. Returns the rate, peak memory and CPU time. */
-async function compareFetch(
-  { directory, runs, signal, say }: BenchOptions,
-  { what, unit, units, source }: Work,
-  programs: Record<string, Start>,
-): Promise<Figure[]> {
+async function compareFetch(options: BenchOptions, work: Work, programs: Record<string, Start>): Promise<Figure[]> {
+  const { directory, runs, signal, say } = options
   await using scope = new Scope()
 
-  const ownRate: Figure = { what, unit, values: [], others: [] }
-  const cpuTime: Figure = { what: `${what}: CPU time of both sides`, unit: 's', values: [], others: [] }
-  const peakMemoryFigure = (who: string): Figure => ({
-    what: `${what}: peak memory of who ${who}`,
-    unit: 'MB',
-    values: [],
-  })
-  const fetcherMemory = peakMemoryFigure('fetches')
-  const serverMemory = peakMemoryFigure('serves')
+  const potluck = scope.use(new PotluckContender(signal))
+  await potluck.serve(work.source)
+  const others = await startOthers(programs, work.source, scope)
+  const contenders: Contender[] = [potluck, ...others]
 
-  const server = scope.use(new Role<FetchCommand, RoleAnswer>('fetch-role', signal))
-  const fetcher = scope.use(new Role<FetchCommand, RoleAnswer>('fetch-role', signal))
-  const serving = await server.ask({ role: 'serve', home: `${source}-server`, paths: [source] })
-  const common = { role: 'fetch', line: serving.line ?? '', rawAddress: '', cid: serving.cids?.[0] ?? '' } as const
-
-  const fetch = async (to: string) => {
-    const request = { ...common, home: `${to}-home`, output: to, settleMs, serverPid: server.pid }
-    const { seconds, peakRssBytes, cpuSeconds = 0 } = await fetcher.ask(request)
-
-    cpuTime.values.push(cpuSeconds)
-    // Record the peak memory of the first run only. Each run opens a new store in the same process, which still holds
-    // the memory of earlier runs.
-    if (fetcherMemory.values.length === 0) fetcherMemory.values.push(peakRssBytes / 1e6)
-    return seconds
-  }
-
-  // A program that fails is replaced by undefined, so that the others keep their indexes, which name their directories.
-  const contenders: (Contender | undefined)[] = [{ fetch, values: ownRate.values }]
-
-  for (const [name, start] of Object.entries(programs)) {
-    const command = await findProgram(name)
-    if (command === undefined) continue
-
-    const values: number[] = []
-    const program = name === 'syncthing' ? await syncthingName(command) : name
-    ownRate.others?.push({ what: program, values })
-
-    const other = scope.use(await start(command, `${source}-${name}`, source))
-    if (other.cpuSeconds) cpuTime.others?.push({ what: program, values: other.cpuSeconds })
-    contenders.push({ fetch: (to) => other.fetch(to), values })
-  }
-
-  const workload = unit === 'MB/s' ? 'large' : 'small'
+  const workload = work.unit === 'MB/s' ? 'large' : 'small'
   for (let run = 0; run < runs; run++) {
-    say(`${what}: run ${run + 1} of ${runs}`)
+    say(`${work.what}: run ${run + 1} of ${runs}`)
     for (const [at, contender] of contenders.entries()) {
       signal.throwIfAborted()
-      if (!contender) continue
+      if (contender.hasFailed) continue
 
-      const { fetch, values } = contender
       const to = join(directory, `${workload}-${run}-${at}`)
       await mkdir(to)
-
-      // Another program may time out on a busy machine. Drop it from the comparison and keep the other results.
-      const seconds = await fetch(to).catch((error: unknown) => {
-        const isPotluck = values === ownRate.values
-        if (isPotluck || signal.aborted) throw error
+      try {
+        contender.rates.push(work.units / (await contender.fetch(to)))
+      } catch (error) {
+        if (contender === potluck || signal.aborted) throw error
+        // Another program may time out on a busy machine. Keep the results of the rest.
         say(`one of the other programs failed and is left out of the comparison: ${sentenceOf(error)}`)
-      })
-
-      if (seconds !== undefined) {
-        values.push(units / seconds)
-      } else {
-        contenders[at] = undefined
-        ownRate.others = ownRate.others?.filter((other) => other.values !== values) ?? []
+        contender.hasFailed = true
       }
     }
   }
 
-  // A fetch without a CID does nothing, and only reports the process's peak memory.
-  const { peakRssBytes } = await server.ask({ role: 'fetch', home: '', line: '', rawAddress: '' })
-  serverMemory.values.push(peakRssBytes / 1e6)
-  cpuTime.others = cpuTime.others?.filter(({ values }) => values.length === runs) ?? []
+  return fetchFigures(work, { potluck, others, runs, serverPeakBytes: await potluck.serverPeakBytes() })
+}
 
-  const hasCpuTimes = !cpuTime.values.includes(0)
-  return hasCpuTimes ? [ownRate, fetcherMemory, serverMemory, cpuTime] : [ownRate, fetcherMemory, serverMemory]
+/** Two potluck processes: one serves the files, and the other fetches them. */
+class PotluckContender implements Contender {
+  readonly name = 'potluck'
+  readonly rates: number[] = []
+  readonly cpuSeconds: number[] = []
+  /** The fetching process's peak memory after each run. */
+  readonly fetcherPeakBytes: number[] = []
+  hasFailed = false
+  readonly #server: Role<FetchCommand, RoleAnswer>
+  readonly #fetcher: Role<FetchCommand, RoleAnswer>
+  /** The server's invite, and the CID of the served files. */
+  #served = { line: '', cid: '' }
+
+  constructor(signal: AbortSignal) {
+    this.#server = new Role('fetch-role', signal)
+    this.#fetcher = new Role('fetch-role', signal)
+  }
+
+  async serve(source: string): Promise<void> {
+    const { line, cids } = await this.#server.ask({ role: 'serve', home: `${source}-server`, paths: [source] })
+    this.#served = { line: line ?? '', cid: cids?.[0] ?? '' }
+  }
+
+  async fetch(to: string): Promise<number> {
+    const answer = await this.#fetcher.ask({
+      role: 'fetch',
+      ...this.#served,
+      rawAddress: '',
+      home: `${to}-home`,
+      output: to,
+      settleMs,
+      serverPid: this.#server.pid,
+    })
+
+    this.cpuSeconds.push(answer.cpuSeconds ?? 0)
+    this.fetcherPeakBytes.push(answer.peakRssBytes)
+    return answer.seconds
+  }
+
+  async serverPeakBytes(): Promise<number> {
+    // A fetch without a CID does nothing, and only reports the process's peak memory.
+    const { peakRssBytes } = await this.#server.ask({ role: 'fetch', home: '', line: '', rawAddress: '' })
+    return peakRssBytes
+  }
+
+  [Symbol.dispose](): void {
+    this.#fetcher[Symbol.dispose]()
+    this.#server[Symbol.dispose]()
+  }
+}
+
+/** Starts those of the programs that are installed. */
+async function startOthers(programs: Record<string, Start>, source: string, scope: Scope): Promise<Contender[]> {
+  const others: Contender[] = []
+  for (const [program, start] of Object.entries(programs)) {
+    const command = await findProgram(program)
+    if (command === undefined) continue
+
+    const name = program === 'syncthing' ? await syncthingName(command) : program
+    const other = scope.use(await start(command, `${source}-${program}`, source))
+    others.push({ name, fetch: (to) => other.fetch(to), rates: [], cpuSeconds: other.cpuSeconds, hasFailed: false })
+  }
+  return others
+}
+
+interface FetchResults {
+  potluck: PotluckContender
+  others: readonly Contender[]
+  runs: number
+  serverPeakBytes: number
+}
+
+function fetchFigures({ what, unit }: Work, { potluck, others, runs, serverPeakBytes }: FetchResults): Figure[] {
+  const otherRates = others
+    .filter(({ hasFailed }) => !hasFailed)
+    .map(({ name, rates }) => ({ what: name, values: rates }))
+  // Report the peak memory of the first run only. Each run opens a new store in the same process, which still holds
+  // the memory of earlier runs.
+  const fetcherMegabytes = potluck.fetcherPeakBytes.slice(0, 1).map((bytes) => bytes / 1e6)
+
+  const figures: Figure[] = [
+    { what, unit, values: potluck.rates, others: otherRates },
+    { what: `${what}: peak memory of who fetches`, unit: 'MB', values: fetcherMegabytes },
+    { what: `${what}: peak memory of who serves`, unit: 'MB', values: [serverPeakBytes / 1e6] },
+  ]
+
+  const hasCpuTimes = !potluck.cpuSeconds.includes(0)
+  if (!hasCpuTimes) return figures
+
+  const otherCpuTimes = []
+  for (const { name, cpuSeconds } of others) {
+    if (cpuSeconds?.length === runs) otherCpuTimes.push({ what: name, values: cpuSeconds })
+  }
+  figures.push({
+    what: `${what}: CPU time of both sides`,
+    unit: 's',
+    values: potluck.cpuSeconds,
+    others: otherCpuTimes,
+  })
+  return figures
 }
 
 export async function benchEtcd(options: BenchOptions): Promise<BenchResult> {
   return { bench: 'etcd', figures: await compareRecords(options) }
 }
 
+/** One run's measurements of record writes. The rates are in writes per second. */
+interface WriteResults {
+  parallelRate: number
+  serialRate: number
+  /** The 99th percentile of the latency, at half of `parallelRate`. */
+  latencyMs: number
+  swapRate: number
+  creationRate: number
+}
+
 async function compareRecords({ directory, runs, signal, say }: BenchOptions): Promise<Figure[]> {
   const command = await findProgram('etcd')
-  const figure = (what: string, unit: Figure['unit']) => {
-    const beside = { what: 'etcd', values: [] as number[] }
-    return { what, unit, values: [] as number[], others: command === undefined ? [] : [beside], beside }
-  }
-
-  const parallelWrites = figure(`quorum writes, ${inFlight} in flight`, 'writes/s')
-  const serialWrites = figure('quorum writes, one at a time', 'writes/s')
-  const swaps = figure('compare-and-set on one name, one at a time', 'writes/s')
-  const creations = figure('compare-and-set on new names, one at a time', 'writes/s')
-  const writeLatency = figure('quorum writes at half that load, p99', 'ms')
+  const ownResults: WriteResults[] = []
+  const etcdResults: WriteResults[] = []
 
   for (let run = 0; run < runs; run++) {
     say(`records: run ${run + 1} of ${runs}`)
-    {
-      using cluster = startCluster(join(directory, `records-${run}`), signal)
-      for (const name of ['a', 'b', 'c']) await cluster.join(name, capacity)
-      const { role } = cluster.members[0]!
-      const closedLoopRate = async (lanes: number, work: RecordsWork = 'write') =>
-        (await role.ask({ do: 'closed', work, inFlight: lanes, durationMs })).perSecond!
-
-      // The first loop warms up.
-      await closedLoopRate(inFlight)
-      const perSecond = await closedLoopRate(inFlight)
-      parallelWrites.values.push(perSecond)
-      serialWrites.values.push(await closedLoopRate(1))
-
-      const halfLoad = { do: 'open-loop', work: 'write', perSecond: perSecond / 2, durationMs } as const
-      writeLatency.values.push(p99((await role.ask(halfLoad)).tookMs!))
-      swaps.values.push(await closedLoopRate(1, 'swap'))
-      creations.values.push(await closedLoopRate(1, 'create'))
-    }
-
-    if (command === undefined) continue
-    await using etcd = await startEtcd(command, join(directory, `etcd-${run}`))
-
-    let writeCount = 0
-    const write = () => etcd.write(`key-${writeCount++}`, new Uint8Array(100))
-    // The first loop warms up.
-    await closedLoop(systemClock, { inFlight, durationMs }, write)
-    const perSecond = await closedLoop(systemClock, { inFlight, durationMs }, write)
-    parallelWrites.beside.values.push(perSecond)
-    serialWrites.beside.values.push(await closedLoop(systemClock, { inFlight: 1, durationMs }, write))
-    writeLatency.beside.values.push(p99(await openLoop(systemClock, { perSecond: perSecond / 2, durationMs }, write)))
-
-    let version = 0
-    const serial = { inFlight: 1, durationMs }
-    const swap = () => etcd.swap('lock', version++, new Uint8Array(100))
-    const create = () => etcd.swap(`key-${writeCount++}`, 0, new Uint8Array(100))
-    swaps.beside.values.push(await closedLoop(systemClock, serial, swap))
-    creations.beside.values.push(await closedLoop(systemClock, serial, create))
+    ownResults.push(await measureOwnWrites(join(directory, `records-${run}`), signal))
+    if (command !== undefined) etcdResults.push(await measureEtcdWrites(command, join(directory, `etcd-${run}`)))
   }
 
-  return [parallelWrites, serialWrites, writeLatency, swaps, creations]
+  const figure = (what: string, unit: Figure['unit'], key: keyof WriteResults) => {
+    const values = ownResults.map((results) => results[key])
+    const beside = { what: 'etcd', values: etcdResults.map((results) => results[key]) }
+    return { what, unit, values, others: command === undefined ? [] : [beside], beside }
+  }
+  return [
+    figure(`quorum writes, ${inFlight} in flight`, 'writes/s', 'parallelRate'),
+    figure('quorum writes, one at a time', 'writes/s', 'serialRate'),
+    figure('quorum writes at half that load, p99', 'ms', 'latencyMs'),
+    figure('compare-and-set on one name, one at a time', 'writes/s', 'swapRate'),
+    figure('compare-and-set on new names, one at a time', 'writes/s', 'creationRate'),
+  ]
+}
+
+async function measureOwnWrites(directory: string, signal: AbortSignal): Promise<WriteResults> {
+  using cluster = startCluster(directory, signal)
+  for (const name of ['a', 'b', 'c']) await cluster.join(name, capacity)
+  const { role } = cluster.members[0]!
+  const closedLoopRate = async (lanes: number, work: RecordsWork = 'write') =>
+    (await role.ask({ do: 'closed', work, inFlight: lanes, durationMs })).perSecond!
+
+  // The first loop warms up.
+  await closedLoopRate(inFlight)
+  const parallelRate = await closedLoopRate(inFlight)
+  const serialRate = await closedLoopRate(1)
+
+  const halfLoad = await role.ask({ do: 'open-loop', work: 'write', perSecond: parallelRate / 2, durationMs })
+  const latencyMs = p99(halfLoad.tookMs!)
+
+  const swapRate = await closedLoopRate(1, 'swap')
+  const creationRate = await closedLoopRate(1, 'create')
+  return { parallelRate, serialRate, latencyMs, swapRate, creationRate }
+}
+
+async function measureEtcdWrites(command: string, directory: string): Promise<WriteResults> {
+  await using etcd = await startEtcd(command, directory)
+  let writeCount = 0
+  let version = 0
+  const write = () => etcd.write(`key-${writeCount++}`, new Uint8Array(100))
+  const swap = () => etcd.swap('lock', version++, new Uint8Array(100))
+  const create = () => etcd.swap(`key-${writeCount++}`, 0, new Uint8Array(100))
+  const parallel = { inFlight, durationMs }
+  const serial = { inFlight: 1, durationMs }
+
+  // The first loop warms up.
+  await closedLoop(systemClock, parallel, write)
+  const parallelRate = await closedLoop(systemClock, parallel, write)
+  const serialRate = await closedLoop(systemClock, serial, write)
+
+  const latencyMs = p99(await openLoop(systemClock, { perSecond: parallelRate / 2, durationMs }, write))
+
+  const swapRate = await closedLoop(systemClock, serial, swap)
+  const creationRate = await closedLoop(systemClock, serial, create)
+  return { parallelRate, serialRate, latencyMs, swapRate, creationRate }
 }

@@ -101,43 +101,68 @@ async function measure(
   ] as const
 
   for (const { name, paths, bytes } of workloads) {
-    const sourceRoot = join(directory, name, '0')
-    const targetRoot = join(directory, name, '1')
-    const parents = new Set(paths.map((path) => join(sourceRoot, path, '..')))
-    for (const parent of parents) await mkdir(parent, { recursive: true })
-    await mkdir(targetRoot, { recursive: true })
-    for (const path of paths) await writeFile(join(sourceRoot, path), randomBytes(bytes))
-
-    await pair.open(0, name, sourceRoot)
-    await until(() => pair.isReady(0, name), signal, 200)
-
-    const startedMs = systemClock.monotonicMs()
-    await pair.open(1, name, targetRoot)
-    // Poll less often for many files, because counting them takes CPU time from the measured processes.
-    const everyMs = name === 'many' ? 250 : 25
-    await until(async () => (await countOf(targetRoot)) >= paths.length, signal, everyMs)
-    report(name, (systemClock.monotonicMs() - startedMs) / 1_000)
+    const roots = rootsOf(directory, name)
+    await writeFiles(roots, paths, bytes)
+    report(name, await timeFirstCopy(pair, { name, roots, fileCount: paths.length }, signal))
   }
 
-  const sourceRoot = join(directory, 'many', '0')
-  const targetRoot = join(directory, 'many', '1')
   await until(() => pair.isReady(1, 'many'), signal, 200)
-
-  const delays: number[] = []
   const editCount = isSlow ? 2 : changeCount
+  report('change', median(await timeEdits(directory, editCount, signal)))
+}
+
+/** The directories of one folder on the sending and on the receiving machine. */
+interface Roots {
+  source: string
+  target: string
+}
+
+function rootsOf(directory: string, name: string): Roots {
+  return { source: join(directory, name, '0'), target: join(directory, name, '1') }
+}
+
+/** Fills the source with random files, and creates the empty target. */
+async function writeFiles({ source, target }: Roots, paths: readonly string[], bytes: number): Promise<void> {
+  const parents = new Set(paths.map((path) => join(source, path, '..')))
+  for (const parent of parents) await mkdir(parent, { recursive: true })
+  await mkdir(target, { recursive: true })
+  for (const path of paths) await writeFile(join(source, path), randomBytes(bytes))
+}
+
+/** Opens the folder on both machines, and returns the seconds that the second one needs to get all files. */
+async function timeFirstCopy(
+  pair: Pair,
+  { name, roots, fileCount }: { name: string; roots: Roots; fileCount: number },
+  signal: AbortSignal,
+): Promise<number> {
+  await pair.open(0, name, roots.source)
+  await until(() => pair.isReady(0, name), signal, 200)
+
+  const startedMs = systemClock.monotonicMs()
+  await pair.open(1, name, roots.target)
+  // Poll less often for many files, because counting them takes CPU time from the measured processes.
+  const everyMs = name === 'many' ? 250 : 25
+  await until(async () => (await countOf(roots.target)) >= fileCount, signal, everyMs)
+  return (systemClock.monotonicMs() - startedMs) / 1_000
+}
+
+/** Replaces one file of the folder `many` repeatedly, and returns the milliseconds that each edit took to arrive. */
+async function timeEdits(directory: string, editCount: number, signal: AbortSignal): Promise<number[]> {
+  const { source, target } = rootsOf(directory, 'many')
+  const delays: number[] = []
   for (let change = 0; change < editCount; change++) {
     await sleep(systemClock, 1_000 + 100 * change, signal)
     const text = `change ${change}`
     await writeFile(join(directory, 'new'), text)
 
     const startedMs = systemClock.monotonicMs()
-    await rename(join(directory, 'new'), join(sourceRoot, '0', '0'))
-    const hasArrived = async () => (await readFile(join(targetRoot, '0', '0'), 'utf8').catch(() => '')) === text
+    await rename(join(directory, 'new'), join(source, '0', '0'))
+    const hasArrived = async () => (await readFile(join(target, '0', '0'), 'utf8').catch(() => '')) === text
     await until(hasArrived, signal, pollMs)
     delays.push(systemClock.monotonicMs() - startedMs)
   }
 
-  report('change', median(delays))
+  return delays
 }
 
 /**

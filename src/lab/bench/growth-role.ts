@@ -147,9 +147,8 @@ async function share(command: GrowthCommand & { do: 'share' }): Promise<void> {
 }
 
 async function status(): Promise<GrowthAnswer> {
-  for await (const { cid, state, why, files, conflicts, replication, lastScan = null } of peer.folders.status(
-    defaultFolderName,
-  )) {
+  for await (const info of peer.folders.status(defaultFolderName)) {
+    const { cid, state, why, files, conflicts, replication, lastScan = null } = info
     const safeCopies = replication?.state === 'safe' ? replication.copies : 0
     const reasons = [state, why, replication?.state, replication?.why].filter(Boolean).join(', ')
     const isSyncing = state === 'syncing'

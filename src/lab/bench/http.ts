@@ -22,62 +22,111 @@ const smallFileCount = 500
 const remoteBytes = 4 << 20
 const durationMs = 4_000
 
+/** An HTTP server under test, and its rates: one value for each run. */
+interface MeasuredServer {
+  address: string
+  megabytesPerSecond: number[]
+  filesPerSecond: number[]
+}
+
+/** The times to the first byte of a file on another machine: one value for each run. */
+interface FirstByteTimes {
+  gatewayMs: number[]
+  catMs: number[]
+}
+
 export async function benchHttp({ directory, runs, sizeBytes, signal, say }: BenchOptions): Promise<BenchResult> {
   await using scope = new Scope()
   const servedDirectory = join(directory, 'served')
-  await mkdir(servedDirectory)
-  await largeFile(servedDirectory, sizeBytes)
-  for (let at = 0; at < smallFileCount; at++)
-    await writeFile(join(servedDirectory, `${at}`), randomFillSync(new Uint8Array(smallBytes)))
+  await writeServedFiles(servedDirectory, sizeBytes)
 
-  const server = join(directory, 'server')
-  const reader = join(directory, 'reader')
-  const { gateway } = scope.use(await startPeer(server, signal))
-  const cid = await add(server, servedDirectory)
-  const nginx = await findNginx()
-  const nginxServer = nginx === undefined ? undefined : scope.use(await startNginx(nginx, directory, servedDirectory))
+  const serverHome = join(directory, 'server')
+  const { gateway } = scope.use(await startPeer(serverHome, signal))
+  const cid = await add(serverHome, servedDirectory)
+  const ours = measuredServer(`${gateway}/ipfs/${cid}`)
+  const nginx = await startNginxIfInstalled(directory, servedDirectory, scope)
+  const servers = nginx ? [ours, nginx] : [ours]
 
-  const figure = (what: string, unit: Figure['unit'], other: string) => {
-    const others = [{ what: other, values: [] as number[] }]
-    return { what, unit, values: [] as number[], others }
-  }
-  const large = figure('one large file', 'MB/s', 'nginx')
-  const small = figure(`4 KiB files, ${connections} connections`, 'files/s', 'nginx')
-  const firstByteTime = figure('first byte of a file that another machine has', 'ms', 'cat')
+  const readerHome = join(directory, 'reader')
+  await joinCluster(serverHome, readerHome)
+  const reader = scope.use(await startPeer(readerHome, signal))
 
-  const servers = [{ address: `${gateway}/ipfs/${cid}`, largeRates: large.values, smallRates: small.values }]
-  if (nginxServer)
-    servers.push({
-      address: nginxServer.address,
-      largeRates: large.others[0]!.values,
-      smallRates: small.others[0]!.values,
-    })
-
-  await joinCluster(server, reader)
-  const readerPeer = scope.use(await startPeer(reader, signal))
-
+  const firstByteTimes: FirstByteTimes = { gatewayMs: [], catMs: [] }
   for (let at = 0; at < runs; at++) {
     say(`run ${at + 1} of ${runs}`)
-    for (const { address, largeRates, smallRates } of servers) {
+    for (const server of servers) {
       signal.throwIfAborted()
-      const seconds = await secondsOf(() => read(`${address}/large`))
-      largeRates.push(sizeBytes / 1e6 / seconds)
-      smallRates.push(await filesPerSecond(address))
+      const seconds = await secondsOf(() => read(`${server.address}/large`))
+      server.megabytesPerSecond.push(sizeBytes / 1e6 / seconds)
+      server.filesPerSecond.push(await filesPerSecond(server.address))
     }
 
-    const viaCat = await addRandomFile(server, directory)
-    const viaGateway = await addRandomFile(server, directory)
-    const catSeconds = await secondsOf(() =>
-      firstByte(`${readerPeer.api}/api/v1/cat`, { ref: viaCat }, readerPeer.token),
-    )
-    const gatewaySeconds = await secondsOf(() => firstByte(`${readerPeer.gateway}/ipfs/${viaGateway}`))
-    firstByteTime.others[0]!.values.push(catSeconds * 1_000)
-    firstByteTime.values.push(gatewaySeconds * 1_000)
+    const { gatewayMs, catMs } = await timeFirstBytes(reader, serverHome, directory)
+    firstByteTimes.catMs.push(catMs)
+    firstByteTimes.gatewayMs.push(gatewayMs)
   }
 
-  const withNginxIfRun = ({ others, ...rest }: ReturnType<typeof figure>): Figure =>
-    nginxServer ? { ...rest, others } : rest
-  return { bench: 'http', figures: [withNginxIfRun(large), withNginxIfRun(small), firstByteTime] }
+  return { bench: 'http', figures: figuresOf(ours, nginx, firstByteTimes) }
+}
+
+async function writeServedFiles(directory: string, largeBytes: number): Promise<void> {
+  await mkdir(directory)
+  await largeFile(directory, largeBytes)
+  for (let at = 0; at < smallFileCount; at++) {
+    await writeFile(join(directory, `${at}`), randomFillSync(new Uint8Array(smallBytes)))
+  }
+}
+
+function measuredServer(address: string): MeasuredServer {
+  return { address, megabytesPerSecond: [], filesPerSecond: [] }
+}
+
+async function startNginxIfInstalled(
+  directory: string,
+  servedDirectory: string,
+  scope: Scope,
+): Promise<MeasuredServer | undefined> {
+  const command = await findNginx()
+  if (command === undefined) return undefined
+
+  const { address } = scope.use(await startNginx(command, directory, servedDirectory))
+  return measuredServer(address)
+}
+
+/** Each way of reading gets a new file, so that the reader has to fetch it from the server. */
+async function timeFirstBytes(
+  reader: RunningPeer,
+  serverHome: string,
+  directory: string,
+): Promise<{ gatewayMs: number; catMs: number }> {
+  const viaCat = await addRandomFile(serverHome, directory)
+  const viaGateway = await addRandomFile(serverHome, directory)
+
+  const catSeconds = await secondsOf(() => firstByte(`${reader.api}/api/v1/cat`, { ref: viaCat }, reader.token))
+  const gatewaySeconds = await secondsOf(() => firstByte(`${reader.gateway}/ipfs/${viaGateway}`))
+  return { gatewayMs: gatewaySeconds * 1_000, catMs: catSeconds * 1_000 }
+}
+
+function figuresOf(ours: MeasuredServer, nginx: MeasuredServer | undefined, times: FirstByteTimes): Figure[] {
+  const large: Figure = {
+    what: 'one large file',
+    unit: 'MB/s',
+    values: ours.megabytesPerSecond,
+    ...(nginx && { others: [{ what: 'nginx', values: nginx.megabytesPerSecond }] }),
+  }
+  const small: Figure = {
+    what: `4 KiB files, ${connections} connections`,
+    unit: 'files/s',
+    values: ours.filesPerSecond,
+    ...(nginx && { others: [{ what: 'nginx', values: nginx.filesPerSecond }] }),
+  }
+  const firstByteTime: Figure = {
+    what: 'first byte of a file that another machine has',
+    unit: 'ms',
+    values: times.gatewayMs,
+    others: [{ what: 'cat', values: times.catMs }],
+  }
+  return [large, small, firstByteTime]
 }
 
 interface RunningPeer extends AsyncDisposable {

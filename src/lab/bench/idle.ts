@@ -49,26 +49,35 @@ export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
     }
   })
 
-  const costs = [
-    { what: 'processor time', unit: '%', key: 'cpuMs', factor: 100 },
-    { what: 'sent, without TCP headers', unit: 'kB/h', key: 'sentBytes', factor: hourMs / 1e3 },
-    { what: 'written to files', unit: 'kB/h', key: 'writtenBytes', factor: hourMs / 1e3 },
-  ] as const
+  return { bench: 'idle', figures: figuresOf(periods, batchUsages, periodMs) }
+}
+
+/** The reported costs. `factor` converts the usage `key` per millisecond to `unit`. */
+const costs = [
+  { what: 'processor time', unit: '%', key: 'cpuMs', factor: 100 },
+  { what: 'sent, without TCP headers', unit: 'kB/h', key: 'sentBytes', factor: hourMs / 1e3 },
+  { what: 'written to files', unit: 'kB/h', key: 'writtenBytes', factor: hourMs / 1e3 },
+] as const
+
+/** `periods` has each machine's usage in each idle period, and `batchUsages` its usage in all batches of a day. */
+function figuresOf(periods: Usage[][], batchUsages: Usage[], periodMs: number): Figure[] {
   // A day consists of the measured batches, and the time between them, which costs as much as an idle period.
   const betweenMs = Math.max(0, dayMs - batchesPerDay * periodMs)
   const perMachine: Figure[] = []
   const overDay: Figure[] = []
-  for (const { what, unit, key, factor } of costs) {
-    const mean = (usages: Usage[]): number =>
-      (factor * usages.reduce((sum, usage) => sum + usage[key], 0)) / usages.length
-    const rates = periods.map((usages) => mean(usages) / periodMs)
-    const dayRates = rates.map((rate) => (rate * betweenMs + mean(batchUsages)) / dayMs)
 
-    perMachine.push({ what: `${what}, per machine`, unit, values: rates })
+  for (const { what, unit, key, factor } of costs) {
+    const meanCost = (usages: Usage[]): number => {
+      const total = usages.reduce((sum, usage) => sum + usage[key], 0)
+      return (factor * total) / usages.length
+    }
+    const idleRates = periods.map((usages) => meanCost(usages) / periodMs)
+    const dayRates = idleRates.map((rate) => (rate * betweenMs + meanCost(batchUsages)) / dayMs)
+
+    perMachine.push({ what: `${what}, per machine`, unit, values: idleRates })
     overDay.push({ what: `${what}, over a day with its batches`, unit, values: dayRates })
   }
-
-  return { bench: 'idle', figures: [...perMachine, ...overDay] }
+  return [...perMachine, ...overDay]
 }
 
 async function setUp(machines: Machine[], { directory, folders, files, signal, say }: IdleOptions): Promise<void> {
@@ -88,9 +97,11 @@ async function setUp(machines: Machine[], { directory, folders, files, signal, s
       const path = join(directory, `${at}`, name)
       await mkdir(path, { recursive: true })
       if (at === 0) await writeTree(path, { files: Math.ceil(files / folders), fileBytes: 4_096, signal })
-      const open = (): Promise<string | undefined> =>
-        machine.ask({ do: at === 0 ? 'share' : 'open', name, path }).then(() => undefined, String)
-      await waitFor('the folder to open', open, waiting)
+
+      // Repeat the command until it succeeds, since the other machines learn of a new folder only after a moment.
+      const command = { do: at === 0 ? 'share' : 'open', name, path } as const
+      const obstacle = (): Promise<string | undefined> => machine.ask(command).then(() => undefined, String)
+      await waitFor('the folder to open', obstacle, waiting)
     }
   }
 

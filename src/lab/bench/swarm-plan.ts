@@ -35,64 +35,100 @@ export interface Round {
 /** The number of running peers whose addresses a new peer starts with. */
 const bootstrapCount = 3
 
+/** The network at the start of a round. */
+interface Swarm {
+  roll: RunningPeers
+  contents: Contents
+  processes: number
+  random: Random
+}
+
 /** Returns one list of steps per process. The steps of each kind are spread evenly over the round. */
-export function planRound(
-  {
-    roll: runningPeers,
-    contents,
-    processes,
-    random,
-  }: { roll: RunningPeers; contents: Contents; processes: number; random: Random },
-  { durationMs, kills, starts, asks }: Round,
-): Step[][] {
-  const plan: Step[][] = Array.from({ length: processes }, () => [])
-  const addStep = (peer: PeerId, step: Step) => plan[runningPeers.get(peer)!.process]!.push(step)
-  // Calls `take` `count` times, each with a random time in its own equal part of the round.
-  const spread = (count: number, take: (atMs: number) => void) => {
-    for (let index = 0; index < count; index++) take(((index + random.unit()) * durationMs) / count)
+export function planRound(swarm: Swarm, { durationMs, kills, starts, asks }: Round): Step[][] {
+  const order = shuffled([...swarm.roll.keys()], swarm.random)
+  const planner = new Planner(swarm, { durationMs, staying: order.slice(kills) })
+
+  planner.planKills(order.slice(0, kills))
+  planner.planStarts(starts)
+  planner.planAnnouncements(asks.announce)
+  planner.planFinds(asks.find)
+  planner.planClosest(asks.closest)
+  return planner.stepsByProcess.map((steps) => steps.sort((a, b) => a.atMs - b.atMs))
+}
+
+class Planner {
+  readonly stepsByProcess: Step[][]
+  readonly #swarm: Swarm
+  readonly #durationMs: number
+  /** The peers that survive the round. */
+  readonly #staying: readonly PeerId[]
+
+  constructor(swarm: Swarm, { durationMs, staying }: { durationMs: number; staying: readonly PeerId[] }) {
+    this.stepsByProcess = Array.from({ length: swarm.processes }, () => [])
+    this.#swarm = swarm
+    this.#durationMs = durationMs
+    this.#staying = staying
   }
 
-  const order = shuffled([...runningPeers.keys()], random)
-  const killed = order.slice(0, kills)
-  const staying = order.slice(kills)
-  const stayingSet = new Set(staying)
-  const findableContents = [...contents].filter(([, announcer]) => stayingSet.has(announcer))
-  const pickStayingPeer = () => pick(random, staying)
-
-  spread(killed.length, (atMs) => {
-    const peer = killed.pop()!
-    addStep(peer, { atMs, do: 'kill', peer })
-  })
-
-  let startCount = 0
-  spread(starts, (atMs) => {
-    const contacts = shuffled(staying, random).slice(0, bootstrapCount)
-    const bootstrap = contacts.map((peer) => runningPeers.get(peer)!.address)
-    plan[startCount % processes]!.push({ atMs, do: 'start', bootstrap })
-    startCount++
-  })
-
-  let content = contents.size === 0 ? 0 : Math.max(...contents.keys()) + 1
-  spread(asks.announce, (atMs) => {
-    const peer = pickStayingPeer()
-    addStep(peer, { atMs, do: 'announce', peer, content: content++ })
-  })
-
-  if (findableContents.length > 0) {
-    spread(asks.find, (atMs) => {
-      const [soughtContent, announcer] = pick(random, findableContents)
-      const others = staying.filter((other) => other !== announcer)
-      const peer = pick(random, others)
-      addStep(peer, { atMs, do: 'find', peer, content: soughtContent, announcer })
-    })
+  planKills(peers: readonly PeerId[]): void {
+    for (const [index, peer] of peers.toReversed().entries()) {
+      this.#add({ atMs: this.#timeOf(index, peers.length), do: 'kill', peer })
+    }
   }
 
-  spread(asks.closest, (atMs) => {
-    const peer = pickStayingPeer()
-    addStep(peer, { atMs, do: 'closest', peer, content: Math.floor(random.unit() * 2 ** 32) })
-  })
+  /** The processes take turns to start a peer. */
+  planStarts(count: number): void {
+    const { roll, processes, random } = this.#swarm
+    for (let index = 0; index < count; index++) {
+      const atMs = this.#timeOf(index, count)
+      const contacts = shuffled(this.#staying, random).slice(0, bootstrapCount)
+      const bootstrap = contacts.map((peer) => roll.get(peer)!.address)
+      this.stepsByProcess[index % processes]!.push({ atMs, do: 'start', bootstrap })
+    }
+  }
 
-  return plan.map((steps) => steps.sort((a, b) => a.atMs - b.atMs))
+  planAnnouncements(count: number): void {
+    const { contents, random } = this.#swarm
+    const firstNewContent = contents.size === 0 ? 0 : Math.max(...contents.keys()) + 1
+    for (let index = 0; index < count; index++) {
+      const atMs = this.#timeOf(index, count)
+      this.#add({ atMs, do: 'announce', peer: pick(random, this.#staying), content: firstNewContent + index })
+    }
+  }
+
+  planFinds(count: number): void {
+    const { contents, random } = this.#swarm
+    const staying = new Set(this.#staying)
+    const findableContents = [...contents].filter(([, announcer]) => staying.has(announcer))
+    if (findableContents.length === 0) return
+
+    for (let index = 0; index < count; index++) {
+      const atMs = this.#timeOf(index, count)
+      const [content, announcer] = pick(random, findableContents)
+      const others = this.#staying.filter((other) => other !== announcer)
+      this.#add({ atMs, do: 'find', peer: pick(random, others), content, announcer })
+    }
+  }
+
+  planClosest(count: number): void {
+    const { random } = this.#swarm
+    for (let index = 0; index < count; index++) {
+      const atMs = this.#timeOf(index, count)
+      const peer = pick(random, this.#staying)
+      this.#add({ atMs, do: 'closest', peer, content: Math.floor(random.unit() * 2 ** 32) })
+    }
+  }
+
+  /** Divides the round into `count` equal parts, and returns a random time in the part `index`. */
+  #timeOf(index: number, count: number): number {
+    return ((index + this.#swarm.random.unit()) * this.#durationMs) / count
+  }
+
+  /** Gives a step to the process that runs its peer. */
+  #add(step: Step & { peer: PeerId }): void {
+    const { process } = this.#swarm.roll.get(step.peer)!
+    this.stepsByProcess[process]!.push(step)
+  }
 }
 
 /** The DHT key (a multihash) of the content with this number. */

@@ -49,67 +49,122 @@ export async function benchWork({ rows = kinds, ...options }: WorkOptions): Prom
 }
 
 async function measure(kind: string, options: WorkOptions, recordValue: RecordValue): Promise<void> {
-  const { directory, files, runs, periodMs, signal, say } = options
-  using stack = new DisposableStack()
-  const machines = [0, 1, 2].map(() => stack.use(new Machine(signal)))
-  const homes = machines.map((_, at) => join(directory, `home-${at}`))
-  const author = machines[0]!
-  const path = join(directory, 'files-0')
-  const waitForAll = async (): Promise<void> => {
-    for (const machine of machines) await machine.ask({ do: 'wait' })
-  }
-
-  say(`${kind}: sharing ${files} files`)
-  await writeTree(join(path, 'tree-0'), { files, fileBytes: 4_096, signal })
-  for (const [at, home] of homes.entries()) {
-    const invite = at > 0 ? await author.ask({ do: 'invite' }) : undefined
-    await machines[at]!.ask({ do: 'start', home, line: invite?.line })
-  }
-  await waitForAll()
-
-  await author.ask({ do: 'share', path, isPrivate: kind === 'private', lean: kind === 'lean' })
-  const readers = kind === 'holder' ? [1] : [1, 2]
-  for (const at of readers) await machines[at]!.ask({ do: 'open', path: join(directory, `files-${at}`) })
-  await waitForAll()
-  await sleep(systemClock, periodMs, signal)
+  const { runs, say } = options
+  using scenario = new Scenario(kind, options, recordValue)
+  await scenario.setUp()
 
   for (let run = 1; run <= runs; run++) {
     say(`${kind}: saves, run ${run} of ${runs}`)
-    const usages = await usageDuring(machines, async () => {
-      for (let count = 0; count < saveCount; count++) {
-        await writeFile(join(path, 'letter'), randomBytes(saveBytes + count))
-        await sleep(systemClock, periodMs / saveCount, signal)
-      }
-      await author.ask({ do: 'wait' })
-    })
-
-    recordValue(`CPU time of ${saveCount} saves`, 's', total(usages, 'cpuMs') / 1e3)
-    recordValue('catalog commits of one save', 'commits', total(usages, 'commits') / saveCount)
-    recordValue('written to files for one save', 'MB', total(usages, 'writtenBytes') / saveCount / 1e6)
-    recordValue('sent for one save, without TCP headers', 'kB', total(usages, 'sentBytes') / saveCount / 1e3)
+    await scenario.measureSaves()
   }
 
   if (kind !== 'plain') return
 
   for (let run = 1; run <= runs; run++) {
     say(`${kind}: rename and restart, run ${run} of ${runs}`)
-    // Reset the memory peaks.
-    for (const machine of machines) machine.takePeakBytes()
-    const move = (): Promise<void> => rename(join(path, `tree-${run - 1}`), join(path, `tree-${run}`)).then(waitForAll)
-    const renaming = await usageDuring(machines, move)
-    recordValue('CPU time of renaming all files', 's', total(renaming, 'cpuMs') / 1e3)
-    const peaks = machines.map((machine) => machine.takePeakBytes())
-    recordValue('peak private memory meanwhile', 'MB', Math.max(...peaks) / 1e6)
+    await scenario.measureRename(`tree-${run - 1}`, `tree-${run}`)
+    await scenario.measureRestart()
+  }
+}
 
-    await machines.pop()!.ask({ do: 'stop' })
-    const restarted = stack.use(new Machine(signal))
-    const usages = await usageDuring(machines, async () => {
-      await restarted.ask({ do: 'start', home: homes[2]! })
+/** Three machines with one folder. The first machine, the author, makes all changes. */
+class Scenario {
+  readonly #kind: string
+  readonly #options: WorkOptions
+  readonly #record: RecordValue
+  readonly #stack = new DisposableStack()
+  readonly #machines: Machine[]
+  readonly #author: Machine
+  /** The folder's directory on the author. */
+  readonly #path: string
+
+  constructor(kind: string, options: WorkOptions, record: RecordValue) {
+    this.#kind = kind
+    this.#options = options
+    this.#record = record
+    this.#machines = [this.#newMachine(), this.#newMachine(), this.#newMachine()]
+    this.#author = this.#machines[0]!
+    this.#path = join(options.directory, 'files-0')
+  }
+
+  async setUp(): Promise<void> {
+    const { directory, files, periodMs, signal, say } = this.#options
+    const kind = this.#kind
+
+    say(`${kind}: sharing ${files} files`)
+    await writeTree(join(this.#path, 'tree-0'), { files, fileBytes: 4_096, signal })
+    for (const [at, machine] of this.#machines.entries()) {
+      const invite = at > 0 ? await this.#author.ask({ do: 'invite' }) : undefined
+      await machine.ask({ do: 'start', home: this.#homeOf(at), line: invite?.line })
+    }
+    await this.#waitForAll()
+
+    await this.#author.ask({ do: 'share', path: this.#path, isPrivate: kind === 'private', lean: kind === 'lean' })
+    const readers = kind === 'holder' ? [1] : [1, 2]
+    for (const at of readers) await this.#machines[at]!.ask({ do: 'open', path: join(directory, `files-${at}`) })
+    await this.#waitForAll()
+    await sleep(systemClock, periodMs, signal)
+  }
+
+  async measureSaves(): Promise<void> {
+    const { periodMs, signal } = this.#options
+    const usages = await usageDuring(this.#machines, async () => {
+      for (let count = 0; count < saveCount; count++) {
+        await writeFile(join(this.#path, 'letter'), randomBytes(saveBytes + count))
+        await sleep(systemClock, periodMs / saveCount, signal)
+      }
+      await this.#author.ask({ do: 'wait' })
+    })
+
+    this.#record(`CPU time of ${saveCount} saves`, 's', total(usages, 'cpuMs') / 1e3)
+    this.#record('catalog commits of one save', 'commits', total(usages, 'commits') / saveCount)
+    this.#record('written to files for one save', 'MB', total(usages, 'writtenBytes') / saveCount / 1e6)
+    this.#record('sent for one save, without TCP headers', 'kB', total(usages, 'sentBytes') / saveCount / 1e3)
+  }
+
+  async measureRename(from: string, to: string): Promise<void> {
+    // Reset the memory peaks.
+    for (const machine of this.#machines) machine.takePeakBytes()
+
+    const usages = await usageDuring(this.#machines, async () => {
+      await rename(join(this.#path, from), join(this.#path, to))
+      await this.#waitForAll()
+    })
+
+    this.#record('CPU time of renaming all files', 's', total(usages, 'cpuMs') / 1e3)
+    const peaks = this.#machines.map((machine) => machine.takePeakBytes())
+    this.#record('peak private memory meanwhile', 'MB', Math.max(...peaks) / 1e6)
+  }
+
+  /** Restarts the third machine in a new process. All that this process has used is part of the cost. */
+  async measureRestart(): Promise<void> {
+    await this.#machines.pop()!.ask({ do: 'stop' })
+
+    const restarted = this.#newMachine()
+    const otherUsages = await usageDuring(this.#machines, async () => {
+      await restarted.ask({ do: 'start', home: this.#homeOf(2) })
       await restarted.ask({ do: 'wait' })
     })
 
-    recordValue('CPU time of a restart', 's', total([...usages, await restarted.usage()], 'cpuMs') / 1e3)
-    machines.push(restarted)
+    const usages = [...otherUsages, await restarted.usage()]
+    this.#record('CPU time of a restart', 's', total(usages, 'cpuMs') / 1e3)
+    this.#machines.push(restarted)
+  }
+
+  #newMachine(): Machine {
+    return this.#stack.use(new Machine(this.#options.signal))
+  }
+
+  #homeOf(at: number): string {
+    return join(this.#options.directory, `home-${at}`)
+  }
+
+  async #waitForAll(): Promise<void> {
+    for (const machine of this.#machines) await machine.ask({ do: 'wait' })
+  }
+
+  [Symbol.dispose](): void {
+    this.#stack.dispose()
   }
 }
 

@@ -28,35 +28,18 @@ async function measureOn(peerCount: number, options: RowOptions): Promise<Measur
     await writeTree(join(directory, tree), { files: count, fileBytes: 4_096, signal })
   }
 
-  const argsOf = (peer: number, args: string[]) => [
-    ...heapFlags,
-    launcher,
-    '--home',
-    join(directory, `home-${peer}`),
-    '--json',
-    ...args,
-  ]
-  const potluck = (peer: number, args: string[]) =>
-    run(process.execPath, argsOf(peer, args), { cwd: directory, signal, maxBuffer: Number.POSITIVE_INFINITY })
-
   await using stack = new Scope()
-  const pids: number[] = []
-  for (let peer = 0; peer < peerCount; peer++) {
-    if (peer > 0) {
-      const invite = await potluck(0, ['invite'])
-      await potluck(peer, ['join', JSON.parse(invite.stdout).line])
-    }
-    pids.push(await startPeer(argsOf(peer, ['start', ...quiet]), stack, signal))
-  }
+  const pids = await startCluster(directory, peerCount, stack, signal)
+  const potluck = (args: string[]) => runCommand({ directory, peer: 0 }, args, signal)
 
-  await potluck(0, ['add', 'warm-up'])
-  const rateOf = async (paths: string[]) => fileCount / (await secondsOf(() => potluck(0, ['add', ...paths])))
+  await potluck(['add', 'warm-up'])
+  const rateOf = async (paths: string[]) => fileCount / (await secondsOf(() => potluck(['add', ...paths])))
   const folderRate = await rateOf(['folder'])
-  await potluck(0, ['wait'])
+  await potluck(['wait'])
 
   const beforeMs = await totalCpuMs(pids)
   const separateRate = await rateOf(Array.from({ length: fileCount }, (_, index) => `paths/${pathOf(index)}`))
-  await potluck(0, ['wait'])
+  await potluck(['wait'])
   const cpuMs = ((await totalCpuMs(pids)) - beforeMs) / peerCount / fileCount
 
   return [
@@ -66,6 +49,38 @@ async function measureOn(peerCount: number, options: RowOptions): Promise<Measur
     { what: `${name}: separate paths / one folder`, unit: '', value: separateRate / folderRate },
     { what: `${name}: CPU time per path and peer`, unit: 'ms', value: cpuMs },
   ]
+}
+
+/** Peer number `peer` of the cluster whose homes are in `directory`. */
+interface ClusterPeer {
+  directory: string
+  peer: number
+}
+
+/** Starts the peers, of which the first invites the others. Returns their process IDs. */
+async function startCluster(
+  directory: string,
+  peerCount: number,
+  stack: Scope,
+  signal: AbortSignal,
+): Promise<number[]> {
+  const pids: number[] = []
+  for (let peer = 0; peer < peerCount; peer++) {
+    if (peer > 0) {
+      const invite = await runCommand({ directory, peer: 0 }, ['invite'], signal)
+      await runCommand({ directory, peer }, ['join', JSON.parse(invite.stdout).line], signal)
+    }
+    pids.push(await startPeer(nodeArgsOf({ directory, peer }, ['start', ...quiet]), stack, signal))
+  }
+  return pids
+}
+
+function runCommand(at: ClusterPeer, args: string[], signal: AbortSignal) {
+  return run(process.execPath, nodeArgsOf(at, args), { cwd: at.directory, signal, maxBuffer: Number.POSITIVE_INFINITY })
+}
+
+function nodeArgsOf({ directory, peer }: ClusterPeer, args: string[]): string[] {
+  return [...heapFlags, launcher, '--home', join(directory, `home-${peer}`), '--json', ...args]
 }
 
 async function totalCpuMs(pids: number[]): Promise<number> {

@@ -9,59 +9,35 @@ import { editFile, type Measurement, pathOf, type RowOptions, setUpMs, writeTree
 /** The unpinned files that the collection deletes. The amount is the same at every scale. */
 const garbage = { files: 500, fileBytes: 4_096 }
 
-const editIntervalSeconds = 1.5
+const editIntervalMs = 1_500
+
+/** A file of the shared folder: its path within the folder (`name`), and on the disk. */
+interface FolderFile {
+  name: string
+  path: string
+}
 
 /** Restarts the peer and measures from the creation of its process. */
 export async function measureStart(options: RowOptions): Promise<Measurement[]> {
   const { directory, files, signal, say } = options
-
-  let firstScanBytes: number
-  {
-    using first = new Machine(signal)
-    await shareTree(first, options)
-    firstScanBytes = first.takePeakBytes()
-    await first.ask({ do: 'stop' })
-  }
+  const firstScanBytes = await peakBytesOfFirstScan(options)
 
   say('restarting')
-  const file = pathOf(files - 1)
-  const path = join(directory, 'folder', file)
+  const name = pathOf(files - 1)
+  const file = { name, path: join(directory, 'folder', name) }
   const startedMs = systemClock.monotonicMs()
   const startedAtMs = systemClock.nowMs()
   const elapsedSeconds = () => (systemClock.monotonicMs() - startedMs) / 1_000
   using machine = new Machine(signal)
   await machine.ask({ do: 'start', home: join(directory, 'home') })
 
-  const acceptedDigests = [await digestOf(path)]
-  // Reads the file through the peer until it has one of the accepted digests. `waitFor` polls `obstacle` until that
-  // returns undefined; a failed read counts as an obstacle.
-  const secondsUntilServed = async (beforeRead: () => Promise<void>) => {
-    const check = ({ digest }: { digest?: string }) =>
-      acceptedDigests.includes(digest!) ? undefined : 'the peer serves unexpected content'
-    const obstacle = () => beforeRead().then(() => machine.ask({ do: 'read', file }).then(check, String))
-    await waitFor(`${file} to be served`, obstacle, { everyMs: 50, forMs: setUpMs, signal })
-    return elapsedSeconds()
-  }
+  await waitForRead(machine, file, signal)
+  const readSeconds = elapsedSeconds()
 
-  const readSeconds = await secondsUntilServed(async () => {})
+  await editUntilServed(machine, file, signal)
+  const changeSeconds = elapsedSeconds()
 
-  // From now on, accept only edited content.
-  acceptedDigests.length = 0
-  // Repeat the edit until it is served: one made before its directory is watched would have to wait for the scan.
-  let editedAtSeconds = Number.NEGATIVE_INFINITY
-  const changeSeconds = await secondsUntilServed(async () => {
-    if (elapsedSeconds() - editedAtSeconds < editIntervalSeconds) return
-    editedAtSeconds = elapsedSeconds()
-    await editFile(path)
-    acceptedDigests.push(await digestOf(path))
-  })
-
-  const scanObstacle = async () => {
-    const { lastScan, isSyncing, why } = await machine.folder()
-    const hasScanned = !isSyncing && lastScan !== null && Date.parse(lastScan) >= startedAtMs
-    return hasScanned ? undefined : why
-  }
-  await waitFor('the scan', scanObstacle, { everyMs: 500, forMs: setUpMs, signal })
+  await waitForScan(machine, startedAtMs, signal)
   const scanSeconds = elapsedSeconds()
 
   const { readBytes, writtenBytes, cpuMs } = await machine.usage()
@@ -75,6 +51,60 @@ export async function measureStart(options: RowOptions): Promise<Measurement[]> 
     { what: 'start and scan: CPU time', unit: 's', value: cpuMs / 1_000 },
     { what: 'start and scan: private memory', unit: 'MB', value: machine.takePeakBytes() / 1e6 },
   ]
+}
+
+/** Shares the folder on a new peer, and stops that peer again. */
+async function peakBytesOfFirstScan(options: RowOptions): Promise<number> {
+  using machine = new Machine(options.signal)
+  await shareTree(machine, options)
+  const peakBytes = machine.takePeakBytes()
+  await machine.ask({ do: 'stop' })
+  return peakBytes
+}
+
+async function waitForRead(machine: Machine, file: FolderFile, signal: AbortSignal): Promise<void> {
+  const digests = [await digestOf(file.path)]
+  const obstacle = () => readObstacle(machine, file, digests)
+  await waitFor(`${file.name} to be served`, obstacle, { everyMs: 50, forMs: setUpMs, signal })
+}
+
+/** Repeats the edit, because one that is made before its directory is watched would have to wait for the scan. */
+async function editUntilServed(machine: Machine, file: FolderFile, signal: AbortSignal): Promise<void> {
+  const editedDigests: string[] = []
+  let editedAtMs = Number.NEGATIVE_INFINITY
+
+  const obstacle = async () => {
+    if (systemClock.monotonicMs() - editedAtMs >= editIntervalMs) {
+      editedAtMs = systemClock.monotonicMs()
+      await editFile(file.path)
+      editedDigests.push(await digestOf(file.path))
+    }
+    return await readObstacle(machine, file, editedDigests)
+  }
+  await waitFor(`${file.name} to be served`, obstacle, { everyMs: 50, forMs: setUpMs, signal })
+}
+
+/** Reads the file through the peer. Returns undefined if it has one of the digests, and otherwise what is wrong. */
+async function readObstacle(
+  machine: Machine,
+  file: FolderFile,
+  digests: readonly string[],
+): Promise<string | undefined> {
+  try {
+    const { digest } = await machine.ask({ do: 'read', file: file.name })
+    return digests.includes(digest!) ? undefined : 'the peer serves unexpected content'
+  } catch (error) {
+    return String(error)
+  }
+}
+
+async function waitForScan(machine: Machine, sinceMs: number, signal: AbortSignal): Promise<void> {
+  const obstacle = async () => {
+    const { lastScan, isSyncing, why } = await machine.folder()
+    const hasScanned = !isSyncing && lastScan !== null && Date.parse(lastScan) >= sinceMs
+    return hasScanned ? undefined : why
+  }
+  await waitFor('the scan', obstacle, { everyMs: 500, forMs: setUpMs, signal })
 }
 
 async function digestOf(path: string): Promise<string> {
