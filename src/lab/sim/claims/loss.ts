@@ -47,7 +47,7 @@ export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: Cl
 
 /** Destroys the machines that the claim is about, and checks that all files can be read afterwards. */
 export async function testClaim(world: World, claims: ClaimsWorkload, claimant: Peer, kind: ClaimKind): Promise<void> {
-  const { cluster, faults, history, judged } = world
+  const { cluster, history, judged } = world
   const runUntilDone = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
 
   const lostPeers = kind === 'risk home' || kind === 'kit check' ? claims.house : [claimant]
@@ -61,16 +61,11 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
   const triesTrash = claims.features.trash !== undefined && !reader && kind === 'risk home'
   const isInTrash = triesTrash && (await moveToTrash(world, claims, claimant))
 
-  for (const peer of lostPeers) {
-    faults.gone.add(peer)
-    cluster.crash(peer, { power: true })
-    world.users.abandon(peer)
-  }
-  cluster.fabric.unplugged.clear()
-  faults.heal()
+  destroy(world, lostPeers)
 
   // Wait less if the folder is in the trash, because the simulator's trash keeps it for only a minute.
   await cluster.time.run(isInTrash ? 30_000 : 60_000)
+  // A file whose possible texts include undefined may be absent.
   const hasFiles = files.values().some((texts) => !texts.has(undefined))
   if (reader && claims.features.trash && hasFiles) await trashAndRestore(world, claims, reader)
 
@@ -79,13 +74,26 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
   const failure = await runUntilDone(restoring.then(() => undefined, sentenceOf))
   await cluster.time.run(reader ? 30_000 : 0)
 
+  // A restore may fail if it lacks only content that earlier faults have destroyed.
   const hasFailed = failure !== undefined && !(await runUntilDone(lacksOnlyDestroyed(survivor, failure, destroyed)))
   const hasSnapshots = kind !== 'kit check'
-  const defect = hasFailed
-    ? failure
-    : await runUntilDone(lackingOn(claims, survivor, files, hasSnapshots).catch(sentenceOf))
+  let defect = failure
+  if (!hasFailed) defect = await runUntilDone(lackingOn(claims, survivor, files, hasSnapshots).catch(sentenceOf))
+
   judged.check(checkerOf(kind), !defect, `on ${survivor.name}: ${defect}`)
   for (const pair of pairsOf(claims.used)) judged.add(pair)
+}
+
+/** Destroys these machines for good, and ends all other faults. */
+function destroy({ cluster, faults, users }: World, peers: readonly Peer[]): void {
+  for (const peer of peers) {
+    faults.gone.add(peer)
+    cluster.crash(peer, { power: true })
+    users.abandon(peer)
+  }
+
+  cluster.fabric.unplugged.clear()
+  faults.heal()
 }
 
 export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer): boolean {
@@ -174,18 +182,21 @@ export async function lackingOn(
     for (const [path, texts] of expected) {
       const item = top && (await nodes.shownAt(top, path.split('/')))?.item
       const cid = item && item.type !== 'folder' ? item.cid : undefined
-      if (!isAmong(texts, cid)) {
-        const [firstText] = texts
-        const wanted = firstText?.split(' .')[0] ?? 'nothing'
-        return `${where} has ${cid ?? 'nothing'} at ${path}; expected ${wanted}`
-      }
+      if (!isAmong(texts, cid)) return `${where} has ${cid ?? 'nothing'} at ${path}; expected ${labelOf(texts)}`
       if (!cid) continue
 
+      // Reading the block throws if no machine has it.
       await programOf(peer).call((_, { signal }) => openFolder.state.fetchAll([cid], { linksOf: () => [], signal }))
       await openFolder.store.get(cid)
     }
   }
   return undefined
+}
+
+/** The first of the texts, without the dots that pad it. */
+function labelOf(texts: ReadonlySet<string | undefined>): string {
+  const [firstText] = texts
+  return firstText?.split(' .')[0] ?? 'nothing'
 }
 
 /** True if `cid` is the CID of one of the texts. For both, undefined means that the file is absent. */

@@ -18,8 +18,8 @@ export const survivorChecker = 'a single survivor gives back every acknowledged 
  * to have all data, or if there is no way to recover from it.
  */
 export async function testSurvivor(world: World, claims: ClaimsWorkload): Promise<boolean> {
-  const { cluster, faults, history, judged, random, users } = world
-  const { laptop, house, papers } = claims
+  const { cluster, judged, random } = world
+  const { laptop, house } = claims
   const runUntilDone = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
 
   // With more machines than copies, the survivor need not have everything.
@@ -27,10 +27,7 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   if (others.length === 0 || house.length > claims.settingsOf(laptop).copies!) return false
   const survivor = pick(random, others)
 
-  const hasPaper = papers.length > 0 && programOf(laptop).folderOf(folder)!.isPrivate
-  const ways: ('recover' | 'paper')[] = []
-  if (canRead(claims, laptop, survivor)) ways.push('recover')
-  if (hasPaper) ways.push('paper')
+  const ways = waysToRecover(claims, survivor)
   if (ways.length === 0) return false
   const way = pick(random, ways)
 
@@ -43,12 +40,7 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
     await cluster.time.run(pick(random, [0, 30, 100, 250]) * random.unit())
   }
 
-  history.event(`the power fails, and only ${survivor.name} comes back`)
-  for (const peer of house) {
-    if (peer !== survivor) faults.gone.add(peer)
-    cluster.crash(peer, { power: true })
-    users.abandon(peer)
-  }
+  cutPower(world, house, survivor)
   await cluster.startAll([survivor])
   await cluster.time.run(60_000)
 
@@ -62,6 +54,29 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   claims.used.add('single survivor')
   for (const pair of pairsOf(claims.used)) judged.add(pair)
   return true
+}
+
+/** `recover` continues on the survivor itself. `paper` restores on a new machine, with the printed key. */
+type Way = 'recover' | 'paper'
+
+function waysToRecover(claims: ClaimsWorkload, survivor: Peer): Way[] {
+  const { laptop, papers } = claims
+  const hasPaper = papers.length > 0 && programOf(laptop).folderOf(folder)!.isPrivate
+
+  const ways: Way[] = []
+  if (canRead(claims, laptop, survivor)) ways.push('recover')
+  if (hasPaper) ways.push('paper')
+  return ways
+}
+
+/** Crashes all machines of the house. All but the survivor are gone for good. */
+function cutPower({ cluster, faults, history, users }: World, house: readonly Peer[], survivor: Peer): void {
+  history.event(`the power fails, and only ${survivor.name} comes back`)
+  for (const peer of house) {
+    if (peer !== survivor) faults.gone.add(peer)
+    cluster.crash(peer, { power: true })
+    users.abandon(peer)
+  }
 }
 
 /** Writes on the laptop, and returns once the survivor must have the data. False if that cannot be guaranteed. */

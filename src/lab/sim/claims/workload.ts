@@ -1,5 +1,7 @@
 // One or two laptops, a NAS and a friend's machine with one folder, and a model of the files that the folder must
 // contain. Each user writes only their own paths, one operation at a time, so the model need not handle conflicts.
+// Each run draws a combination of `features`, such as a private folder or snapshots. loss.ts then tests the machines'
+// claims that the data is safe against this model.
 
 import { dayMs } from '../../../base/quantities.ts'
 import { Block, codecs } from '../../../core/block.ts'
@@ -97,23 +99,34 @@ export class ClaimsWorkload implements Workload {
   }
 
   async prepare(laptop: Peer): Promise<void> {
-    const { secrecy, use, nas, friend, disks, sleepers, paper } = this.features
+    const { secrecy, use, nas, friend } = this.features
     const capacity = friend === 'friend full' ? fullFriendCapacityBytes : 100e9
     await addStorageMachines(this.stage, laptop, 1, { zone: 'cabin', capacity })
 
     const laptopRole: Role = use === 'mounted' || use === 'bucket' ? 'bare' : use
-    const nasRole: Role = nas === 'reader' ? 'whole' : 'holder'
-    for (const peer of this.house) this.machines.get(peer.name).role = peer === laptop ? laptopRole : nasRole
-
-    if (this.features.names === 'names too long for the NAS') {
-      for (const peer of this.house.slice(1)) this.machines.get(peer.name).disk.files.nameBytesMax = limits.nameBytesMax
-    }
+    this.#configureHouse(laptop, laptopRole)
 
     await programOf(laptop).share({ ...folder, isPrivate: secrecy === 'private' }, laptopRole, 30 * dayMs)
     if (secrecy === 'private' && nas === 'reader') {
       for (const { peer } of this.house.slice(1)) await programOf(laptop).peer.folders.grant(name, peer)
     }
 
+    this.#markSetUpAsUsed()
+  }
+
+  #configureHouse(laptop: Peer, laptopRole: Role): void {
+    const { nas, names } = this.features
+    const nasRole: Role = nas === 'reader' ? 'whole' : 'holder'
+    for (const peer of this.house) this.machines.get(peer.name).role = peer === laptop ? laptopRole : nasRole
+
+    if (names === 'names too long for the NAS') {
+      for (const peer of this.house.slice(1)) this.machines.get(peer.name).disk.files.nameBytesMax = limits.nameBytesMax
+    }
+  }
+
+  /** These features are exercised by the setup alone. The others count only once a user's action involves them. */
+  #markSetUpAsUsed(): void {
+    const { secrecy, nas, friend, disks, sleepers, paper } = this.features
     for (const feature of [nas, friend, disks, sleepers]) {
       if (feature) this.used.add(feature)
     }
@@ -198,17 +211,25 @@ export class ClaimsWorkload implements Workload {
       return
     }
 
-    const isDone = await users.run(peer, what, (program) => {
-      if (!text) return program.call(({ folders }, options) => folders.delete(name, path, options))
+    const isDone = await users.run(peer, what, (program) => this.#changeThroughPeer(program, { path, text, isLong }))
 
-      // Long names are uploaded, since S3 would escape them and a mount would refuse them.
-      if (isLong) return upload(program, path, Buffer.from(text))
-      const save = this.features.use === 'bucket' ? saveInBucket : saveInMount
-      return save(program, path, Buffer.from(text))
-    })
+    // The set has the old text and the new one. If it has more, an earlier write failed, and may yet be applied.
+    const hasFailedWrites = files.get(path)!.size > 2
+    if (isDone && !hasFailedWrites) files.set(path, new Set([text]))
+  }
 
-    // Only the new text is possible now, unless an earlier write failed: that write may still be applied later.
-    if (isDone && files.get(path)!.size <= 2) files.set(path, new Set([text]))
+  /** Writes a file on a machine without a directory, or deletes it if there is no `text`. */
+  #changeThroughPeer(
+    program: PeerProgram,
+    { path, text, isLong }: { path: string; text: string | undefined; isLong: boolean },
+  ): Promise<unknown> {
+    if (!text) return program.call(({ folders }, options) => folders.delete(name, path, options))
+
+    const bytes = Buffer.from(text)
+    // Long names are uploaded, since S3 would escape them and a mount would refuse them.
+    if (isLong) return upload(program, path, bytes)
+    if (this.features.use === 'bucket') return saveInBucket(program, path, bytes)
+    return saveInMount(program, path, bytes)
   }
 
   /** Each user has three files. With the `names` feature, the laptop's third file has the longest possible name. */
@@ -246,7 +267,8 @@ export class ClaimsWorkload implements Workload {
   }
 
   async #snapshot(peer: Peer, feature: 'snapshots' | 'locks'): Promise<void> {
-    const label = `s${++this.#count}`
+    this.#count++
+    const label = `s${this.#count}`
     const files = this.expected([peer])
     const lockMs = feature === 'locks' ? Math.round(peer.run!.clock.nowMs()) + 40 * dayMs : undefined
     const what = lockMs ? `takes the locked snapshot ${label}` : `takes the snapshot ${label}`
@@ -291,7 +313,8 @@ function saveInMount(program: PeerProgram, path: string, bytes: Uint8Array): Pro
 
       const { entries } = await lookUp({ nodes: open.state.nodes, state: open.state.state, isFrozen: false }, path)
       const fileName = path.split('/').at(-1)
-      const before = entries.find(([name]) => name === fileName)?.[1].tag ?? null
+      const existing = entries.find(([entryName]) => entryName === fileName)?.[1]
+      const before = existing?.tag ?? null
       await commitChanges(open, [{ path, before, now: { type: 'file', mode: 0o644, mtimeMs: 1e12, stored } }], signal)
     }),
   )

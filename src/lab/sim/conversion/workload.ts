@@ -16,6 +16,9 @@ export const mark = 'Converted'
 export const converted: FolderSpec = { name: `${mark}-folder`, root: '/converted' }
 const commonPaths = ['a', 'b', 'd/a']
 
+/** Puts the marker in front of every name in a path. */
+const marked = (path: string): string => path.replace(/[^/]+/g, (name) => `${mark}-${name}`)
+
 export interface Write {
   readonly name: string
   readonly text: string
@@ -72,20 +75,24 @@ export class ConversionWorkload implements Workload {
     for (const peer of members) this.disks.learn(programOf(peer).components.ledger.all())
     this.disks.update()
 
-    const { cluster, judged } = this.stage
     // Do not count lean machines towards `wasReplicated`, because they store blocks only temporarily.
-    const storingPeers = cluster.peers.filter(({ name }) => !isLean(this.machines.get(name).role))
+    const storingPeers = this.stage.cluster.peers.filter(({ name }) => !isLean(this.machines.get(name).role))
     for (const write of this.writes) {
-      const { cid } = write.block
-      const plainCopies = storingPeers.filter(({ disk }) => disk.blocks.holds(cid)).length
+      const plainCopies = storingPeers.filter(({ disk }) => disk.blocks.holds(write.block.cid)).length
       if (plainCopies >= 3) write.wasReplicated = true
-      if (!write.wasReplicated) continue
-
-      const hasCopy = (peer: Peer): boolean => peer.disk.blocks.holds(cid) || Boolean(this.disks.namesOn(peer, cid)[0])
-      const holders = cluster.peers.filter(hasCopy)
-      const sentence = (): string => `${write.name} is only on [${holders.map(({ name }) => name)}]`
-      judged.check('plain copies outlast the making of encrypted ones', holders.length >= 3, sentence)
+      if (write.wasReplicated) this.#checkCopies(write)
     }
+  }
+
+  /** Checks that a write still has three copies, plain or encrypted. */
+  #checkCopies(write: Write): void {
+    const { cluster, judged } = this.stage
+    const { cid } = write.block
+    const hasCopy = (peer: Peer): boolean => peer.disk.blocks.holds(cid) || this.disks.namesOn(peer, cid).length > 0
+    const holders = cluster.peers.filter(hasCopy)
+
+    const sentence = (): string => `${write.name} is only on [${holders.map(({ name }) => name)}]`
+    judged.check('plain copies outlast the making of encrypted ones', holders.length >= 3, sentence)
   }
 
   step(awake: readonly Peer[]): void {
@@ -116,52 +123,58 @@ export class ConversionWorkload implements Workload {
 
   /** Makes one random edit. Users also edit a directory while the program is not running. */
   edit(peer: Peer): void {
-    const { random, users, history } = this.stage
+    const { random } = this.stage
     const { role, disk } = this.machines.get(peer.name)
     const openFolder = peer.run?.clock.asleep ? undefined : peer.run?.program?.folderOf(converted)
     const name = `s${this.writes.length + 1}`
     const roll = random.unit()
+
     // Write to the directory only once it has been synced, and otherwise through the peer's API.
     const isOnDisk = hasDirectory(role) && disk.checked > 0 && (!openFolder || random.unit() < 0.85)
-    if (role === 'holder' || !(isOnDisk || openFolder)) return
+    const canEdit = isOnDisk || openFolder !== undefined
+    if (role === 'holder' || !canEdit) return
 
     // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.
     const isNewPath = roll < 0.5 || (isOnDisk && isLean(role))
     const shortPath = isNewPath ? name : pick(random, commonPaths)
-    // Put the marker in front of every name in the path.
-    const path = shortPath.replace(/[^/]+/g, (part) => `${mark}-${part}`)
-    const log = (what: string): void => history.end(history.begin(peer.name, what))
 
     if (roll > 0.9 && isOnDisk && !isNewPath) {
-      if (disk.remove(path)) log(`deletes ${shortPath}`)
+      if (disk.remove(marked(shortPath))) this.#log(peer, `deletes ${shortPath}`)
       return
     }
 
-    const length = random.unit() < 0.15 ? 20_000 : 300
-    const text = `${mark} ${name} `.padEnd(length, '.')
-    const block = Block.of(codecs.raw, Buffer.from(text))
-    const isPrivate = openFolder?.isPrivate === true
-    const write: Write = {
-      name,
-      text,
-      block,
-      author: peer,
-      isPrivate,
-      isOnDisk,
-      isAcknowledged: isOnDisk,
-      wasReplicated: false,
-    }
+    const write = this.#newWrite({ name, author: peer, isPrivate: openFolder?.isPrivate === true, isOnDisk })
     this.writes.push(write)
+    this.#perform(write, shortPath)
+  }
 
-    if (isOnDisk) {
-      if (disk.write(path, text, { isPrivate: false })) log(`writes ${name} to ${shortPath}`)
+  #newWrite(facts: Pick<Write, 'name' | 'author' | 'isPrivate' | 'isOnDisk'>): Write {
+    const length = this.stage.random.unit() < 0.15 ? 20_000 : 300
+    const text = `${mark} ${facts.name} `.padEnd(length, '.')
+    const block = Block.of(codecs.raw, Buffer.from(text))
+    return { ...facts, text, block, isAcknowledged: facts.isOnDisk, wasReplicated: false }
+  }
+
+  #perform(write: Write, shortPath: string): void {
+    const { name, text, block, author } = write
+    const path = marked(shortPath)
+
+    if (write.isOnDisk) {
+      const { disk } = this.machines.get(author.name)
+      if (disk.write(path, text, { isPrivate: false })) this.#log(author, `writes ${name} to ${shortPath}`)
       return
     }
 
-    void users.run(peer, `puts ${name} to ${shortPath}`, async (program) => {
+    void this.stage.users.run(author, `puts ${name} to ${shortPath}`, async (program) => {
       await program.put(converted, path, block.bytes)
       write.isAcknowledged = true
     })
+  }
+
+  /** Adds an operation that takes no time to the history. */
+  #log(peer: Peer, what: string): void {
+    const { history } = this.stage
+    history.end(history.begin(peer.name, what))
   }
 
   /**

@@ -62,39 +62,58 @@ export async function differencesOf(
 ): Promise<string[]> {
   const { missing, why } = disk.status()
   const { tree, files } = user
-  const extraPaths = new Set(tree.keys())
   const wantedEntries = await Array.fromAsync(wantedBetween(state.nodes, undefined, state.state.top))
 
-  const isThere = ({ path, item }: Wanted): boolean => {
+  const isOnDisk = ({ path, item }: Wanted): boolean => {
     const expected = item?.type === 'folder' ? null : `${item?.cid}`
     return tree.get(user.normalized(path)) === expected
   }
-  const occupiedKeys = new Set(wantedEntries.filter(isThere).map(({ path }) => files.keyOf(path)))
-  const unstorablePaths = new Set<string>()
-  const isUnstorable = (path: string): boolean =>
-    occupiedKeys.has(files.keyOf(path)) ||
-    Boolean(files.personality.refusalOf(nameOf(path))) ||
-    unstorablePaths.has(parentOf(path))
+  const presentEntries = wantedEntries.filter(isOnDisk)
+  const absentEntries = wantedEntries.filter((wanted) => !isOnDisk(wanted))
 
   const sentences: string[] = []
-  let lacksFiles = false
-  for (const wanted of wantedEntries) {
-    const { path, item } = wanted
-    const onDisk = user.normalized(path)
-    extraPaths.delete(onDisk)
-    if (isThere(wanted)) continue
-
-    lacksFiles = true
+  for (const { path, item } of storableAmong(absentEntries, presentEntries, files)) {
     const isLost = item?.type === 'file' && lost.has(`${item.cid}`)
-    if (isUnstorable(path)) unstorablePaths.add(path)
-    else if (!isLost) sentences.push(tree.has(onDisk) ? `has the wrong content at ${path}` : `lacks ${path}`)
+    if (isLost) continue
+    sentences.push(tree.has(user.normalized(path)) ? `has the wrong content at ${path}` : `lacks ${path}`)
   }
-  for (const path of extraPaths) sentences.push(`has ${path} on disk, but not in the folder's state`)
 
+  const wantedPaths = new Set(wantedEntries.map(({ path }) => user.normalized(path)))
+  for (const path of tree.keys()) {
+    if (!wantedPaths.has(path)) sentences.push(`has ${path} on disk, but not in the folder's state`)
+  }
+
+  const lacksFiles = absentEntries.length > 0
   const reportsMissing = missing.files > 0
-  if (lacksFiles !== reportsMissing || why)
+  if (lacksFiles !== reportsMissing || why) {
     sentences.push(`reports ${missing.files} missing files: ${why ?? missing.why}`)
+  }
   return sentences
+}
+
+/**
+ * The absent entries that the file system could have stored. It cannot store an entry whose name it refuses or treats
+ * as equal to that of a present entry, nor anything below such an entry. Parents must come before their contents.
+ */
+function storableAmong(
+  absentEntries: readonly Wanted[],
+  presentEntries: readonly Wanted[],
+  files: UserDisk['files'],
+): Wanted[] {
+  const occupiedKeys = new Set(presentEntries.map(({ path }) => files.keyOf(path)))
+  const unstorablePaths = new Set<string>()
+  const storable: Wanted[] = []
+
+  for (const entry of absentEntries) {
+    const { path } = entry
+    const isUnstorable =
+      occupiedKeys.has(files.keyOf(path)) ||
+      Boolean(files.personality.refusalOf(nameOf(path))) ||
+      unstorablePaths.has(parentOf(path))
+    if (isUnstorable) unstorablePaths.add(path)
+    else storable.push(entry)
+  }
+  return storable
 }
 
 export function checkReports({ stage, machines }: DisksWorkload, judged: Judged): void {

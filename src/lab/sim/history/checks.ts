@@ -65,26 +65,31 @@ export async function checkVersions(view: HistoryView, judged: Judged): Promise<
   const onDisk = new Set(machines.get(reference.name).disk.tree.values())
   const owedVersions = record.all.filter((version) => record.isOwed(version, realMs))
   for (const version of owedVersions) {
-    const { live = [], past = [] } = (await rowOf(folder.state, version.path)) ?? {}
-    const superseded = past.find((entry) => isEntryOf(version, entry))
-
-    // Also search the disk: an edit of a version that became a conflict copy ends up under the copy's name.
-    const isLive = live.some((entry) => isEntryOf(version, entry)) || onDisk.has(`${version.cid}`)
-    if (!version.endedMs) {
-      const sentence = () => `${describe(version)} is not current: ${endOf(superseded)}`
-      judged.check('a file stays until it is replaced', isLive, sentence)
-    }
-
-    const isListed = isLive || superseded !== undefined
-    const lack = isListed ? 'stored' : 'listed'
-    judged.check(
-      'every shared version is kept',
-      isListed && isStored(version.cid),
-      `${describe(version)} is not ${lack}`,
-    )
+    const row = await rowOf(folder.state, version.path)
+    checkVersion(version, { row, onDisk, isStored }, judged)
   }
 
   await view.name.check(users[0]!, judged)
+}
+
+/** Checks that a version is listed in `row` and stored, and that it is current unless a user has replaced it. */
+function checkVersion(
+  version: SharedVersion,
+  { row, onDisk, isStored }: { row: Row | undefined; onDisk: ReadonlySet<unknown>; isStored: (cid: CID) => boolean },
+  judged: Judged,
+): void {
+  const superseded = row?.past.find((entry) => isEntryOf(version, entry))
+
+  // Also search the disk: an edit of a version that became a conflict copy ends up under the copy's name.
+  const isLive = isCurrentIn(row, version) || onDisk.has(`${version.cid}`)
+  if (!version.endedMs) {
+    const sentence = () => `${describe(version)} is not current: ${endOf(superseded)}`
+    judged.check('a file stays until it is replaced', isLive, sentence)
+  }
+
+  const isListed = isLive || superseded !== undefined
+  const sentence = `${describe(version)} is not ${isListed ? 'stored' : 'listed'}`
+  judged.check('every shared version is kept', isListed && isStored(version.cid), sentence)
 }
 
 /**
@@ -143,9 +148,8 @@ export async function restoreAndCheck(
     const failure = await restoring.then(() => undefined, sentenceOf)
 
     // The result is checked only if no other change of the path and no other machine's write came during the restore.
-    const isOwnOrOld = ([writer, count]: [string, number]): boolean =>
-      machineOf({ writer }) === peer.name || hasSeen(vectorBefore, { writer, count })
-    const isUndisturbed = changeCount === record.changes.get(path) && [...folder.state.state.vector].every(isOwnOrOld)
+    const hasOthersWrites = hasNewWritesOfOthers(peer, vectorBefore, folder.state.state.vector)
+    const isUndisturbed = changeCount === record.changes.get(path) && !hasOthersWrites
 
     // Log the change again, because the restore may also have replaced versions that arrived while it ran.
     const hasArrived = ({ dot }: SharedVersion): boolean =>
@@ -160,9 +164,24 @@ export async function restoreAndCheck(
 
     const outcome = failure ?? `${live.length} other versions are current`
     const sentence = `${peer.name} restored ${describe(version)}: ${outcome}`
-    if (wasOwed) judged.check('a restore brings a version back', isCurrentIn(rowAfter, version), sentence)
-    else judged.check('a restore takes no gap for a deletion', live.length > 0 || !rowBefore?.live.length, sentence)
+    if (wasOwed) {
+      judged.check('a restore brings a version back', isCurrentIn(rowAfter, version), sentence)
+    } else {
+      // The version may be gone from the history. Even so, the restore must not delete a file that existed.
+      const wasDeleted = live.length === 0 && Boolean(rowBefore?.live.length)
+      judged.check('a restore takes no gap for a deletion', !wasDeleted, sentence)
+    }
   })
+}
+
+type Vector = SharedState['state']['vector']
+
+/** Whether `after` has seen a write that `before` had not, by a machine other than `peer`. */
+function hasNewWritesOfOthers(peer: Peer, before: Vector, after: Vector): boolean {
+  for (const [writer, count] of after) {
+    if (machineOf({ writer }) !== peer.name && !hasSeen(before, { writer, count })) return true
+  }
+  return false
 }
 
 /** Picks a version that `folder` has seen, with a bias towards the early versions of a path. */
@@ -180,7 +199,9 @@ function pickVersion(view: HistoryView, folder: OpenFolder): SharedVersion | und
   const paths = new Set(candidates.map((version) => version.path))
   const path = pick(stage.random, [...paths])
   const versions = candidates.filter((version) => version.path === path)
-  return versions[Math.floor(versions.length * stage.random.unit() ** 3)]
+  // The cube of a number between 0 and 1 is mostly near 0.
+  const position = stage.random.unit() ** 3
+  return versions[Math.floor(versions.length * position)]
 }
 
 /**

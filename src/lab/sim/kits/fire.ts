@@ -21,6 +21,7 @@ const checkers = {
   fails: 'a restore that lacks something says so',
 } as const
 
+/** The additional fault of a run. `none` is listed twice, so that it is picked twice as often. */
 const troubles = ['none', 'none', 'interrupted', 'rot', 'stale'] as const
 const lateText = `${marks.private} late`
 
@@ -36,11 +37,8 @@ export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<voi
   for (const checker of Object.values(checkers)) judged.add(checker, 0)
 
   const holders = [...storage.keys()]
-  const { ledger } = programOf(holders[0]!).components
-  const isWriter = (peer: Peer): boolean => programOf(holders[0]!).levelOf(peer.peer) === 'write'
-  const writer = cluster.peers.find((peer) => isWriter(peer) && programOf(peer).folderOf(privateFolder))
-  // Skip the test if no writer has the folder open, or if a storage machine no longer has a role.
-  if (!writer || !holders.every(({ peer }) => ledger.roleOf(peer))) return
+  const writer = writerOf(kits, holders)
+  if (!writer) return
 
   const trouble = pick(random, troubles)
   const write = (): Promise<void> =>
@@ -68,17 +66,34 @@ export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<voi
     cluster.partition([staleHolder])
     await cluster.start(staleHolder)
   }
-  if (trouble === 'rot') {
-    for (const { disk } of holders) {
-      const rotten = disk.blocks.held().filter((cid) => isSealed(cid) && random.unit() < 0.3)
-      disk.blocks.lose(rotten)
-    }
-  }
+  if (trouble === 'rot') rotSealedBlocks(kits, holders)
   await sleepMs(30_000)
 
   const isHeld = before.isHeld && trouble !== 'rot' && trouble !== 'interrupted'
   for (const paper of kits.papers) await restore(kits, paper, { ...before, isHeld }, judged)
   kits.rights.witness.searchSent(kits.doors.sent.map((bytes) => ['a message of the recovery protocol', bytes]))
+}
+
+/**
+ * A writer that has the folder open. Returns undefined, which skips the test, if there is none, or if a storage machine
+ * no longer has a role.
+ */
+function writerOf({ stage }: KitsWorkload, holders: readonly Peer[]): Peer | undefined {
+  const firstHolder = programOf(holders[0]!)
+  const isWriter = (peer: Peer): boolean => firstHolder.levelOf(peer.peer) === 'write'
+  const writer = stage.cluster.peers.find((peer) => isWriter(peer) && programOf(peer).folderOf(privateFolder))
+  if (!writer) return undefined
+
+  const haveRoles = holders.every(({ peer }) => firstHolder.components.ledger.roleOf(peer))
+  return haveRoles ? writer : undefined
+}
+
+/** Destroys about three in ten of each holder's encrypted blocks. */
+function rotSealedBlocks({ stage }: KitsWorkload, holders: readonly Peer[]): void {
+  for (const { disk } of holders) {
+    const rotten = disk.blocks.held().filter((cid) => isSealed(cid) && stage.random.unit() < 0.3)
+    disk.blocks.lose(rotten)
+  }
 }
 
 async function stateOf(
@@ -121,10 +136,9 @@ async function restore(kits: KitsWorkload, paper: Paper, before: StateBeforeFire
   // Check for missing files only if the folder was restored, or if the ledger gives this kit the folder's keys.
   const shouldHaveFiles = folder !== undefined || isServed(before.ledger, paper)
   const missingFile = shouldHaveFiles ? await lackingOn(kits, fresh, before.files) : undefined
-  if (missingFile)
-    judged.check(checkers.fails, error !== undefined, `${outcomeSentence}, and ${missingFile} is missing`)
-  if (shouldHaveFiles && !error)
-    judged.check(checkers.whole, !missingFile, `${outcomeSentence}, and ${missingFile} is missing`)
+  const missingSentence = `${outcomeSentence}, and ${missingFile} is missing`
+  if (missingFile) judged.check(checkers.fails, error !== undefined, missingSentence)
+  if (shouldHaveFiles && !error) judged.check(checkers.whole, !missingFile, missingSentence)
 
   await cluster.stop(fresh)
 }

@@ -31,7 +31,7 @@ import { type LocksWorkload, lockMs, name } from './workload.ts'
 const settleMs = 3_000
 
 export async function checkAttack(workload: LocksWorkload, judged: Judged): Promise<void> {
-  const { cluster, random, history } = workload.stage
+  const { cluster } = workload.stage
   const [thief, ...holders] = cluster.peers as [Peer, ...Peer[]]
   const skipRunAndCollect = async (skipMs: number, runMs = settleMs): Promise<void> => {
     cluster.skip(skipMs)
@@ -48,11 +48,7 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
 
   cluster.crash(thief, { power: true })
   for (const peer of holders) {
-    const years = pick(random, [-10, 0, 1, 10])
-    history.event(`${peer.name} is cut off and restarts, with its clock skewed by ${years} years`)
-    cluster.partition([peer])
-    cluster.crash(peer, { power: true })
-    cluster.skew(peer, years * 365 * dayMs)
+    isolateAndSkew(workload.stage, peer)
     await cluster.start(peer)
   }
 
@@ -61,10 +57,7 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
   for (const peer of holders) {
     const { components, store } = programOf(peer)
     const readableKeys = await readableIn(lockedFolders(components, store, name, {}))
-    for (const { path, block } of workload.locked) {
-      const isReadable = readableKeys.has(keyOfBlock(block.cid))
-      judged.check('each holder alone can read what is locked', isReadable, `${peer.name} cannot read ${path}`)
-    }
+    checkReadable(peer, workload, readableKeys, judged)
   }
 
   // Skip past `lock.max`. A wrong clock may have set an expiry far in the future, and only that limit ends such a lock.
@@ -79,6 +72,23 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
   for (const peer of holders) judged.check('locks end', !hasLocks(peer), `${peer.name} still has locks`)
 }
 
+function checkReadable(peer: Peer, { locked }: LocksWorkload, readableKeys: ReadonlySet<string>, judged: Judged): void {
+  for (const { path, block } of locked) {
+    const isReadable = readableKeys.has(keyOfBlock(block.cid))
+    judged.check('each holder alone can read what is locked', isReadable, `${peer.name} cannot read ${path}`)
+  }
+}
+
+/** Cuts a machine off, crashes it, and sets its clock wrong by up to ten years. The caller starts it again. */
+function isolateAndSkew({ cluster, random, history }: LocksWorkload['stage'], peer: Peer): void {
+  const years = pick(random, [-10, 0, 1, 10])
+  history.event(`${peer.name} is cut off and restarts, with its clock skewed by ${years} years`)
+  cluster.partition([peer])
+  cluster.crash(peer, { power: true })
+  cluster.skew(peer, years * 365 * dayMs)
+}
+
+/** Removes the thief's own limits, and then tries a random selection of the attacks, with a `pause` after each. */
 async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () => Promise<void>): Promise<void> {
   const { random, users, cluster } = stage
   const { components, peer, store } = programOf(thief)
@@ -105,7 +115,20 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
   await writer.put(empty.blocks[0]!)
   await writer.flush()
 
-  const attacks: Record<string, (program: PeerProgram) => Promise<unknown>> = {
+  const attacks = attacksOf(forge, empty.root, cluster)
+  for (const [what, attempt] of Object.entries(attacks)) {
+    if (random.unit() < 0.6) await users.run(thief, what, attempt).then(pause)
+  }
+}
+
+/** The attacks, by their description. `emptyRoot` is a manifest that lists no blocks. */
+function attacksOf(
+  forge: (change: (pin: GroupPin) => Pin) => Promise<void>,
+  emptyRoot: CID,
+  cluster: LocksWorkload['stage']['cluster'],
+): Record<string, (program: PeerProgram) => Promise<unknown>> {
+  // A forged stamp or revision is so high that it wins over the genuine one.
+  return {
     'purges everything': (program) =>
       program.call(async ({ folders }, options) => {
         for await (const { label } of folders.snapshots(name, options)) {
@@ -121,13 +144,9 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
       })),
     'removes the folder': (program) => program.call(({ folders }, options) => folders.remove(name, options)),
     'empties the groups': () =>
-      forge((pin) => ({ ...pin, cid: `${empty.root}`, group: { ...pin.group, revision: 1e6, blocks: 0 } })),
+      forge((pin) => ({ ...pin, cid: `${emptyRoot}`, group: { ...pin.group, revision: 1e6, blocks: 0 } })),
     'unpins the groups': () => forge((pin) => withoutRequests(pin, () => true, 0)),
     'forgets a holder': (program) => program.forget(cluster.peers.at(-1)!.peer),
-  }
-
-  for (const [what, attempt] of Object.entries(attacks)) {
-    if (random.unit() < 0.6) await users.run(thief, what, attempt).then(pause)
   }
 }
 

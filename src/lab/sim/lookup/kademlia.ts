@@ -2,6 +2,8 @@
 // lookup queries several nodes at once for their contacts nearest to the key, and continues with the nearest nodes
 // found so far. It ends when the k nearest have responded. Unless `isThorough` is set, it also ends at the first node
 // that has the record.
+//
+// Here, k is `copies`, IDs have 32 bits, and a node is an index into the sorted IDs of the population.
 
 import { bisect } from '../../../base/bisect.ts'
 import { networkLimits } from '../../../network/p2p/limits.ts'
@@ -24,6 +26,15 @@ type QueryState = 'unasked' | 'asked' | 'answered' | 'silent'
 interface Query {
   node: number
   endMs: number
+}
+
+/** The state of one lookup. `result.tookMs` is its current time. */
+interface Lookup {
+  asker: number
+  key: number
+  shortlist: Shortlist
+  underWay: Query[]
+  result: LookupResult
 }
 
 export class Kademlia implements Method {
@@ -58,49 +69,59 @@ export class Kademlia implements Method {
     const result: LookupResult = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
     if (holders.includes(asker)) return { ...result, isFound: true }
 
-    const shortlist = new Shortlist()
-    for (const node of this.#answer(asker, key)) {
-      shortlist.add(node, { distance: population.distance(node, key), hops: 1, from: asker })
-    }
+    const lookup: Lookup = { asker, key, shortlist: new Shortlist(), underWay: [], result }
+    this.#learnFrom(asker, 0, lookup)
 
     // Each pass starts as many queries as are allowed, and then handles the one that ends first.
-    const underWay: Query[] = []
     for (;;) {
-      for (
-        let next = shortlist.next();
-        next !== undefined && underWay.length < this.#questions;
-        next = shortlist.next()
-      ) {
-        const isConnected = shortlist.hopsTo(next) === 1
-        underWay.push({ node: next, endMs: result.tookMs + this.#world.questionMs(asker, next, isConnected) })
-        shortlist.mark(next, 'asked')
-        result.asked++
-        result.messages++
-      }
-      if (underWay.length === 0) return result
+      this.#startQueries(lookup)
+      if (lookup.underWay.length === 0) return result
 
-      const { node, endMs } = takeEarliest(underWay)
-      result.tookMs = endMs
-      if (this.#world.isGone(node)) {
-        shortlist.mark(node, 'silent')
-        result.failed++
-        continue
-      }
+      const { node, hasAnswered } = this.#endEarliestQuery(lookup)
+      if (!hasAnswered) continue
 
-      result.messages++
-      const hops = shortlist.hopsTo(node)
-      shortlist.mark(node, 'answered')
+      const hops = lookup.shortlist.hopsTo(node)
       if (!result.isFound && holders.includes(node)) {
         result.isFound = true
         result.hops = hops
-        path?.push(...shortlist.pathTo(node, asker))
+        path?.push(...lookup.shortlist.pathTo(node, asker))
         if (!this.#isThorough) return result
       }
+      this.#learnFrom(node, hops, lookup)
+    }
+  }
 
-      for (const other of this.#answer(node, key)) {
-        if (other !== asker)
-          shortlist.add(other, { distance: population.distance(other, key), hops: hops + 1, from: node })
-      }
+  #startQueries({ asker, shortlist, underWay, result }: Lookup): void {
+    while (underWay.length < this.#questions) {
+      const node = shortlist.next()
+      if (node === undefined) return
+
+      const isConnected = shortlist.hopsTo(node) === 1
+      underWay.push({ node, endMs: result.tookMs + this.#world.questionMs(asker, node, isConnected) })
+      shortlist.mark(node, 'asked')
+      result.asked++
+      result.messages++
+    }
+  }
+
+  /** Advances the time to the next answer or timeout. */
+  #endEarliestQuery({ shortlist, underWay, result }: Lookup): { node: number; hasAnswered: boolean } {
+    const { node, endMs } = takeEarliest(underWay)
+    result.tookMs = endMs
+
+    const hasAnswered = !this.#world.isGone(node)
+    if (hasAnswered) result.messages++
+    else result.failed++
+    shortlist.mark(node, hasAnswered ? 'answered' : 'silent')
+    return { node, hasAnswered }
+  }
+
+  /** Adds the nearest contacts of `node`, which is `hops` away from the asker, to the shortlist. */
+  #learnFrom(node: number, hops: number, { asker, key, shortlist }: Lookup): void {
+    const { population } = this.#world
+    for (const other of this.#answer(node, key)) {
+      if (other === asker) continue
+      shortlist.add(other, { distance: population.distance(other, key), hops: hops + 1, from: node })
     }
   }
 

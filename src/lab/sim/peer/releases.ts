@@ -18,6 +18,16 @@ import type { World } from './world.ts'
 type Proven = Reason & { kind: 'proven' }
 type OnlyCopy = { cid: CID; release: string }
 
+/** `peer` releases the root `name`, because the `provenHolders` have proven their copies. */
+interface ProvenRelease {
+  peer: Peer
+  name: string
+  root: CID
+  provenHolders: Peer[]
+  /** Describes the release, as the start of a finding. */
+  release: string
+}
+
 const checkers = {
   needed: 'no release gives up the only copy of what is needed',
   proven: 'what is released as proven is on another disk',
@@ -190,28 +200,31 @@ export class ReleaseWatch {
   }
 
   /** Checks that a release as `proven` does not give up the last copy of a block. */
-  async #checkProven(peer: Peer, name: string, { root, provers }: Proven, release: string): Promise<void> {
-    const { cluster, ledger, judged, faults } = this.#world
-    const provenHolders = cluster.peers.filter((other) => provers.includes(other.peer))
+  #checkProven(peer: Peer, name: string, { root, provers }: Proven, release: string): Promise<void> {
+    const provenHolders = this.#world.cluster.peers.filter((other) => provers.includes(other.peer))
+    const provenRelease = { peer, name, root, provenHolders, release }
+    if (name.startsWith(vaultPrefix)) return this.#checkProvenInStores(provenRelease)
+    return this.#checkProvenOnDisks(provenRelease)
+  }
 
-    // Readers store the blocks of a private folder under other CIDs, so ask the provers' stores instead of the disks.
-    if (name.startsWith(vaultPrefix)) {
-      const { live } = await readManifest(programOf(peer).components.sealed.store, root)
-      const isUnreliable = (prover: Peer): boolean =>
-        !prover.run?.program || faults.wiped.has(prover.name) || programOf(prover).store.hasLosses
-      if (provenHolders.some(isUnreliable)) return
+  /** Readers store the blocks of a private folder under other CIDs, so this asks their stores instead of the disks. */
+  async #checkProvenInStores({ peer, root, provenHolders, release }: ProvenRelease): Promise<void> {
+    const { judged, faults } = this.#world
+    const { live } = await readManifest(programOf(peer).components.sealed.store, root)
 
-      const unbackedBlock = live.find(
-        ({ cid }) => !provenHolders.some((prover) => programOf(prover).components.sealed.store.has(cid)),
-      )
-      judged.check(
-        checkers.proven,
-        !unbackedBlock,
-        `${release}, but none of the proven holders has ${unbackedBlock?.cid}`,
-      )
-      return
-    }
+    const isUnreliable = (prover: Peer): boolean =>
+      !prover.run?.program || faults.wiped.has(prover.name) || programOf(prover).store.hasLosses
+    if (provenHolders.some(isUnreliable)) return
 
+    const isBacked = (cid: CID): boolean =>
+      provenHolders.some((prover) => programOf(prover).components.sealed.store.has(cid))
+    const unbackedBlock = live.find(({ cid }) => !isBacked(cid))
+    const sentence = `${release}, but none of the proven holders has ${unbackedBlock?.cid}`
+    judged.check(checkers.proven, !unbackedBlock, sentence)
+  }
+
+  async #checkProvenOnDisks({ peer, name, root, provenHolders, release }: ProvenRelease): Promise<void> {
+    const { cluster, ledger, judged } = this.#world
     const get = async (cid: CID): Promise<Block> => {
       const holder = cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!
       return Block.known(cid, holder.disk.blocks.read(cid)!)
@@ -228,10 +241,7 @@ export class ReleaseWatch {
     ledger.update()
     const released = manifest?.live.map(({ cid }) => cid) ?? this.#dags.blocksOf(root)
     const unbackedBlock = released.find(isLast)
-    judged.check(
-      checkers.proven,
-      !unbackedBlock,
-      () => `${release} with the only copy of ${this.#dags.nameOf(unbackedBlock!)}`,
-    )
+    const sentence = () => `${release} with the only copy of ${this.#dags.nameOf(unbackedBlock!)}`
+    judged.check(checkers.proven, !unbackedBlock, sentence)
   }
 }

@@ -31,7 +31,7 @@ const currentCids = (files: readonly FileEntry[]): CID[] =>
   files.filter(({ isCurrent }) => isCurrent).map(({ cid }) => cid)
 
 export async function checkVerdicts(world: World, judged: Judged): Promise<void> {
-  const { ledger, shape, rights } = world
+  const { ledger, shape } = world
   // Skip runs that expel members. An expelled member's folders have stopped, and its verdict is about its role instead
   // of copies.
   if (shape.rights?.expels) return
@@ -39,10 +39,7 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
   const contents = await Promise.all(ledger.members().map((peer) => contentsOf(world, peer)))
   const isReplicated = contents.flat().every(({ all, wanted, isInOneZone }) => all >= wanted && !isInOneZone)
 
-  // Lean machines hold no copy of the private folder. If leaving them out reduces the cluster from several zones to
-  // one, do not require a safe verdict.
-  const storingPeers = ledger.members().filter(({ name }) => !rights || !isLean(rights.machines.get(name).role))
-  const lacksZone = zoneCountOf([...storingPeers, ...world.storage.keys()]) < Math.min(2, zoneCountOf(ledger.members()))
+  const mustBeSafe = isReplicated && !lacksZone(world) && !shape.isTight
 
   const check = async (peer: Peer, at: number): Promise<void> => {
     const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
@@ -53,11 +50,22 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
       judged.check('what status calls safe is safe', !exposedContent, sentence)
     }
 
-    if (!isReplicated || lacksZone || shape.isTight) return
+    if (!mustBeSafe) return
     judged.check('status calls safe what is safe', isSafe, reportSentence)
     await checkWaitEnds(world, peer, judged)
   }
   await Promise.all(ledger.members().map(check))
+}
+
+/**
+ * Lean machines hold no copy of the private folder. If leaving them out reduces the cluster from several zones to one,
+ * a safe verdict cannot be required.
+ */
+function lacksZone({ ledger, rights, storage }: World): boolean {
+  const members = ledger.members()
+  const storingMembers = members.filter(({ name }) => !rights || !isLean(rights.machines.get(name).role))
+  const neededZoneCount = Math.min(2, zoneCountOf(members))
+  return zoneCountOf([...storingMembers, ...storage.keys()]) < neededZoneCount
 }
 
 /** Counts the copies of the history workload's private folder. A file counts as replicated if any reader has it. */

@@ -37,7 +37,10 @@ export async function checkPins(world: World, { pinned }: PoolWorkload, judged: 
     if (lostDags.includes(dag)) continue
     const pin = livePins.get(dag)
     checkKeepers(members, dag, pin, judged)
-    if (pin) await checkPlacement(members, dag, pin, { judged, mayCount: lostDags.length === 0 })
+    if (!pin) continue
+
+    checkPlacement(members, dag, pin, { judged, isRoomKnown: lostDags.length === 0 })
+    await checkStatus(members, dag, pin, judged)
   }
 
   // Skip the last check if a pin is lost, since its remaining blocks also take space.
@@ -112,40 +115,53 @@ function checkRequests(
 }
 
 /**
- * Checks a pin's holders, their zones and its status. `mayCount`: the free space is known, since no member is trying to
- * fetch a lost pin.
+ * Checks a pin's holders and their zones. `isRoomKnown` is false while members try to fetch a lost pin, which takes up
+ * space. No member is then expected to have room for another copy.
  */
-async function checkPlacement(
+function checkPlacement(
   members: readonly Peer[],
   dag: Pinned,
   pin: Pin,
-  { judged, mayCount }: { judged: Judged; mayCount: boolean },
-): Promise<void> {
+  { judged, isRoomKnown }: { judged: Judged; isRoomKnown: boolean },
+): void {
   const staying = members.filter((peer) => !programOf(peer).isLeaving)
   const holders = staying.filter(({ peer }) => pin.holders.includes(peer))
   const others = staying.filter(({ peer }) => !pin.holders.includes(peer))
-  const peersWithRoom = others.filter(
-    (peer) => mayCount && !offloadersOf(pin).has(peer.peer) && peer.capacity - usedBytesOf(peer) >= dag.sizeBytes,
-  )
+  const canTakeCopy = (peer: Peer): boolean =>
+    !offloadersOf(pin).has(peer.peer) && peer.capacity - usedBytesOf(peer) >= dag.sizeBytes
+  const candidates = isRoomKnown ? others.filter(canTakeCopy) : []
+
+  const fault = placementFaultOf(dag, pin, { members, holders, candidates })
+  const sentence = `${dag.name} is on ${namesOf(holders)}, and ${fault}`
+  judged.check('every pin has its copies where it should', !fault, sentence)
+}
+
+/** The first thing that is wrong with a pin's placement. `candidates` are the members that could take another copy. */
+function placementFaultOf(
+  dag: Pinned,
+  pin: Pin,
+  { members, holders, candidates }: Record<'members' | 'holders' | 'candidates', readonly Peer[]>,
+): string | undefined {
+  const keepsAll = (peer: Peer): boolean => hasAllBlocks(peer, dag) && peer.disk.blocks.isPinned(dag.root)
+  if (!holders.every(keepsAll)) return 'is incomplete or unpinned on a holder'
+  if (holders.length > copiesOf(pin)) return 'has too many copies'
+
+  // The remaining faults can be repaired only with the help of a candidate.
+  if (candidates.length === 0) return undefined
+  if (holders.length < copiesOf(pin)) return 'has too few copies'
 
   const holderCountInZoneOf = ({ machine }: Peer): number =>
     holders.filter((holder) => holder.machine.zone === machine.zone).length
   const mostHoldersInOneZone = Math.max(0, ...holders.map(holderCountInZoneOf))
+  if (candidates.some((peer) => holderCountInZoneOf(peer) + 1 < mostHoldersInOneZone)) return 'could be in more zones'
 
-  const faults = {
-    'is incomplete or unpinned on a holder': holders.some(
-      (peer) => !hasAllBlocks(peer, dag) || !peer.disk.blocks.isPinned(dag.root),
-    ),
-    'has too many copies': holders.length > copiesOf(pin),
-    'has too few copies': peersWithRoom.length > 0 && holders.length < copiesOf(pin),
-    'could be in more zones': peersWithRoom.some((peer) => holderCountInZoneOf(peer) + 1 < mostHoldersInOneZone),
-    'has a recorded holder that is not a member':
-      peersWithRoom.length > 0 && pin.holders.some((holder) => !members.some(({ peer }) => peer === holder)),
-  }
-  const [fault] = Object.entries(faults).find(([, isFound]) => isFound) ?? []
-  const sentence = `${dag.name} is on ${namesOf(holders)}, and ${fault}`
-  judged.check('every pin has its copies where it should', !fault, sentence)
+  const isMember = (id: string): boolean => members.some(({ peer }) => peer === id)
+  if (!pin.holders.every(isMember)) return 'has a recorded holder that is not a member'
+  return undefined
+}
 
+/** Checks that a pin's status names exactly the holders that have all its blocks. */
+async function checkStatus(members: readonly Peer[], dag: Pinned, pin: Pin, judged: Judged): Promise<void> {
   const info = await programOf(members[0]!).components.pins.status(dag.root)
   const reportedHolders = members.filter(({ peer }) =>
     info?.places.some((place) => place.peerId === peer && place.state === 'held'),

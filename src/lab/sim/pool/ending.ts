@@ -1,8 +1,11 @@
 // Checks a settled cluster against its disks: nothing is lost without a fault, surviving content has its copies, the
 // status reports exactly the lost content, removed content is deleted, and no member exceeds its capacity. By now, all
-// damage must have been detected. A lean machine keeps a folder only as files, without a second copy in its store.
+// damage must have been detected.
+//
+// A lean machine keeps a folder only as files, without a second copy in its store. The `ledger` knows which disks hold
+// a block and which faults have hit it. `claims` remembers how many copies each status has promised.
 import { CID } from 'multiformats/cid'
-import type { Replication } from '../../../api/pins.ts'
+import type { PinInfo, Replication } from '../../../api/pins.ts'
 import { groupPrefix, pinSetPrefix, prefixOfSet } from '../../../content/pins/pin.ts'
 import { type Block, codecs, keyOfBlock } from '../../../core/block.ts'
 import { machineOf } from '../../../folders/map/entries.ts'
@@ -67,9 +70,7 @@ export class PoolEnding {
     const { machines, claims, dags, workload } = this.#deps
     const users = this.#members.filter(({ name }) => machines.get(name).role !== 'holder')
     const folders = users.map(folderAt)
-    const roots = folders.map((folder) => folder?.state.root ?? 'not open')
-    const isSame = new Set(roots).size <= 1 && !folders.includes(undefined)
-    this.#check('same', isSame, () => users.map(({ name }, at) => `${name}: ${roots[at]!.slice(-8)}`).join(', '))
+    const isSame = this.#checkSameState(users, folders)
     const { cid: root, state } = folders[0]?.state ?? {}
     if (!isSame || !root || !state) return false
 
@@ -96,8 +97,16 @@ export class PoolEnding {
 
     const statuses = await Promise.all(users.map((peer, at) => claims.ofFolder(peer, folders[at]!)))
     const isSafe = this.#checkFolderCopies(blocks, statuses[0]!.wanted)
-    for (const [at, status] of statuses.entries()) this.#checkStatus(users[at]!, status, { gone: lostFiles, isSafe })
+    for (const [at, status] of statuses.entries()) this.#checkStatus(users[at]!, status, { lostFiles, isSafe })
     return true
+  }
+
+  /** `folders` has the folder of each user, in the same order. */
+  #checkSameState(users: readonly Peer[], folders: readonly (OpenFolder | undefined)[]): boolean {
+    const roots = folders.map((folder) => folder?.state.root ?? 'not open')
+    const isSame = new Set(roots).size <= 1 && !folders.includes(undefined)
+    this.#check('same', isSame, () => users.map(({ name }, at) => `${name}: ${roots[at]!.slice(-8)}`).join(', '))
+    return isSame
   }
 
   /**
@@ -121,6 +130,7 @@ export class PoolEnding {
     const able = [...wholeKeepers, ...membersWithRoom]
 
     this.#checkCopies('the folder', blocks, { wanted, able })
+    // A machine that keeps the whole folder must have every block, however many copies there are elsewhere.
     this.#checkCopies('the folder', blocks, { wanted: this.#members.length, able: wholeKeepers })
 
     const isComplete = blocks.every((cid) => ledger.holdersOf(cid).length > 0)
@@ -138,7 +148,7 @@ export class PoolEnding {
   #checkStatus(
     { name }: Peer,
     status: Replication,
-    { gone: lostFiles, isSafe }: { gone: FileEntry[]; isSafe: boolean },
+    { lostFiles, isSafe }: { lostFiles: FileEntry[]; isSafe: boolean },
   ): void {
     const { state, copies, why = '', lost } = status
     if (isSafe) {
@@ -180,21 +190,32 @@ export class PoolEnding {
 
     const losses = await programOf(peer).components.pins.losses(dag.root)
     const absent = (await losses?.absent(cids)) ?? []
-    const lostCids = cids.filter((cid) => this.#deps.ledger.holdersOf(cid).length === 0)
-    this.#check(
-      'lost',
-      `${absent}` === `${lostCids}`,
-      () => `${peer.name} reports ${absent.length} lost blocks of ${dag.name}; actually lost: ${lostCids.length}`,
-    )
+    this.#checkReportedLosses(peer, dag, absent)
     this.#judged.add(`${checkers.lost}, when something is`, Number(!exists))
 
     if (!exists) return
 
     workload.readable.push(dag.root)
+    this.#checkPinCopies(dag, info)
+  }
+
+  /** Checks that the blocks that `peer` reports as absent are exactly those that no member has. */
+  #checkReportedLosses(peer: Peer, dag: Pinned, absent: readonly CID[]): void {
+    const cids = dag.blocks.map(({ cid }) => cid)
+    const lostCids = cids.filter((cid) => this.#deps.ledger.holdersOf(cid).length === 0)
+    const sentence = () =>
+      `${peer.name} reports ${absent.length} lost blocks of ${dag.name}; actually lost: ${lostCids.length}`
+    this.#check('lost', `${absent}` === `${lostCids}`, sentence)
+  }
+
+  /** Checks that an intact pin has its copies, and is reported as held if enough members can take it. */
+  #checkPinCopies(dag: Pinned, info: PinInfo): void {
+    const cids = dag.blocks.map(({ cid }) => cid)
     const able = this.#members.filter(
       (member) => this.#hasRoom(member, dag.sizeBytes) && !dag.offloaders.has(member.name),
     )
     this.#checkCopies(dag.name, cids, { wanted: info.copies, able })
+
     if (able.length >= info.copies) {
       const sentence = () => `${dag.name} is '${info.state}' with ${info.held} copies: ${info.why}`
       this.#check('copies', info.state === 'held', sentence)

@@ -1,9 +1,13 @@
 // Users of pins and of one folder. They write, rename, delete and purge, often with content that the folder has had
 // before, so that deduplication races with compaction. They pin, offload, unpin and restore, and keep asking for the
-// status.
+// status. `claims` compares each status with the disks, and ending.ts checks the settled cluster.
+//
+// A machine's role says how it uses the folder; see `Role` in ../peer/program.ts.
+// A run with `shape.pins` has no folder.
 
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
+import type { Random } from '../../../base/random.ts'
 import { pinKey } from '../../../content/pins/pin.ts'
 import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
 import { mayFailUnderFaults } from '../expected-failure.ts'
@@ -33,6 +37,14 @@ export interface Pinned extends Dag {
   removals: (Call & { isInformed: boolean })[]
   /** Names of the machines that pinned it with `offload`. */
   offloaders: Set<string>
+}
+
+/** How a user pins a DAG. With `offload`, the user's machine keeps no copy. */
+interface PinPlan {
+  copies: number
+  offload: boolean
+  expiresMs: number | undefined
+  isStreamed: boolean
 }
 
 interface Text {
@@ -98,6 +110,7 @@ export class PoolWorkload implements Workload {
     this.#checkStatus(askedPeer, dag)
   }
 
+  /** Picks one action. If a run rules out the action that the roll selects, the next allowed one takes its place. */
   #act(peer: Peer): void {
     const { random, ledger, users, shape } = this.stage
     const roll = random.unit()
@@ -204,8 +217,7 @@ export class PoolWorkload implements Workload {
     const name = `t${this.texts.length + 1}`
     // Include large blocks, because a store keeps them in files, and only they can be repaired from the user's file.
     const isLarge = random.unit() < 0.3
-    const sizeBytes = isLarge ? leafMostBytes * (1 - random.unit() / 6) : 200 * 50 ** random.unit()
-    const text = `${name} `.padEnd(Math.round(sizeBytes), '.')
+    const text = `${name} `.padEnd(randomTextBytes(random, isLarge), '.')
 
     const newText = { name, text, block: Block.of(codecs.raw, Buffer.from(text)) }
     this.dags.names.set(keyOfBlock(newText.block.cid), name)
@@ -255,19 +267,16 @@ export class PoolWorkload implements Workload {
   #usePins(peer: Peer): void {
     const { random } = this.stage
     const roll = random.unit()
-    if (this.pinned.length === 0 || roll < 0.5) {
-      void this.#pin(peer, this.#newDag())
-      return
-    }
+    if (this.pinned.length === 0 || roll < 0.5) void this.#pin(peer, this.#newDag())
+    else if (roll < 0.6) void this.#pin(peer, pick(random, this.pinned))
+    else if (roll < 0.8) this.#unpin(peer, pick(random, this.pinned))
+    else this.#restore(peer, this.#pickRemovedDag())
+  }
 
-    const isRestore = roll >= 0.8
+  /** Picks a DAG that has been unpinned, or any DAG if none has. */
+  #pickRemovedDag(): Pinned {
     const removed = this.pinned.filter(({ removals }) => removals.length > 0)
-    const candidates = isRestore && removed.length > 0 ? removed : this.pinned
-    const dag = pick(random, candidates)
-
-    if (roll < 0.6) void this.#pin(peer, dag)
-    else if (isRestore) this.#restore(peer, dag)
-    else this.#unpin(peer, dag)
+    return pick(this.stage.random, removed.length > 0 ? removed : this.pinned)
   }
 
   #restore(peer: Peer, dag: Pinned): void {
@@ -291,12 +300,17 @@ export class PoolWorkload implements Workload {
 
   /** True if all members are running, and those that have the pin's record have the same version of it. */
   #doAllAgreeOn(dag: Pinned): boolean {
-    const key = pinKey(dag.root)
-    // A member that is not running contributes this marker instead of its versions.
-    const unknown = `${key} is unknown`
-    const allVersions = this.stage.ledger.members().flatMap(({ run }) => run?.program?.recordVersions ?? unknown)
-    const versions = new Set(allVersions.filter((version) => version.startsWith(`${key} at `)))
-    return versions.size === 1 && !allVersions.includes(unknown)
+    const prefix = `${pinKey(dag.root)} at `
+    const versionsByMember = this.stage.ledger.members().map(({ run }) => run?.program?.recordVersions)
+
+    const versions = new Set<string>()
+    for (const memberVersions of versionsByMember) {
+      if (!memberVersions) return false
+      for (const version of memberVersions) {
+        if (version.startsWith(prefix)) versions.add(version)
+      }
+    }
+    return versions.size === 1
   }
 
   /** Runs `work`, and adds it to `calls` with its start, end and outcome. */
@@ -340,22 +354,16 @@ export class PoolWorkload implements Workload {
   }
 
   async #pin(peer: Peer, dag: Pinned): Promise<void> {
-    const { random, shape, users } = this.stage
-    const copies = pick(random, shape.pins ? [1, 2, 3, 4] : [1, 2, 2, 3])
-    const offload = random.unit() < 0.4
-    const expires = shape.pins !== undefined && random.unit() < 0.15
-    const expiry = expires && { expiresMs: Math.round(peer.run!.clock.nowMs() + 1_000 + 60_000 * random.unit()) }
+    const { users } = this.stage
+    const plan = this.#planPin(peer, dag)
+    const { copies, offload, expiresMs, isStreamed } = plan
+    const expires = expiresMs !== undefined
+    const expiry = expires && { expiresMs }
 
     for (const { cid } of dag.blocks) this.machines.get(peer.name).added.add(keyOfBlock(cid))
     if (offload) dag.offloaders.add(peer.name)
 
-    const canStream = offload && !shape.pins && dag.sizeBytes > leafMostBytes
-    const isStreamed = canStream && random.unit() < 0.5
-    const verb = isStreamed ? 'streams' : 'pins'
-    let what = `${verb} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies`
-    if (expires) what += ' for a minute'
-    if (offload) what += ', keeping no local copy'
-
+    const what = describePin(dag, plan)
     const add = (program: PeerProgram): Promise<void> =>
       isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, offload, ...expiry })
     const isDone = await this.#track(dag.requests, { peer, copies, expires }, () => users.run(peer, what, add))
@@ -363,6 +371,19 @@ export class PoolWorkload implements Workload {
 
     this.#checkStatusSoon(peer, dag)
     if (offload) await users.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
+  }
+
+  #planPin(peer: Peer, dag: Pinned): PinPlan {
+    const { random, shape } = this.stage
+    const copies = pick(random, shape.pins ? [1, 2, 3, 4] : [1, 2, 2, 3])
+    const offload = random.unit() < 0.4
+
+    const expires = shape.pins !== undefined && random.unit() < 0.15
+    const expiresMs = expires ? Math.round(peer.run!.clock.nowMs() + 1_000 + 60_000 * random.unit()) : undefined
+
+    const canStream = offload && !shape.pins && dag.sizeBytes > leafMostBytes
+    const isStreamed = canStream && random.unit() < 0.5
+    return { copies, offload, expiresMs, isStreamed }
   }
 
   /** Requests the status soon after a change, when the reported number of copies is most likely to be wrong. */
@@ -387,4 +408,18 @@ export class PoolWorkload implements Workload {
     if (random.unit() < 0.35) void claims.ofVerdict(peer, folder).catch(mayFailUnderFaults)
     else void claims.ofFolder(peer, folder).catch(mayFailUnderFaults)
   }
+}
+
+/** A large text nearly fills a leaf. Others have 200 to 10,000 bytes, spread evenly on a logarithmic scale. */
+function randomTextBytes(random: Random, isLarge: boolean): number {
+  if (isLarge) return Math.round(leafMostBytes * (1 - random.unit() / 6))
+  return Math.round(200 * 50 ** random.unit())
+}
+
+function describePin(dag: Pinned, { copies, offload, expiresMs, isStreamed }: PinPlan): string {
+  const verb = isStreamed ? 'streams' : 'pins'
+  let sentence = `${verb} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies`
+  if (expiresMs !== undefined) sentence += ' for a minute'
+  if (offload) sentence += ', keeping no local copy'
+  return sentence
 }

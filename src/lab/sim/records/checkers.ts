@@ -46,10 +46,20 @@ export interface Ending {
 /** Runs all checkers of this file. */
 export function checkRecords(history: RecordHistory, ending: Ending, judged: Judged): void {
   const past = new Past(history)
-  for (const check of [lostWrites, falseSiblings, resurrections, falseAbsences, missedByWatchers])
-    check(judged, past, ending)
-  for (const check of [lostUpdates, staleReads, reversedReads]) check(judged, past)
-  for (const check of [divergences, epochsApart, undeliveredHints]) check(judged, ending)
+
+  lostWrites(judged, past, ending)
+  falseSiblings(judged, past, ending)
+  resurrections(judged, past, ending)
+  falseAbsences(judged, past, ending)
+  missedByWatchers(judged, past, ending)
+
+  lostUpdates(judged, past)
+  staleReads(judged, past)
+  reversedReads(judged, past)
+
+  divergences(judged, ending)
+  epochsApart(judged, ending)
+  undeliveredHints(judged, ending)
 }
 
 /** The causal order of writes, derived from the values that each client had read before it wrote. */
@@ -134,12 +144,11 @@ export function resurrections(judged: Judged, past: Past, { replicas, wiped }: E
   }
 
   for (const [write, replacer] of replacerByWrite) {
-    const { peer, key } = siblings.find((sibling) => sibling.write === write) ?? {}
-    judge(
-      peer &&
-        `${peer} has ${write} of ${key} again, which #${replacer.id} (${replacer.kind} ${replacer.write}) had replaced`,
-      key,
-    )
+    const revived = siblings.find((sibling) => sibling.write === write)
+    const replacement = `#${replacer.id} (${replacer.kind} ${replacer.write})`
+    const violation =
+      revived && `${revived.peer} has ${write} of ${revived.key} again, which ${replacement} had replaced`
+    judge(violation, revived?.key)
   }
 }
 
@@ -150,11 +159,14 @@ export function lostUpdates(judged: Judged, past: Past): void {
   const readValues = new Set(past.operations.filter(isStrictRead).flatMap(({ values }) => values))
 
   for (const { id, kind, outcome, write, key, saw } of past.writes) {
+    if (kind !== 'cas') continue
     // A write whose answer was lost has succeeded if somebody has read it.
-    if (kind !== 'cas' || (outcome !== 'done' && !readValues.has(write))) continue
+    const hasSucceeded = outcome === 'done' || readValues.has(write)
+    if (!hasSucceeded) continue
 
     const base = `${key} over ${[...saw].sort().join(' ')}`
-    judge(firstIdByBase.has(base) && `#${firstIdByBase.get(base)} and #${id} both succeeded in setting ${base}`, key)
+    const rivalId = firstIdByBase.get(base)
+    judge(rivalId !== undefined && `#${rivalId} and #${id} both succeeded in setting ${base}`, key)
     firstIdByBase.set(base, id)
   }
 }
@@ -180,16 +192,22 @@ export function staleReads(judged: Judged, past: Past): void {
 /** A strict read returns no failed write, and no value that an earlier strict operation has seen replaced. */
 export function reversedReads(judged: Judged, past: Past): void {
   const judge = judged.checker('strict reads never go back')
-  for (const { id, key, values, startMs, endMs } of past.operations.filter(isStrictRead)) {
-    const earlier = past.operations.filter((other) => isStrictBefore(other, key, startMs))
-    const observedWrites = [...new Set(earlier.flatMap((other) => other.write ?? other.values))]
-    const replaced = new Set(observedWrites.flatMap((write) => [...past.before(write)]))
+  for (const read of past.operations.filter(isStrictRead)) judge(reversalBy(read, past), read.key)
+}
 
-    const wrong = values.find((write) => replaced.has(write) || past.operation(write)?.outcome === 'failed')
-    const isDenied = values.length === 0 && observedWrites.length > 0 && !mayBeRemoved(past, key, endMs)
-    if (wrong) judge(`#${id} read ${wrong} at ${key}, which had failed or been replaced`, key)
-    else judge(isDenied && `#${id} read nothing at ${key} after ${observedWrites.at(-1)}`, key)
-  }
+/** Describes how a read contradicts the strict operations that ended before it began; undefined if it does not. */
+function reversalBy({ id, key, values, startMs, endMs }: Operation, past: Past): string | undefined {
+  const earlier = past.operations.filter((other) => isStrictBefore(other, key, startMs))
+  // An earlier write has observed its own value, and an earlier read the values that it returned.
+  const observedWrites = [...new Set(earlier.flatMap((other) => other.write ?? other.values))]
+  const replaced = new Set(observedWrites.flatMap((write) => [...past.before(write)]))
+
+  const wrong = values.find((write) => replaced.has(write) || past.operation(write)?.outcome === 'failed')
+  if (wrong) return `#${id} read ${wrong} at ${key}, which had failed or been replaced`
+
+  const isDenied = values.length === 0 && observedWrites.length > 0 && !mayBeRemoved(past, key, endMs)
+  if (isDenied) return `#${id} read nothing at ${key} after ${observedWrites.at(-1)}`
+  return undefined
 }
 
 /** A quorum read never reports a key as absent after a quorum of its owners has acknowledged it. */
@@ -203,9 +221,13 @@ export function falseAbsences(judged: Judged, past: Past, { wiped }: Ending): vo
 }
 
 function siblingsIn(replicas: readonly Replica[]): Sibling[] {
-  return replicas.flatMap(({ peer, owned }) =>
-    [...owned].flatMap(([key, { values }]) => values.map((write) => ({ peer, key, write, values }))),
-  )
+  const siblings: Sibling[] = []
+  for (const { peer, owned } of replicas) {
+    for (const [key, { values }] of owned) {
+      for (const write of values) siblings.push({ peer, key, write, values })
+    }
+  }
+  return siblings
 }
 
 function isStrictBefore({ key, strict, outcome, endMs }: Operation, ofKey: string, atMs: number): boolean {

@@ -3,6 +3,7 @@
 // reports exist. A ledger is a machine's copy of the signed history of roles, readers and folder keys.
 import type { CID } from 'multiformats/cid'
 import type { FolderInfo } from '../../../api/folders.ts'
+import type { Replication } from '../../../api/pins.ts'
 import { isSealed, sha256 } from '../../../core/block.ts'
 import { type FolderKey, sealedCid } from '../../../core/sealed.ts'
 import { includes } from '../../../folders/map/join.ts'
@@ -35,6 +36,7 @@ interface HeldBlock {
   holders: Peer[]
 }
 
+const describe = ({ cid, holders }: HeldBlock): string => `${cid} is on [${holders.map(({ name }) => name)}]`
 const ledgerOf = (peer: Peer) => programOf(peer).components.ledger
 const folderAt = (peer: Peer): OpenFolder | undefined => programOf(peer).folderOf(privateFolder)
 
@@ -105,11 +107,7 @@ export class RightsEnding {
     // An admin can forget the last writer, or make it a storage machine.
     if (writers.length === 0) return
 
-    const rootOf = (peer: Peer): string => folderAt(peer)?.state.root.slice(-8) ?? 'not open'
-    const isSame = new Set(readers.map(rootOf)).size === 1 && folderAt(readers[0]!) !== undefined
-    const roots = (): string =>
-      readers.map((peer) => `${peer.name} (${programOf(peer).levelOf()}): ${rootOf(peer)}`).join(', ')
-    if (!this.#check('same', isSame, roots)) return
+    if (!this.#checkSameState(readers)) return
 
     const { cid: root, state } = folderAt(writers[0]!)!.state
     const files = await this.#dags.filesOf(state.top)
@@ -127,19 +125,41 @@ export class RightsEnding {
       this.#checkInStep(peer, status!, readersWithChanges)
       if (!weakest) continue
 
-      const replication = status!.replication!
-      const { holders } = weakest
-      const claim = `${peer.name} reports '${replication.state}' with ${replication.copies} copies`
-      const truth = `${weakest.cid} is on [${holders.map(({ name }) => name)}]`
-      this.#check('copies', replication.copies <= holders.length, () => `${claim}, but ${truth}`)
-
-      const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
-      this.#check('verdict', !isSafe || holders.length > 1, () => `${peer.name} reports '${message}', but ${truth}`)
-
-      const hasAllPossibleCopies = holderCountMax < replication.wanted && holders.length >= holderCountMax
-      const isReplicated = replication.state === 'safe' || hasAllPossibleCopies
-      this.#check('safe', isReplicated, () => `${claim} (${replication.why}); ${truth}`)
+      const claim = this.#checkClaimedCopies(peer, status!.replication!, weakest)
+      const verdict = copiesClaimOf(await programOf(peer).peer.status())
+      this.#checkVerdict(peer, verdict, weakest)
+      this.#checkReplicated(status!.replication!, { claim, weakest, holderCountMax })
     }
+  }
+
+  #checkSameState(readers: readonly Peer[]): boolean {
+    const rootOf = (peer: Peer): string => folderAt(peer)?.state.root.slice(-8) ?? 'not open'
+    const isSame = new Set(readers.map(rootOf)).size === 1 && folderAt(readers[0]!) !== undefined
+    const roots = (): string =>
+      readers.map((peer) => `${peer.name} (${programOf(peer).levelOf()}): ${rootOf(peer)}`).join(', ')
+    return this.#check('same', isSame, roots)
+  }
+
+  /** Checks that a machine reports no more copies than the weakest block has. Returns its report as a sentence. */
+  #checkClaimedCopies(peer: Peer, { state, copies }: Replication, weakest: HeldBlock): string {
+    const claim = `${peer.name} reports '${state}' with ${copies} copies`
+    this.#check('copies', copies <= weakest.holders.length, () => `${claim}, but ${describe(weakest)}`)
+    return claim
+  }
+
+  /** Checks that `status` calls the data safe only if every block has at least two copies. */
+  #checkVerdict(peer: Peer, { isSafe, message }: ReturnType<typeof copiesClaimOf>, weakest: HeldBlock): void {
+    const sentence = () => `${peer.name} reports '${message}', but ${describe(weakest)}`
+    this.#check('verdict', !isSafe || weakest.holders.length > 1, sentence)
+  }
+
+  /** Checks that the folder is reported as safe, unless too few members can hold a copy and all of those have one. */
+  #checkReplicated(
+    { state, wanted, why }: Replication,
+    { claim, weakest, holderCountMax }: { claim: string; weakest: HeldBlock; holderCountMax: number },
+  ): void {
+    const hasAllPossibleCopies = holderCountMax < wanted && weakest.holders.length >= holderCountMax
+    this.#check('safe', state === 'safe' || hasAllPossibleCopies, () => `${claim} (${why}); ${describe(weakest)}`)
   }
 
   /** The block with the fewest copies. */
@@ -149,7 +169,7 @@ export class RightsEnding {
     return blocks.sort((a, b) => a.holders.length - b.holders.length)[0]
   }
 
-  /** `changed`: the readers that have local changes. */
+  /** Checks that a reader reports its folder as in step, or as behind only because of users' local changes. */
   #checkInStep(peer: Peer, { state, why, behind }: FolderInfo, readersWithChanges: readonly Peer[]): void {
     // A read-only machine reports the files that its user has changed as missing. That is not a sync failure, so do not
     // count such a machine as late.
@@ -218,8 +238,9 @@ export class RightsEnding {
   #holders(members: readonly Peer[], cid: CID, keys: readonly FolderKey[]): Peer[] {
     const { disks } = this.#deps.witness
     const plain = disks.get(cid)?.bytes
-    const names = plain ? keys.map((key) => sealedCid(sha256(key.seal(plain)))) : []
-    const canSeal = (peer: Peer): boolean => names.some((name) => programOf(peer).components.sealed.store.has(name))
+    const sealedCids = plain ? keys.map((key) => sealedCid(sha256(key.seal(plain)))) : []
+    const canSeal = (peer: Peer): boolean =>
+      sealedCids.some((name) => programOf(peer).components.sealed.store.has(name))
     return members.filter((peer) => disks.namesOn(peer, cid).some((name) => isSealed(name) || canSeal(peer)))
   }
 }

@@ -73,10 +73,7 @@ const indexedMost = 1_000_000
 export async function simulateGroups({ groups, members, seed, signal, gauge }: GroupsOptions): Promise<GroupsCost> {
   const random = seededRandom(seed)
   const contentBytes = groups * groupLimits.bytesMax
-  const capacity = Math.ceil((contentBytes * copies) / members / fillShare)
-  const allMembers = Array.from({ length: members }, (_, at): Member => {
-    return { ...newMember(random, at), capacity, incarnation: 1, state: 'joined', addresses: [], liveness: 'alive' }
-  })
+  const allMembers = newMembers(members, contentBytes, random)
 
   const leaf = Block.of(codecs.raw, random.bytes(32))
   const manifest = buildManifest({ ...noContents, live: Array(blocksInGroup).fill(entryOf(leaf.cid, blockBytes)) })
@@ -119,6 +116,14 @@ export async function simulateGroups({ groups, members, seed, signal, gauge }: G
       indexBytes: indexBytesOf(groups * blocksInGroup, random, gauge),
     },
   }
+}
+
+/** Members of equal capacity, which the copies of the content fill to `fillShare`. */
+function newMembers(count: number, contentBytes: number, random: Random): Member[] {
+  const capacity = Math.ceil((contentBytes * copies) / count / fillShare)
+  return Array.from({ length: count }, (_, at): Member => {
+    return { ...newMember(random, at), capacity, incarnation: 1, state: 'joined', addresses: [], liveness: 'alive' }
+  })
 }
 
 /** A clock that advances only through `elapsedMs`, and whose timers never fire. */
@@ -204,26 +209,9 @@ async function auditsOfDay(
   world: GroupWorld,
   { manifest, leaf, clock, random, signal }: Content & { random: Random; signal: AbortSignal },
 ): Promise<GroupsCost['audit']> {
-  const loads = Array.from(world.coordinators.values(), (ports) => ({
-    ports,
-    groups: [...ports.coordinator.coordinated()].length,
-  }))
-  loads.sort((a, b) => a.groups - b.groups)
-  const { ports } = loads[Math.floor(loads.length / 2)]!
+  const ports = medianCoordinatorOf(world)
   const { coordinator, membership } = ports
-
-  const blocks = new Map([leaf, ...manifest.blocks].map((block) => [keyOfBlock(block.cid), block]))
-  let samples = 0
-  let sampledBytes = 0
-  const session = {
-    async get(cid: CID): Promise<Block> {
-      const block = blocks.get(keyOfBlock(cid))!
-      if (block === leaf) samples++
-      sampledBytes += block === leaf ? blockBytes : block.bytes.byteLength
-      return block
-    },
-    [Symbol.asyncDispose]: async () => {},
-  }
+  const session = new CountingSession(manifest, leaf)
 
   // Partial stubs suffice: an audit only fetches single blocks, and checks whether a group is held locally.
   const fetcher: Fetcher = { session: () => session as unknown as FetchSession }
@@ -238,7 +226,47 @@ async function auditsOfDay(
     await coordinator.step(signal)
     clock.elapsedMs += result.next === 'later' ? Math.max(1, result.delayMs) : 1
   }
-  return { sampledBytes, readBytes: samples * copies * blockBytes, messageBytes: world.messageBytes - bytesBefore }
+
+  return {
+    sampledBytes: session.fetchedBytes,
+    readBytes: session.sampleCount * copies * blockBytes,
+    messageBytes: world.messageBytes - bytesBefore,
+  }
+}
+
+function medianCoordinatorOf(world: GroupWorld) {
+  const loads = Array.from(world.coordinators.values(), (ports) => ({
+    ports,
+    groupCount: [...ports.coordinator.coordinated()].length,
+  }))
+  loads.sort((a, b) => a.groupCount - b.groupCount)
+  return loads[Math.floor(loads.length / 2)]!.ports
+}
+
+/** Serves the manifest and the leaf, and counts what is fetched. The leaf counts as a sample of full size. */
+class CountingSession {
+  sampleCount = 0
+  fetchedBytes = 0
+  readonly #leaf: Block
+  readonly #blocks: Map<string, Block>
+
+  constructor(manifest: Built, leaf: Block) {
+    this.#leaf = leaf
+    this.#blocks = new Map([leaf, ...manifest.blocks].map((block) => [keyOfBlock(block.cid), block]))
+  }
+
+  async get(cid: CID): Promise<Block> {
+    const block = this.#blocks.get(keyOfBlock(cid))!
+    if (block === this.#leaf) {
+      this.sampleCount++
+      this.fetchedBytes += blockBytes
+    } else {
+      this.fetchedBytes += block.bytes.byteLength
+    }
+    return block
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {}
 }
 
 /** Estimates the index's memory from a sample. Halving the number of blocks preserves the hash table's load factor. */
