@@ -1,4 +1,5 @@
-// Chooses a directory on the peer's machine, by browsing or by typing its path. A browser's own picker shows only the browser's machine.
+// Chooses a directory on the peer's machine, by browsing or by typing its path. A browser's own picker shows only the
+// browser's machine.
 import { html } from 'htm/preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { ask } from '../peer.js'
@@ -16,6 +17,49 @@ export const lastName = (path) => path.split(/[/\\]/).findLast(Boolean) ?? path
  * @param {{ needsChoice?: boolean, onChange: (path: string | undefined) => void }} props
  */
 export function DirectoryPicker({ needsChoice, onChange }) {
+  const { place, typed, failure, open, onType } = useBrowsing(needsChoice, onChange)
+
+  const openParent = () => open(place?.above ?? undefined)
+  const submit = (/** @type {Event} */ event) => {
+    event.preventDefault()
+    if (typed !== '') open(typed)
+  }
+
+  const row = (/** @type {Place['folders'][number]} */ { name, path, folder }) => html`
+    <li key=${path}>
+      <button onClick=${() => open(path)}>
+        <${Icon} name="folder" />
+        <span class="name">${name}</span>
+        ${folder && html`<span class="state well">Shared</span>`}
+        <${Icon} name="right" size=${16} />
+      </button>
+    </li>
+  `
+
+  return html`
+    <div class="picker">
+      <form onSubmit=${submit}>
+        <button type="button" class="bare" aria-label="Parent directory" disabled=${!place?.above} onClick=${openParent}>
+          <${Icon} name="up" />
+        </button>
+        <input type="text" aria-label="Directory" spellcheck="false" autocapitalize="off" value=${typed} onInput=${onType} />
+        ${place && typed !== place.path && html`<button>Go</button>`}
+      </form>
+      ${failure && html`<p class="wrong" role="alert">${sentence(failure)}</p>`}
+      <ul class="rows choice" aria-label="Subdirectories">
+        ${place?.folders.length === 0 && html`<li><div class="quiet">No subdirectories</div></li>`}
+        ${place?.folders.map(row)}
+      </ul>
+    </div>
+  `
+}
+
+/**
+ * The picker's state: the directory that is shown (`place`), the text in the field, and why the last path did not open.
+ * @param {boolean | undefined} needsChoice
+ * @param {(path: string | undefined) => void} onChange
+ */
+function useBrowsing(needsChoice, onChange) {
   const [place, setPlace] = useState(/** @type {Place | undefined} */ (undefined))
   const [typed, setTyped] = useState('')
   const [failure, setFailure] = useState('')
@@ -26,21 +70,24 @@ export function DirectoryPicker({ needsChoice, onChange }) {
   const open = (/** @type {string | undefined} */ path) => {
     actionCount.current++
     const actionNumber = actionCount.current
+    const isLate = () => actionNumber !== actionCount.current
 
-    ask('folder/places', { path }).then(
-      (/** @type {Place} */ found) => {
+    const onFound = (/** @type {Place} */ found) => {
+      if (isLate()) {
         // A late answer is used only if no directory is shown yet.
-        if (actionNumber !== actionCount.current) return setPlace((shown) => shown ?? found)
+        setPlace((shown) => shown ?? found)
+        return
+      }
 
-        setPlace(found)
-        setTyped(found.path)
-        setFailure('')
-        if (path !== undefined || !needsChoice) onChange(found.path)
-      },
-      (error) => {
-        if (actionNumber === actionCount.current) setFailure(error.message)
-      },
-    )
+      setPlace(found)
+      setTyped(found.path)
+      setFailure('')
+      const isChosen = path !== undefined
+      if (isChosen || !needsChoice) onChange(found.path)
+    }
+    ask('folder/places', { path }).then(onFound, (error) => {
+      if (!isLate()) setFailure(error.message)
+    })
   }
   useLayoutEffect(() => open(undefined), [])
 
@@ -50,35 +97,5 @@ export function DirectoryPicker({ needsChoice, onChange }) {
     onChange(value === place?.path ? value : undefined)
   }
 
-  const submit = (/** @type {Event} */ event) => {
-    event.preventDefault()
-    if (typed !== '') open(typed)
-  }
-
-  return html`
-    <div class="picker">
-      <form onSubmit=${submit}>
-        <button type="button" class="bare" aria-label="Parent directory" disabled=${!place?.above} onClick=${() => open(place?.above ?? undefined)}>
-          <${Icon} name="up" />
-        </button>
-        <input type="text" aria-label="Directory" spellcheck="false" autocapitalize="off" value=${typed} onInput=${onType} />
-        ${place && typed !== place.path && html`<button>Go</button>`}
-      </form>
-      ${failure && html`<p class="wrong" role="alert">${sentence(failure)}</p>`}
-      <ul class="rows choice" aria-label="Subdirectories">
-        ${place?.folders.length === 0 && html`<li><div class="quiet">No subdirectories</div></li>`}
-        ${place?.folders.map(
-          ({ name, path, folder }) => html`
-            <li key=${path}>
-              <button onClick=${() => open(path)}>
-                <${Icon} name="folder" />
-                <span class="name">${name}</span>
-                ${folder && html`<span class="state well">Shared</span>`}
-                <${Icon} name="right" size=${16} />
-              </button>
-            </li>`,
-        )}
-      </ul>
-    </div>
-  `
+  return { place, typed, failure, open, onType }
 }

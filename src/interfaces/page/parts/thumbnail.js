@@ -1,5 +1,5 @@
-// The small picture of a file, or its icon. A browser has six connections to the peer, so only a few thumbnails load at a time,
-// and a request is cancelled when its thumbnail scrolls out of view. The original is never loaded.
+// The small picture of a file, or its icon. A browser has six connections to the peer, so only a few thumbnails load at
+// a time, and a request is cancelled when its thumbnail scrolls out of view. The original is never loaded.
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { after } from '../clock.js'
@@ -59,39 +59,47 @@ export function QueuedImage({ src, alt, fallback }) {
   useRetry(src, hasFailed, () => setState('pending'))
 
   useEffect(() => {
-    const element = image.current
-    if (!element) return
-
-    const controller = new AbortController()
-    const show = (/** @type {string} */ address) => element.setAttribute('src', address)
-    const fail = () => {
-      if (!controller.signal.aborted) element.dispatchEvent(new Event('error'))
-    }
-    const start = () => {
-      if (location.protocol === 'https:') cachedThumbnail(src, controller.signal).then(show, fail)
-      else show(src)
-    }
-    const finish = (/** @type {Event | string} */ event) => {
-      setState(/** @type {Event} */ (event).type === 'load' ? 'loaded' : 'failed')
-      release(start)
-    }
-
-    element.onload = finish
-    element.onerror = finish
-    enqueue(start)
-
-    return () => {
-      element.onload = null
-      element.onerror = null
-      controller.abort()
-      URL.revokeObjectURL(element.src)
-      // This cancels the request.
-      element.removeAttribute('src')
-      release(start)
-    }
+    if (image.current) return queueLoad(image.current, src, setState)
   }, [hasFailed])
 
   return hasFailed ? fallback : html`<img ref=${image} class=${state} alt=${alt} draggable=${false} />`
+}
+
+/**
+ * Loads `src` into the element once the queue has a free slot. Returns a function that cancels the load and frees the
+ * image.
+ * @param {HTMLImageElement} element
+ * @param {string} src
+ * @param {(outcome: 'loaded' | 'failed') => void} onEnd
+ */
+function queueLoad(element, src, onEnd) {
+  const controller = new AbortController()
+  const show = (/** @type {string} */ address) => element.setAttribute('src', address)
+  const fail = () => {
+    if (!controller.signal.aborted) element.dispatchEvent(new Event('error'))
+  }
+  const start = () => {
+    if (location.protocol === 'https:') cachedThumbnail(src, controller.signal).then(show, fail)
+    else show(src)
+  }
+  const finish = (/** @type {'loaded' | 'failed'} */ outcome) => {
+    onEnd(outcome)
+    release(start)
+  }
+
+  element.onload = () => finish('loaded')
+  element.onerror = () => finish('failed')
+  enqueue(start)
+
+  return () => {
+    element.onload = null
+    element.onerror = null
+    controller.abort()
+    URL.revokeObjectURL(element.src)
+    // This cancels the request.
+    element.removeAttribute('src')
+    release(start)
+  }
 }
 
 /**

@@ -20,6 +20,8 @@ import { patienceMs, pauseMs, reactionTo, uploadLimits } from './policy.js'
  * @property {boolean} [wasSent]
  */
 /** @typedef {{ signal: AbortSignal, onConnection: (isUp: boolean) => void }} Context */
+/** @typedef {Context & { onProgress: (offset: number, isSent: boolean) => void }} TransferContext */
+/** @typedef {{ name: string, file: string, cid: string, size: number }} FileDescription `name` is the folder's. */
 /** @typedef {{ stalls: number, failures: number }} Attempts */
 
 /** @returns {never} */
@@ -35,50 +37,90 @@ let requestBytes = uploadLimits.requestBytes
  * Sends the part of a file that the peer does not have yet. `onProgress` gets the offset reached, with `isSent` true
  * while bytes are being sent and false when the peer reports its offset. Throws a Failure.
  * @param {Upload} upload
- * @param {Context & { onProgress: (offset: number, isSent: boolean) => void }} context
+ * @param {TransferContext} context
  */
 export async function transfer(upload, context) {
-  const { signal, onProgress, onConnection } = context
   const { folder: name, path, file } = upload
-
-  const cid = upload.cid ?? (await fileCid(file, { signal }).catch(throwUnreadable))
+  const cid = upload.cid ?? (await fileCid(file, { signal: context.signal }).catch(throwUnreadable))
   upload.cid = cid
-  const fileDescription = { name, file: path, cid, size: file.size }
 
-  let furthestOffset = 0
-  let writesWithoutProgress = 0
-  await withRetries(context, async (attempts) => {
-    const { offset: start } = await post('check', JSON.stringify(fileDescription), { signal, attempts })
+  const sender = new FileSender(upload, { name, file: path, cid, size: file.size }, context)
+  await withRetries(context, (attempts) => sender.sendRest(attempts))
+}
+
+/** Sends one file, and remembers across retries how far it has come. */
+class FileSender {
+  #upload
+  #description
+  #context
+  #furthestOffset = 0
+  #writesWithoutProgress = 0
+
+  /**
+   * @param {Upload} upload
+   * @param {FileDescription} description
+   * @param {TransferContext} context
+   */
+  constructor(upload, description, context) {
+    this.#upload = upload
+    this.#description = description
+    this.#context = context
+  }
+
+  /**
+   * Asks how much of the file the peer has, and sends the rest in one request after another.
+   * @param {Attempts} attempts
+   */
+  async sendRest(attempts) {
+    const { signal, onProgress, onConnection } = this.#context
+    let { offset } = await post('check', JSON.stringify(this.#description), { signal, attempts })
     onConnection(true)
 
-    // Each pass sends one request, and continues at the offset in its answer.
-    for (let offset = start; ; ) {
-      if (offset > furthestOffset) {
-        furthestOffset = offset
-        attempts.failures = 0
-        writesWithoutProgress = 0
-      }
-
-      // Without progress, use smaller requests: a proxy may refuse a large body by just closing the connection.
-      if (writesWithoutProgress >= uploadLimits.vainWritesMax) requestBytes = uploadLimits.requestBytesMin
-      writesWithoutProgress++
-
+    while (true) {
+      this.#noteOffset(offset, attempts)
       onProgress(offset, false)
-      if (offset >= file.size) return
-
-      const query = new URLSearchParams({ ...fileDescription, size: String(file.size), offset: String(offset) })
-      const body = file.slice(offset, offset + requestBytes)
-      const onSent = (/** @type {number} */ bytes) => onProgress(offset + bytes, true)
-      upload.wasSent = true
-      const answer = await post(`write?${query}`, body, { signal, attempts, onSent }).catch((failure) =>
-        explain(failure, body),
-      )
-
-      // The offsets differ if another request is writing the same content. The retry asks for the current offset.
-      if (answer.offset !== offset + body.size) throw { status: 0, message: 'the upload makes no progress' }
-      offset = answer.offset
+      if (offset >= this.#upload.file.size) return
+      offset = await this.#write(offset, attempts)
     }
-  })
+  }
+
+  /**
+   * Progress resets the counts of failures. Without progress, requests become smaller, because a proxy may refuse a
+   * large body by just closing the connection.
+   * @param {number} offset
+   * @param {Attempts} attempts
+   */
+  #noteOffset(offset, attempts) {
+    if (offset > this.#furthestOffset) {
+      this.#furthestOffset = offset
+      this.#writesWithoutProgress = 0
+      attempts.failures = 0
+    }
+
+    if (this.#writesWithoutProgress >= uploadLimits.vainWritesMax) requestBytes = uploadLimits.requestBytesMin
+    this.#writesWithoutProgress++
+  }
+
+  /**
+   * Sends one request's worth of the file, and returns the offset after it.
+   * @param {number} offset
+   * @param {Attempts} attempts
+   */
+  async #write(offset, attempts) {
+    const { signal, onProgress } = this.#context
+    const { file } = this.#upload
+    const query = new URLSearchParams({ ...this.#description, size: String(file.size), offset: String(offset) })
+    const body = file.slice(offset, offset + requestBytes)
+    const onSent = (/** @type {number} */ bytes) => onProgress(offset + bytes, true)
+
+    this.#upload.wasSent = true
+    const writing = post(`write?${query}`, body, { signal, attempts, onSent })
+    const answer = await writing.catch((failure) => explain(failure, body))
+
+    // The offsets differ if another request is writing the same content. The retry asks for the current offset.
+    if (answer.offset !== offset + body.size) throw { status: 0, message: 'the upload makes no progress' }
+    return answer.offset
+  }
 }
 
 /**
@@ -166,12 +208,7 @@ function post(operation, body, { signal, attempts, onSent }) {
     onSent?.(loaded)
   }
 
-  request.open('POST', `/api/v1/folder/upload/${operation}`)
-  request.responseType = 'json'
-  const contentType = typeof body === 'string' ? 'application/json' : 'application/octet-stream'
-  request.setRequestHeader('content-type', contentType)
-  request.setRequestHeader('accept', 'application/json')
-  request.setRequestHeader('x-potluck-page', pass())
+  openRequest(request, operation, body)
   signal.addEventListener('abort', abort)
 
   return new Promise((resolve, reject) => {
@@ -188,4 +225,19 @@ function post(operation, body, { signal, attempts, onSent }) {
     restartTimer()
     request.send(body)
   })
+}
+
+/**
+ * @param {XMLHttpRequest} request
+ * @param {string} operation
+ * @param {string | Blob} body
+ */
+function openRequest(request, operation, body) {
+  request.open('POST', `/api/v1/folder/upload/${operation}`)
+  request.responseType = 'json'
+
+  const contentType = typeof body === 'string' ? 'application/json' : 'application/octet-stream'
+  request.setRequestHeader('content-type', contentType)
+  request.setRequestHeader('accept', 'application/json')
+  request.setRequestHeader('x-potluck-page', pass())
 }

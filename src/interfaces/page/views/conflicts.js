@@ -9,12 +9,14 @@ import { Preview } from '../parts/preview.js'
 import { ask } from '../peer.js'
 import { counted, momentText, sizeText } from '../words.js'
 
+const lastName = (path) => path.split('/').at(-1)
+
 export function Conflicts({ folder: { name, conflicts, keepMs }, isReadOnly }) {
   const [path, setPath] = useState()
   const conflict = conflicts.find((candidate) => candidate.path === path)
 
   const [first] = conflicts
-  const which = conflicts.length === 1 ? first.file.split('/').at(-1) : counted(conflicts.length, 'file')
+  const which = conflicts.length === 1 ? lastName(first.file) : counted(conflicts.length, 'file')
 
   return html`
     <p class="banner care">
@@ -27,51 +29,61 @@ export function Conflicts({ folder: { name, conflicts, keepMs }, isReadOnly }) {
 
 /** `file` is the path of the current file, and `path` that of the conflict copy, which is in the same directory. */
 function Compare({ name, keepMs, conflict: { path, file, machine, at }, onClose }) {
-  const [sides, setSides] = useState()
-  useEffect(() => {
-    const parentPath = path.split('/').slice(0, -1).join('/')
-    const find = (entries, path) => entries.find((entry) => entry.name === path.split('/').at(-1))
+  const entries = useEntries({ name, file, path }, onClose)
+  if (!entries) return undefined
 
-    ask('folder/files', { name, file: parentPath }).then(
-      (entries) => setSides({ current: find(entries, file), copy: find(entries, path) }),
-      (error) => {
-        sayWrong(error)
-        onClose()
-      },
-    )
-  }, [path])
-  if (!sides) return undefined
-
-  const keep = (which) => async () => {
+  const { current, copy } = entries
+  const title = lastName(file)
+  const keep = async (which) => {
     await ask('folder/settle', { name, file: path, keep: which })
     onClose()
   }
 
-  const fate =
-    keepMs === 0
-      ? 'This folder keeps no earlier versions, so the other one is deleted permanently.'
-      : 'The other one is kept as an earlier version.'
-  const title = file.split('/').at(-1)
-
-  const { current, copy } = sides
-  const side = (entry, heading, about, which) =>
-    entry &&
-    html`
-      <section>
-        <h3>${heading}</h3>
-        <p class="quiet">${about}, ${sizeText(entry.size)}</p>
-        <${Preview} file=${{ folder: name, path: entry === current ? file : path, name: title, cid: entry.cid }} />
-        <${Act} class="main" run=${keep(which)}>Keep this one<//>
-      </section>
-    `
+  const side = (entry, { heading, changed, entryPath, which }) => html`
+    <section>
+      <h3>${heading}</h3>
+      <p class="quiet">${`Changed ${momentText(changed)}`}, ${sizeText(entry.size)}</p>
+      <${Preview} file=${{ folder: name, path: entryPath, name: title, cid: entry.cid }} />
+      <${Act} class="main" run=${() => keep(which)}>Keep this one<//>
+    </section>
+  `
+  const currentSide = { heading: 'The current file', changed: current?.changedMs, entryPath: file, which: 'file' }
+  const copySide = { heading: `The version from ${machine}`, changed: at, entryPath: path, which: 'copy' }
 
   return html`
     <${Dialog} title=${title} onClose=${onClose} wide>
       <div class="sides">
-        ${side(current, 'The current file', current && `Changed ${momentText(current.changedMs)}`, 'file')}
-        ${side(copy, `The version from ${machine}`, `Changed ${momentText(at)}`, 'copy')}
+        ${current && side(current, currentSide)}
+        ${copy && side(copy, copySide)}
       </div>
-      <p class=${keepMs === 0 ? 'wrong' : 'quiet'}>${fate} <${Act} class="plain" run=${keep('both')}>Keep both, under two names<//></p>
+      <p class=${keepMs === 0 ? 'wrong' : 'quiet'}>${fateText(keepMs)} <${Act} class="plain" run=${() => keep('both')}>Keep both, under two names<//></p>
     <//>
   `
+}
+
+/** The directory entries of the current file and of its conflict copy; undefined while loading. */
+function useEntries({ name, file, path }, onFailure) {
+  const [found, setFound] = useState()
+
+  useEffect(() => {
+    const parentPath = path.split('/').slice(0, -1).join('/')
+    const onListed = (entries) => {
+      const current = entries.find((entry) => entry.name === lastName(file))
+      const copy = entries.find((entry) => entry.name === lastName(path))
+      setFound({ current, copy })
+    }
+
+    ask('folder/files', { name, file: parentPath }).then(onListed, (error) => {
+      sayWrong(error)
+      onFailure()
+    })
+  }, [path])
+
+  return found
+}
+
+/** What becomes of the version that is not kept. */
+function fateText(keepMs) {
+  if (keepMs === 0) return 'This folder keeps no earlier versions, so the other one is deleted permanently.'
+  return 'The other one is kept as an earlier version.'
 }

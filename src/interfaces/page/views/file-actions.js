@@ -13,6 +13,8 @@ import { DirectoryPicker, NewDirectory } from './directory-picker.js'
 /** @typedef {import('../batch.js').BatchResult} BatchResult */
 /** @typedef {{ text: string, run: () => Promise<void> }} Remedy */
 /** @typedef {ReturnType<typeof useFileActions>} FileActions */
+/** @typedef {{ name: string, path: string[], keepMs: number | undefined, onDone: () => Promise<void> }} Place */
+/** @typedef {Place & { show: (dialog: unknown) => void, close: () => void }} Context A directory, with its dialog. */
 
 const listedMost = 100
 
@@ -23,78 +25,104 @@ const wasOrWere = (/** @type {string[]} */ paths) => `${describePaths(paths)} ${
 
 /**
  * The actions take entry names. The caller must render the returned `dialog`. `onDone` is awaited after each change.
- * @param {{ name: string, path: string[], keepMs: number | undefined, onDone: () => Promise<void> }} place
+ * @param {Place} place
  */
-export function useFileActions({ name, path, keepMs, onDone }) {
+export function useFileActions(place) {
   const [dialog, show] = useState(/** @type {unknown} */ (undefined))
   const close = () => show(undefined)
-  const pathOf = (/** @type {string} */ entry) => [...path, entry].join('/')
-
-  /** @type {(result: BatchResult, verb: string, remedy?: Remedy) => Promise<void>} */
-  const report = async (result, verb, remedy) => {
-    await onDone()
-    if (result.failed.length > 0)
-      return show(html`<${Report} ...${result} verb=${verb} remedy=${remedy} onClose=${close} />`)
-
-    close()
-    say(`${wasOrWere(result.done)} ${verb}`, { action: remedy })
-  }
-
-  /** @type {(names: string[], onRemoved?: () => void) => Promise<void>} */
-  const remove = async (names, onRemoved) => {
-    const result = await runBatch('folder/delete-many', { name }, names.map(pathOf))
-    if (result.failed.length === 0) onRemoved?.()
-
-    const { done, atMs: sinceMs } = result
-    const run = async () => report(await runBatch('folder/undelete', { name, sinceMs }, done), 'restored')
-    const canUndo = done.length > 0 && keepMs !== 0
-    await report(result, 'deleted', canUndo ? { text: 'Undo', run } : undefined)
-  }
-
-  /** @type {(paths: string[], target: string[], keepBoth?: boolean) => Promise<void>} */
-  const move = async (paths, target, keepBoth) => {
-    const result = await runBatch('folder/move-many', { name, to: target.join('/'), keepBoth }, paths)
-
-    const takenPaths = result.failed.filter(({ code }) => code === 'TARGET_EXISTS').map(({ file }) => file)
-    const remedy = { text: 'Move and keep both', run: () => move(takenPaths, target, true) }
-    const canKeepBoth = takenPaths.length > 0 && !keepBoth
-    await report(result, `moved to ${target.at(-1) ?? name}`, canKeepBoth ? remedy : undefined)
-  }
+  const context = { ...place, show, close }
+  const { name, path, onDone } = place
 
   return {
     dialog,
-    /** @type {typeof remove} */
-    async remove(names, onRemoved) {
-      if (keepMs !== 0) return await remove(names, onRemoved)
-
-      show(html`
-        <${Dialog} title=${`Delete ${describePaths(names)}?`} onClose=${close}>
-          <p>This folder keeps no earlier versions, so this cannot be undone.</p>
-          <${Act} class="danger" run=${() => remove(names, onRemoved)}>Delete permanently<//>
-        <//>`)
-    },
-
-    /** @param {string[]} names */
-    move(names) {
-      const onPick = (/** @type {string[]} */ target) => move(names.map(pathOf), target)
-      const title = `Move ${describePaths(names)}`
-      show(html`<${DirectoryPicker} ...${{ name, path, title, onPick }} moved=${names} onClose=${close} />`)
-    },
-
+    /** @type {(names: string[], onRemoved?: () => void) => Promise<void>} */
+    remove: (names, onRemoved) => removeOrConfirm(context, names, onRemoved),
+    /** @type {(names: string[]) => void} */
+    move: (names) => askForTarget(context, names),
     /** @type {(entry: string, onRenamed?: (name: string) => void) => void} */
-    rename(entry, onRenamed) {
-      const run = async (/** @type {string} */ typed) => {
-        await ask('folder/mv', { name, from: pathOf(entry), to: pathOf(typed) }).catch((error) => {
-          throw error.code === 'TARGET_EXISTS' ? new Error(`the name ${typed} is taken; choose another`) : error
-        })
-        await onDone()
-        onRenamed?.(typed)
-      }
-      show(html`<${NameDialog} title="Rename" action="Rename" initial=${entry} run=${run} onClose=${close} />`)
-    },
-
+    rename: (entry, onRenamed) => askForName(context, entry, onRenamed),
     create: () => show(html`<${NewDirectory} name=${name} path=${path} onCreated=${onDone} onClose=${close} />`),
   }
+}
+
+/** @type {(place: Place, entry: string) => string} */
+const pathOf = ({ path }, entry) => [...path, entry].join('/')
+
+/**
+ * Asks first if the folder keeps no earlier versions.
+ * @type {(context: Context, names: string[], onRemoved?: () => void) => Promise<void>}
+ */
+async function removeOrConfirm(context, names, onRemoved) {
+  if (context.keepMs !== 0) return await remove(context, names, onRemoved)
+
+  context.show(html`
+    <${Dialog} title=${`Delete ${describePaths(names)}?`} onClose=${context.close}>
+      <p>This folder keeps no earlier versions, so this cannot be undone.</p>
+      <${Act} class="danger" run=${() => remove(context, names, onRemoved)}>Delete permanently<//>
+    <//>`)
+}
+
+/** @type {(context: Context, names: string[], onRemoved?: () => void) => Promise<void>} */
+async function remove(context, names, onRemoved) {
+  const { name, keepMs } = context
+  const paths = names.map((entry) => pathOf(context, entry))
+  const result = await runBatch('folder/delete-many', { name }, paths)
+  if (result.failed.length === 0) onRemoved?.()
+
+  const undo = async () => {
+    const restored = await runBatch('folder/undelete', { name, sinceMs: result.atMs }, result.done)
+    await report(context, restored, 'restored')
+  }
+  const canUndo = result.done.length > 0 && keepMs !== 0
+  await report(context, result, 'deleted', canUndo ? { text: 'Undo', run: undo } : undefined)
+}
+
+/** @type {(context: Context, names: string[]) => void} */
+function askForTarget(context, names) {
+  const { name, path, show, close } = context
+  const paths = names.map((entry) => pathOf(context, entry))
+  const onPick = (/** @type {string[]} */ target) => move(context, paths, target)
+  const title = `Move ${describePaths(names)}`
+  show(html`<${DirectoryPicker} ...${{ name, path, title, onPick }} moved=${names} onClose=${close} />`)
+}
+
+/** @type {(context: Context, paths: string[], target: string[], keepBoth?: boolean) => Promise<void>} */
+async function move(context, paths, target, keepBoth) {
+  const { name } = context
+  const result = await runBatch('folder/move-many', { name, to: target.join('/'), keepBoth }, paths)
+
+  const takenPaths = result.failed.filter(({ code }) => code === 'TARGET_EXISTS').map(({ file }) => file)
+  const remedy = { text: 'Move and keep both', run: () => move(context, takenPaths, target, true) }
+  const canKeepBoth = takenPaths.length > 0 && !keepBoth
+  await report(context, result, `moved to ${target.at(-1) ?? name}`, canKeepBoth ? remedy : undefined)
+}
+
+/** @type {(context: Context, entry: string, onRenamed?: (name: string) => void) => void} */
+function askForName(context, entry, onRenamed) {
+  const { name, onDone, show, close } = context
+  const run = async (/** @type {string} */ typed) => {
+    await ask('folder/mv', { name, from: pathOf(context, entry), to: pathOf(context, typed) }).catch((error) => {
+      throw error.code === 'TARGET_EXISTS' ? new Error(`the name ${typed} is taken; choose another`) : error
+    })
+    await onDone()
+    onRenamed?.(typed)
+  }
+  show(html`<${NameDialog} title="Rename" action="Rename" initial=${entry} run=${run} onClose=${close} />`)
+}
+
+/**
+ * Reports success in a notice, and failures in a dialog. Both offer the `remedy` as a button.
+ * @type {(context: Context, result: BatchResult, verb: string, remedy?: Remedy) => Promise<void>}
+ */
+async function report({ onDone, show, close }, result, verb, remedy) {
+  await onDone()
+  if (result.failed.length > 0) {
+    show(html`<${Report} ...${result} verb=${verb} remedy=${remedy} onClose=${close} />`)
+    return
+  }
+
+  close()
+  say(`${wasOrWere(result.done)} ${verb}`, { action: remedy })
 }
 
 /** @param {BatchResult & { verb: string, remedy?: Remedy, onClose: () => void }} props */

@@ -36,51 +36,91 @@ const entriesAhead = 10
 /** @param {Props} props */
 export function FileList({ name, path, listing: { entries, total, keepMs }, pager, viewed, isReadOnly, ...sorting }) {
   const [layout, setLayout] = useRemembered(`layout.${name}`)
-  const { selected, select, selectAll, onToggle } = useSelection(entries, pager)
+  const selection = useSelection(entries, pager)
+  const { selected, select, onToggle } = selection
   const onDone = () => pager.refresh().then(() => select(undefined))
   const fileActions = useFileActions({ name, path, keepMs, onDone })
   const actions = isReadOnly ? undefined : fileActions
+  const viewedEntry = useViewedEntry(viewed, entries, pager)
 
-  const directoryAddress = to('folders', name, ...path)
-  const viewerAddressOf = (/** @type {string} */ file) => `${directoryAddress}?${new URLSearchParams({ file })}`
   const hrefOf = (/** @type {Entry} */ entry) =>
-    entry.type === 'folder' ? to('folders', name, ...path, entry.name) : viewerAddressOf(entry.name)
-
-  const viewedIndex = viewed === null ? -1 : entries.findIndex((entry) => entry.name === viewed)
-  useEffect(() => {
-    if (viewed === null) return
-    if (viewedIndex < 0 || viewedIndex + entriesAhead > entries.length) pager.more()
-  }, [viewed, entries])
-
+    entry.type === 'folder' ? to('folders', name, ...path, entry.name) : viewerAddress(name, path, entry.name)
   const isGrid = layout ? layout === 'grid' : isMostlyPictures(entries)
   const Layout = isGrid ? Grid : Rows
   const layoutProps = { name, path, entries, hrefOf, selected, onToggle, onNearEnd: () => pager.more() }
-  const rename = () => actions?.rename(viewed ?? '', (typed) => location.replace(viewerAddressOf(typed)))
 
-  const chosen = selected ? entries.filter((entry) => selected.has(entry.name)) : []
-  const isAll = chosen.length === total
-  const selectionToolbar = () => html`
-    <strong role="status">${chosen.length.toLocaleString('en')} selected</strong>
-    <${SelectionActions} ...${{ name, path, chosen, isAll, actions }} />
-    <${Act} run=${isAll ? () => select(new Set()) : selectAll}>${isAll ? 'Select none' : 'Select all'}<//>
-  `
+  const controls = selected
+    ? selectionControls(selection, { name, path, entries, total, actions })
+    : html`<${ViewControls} ...${{ ...sorting, isGrid, setLayout, actions }} />`
+  const toggleSelecting = () => select(selected ? undefined : new Set())
 
   return html`
     <div class=${`file-toolbar ${selected ? 'selecting' : ''}`}>
-      ${selected ? selectionToolbar() : html`<${ViewControls} ...${{ ...sorting, isGrid, setLayout, actions }} />`}
-      <button key="select" disabled=${!selected && total === 0} onClick=${() => select(selected ? undefined : new Set())}>
+      ${controls}
+      <button key="select" disabled=${!selected && total === 0} onClick=${toggleSelecting}>
         ${selected ? 'Done' : 'Select'}
       </button>
     </div>
     ${total === 0 ? html`<${Empty} isReadOnly=${isReadOnly} />` : html`<${Layout} ...${layoutProps} />`}
-    ${
-      viewedIndex >= 0 &&
-      html`<${Viewer} ...${{ name, path, entries, isReadOnly }} entry=${entries[viewedIndex]} onClose=${() => go(directoryAddress)}>
-        <button onClick=${rename}><${Icon} name="rename" />Rename</button>
-        <${Act} run=${() => actions?.remove([viewed ?? ''], () => go(directoryAddress))}><${Icon} name="trash" />Delete<//>
-      <//>`
-    }
+    ${viewedEntry !== undefined && viewer(viewedEntry, { name, path, entries, isReadOnly, actions })}
     ${fileActions.dialog}
+  `
+}
+
+/** @typedef {{ name: string, path: string[], entries: Entry[], actions: FileActions | undefined }} Directory */
+/** @typedef {import('./file-actions.js').FileActions} FileActions */
+
+/** @type {(name: string, path: string[], file: string) => string} */
+const viewerAddress = (name, path, file) => `${to('folders', name, ...path)}?${new URLSearchParams({ file })}`
+
+/**
+ * The entry of the viewed file. Loads more entries while that file is not among them, or is near their end.
+ * @param {string | null} viewed
+ * @param {Entry[]} entries
+ * @param {Pager} pager
+ */
+function useViewedEntry(viewed, entries, pager) {
+  const index = entries.findIndex((entry) => entry.name === viewed)
+  const isLoaded = index >= 0
+
+  useEffect(() => {
+    if (viewed === null) return
+    if (!isLoaded || index + entriesAhead > entries.length) pager.more()
+  }, [viewed, entries])
+
+  return isLoaded ? entries[index] : undefined
+}
+
+/**
+ * @param {ReturnType<typeof useSelection>} selection
+ * @param {Directory & { total: number }} directory
+ */
+function selectionControls({ selected, select, selectAll }, { name, path, entries, total, actions }) {
+  const chosen = entries.filter((entry) => selected?.has(entry.name))
+  const isAll = chosen.length === total
+  const selectNone = () => select(new Set())
+
+  return html`
+    <strong role="status">${chosen.length.toLocaleString('en')} selected</strong>
+    <${SelectionActions} ...${{ name, path, chosen, isAll, actions }} />
+    <${Act} run=${isAll ? selectNone : selectAll}>${isAll ? 'Select none' : 'Select all'}<//>
+  `
+}
+
+/**
+ * @param {Entry} entry
+ * @param {Directory & { isReadOnly: boolean }} directory
+ */
+function viewer(entry, { name, path, entries, isReadOnly, actions }) {
+  const close = () => go(to('folders', name, ...path))
+  const rename = () => actions?.rename(entry.name, (typed) => location.replace(viewerAddress(name, path, typed)))
+  const remove = () => actions?.remove([entry.name], close)
+
+  return html`
+    <${Viewer} ...${{ name, path, entries, isReadOnly }} entry=${entry} onClose=${close}>
+      <button onClick=${rename}><${Icon} name="rename" />Rename</button>
+      <${Act} run=${remove}><${Icon} name="trash" />Delete<//>
+    <//>
   `
 }
 

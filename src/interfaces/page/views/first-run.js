@@ -93,6 +93,17 @@ const Way = ({ icon, title, hint, run }) => html`
   <//>
 `
 
+const createChoice = {
+  icon: 'plus',
+  title: 'Create a cluster',
+  hint: 'This is my first machine. I will invite others later.',
+}
+const waitChoice = {
+  icon: 'clock',
+  title: 'Wait for the cluster',
+  hint: 'The invite was accepted. This machine connects when the others answer.',
+}
+
 /** @param {StepProps} props */
 function ClusterStep({ members, next }) {
   const [way, setWay] = useState('')
@@ -114,13 +125,7 @@ function ClusterStep({ members, next }) {
       <//>`
 
   // Bootstrap addresses without other members mean that an invite was accepted, but its machines have not responded.
-  const firstChoice = settings?.bootstrap.length
-    ? {
-        icon: 'clock',
-        title: 'Wait for the cluster',
-        hint: 'The invite was accepted. This machine connects when the others answer.',
-      }
-    : { icon: 'plus', title: 'Create a cluster', hint: 'This is my first machine. I will invite others later.' }
+  const firstChoice = settings?.bootstrap.length ? waitChoice : createChoice
 
   return html`
     <div class="form">
@@ -162,26 +167,33 @@ function FolderStep({ next }) {
   return html`
     <p class="quiet">A folder stays where it is. potluck keeps its versions and copies it to your other machines.</p>
     <${HiddenFolders} />
-    ${
-      folders.length > 0 &&
-      html`<ul class="card rows list">
-        ${folders.map(
-          ({ name, id, path }) => html`
-            <li key=${id ?? name}>
-              <div>
-                <${Icon} name="folder" size=${24} />
-                <span class="name">${name}<small>${path ?? 'In your cluster'}</small></span>
-                ${path === null ? html`<${OpenHere} name=${name} id=${id} onDone=${reload} />` : html`<span class="state well">Added</span>`}
-              </div>
-            </li>`,
-        )}
-      </ul>`
-    }
+    ${folders.length > 0 && html`<ul class="card rows list">${folders.map((folder) => folderRow(folder, reload))}</ul>`}
     <div class="form">
       <${Way} icon="plus" title="Add a folder" hint="Share a directory of this machine." run=${() => setSharing(true)} />
       <${Act} class=${hasFolder ? 'main' : ''} run=${next}>${hasFolder ? 'Continue' : 'Continue without a folder'}<//>
     </div>
     ${isSharing && html`<${ShareDialog} onDone=${onShared} onClose=${() => setSharing(false)} />`}
+  `
+}
+
+/**
+ * @param {import('../../../api/folders.ts').ListedFolder} folder
+ * @param {() => void} onOpened
+ */
+function folderRow({ name, id, path }, onOpened) {
+  const action =
+    path === null
+      ? html`<${OpenHere} name=${name} id=${id} onDone=${onOpened} />`
+      : html`<span class="state well">Added</span>`
+
+  return html`
+    <li key=${id ?? name}>
+      <div>
+        <${Icon} name="folder" size=${24} />
+        <span class="name">${name}<small>${path ?? 'In your cluster'}</small></span>
+        ${action}
+      </div>
+    </li>
   `
 }
 

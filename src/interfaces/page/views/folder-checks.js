@@ -1,4 +1,5 @@
-// What the checks of a folder's local disk have found, with buttons to check again, and to accept or revert local files.
+// What the checks of a folder's local disk have found, with buttons to check again, and to accept or revert local
+// files. A file is "held" if it is neither shared nor overwritten until the user decides which side is right.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { useNow } from '../live.js'
@@ -12,6 +13,8 @@ import { agoText, counted } from '../words.js'
 /** @typedef {import('../../../folders/types.ts').Reverted} Reverted */
 
 const rowsMost = 50
+/** A banner with more files than this starts collapsed. */
+const expandedMost = 10
 
 /** @param {{ folder: import('../../../api/folders.ts').FolderInfo }} props */
 export function FolderChecks({ folder: { name, lastScan, warnings = [], localChanges = [], systemFiles = [], held } }) {
@@ -24,42 +27,57 @@ export function FolderChecks({ folder: { name, lastScan, warnings = [], localCha
     say(`${name} was checked`)
   }
 
+  const accept = () => setAccepting(true)
+  const revert = () => setReverting(true)
+
   return html`
     <div class="facts secondary">
       <span class="quiet">${lastScan ? `Last checked ${agoText(Date.parse(lastScan), now)}` : 'Not checked yet'}</span>
       <${Act} class="plain" run=${scan}>Check now<//>
       ${systemFiles.length > 0 && html`<${SystemFiles} patterns=${systemFiles} />`}
     </div>
-    ${
-      held &&
-      html`<details class="banner care" open=${held.files <= 10}>
-        <summary>${counted(held.files, 'held file')}: not shared, overwritten or removed until you decide</summary>
-        <${Findings} findings=${heldFindings(held)} total=${held.files} />
-        <p class="buttons">
-          <button onClick=${() => setAccepting(true)}>Accept this disk's files …</button>
-          <button onClick=${() => setReverting(true)}>Revert to the folder …</button>
-        </p>
-      </details>`
-    }
+    ${held && heldBanner(held, { accept, revert })}
     ${isAccepting && html`<${AcceptDialog} name=${name} onClose=${() => setAccepting(false)} />`}
-    ${
-      localChanges.length > 0 &&
-      html`<details class="banner care" open=${localChanges.length <= 10}>
-        <summary>${counted(localChanges.length, 'local change')} in this receive-only folder</summary>
-        <${Findings} findings=${localChanges.map(({ path, change }) => ({ path, why: change }))} />
-        <button onClick=${() => setReverting(true)}>Revert local changes …</button>
-      </details>`
-    }
-    ${
-      warnings.length > 0 &&
-      html`<details class="banner">
-        <summary>${warningsTitle(warnings)}</summary>
-        <${Findings} findings=${warnings} />
-      </details>`
-    }
+    ${localChanges.length > 0 && localChangesBanner(localChanges, revert)}
+    ${warnings.length > 0 && warningsBanner(warnings)}
     ${isReverting && html`<${RevertDialog} name=${name} onClose=${() => setReverting(false)} />`}
   `
 }
+
+/**
+ * @param {import('../../../api/folder-held.ts').HeldInfo} held
+ * @param {{ accept: () => void, revert: () => void }} actions
+ */
+const heldBanner = (held, { accept, revert }) => html`
+  <details class="banner care" open=${held.files <= expandedMost}>
+    <summary>${counted(held.files, 'held file')}: not shared, overwritten or removed until you decide</summary>
+    <${Findings} findings=${heldFindings(held)} total=${held.files} />
+    <p class="buttons">
+      <button onClick=${accept}>Accept this disk's files …</button>
+      <button onClick=${revert}>Revert to the folder …</button>
+    </p>
+  </details>
+`
+
+/**
+ * @param {readonly { path: string, change: string }[]} changes
+ * @param {() => void} revert
+ */
+const localChangesBanner = (changes, revert) => html`
+  <details class="banner care" open=${changes.length <= expandedMost}>
+    <summary>${counted(changes.length, 'local change')} in this receive-only folder</summary>
+    <${Findings} findings=${changes.map(({ path, change }) => ({ path, why: change }))} />
+    <button onClick=${revert}>Revert local changes …</button>
+  </details>
+`
+
+/** @param {readonly { losses: readonly string[] }[]} warnings */
+const warningsBanner = (warnings) => html`
+  <details class="banner">
+    <summary>${warningsTitle(warnings)}</summary>
+    <${Findings} findings=${warnings} />
+  </details>
+`
 
 /** The losses that leave out whole files, not only their attributes. */
 const fileLosses = ['syncthing rules', 'evicted', 'left behind', 'ignored before']

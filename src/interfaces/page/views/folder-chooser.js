@@ -65,7 +65,8 @@ export function ShareDialog({ onDone, onClose }) {
   const [name, setName] = useState('')
   const hasStorage = useHasStorage()
   // Until the user chooses, the folder is private if the cluster has a storage machine.
-  const [isPrivate = hasStorage, setPrivate] = useState(/** @type {boolean | undefined} */ (undefined))
+  const [chosenPrivate, setPrivate] = useState(/** @type {boolean | undefined} */ (undefined))
+  const isPrivate = chosenPrivate ?? hasStorage
   const [warning, setWarning] = useState({ name: '', advice: '' })
   const [lean, setLean] = useState(false)
   const [sharedName, setSharedName] = useState('')
@@ -78,31 +79,19 @@ export function ShareDialog({ onDone, onClose }) {
   const isWarned = warning.advice !== '' && warning.name === folderName
 
   const share = async () => {
+    // Sharing again after the warning means that the user wants a separate folder.
     const hiddenFolders = isWarned ? [] : await ask('folder/hidden', { name: folderName })
     if (hiddenFolders.length > 0) return setWarning({ name: folderName, advice: accessAdvice(hiddenFolders) })
 
+    const request = { path, name: name.trim() || undefined, private: isPrivate, lean, yes: isWarned }
     await attempt(async (download) => {
-      const result = await ask('folder/share', {
-        path,
-        name: name.trim() || undefined,
-        private: isPrivate,
-        lean,
-        yes: isWarned,
-        download,
-      })
-
+      const result = await ask('folder/share', { ...request, download })
       if (isPrivate) setSharedName(result.name)
       else onDone(result.name)
     })
   }
 
-  if (isWarned)
-    return html`
-      <${Dialog} key="warning" title=${`${folderName} may exist already`} onClose=${onClose}>
-        <p>This machine cannot read all private folders of your cluster, or see their names. ${warning.advice}</p>
-        <p>A folder that you add here is a separate one${!isPrivate && ', which every member can read'}.</p>
-        <div class="buttons"><button class="main" onClick=${onClose}>Cancel</button><${Act} run=${share}>Add a separate folder<//></div>
-      <//>`
+  if (isWarned) return namesakeWarning({ ...warning, isPrivate, share, onClose })
 
   return html`
     <${Dialog} title="Which folder?" onClose=${onClose}>
@@ -122,6 +111,20 @@ export function ShareDialog({ onDone, onClose }) {
     <//>
   `
 }
+
+/**
+ * @param {{ name: string, advice: string, isPrivate: boolean, share: () => Promise<void>, onClose: () => void }} parts
+ */
+const namesakeWarning = ({ name, advice, isPrivate, share, onClose }) => html`
+  <${Dialog} key="warning" title=${`${name} may exist already`} onClose=${onClose}>
+    <p>This machine cannot read all private folders of your cluster, or see their names. ${advice}</p>
+    <p>A folder that you add here is a separate one${!isPrivate && ', which every member can read'}.</p>
+    <div class="buttons">
+      <button class="main" onClick=${onClose}>Cancel</button>
+      <${Act} run=${share}>Add a separate folder<//>
+    </div>
+  <//>
+`
 
 /**
  * If `id` is given, it identifies the folder, because a private folder's name may not be unique.
@@ -200,11 +203,12 @@ export function RecoverDialog({ onDone, onClose }) {
  * @param {string} address
  */
 function multiaddrOf(address) {
-  const [, host, port = 4101] = /^([\w.-]+)(?::(\d+))?$/.exec(address) ?? []
+  const hostAndPort = /^([\w.-]+)(?::(\d+))?$/
+  const [, host, port = 4101] = hostAndPort.exec(address) ?? []
   if (!host) return address
 
-  const protocol = /^[\d.]+$/.test(host) ? 'ip4' : 'dns4'
-  return `/${protocol}/${host}/tcp/${port}`
+  const isNumeric = /^[\d.]+$/.test(host)
+  return `/${isNumeric ? 'ip4' : 'dns4'}/${host}/tcp/${port}`
 }
 
 /** @param {Recovered} result */

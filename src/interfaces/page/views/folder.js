@@ -1,5 +1,6 @@
 // The view of one folder, open on this machine or not: its heading, its state, and the directory with the segments
 // `path`. The query `?file=` shows a file, `?deleted` the deleted files, and `?snapshots` the snapshots.
+// `device` is set if the page runs on a paired device, such as a phone, and not on the peer's own machine.
 
 import { html } from 'htm/preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
@@ -50,6 +51,7 @@ function Directory({ name, path, query, folder }) {
   const [order, setOrder] = useRemembered('order')
   const [isExpanded, setExpanded] = useState(false)
 
+  // The listing is loaded again whenever `mark` changes: with the link to the peer, and with the folder's contents.
   const mark = `${link} ${folder ? markOf(folder) : now}`
   const { listing, failure, pager } = useListing({ name, path, order: orderNamed(order), mark })
   useEffect(() => {
@@ -74,29 +76,42 @@ function Directory({ name, path, query, folder }) {
     return !failure && html`<p class="quiet" role="status">Loading the files …</p>`
   }
 
+  const detailsToggle = html`
+    <button class="plain folder-toggle" aria-expanded=${isExpanded} onClick=${() => setExpanded(!isExpanded)}>
+      Share and details<${Icon} name="down" size=${16} />
+    </button>
+  `
+  const showsFailure = failure && link !== 'lost'
+
   return html`
     <div class=${isExpanded ? 'folder' : 'folder compact'}>
       <${Trail} name=${name} path=${path} />
-      ${
-        !device &&
-        html`<button class="plain folder-toggle" aria-expanded=${isExpanded} onClick=${() => setExpanded(!isExpanded)}>
-          Share and details<${Icon} name="down" size=${16} />
-        </button>`
-      }
+      ${!device && detailsToggle}
       ${heading({ name, path, folder, listing, device, isOwnerAtTop, isReadOnly })}
       <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} query=${query} />
-      ${folder?.massChanges?.map((change) => html`<${MassChange} key=${change.snapshot} name=${name} change=${change} isReadOnly=${isReadOnly} />`)}
-      <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
-      ${listing?.incomplete && html`<p class="banner"><${Message} text=${listing.incomplete} /></p>`}
-      ${isOwnerAtTop && html`<${Mounts} name=${name} />`}
-      ${folder?.converting && html`<${Converting} converting=${folder.converting} />`}
-      ${folder?.shortage && html`<p class="banner care">${sentence(folder.shortage.why)} <${Message} text=${folder.shortage.mend} /></p>`}
-      ${folder?.unwritten && !folder.shortage && html`<${Unwritten} ...${folder.unwritten} />`}
-      ${!device && folder && html`<${LocalState} folder=${folder} isTop=${path.length === 0} />`}
-      ${folder?.conflicts.length > 0 && html`<${Conflicts} folder=${folder} isReadOnly=${isReadOnly} />`}
-      ${failure && link !== 'lost' && html`<p class=${`banner ${isGone ? '' : 'care'}`}>${sentence(failure.message)}</p>`}
+      ${banners({ name, path, folder, listing, device, isOwnerAtTop, isReadOnly })}
+      ${showsFailure && html`<p class=${isGone ? 'banner ' : 'banner care'}>${sentence(failure.message)}</p>`}
       ${contents()}
     </div>
+  `
+}
+
+/** What the user should know about the folder or act on. Usually there is nothing. */
+function banners({ name, path, folder, listing, device, isOwnerAtTop, isReadOnly }) {
+  const { massChanges, converting, shortage, unwritten, conflicts } = folder ?? {}
+  const massChangeBanner = (change) =>
+    html`<${MassChange} key=${change.snapshot} name=${name} change=${change} isReadOnly=${isReadOnly} />`
+
+  return html`
+    ${massChanges?.map(massChangeBanner)}
+    <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
+    ${listing?.incomplete && html`<p class="banner"><${Message} text=${listing.incomplete} /></p>`}
+    ${isOwnerAtTop && html`<${Mounts} name=${name} />`}
+    ${converting && html`<${Converting} converting=${converting} />`}
+    ${shortage && html`<p class="banner care">${sentence(shortage.why)} <${Message} text=${shortage.mend} /></p>`}
+    ${unwritten && !shortage && html`<${Unwritten} ...${unwritten} />`}
+    ${!device && folder && html`<${LocalState} folder=${folder} isTop=${path.length === 0} />`}
+    ${conflicts?.length > 0 && html`<${Conflicts} folder=${folder} isReadOnly=${isReadOnly} />`}
   `
 }
 
@@ -247,16 +262,16 @@ const Missing = ({ name }) => html`
  */
 function AddFiles({ add }) {
   const fileInput = useRef()
-  const folder = useRef()
+  const directoryInput = useRef()
   const chosen = ({ target }) => {
     add(chosenFiles(target.files))
     target.value = ''
   }
 
   return html`
-    <button class="wide-only" onClick=${() => folder.current.click()}>Upload a directory</button>
+    <button class="wide-only" onClick=${() => directoryInput.current.click()}>Upload a directory</button>
     <button class="main" onClick=${() => fileInput.current.click()}><${Icon} name="plus" />Add files</button>
     <input ref=${fileInput} type="file" multiple hidden onChange=${chosen} />
-    <input ref=${folder} type="file" webkitdirectory hidden onChange=${chosen} />
+    <input ref=${directoryInput} type="file" webkitdirectory hidden onChange=${chosen} />
   `
 }

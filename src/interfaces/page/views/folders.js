@@ -42,42 +42,50 @@ function AllFolders() {
   const addButton =
     mayAdd && html`<button class="main" onClick=${() => show('share')}><${Icon} name="plus" />Add a folder</button>`
 
-  const otherRow = ({ name, id, private: isPrivate, hasNamesake }) => {
-    if (hasNamesake && mayAdd) return html`<${Namesake} key=${id} name=${name} id=${id} isPrivate=${isPrivate} />`
-
-    const kind = kindText(isPrivate)
-    return html`
-      <li key=${id ?? name} class="with-action">
-        <a href=${to('folders', name)}>
-          <${Icon} name="folder" size=${24} />
-          <span class="name">${name}${kind && html`<small>${kind}</small>`}</span>
-        </a>
-        ${mayAdd && html`<${OpenHere} name=${name} id=${id} onDone=${outcomes.onDone} />`}
-      </li>
-    `
-  }
+  const otherRows = elsewhere.map((folder) => {
+    const context = { kind: kindText(folder.private), mayAdd, onDone: outcomes.onDone }
+    return otherRow(folder, context)
+  })
+  const openRows = openFolders.map((folder) => html`<${OpenRow} key=${folder.name} folder=${folder} />`)
 
   return html`
     <header class="title"><h1>Folders</h1>${!isEmpty && addButton}</header>
     ${mayAdd && html`<${HiddenFolders} />`}
-    ${
-      isEmpty &&
-      html`<div class="empty">
-        <${Icon} name="folder" size=${40} />
-        <h2>${mayAdd ? 'No folder yet' : 'No folders'}</h2>
-        <p>${emptyText({ device, mayAdd })}</p>
-        ${addButton}
-      </div>`
-    }
-    ${openFolders.length > 0 && html`<ul class="card rows list">${openFolders.map((folder) => html`<${OpenRow} key=${folder.name} folder=${folder} />`)}</ul>`}
-    ${
-      elsewhere.length > 0 &&
-      html`<h2 class="above">${device ? 'On other machines' : 'On your other machines'}</h2>
-        <ul class="card rows list">${elsewhere.map(otherRow)}</ul>`
-    }
+    ${isEmpty && emptyState({ device, mayAdd, addButton })}
+    ${openRows.length > 0 && html`<ul class="card rows list">${openRows}</ul>`}
+    ${otherRows.length > 0 && otherSection(otherRows, device)}
     ${mayAdd && html`<p class="more"><button onClick=${() => show('recover')}>Recover a private folder</button></p>`}
     ${dialog === 'share' && html`<${ShareDialog} ...${outcomes} />`}
     ${dialog === 'recover' && html`<${RecoverDialog} ...${outcomes} />`}
+  `
+}
+
+const emptyState = ({ device, mayAdd, addButton }) => html`
+  <div class="empty">
+    <${Icon} name="folder" size=${40} />
+    <h2>${mayAdd ? 'No folder yet' : 'No folders'}</h2>
+    <p>${emptyText({ device, mayAdd })}</p>
+    ${addButton}
+  </div>
+`
+
+const otherSection = (rows, device) => html`
+  <h2 class="above">${device ? 'On other machines' : 'On your other machines'}</h2>
+  <ul class="card rows list">${rows}</ul>
+`
+
+/** The row of a folder that only other machines have open. */
+function otherRow({ name, id, private: isPrivate, hasNamesake }, { kind, mayAdd, onDone }) {
+  if (hasNamesake && mayAdd) return html`<${Namesake} key=${id} name=${name} id=${id} isPrivate=${isPrivate} />`
+
+  return html`
+    <li key=${id ?? name} class="with-action">
+      <a href=${to('folders', name)}>
+        <${Icon} name="folder" size=${24} />
+        <span class="name">${name}${kind && html`<small>${kind}</small>`}</span>
+      </a>
+      ${mayAdd && html`<${OpenHere} name=${name} id=${id} onDone=${onDone} />`}
+    </li>
   `
 }
 

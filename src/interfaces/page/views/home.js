@@ -102,10 +102,7 @@ function Machines({ members, chosen }) {
   const now = useNow()
   const zones = zonesOf(members)
 
-  // Offline machines come first, because the list may be truncated. Then comes this machine, and then the rest by name.
-  const sortedMembers = members.toSorted(
-    (a, b) => isAway(b) - isAway(a) || b.self - a.self || compareNames(nameOf(a), nameOf(b)),
-  )
+  const sortedMembers = members.toSorted(compareMembers)
 
   const row = (member) => {
     const chosenClass = chosen?.has(member.peerId) ? 'chosen' : ''
@@ -130,6 +127,13 @@ function Machines({ members, chosen }) {
       ${members.length > rowsMax && html`<a class="all" href=${to('machines')}>All ${members.length} machines</a>`}
     </section>
   `
+}
+
+/** Offline machines come first, because the list may be truncated. Then comes this machine, then the rest by name. */
+function compareMembers(a, b) {
+  const byAbsence = Number(isAway(b)) - Number(isAway(a))
+  const bySelf = Number(b.self) - Number(a.self)
+  return byAbsence || bySelf || compareNames(nameOf(a), nameOf(b))
 }
 
 const offlineText = (member, now) => ['Offline', seenText(member, now)].filter(Boolean).join(', ')
@@ -165,90 +169,93 @@ function FolderList({ folders, choose }) {
   const kindText = useKindText()
 
   // Folders that need attention come first, because the list may be truncated.
-  const isCalm = ({ state }) => state === 'in step'
-  const shownFolders = folders.toSorted((a, b) => isCalm(a) - isCalm(b)).slice(0, rowsMax)
+  const calmFolders = folders.filter(({ state }) => state === 'in step')
+  const otherFolders = folders.filter(({ state }) => state !== 'in step')
+  const shownFolders = [...otherFolders, ...calmFolders].slice(0, rowsMax)
 
   return html`
     <section class="card" aria-labelledby="folders">
       <h2 id="folders">Folders</h2>
-      <ul class="rows">
-        ${shownFolders.map((folder) => {
-          const { name, files, size, replication } = folder
-          const kind = kindText(folder.private)
-          const show = () => choose(new Set(replication?.holders))
-          const hide = () => choose(undefined)
-
-          return html`
-            <li key=${name}>
-              <a
-                href=${to('folders', name)}
-                onPointerEnter=${show}
-                onPointerLeave=${hide}
-                onFocus=${show}
-                onBlur=${hide}
-              >
-                <${Icon} name="folder" size=${22} />
-                <span class="name">${name}<small>${kind && `${kind} · `}${counted(files, 'file')}, ${sizeText(size)}</small></span>
-                <${FolderState} folder=${folder} />
-              </a>
-            </li>
-          `
-        })}
-      </ul>
+      <ul class="rows">${shownFolders.map((folder) => folderRow(folder, kindText(folder.private), choose))}</ul>
       ${folders.length > rowsMax && html`<a class="all" href=${to('folders')}>All ${folders.length} folders</a>`}
     </section>
+  `
+}
+
+function folderRow(folder, kind, choose) {
+  const { name, files, size, replication } = folder
+  const show = () => choose(new Set(replication?.holders))
+  const hide = () => choose(undefined)
+
+  return html`
+    <li key=${name}>
+      <a href=${to('folders', name)} onPointerEnter=${show} onPointerLeave=${hide} onFocus=${show} onBlur=${hide}>
+        <${Icon} name="folder" size=${22} />
+        <span class="name">${name}<small>${kind && `${kind} · `}${counted(files, 'file')}, ${sizeText(size)}</small></span>
+        <${FolderState} folder=${folder} />
+      </a>
+    </li>
   `
 }
 
 const OtherFolders = ({ folders }) => html`
   <section class="card" aria-labelledby="other-folders">
     <h2 id="other-folders">Other folders of the cluster</h2>
-    <ul class="rows">
-      ${folders.slice(0, rowsMax).map(
-        ({ name, id, hasNamesake }) => html`
-          <li key=${id ?? name}>
-            <a href=${hasNamesake ? to('folders') : to('folders', name)}>
-              <${Icon} name="folder" size=${22} />
-              <span class="name">${name}<small>${hasNamesake ? 'Another folder has the same name' : 'Not synchronized to this machine'}</small></span>
-            </a>
-          </li>`,
-      )}
-    </ul>
+    <ul class="rows">${folders.slice(0, rowsMax).map(otherFolderRow)}</ul>
     ${folders.length > rowsMax && html`<a class="all" href=${to('folders')}>All folders</a>`}
   </section>
 `
 
+function otherFolderRow({ name, id, hasNamesake }) {
+  const href = hasNamesake ? to('folders') : to('folders', name)
+  const hint = hasNamesake ? 'Another folder has the same name' : 'Not synchronized to this machine'
+  return html`
+    <li key=${id ?? name}>
+      <a href=${href}>
+        <${Icon} name="folder" size=${22} />
+        <span class="name">${name}<small>${hint}</small></span>
+      </a>
+    </li>
+  `
+}
+
 /** The current transfer rates, and the files that online machines still lack. */
 function Transfers({ folders, members }) {
   const traffic = useLive((live) => live.traffic) ?? { sentPerSecond: 0, receivedPerSecond: 0 }
-  const { sentPerSecond, receivedPerSecond } = traffic
-
-  // A backlog without a `peerId` is that of this machine, which can receive from any other that is online.
-  const awayPeerIds = new Set(members.filter(isAway).map(({ peerId }) => peerId))
-  const mayReceive = awayPeerIds.size === 0 || awayPeerIds.size < members.length - 1
-  const isMoving = ({ peerId }) => (peerId ? !awayPeerIds.has(peerId) : mayReceive)
-  const backlogs = folders.flatMap(({ name, behind }) =>
-    behind.filter(isMoving).map((backlog) => ({ ...backlog, name })),
-  )
-  const isQuiet = backlogs.length === 0 && sentPerSecond + receivedPerSecond < 1000
+  const backlogs = movingBacklogs(folders, members)
+  const isQuiet = backlogs.length === 0 && traffic.sentPerSecond + traffic.receivedPerSecond < 1000
 
   return html`
     <section class="card" aria-labelledby="moving">
       <h2 id="moving">Transfers</h2>
-      ${
-        isQuiet
-          ? html`<p class="quiet">Nothing is being transferred.</p>`
-          : html`
-              <dl class="pace">
-                <div><dt>Receiving</dt><dd>${rateText(receivedPerSecond)}</dd></div>
-                <div><dt>Sending</dt><dd>${rateText(sentPerSecond)}</dd></div>
-              </dl>
-              <ul class="rows">${backlogs.slice(0, 6).map((backlog) => backlogRow(backlog, traffic))}</ul>
-            `
-      }
+      ${isQuiet ? html`<p class="quiet">Nothing is being transferred.</p>` : transferDetails(backlogs, traffic)}
     </section>
   `
 }
+
+/** A backlog is what one machine lacks of one folder. It can shrink only while a sender and that machine are online. */
+function movingBacklogs(folders, members) {
+  const awayPeerIds = new Set(members.filter(isAway).map(({ peerId }) => peerId))
+  const areAllOthersAway = awayPeerIds.size > 0 && awayPeerIds.size >= members.length - 1
+
+  const backlogs = []
+  for (const { name, behind } of folders) {
+    for (const backlog of behind) {
+      // A backlog without a `peerId` is that of this machine.
+      const isStuck = backlog.peerId ? awayPeerIds.has(backlog.peerId) : areAllOthersAway
+      if (!isStuck) backlogs.push({ ...backlog, name })
+    }
+  }
+  return backlogs
+}
+
+const transferDetails = (backlogs, traffic) => html`
+  <dl class="pace">
+    <div><dt>Receiving</dt><dd>${rateText(traffic.receivedPerSecond)}</dd></div>
+    <div><dt>Sending</dt><dd>${rateText(traffic.sentPerSecond)}</dd></div>
+  </dl>
+  <ul class="rows">${backlogs.slice(0, 6).map((backlog) => backlogRow(backlog, traffic))}</ul>
+`
 
 function backlogRow({ name, machine, peerId, files, bytes, why }, { sentPerSecond, receivedPerSecond }) {
   const pace = peerId ? sentPerSecond : receivedPerSecond

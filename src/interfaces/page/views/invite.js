@@ -45,62 +45,98 @@ export function InviteDialog({ onClose }) {
     ? { role: 'member', expiry: '2 days', once: true }
     : { role: 'admin', expiry: '', once: false }
   const [chosen, choose] = useState(/** @type {Terms} */ ({ ...defaults, zone: '', folders: [] }))
-  // The latest invite or error, with the terms that it was created from. The terms have changed if they are another
-  // object.
-  const [created, receiver] = useNewest(/** @type {{ invite?: Invited, error?: Error, chosen?: Terms }} */ ({ chosen }))
   const change = (/** @type {Partial<Terms>} */ part) => choose({ ...chosen, ...part })
-
   const terms = effectiveTerms(chosen)
-  const { role, expiry, once, zone, folders } = terms
-  const hasTerms = hasRoles || role !== 'admin' || expiry !== '' || once
-  const isChanged = created.chosen !== chosen
-  const request = {
-    zone: zone.trim() || undefined,
-    ...(hasTerms && { role, once, expiresMs: expiry || undefined }),
-    ...(folders.length > 0 && { folders }),
-  }
+  // An invite without terms admits any number of admins, for ever. Any other invite needs roles.
+  const hasTerms = hasRoles || terms.role !== 'admin' || terms.expiry !== '' || terms.once
 
-  const create = () =>
-    ask('invite', request)
-      .then(
-        (invite) => ({ invite, chosen }),
-        (error) => ({ error, chosen }),
-      )
-      .then(receiver())
-  useLayoutEffect(() => void create(), [])
-
-  const turnOnRendezvous = async () => {
-    await ask('config', { key: 'rendezvous', value: 'public' })
-    // Discard the invite, which lacks the rendezvous, so that the dialog offers to create a new one.
-    receiver()({})
-  }
+  const { created, isChanged, create, turnOnRendezvous } = useInvite(chosen, requestOf(terms, hasTerms))
+  const onFolders = (/** @type {string[]} */ folders) => change({ folders })
 
   return html`
     <${Dialog} title="Add a machine" onClose=${onClose}>
-      ${
-        joinedNames.length > 0 &&
-        html`<p class="banner" role="status">
-          <strong>${joinedNames.join(', ')} ${joinedNames.length === 1 ? 'has' : 'have'} joined.</strong>
-          <button class="main" onClick=${onClose}>Done</button>
-        </p>`
-      }
+      ${joinedNames.length > 0 && joinedBanner(joinedNames, onClose)}
       <${Invite} ...${created} terms=${terms} isChanged=${isChanged} />
       <${ShareInstead} />
-      ${role !== 'storage' && html`<${FolderGrants} chosen=${folders} onChange=${(/** @type {string[]} */ folders) => change({ folders })} />`}
+      ${terms.role !== 'storage' && html`<${FolderGrants} chosen=${terms.folders} onChange=${onFolders} />`}
       <div>
-        <details class="extras">
-          <summary>The machine is in another house</summary>
-          <${Field} label="Name of that place" value=${zone} onChange=${(/** @type {string} */ zone) => change({ zone })}
-            hint="Such as “cabin”. Its copies count as off-site only if the place has a name." />
-          ${created.invite?.warning && html`<p class="banner care"><${Message} text=${created.invite.warning} /></p>`}
-          ${created.invite?.note && html`<${Reaching} ...${created.invite} onRendezvous=${turnOnRendezvous} />`}
-        </details>
+        ${otherHouseOptions({ zone: terms.zone, invite: created.invite, change, turnOnRendezvous })}
         <${RoleAndExpiry} ...${terms} onChange=${change} />
         ${created.invite && !isChanged && html`<${InviteCode} line=${created.invite.line} />`}
       </div>
       ${hasTerms && !hasRoles && html`<p class="banner care" role="status">${rolesNotice}</p>`}
       ${(isChanged || created.error) && html`<${Act} class="main" run=${create}>Create the invite<//>`}
     <//>
+  `
+}
+
+/**
+ * @param {Terms} terms
+ * @param {boolean} hasTerms
+ */
+function requestOf({ role, expiry, once, zone, folders }, hasTerms) {
+  return {
+    zone: zone.trim() || undefined,
+    ...(hasTerms && { role, once, expiresMs: expiry || undefined }),
+    ...(folders.length > 0 && { folders }),
+  }
+}
+
+/**
+ * Creates an invite on the first render, and another with each call of `create`. `created` has the latest invite or
+ * error. `isChanged` is true if the user has chosen other terms since then.
+ * @param {Terms} chosen
+ * @param {ReturnType<typeof requestOf>} request
+ */
+function useInvite(chosen, request) {
+  // `receiver()` returns a setter for one answer. It drops the answer if that of a later request has arrived first.
+  const [created, receiver] = useNewest(/** @type {{ invite?: Invited, error?: Error, chosen?: Terms }} */ ({ chosen }))
+
+  const create = () => {
+    const outcome = ask('invite', request).then(
+      (invite) => ({ invite, chosen }),
+      (error) => ({ error, chosen }),
+    )
+    return outcome.then(receiver())
+  }
+  useLayoutEffect(() => void create(), [])
+
+  const turnOnRendezvous = async () => {
+    await ask('config', { key: 'rendezvous', value: 'public' })
+    // Discard the invite, which lacks the rendezvous, so that the dialog offers to create a new one.
+    const setCreated = receiver()
+    setCreated({})
+  }
+
+  // Every choice makes a new object, so comparing identities is enough.
+  return { created, isChanged: created.chosen !== chosen, create, turnOnRendezvous }
+}
+
+/** @type {(names: string[], onClose: () => void) => unknown} */
+const joinedBanner = (names, onClose) => html`
+  <p class="banner" role="status">
+    <strong>${names.join(', ')} ${names.length === 1 ? 'has' : 'have'} joined.</strong>
+    <button class="main" onClick=${onClose}>Done</button>
+  </p>
+`
+
+/**
+ * @param {object} parts
+ * @param {string} parts.zone
+ * @param {Invited | undefined} parts.invite
+ * @param {(part: Partial<Terms>) => void} parts.change
+ * @param {() => Promise<void>} parts.turnOnRendezvous
+ */
+function otherHouseOptions({ zone, invite, change, turnOnRendezvous }) {
+  const onZone = (/** @type {string} */ typed) => change({ zone: typed })
+  return html`
+    <details class="extras">
+      <summary>The machine is in another house</summary>
+      <${Field} label="Name of that place" value=${zone} onChange=${onZone}
+        hint="Such as “cabin”. Its copies count as off-site only if the place has a name." />
+      ${invite?.warning && html`<p class="banner care"><${Message} text=${invite.warning} /></p>`}
+      ${invite?.note && html`<${Reaching} ...${invite} onRendezvous=${turnOnRendezvous} />`}
+    </details>
   `
 }
 
@@ -120,20 +156,27 @@ function InviteCode({ line }) {
 }
 
 /** @param {Terms & { onChange: (part: Partial<Terms>) => void }} props */
-const RoleAndExpiry = ({ role, expiry, once, folders, onChange }) => html`
-  <details class="extras">
-    <summary>Role and expiry</summary>
-    <${Choice} legend="Role of the new machine" options=${roleOptions} value=${role} onChange=${(/** @type {string} */ role) => onChange({ role })} />
-    <label>
-      The invite expires
-      <select value=${expiry} onChange=${(/** @type {{ target: HTMLSelectElement }} */ { target }) => onChange({ expiry: target.value })}>
-        ${expiries.map((span) => html`<option value=${span}>In ${span}</option>`)}
-        <option value="" disabled=${folders.length > 0}>Never</option>
-      </select>
-    </label>
-    <${Option} label="For one machine only" checked=${once} disabled=${folders.length > 0} onChange=${(/** @type {boolean} */ once) => onChange({ once })} />
-  </details>
-`
+function RoleAndExpiry({ role, expiry, once, folders, onChange }) {
+  const onRole = (/** @type {string} */ value) => onChange({ role: value })
+  const onExpiry = (/** @type {{ target: HTMLSelectElement }} */ { target }) => onChange({ expiry: target.value })
+  const onOnce = (/** @type {boolean} */ value) => onChange({ once: value })
+  const grantsFolders = folders.length > 0
+
+  return html`
+    <details class="extras">
+      <summary>Role and expiry</summary>
+      <${Choice} legend="Role of the new machine" options=${roleOptions} value=${role} onChange=${onRole} />
+      <label>
+        The invite expires
+        <select value=${expiry} onChange=${onExpiry}>
+          ${expiries.map((span) => html`<option value=${span}>In ${span}</option>`)}
+          <option value="" disabled=${grantsFolders}>Never</option>
+        </select>
+      </label>
+      <${Option} label="For one machine only" checked=${once} disabled=${grantsFolders} onChange=${onOnce} />
+    </details>
+  `
+}
 
 /** @param {{ chosen: string[], onChange: (ids: string[]) => void }} props */
 function FolderGrants({ chosen, onChange }) {
@@ -168,9 +211,11 @@ export function useNewMembers() {
 const useAddresses = () =>
   useLive((/** @type {{ status?: { addresses?: string[] } }} */ { status }) => status?.addresses) ?? []
 
+const loopbackAddress = /^\/(ip4\/127\.|ip6\/::1\/)/
+
 /** @param {{ invite?: Invited, error?: Error, terms: Terms, isChanged: boolean }} props */
 function Invite({ invite, error, terms: { role, once, expiry }, isChanged }) {
-  const isLoopback = useAddresses().every((address) => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address))
+  const isLoopback = useAddresses().every((address) => loopbackAddress.test(address))
   const steps = useRef(/** @type {HTMLElement | null} */ (null))
 
   // Scroll up to the new invite, which may be a whole screen above the button that created it.

@@ -1,4 +1,5 @@
-// The dialogs that pair a device and that create an access key. Both ask for a name, the folders, and whether changes are allowed.
+// The dialogs that pair a device and that create an access key. Both ask for a name, the folders, and whether changes
+// are allowed.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { useLive } from '../live.js'
@@ -64,11 +65,7 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
   }
 
   const submit = async () => {
-    if (name.trim() === '') throw new Error('enter a name')
-    if (!isAll && chosen.length === 0) throw new Error('choose at least one folder')
-
-    const kind = { readOnly, ...(isAppending && !readOnly && { appendOnly: true }) }
-    await onSubmit({ name: name.trim(), ...kind, ...(!isAll && { folders: chosen }) })
+    await onSubmit(requestOf({ name, chosen, isAll, readOnly, isAppending }))
   }
 
   const onNameInput = (/** @type {{ target: HTMLInputElement }} */ { target }) => setName(target.value)
@@ -87,6 +84,21 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
       <div class="buttons"><${Act} class="main" run=${submit}>${action}<//></div>
     </form>
   `
+}
+
+/**
+ * Throws if the form is incomplete.
+ * @param {{ name: string, chosen: string[], isAll: boolean, readOnly: boolean, isAppending: boolean }} form
+ */
+function requestOf({ name, chosen, isAll, readOnly, isAppending }) {
+  if (name.trim() === '') throw new Error('enter a name')
+  if (!isAll && chosen.length === 0) throw new Error('choose at least one folder')
+
+  /** @type {KeyRequest} */
+  const request = { name: name.trim(), readOnly }
+  if (isAppending && !readOnly) request.appendOnly = true
+  if (!isAll) request.folders = chosen
+  return request
 }
 
 /** @param {{ isOn: boolean, set: (isOn: boolean) => void, text: string, hint?: string }} props */
@@ -128,12 +140,7 @@ export function PairDevice({ keys, now, onClose }) {
   return html`
     <${Dialog} title=${`Pair ${pairing.name}`} onClose=${onClose}>
       <div role="status" class="pairing-state">
-        ${
-          isUsed &&
-          html`<span class="seal"><${Icon} name="check" size=${26} /></span>
-            <h3>${pairing.name} is paired</h3>
-            <p class="quiet">${scopeText(pairing)}. Bookmark the page there to come back to it.</p>`
-        }
+        ${isUsed && pairedNotice(pairing)}
         ${!isUsed && isExpired && html`<h3>This code has expired</h3><p class="quiet">It was not used.</p>`}
       </div>
       ${isUsed && html`<button class="main" onClick=${onClose}>Done</button>`}
@@ -141,6 +148,13 @@ export function PairDevice({ keys, now, onClose }) {
     <//>
   `
 }
+
+/** @param {Pairing} pairing */
+const pairedNotice = (pairing) => html`
+  <span class="seal"><${Icon} name="check" size=${26} /></span>
+  <h3>${pairing.name} is paired</h3>
+  <p class="quiet">${scopeText(pairing)}. Bookmark the page there to come back to it.</p>
+`
 
 /** @param {Key[]} keys */
 function unusedPhoneName(keys) {
@@ -160,30 +174,34 @@ const reachNotes = {
 /** @param {Pairing} pairing */
 const Code = ({ url, otherUrls, expires, opens, selfSigned, fingerprint }) => html`
   ${reachNotes[opens] && html`<p class="banner care pairing-note">${reachNotes[opens]}</p>`}
-  ${
-    selfSigned &&
-    html`<div class="banner pairing-note">
-      <p>
-        <strong>The phone will warn that the connection is not private</strong>, because potluck made its own certificate. The
-        connection is encrypted. Choose “Advanced” or “Show Details”, and continue.
-      </p>
-      <details>
-        <summary>Check the certificate</summary>
-        <p>To be sure that it is this machine, compare the SHA-256 fingerprint that the phone shows:</p>
-        <p class="fingerprint">${fingerprint}</p>
-      </details>
-    </div>`
-  }
+  ${selfSigned && certificateNote(fingerprint)}
   <${QrCode} text=${url} label="QR code of the pairing link" />
   <p class="quiet pairing-hint">Scan it with a phone on the same network. It works once, until ${timeText(expires)}.</p>
   <${Copy} text=${url} what="Pairing link" />
-  ${
-    otherUrls.length > 0 &&
-    html`<details>
-      <summary>Other addresses of this machine</summary>
-      ${otherUrls.map((other) => html`<${Copy} key=${other} text=${other} what=${`Link at ${new URL(other).hostname}`} />`)}
-    </details>`
-  }
+  ${otherUrls.length > 0 && otherAddresses(otherUrls)}
+`
+
+/** @param {string} fingerprint */
+const certificateNote = (fingerprint) => html`
+  <div class="banner pairing-note">
+    <p>
+      <strong>The phone will warn that the connection is not private</strong>, because potluck made its own certificate. The
+        connection is encrypted. Choose “Advanced” or “Show Details”, and continue.
+    </p>
+    <details>
+      <summary>Check the certificate</summary>
+      <p>To be sure that it is this machine, compare the SHA-256 fingerprint that the phone shows:</p>
+      <p class="fingerprint">${fingerprint}</p>
+    </details>
+  </div>
+`
+
+/** @param {string[]} urls */
+const otherAddresses = (urls) => html`
+  <details>
+    <summary>Other addresses of this machine</summary>
+    ${urls.map((url) => html`<${Copy} key=${url} text=${url} what=${`Link at ${new URL(url).hostname}`} />`)}
+  </details>
 `
 
 /** @param {{ onClose: () => void }} props */

@@ -44,26 +44,23 @@ export function Links() {
     <header class="title"><h1>Links</h1></header>
     <${CloseToHome} links=${links} onChange=${reload} />
     ${links.length === 0 && html`<${Nothing} />`}
-    ${
-      links.length > 0 &&
-      html`<ul class="card rows list">
-        ${links.map(
-          (link) => html`
-            <li key=${link.url}>
-              <button class="row" onClick=${() => show(link)}>
-                <${Icon} name=${link.type === 'file' ? 'file' : 'folder'} size=${22} />
-                <span class="name">${link.name || link.ref}<small>${endText(link)}</small></span>
-                <${Badge} link=${link} />
-              </button>
-            </li>`,
-        )}
-      </ul>`
-    }
+    ${links.length > 0 && html`<ul class="card rows list">${links.map((link) => linkRow(link, show))}</ul>`}
     <${PublishedList} />
     ${shownLink && html`<${LinkDialog} link=${shownLink} onChange=${onLinkChanged} onClose=${() => show(undefined)} onEnd=${() => revoke(shownLink)} />`}
   `
 }
 
+const linkRow = (link, show) => html`
+  <li key=${link.url}>
+    <button class="row" onClick=${() => show(link)}>
+      <${Icon} name=${link.type === 'file' ? 'file' : 'folder'} size=${22} />
+      <span class="name">${link.name || link.ref}<small>${termsText(link)}</small></span>
+      <${Badge} link=${link} />
+    </button>
+  </li>
+`
+
+/** By a link's `opens`, which says from where its URL can be opened. */
 const whoText = { everybody: 'Everybody', home: 'Local network', machine: 'This machine' }
 
 /** Such a link has a URL too if a gateway runs, and `opens` then describes that URL. */
@@ -74,7 +71,7 @@ function Badge({ link }) {
   return html`<span class=${`state ${link.opens === 'everybody' ? 'well' : 'care'}`}>${whoText[link.opens]}</span>`
 }
 
-function endText({ expires, password, upload, gone, web, ticket }) {
+function termsText({ expires, password, upload, gone, web, ticket }) {
   const parts = [expires ? `Until ${dateText(expires)}` : 'Until you revoke it']
 
   if (web) parts.push('web link through your hub')
@@ -159,11 +156,16 @@ const secretOf = (url) => url.split('/').at(-1)
 /** Ports to try in turn for serving links to the local network. The first free one is saved, so that URLs stay valid. */
 const homePorts = [8103, 8104, 8105, 8106]
 
-async function openToHome([port, ...others] = homePorts) {
-  await ask('config', { key: 'links.home', value: `0.0.0.0:${port}` }).catch((error) => {
-    if (error.code !== 'API_FAILED' || others.length === 0) throw error
-    return openToHome(others)
-  })
+async function openToHome() {
+  for (const port of homePorts) {
+    try {
+      await ask('config', { key: 'links.home', value: `0.0.0.0:${port}` })
+      return
+    } catch (error) {
+      const isPortTaken = error.code === 'API_FAILED'
+      if (!isPortTaken || port === homePorts.at(-1)) throw error
+    }
+  }
 }
 
 /** Whether links are open to the local network; undefined while loading. It reloads when `reloadKey` changes. */
@@ -226,13 +228,7 @@ function MakeLink({ linkTo, name, upload, onClose }) {
   const [password, setPassword] = useState('')
 
   const make = async () => {
-    const request = { ref: linkTo, name }
-    if (days !== 0) request.expiresMs = nowMs() + days * dayMs
-    if (kind === 'web') request.web = true
-    if (kind === 'ticket') request.ticket = true
-    if (password) request.password = password
-    if (upload) Object.assign(request, { upload, maxSize })
-
+    const request = linkRequest({ linkTo, name, days, kind, password, upload, maxSize })
     setLink(await ask('link', request))
   }
 
@@ -244,15 +240,15 @@ function MakeLink({ linkTo, name, upload, onClose }) {
   if (link) return html`<${LinkDialog} link=${link} onChange=${setLink} onClose=${onClose} onEnd=${revoke} />`
 
   const offeredSpans = spans.filter((span) => span.days > 0 || !upload)
+  const uploadTerms = html`
+    <p>Whoever has the link can send files into this directory. They cannot see or replace what is there.</p>
+    <${Field} label="Total size limit" value=${maxSize} onChange=${setMaxSize} />
+  `
+  const downloadTerms = html`<p>Whoever has the link can look at it and download it. They can change nothing.</p>`
 
   return html`
     <${Dialog} title=${upload ? `Ask for files for ${name}` : `Share ${name} with a link`} onClose=${onClose}>
-      ${
-        upload
-          ? html`<p>Whoever has the link can send files into this directory. They cannot see or replace what is there.</p>
-              <${Field} label="Total size limit" value=${maxSize} onChange=${setMaxSize} />`
-          : html`<p>Whoever has the link can look at it and download it. They can change nothing.</p>`
-      }
+      ${upload ? uploadTerms : downloadTerms}
       <${Choice} legend="Kind of link" options=${kinds} value=${kind} onChange=${setKind} />
       <label>
         Valid for
@@ -267,6 +263,16 @@ function MakeLink({ linkTo, name, upload, onClose }) {
       <div class="buttons"><${Act} key=${kind} class="main" run=${make}>Create the ${kind === 'ticket' ? 'ticket' : 'link'}<//></div>
     <//>
   `
+}
+
+function linkRequest({ linkTo, name, days, kind, password, upload, maxSize }) {
+  const request = { ref: linkTo, name }
+  if (days !== 0) request.expiresMs = nowMs() + days * dayMs
+  if (kind === 'web') request.web = true
+  if (kind === 'ticket') request.ticket = true
+  if (password) request.password = password
+  if (upload) Object.assign(request, { upload, maxSize })
+  return request
 }
 
 /** The button that opens `MakeLink`. It is hidden on paired devices. */

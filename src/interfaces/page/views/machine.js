@@ -26,45 +26,57 @@ export function Machine({ member, problems, isLost, onClose }) {
   if (way === 'role') return html`<${RoleDialog} member=${member} onClose=${() => choose(undefined)} />`
   if (way) return html`<${RemovalDialog} ...${removals[way](member)} onClose=${onClose} />`
 
-  const { isAdmin } = viewer
-  const { self, zone, trouble, role = 'admin', addresses } = member
   const ownProblems = problems.filter(({ peerId }) => peerId === member.peerId)
   const headlines = ownProblems.map((problem) => problemHeadline(problem, viewer))
-  const availability = member.presence
-    ? capital(presenceText(member))
-    : 'Not set; choose it in the settings of that machine'
+
+  return html`
+    <${Dialog} title=${nameOf(member)} onClose=${onClose}>
+      ${member.trouble && html`<p class="banner care">${sentence(member.trouble)}</p>`}
+      ${!member.trouble && headlines.map(problemBanner)}
+      ${details(member, connections)}
+      ${buttons(member, viewer.isAdmin, choose)}
+      <${AdminOnly} action="change roles or remove machines" />
+    <//>
+  `
+}
+
+function details(member, connections) {
+  const { self, zone, role = 'admin', addresses, presence } = member
+  const availability = presence ? capital(presenceText(member)) : 'Not set; choose it in the settings of that machine'
   const connection = self ? 'This is the machine that shows this page' : reachedText(member, connections)
   const addressLines = addresses.slice(0, 4).map((address) => html`<div>${address}</div>`)
 
   return html`
-    <${Dialog} title=${nameOf(member)} onClose=${onClose}>
-      ${trouble && html`<p class="banner care">${sentence(trouble)}</p>`}
-      ${!trouble && headlines.map(problemBanner)}
-      <dl class="about">
-        <div><dt>Role</dt><dd>${capital(role)}</dd></div>
-        <div><dt>Availability</dt><dd>${availability}</dd></div>
-        <div><dt>Last seen</dt><dd>${lastSeenText(member)}</dd></div>
-        <div><dt>Zone</dt><dd>${zone}</dd></div>
-        <div><dt>Space</dt><dd>${spaceText(member)}</dd></div>
-        <div><dt>Connection</dt><dd>${connection}</dd></div>
-        ${addresses.length > 0 && html`<div><dt>Address</dt><dd class="key">${addressLines}</dd></div>`}
-        <div><dt>Peer ID</dt><dd class="key">${member.peerId}</dd></div>
-      </dl>
-      <div class="buttons">
-        <a class="button" href=${to('home', 'risk', member.peerId)}>What if it died?</a>
-        <button disabled=${!isAdmin} onClick=${() => choose('role')}>Change role</button>
-        ${
-          self
-            ? html`
-                <a class="button" href=${to('settings')}>Name, zone and space</a>
-                <button onClick=${() => choose('leave')}>Leave the cluster</button>`
-            : html`
-                <button disabled=${!isAdmin} onClick=${() => choose('forget')}>Forget (lost) …</button>
-                <button disabled=${!isAdmin} onClick=${() => choose('exclude')}>Exclude (stolen) …</button>`
-        }
-      </div>
-      <${AdminOnly} action="change roles or remove machines" />
-    <//>
+    <dl class="about">
+      <div><dt>Role</dt><dd>${capital(role)}</dd></div>
+      <div><dt>Availability</dt><dd>${availability}</dd></div>
+      <div><dt>Last seen</dt><dd>${lastSeenText(member)}</dd></div>
+      <div><dt>Zone</dt><dd>${zone}</dd></div>
+      <div><dt>Space</dt><dd>${spaceText(member)}</dd></div>
+      <div><dt>Connection</dt><dd>${connection}</dd></div>
+      ${addresses.length > 0 && html`<div><dt>Address</dt><dd class="key">${addressLines}</dd></div>`}
+      <div><dt>Peer ID</dt><dd class="key">${member.peerId}</dd></div>
+    </dl>
+  `
+}
+
+/** `choose` replaces this dialog by the one for 'role', or for a key of `removals`. */
+function buttons(member, isAdmin, choose) {
+  const forThisMachine = html`
+    <a class="button" href=${to('settings')}>Name, zone and space</a>
+    <button onClick=${() => choose('leave')}>Leave the cluster</button>
+  `
+  const forOtherMachine = html`
+    <button disabled=${!isAdmin} onClick=${() => choose('forget')}>Forget (lost) …</button>
+    <button disabled=${!isAdmin} onClick=${() => choose('exclude')}>Exclude (stolen) …</button>
+  `
+
+  return html`
+    <div class="buttons">
+      <a class="button" href=${to('home', 'risk', member.peerId)}>What if it died?</a>
+      <button disabled=${!isAdmin} onClick=${() => choose('role')}>Change role</button>
+      ${member.self ? forThisMachine : forOtherMachine}
+    </div>
   `
 }
 

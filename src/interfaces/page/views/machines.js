@@ -27,10 +27,7 @@ export function Machines({ names: [chosen, way] }) {
   if (!members) return html`<p class="quiet" role="status">Looking for your machines …</p>`
 
   const chosenMember = members.find(({ peerId }) => peerId === chosen)
-  // This machine comes first, then those that are online, each group by name.
-  const sorted = members
-    .filter(({ state }) => state !== 'left')
-    .toSorted((a, b) => b.self - a.self || isAway(a) - isAway(b) || compareNames(nameOf(a), nameOf(b)))
+  const sorted = members.filter(({ state }) => state !== 'left').toSorted(compareMembers)
   const zones = zonesOf(sorted)
 
   return html`
@@ -45,20 +42,7 @@ export function Machines({ names: [chosen, way] }) {
     </header>
     <p class="quiet hint">Machines are the computers that run potluck and keep copies. To use a phone, <a href=${to('devices')}>pair it</a>.</p>
     <ul class="card rows list">
-      ${sorted.map(
-        (member) => html`
-          <li key=${member.peerId}>
-            <a href=${to('machines', member.peerId)}>
-              <${Dot} member=${member} zones=${zones} />
-              <span class="name">
-                ${nameOf(member)}
-                <small>${aboutText(member, now)}</small>
-              </span>
-              <span class="quiet filled">${spaceText(member)}<${SpaceBar} member=${member} /></span>
-              <${Presence} member=${member} members=${members} problems=${problems} />
-            </a>
-          </li>`,
-      )}
+      ${sorted.map((member) => memberRow(member, { members, zones, problems, now }))}
     </ul>
     <${DotLegend} members=${sorted} />
     <div class="hint"><${AdminOnly} action="add or remove machines and change roles" /></div>
@@ -66,12 +50,30 @@ export function Machines({ names: [chosen, way] }) {
     ${chosen === 'friend' && html`<${FriendDialog} onClose=${show()} />`}
     ${chosen === 'add' && isAdmin && html`<${InviteDialog} onClose=${show()} />`}
     ${chosen === 'join' && html`<${Dialog} title="Join a cluster" onClose=${show()}><${JoinForm} isInUse onJoined=${show()} /><//>`}
-    ${
-      chosenMember &&
-      html`<${Machine} key=${chosenMember.peerId} member=${chosenMember} isLost=${way === 'forget'} problems=${problems} onClose=${show()} />`
-    }
+    ${chosenMember && html`<${Machine} key=${chosen} member=${chosenMember} isLost=${way === 'forget'} problems=${problems} onClose=${show()} />`}
   `
 }
+
+/** This machine comes first, then those that are online, each group by name. */
+function compareMembers(a, b) {
+  const bySelf = Number(b.self) - Number(a.self)
+  const byPresence = Number(isAway(a)) - Number(isAway(b))
+  return bySelf || byPresence || compareNames(nameOf(a), nameOf(b))
+}
+
+const memberRow = (member, { members, zones, problems, now }) => html`
+  <li key=${member.peerId}>
+    <a href=${to('machines', member.peerId)}>
+      <${Dot} member=${member} zones=${zones} />
+      <span class="name">
+        ${nameOf(member)}
+        <small>${aboutText(member, now)}</small>
+      </span>
+      <span class="quiet filled">${spaceText(member)}<${SpaceBar} member=${member} /></span>
+      <${Presence} member=${member} members=${members} problems=${problems} />
+    </a>
+  </li>
+`
 
 function aboutText(member, now) {
   const zone = member.self ? `This machine, zone “${member.zone}”` : `Zone “${member.zone}”`
@@ -81,6 +83,7 @@ function aboutText(member, now) {
   return [zone, member.role ?? 'admin', presence, seen].filter(Boolean).join(', ')
 }
 
+/** Returns the CSS class and the text of a machine's badge. */
 function stateOf(member, members, problems) {
   const ownProblems = problems.filter(({ peerId }) => peerId === member.peerId)
   if (ownProblems.some(({ kind }) => kind === 'absent')) return ['ill', 'Offline too long']

@@ -34,12 +34,6 @@ export function Risk({ machine, zone }) {
   const { value: report, error, isLoading, reload } = useAnswer('risk', { machine, zone })
   useLayoutEffect(() => scrollTo(0, 0), [])
 
-  const scenarioText = () => {
-    if (zone !== undefined) return report?.self === false ? `zone “${zone}” burned` : 'this house burned'
-    if (!machine || report?.self) return 'this machine died'
-    return `${report?.machine ?? 'that machine'} died`
-  }
-
   const status = () => {
     if (isLoading)
       return html`<p class="quiet">Scanning the folders, and asking the other machines for their copies …</p>`
@@ -51,22 +45,29 @@ export function Risk({ machine, zone }) {
     <div class="risk">
       <nav class="trail" aria-label="Where you are"><a href=${to()}>Home</a></nav>
       <header class="title">
-        <h1>What if ${scenarioText()}?</h1>
+        <h1>What if ${scenarioText(machine, zone, report)}?</h1>
         <button disabled=${isLoading} aria-busy=${isLoading ? 'true' : undefined} onClick=${reload}>Check again</button>
       </header>
       <div role="status">${status()}</div>
-      ${
-        report &&
-        !isLoading &&
-        html`<${Results} report=${report} />
-          <p class="hint quiet">
-            A copy counts if it is on another machine that is online, and was proven in the last ${spanText(report.proofAgeMs)}. The
-            files of lean and partial folders never count. Ignored files, files outside your folders, and the trash are not checked.
-          </p>`
-      }
+      ${report && !isLoading && html`<${Results} report=${report} />${scopeNote(report)}`}
     </div>
   `
 }
+
+/** @type {(machine: string | undefined, zone: string | undefined, report: RiskReport | undefined) => string} */
+function scenarioText(machine, zone, report) {
+  if (zone !== undefined) return report?.self === false ? `zone “${zone}” burned` : 'this house burned'
+  if (!machine || report?.self) return 'this machine died'
+  return `${report?.machine ?? 'that machine'} died`
+}
+
+/** @param {RiskReport} report */
+const scopeNote = ({ proofAgeMs }) => html`
+  <p class="hint quiet">
+    A copy counts if it is on another machine that is online, and was proven in the last ${spanText(proofAgeMs)}. The
+            files of lean and partial folders never count. Ignored files, files outside your folders, and the trash are not checked.
+  </p>
+`
 
 /** @param {{ report: RiskReport }} props */
 function Verdict({ report: { verdict, at, checked, zone, machines } }) {
@@ -102,22 +103,25 @@ function Results({ report }) {
   const show = (/** @type {RiskReport['findings'][number]} */ finding) =>
     html`<${Finding} finding=${finding} itemsMax=${report.itemsMax} isZone=${report.zone !== undefined} />`
 
+  const cards = fatesOf(report).map(({ name, fate, holders, findings }) => {
+    const { tone, label } = fates[fate]
+    const caveat = isPartial && tone !== 'ill' && 'Changes that other machines have not sent yet are not included.'
+
+    return html`
+      <section key=${name} class="card form" aria-label=${`Folder ${name}`}>
+        <header>
+          <${Icon} name="folder" size=${24} /><h3>${name}</h3>
+          <span class=${`state ${tone}`}>${label}</span>
+        </header>
+        <p>${sourceText(fate, holders.join(', '))} ${caveat}</p>
+        ${findings.map(show)}
+      </section>
+    `
+  })
+
   return html`
     <div class="stack">
-      ${fatesOf(report).map(({ name, fate, holders, findings }) => {
-        const { tone, label } = fates[fate]
-        const caveat = isPartial && tone !== 'ill' && 'Changes that other machines have not sent yet are not included.'
-
-        return html`
-          <section key=${name} class="card form" aria-label=${`Folder ${name}`}>
-            <header>
-              <${Icon} name="folder" size=${24} /><h3>${name}</h3>
-              <span class=${`state ${tone}`}>${label}</span>
-            </header>
-            <p>${sourceText(fate, holders.join(', '))} ${caveat}</p>
-            ${findings.map(show)}
-          </section>`
-      })}
+      ${cards}
       ${general.length > 0 && html`<section class="card form"><h3>Other findings</h3>${general.map(show)}</section>`}
     </div>
   `

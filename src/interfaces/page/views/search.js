@@ -21,23 +21,8 @@ export function Search({ query }) {
 
   useLayoutEffect(() => {
     const wanted = words.trim()
-    if (!wanted) return setMatches(undefined)
-
-    const controller = new AbortController()
-    const { signal } = controller
-    const cancel = after(pauseMs, () => {
-      // Do not overwrite the address if the user has navigated away. This view stays mounted for a moment after that.
-      if (placeOf(location.hash).names[0] !== 'search') return
-      history.replaceState(null, '', `${to('search')}?${new URLSearchParams({ for: wanted })}`)
-      askList('search', { words: wanted, most: resultsMax }, { signal }).then(setMatches, (error) => {
-        if (!signal.aborted) sayWrong(error)
-      })
-    })
-
-    return () => {
-      cancel()
-      controller.abort()
-    }
+    if (wanted) return searchAfterPause(wanted, setMatches)
+    setMatches(undefined)
   }, [words])
 
   return html`
@@ -61,6 +46,27 @@ export function Search({ query }) {
       </ul>`
     }
   `
+}
+
+/** Searches once the user has paused typing. Returns a function that cancels the search. */
+function searchAfterPause(words, onMatches) {
+  const controller = new AbortController()
+  const { signal } = controller
+
+  const cancelTimer = after(pauseMs, () => {
+    // Do not overwrite the address if the user has navigated away. This view stays mounted for a moment after that.
+    if (placeOf(location.hash).names[0] !== 'search') return
+    history.replaceState(null, '', `${to('search')}?${new URLSearchParams({ for: words })}`)
+
+    askList('search', { words, most: resultsMax }, { signal }).then(onMatches, (error) => {
+      if (!signal.aborted) sayWrong(error)
+    })
+  })
+
+  return () => {
+    cancelTimer()
+    controller.abort()
+  }
 }
 
 function countText(count, words) {

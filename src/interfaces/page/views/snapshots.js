@@ -17,7 +17,16 @@ import { counted, sizeText } from '../words.js'
 
 /** @typedef {import('../../../api/folders.ts').FolderInfo} FolderInfo */
 /** @typedef {import('../../../api/folder-snapshots.ts').SnapshotInfo} SnapshotInfo */
-/** @typedef {{ name: string, snapshot: string, deletedOnly?: boolean, affectedOnly?: boolean, isReadOnly: boolean, onClose: () => void }} Chosen */
+/** @typedef {{ View: Function, snapshot: string }} OpenDialog The dialog's component, and its snapshot's label. */
+/**
+ * @typedef {object} Chosen The props of a dialog about one snapshot.
+ * @property {string} name The folder's name.
+ * @property {string} snapshot
+ * @property {boolean} [deletedOnly] Restore only deleted files.
+ * @property {boolean} [affectedOnly] Restore only the files that a mass change affected.
+ * @property {boolean} isReadOnly
+ * @property {() => void} onClose
+ */
 
 const rowsMost = 200
 const timeText = (/** @type {string} */ at) =>
@@ -34,7 +43,7 @@ export function Snapshots({ name, folder, isReadOnly }) {
   /** @type {ReturnType<typeof useAnswer<SnapshotInfo[]>>} */
   const { value: snapshots, error, reload } = useAnswer('folder/snapshot/ls', { name })
   const [label, setLabel] = useState('')
-  const [dialog, show] = useState(/** @type {{ View: Function, snapshot: string } | undefined} */ (undefined))
+  const [dialog, show] = useState(/** @type {OpenDialog | undefined} */ (undefined))
   const { isAdmin } = useRole()
   useEffect(reload, [folder?.snapshots])
 
@@ -42,11 +51,7 @@ export function Snapshots({ name, folder, isReadOnly }) {
     const taken = await ask('folder/snapshot', { name, label: label.trim(), lockMs })
     setLabel('')
     reload()
-
-    say(`Snapshot ${taken.label} was taken`)
-    if (taken.lockPending) sayWrong({ message: 'Other machines do not enforce the lock yet. Keep this one running.' })
-    for (const { message } of taken.unshared ?? [])
-      sayWrong({ message: `The snapshot lacks some changes in ${message}` })
+    reportTaken(taken)
   }
 
   const close = () => {
@@ -54,23 +59,35 @@ export function Snapshots({ name, folder, isReadOnly }) {
     reload()
   }
 
-  const row = (/** @type {SnapshotInfo} */ { label: snapshot, at, files, size, local, lockedUntil }) => html`
-    <li key=${snapshot}>
-      <div class="snapshot">
-        <span class="name">
-          <bdi>${snapshot}</bdi>
-          <small>
-            ${timeText(at)}, ${counted(files, 'file')}, ${sizeText(size)}
-            ${local && ', only on this machine'}
-            ${lockedUntil && lockText(lockedUntil)}
-          </small>
-        </span>
-        <div class="buttons">
-          <button onClick=${() => show({ View: Changes, snapshot })}>${isReadOnly ? 'Compare' : 'Compare and restore'} …</button>
-          ${!isLocked(lockedUntil) && html`<button class="danger" disabled=${!isAdmin && !local} onClick=${() => show({ View: Removal, snapshot })}>Remove …</button>`}
-        </div>
-      </div>
-    </li>`
+  const rows = snapshots?.toReversed().map((snapshot) => snapshotRow(snapshot, { isReadOnly, isAdmin, show })) ?? []
+
+  return html`
+    ${takeForm({ label, setLabel, take, show })}
+    ${error && html`<p class="banner care"><${Message} text=${error.message} /></p>`}
+    ${snapshots?.length === 0 && html`<p class="quiet">This folder has no snapshots yet.</p>`}
+    ${rows.length > 0 && html`<ul class="card rows list">${rows}</ul><${AdminOnly} action="remove a snapshot or lower the schedule" />`}
+    ${folder && html`<${Schedule} key=${`${folder.keepMonthly} ${folder.keepYearly}`} ...${folder} />`}
+    ${dialog && html`<${dialog.View} name=${name} snapshot=${dialog.snapshot} isReadOnly=${isReadOnly} take=${take} onClose=${close} />`}
+  `
+}
+
+/** @param {{ label: string, lockPending?: unknown, unshared?: { message: string }[] }} taken */
+function reportTaken({ label, lockPending, unshared }) {
+  say(`Snapshot ${label} was taken`)
+  if (lockPending) sayWrong({ message: 'Other machines do not enforce the lock yet. Keep this one running.' })
+  for (const { message } of unshared ?? []) sayWrong({ message: `The snapshot lacks some changes in ${message}` })
+}
+
+/**
+ * @param {object} parts
+ * @param {string} parts.label
+ * @param {(label: string) => void} parts.setLabel
+ * @param {(lockMs: number | undefined) => Promise<void>} parts.take
+ * @param {(dialog: OpenDialog) => void} parts.show
+ */
+function takeForm({ label, setLabel, take, show }) {
+  const isEmpty = label.trim() === ''
+  const askForLock = () => show({ View: Locking, snapshot: label.trim() })
 
   return html`
     <form class="retention snapshot-form" onSubmit=${preventSubmit}>
@@ -78,15 +95,39 @@ export function Snapshots({ name, folder, isReadOnly }) {
       <p class="quiet">A snapshot keeps the folder as it is now until an admin removes it, and takes only the space of what changes later.</p>
       <div class="buttons">
         <input id="snapshot-label" type="text" placeholder="Label, such as before-cleanup" value=${label} onInput=${onInputOf(setLabel)} />
-        <${Act} class="main" disabled=${label.trim() === ''} run=${() => take(undefined)}>Take snapshot<//>
-        <button type="button" disabled=${label.trim() === ''} onClick=${() => show({ View: Locking, snapshot: label.trim() })}>Take and lock …</button>
+        <${Act} class="main" disabled=${isEmpty} run=${() => take(undefined)}>Take snapshot<//>
+        <button type="button" disabled=${isEmpty} onClick=${askForLock}>Take and lock …</button>
       </div>
     </form>
-    ${error && html`<p class="banner care"><${Message} text=${error.message} /></p>`}
-    ${snapshots?.length === 0 && html`<p class="quiet">This folder has no snapshots yet.</p>`}
-    ${snapshots && snapshots.length > 0 && html`<ul class="card rows list">${snapshots.toReversed().map(row)}</ul><${AdminOnly} action="remove a snapshot or lower the schedule" />`}
-    ${folder && html`<${Schedule} key=${`${folder.keepMonthly} ${folder.keepYearly}`} ...${folder} />`}
-    ${dialog && html`<${dialog.View} name=${name} snapshot=${dialog.snapshot} isReadOnly=${isReadOnly} take=${take} onClose=${close} />`}
+  `
+}
+
+/**
+ * @param {SnapshotInfo} snapshot
+ * @param {{ isReadOnly: boolean, isAdmin: boolean, show: (dialog: OpenDialog) => void }} context
+ */
+function snapshotRow({ label, at, files, size, local, lockedUntil }, { isReadOnly, isAdmin, show }) {
+  const compare = () => show({ View: Changes, snapshot: label })
+  const remove = () => show({ View: Removal, snapshot: label })
+  const mayRemove = isAdmin || local
+
+  return html`
+    <li key=${label}>
+      <div class="snapshot">
+        <span class="name">
+          <bdi>${label}</bdi>
+          <small>
+            ${timeText(at)}, ${counted(files, 'file')}, ${sizeText(size)}
+            ${local && ', only on this machine'}
+            ${lockedUntil && lockText(lockedUntil)}
+          </small>
+        </span>
+        <div class="buttons">
+          <button onClick=${compare}>${isReadOnly ? 'Compare' : 'Compare and restore'} …</button>
+          ${!isLocked(lockedUntil) && html`<button class="danger" disabled=${!mayRemove} onClick=${remove}>Remove …</button>`}
+        </div>
+      </div>
+    </li>
   `
 }
 
@@ -135,17 +176,18 @@ function Changes({ name, snapshot, deletedOnly = false, affectedOnly = false, is
     else reload()
   }
 
-  const undone = affectedOnly
-    ? 'the mass change on all machines, and keeps later work on other files'
-    : 'these changes on all machines'
-  const effect = deletedOnly
-    ? 'Restoring all brings back the files that the mass change deleted, and changes nothing else.'
-    : `Restoring all undoes ${undone}. What it replaces or removes stays as an earlier version.`
-
   const summary = (/** @type {number} */ count) => {
     if (count === 0) return 'The folder has the same files as this snapshot.'
-    return `${counted(count, 'file')}. ${isReadOnly ? '' : effect}`
+    const effect = isReadOnly ? '' : restoreEffectText({ deletedOnly, affectedOnly })
+    return `${counted(count, 'file')}. ${effect}`
   }
+
+  const row = (/** @type {{ path: string, change: string }} */ { path, change }) => html`
+    <li key=${path}>
+      <span class="name"><bdi>${path}</bdi><small>${change}</small></span>
+      ${!isReadOnly && change !== 'added' && html`<${Act} class="plain" run=${() => restore(path)}>Restore<//>`}
+    </li>
+  `
 
   return html`
     <${Dialog} title=${`Changes since ${snapshot}`} onClose=${onClose}>
@@ -153,13 +195,7 @@ function Changes({ name, snapshot, deletedOnly = false, affectedOnly = false, is
       ${!changes && !error && html`<p class="quiet" role="status">Comparing …</p>`}
       ${changes && html`<p>${summary(changes.length)}</p>`}
       <ul class="snapshot-changes">
-        ${changes?.slice(0, rowsMost).map(
-          ({ path, change }) => html`
-            <li key=${path}>
-              <span class="name"><bdi>${path}</bdi><small>${change}</small></span>
-              ${!isReadOnly && change !== 'added' && html`<${Act} class="plain" run=${() => restore(path)}>Restore<//>`}
-            </li>`,
-        )}
+        ${changes?.slice(0, rowsMost).map(row)}
         ${changes && changes.length > rowsMost && html`<li class="quiet">And ${changes.length - rowsMost} more.</li>`}
       </ul>
       <div class="buttons">
@@ -168,6 +204,16 @@ function Changes({ name, snapshot, deletedOnly = false, affectedOnly = false, is
       </div>
     <//>
   `
+}
+
+/** @param {{ deletedOnly: boolean, affectedOnly: boolean }} scope */
+function restoreEffectText({ deletedOnly, affectedOnly }) {
+  if (deletedOnly) return 'Restoring all brings back the files that the mass change deleted, and changes nothing else.'
+
+  const undone = affectedOnly
+    ? 'the mass change on all machines, and keeps later work on other files'
+    : 'these changes on all machines'
+  return `Restoring all undoes ${undone}. What it replaces or removes stays as an earlier version.`
 }
 
 /** @param {Chosen & { take: (lockMs: number) => Promise<void> }} props */

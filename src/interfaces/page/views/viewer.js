@@ -76,9 +76,17 @@ function useNeighbours({ name, path, entries, entry }) {
     location.replace(`${to('folders', name, ...path)}?${query}`)
   }
 
+  useArrowKeys(step)
+  usePreloading(name, path, [next, previous])
+  return { previous, next, step }
+}
+
+const directionByKey = { ArrowLeft: -1, ArrowRight: 1 }
+
+function useArrowKeys(step) {
   useLayoutEffect(() => {
     const press = ({ key, target, altKey, ctrlKey, metaKey }) => {
-      const direction = { ArrowLeft: -1, ArrowRight: 1 }[key]
+      const direction = directionByKey[key]
       const isKeyUsedElsewhere =
         target.closest('video, audio, input') || document.querySelectorAll('dialog[open]').length > 1
       const hasModifier = altKey || ctrlKey || metaKey
@@ -88,19 +96,24 @@ function useNeighbours({ name, path, entries, entry }) {
     addEventListener('keydown', press)
     return () => removeEventListener('keydown', press)
   })
+}
 
-  const preloadAddresses = [next, previous]
-    .filter((file) => file && isPreviewedAsThumbnail(file.name))
-    .flatMap((file) => thumbnailAddress({ name, path, entry: file }, 'large') ?? [])
+/** Loads the large thumbnails of these entries into the browser's cache. An entry may be undefined. */
+function usePreloading(name, path, entries) {
+  const addresses = []
+  for (const entry of entries) {
+    if (!entry || !isPreviewedAsThumbnail(entry.name)) continue
+    const address = thumbnailAddress({ name, path, entry }, 'large')
+    if (address) addresses.push(address)
+  }
+
   useEffect(() => {
-    const images = preloadAddresses.map((src) => Object.assign(new Image(), { fetchPriority: 'low', src }))
+    const images = addresses.map((src) => Object.assign(new Image(), { fetchPriority: 'low', src }))
     // Removing `src` cancels the preloads of files that the user has moved past.
     return () => {
       for (const image of images) image.removeAttribute('src')
     }
-  }, [preloadAddresses.join(' ')])
-
-  return { previous, next, step }
+  }, [addresses.join(' ')])
 }
 
 const versionsShown = 100
@@ -118,27 +131,25 @@ function Versions({ name, file, entry, oldVersion, show, mayRestore }) {
     say(`${entry.name} was restored to the version of ${momentText(at)}`)
   }
 
-  const versions = restorableVersions(changes, file, entry.cid)
+  const row = (version, index) => {
+    const isNow = index === 0
+    const isShown = isNow ? !oldVersion : oldVersion === version
+
+    return html`
+      <li key=${`${version.at} ${version.cid}`}>
+        <button class="row" aria-pressed=${isShown} onClick=${() => show(isNow ? undefined : version)}>
+          <span class="name">
+            ${isNow ? 'Now' : agoText(version.at, now)}<small>${sizeText(version.size)}, by ${version.machine}</small>
+          </span>
+        </button>
+        ${mayRestore && !isNow && isShown && html`<${Act} run=${() => restore(version)}>Restore<//>`}
+      </li>
+    `
+  }
 
   return html`
     <h3>Versions</h3>
-    <ul class="versions">
-      ${versions.map((version, index) => {
-        const isNow = index === 0
-        const isShown = isNow ? !oldVersion : oldVersion === version
-
-        return html`
-          <li key=${`${version.at} ${version.cid}`}>
-            <button class="row" aria-pressed=${isShown} onClick=${() => show(isNow ? undefined : version)}>
-              <span class="name">
-                ${isNow ? 'Now' : agoText(version.at, now)}<small>${sizeText(version.size)}, by ${version.machine}</small>
-              </span>
-            </button>
-            ${mayRestore && !isNow && isShown && html`<${Act} run=${() => restore(version)}>Restore<//>`}
-          </li>
-        `
-      })}
-    </ul>
+    <ul class="versions">${restorableVersions(changes, file, entry.cid).map(row)}</ul>
   `
 }
 
