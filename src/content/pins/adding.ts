@@ -2,9 +2,7 @@
 // is released. Content that is larger than a group (a bounded list of blocks that is replicated as a unit) is divided
 // into groups first; together they are the pin's *set*. A *series* is a line of pins that extend one another and so
 // share their holders (series.ts).
-//
-// The steps are: store the request locally, build the groups, write the record, and note locally that it was written.
-// A failure undoes the first two. With `streamed`, the caller has built the groups and remains responsible for them.
+// With the option `streamed`, the caller has built the groups and remains responsible for them.
 
 import type { CID } from 'multiformats/cid'
 import { toString as bytesToString } from 'uint8arrays/to-string'
@@ -13,6 +11,7 @@ import { limits } from '../../core/limits.ts'
 import { PinsError } from './errors.ts'
 import { isUneven } from './groups/placement.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
+import type { PendingRequest } from './holder/holdings.ts'
 import type { Parts } from './parts.ts'
 import {
   cutLabel,
@@ -35,85 +34,156 @@ import type { PinOptions } from './types.ts'
 
 const requestIdBytes = 12
 
+type ResolvedOptions = PinOptions & { copies: number; offload: boolean }
+
 /** See `Pins.pin`. Returns the record that was written. */
 export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promise<Pin> {
-  const { holdings, records, log } = parts
-  const { copies = parts.coordinator.copies, sizeBytes, offload = false, streamed, signal } = options
+  const { copies = parts.coordinator.copies, offload = false } = options
   if (!Number.isInteger(copies) || copies < 1 || copies > limits.copiesMax)
     throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
 
-  const key = pinKey(cid)
   const followsEarlier = options.base || options.replaced
   const inheritedSeries = followsEarlier ? await seriesFor(parts, cid, { ...options, copies }) : undefined
-  const seriesOf = (pin: Pin | undefined) => {
-    // A pin that exists already keeps its series, so that its copies do not move.
-    const exists = pin?.pinRequests.length || pin?.set
-    return options.series ?? (exists ? pin.series : inheritedSeries)
+
+  const attempt = new PinAttempt(parts, cid, { ...options, copies, offload }, inheritedSeries)
+  return await attempt.run({ startOver: () => addPin(parts, cid, options) })
+}
+
+/** One attempt to add a new request to a pin's record. */
+class PinAttempt {
+  readonly #parts: Parts
+  readonly #cid: CID
+  readonly #key: string
+  readonly #options: ResolvedOptions
+  readonly #inheritedSeries: Pin['series']
+  readonly #request: PinRequest
+  readonly #label: NonNullable<Pin['label']>
+  /** The request as it is stored locally. Undefined with `streamed`, where this machine keeps no copy. */
+  readonly #localRequest: PendingRequest | undefined
+  /** The pin's new groups, once they are built. Stays undefined if the pin needs none. */
+  #newGroups: SetBuilder | undefined
+
+  constructor(parts: Parts, cid: CID, options: ResolvedOptions, inheritedSeries: Pin['series']) {
+    const key = pinKey(cid)
+    this.#parts = parts
+    this.#cid = cid
+    this.#key = key
+    this.#options = options
+    this.#inheritedSeries = inheritedSeries
+
+    const { pinRequest, label } = newRequest(parts, cid, options)
+    this.#request = pinRequest
+    this.#label = label
+
+    if (!options.streamed) {
+      const { holdings } = parts
+      this.#localRequest = { key, id: pinRequest.id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
+    }
   }
 
-  const { pinRequest, label } = newRequest(parts, cid, { ...options, copies, offload })
-  const { id } = pinRequest
-  const withNewRequest = (pin: Pin | undefined) =>
-    withLabel(withRequest(pin, cid, sizeBytes, pinRequest, seriesOf(pin)), label)
+  async run({ startOver }: { startOver: () => Promise<Pin> }): Promise<Pin> {
+    const { streamed, writer } = this.#options
 
-  const pendingRequest = streamed
-    ? undefined
-    : { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
-  // Store the request locally first, so that after a crash the next process can check whether the record was written.
-  if (pendingRequest) await holdings.addOwn(cid, withNewRequest(pendingRequest.before), pendingRequest, options.writer)
-
-  let newGroups: SetBuilder | undefined
-  try {
-    let record = knownAbsent(parts, key, options) ?? (await parts.groups.read(key, { signal }))
-    const existing = pinOf(record)
-    newGroups = await groupsFor(parts, cid, existing, { ...options, copies, offload, series: seriesOf(existing) })
-    // Read the record again, because building the groups may have taken minutes.
-    if (newGroups) record = await parts.groups.read(key, { signal })
-
-    const currentPin = pinOf(record)
-    // A concurrent unpin has ended this request and released the local copy. Start over with a new request.
-    if (currentPin?.ended.some((ended) => ended.id === id)) {
-      await newGroups?.abandon()
-      return await addPin(parts, cid, options)
+    // Store the request locally first, so that after a crash the next process can check whether the record was written.
+    if (this.#localRequest) {
+      const localPin = this.#withNewRequest(this.#localRequest.before)
+      await this.#parts.holdings.addOwn(this.#cid, localPin, this.#localRequest, writer)
     }
 
-    const hasSeries = Boolean(seriesOf(currentPin))
-    const pin = withGroupsAndPlacement(parts, withNewRequest(currentPin), { currentPin, newGroups, hasSeries })
+    try {
+      const record = await this.#buildGroupsAndReadRecord()
+      const currentPin = pinOf(record)
+
+      // A concurrent unpin has ended this request and released the local copy. Start over with a new request.
+      if (currentPin?.ended.some(({ id }) => id === this.#request.id)) {
+        await this.#newGroups?.abandon()
+        return await startOver()
+      }
+
+      const pin = await this.#writeRecord(record, currentPin)
+      await this.#noteWritten(pin)
+
+      // The groups may have expired during the writes above.
+      if (this.#newGroups === streamed) streamed?.requireUnexpired()
+      return pin
+    } catch (error) {
+      await this.#undo()
+      throw error
+    }
+  }
+
+  async #buildGroupsAndReadRecord(): Promise<PinRecord> {
+    const { groups } = this.#parts
+    const { signal } = this.#options
+
+    const record = knownAbsent(this.#parts, this.#key, this.#options) ?? (await groups.read(this.#key, { signal }))
+    const existing = pinOf(record)
+    const series = this.#seriesOf(existing)
+
+    this.#newGroups = await groupsFor(this.#parts, this.#cid, existing, { ...this.#options, series })
+    if (!this.#newGroups) return record
+
+    // Read the record again, because building the groups may have taken minutes.
+    return await groups.read(this.#key, { signal })
+  }
+
+  async #writeRecord({ context }: PinRecord, currentPin: Pin | undefined): Promise<Pin> {
+    const newGroups = this.#newGroups
+    const hasSeries = Boolean(this.#seriesOf(currentPin))
+    const requested = this.#withNewRequest(currentPin)
+    const pin = withGroupsAndPlacement(this.#parts, requested, { currentPin, newGroups, hasSeries })
 
     // The groups of an unfinished add expire. This throws if that has happened, since they may have lost their copies.
     newGroups?.requireUnexpired()
-    await records.put(key, encodePin(pin), { context: record.context, signal })
+    await this.#parts.records.put(this.#key, encodePin(pin), { context, signal: this.#options.signal })
+    return pin
+  }
+
+  /** The bookkeeping after the write. The pin exists by now, so failures are only logged. */
+  async #noteWritten(pin: Pin): Promise<void> {
+    const { coordinator, holdings, pinSets, log } = this.#parts
+    const logFailure = (error: unknown) => log.debug(sentenceOf(error))
 
     // If this machine stores the record, it can defer noting that the request was written: after a crash, it finds the
     // request in its own copy of the record.
-    const logFailure = (error: unknown) => log.debug(sentenceOf(error))
-    const isDeferred = hasRequest(parts.coordinator.get(key)?.pin, id)
-    if (pendingRequest) await holdings.requestWritten(pendingRequest, { isDeferred }).catch(logFailure)
+    const isDeferred = hasRequest(coordinator.get(this.#key)?.pin, this.#request.id)
+    if (this.#localRequest) await holdings.requestWritten(this.#localRequest, { isDeferred }).catch(logFailure)
 
     // Copy the pin's requests to its groups. If this fails, the pin's coordinator does it later.
-    if (pin.set) await parts.pinSets.align(pin, pin.set, { signal }).catch(logFailure)
-    await holdings.notePlacement(key, pin).catch(logFailure)
+    if (pin.set) await pinSets.align(pin, pin.set, { signal: this.#options.signal }).catch(logFailure)
+    await holdings.notePlacement(this.#key, pin).catch(logFailure)
+  }
 
-    // The groups may have expired during the writes above.
-    if (newGroups === streamed) streamed?.requireUnexpired()
-    return pin
-  } catch (error) {
-    if (newGroups !== streamed) await newGroups?.abandon()
+  /** After a failure, abandons the groups that were built here and withdraws the local request. */
+  async #undo(): Promise<void> {
+    const { holdings, log } = this.#parts
+    if (this.#newGroups !== this.#options.streamed) await this.#newGroups?.abandon()
+    if (!this.#localRequest) return
 
     // A request that was reported as failed must not take effect later, perhaps after the content has been unpinned.
-    if (pendingRequest) {
-      await holdings.withdraw(pendingRequest).catch((failure: unknown) => {
-        log.warn(`pinning ${cid} failed, and its local pin request could not be withdrawn: ${sentenceOf(failure)}`)
-      })
-    }
-    throw error
+    await holdings.withdraw(this.#localRequest).catch((failure: unknown) => {
+      log.warn(`pinning ${this.#cid} failed, and its local pin request could not be withdrawn: ${sentenceOf(failure)}`)
+    })
+  }
+
+  #withNewRequest(pin: Pin | undefined): Pin {
+    const requested = withRequest(pin, this.#cid, this.#options.sizeBytes, this.#request, this.#seriesOf(pin))
+    return withLabel(requested, this.#label)
+  }
+
+  #seriesOf(pin: Pin | undefined): Pin['series'] {
+    if (this.#options.series) return this.#options.series
+
+    // A pin that exists already keeps its series, so that its copies do not move.
+    const exists = pin?.pinRequests.length || pin?.set
+    return exists ? pin.series : this.#inheritedSeries
   }
 }
 
 function newRequest(
   { membership, random, time }: Parts,
   cid: CID,
-  options: PinOptions & { copies: number; offload: boolean },
+  options: ResolvedOptions,
 ): { pinRequest: PinRequest; label: NonNullable<Pin['label']> } {
   const { copies, offload, tag, expiresMs } = options
   const by = membership.self
@@ -170,7 +240,7 @@ async function groupsFor(
   { pinSets }: Parts,
   cid: CID,
   currentPin: Pin | undefined,
-  options: PinOptions & { copies: number; offload: boolean },
+  options: ResolvedOptions,
 ): Promise<SetBuilder | undefined> {
   const { sizeBytes, copies, offload, series, streamed, signal } = options
 

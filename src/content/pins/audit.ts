@@ -17,7 +17,13 @@ import type { BlockReader } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import type { Context } from './context.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
-import { noteAuditBegun, noteAuditFailed, noteAuditPassed, type TrackedPin } from './coordinator/tracked-pin.ts'
+import {
+  type HolderAnswer,
+  noteAuditBegun,
+  noteAuditFailed,
+  noteAuditPassed,
+  type TrackedPin,
+} from './coordinator/tracked-pin.ts'
 import { groupTimes } from './groups/limits.ts'
 import { pinLimits, pinTimes } from './limits.ts'
 import { askForProof, type ProofDeps, pickOf, proofOf, randomSamples, type Verdict } from './proof.ts'
@@ -66,19 +72,27 @@ export class AuditWorker implements Worker {
     const { clock, coordinator } = this.#deps
     const nowMs = clock.monotonicMs()
 
+    // First the groups with a holder that waits for its first audit.
     const unproven = coordinator.takeUnproven()
     await this.#auditAll(unproven, { isFirst: true, signal })
 
+    // Then the next part of the batch. Put unanswered audits back into it. Otherwise a single lost answer could let a
+    // holder's last proof expire, and its copy would no longer be counted.
     const batched = this.#nextOfBatch()
     const unanswered = await this.#auditAll(batched, { isFirst: false, signal })
-    // Put unanswered audits back into the batch. Otherwise a single lost answer could let a holder's last proof expire,
-    // and its copy would no longer be counted.
-    this.#batch.keys.unshift(...new Set(unanswered.map(({ tracked }) => tracked.key)))
+    const unansweredKeys = new Set(unanswered.map(({ tracked }) => tracked.key))
+    this.#batch.keys.unshift(...unansweredKeys)
 
     const done = [...unproven, ...batched]
     const maySkipScan = done.length > 0 && nowMs < this.#nextScanMs && !done.some(isInDoubt)
     if (maySkipScan) return this.#nextStep(this.#nextScanMs - nowMs)
 
+    return await this.#scanAndAudit(nowMs, signal)
+  }
+
+  /** Goes through all coordinated pins, audits those that are due, and schedules the next scan. */
+  async #scanAndAudit(nowMs: number, signal: AbortSignal): Promise<StepResult> {
+    const { clock } = this.#deps
     const { coordinated, chosen, hasDoubts } = this.#scan(nowMs)
     await this.#auditAll(chosen, { isFirst: false, signal })
 
@@ -251,7 +265,7 @@ export class AuditWorker implements Worker {
   }
 
   #judge({ peer, verdict, block, root, ...audited }: Audited): void {
-    const { coordinator, clock, log } = this.#deps
+    const { coordinator } = this.#deps
     // The pin may have become dormant during the audit.
     const tracked = coordinator.load(audited.tracked.key) ?? audited.tracked
     const answer = tracked.answers.get(peer)
@@ -261,21 +275,32 @@ export class AuditWorker implements Worker {
     if (answer?.state !== 'held' || (tracked.pin.group && tracked.pin.cid !== root)) return
 
     if (verdict === 'proven') {
-      this.#passedCount++
-      const didCount = coordinator.confirms(tracked, peer)
-      noteAuditPassed(answer, clock.monotonicMs())
-      if (!tracked.pin.group) coordinator.noteAudit(peer, answer)
-      if (!didCount) coordinator.recheck(tracked.key)
+      this.#notePassed(tracked, peer, answer)
     } else if (verdict === 'failed' || isUnresponsive) {
-      this.#failedCount++
-      noteAuditFailed(answer)
-      if (!tracked.pin.group) coordinator.noteAudit(peer, answer)
-      if (answer.failedAudits <= pinLimits.auditsFailedMax) {
-        const failure = isUnresponsive ? 'did not answer a request to prove that' : 'could not prove that'
-        log.warn(`${peer} ${failure} it has block ${block} of ${tracked.pin.cid}`)
-      }
-      coordinator.recheck(tracked.key)
+      const failure = isUnresponsive ? 'did not answer a request to prove that' : 'could not prove that'
+      this.#noteFailed(tracked, peer, answer, `${peer} ${failure} it has block ${block} of ${tracked.pin.cid}`)
     }
+  }
+
+  #notePassed(tracked: TrackedPin, peer: PeerId, answer: HolderAnswer): void {
+    const { coordinator, clock } = this.#deps
+    const wasConfirmed = coordinator.confirms(tracked, peer)
+
+    this.#passedCount++
+    noteAuditPassed(answer, clock.monotonicMs())
+    if (!tracked.pin.group) coordinator.noteAudit(peer, answer)
+    if (!wasConfirmed) coordinator.recheck(tracked.key)
+  }
+
+  /** Logs `warning` only for the holder's first few failures. */
+  #noteFailed(tracked: TrackedPin, peer: PeerId, answer: HolderAnswer, warning: string): void {
+    const { coordinator, log } = this.#deps
+
+    this.#failedCount++
+    noteAuditFailed(answer)
+    if (!tracked.pin.group) coordinator.noteAudit(peer, answer)
+    if (answer.failedAudits <= pinLimits.auditsFailedMax) log.warn(warning)
+    coordinator.recheck(tracked.key)
   }
 }
 

@@ -20,55 +20,81 @@ export interface OnlyHereOptions extends Abortable {
 
 /** See `Pins.countOnlyHere`. */
 export async function countOnlyHere(parts: Parts, { patience, signal }: OnlyHereOptions): Promise<number> {
-  const { holdings, self, random } = parts
-  const localPin = (key: string): Pin | undefined => {
-    const { replica, own } = holdings.peek(key)
-    return replica?.wasHeld ? replica.pin : own
+  const census = new CopyCensus(parts, signal)
+  await patience(() => census.checkRound())
+  return census.countUnproven()
+}
+
+class CopyCensus {
+  readonly #parts: Parts
+  readonly #signal: AbortSignal | undefined
+  /** Members that did not answer a request for proof. They are not asked again. */
+  readonly #silentPeers = new Set<PeerId>()
+  /** The keys of copies that another member is still fetching. */
+  readonly #awaitedKeys = new Set<string>()
+  /** The keys of copies that no other member has proven. This is final, since another sample might pass by chance. */
+  readonly #unprovenKeys: string[] = []
+  /** The keys of all local copies, in batches. Undefined after the first round. */
+  #uncheckedKeys: Iterable<string[]> | undefined
+
+  constructor(parts: Parts, signal: AbortSignal | undefined) {
+    this.#parts = parts
+    this.#signal = signal
+    this.#uncheckedKeys = keysHere(parts.holdings, (key) => this.#localPin(key) !== undefined)
   }
 
-  const silentPeers = new Set<PeerId>()
-  const isProven = async (pin: Pin, holders: readonly PeerId[]): Promise<boolean> => {
-    for (const peer of holders) {
-      if (peer === self || silentPeers.has(peer)) continue
+  /** The first round checks every local copy, and later ones the awaited copies. True if none is awaited any more. */
+  async checkRound(): Promise<boolean> {
+    const batches = this.#uncheckedKeys ?? chunksOf([...this.#awaitedKeys], pinLimits.perMessage)
+    for (const keys of batches) {
+      const reports = await askCoordinators(this.#parts, keys, { signal: this.#signal })
+      await eachOf(keys, pinLimits.writesInFlight, (key) => this.#check(key, reports.get(key)))
+    }
 
-      const samples = await randomSamples(parts, CID.parse(pin.cid), [peer], signal, pickOf(pin, random))
-      const verdict = await askForProof(parts, peer, samples, signal)
+    this.#uncheckedKeys = undefined
+    return this.#awaitedKeys.size === 0
+  }
+
+  /** Includes the awaited copies. The groups of one pin or folder count as one. */
+  countUnproven(): number {
+    const keys = [...this.#unprovenKeys, ...this.#awaitedKeys]
+    const pinsAndSets = keys.map((key) => (isGroupKey(key) ? setOfKey(key) : key))
+    return new Set(pinsAndSets).size
+  }
+
+  async #check(key: string, report: CoordinatorReport | undefined): Promise<void> {
+    const pin = report ? decodePinOf(key, report.pin) : this.#localPin(key)
+    const hasContent = pin !== undefined && isWanted(pin) && !pin.set && pin.group?.blocks !== 0
+    if (hasContent && isAwaitingCopy({ report }, this.#parts.self)) {
+      this.#awaitedKeys.add(key)
+      return
+    }
+
+    this.#awaitedKeys.delete(key)
+    if (!hasContent) return
+
+    const isProven = await this.#isProvenByAny(pin, holdersOf({ report }))
+    if (!isProven) this.#unprovenKeys.push(key)
+  }
+
+  async #isProvenByAny(pin: Pin, holders: readonly PeerId[]): Promise<boolean> {
+    const { self, random } = this.#parts
+
+    for (const peer of holders) {
+      if (peer === self || this.#silentPeers.has(peer)) continue
+
+      const samples = await randomSamples(this.#parts, CID.parse(pin.cid), [peer], this.#signal, pickOf(pin, random))
+      const verdict = await askForProof(this.#parts, peer, samples, this.#signal)
       if (verdict === 'proven') return true
-      if (verdict === 'silent') silentPeers.add(peer)
+      if (verdict === 'silent') this.#silentPeers.add(peer)
     }
     return false
   }
 
-  // A copy is awaited while another member is still fetching it.
-  const awaitedKeys = new Set<string>()
-  const unprovenKeys: string[] = []
-  const audit = async (key: string, report: CoordinatorReport | undefined): Promise<void> => {
-    const pin = report ? decodePinOf(key, report.pin) : localPin(key)
-    const hasContent = pin !== undefined && isWanted(pin) && !pin.set && pin.group?.blocks !== 0
-    if (hasContent && isAwaitingCopy({ report }, self)) {
-      awaitedKeys.add(key)
-      return
-    }
-
-    // A failed audit is final: another sample might pass by chance.
-    awaitedKeys.delete(key)
-    if (hasContent && !(await isProven(pin, holdersOf({ report })))) unprovenKeys.push(key)
+  #localPin(key: string): Pin | undefined {
+    const { replica, own } = this.#parts.holdings.peek(key)
+    return replica?.wasHeld ? replica.pin : own
   }
-
-  // The first round checks every local copy. Later rounds check only those that are still awaited.
-  let unchecked: Iterable<string[]> | undefined = keysHere(holdings, (key) => localPin(key) !== undefined)
-  await patience(async () => {
-    for (const keys of unchecked ?? chunksOf([...awaitedKeys], pinLimits.perMessage)) {
-      const reports = await askCoordinators(parts, keys, { signal })
-      await eachOf(keys, pinLimits.writesInFlight, (key) => audit(key, reports.get(key)))
-    }
-    unchecked = undefined
-    return awaitedKeys.size === 0
-  })
-
-  // The groups of one pin or folder count as one.
-  const counted = [...unprovenKeys, ...awaitedKeys].map((key) => (isGroupKey(key) ? setOfKey(key) : key))
-  return new Set(counted).size
 }
 
 function* keysHere(holdings: Parts['holdings'], isIncluded: (key: string) => boolean): Generator<string[]> {

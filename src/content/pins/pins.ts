@@ -3,7 +3,7 @@
 
 import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
-import { type Abortable, abortable } from '../../base/abort.ts'
+import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import type { Worker } from '../../base/worker.ts'
@@ -15,6 +15,7 @@ import { times } from '../../core/times.ts'
 import { addPin } from './adding.ts'
 import { askCoordinators, tooLarge } from './coordinator/reports.ts'
 import type { TrackedPin } from './coordinator/tracked-pin.ts'
+import { CopyWait } from './copy-wait.ts'
 import type { CustodyHistory } from './custody/history.ts'
 import { restoreAsAdmin } from './custody/rescue.ts'
 import { PinsError } from './errors.ts'
@@ -383,53 +384,37 @@ export class Pins implements AsyncDisposable {
    */
   async wait(cid: CID, count: number, { signal, onProgress, onStalled }: WaitOptions = {}): Promise<PinInfo> {
     const { clock, records } = this.#parts
+    const wait = new CopyWait(clock)
 
     // The record changes when the copies are confirmed. Polling is still needed for progress, for groups, and in case a
     // notification is lost.
-    let recordChanged = Promise.withResolvers<void>()
     const onRecord = (record: PinRecord): void => {
       const provenCount = pinOf(record)?.proven?.length ?? 0
-      if (provenCount >= count) recordChanged.resolve()
+      if (provenCount >= count) wait.wake()
     }
     using _watching = { [Symbol.dispose]: records.watchBriefly(pinKey(cid), onRecord) }
 
-    // `possibleAtMs` is when enough members could last hold the pin. `lastAdvance` is when bytes last arrived; its
-    // `patienceMs` is how long after that `onStalled` is called next.
-    let possibleAtMs = clock.monotonicMs()
-    let lastAdvance = { doneBytes: -1, atMs: possibleAtMs, patienceMs: 0 }
     for (;;) {
       const inspected = await this.#inspect(cid, { signal })
       if (!inspected) throw new PinsError('NOT_KEPT', `${cid} is not pinned any more`)
 
-      const { pin, info } = inspected
-      const stalledMs = clock.monotonicMs() - lastAdvance.atMs
+      const { info } = inspected
+      const stalledMs = wait.stalledMs()
       const unableStates = stalledMs >= pinTimes.waitFailingMs ? ['full', 'failing'] : ['full']
       const possible = this.#countPossibleHolders(inspected, unableStates)
-      if (possible >= count) {
-        possibleAtMs = clock.monotonicMs()
-      } else if (clock.monotonicMs() - possibleAtMs >= pinTimes.roomCheckMs) {
-        // Allow some time: a member before 0.6.0 also reports no room while it is undecided.
-        throw tooFewMembers(info, { count, possible })
-      }
+      if (possible >= count) wait.notePossible()
+      else if (wait.isHopeless()) throw tooFewMembers(info, { count, possible })
+
       if (info.held >= count) return info
 
       const doneBytes = copiedBytes(inspected, count)
-      if (doneBytes > lastAdvance.doneBytes) {
-        lastAdvance = { doneBytes, atMs: clock.monotonicMs(), patienceMs: pinTimes.roomCheckMs }
-      } else if (info.held === 0 && stalledMs >= lastAdvance.patienceMs) {
-        lastAdvance.patienceMs *= 2
-        await onStalled?.(info)
-      }
-
-      const total = pin.sizeBytes * count
-      const reason = info.why ? `; ${info.why}` : ''
-      const note = `${info.held} of ${count} copies${reason}`
-      onProgress?.({ phase: 'copying', done: Math.min(doneBytes, total), total, unit: 'bytes', note })
+      const hasAdvanced = wait.noteBytes(doneBytes)
+      const isStalled = !hasAdvanced && info.held === 0
+      if (isStalled && wait.noteStall(stalledMs)) await onStalled?.(info)
+      onProgress?.(copyingProgress(inspected, { doneBytes, count }))
 
       const pollMs = info.bytesPerSecond > 0 ? times.pinWaitMs : times.pinWaitMs / 2
-      const cancel = clock.timer(pollMs, recordChanged.resolve)
-      await abortable(recordChanged.promise, signal).finally(cancel)
-      recordChanged = Promise.withResolvers()
+      await wait.pause(pollMs, signal)
     }
   }
 
@@ -603,6 +588,14 @@ function copiedBytes({ pin, info }: Inspected, count: number): number {
   const largestFirst = info.places.map(({ bytes }) => bytes).sort((a, b) => b - a)
   const counted = pin.set ? largestFirst : largestFirst.slice(0, count)
   return counted.reduce((sum, bytes) => sum + bytes, 0)
+}
+
+function copyingProgress({ pin, info }: Inspected, { doneBytes, count }: { doneBytes: number; count: number }) {
+  const total = pin.sizeBytes * count
+  const reason = info.why ? `; ${info.why}` : ''
+  const note = `${info.held} of ${count} copies${reason}`
+
+  return { phase: 'copying', done: Math.min(doneBytes, total), total, unit: 'bytes', note } as const
 }
 
 /** Corrects a `total` that includes these groups, so that the groups of one pin or folder count as one. */

@@ -45,6 +45,20 @@ type PoolDeps = LiveSetDeps & {
   pinSets: PinSets
 }
 
+/**
+ * Receives a block of a set. `isLast`: the block is the last of its group. `lockedMs`: the block is a locked state,
+ * which arrived at that time.
+ */
+type TakeBlock = (bytes: Uint8Array, isLast: boolean, lockedMs?: number) => Promise<void>
+
+/** What the steps of one `readAll` share. */
+interface SetReading {
+  take: TakeBlock
+  /** The blocks that were already passed to `take`. */
+  takenBlocks: BlockIndex
+  options: Abortable
+}
+
 export class Pool {
   /** Which members have a block or a copy, and which are online. */
   readonly groups: Pick<Groups, 'probe' | 'states' | 'areJustified' | 'proves' | 'reachable' | 'isAway'>
@@ -215,15 +229,14 @@ export class Pool {
 
   /**
    * Calls `take` with every available block of a set, and returns the number of live blocks and manifests that could
-   * not be read. `isLast`: the block is the last of its group. `lockedMs`: the block is a locked state, which arrived
-   * at that time. `staged`: additional manifests to read.
+   * not be read. `staged`: additional manifests to read.
    */
   async readAll(
     id: string,
-    take: (bytes: Uint8Array, isLast: boolean, lockedMs?: number) => Promise<void>,
+    take: TakeBlock,
     { staged = [], ...options }: Abortable & { staged?: readonly CID[] | undefined },
   ): Promise<number> {
-    const { groups, named, fetcher, random } = this.#deps
+    const { groups, named, random } = this.#deps
 
     // Also read the manifests that are held here: a record may name a newer one that no surviving machine has.
     const listed = acceptPartial(await groups.list(id, options))
@@ -235,50 +248,68 @@ export class Pool {
     const takenBlocks = new BlockIndex(random)
     let absentCount = 0
     for (const root of manifests) {
-      await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable() })
-      const get = (cid: CID) => this.#readOrFetch(cid, session, options)
-      const contents = await readManifest({ get }, root, options).catch(
-        loggedUnlessAborted(this.#deps.log, 'read a manifest', options.signal),
-      )
-
-      const { live = [], retired = [] } = contents ?? {}
       const isStaged = staged.some((manifest) => manifest.equals(root))
-      const last = isStaged ? undefined : live.at(-1)?.cid
-      // Skip blocks that an earlier manifest had, except for the last one, which the caller must see with `isLast`.
-      const blocks = [...live, ...retired].map(({ cid }) => cid).filter((cid) => !takenBlocks.has(cid) || cid === last)
-
-      const probed = await groups.probe(blocks, options)
-      const absent = new Set(probed.absent)
-      const available = blocks.filter((cid) => !absent.has(cid))
-      const getOrNoteAbsent = (cid: CID) =>
-        get(cid).catch(() => {
-          absent.add(cid)
-        })
-
-      for (const batch of chunksOf(available, groupLimits.blocksReadAtOnce)) {
-        const fetched = await Promise.all(batch.map(getOrNoteAbsent))
-        options.signal?.throwIfAborted()
-
-        for (const [at, block] of fetched.entries()) {
-          if (!block) continue
-          takenBlocks.set(block.cid)
-          await take(block.bytes, batch[at] === last)
-        }
-      }
-
-      // Count only live blocks as absent, since holders need not keep retired ones. An unreadable manifest counts as
-      // one.
-      absentCount += contents ? live.filter(({ cid }) => absent.has(cid)).length : 1
+      absentCount += await this.#readGroup({ root, isStaged }, { take, takenBlocks, options })
     }
 
     await this.readLocked(id, take, options, takenBlocks)
     return absentCount
   }
 
+  /** Reads the blocks of one manifest. Returns the number of absent blocks, or 1 if the manifest is unreadable. */
+  async #readGroup({ root, isStaged }: { root: CID; isStaged: boolean }, reading: SetReading): Promise<number> {
+    const { groups, fetcher, log } = this.#deps
+    const { takenBlocks, options } = reading
+
+    await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable() })
+    const get = (cid: CID) => this.#readOrFetch(cid, session, options)
+    const logFailure = loggedUnlessAborted(log, 'read a manifest', options.signal)
+    const contents = await readManifest({ get }, root, options).catch(logFailure)
+
+    // Skip blocks that an earlier manifest had, except for the last one, which the caller must see with `isLast`.
+    const { live = [], retired = [] } = contents ?? {}
+    const last = isStaged ? undefined : live.at(-1)?.cid
+    const listedBlocks = [...live, ...retired].map(({ cid }) => cid)
+    const blocks = listedBlocks.filter((cid) => !takenBlocks.has(cid) || cid === last)
+
+    const absent = await this.#takeAvailable({ blocks, last, get }, reading)
+    if (!contents) return 1
+
+    // Count only live blocks as absent, since holders need not keep retired ones.
+    return live.filter(({ cid }) => absent.has(cid)).length
+  }
+
+  /** Passes the blocks that some member has to `take`, in order. Returns those that could not be read. */
+  async #takeAvailable(
+    { blocks, last, get }: { blocks: CID[]; last: CID | undefined; get: (cid: CID) => Promise<Block> },
+    { take, takenBlocks, options }: SetReading,
+  ): Promise<Set<CID>> {
+    const probed = await this.#deps.groups.probe(blocks, options)
+    const absent = new Set(probed.absent)
+    const available = blocks.filter((cid) => !absent.has(cid))
+    const getOrNoteAbsent = (cid: CID) =>
+      get(cid).catch(() => {
+        absent.add(cid)
+      })
+
+    for (const batch of chunksOf(available, groupLimits.blocksReadAtOnce)) {
+      const fetched = await Promise.all(batch.map(getOrNoteAbsent))
+      options.signal?.throwIfAborted()
+
+      for (const [at, block] of fetched.entries()) {
+        if (!block) continue
+        takenBlocks.set(block.cid)
+        await take(block.bytes, batch[at] === last)
+      }
+    }
+
+    return absent
+  }
+
   /** Like `readAll`, for the blocks that are locked on this machine. It needs no records and no other member. */
   async readLocked(
     id: string,
-    take: Parameters<Pool['readAll']>[1],
+    take: TakeBlock,
     options: Abortable,
     takenBlocks: BlockIndex = new BlockIndex(this.#deps.random),
   ): Promise<void> {

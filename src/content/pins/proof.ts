@@ -84,21 +84,24 @@ function liveBlocks(
   return withDeadline(clock, pinTimes.auditBlockMs, `getting the manifest ${root}`, read, { signal })
 }
 
+interface AuditScope extends Abortable {
+  /** Audit the one block that this picks. */
+  pick?: PickBlock | undefined
+  /** Audit every block that is readable locally. */
+  whole?: boolean
+  /** The blocks to choose from, in place of the DAG below the root. */
+  listed?: CID[] | undefined
+}
+
 /**
  * True if `members` is not empty and all of them pass an audit now. By default the audit covers as many local blocks as
- * fit in one request; if none is readable, it uses a block fetched from the members. With `pick` it covers the one
- * picked block, and with `whole` every block that is readable locally.
+ * fit in one request; if none is readable, it uses a block fetched from the members.
  */
 export async function allProve(
   deps: ProofDeps,
   root: CID,
   members: readonly PeerId[],
-  {
-    whole = false,
-    pick,
-    listed,
-    signal,
-  }: Abortable & { whole?: boolean; listed?: CID[] | undefined; pick?: PickBlock | undefined },
+  { whole = false, pick, listed, signal }: AuditScope,
 ): Promise<boolean> {
   if (members.length === 0) return false
 
@@ -110,20 +113,14 @@ export async function allProve(
     return verdicts.every((verdict) => verdict === 'proven')
   }
 
-  if (pick) {
-    const samples = await randomSamples(deps, root, members, signal, pick)
-    return await eachProves(samples)
-  }
+  const eachProvesSample = async () => await eachProves(await randomSamples(deps, root, members, signal, pick))
+  if (pick) return await eachProvesSample()
 
-  // Without `whole`, only the first batch is audited.
   for await (const blocks of blocksHere(deps, listed ?? root, signal)) {
-    if (blocks.length === 0 && !whole) {
-      const samples = await randomSamples(deps, root, members, signal)
-      return await eachProves(samples)
-    }
+    // Without `whole`, only the first batch is audited.
+    if (!whole) return blocks.length > 0 ? await eachProves(blocks) : await eachProvesSample()
 
     if (!(await eachProves(blocks))) return false
-    if (!whole) break
   }
   return true
 }
@@ -238,11 +235,7 @@ async function* blocksHere(
   const unvisited = [from].flat()
 
   while (unvisited.length > 0) {
-    // Take a random element, and fill its place with the last one.
-    const at = Math.floor(random.unit() * unvisited.length)
-    const cid = unvisited[at]!
-    unvisited[at] = unvisited.at(-1)!
-    unvisited.pop()
+    const cid = removeRandom(unvisited, random)
 
     const block = await store.get(cid, { signal }).catch(missingBlock)
     signal?.throwIfAborted()
@@ -263,4 +256,13 @@ async function* blocksHere(
   }
 
   yield blocks
+}
+
+/** Removes a random item from a list that is not empty. The last item takes its place. */
+function removeRandom<T>(items: T[], random: Random): T {
+  const at = Math.floor(random.unit() * items.length)
+  const item = items[at]!
+  items[at] = items.at(-1)!
+  items.pop()
+  return item
 }

@@ -19,6 +19,7 @@ import {
   isWanted,
   mergePins,
   type Pin,
+  type PinRequest,
   pinKey,
   pinOf,
   publicationKey,
@@ -49,10 +50,7 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   if (hasEnded) return releasesCustody && isFinal && (await history.releaseEndedPin(cid, currentPin, { signal }))
   if (trashMs > 0 && isTrash(currentPin)) return false
 
-  const after =
-    tag === undefined
-      ? removedVersion(currentPin, cid.version, time.nowMs(), trashMs)
-      : removedTag(currentPin, tag, time.nowMs(), trashMs)
+  const after = withRemoval(currentPin, { cid, tag, nowMs: time.nowMs(), trashMs })
   if (after === currentPin) return false
   if (hasPublicationRequest(currentPin) && !hasPublicationRequest(after))
     await requireUnpublished(deps, cid, { signal })
@@ -77,6 +75,15 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   return true
 }
 
+/** Removes the requests with `tag`, or without one, those for this version of the CID. Returns `pin` if none match. */
+function withRemoval(
+  pin: Pin,
+  { cid, tag, nowMs, trashMs }: { cid: CID; tag: string | undefined; nowMs: number; trashMs: number },
+): Pin {
+  if (tag === undefined) return removedVersion(pin, cid.version, nowMs, trashMs)
+  return removedTag(pin, tag, nowMs, trashMs)
+}
+
 /** True if the pin is wanted, and has no active requests but those with the `expected` IDs. */
 function hasOnlyRequests(pin: Pin | undefined, expected: readonly string[]): boolean {
   return pin !== undefined && isWanted(pin) && activeIds(pin).every((id) => expected.includes(id))
@@ -96,7 +103,8 @@ async function requireUnpublished({ records }: Parts, cid: CID, options: Abortab
 
 /** Includes local requests that have not reached the record yet, which would otherwise revive a removed pin. */
 function withOwnRequests(pin: Pin | undefined, own: Pin | undefined): Pin | undefined {
-  return pin && own ? { ...mergePins(pin, own), cid: pin.cid } : (pin ?? own)
+  if (!pin || !own) return pin ?? own
+  return { ...mergePins(pin, own), cid: pin.cid }
 }
 
 function activeIds({ pinRequests }: Pin): string[] {
@@ -122,9 +130,11 @@ function wasRevived(before: Pin, after: Pin, merged: Pin | undefined): boolean {
   const removed = before.pinRequests.filter((request) => !after.pinRequests.some(({ id }) => id === request.id))
   const active = merged?.pinRequests.filter((request) => !isRemoved(request)) ?? []
 
-  return active.some(({ id, copies }) =>
-    removed.some((request) => turnsOf(request.id).stem === turnsOf(id).stem && request.copies !== copies),
-  )
+  // A change of copies replaces a request by one whose ID has the same stem.
+  const isChangeOf = (request: PinRequest, original: PinRequest): boolean =>
+    turnsOf(original.id).stem === turnsOf(request.id).stem && original.copies !== request.copies
+
+  return active.some((request) => removed.some((original) => isChangeOf(request, original)))
 }
 
 /** See `Pins.restore`. */

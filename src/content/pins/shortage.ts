@@ -10,9 +10,10 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Context } from './context.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
 import { askCoordinators, type ReportDeps, reportOn } from './coordinator/reports.ts'
+import type { TrackedPin } from './coordinator/tracked-pin.ts'
 import type { Holder } from './holder/holder.ts'
 import { pinLimits, pinTimes } from './limits.ts'
-import type { Backlog, Reason } from './messages.ts'
+import type { Answer, Backlog, Reason } from './messages.ts'
 import { copiesOf, decodePinOf, isFolderState, isOfPin, isWanted, pinSetPrefix, setOfKey } from './pin.ts'
 import type { OnOneSite, Shortage } from './ports.ts'
 import { causeOf, hasPossibleCopies, joinOnOneSite, untrackedText } from './verdict.ts'
@@ -40,10 +41,8 @@ export function waitingHere(
     if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.coordinator.isShort(tracked)) continue
     if (pin.group && except.includes(setOfKey(key))) continue
 
-    const onlineHolders = pin.holders.filter(
-      (peer) => deps.coordinator.confirms(tracked, peer) && deps.presence.seesPeer(peer),
-    )
-    const isOnAll = hasPossibleCopies(onlineHolders.length, copiesOf(pin), deps.coordinator.possibleFor(pin))
+    const onlineCopies = countOnlineCopies(deps, tracked)
+    const isOnAll = hasPossibleCopies(onlineCopies, copiesOf(pin), deps.coordinator.possibleFor(pin))
     // A count above 1 stands for many similar pins that are not in memory. Those are never left out.
     if (count === 1) {
       const sample = isOnAll ? 'onAll' : 'others'
@@ -63,9 +62,16 @@ export function waitingHere(
   return { pins: found.reduce((sum, { pins }) => sum + pins, 0), reasons: combine(found), isCopying }
 }
 
+function countOnlineCopies(
+  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
+  tracked: TrackedPin,
+): number {
+  return tracked.pin.holders.filter((peer) => coordinator.confirms(tracked, peer) && presence.seesPeer(peer)).length
+}
+
 /** This member's unfinished work, whether or not it is blocked. Undefined if there is none. */
 export function backlogHere(deps: Context & { coordinator: Coordinator; holder: Holder }): Backlog | undefined {
-  const { coordinator, presence, holdings, holder, records } = deps
+  const { coordinator, holdings, holder, records } = deps
 
   let shortPins = 0
   const sets = new Set<string>()
@@ -73,9 +79,7 @@ export function backlogHere(deps: Context & { coordinator: Coordinator; holder: 
     const { key, pin } = tracked
     if (!isWanted(pin) || pin.set || pin.group?.blocks === 0) continue
 
-    const copyCount = pin.holders.filter(
-      (peer) => coordinator.confirms(tracked, peer) && presence.seesPeer(peer),
-    ).length
+    const copyCount = countOnlineCopies(deps, tracked)
     if (copyCount >= copiesOf(pin) || hasPossibleCopies(copyCount, copiesOf(pin), coordinator.possibleFor(pin)))
       continue
 
@@ -100,42 +104,9 @@ export async function waitingAnywhere(
   deps: ShortageDeps,
   { except = [], hasSites = false, signal }: Abortable & { except?: readonly string[]; hasSites?: boolean },
 ): Promise<Shortage> {
-  const { membership, presence, peers, clock, log } = deps
-  const members = membership.members().filter(({ state }) => state !== 'left')
-  const absent = members.filter((member) => !presence.isHere(member)).map(({ peer }) => peer)
+  const tally = await askOnlineMembers(deps, { except, hasSites, signal })
 
-  const unreached: PeerId[] = []
-  const found: Reason[] = []
-  const onOneSite: OnOneSite[] = []
-  const withoutSiteReport: PeerId[] = []
-  let pins = 0
-  const progress: Pick<Shortage, 'isCopying' | 'doubt' | 'backlogs'> = {}
-
-  const ask = async (peer: PeerId): Promise<void> => {
-    const question = (signal: AbortSignal) =>
-      peers.ask(peer, { kind: 'waiting', except, away: absent, hasSites }, 'waiting', { signal })
-    try {
-      const waiting = await withDeadline(clock, pinTimes.waitingAskedMs, 'asking for its pins', question, { signal })
-
-      pins += waiting.pins
-      found.push(...waiting.reasons)
-      if (waiting.onOneSite) onOneSite.push(...waiting.onOneSite)
-      else withoutSiteReport.push(peer)
-      if (waiting.isCopying) progress.isCopying = true
-      if (waiting.backlog) progress.backlogs = [...(progress.backlogs ?? []), { ...waiting.backlog, peer }]
-      if (waiting.doubt) progress.doubt = waiting.doubt
-    } catch (error) {
-      signal?.throwIfAborted()
-      log.debug(`${peer} did not report which of its pins lack copies: ${sentenceOf(error)}`)
-      unreached.push(peer)
-      // The first version of potluck refuses this request, which is no reason for doubt.
-      if (!deps.upgrades.isOutdated(peer)) progress.doubt ??= 'silence'
-    }
-  }
-
-  await Promise.all(members.filter((member) => presence.isHere(member)).map(({ peer }) => ask(peer)))
-
-  const combined = await withCauses(deps, combine(found), signal)
+  const combined = await withCauses(deps, combine(tally.reasons), signal)
   const { reasons, sets } = countSetsOnce(combined)
   const downKeys = combined.flatMap(({ down = [] }) => down)
   const down = await namesOf(deps, downKeys, signal)
@@ -143,14 +114,76 @@ export async function waitingAnywhere(
   const isPartial = mayMissRecords(deps)
   const folders = [...sets].filter((set) => !set.startsWith(pinSetPrefix)).length
   return {
-    pins: pins + sets.size,
+    pins: tally.pinCount + sets.size,
     ...(folders > 0 && { folders }),
     reasons,
-    unreached,
-    ...progress,
+    unreached: tally.unreached,
+    ...tally.progress,
     ...(isPartial && { isPartial }),
     ...(down && { down }),
-    ...(hasSites && { sites: { onOne: joinOnOneSite(onOneSite), silent: [...withoutSiteReport, ...unreached] } }),
+    ...(hasSites && { sites: tally.sites() }),
+  }
+}
+
+async function askOnlineMembers(
+  { membership, presence, peers, upgrades, clock, log }: ShortageDeps,
+  { except, hasSites, signal }: Abortable & { except: readonly string[]; hasSites: boolean },
+): Promise<AnswerTally> {
+  const members = membership.members().filter(({ state }) => state !== 'left')
+  const away = members.filter((member) => !presence.isHere(member)).map(({ peer }) => peer)
+  const online = members.filter((member) => presence.isHere(member)).map(({ peer }) => peer)
+
+  const tally = new AnswerTally()
+  const ask = async (peer: PeerId): Promise<void> => {
+    const question = (signal: AbortSignal) =>
+      peers.ask(peer, { kind: 'waiting', except, away, hasSites }, 'waiting', { signal })
+    try {
+      const answer = await withDeadline(clock, pinTimes.waitingAskedMs, 'asking for its pins', question, { signal })
+      tally.addAnswer(peer, answer)
+    } catch (error) {
+      signal?.throwIfAborted()
+      log.debug(`${peer} did not report which of its pins lack copies: ${sentenceOf(error)}`)
+      tally.addUnreached(peer, { isOutdated: upgrades.isOutdated(peer) })
+    }
+  }
+
+  await Promise.all(online.map(ask))
+  return tally
+}
+
+/** The sum of the members' answers to a `waiting` request. */
+class AnswerTally {
+  pinCount = 0
+  readonly reasons: Reason[] = []
+  readonly unreached: PeerId[] = []
+  readonly progress: Pick<Shortage, 'isCopying' | 'doubt' | 'backlogs'> = {}
+  readonly #onOneSite: OnOneSite[] = []
+  readonly #withoutSiteReport: PeerId[] = []
+
+  addAnswer(peer: PeerId, answer: Extract<Answer, { kind: 'waiting' }>): void {
+    this.pinCount += answer.pins
+    this.reasons.push(...answer.reasons)
+
+    if (answer.onOneSite) this.#onOneSite.push(...answer.onOneSite)
+    else this.#withoutSiteReport.push(peer)
+
+    const { progress } = this
+    if (answer.isCopying) progress.isCopying = true
+    if (answer.backlog) {
+      progress.backlogs ??= []
+      progress.backlogs.push({ ...answer.backlog, peer })
+    }
+    if (answer.doubt) progress.doubt = answer.doubt
+  }
+
+  addUnreached(peer: PeerId, { isOutdated }: { isOutdated: boolean }): void {
+    this.unreached.push(peer)
+    // The first version of potluck refuses the request, which is no reason for doubt.
+    if (!isOutdated) this.progress.doubt ??= 'silence'
+  }
+
+  sites(): NonNullable<Shortage['sites']> {
+    return { onOne: joinOnOneSite(this.#onOneSite), silent: [...this.#withoutSiteReport, ...this.unreached] }
   }
 }
 
@@ -159,13 +192,18 @@ export async function waitingAnywhere(
  */
 function countSetsOnce(worstFirst: readonly Reason[]): { reasons: Shortage['reasons']; sets: Set<string> } {
   const counted = new Set<string>()
-  const reasons = worstFirst.map(({ why, cause, copies, pins, sets = [] }) => {
-    const before = counted.size
-    for (const set of sets) counted.add(set)
-    return { why, cause, copies, pins: pins + counted.size - before }
-  })
+  const reasons: Shortage['reasons'] = []
 
-  return { reasons: reasons.filter(({ pins }) => pins > 0), sets: counted }
+  for (const { why, cause, copies, pins, sets = [] } of worstFirst) {
+    const countBefore = counted.size
+    for (const set of sets) counted.add(set)
+
+    const newSetCount = counted.size - countBefore
+    const total = pins + newSetCount
+    if (total > 0) reasons.push({ why, cause, copies, pins: total })
+  }
+
+  return { reasons, sets: counted }
 }
 
 /** True if all owners of some record may be offline. */
@@ -186,12 +224,10 @@ function combine(reasons: readonly Reason[]): Reason[] {
   const combined = Array.from(byText, ([why, same]) => sumOf(why, same))
 
   const weight = ({ pins, sets = [] }: Reason): number => pins + sets.length
-  // Lower is worse: by the number of copies, and then lack of room or a failure before the milder causes.
-  const safety = ({ copies = 2, cause }: Reason): number => {
-    const isMild = cause === 'members' || cause === 'away'
-    return 2 * Math.min(copies, 2) + Number(isMild)
-  }
-  combined.sort((a, b) => safety(a) - safety(b) || weight(b) - weight(a))
+  const copiesUpToTwo = ({ copies = 2 }: Reason): number => Math.min(copies, 2)
+  // For the same number of copies, lack of room or a failure comes before the milder causes.
+  const mildness = ({ cause }: Reason): number => (cause === 'members' || cause === 'away' ? 1 : 0)
+  combined.sort((a, b) => copiesUpToTwo(a) - copiesUpToTwo(b) || mildness(a) - mildness(b) || weight(b) - weight(a))
 
   return combined.slice(0, pinLimits.reasonsListed)
 }

@@ -111,13 +111,12 @@ export function isDown(state: GroupState): boolean {
 
 export function summarize(all: readonly GroupState[], wanted: number, zoneOf: ZoneOf = () => ''): Replication {
   const states = all.filter(({ pin }) => pin?.group.blocks !== 0)
-  const [firstHolders = [], ...otherHolders] = states.map(holdersOf)
-  const copies = spreadOf([firstHolders, ...otherHolders])
-
-  const countsWithAway = states.map(({ report }) => report?.copiesWithAway ?? 0)
-  const copiesWithAway = countsWithAway.reduce((least, count) => Math.min(least, count), countsWithAway[0] ?? 0)
-  const holders = firstHolders.filter((peer) => otherHolders.every((peers) => peers.includes(peer))).sort()
-  const counts = { wanted, copies, copiesWithAway, holders, groups: all.length, ...toleratedBy(states, zoneOf) }
+  const counts = {
+    wanted,
+    ...countCopies(states),
+    groups: all.length,
+    ...toleratedBy(states, zoneOf),
+  }
 
   if (states.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
 
@@ -134,8 +133,20 @@ export function summarize(all: readonly GroupState[], wanted: number, zoneOf: Zo
   if (!blocked) return { ...counts, state: 'copying' }
 
   const { why, cause } = blocked.report ?? {}
-  const kept = cause === 'away' ? keptText(copiesWithAway) : ''
+  const kept = cause === 'away' ? keptText(counts.copiesWithAway) : ''
   return { ...counts, state: 'waiting', ...(why !== undefined && { why: why + kept }), ...(cause && { cause }) }
+}
+
+/** The copies of the content as a whole. `holders` lists only the members that hold every group. */
+function countCopies(states: readonly GroupState[]): { copies: number; copiesWithAway: number; holders: PeerId[] } {
+  const [firstHolders = [], ...otherHolders] = states.map(holdersOf)
+  const copies = spreadOf([firstHolders, ...otherHolders])
+  const holders = firstHolders.filter((peer) => otherHolders.every((peers) => peers.includes(peer))).sort()
+
+  const countsWithAway = states.map(({ report }) => report?.copiesWithAway ?? 0)
+  const copiesWithAway = countsWithAway.reduce((least, count) => Math.min(least, count), countsWithAway[0] ?? 0)
+
+  return { copies, copiesWithAway, holders }
 }
 
 /** Resets a verdict to zero copies, for a folder state whose blocks are not all in groups yet. */
@@ -232,20 +243,28 @@ export function joinOnOneSite(all: readonly OnOneSite[]): OnOneSite[] {
     if (!known || urgency(report) > urgency(known)) sets.set(report.set, report)
   }
 
-  // Leave room for the counts: one for each cause, for pins and for folders.
-  // `splice` takes the sets to list off the front, and leaves those that are only counted.
-  const setsByUrgency = [...sets.values()].sort(
+  // Folders come first, and then the most urgent causes.
+  const sortedSets = [...sets.values()].sort(
     (a, b) => Number(b.isFolder) - Number(a.isFolder) || urgency(b) - urgency(a),
   )
-  const listed = setsByUrgency.splice(0, limits.oneSiteListed - 2 * siteCauses.length)
 
-  const rest = [...setsByUrgency, ...all.filter(({ set }) => set === undefined)]
-  const byKind = Map.groupBy(rest, ({ cause, isFolder }) => `${cause} ${isFolder}`)
-  const counted = Array.from(byKind.values(), (same) => ({
+  // Leave room for the counts: one for each cause, for pins and for folders.
+  const listedMax = limits.oneSiteListed - 2 * siteCauses.length
+  const listedSets = sortedSets.slice(0, listedMax)
+  const otherSets = sortedSets.slice(listedMax)
+  const ungroupedPins = all.filter(({ set }) => set === undefined)
+
+  return [...listedSets, ...countByCause([...otherSets, ...ungroupedPins])]
+}
+
+/** Adds reports up to one nameless count for each cause, separately for pins and folders. */
+function countByCause(reports: readonly OnOneSite[]): OnOneSite[] {
+  const byKind = Map.groupBy(reports, ({ cause, isFolder }) => `${cause} ${isFolder}`)
+
+  return Array.from(byKind.values(), (same) => ({
     ...same[0]!,
     count: same.reduce((sum, { count }) => sum + count, 0),
     set: undefined,
     name: undefined,
   }))
-  return [...listed, ...counted]
 }

@@ -175,7 +175,9 @@ export class PartitionClaims {
     const nowMs = this.#deps.clock.monotonicMs()
     if (!claim || nowMs - claim.doubtedAtMs < pinTimes.holderRetryMs) return
 
-    Object.assign(claim, { doubtedAtMs: nowMs, comparedAtMs: never, hasUnknown: true })
+    claim.doubtedAtMs = nowMs
+    claim.comparedAtMs = never
+    claim.hasUnknown = true
   }
 
   noteAudit(peer: PeerId, { failedAudits }: HolderAnswer): void {
@@ -216,10 +218,8 @@ export class PartitionClaims {
     const isRefresh = nowMs - claim.comparedAtMs >= times.pinsConfirmedMs && !activity?.isIdle
     if (nowMs < claim.retryAtMs || !(isRefresh || claim.hasUnknown)) return false
 
-    const needsComparison = (partition: number): boolean =>
-      claim.states[partition] === states.unknown || (isRefresh && claim.states[partition] === states.claimed)
     const coordinated = this.#partitions
-    const partitions = coordinated.filter(needsComparison)
+    const partitions = coordinated.filter((partition) => needsComparison(claim, partition, isRefresh))
     const result = partitions.length > 0 ? await this.#differing(peer, partitions, signal) : []
     // The members have changed meanwhile, so the question has to be asked again.
     if (coordinated !== this.#partitions) return false
@@ -231,18 +231,10 @@ export class PartitionClaims {
       return false
     }
 
-    const differing = new Set(result === 'outdated' ? partitions : result)
-    for (const partition of partitions.filter(needsComparison)) {
-      if (!differing.has(partition)) {
-        claim.states[partition] = states.claimed
-        continue
-      }
-
-      // A member with older software is asked about each pin. Its existing claim counts until it has answered.
-      const stillCounts = result === 'outdated' && claim.states[partition] === states.claimed
-      const state = stillCounts ? states.claimed : states.differs
-      this.#markToAsk(peer, partition, state)
-    }
+    // Filter again, because the states may have changed during the request.
+    const stillOpen = partitions.filter((partition) => needsComparison(claim, partition, isRefresh))
+    if (result === 'outdated') this.#noteOutdated(peer, claim, stillOpen)
+    else this.#noteCompared(peer, claim, { compared: stillOpen, differing: new Set(result) })
 
     const hadUnknown = claim.hasUnknown
     claim.hasUnknown = false
@@ -250,6 +242,25 @@ export class PartitionClaims {
     if (isRefresh) claim.comparedAtMs = nowMs
     this.changes++
     return hadUnknown
+  }
+
+  #noteCompared(
+    peer: PeerId,
+    claim: Claim,
+    { compared, differing }: { compared: number[]; differing: Set<number> },
+  ): void {
+    for (const partition of compared) {
+      if (differing.has(partition)) this.#markToAsk(peer, partition, states.differs)
+      else claim.states[partition] = states.claimed
+    }
+  }
+
+  /** A member with older software is asked about each pin. Its existing claims count until it has answered. */
+  #noteOutdated(peer: PeerId, claim: Claim, partitions: readonly number[]): void {
+    for (const partition of partitions) {
+      const wasClaimed = claim.states[partition] === states.claimed
+      this.#markToAsk(peer, partition, wasClaimed ? states.claimed : states.differs)
+    }
   }
 
   async #differing(peer: PeerId, partitions: number[], signal: AbortSignal): ReturnType<typeof compareWith> {
@@ -291,6 +302,12 @@ export class PartitionClaims {
     this.#claims.set(peer, claim)
     return claim
   }
+}
+
+/** Unknown partitions are always compared, and claimed ones only in the periodic refresh. */
+function needsComparison(claim: Claim, partition: number, isRefresh: boolean): boolean {
+  const state = claim.states[partition]
+  return state === states.unknown || (isRefresh && state === states.claimed)
 }
 
 function heldAnswer(

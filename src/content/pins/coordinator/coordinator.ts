@@ -31,6 +31,7 @@ import type { Plan } from './plan.ts'
 import { DormantReview } from './review.ts'
 import { execute, type Outcome, type RoundDeps } from './round.ts'
 import { type ClusterState, planFor, possibleHolders } from './situation.ts'
+import { SmallPinBatches } from './small-pin-batches.ts'
 import {
   forgetAnswers,
   type HolderAnswer,
@@ -80,12 +81,7 @@ export class Coordinator extends WakeableWorker {
   readonly #unproven = new Set<string>()
   /** Keys that were due when a step was full. */
   readonly #leftOver = new Set<string>()
-  /** The keys of new small pins that wait to be handled as one batch. */
-  readonly #gathered: string[] = []
-  /** The earliest monotonic time at which the next batch of `#gathered` is handled. */
-  #gatherUntilMs = Number.NEGATIVE_INFINITY
-  /** When the last batch of `#gathered` was handled. */
-  #gatheredAtMs = Number.NEGATIVE_INFINITY
+  readonly #newSmallPins = new SmallPinBatches()
   /** How far each member has worked through the small pins that it has accepted. */
   readonly #queues = new Map<PeerId, QueuePosition>()
   /** When the unsettled small pins were last due. */
@@ -157,17 +153,15 @@ export class Coordinator extends WakeableWorker {
       return
     }
 
-    this.#gathered.push(key)
-    if (this.#gathered.length === 1) this.wake()
+    this.#newSmallPins.add(key)
+    if (this.#newSmallPins.waitingCount === 1) this.wake()
   }
 
   /** Records the progress that a holder has sent on its own initiative. */
   reported(from: PeerId, progress: readonly KeyedProgress[]): void {
     const nowMs = this.#deps.clock.monotonicMs()
 
-    const answers = progress.map(({ key }) => this.#pins.get(key)?.answers.get(from))
-    const accepted = answers.filter((answer) => answer?.isQueued).map((answer) => answer!.advancedAtMs)
-    if (accepted.length > 0) this.#queues.set(from, { reportedAtMs: nowMs, acceptedAtMs: Math.min(...accepted) })
+    this.#noteQueuePosition(from, progress, nowMs)
 
     for (const { key, ...given } of progress) {
       const wasDormant = !this.#pins.has(key)
@@ -182,6 +176,18 @@ export class Coordinator extends WakeableWorker {
     }
   }
 
+  /** If a report is about small pins that the member had queued, it shows how far the member has got in its queue. */
+  #noteQueuePosition(peer: PeerId, progress: readonly KeyedProgress[], nowMs: number): void {
+    const acceptedTimes: number[] = []
+    for (const { key } of progress) {
+      const answer = this.#pins.get(key)?.answers.get(peer)
+      if (answer?.isQueued) acceptedTimes.push(answer.advancedAtMs)
+    }
+    if (acceptedTimes.length === 0) return
+
+    this.#queues.set(peer, { reportedAtMs: nowMs, acceptedAtMs: Math.min(...acceptedTimes) })
+  }
+
   /**
    * Called when a pin's status is queried. If a small pin has no recorded holders, and a proof has waited for
    * `awaitedRecordMs`, the next step writes the record without waiting for the other holders. The caller may need fewer
@@ -192,11 +198,8 @@ export class Coordinator extends WakeableWorker {
     if (!tracked) return
 
     // If no member has been asked about the pin yet, cut a long wait for the next batch short.
-    const soonestMs = this.#gatheredAtMs + smallPins.gatherMs
-    if (tracked.answers.size === 0 && tracked.pin.holders.length === 0 && this.#gatherUntilMs > soonestMs) {
-      this.#gatherUntilMs = soonestMs
-      this.wake()
-    }
+    const isUnasked = tracked.answers.size === 0 && tracked.pin.holders.length === 0
+    if (isUnasked && this.#newSmallPins.shortenPause()) this.wake()
 
     const { pin, unrecordedAtMs = Number.POSITIVE_INFINITY } = tracked
     const isLate = this.#deps.clock.monotonicMs() - unrecordedAtMs >= smallPins.awaitedRecordMs
@@ -353,7 +356,8 @@ export class Coordinator extends WakeableWorker {
     if (this.#leftOver.size > 0) return { next: 'later', delayMs: 1 }
     if (this.#due.size > 0) return { next: 'now' }
     if (mayLoad && this.#review?.hasWork) return { next: 'later', delayMs: pinTimes.slicePauseMs }
-    if (this.#gathered.length > 0) return { next: 'later', delayMs: Math.max(1, this.#gatherUntilMs - nowMs) }
+    if (this.#newSmallPins.waitingCount > 0)
+      return { next: 'later', delayMs: Math.max(1, this.#newSmallPins.nextAtMs - nowMs) }
 
     const compareMs = Math.max(1, (this.#dormant?.claims.dueAtMs ?? Number.POSITIVE_INFINITY) - nowMs)
     if (this.#unsettled.size === 0 && compareMs === Number.POSITIVE_INFINITY)
@@ -411,18 +415,12 @@ export class Coordinator extends WakeableWorker {
     }
   }
 
+  /** The keys for this step: those marked as due, a batch of new small pins, and those that a timer has made due. */
   #takeDue(): Set<string> {
-    const due = this.#due
     const nowMs = this.#deps.clock.monotonicMs()
+    for (const key of this.#newSmallPins.takeDue(nowMs)) this.#markDue(key)
 
-    if (this.#gathered.length > 0 && nowMs >= this.#gatherUntilMs) {
-      const isFlood = this.#gathered.length >= smallPins.floodPins
-      this.#gatheredAtMs = nowMs
-      const gatherMs = isFlood ? smallPins.floodGatherMs : smallPins.gatherMs
-      this.#gatherUntilMs = nowMs + gatherMs
-      for (const key of this.#gathered.splice(0)) this.#markDue(key)
-    }
-
+    const due = this.#due
     this.#due = new Set()
 
     const isSweep =
@@ -449,8 +447,10 @@ export class Coordinator extends WakeableWorker {
   #limitToOneStep(due: Set<string>): Set<string> {
     if (due.size > pinsPerStep) {
       const ungrouped = [...due].filter((key) => !isGroupKey(key))
-      const { first = [], last = [] } = Object.groupBy(ungrouped, (key) => (this.#isLarge(key) ? 'first' : 'last'))
-      for (const key of [...first, ...last].slice(pinsPerStep)) {
+      const large = ungrouped.filter((key) => this.#isLarge(key))
+      const small = ungrouped.filter((key) => !this.#isLarge(key))
+      const postponed = [...large, ...small].slice(pinsPerStep)
+      for (const key of postponed) {
         due.delete(key)
         this.#leftOver.add(key)
       }

@@ -110,10 +110,9 @@ function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
   const standing = (peer: PeerId): Standing => standingOf(input, tracked, peer, { nowMs })
 
   const onlinePeers = [...new Set([...toAdd, ...pin.holders])].filter((peer) => presence.seesPeer(peer))
-  const needsNoRequest = (peer: PeerId): boolean =>
-    (awaitsRecord(tracked, peer, nowMs) && !refreshes) || isReportExpected(tracked, peer, input)
-  const toAsk = onlinePeers.filter((peer) => !needsNoRequest(peer))
+  const toAsk = onlinePeers.filter((peer) => !maySkipRequest(tracked, peer, input, { refreshes }))
   const ask = requestsTo(toAsk, tracked, { nowMs, refreshes })
+  // Asking all members about a small pin counts as a refresh too.
   const asksAll = isSmall(pin) && ask.size === onlinePeers.length
 
   return {
@@ -148,6 +147,16 @@ function surplusOf(
     if (pin.holders.includes(peer) || needed.includes(peer)) return false
     return answers.get(peer)!.state !== 'full' && !released.has(peer) && presence.seesPeer(peer)
   })
+}
+
+function maySkipRequest(
+  tracked: TrackedPin,
+  peer: PeerId,
+  input: DecisionInput,
+  { refreshes }: { refreshes: boolean },
+): boolean {
+  if (awaitsRecord(tracked, peer, input.nowMs) && !refreshes) return true
+  return isReportExpected(tracked, peer, input)
 }
 
 /** True for a member that has confirmed its copy of a small pin whose record lists no holders yet. */
@@ -240,11 +249,22 @@ function nextRecord(
   const isDue =
     unrecordedAtMs !== undefined && (plan.isHeld || isRefuted || nowMs - unrecordedAtMs >= pinTimes.unsettledMs)
 
-  // While a target has a new small pin queued, delay recording the holders, so that one write has their proofs too.
-  // A member that reports a part of so small a pin is stuck, and the proofs may never come.
-  const isStuck = accepted.some((peer) => answers.get(peer)!.state === 'fetching' && answers.get(peer)!.doneBytes > 0)
-  const mayWait = pin.holders.length === 0 && !isStuck && plan.target.some((peer) => answers.get(peer)?.isQueued)
-  const isChanged = (accepted.length > 0 && !mayWait) || plan.toRemove.length > 0 || isSplit
+  const hasNewHolders = accepted.length > 0 && !mayDelayHolders(tracked, plan, accepted)
+  const isChanged = hasNewHolders || plan.toRemove.length > 0 || isSplit
 
   return { write: isChanged || isDue ? { ...pin, holders, proven } : undefined, unrecordedAtMs }
+}
+
+/** While a target has a new small pin queued, the holders are recorded later, in one write with their proofs. */
+function mayDelayHolders({ pin, answers }: TrackedPin, plan: Plan, accepted: readonly PeerId[]): boolean {
+  if (pin.holders.length > 0) return false
+
+  // A member that reports a part of so small a pin is stuck, and the proofs may never come.
+  const isStuck = (peer: PeerId): boolean => {
+    const { state, doneBytes } = answers.get(peer)!
+    return state === 'fetching' && doneBytes > 0
+  }
+  if (accepted.some(isStuck)) return false
+
+  return plan.target.some((peer) => answers.get(peer)?.isQueued)
 }

@@ -25,57 +25,88 @@ export type ReportDeps = Pick<Context, 'presence' | 'peers' | 'log'> & { coordin
 
 /** Gets the coordinator's report for each key. A key that no owner reports on is left out. */
 export async function askCoordinators(
-  { coordinator, presence, peers, log }: ReportDeps,
+  deps: ReportDeps,
   keys: Iterable<string>,
   { signal }: Abortable = {},
 ): Promise<Map<string, CoordinatorReport>> {
-  const reported = new Map<string, CoordinatorReport>()
   let unreportedKeys = [...keys]
-  const askedOwners = new Map<string, Set<PeerId>>(unreportedKeys.map((key) => [key, new Set()]))
+  const inquiry = new Inquiry(deps, unreportedKeys, signal)
 
-  const nextOwner = (key: string): PeerId | undefined =>
-    coordinator.ownersOf(partitionOf(key)).find((peer) => presence.seesPeer(peer) && !askedOwners.get(key)!.has(peer))
+  while (unreportedKeys.length > 0) {
+    const keysByOwner = inquiry.assignToNextOwners(unreportedKeys)
+    await Promise.all(Array.from(keysByOwner, ([owner, ownerKeys]) => inquiry.ask(owner, ownerKeys)))
+    if (keysByOwner.size === 0) break
 
-  const ask = async (peer: PeerId, peerKeys: string[]): Promise<void> => {
-    for (let at = 0; at < peerKeys.length; ) {
-      const part = peerKeys.slice(at, at + pinLimits.perMessage)
-      const answer = await peers.ask(peer, { kind: 'tell', keys: part, isDetailed: true }, 'told', { signal })
+    const countBefore = unreportedKeys.length
+    unreportedKeys = unreportedKeys.filter((key) => !inquiry.reports.has(key))
+    const hasProgressed = unreportedKeys.length < countBefore
+    if (!hasProgressed && inquiry.isExhausted) break
+  }
+
+  return inquiry.reports
+}
+
+/** The state of one `askCoordinators`: which owners were asked about each key, and what they have reported. */
+class Inquiry {
+  readonly reports = new Map<string, CoordinatorReport>()
+  readonly #deps: ReportDeps
+  readonly #signal: AbortSignal | undefined
+  readonly #askedOwners: Map<string, Set<PeerId>>
+
+  constructor(deps: ReportDeps, keys: readonly string[], signal: AbortSignal | undefined) {
+    this.#deps = deps
+    this.#signal = signal
+    this.#askedOwners = new Map(keys.map((key) => [key, new Set()]))
+  }
+
+  /** True if, for every key, as many owners were asked as a record can have. */
+  get isExhausted(): boolean {
+    return this.#askedOwners.values().every(({ size }) => size >= limits.copiesMax)
+  }
+
+  /** Groups the keys by the owner to ask next, and notes that owner as asked. Omits keys with no owner left. */
+  assignToNextOwners(keys: readonly string[]): Map<PeerId, string[]> {
+    const keysByOwner = new Map<PeerId, string[]>()
+    for (const [owner, ownerKeys] of Map.groupBy(keys, (key) => this.#nextOwner(key))) {
+      if (!owner) continue
+
+      keysByOwner.set(owner, ownerKeys)
+      for (const key of ownerKeys) this.#askedOwners.get(key)!.add(owner)
+    }
+    return keysByOwner
+  }
+
+  /** Adds an owner's reports to `reports`. It rejects only if the inquiry is aborted. */
+  ask(owner: PeerId, keys: string[]): Promise<void> {
+    return this.#askInBatches(owner, keys).catch((error: unknown) => {
+      this.#signal?.throwIfAborted()
+      this.#deps.log.debug(`${owner} did not report on its pins: ${sentenceOf(error)}`)
+    })
+  }
+
+  async #askInBatches(owner: PeerId, keys: string[]): Promise<void> {
+    const { peers } = this.#deps
+    const signal = this.#signal
+
+    let start = 0
+    while (start < keys.length) {
+      const batch = keys.slice(start, start + pinLimits.perMessage)
+      const answer = await peers.ask(owner, { kind: 'tell', keys: batch, isDetailed: true }, 'told', { signal })
       for (const [index, report] of answer.reports.entries()) {
-        if (report && part[index]) reported.set(part[index], report)
+        if (report && batch[index]) this.reports.set(batch[index], report)
       }
 
       // An answer that reaches the size limit omits the trailing reports, so continue after the last one received.
-      const last = part.findLastIndex((key) => reported.has(key))
-      at += last === -1 ? part.length : last + 1
+      const lastReported = batch.findLastIndex((key) => this.reports.has(key))
+      start += lastReported === -1 ? batch.length : lastReported + 1
     }
   }
 
-  while (unreportedKeys.length > 0) {
-    const byPeer = new Map<PeerId, string[]>()
-    for (const [peer, peerKeys] of Map.groupBy(unreportedKeys, nextOwner)) {
-      if (!peer) continue
-
-      byPeer.set(peer, peerKeys)
-      for (const key of peerKeys) askedOwners.get(key)!.add(peer)
-    }
-
-    const asking = Array.from(byPeer, ([peer, peerKeys]) =>
-      ask(peer, peerKeys).catch((error: unknown) => {
-        signal?.throwIfAborted()
-        log.debug(`${peer} did not report on its pins: ${sentenceOf(error)}`)
-      }),
-    )
-    await Promise.all(asking)
-    if (byPeer.size === 0) break
-
-    const openBefore = unreportedKeys.length
-    unreportedKeys = unreportedKeys.filter((key) => !reported.has(key))
-    const isExhausted =
-      unreportedKeys.length === openBefore && askedOwners.values().every(({ size }) => size >= limits.copiesMax)
-    if (isExhausted) break
+  #nextOwner(key: string): PeerId | undefined {
+    const { coordinator, presence } = this.#deps
+    const asked = this.#askedOwners.get(key)!
+    return coordinator.ownersOf(partitionOf(key)).find((peer) => presence.seesPeer(peer) && !asked.has(peer))
   }
-
-  return reported
 }
 
 /** Sends a holder's progress. A coordinator that is not reached learns the progress when it next asks. */
@@ -199,6 +230,11 @@ function awayText(peer: PeerId, presence: Presence): string {
   return `it does not answer; its copy will be replaced if it stays offline for ${formatTime(wholeMinutesMs)} more`
 }
 
+interface Obstacle {
+  cause: Cause
+  why: string
+}
+
 /**
  * Why there are fewer copies than wanted; undefined when nothing is in the way. The first cause that applies is given:
  * too few members, no majority online, a holder that is away or failing, lack of space, or targets that are offline.
@@ -208,7 +244,7 @@ function whyNot(
   plan: Plan,
   { holders, kept }: { holders: ReportedHolder[]; kept: number },
   { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
-): { cause: Cause; why: string } | undefined {
+): Obstacle | undefined {
   const copies = copiesOf(pin)
   const heldCount = holders.filter(({ state }) => state === 'held').length
   if (heldCount >= copies) return undefined
@@ -223,16 +259,8 @@ function whyNot(
 
   // A group's reason omits the number of copies, since other groups may have fewer. `summarize` adds the number.
   const keptNote = pin.group ? '' : keptText(kept)
-  const away = (why: string) => ({ cause: 'away', why: why + keptNote }) as const
-  const awaiting = (peer: PeerId) => away(awaitedText(peer, presence))
-  if (!presence.seesMajority && !presence.mayAdd) return away(noMajorityText(presence))
-
-  // A holder that is being replaced is not waited for.
-  const isWaitedFor = ({ peer, state }: ReportedHolder) =>
-    state === 'failing' || (state === 'away' && !presence.isGone(peer))
-  const awaitedHolder = holders.find(isWaitedFor)
-  if (awaitedHolder?.state === 'away') return awaiting(awaitedHolder.peer)
-  if (awaitedHolder) return { cause: 'failing', why: `${awaitedHolder.peer}: ${awaitedHolder.why}` }
+  const outage = outageAmong(holders, keptNote, presence)
+  if (outage) return outage
 
   // Nothing is in the way if there are enough targets and one is fetching or has been asked to. Otherwise a lack of
   // space is reported, even though full members will be asked again later.
@@ -249,11 +277,24 @@ function whyNot(
 
   // A target that has only just gone is not yet replaced, although other members may be online.
   const absent = plan.target.find((peer) => !presence.seesPeer(peer))
-  if (absent && possible > plan.target.length) return awaiting(absent)
+  if (absent && possible > plan.target.length) return { cause: 'away', why: awaitedText(absent, presence) + keptNote }
 
-  return away(
-    `${wantedText(copies)}, but only ${seen} of the ${possible} machines that can hold a copy ${isOrAre(seen)} online`,
-  )
+  const onlineText = `only ${seen} of the ${possible} machines that can hold a copy ${isOrAre(seen)} online`
+  return { cause: 'away', why: `${wantedText(copies)}, but ${onlineText}${keptNote}` }
+}
+
+/** The obstacle if no majority is online, or if a holder is away or failing. `keptNote` ends an `away` reason. */
+function outageAmong(holders: ReportedHolder[], keptNote: string, presence: Presence): Obstacle | undefined {
+  if (!presence.seesMajority && !presence.mayAdd) return { cause: 'away', why: noMajorityText(presence) + keptNote }
+
+  for (const { peer, state, why } of holders) {
+    if (state === 'failing') return { cause: 'failing', why: `${peer}: ${why}` }
+
+    // A holder that is gone is being replaced, so it is not waited for.
+    if (state === 'away' && !presence.isGone(peer))
+      return { cause: 'away', why: awaitedText(peer, presence) + keptNote }
+  }
+  return undefined
 }
 
 const isOrAre = (count: number): string => (count === 1 ? 'is' : 'are')

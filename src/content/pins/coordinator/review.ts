@@ -81,21 +81,14 @@ export class DormantReview {
 
   /** Queues the partitions that are due. `isChanged`: members have come or gone, or their claims are known now. */
   async notice({ isChanged }: { isChanged: boolean }): Promise<void> {
-    const { clock, activity, stored } = this.#deps
+    const { clock, activity } = this.#deps
     const nowMs = clock.monotonicMs()
     const isActive = !activity?.isIdle
 
     const placement = this.#currentPlacement()
     const isOverdue = isActive && Math.abs(clock.nowMs() - this.#reviewedMs) >= pinTimes.reviewEveryMs
     const reviewsAll = placement !== this.#placement || isOverdue
-    if (reviewsAll) {
-      // Treat every partition as displaced until it has been read.
-      const kinds = this.#dormant.hasAny ? kindsIn(stored.tally) : []
-      this.#displaced = new Set(kinds.flatMap(({ name }) => [...stored.tally.partitionsOf(name)]))
-      this.#placement = placement
-      this.#reviewedMs = Math.round(clock.nowMs())
-      this.#isStored = false
-    }
+    if (reviewsAll) this.#beginFullReview(placement)
 
     if (!this.#dormant.hasAny) return
 
@@ -112,6 +105,17 @@ export class DormantReview {
     if (!this.#isStored && this.#queue.size === 0) await this.#store()
   }
 
+  /** Treats every partition with dormant pins as displaced until it has been read. */
+  #beginFullReview(placement: string): void {
+    const { clock, stored } = this.#deps
+    const kinds = this.#dormant.hasAny ? kindsIn(stored.tally) : []
+
+    this.#displaced = new Set(kinds.flatMap(({ name }) => [...stored.tally.partitionsOf(name)]))
+    this.#placement = placement
+    this.#reviewedMs = Math.round(clock.nowMs())
+    this.#isStored = false
+  }
+
   /** Reads one slice, and returns the pins to load. */
   take(input: DecisionInput): TrackedPin[] {
     if (!this.#dormant.hasAny) return []
@@ -121,13 +125,14 @@ export class DormantReview {
     if (!input.mayExpire) this.#expiries = undefined
 
     // A partition costs one row of the slice, and each of its pins another.
-    for (let readCount = 0; readCount < limits.rowsPerSlice; readCount++) {
+    let rowCount = 0
+    while (rowCount < limits.rowsPerSlice) {
       const partition = toAsk.keys().next().value ?? this.#queue.values().next().value
       if (partition === undefined) break
 
       const pins = this.#dormant.readAll(partition)
       found.push(...this.#review(partition, pins, input))
-      readCount += pins.length
+      rowCount += 1 + pins.length
     }
     return found
   }
@@ -135,14 +140,8 @@ export class DormantReview {
   /** Takes a partition off the lists to read, and returns those of its dormant pins that must be loaded. */
   #review(partition: number, pins: readonly TrackedPin[], input: DecisionInput): TrackedPin[] {
     const { claims } = this.#dormant
-    if (this.#queue.delete(partition)) {
-      const { stored, inMemory } = this.#deps
-      const loaded = stored.keysIn(partition, pinPrefix).flatMap((key) => inMemory.get(key) ?? [])
-      const hasDisplaced = [...pins, ...loaded].some(
-        (tracked) => isWanted(tracked.pin) && mayBeDormant(tracked.pin) && isDisplaced(input, tracked),
-      )
-      this.#setDisplaced(partition, hasDisplaced)
-    }
+    const wasQueued = this.#queue.delete(partition)
+    if (wasQueued) this.#setDisplaced(partition, this.#hasDisplacedPin(partition, pins, input))
 
     if (!this.#dormant.coordinated().has(partition)) {
       claims.toAsk.delete(partition)
@@ -157,28 +156,47 @@ export class DormantReview {
     return pins.filter((tracked) => isAsked(tracked) || needsWork(tracked, input))
   }
 
-  #takeExpired(input: DecisionInput): TrackedPin[] {
+  /** Looks at the pins of the partition that are in memory too, since they may become dormant. */
+  #hasDisplacedPin(partition: number, dormantPins: readonly TrackedPin[], input: DecisionInput): boolean {
     const { stored, inMemory } = this.#deps
+    const loadedPins = stored.keysIn(partition, pinPrefix).flatMap((key) => inMemory.get(key) ?? [])
+
+    return [...dormantPins, ...loadedPins].some(
+      (tracked) => isWanted(tracked.pin) && mayBeDormant(tracked.pin) && isDisplaced(input, tracked),
+    )
+  }
+
+  #takeExpired(input: DecisionInput): TrackedPin[] {
     const { nowMs } = input.deadline
-    if (!this.#expiries && nowMs < this.#nextDueMs) return []
     if (!this.#expiries) {
-      this.#expiries = stored.due(this.#nextDueMs)[Symbol.iterator]()
+      if (nowMs < this.#nextDueMs) return []
+
+      this.#expiries = this.#deps.stored.due(this.#nextDueMs)[Symbol.iterator]()
       this.#nextDueMs = Number.POSITIVE_INFINITY
     }
 
+    const keys = this.#readDueKeys(this.#expiries, nowMs)
+    const pins = keys.flatMap((key) => this.#dormant.read(key) ?? [])
+    return pins.filter((tracked) => needsWork(tracked, input))
+  }
+
+  /** Reads one slice of the index. The reading ends at the first entry that is not due yet, or after the last. */
+  #readDueKeys(expiries: Iterator<{ key: string; dueMs: number }>, nowMs: number): string[] {
     const coordinated = this.#dormant.coordinated()
     const keys: string[] = []
-    for (let read = 0; this.#expiries && read < limits.rowsPerSlice; read++) {
-      const { key, dueMs = Number.POSITIVE_INFINITY } = this.#expiries.next().value ?? {}
-      if (dueMs > nowMs) {
-        this.#nextDueMs = Math.min(this.#nextDueMs, dueMs)
-        this.#expiries = undefined
-      } else if (coordinated.has(partitionOf(key)) && !inMemory.has(key)) {
-        keys.push(key)
-      }
-    }
 
-    return keys.flatMap((key) => this.#dormant.read(key) ?? []).filter((tracked) => needsWork(tracked, input))
+    for (let readCount = 0; readCount < limits.rowsPerSlice; readCount++) {
+      const entry = expiries.next()
+      if (entry.done || entry.value.dueMs > nowMs) {
+        if (!entry.done) this.#nextDueMs = Math.min(this.#nextDueMs, entry.value.dueMs)
+        this.#expiries = undefined
+        break
+      }
+
+      const { key } = entry.value
+      if (coordinated.has(partitionOf(key)) && !this.#deps.inMemory.has(key)) keys.push(key)
+    }
+    return keys
   }
 
   #fillQueue(nowMs: number): void {

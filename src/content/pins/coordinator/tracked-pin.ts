@@ -117,7 +117,7 @@ export function noteAnswer(
   nowMs: number,
   asked?: Uint8Array,
 ): void {
-  const { group, cid, proven, sizeBytes } = tracked.pin
+  const { group, cid, sizeBytes } = tracked.pin
   const before = tracked.answers.get(peer)
   const toldLocks = group?.locks && asked ? decodePin(asked).group?.locks : before?.toldLocks
 
@@ -126,15 +126,9 @@ export function noteAnswer(
   const isOutdated = lacksLocks || (group !== undefined && given.state === 'held' && given.root !== cid)
   const state = isOutdated ? 'fetching' : given.state
 
-  // The first report of a holder that the record lists as proven needs no audit.
-  const isProvenByRecord = before === undefined && proven?.includes(peer) === true
-  const isUnaudited = before?.state === 'held' ? before.awaitsProof : !isProvenByRecord
-
   const doneBytes = Math.min(given.doneBytes, sizeBytes)
-  const newBytes = before ? doneBytes - before.doneBytes : 0
-  const seconds = before ? (nowMs - before.atMs) / 1_000 : 0
-  const hasRate = state === 'fetching' && newBytes > 0 && seconds > 0
-  const isStalled = before?.state === state && newBytes <= 0
+  const { bytesPerSecond, advancedAtMs } = paceSince(before, { state, doneBytes }, nowMs)
+  const awaitsProof = state === 'held' && isUnaudited(tracked.pin, peer, before)
 
   answersOf(tracked).set(peer, {
     ...given,
@@ -143,13 +137,38 @@ export function noteAnswer(
     ...(toldLocks && { toldLocks }),
     // An answer that looks old makes the next decision send the locks at once.
     atMs: lacksLocks ? never : nowMs,
-    bytesPerSecond: hasRate ? newBytes / seconds : 0,
-    advancedAtMs: isStalled ? before.advancedAtMs : nowMs,
+    bytesPerSecond,
+    advancedAtMs,
     provenAtMs: before?.state === 'held' ? before.provenAtMs : nowMs,
     // Reset the count when the member no longer reports a complete copy. Its next copy is audited again.
     failedAudits: state === 'held' ? (before?.failedAudits ?? 0) : 0,
-    ...(group && { awaitsProof: state === 'held' && isUnaudited === true, hadEarlier: before?.hadEarlier === true }),
+    ...(group && { awaitsProof, hadEarlier: before?.hadEarlier === true }),
   })
+}
+
+/** The rate of a member's fetch since its previous answer, and when it last made progress. */
+function paceSince(
+  before: HolderAnswer | undefined,
+  { state, doneBytes }: Pick<HolderAnswer, 'state' | 'doneBytes'>,
+  nowMs: number,
+): Pick<HolderAnswer, 'bytesPerSecond' | 'advancedAtMs'> {
+  if (!before) return { bytesPerSecond: 0, advancedAtMs: nowMs }
+
+  const newBytes = doneBytes - before.doneBytes
+  const seconds = (nowMs - before.atMs) / 1_000
+  const hasRate = state === 'fetching' && newBytes > 0 && seconds > 0
+  const isStalled = before.state === state && newBytes <= 0
+
+  return { bytesPerSecond: hasRate ? newBytes / seconds : 0, advancedAtMs: isStalled ? before.advancedAtMs : nowMs }
+}
+
+/** True if a complete copy of a group that the member reports now still needs an audit. */
+function isUnaudited({ proven }: Pin, peer: PeerId, before: HolderAnswer | undefined): boolean {
+  // The first report of a holder that the record lists as proven needs no audit.
+  if (!before) return !proven?.includes(peer)
+  if (before.state === 'held') return before.awaitsProof === true
+
+  return true
 }
 
 /** Gives a dormant pin the answer that a member's summary implies. */

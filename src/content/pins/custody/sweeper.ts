@@ -16,6 +16,7 @@ import {
   claimedPeriodKey,
   durations,
   isReleasable,
+  type Observed,
   periods,
   type Release,
   releasePrefix,
@@ -69,7 +70,7 @@ export class CustodySweeper implements Worker, Disposable {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { custody, rights, presence, clock, log, activity, locks } = this.#deps
+    const { custody, rights, presence, clock, activity, locks } = this.#deps
     const isIdle = activity?.isIdle === true
 
     let untilLockSweepMs = Number.POSITIVE_INFINITY
@@ -82,28 +83,36 @@ export class CustodySweeper implements Worker, Disposable {
     if (isInTouch) await custody.journal.notePresence(nowMs, { isIdle })
 
     const isSweepDue = !isIdle && Math.abs(nowMs - this.#sweptAtMs) >= custodyTimes.sweepMs
-    if (isSweepDue) {
-      await this.#observeAll()
+    if (isSweepDue) await this.#sweep(nowMs)
+    await this.#checkDue(signal)
 
-      const keys = this.#keysToSweep()
-      for (const key of keys) this.#due.add(key)
+    return { next: 'later', delayMs: Math.min(untilLockSweepMs, custodyTimes.presenceMs) }
+  }
 
-      const folders = new Set(keys.filter(isOfFolder).map(setOfKey))
-      await this.#forgetFolders(folders)
-      this.#sweptAtMs = nowMs
-    }
+  /** The periodic pass, which marks records as due for a check and forgets the folders that are gone. */
+  async #sweep(nowMs: number): Promise<void> {
+    await this.#observeAll()
 
+    const keys = this.#keysToSweep()
+    for (const key of keys) this.#due.add(key)
+
+    const folders = new Set(keys.filter(isOfFolder).map(setOfKey))
+    await this.#forgetFolders(folders)
+    this.#sweptAtMs = nowMs
+  }
+
+  /** A record whose check fails stays due. */
+  async #checkDue(signal: AbortSignal): Promise<void> {
     const periodsBySet = new Map<string, number>()
+
     for (const key of [...this.#due]) {
       this.#due.delete(key)
       await this.#check(key, periodsBySet, signal).catch((error: unknown) => {
         signal.throwIfAborted()
         this.#due.add(key)
-        log.debug(`the custody of ${key} was not checked: ${sentenceOf(error)}`)
+        this.#deps.log.debug(`the custody of ${key} was not checked: ${sentenceOf(error)}`)
       })
     }
-
-    return { next: 'later', delayMs: Math.min(untilLockSweepMs, custodyTimes.presenceMs) }
   }
 
   #checkSoon(key: string): void {
@@ -168,7 +177,7 @@ export class CustodySweeper implements Worker, Disposable {
 
   /** Frees what has expired or been released of one record. `periodsBySet` caches retention periods during a step. */
   async #check(key: string, periodsBySet: Map<string, number>, signal: AbortSignal): Promise<void> {
-    const { custody, holdings, records, rights, room, clock, passed, trashMs } = this.#deps
+    const { custody, holdings, trashMs } = this.#deps
 
     let periodMs = trashMs
     if (isOfFolder(key)) {
@@ -178,36 +187,40 @@ export class CustodySweeper implements Worker, Disposable {
     }
 
     const observed = custody.observed(key)
-    if (observed && this.#keepsAnything(key)) {
-      let grantedReleases: Release[] = []
-      if (isReleasable(key)) {
-        const record = acceptPartial(await records.get(releasePrefix + key, { signal }))
-        grantedReleases = valuesOf(record, releases, rights)
-      }
-
-      const nowMs = clock.nowMs()
-      const expiredMs = passed.expiredBeforeMs(periodMs + custodyTimes.bucketMs)
-      const provenNowMs = expiredMs + periodMs + custodyTimes.bucketMs
-      const isExpired = (atMs: number): boolean => atMs < expiredMs
-
-      await custody.journal.prune(
-        key,
-        provenNowMs,
-        (span) =>
-          isExpired(span.untilMs) || grantedReleases.some((release) => isReleased(release, span, observed, nowMs)),
-      )
-
-      const hasExpired = await custody.end(key, { kind: 'expired' }, ({ atMs }) => isExpired(atMs))
-      const wasReleased = await custody.end(key, { kind: 'released' }, (entry, latest) =>
-        grantedReleases.some((release) => isReleased(release, entry, latest, nowMs)),
-      )
-      if (hasExpired || wasReleased) {
-        room.noteReleased()
-        room.collect()
-      }
-    }
+    if (observed && this.#keepsAnything(key)) await this.#free(key, { observed, periodMs }, signal)
 
     await custody.forgetIfUnused(key, () => holdings.hasCopy(key))
+  }
+
+  /** Frees the past states and the content of a record that have expired, or that an admin has released. */
+  async #free(
+    key: string,
+    { observed, periodMs }: { observed: Observed; periodMs: number },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { custody, records, rights, room, clock, passed } = this.#deps
+
+    let grantedReleases: Release[] = []
+    if (isReleasable(key)) {
+      const record = acceptPartial(await records.get(releasePrefix + key, { signal }))
+      grantedReleases = valuesOf(record, releases, rights)
+    }
+
+    const nowMs = clock.nowMs()
+    const expiredMs = passed.expiredBeforeMs(periodMs + custodyTimes.bucketMs)
+    const provenNowMs = expiredMs + periodMs + custodyTimes.bucketMs
+    const isExpired = (atMs: number): boolean => atMs < expiredMs
+    const hasRelease = (kept: Parameters<typeof isReleased>[1], latest: Parameters<typeof isReleased>[2]): boolean =>
+      grantedReleases.some((release) => isReleased(release, kept, latest, nowMs))
+
+    await custody.journal.prune(key, provenNowMs, (span) => isExpired(span.untilMs) || hasRelease(span, observed))
+
+    const hasExpired = await custody.end(key, { kind: 'expired' }, ({ atMs }) => isExpired(atMs))
+    const wasReleased = await custody.end(key, { kind: 'released' }, hasRelease)
+    if (hasExpired || wasReleased) {
+      room.noteReleased()
+      room.collect()
+    }
   }
 
   #keepsAnything(key: string): boolean {

@@ -24,39 +24,44 @@ export async function lossesOf(
   const peers = damaged.flatMap(peersOf)
   const { away, absent } = probedLosses(groups, sortedPeers(peers), options)
 
-  const contentsOf = async ({ pin }: GroupState): Promise<Contents | undefined> => {
-    const contents = pin && (await groups.contents(pin, options))
-    return contents === 'lost' ? undefined : contents
-  }
-
   const absentBlocks = new BlockIndex(random)
   let areManifestsKnown = true
   for (const state of damaged) {
-    const contents = await contentsOf(state)
+    const contents = await contentsOf(groups, state, options)
     areManifestsKnown &&= contents !== undefined
 
-    const missing = contents?.missing ?? []
-    const live = down.includes(state) ? (contents?.live ?? []) : []
-    const suspects = [...missing, ...live].map(({ cid }) => cid)
+    const suspects = suspectsIn(contents, { isGroupDown: down.includes(state) })
     for (const cid of await absent(suspects)) absentBlocks.set(cid)
   }
+  if (areManifestsKnown && absentBlocks.size === 0) return undefined
 
   // In a private folder, `absentBlocks` has sealed (encrypted) CIDs and the caller has plaintext ones. One block can
   // have several sealed CIDs, so `absentBlocks` cannot answer the lookup. Ask the members about each block instead.
-  if (groups.isSealed && (absentBlocks.size > 0 || !areManifestsKnown)) return { away, absent }
-  if (areManifestsKnown) {
-    if (absentBlocks.size === 0) return undefined
-    return { away, absent: async (blocks) => blocks.filter((cid) => absentBlocks.has(cid)) }
-  }
+  if (groups.isSealed) return { away, absent }
+  if (areManifestsKnown) return { away, absent: async (blocks) => blocks.filter((cid) => absentBlocks.has(cid)) }
 
   // Some manifest could not be read, so its blocks are unknown. Ask about every block that no healthy group lists.
   const healthyBlocks = new BlockIndex(random)
   for (const state of healthy) {
-    const contents = await contentsOf(state)
+    const contents = await contentsOf(groups, state, options)
     for (const { cid } of contents?.live ?? []) healthyBlocks.set(cid)
   }
 
   return { away, absent: (blocks) => absent(blocks.filter((cid) => !healthyBlocks.has(cid))) }
+}
+
+/** Undefined if the group's manifest cannot be read. */
+async function contentsOf(groups: Groups, { pin }: GroupState, options: Abortable): Promise<Contents | undefined> {
+  const contents = pin && (await groups.contents(pin, options))
+  return contents === 'lost' ? undefined : contents
+}
+
+/** The blocks of a group that may be unavailable: those declared missing, and all live ones if the group is down. */
+function suspectsIn(contents: Contents | undefined, { isGroupDown }: { isGroupDown: boolean }): CID[] {
+  if (!contents) return []
+
+  const entries = isGroupDown ? [...contents.missing, ...contents.live] : contents.missing
+  return entries.map(({ cid }) => cid)
 }
 
 /** The holders of a group, and the machines that requested it. */

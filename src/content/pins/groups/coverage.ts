@@ -146,14 +146,13 @@ class Coverage {
     while (entries.length > 0) {
       const { key, count } = await this.#set.append('live', entries, { ...this.#how, kind, subject })
       const latest = entries.slice(0, count).slice(-groupLimits.recentMax)
-      this.#how.onReferenced?.(
-        key,
-        latest.filter(({ cid }) => !store.has(cid)),
-      )
+      const onlyInUserFiles = ({ cid }: Entry): boolean => !store.has(cid)
+      this.#how.onReferenced?.(key, latest.filter(onlyInUserFiles))
       entries = entries.slice(count)
     }
   }
 
+  /** Fetches and appends the blocks of `#toAdopt`. Declares those missing that no member has. */
   async #adoptAbsent(): Promise<void> {
     const { readable } = this.#set.deps
     const absent = this.#toAdopt
@@ -167,7 +166,7 @@ class Coverage {
     }
     const nowhere = await this.#fetchAvailable(absent.map(({ cid }) => cid))
 
-    let lost: Entry[] = []
+    const lost: Entry[] = []
     for (const { cid, kind } of absent) {
       if (readable.has(cid)) {
         // The walk has not followed the links of a node that was fetched just now, so the state needs another walk.
@@ -181,11 +180,16 @@ class Coverage {
       else this.#hasGap = true
     }
 
+    if (lost.length > 0) await this.#appendMissing(lost)
+  }
+
+  async #appendMissing(lost: Entry[]): Promise<void> {
     const { sealing } = this.#set.deps
-    if (sealing && lost.length > 0) lost = await sealing.placeholders(lost)
-    while (lost.length > 0) {
-      const { count } = await this.#set.append('missing', lost, { ...this.#how, kind: 'index' })
-      lost = lost.slice(count)
+    let remaining = sealing ? await sealing.placeholders(lost) : lost
+
+    while (remaining.length > 0) {
+      const { count } = await this.#set.append('missing', remaining, { ...this.#how, kind: 'index' })
+      remaining = remaining.slice(count)
     }
   }
 

@@ -46,6 +46,14 @@ import { LostFileFinder } from './lost-files.ts'
 import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
 import { RecentCopies } from './recent-copies.ts'
 
+/** What `provenBy` has found out, from which it later decides whether a staged manifest is redundant. */
+interface Proofs {
+  /** The blocks that are in no group, by `keyOfBlock`. */
+  ungroupedBlocks: ReadonlySet<string>
+  /** The keys of the groups that lack proven copies. The members are asked only at the first call. */
+  unconfirmedGroups: () => Promise<ReadonlySet<string>>
+}
+
 export class FolderGroups extends LiveSet implements FolderSet {
   readonly worker: Grouping
   readonly readable: FolderSet['readable']
@@ -109,7 +117,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     let isCovered = wasCovered && !this.mayHaveShrunk
     if (!isCovered && !isWorking && cid) isCovered = await this.#isSubject(states, cid, options)
 
-    const { hooks, membership, presence } = this.#deps
+    const { hooks, membership } = this.#deps
     const summary = summarize(states, hooks.copies(), zonesIn(membership))
     const { lost, isOutdated } = await this.#lostFiles.find(states, options)
 
@@ -125,12 +133,18 @@ export class FolderGroups extends LiveSet implements FolderSet {
       : this.worker.failure
     if (!isProven && why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
 
-    // Machines that have just confirmed a commit count as copies for a short time, while its groups are being proven.
     const verdict = isProven ? { ...summary, ...(lost && { lost }) } : unproven
-    const recent = lost ? undefined : this.#recent.of(top?.names)
+    if (lost) return verdict
+
+    return this.#withRecentCopies(verdict, states, top?.names)
+  }
+
+  /** Machines that have just confirmed a commit count as copies for a short time, while its groups are being proven. */
+  #withRecentCopies(verdict: Replication, states: GroupState[], mapRoot: CID | undefined): Replication {
+    const recent = this.#recent.of(mapRoot)
     if (!recent) return verdict
 
-    const online = recent.map((peers) => peers.filter((peer) => presence.seesPeer(peer)))
+    const online = recent.map((peers) => peers.filter((peer) => this.#deps.presence.seesPeer(peer)))
     return withRecentCopies(verdict, states, online)
   }
 
@@ -326,58 +340,83 @@ export class FolderGroups extends LiveSet implements FolderSet {
     { top }: OpaqueState,
     { voters, ...options }: ProvenOptions,
   ): Promise<Proven | undefined> {
-    const { groups, sealing } = this.deps
     if (!this.isCurrent) return undefined
-
-    const nonEmptyGroups = this.#nonEmptyGroups()
-    const isEnough = (pin: GroupPin | undefined, provers: readonly PeerId[]): boolean => {
-      if (provers.length < count) return false
-      if (!voters || !pin) return true
-      return provers.some((peer) => voters.has(peer)) || provers.length >= copiesOf(pin)
-    }
 
     // Ask the coordinators about the groups whose records list too few provers. A group is *weak* if it still has too
     // few.
-    const unproven = nonEmptyGroups.filter(([, pin]) => !isEnough(pin, pin.proven ?? []))
-    const states = await groups.states(new Map(unproven), options)
-    const weakGroups = states.filter((state) => !isEnough(state.pin, holdersOf(state)))
-    const provers = new Map(nonEmptyGroups.map(([key, { proven = [] }]) => [key, proven]))
-    for (const state of states) provers.set(state.key, holdersOf(state))
+    const wanted = { count, voters }
+    const nonEmptyGroups = this.#nonEmptyGroups()
+    const unproven = nonEmptyGroups.filter(([, pin]) => !hasEnoughProvers(pin, pin.proven ?? [], wanted))
+    const states = await this.deps.groups.states(new Map(unproven), options)
+    const weakGroups = states.filter((state) => !hasEnoughProvers(state.pin, holdersOf(state), wanted))
+
+    const proversByGroup = new Map(nonEmptyGroups.map(([key, { proven = [] }]) => [key, proven]))
+    for (const state of states) proversByGroup.set(state.key, holdersOf(state))
 
     const { covered } = this
     if (!covered) return undefined
-    const isNewest = top?.names.equals(this.#folder.state.state.top?.names)
-    if (top && isNewest && !this.mayHaveShrunk) this.#recent.note(top.names, [...provers.values()])
 
-    const weakIndexGroups = weakGroups.filter(({ pin }) => pin?.group.kind !== 'data')
+    const isNewest = top?.names.equals(this.#folder.state.state.top?.names)
+    if (top && isNewest && !this.mayHaveShrunk) this.#recent.note(top.names, [...proversByGroup.values()])
+
     // Staged manifests stay until the index groups (blocks with links) are proven, except for groups that no machine
     // has. They also stay while the root is in no group, which means that the index groups are being rebuilt.
-    const isReady =
-      weakIndexGroups.every((state) => state.report && isDown(state)) && this.groupOf(covered) !== undefined
-    const ungroupedBlocks = new Set(this.ungrouped().map(keyOfBlock))
+    const weakIndexGroups = weakGroups.filter(({ pin }) => pin?.group.kind !== 'data')
+    const hasMap = weakIndexGroups.length === 0
+    const isIndexSettled = weakIndexGroups.every((state) => state.report && isDown(state))
+    if (!isIndexSettled || this.groupOf(covered) === undefined) return { hasMap, replaces: async () => false }
 
-    // Confirm the proofs again, because a record may list machines that have gone offline since.
-    const unconfirmed = lazy(async () => {
-      const cases = Array.from(provers, ([key, provers]) => ({ key, provers, needed: count }))
-      const confirmed = new Set((await groups.justified(cases, options)).map(({ key }) => key))
-      return new Set([...provers.keys().filter((key) => !confirmed.has(key)), ...weakGroups.map(({ key }) => key)])
-    })
-
-    const replaces = async (manifest: CID): Promise<boolean> => {
-      if (!isReady) return false
-      const unconfirmedKeys = await unconfirmed()
-      if (unconfirmedKeys.size + ungroupedBlocks.size === 0) return true
-
-      const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
-      if (typeof contents !== 'object') return false
-
-      const plainOf = (entry: Entry): CID | undefined => (sealing ? sealing.plainOf(entry) : entry.cid)
-      const blocks = contents.live.map(plainOf).filter((cid) => cid !== undefined)
-      const isProven = (cid: CID): boolean =>
-        !unconfirmedKeys.has(this.groupOf(cid) ?? '') && !ungroupedBlocks.has(keyOfBlock(cid))
-      return blocks.every(isProven)
+    const proofs: Proofs = {
+      ungroupedBlocks: new Set(this.ungrouped().map(keyOfBlock)),
+      unconfirmedGroups: lazy(() => this.#unconfirmedGroups({ proversByGroup, weakGroups, count }, options)),
     }
-
-    return { hasMap: weakIndexGroups.length === 0, replaces }
+    return { hasMap, replaces: (manifest) => this.#hasProvenAllOf(manifest, proofs, options) }
   }
+
+  /** The keys of the weak groups, and of those whose proofs fail now: a record may list machines that are offline. */
+  async #unconfirmedGroups(
+    found: { proversByGroup: Map<string, readonly PeerId[]>; weakGroups: GroupState[]; count: number },
+    options: Abortable,
+  ): Promise<Set<string>> {
+    const { proversByGroup, weakGroups, count } = found
+    const cases = Array.from(proversByGroup, ([key, provers]) => ({ key, provers, needed: count }))
+    const confirmed = await this.deps.groups.justified(cases, options)
+
+    const unconfirmed = new Set(proversByGroup.keys())
+    for (const { key } of confirmed) unconfirmed.delete(key)
+    for (const { key } of weakGroups) unconfirmed.add(key)
+    return unconfirmed
+  }
+
+  /** True if no block of a staged manifest is ungrouped or in an unconfirmed group. */
+  async #hasProvenAllOf(
+    manifest: CID,
+    { ungroupedBlocks, unconfirmedGroups }: Proofs,
+    options: Abortable,
+  ): Promise<boolean> {
+    const { groups, sealing } = this.deps
+    const unconfirmedKeys = await unconfirmedGroups()
+    if (unconfirmedKeys.size === 0 && ungroupedBlocks.size === 0) return true
+
+    const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
+    if (typeof contents !== 'object') return false
+
+    const plainOf = (entry: Entry): CID | undefined => (sealing ? sealing.plainOf(entry) : entry.cid)
+    const blocks = contents.live.map(plainOf).filter((cid) => cid !== undefined)
+    const isProven = (cid: CID): boolean =>
+      !unconfirmedKeys.has(this.groupOf(cid) ?? '') && !ungroupedBlocks.has(keyOfBlock(cid))
+    return blocks.every(isProven)
+  }
+}
+
+/** A group needs `count` provers. With `voters`, one of them must be a voter, unless it has all its wanted copies. */
+function hasEnoughProvers(
+  pin: GroupPin | undefined,
+  provers: readonly PeerId[],
+  { count, voters }: { count: number; voters: ProvenOptions['voters'] },
+): boolean {
+  if (provers.length < count) return false
+  if (!voters || !pin) return true
+
+  return provers.some((peer) => voters.has(peer)) || provers.length >= copiesOf(pin)
 }

@@ -1,10 +1,12 @@
-// Keeps a folder's groups in step with its state on this machine: after each change, all blocks of the new state are
+// Keeps a folder's groups in step with its state on this machine. After each change, all blocks of the new state are
 // looked up in the groups, and this machine appends those that it wrote. A state is *covered* once all its blocks are
-// in groups. If a change's author does not append its blocks in time, another machine *adopts* (appends) them. Each
-// machine also records in the groups whether it is a preferred or excluded holder. The machines that sync the folder
-// have ranks. The one of rank 0, the *keeper*, adopts first and does the upkeep that only one machine should do.
+// in groups. If a change's author does not append its blocks in time, another machine *adopts* (appends) them.
+//
+// The machines that sync the folder have ranks. The one of rank 0, the *keeper*, adopts first and does the upkeep that
+// only one machine should do.
 
 import type { CID } from 'multiformats/cid'
+import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { Listeners } from '../../../base/listeners.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
@@ -24,6 +26,14 @@ import { Upkeep } from './upkeep.ts'
 
 const roles: Record<Keeps, Role> = { all: 'preferred', files: 'excluded', nothing: 'ordinary' }
 
+/** Reasons for this machine to append blocks that it did not write in this process. */
+interface CoverFacts {
+  /** The state may have ungrouped writes of this machine's previous process. */
+  isAuthor: boolean
+  /** A missing block has turned up, so adoption does not wait. */
+  isRecovering: boolean
+}
+
 export class Grouping extends WakeableWorker {
   readonly name: string
   /** Notified when all blocks of a state have been found in groups. */
@@ -34,11 +44,8 @@ export class Grouping extends WakeableWorker {
   readonly #upkeep: Upkeep
   /** The value of `state.authored` when the state was last covered. */
   #authored = 0
-  /**
-   * Set while the state is not covered. `sinceMs` is the monotonic time when that began. The wait before this machine
-   * adopts the blocks starts at `quietMs`, which is reset whenever a group changes.
-   */
-  #uncovered: { sinceMs: number; quietMs: number; isUrgent?: boolean } | undefined
+  /** Set while the state is not covered. */
+  #uncovered: UncoveredPeriod | undefined
   #appendedAtMs = Number.NEGATIVE_INFINITY
   #refreshedAtMs = Number.NEGATIVE_INFINITY
   /**
@@ -75,7 +82,7 @@ export class Grouping extends WakeableWorker {
 
     folder.state.onChange(() => this.wake())
     set.onChange = () => {
-      if (this.#uncovered) this.#uncovered.quietMs = deps.clock.monotonicMs()
+      this.#uncovered?.noteGroupChange()
       this.wake()
     }
   }
@@ -132,7 +139,7 @@ export class Grouping extends WakeableWorker {
 
   /** Returns the delay until the next step, in milliseconds. */
   async #work(signal: AbortSignal): Promise<number> {
-    const { state, ids } = this.#folder
+    const { ids } = this.#folder
     const { clock } = this.#deps
 
     for (const id of ids) this.#set.follow(id)
@@ -142,18 +149,30 @@ export class Grouping extends WakeableWorker {
     this.#isDeferred = await this.#awaitsHolder(signal)
     if (!this.isActive) return groupTimes.appendEveryMs
 
+    await this.#syncGroups(signal)
+    if (this.#folder.access === 'write') return await this.#workAsWriter(signal)
+
+    const checkMs = await this.#cover({ isAuthor: false, isRecovering: false }, signal)
+    return checkMs ?? groupTimes.maintainMs
+  }
+
+  /** Brings this machine's view of the groups up to date, and its role in their records. */
+  async #syncGroups(signal: AbortSignal): Promise<void> {
+    const { state } = this.#folder
+
     if (!this.#isAdapted) await state.adapt({ signal })
     this.#isAdapted = true
 
     if (this.#isDamaged) await this.#set.invalidate({ manifestsOnly: state.roots.keeps === 'all' })
     this.#isDamaged = false
+
     await this.#set.sync({ signal })
     await this.#align(signal)
+  }
 
-    if (this.#folder.access !== 'write') {
-      const checkMs = await this.#cover({ isAuthor: false, isRecovering: false }, signal)
-      return checkMs ?? groupTimes.maintainMs
-    }
+  /** Covers the state, and then maintains the groups. Returns the delay until the next step. */
+  async #workAsWriter(signal: AbortSignal): Promise<number> {
+    const { state } = this.#folder
 
     await this.#dropDestroyed(signal)
     const isRecovering = await this.#upkeep.recover(signal)
@@ -203,11 +222,7 @@ export class Grouping extends WakeableWorker {
   }
 
   /** Tries to cover the current state. Returns undefined on success, otherwise the milliseconds until a retry. */
-  async #cover(
-    { isAuthor, isRecovering }: { isAuthor: boolean; isRecovering: boolean },
-    signal: AbortSignal,
-  ): Promise<number | undefined> {
-    const { clock } = this.#deps
+  async #cover(facts: CoverFacts, signal: AbortSignal): Promise<number | undefined> {
     const { cid, state, authored } = this.#folder.state
     const before = this.#set.covered
     if (!cid || before?.equals(cid)) {
@@ -215,47 +230,57 @@ export class Grouping extends WakeableWorker {
       return undefined
     }
 
-    // Adoption begins when the groups have been quiet for `patienceMs`, which grows with the rank. An author that keeps
-    // appending can postpone it by at most `adoptMostMs`.
-    const nowMs = clock.monotonicMs()
-    const isDelayed = this.#folder.delaysGroups && before !== undefined
-    this.#uncovered ??= { sinceMs: nowMs, quietMs: nowMs }
-    const patienceMs = groupTimes.adoptMs * (1 + this.#rank())
-    const adoptAtMs = Math.min(
-      this.#uncovered.quietMs + patienceMs,
-      this.#uncovered.sinceMs + groupTimes.adoptMostMs + patienceMs,
-    )
+    const plan = this.#planCover(cid, facts)
+    if (plan.role !== 'check') {
+      const pauseMs = this.#appendedAtMs + plan.appendEveryMs - plan.nowMs
+      if (pauseMs > 0) return pauseMs
 
-    const isOwn = authored > this.#authored
-    const isAlone = this.#folder.others.length === 0
+      if (plan.role === 'adopt') {
+        await this.#refresh(signal)
+        await this.#set.sync({ signal })
+      }
+      this.#appendedAtMs = plan.nowMs
+    }
+
+    const isCovered = await coverState(this.#set, cid, this.#coverOf(cid, state, plan.role, signal))
+    if (!isCovered) return this.#scheduleRetry(plan)
+
+    this.#uncovered = undefined
+    this.#authored = authored
+    this.covered.emit()
+    await this.#upkeep.covered(state, before, plan.isOwn, signal)
+    return undefined
+  }
+
+  /** Notes that the state `cid` is not covered, and decides what this machine does about it now. */
+  #planCover(cid: CID, { isAuthor, isRecovering }: CoverFacts): CoverPlan {
+    const { clock } = this.#deps
+    const { state, access, others, delaysGroups } = this.#folder
+
+    const nowMs = clock.monotonicMs()
+    this.#uncovered ??= new UncoveredPeriod(clock, nowMs)
+    const period = this.#uncovered
+    const patienceMs = groupTimes.adoptMs * (1 + this.#rank())
+    const adoptAtMs = period.adoptAtMs(patienceMs)
+
+    const isDelayed = delaysGroups && this.#set.covered !== undefined
+    const isOwn = state.authored > this.#authored
+    const isAlone = others.length === 0
     const role = roleInCover({
-      mayAppend: this.#folder.access === 'write' && !isDelayed,
+      mayAppend: access === 'write' && !isDelayed,
       isAdoptionDue: isRecovering || nowMs >= adoptAtMs,
       actsAsAuthor: isOwn || isAuthor || isAlone || cid === this.#standsInFor,
     })
 
-    // Appending is urgent for a change that is not a commit, and in a private folder. It stays urgent until the state
-    // is covered, so that a later commit cannot postpone it.
-    this.#uncovered.isUrgent ||= !this.#folder.state.isCommitted || this.#set.isSealed
-    const intervalMs = this.#uncovered.isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs
-    const pauseMs = this.#appendedAtMs + intervalMs - nowMs
-    if (role !== 'check' && pauseMs > 0) return pauseMs
+    // Appending is urgent for a change that is not a commit, and in a private folder.
+    period.isUrgent ||= !state.isCommitted || this.#set.isSealed
+    const appendEveryMs = period.isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs
 
-    if (role === 'adopt') {
-      await this.#refresh(signal)
-      await this.#set.sync({ signal })
-    }
-    if (role !== 'check') this.#appendedAtMs = nowMs
+    return { role, isOwn, isDelayed, period, nowMs, patienceMs, adoptAtMs, appendEveryMs }
+  }
 
-    const isCovered = await coverState(this.#set, cid, this.#coverOf(cid, state, role, signal))
-    if (isCovered) {
-      this.#uncovered = undefined
-      this.#authored = authored
-      this.covered.emit()
-      await this.#upkeep.covered(state, before, isOwn, signal)
-      return undefined
-    }
-
+  /** Call if the state is still not covered. Returns the milliseconds until the next attempt. */
+  #scheduleRetry({ role, isDelayed, period, patienceMs, adoptAtMs }: CoverPlan): number {
     if (isDelayed) {
       // The author will not append before the next checkpoint, so do not start the wait for adoption yet. The
       // checkpoint wakes this worker.
@@ -263,11 +288,9 @@ export class Grouping extends WakeableWorker {
       return groupTimes.maintainMs
     }
     if (this.#folder.access !== 'write') return groupTimes.adoptMs
-    if (role !== 'adopt') return Math.max(1, adoptAtMs - clock.monotonicMs())
+    if (role !== 'adopt') return Math.max(1, adoptAtMs - this.#deps.clock.monotonicMs())
 
-    // Retry a failed adoption less and less often. `quietMs` is set so that the next one is due in `waitMs`.
-    const waitMs = Math.min(groupTimes.adoptMostMs, (clock.monotonicMs() - this.#uncovered.sinceMs) / 2)
-    this.#uncovered.quietMs = clock.monotonicMs() + waitMs - patienceMs
+    const waitMs = period.postponeAdoption(patienceMs)
     return Math.max(groupTimes.appendEveryMs, waitMs)
   }
 
@@ -370,6 +393,59 @@ export class Grouping extends WakeableWorker {
       ({ peer, keeps, trouble, grouped }) => keeps && !trouble && grouped !== null && presence.awayMs(peer) === 0,
     )
     return working.filter(({ peer, keeps }) => order(peer, keeps) < own).length
+  }
+}
+
+/** What one attempt to cover a state does. All points in time are monotonic. */
+interface CoverPlan {
+  role: Cover['role']
+  /** True if this machine has changed the folder since it was last covered. */
+  isOwn: boolean
+  /** True if the folder's latest edits need not be grouped before its next checkpoint. */
+  isDelayed: boolean
+  period: UncoveredPeriod
+  nowMs: number
+  /** How long the groups must be quiet before this machine adopts. It grows with the machine's rank. */
+  patienceMs: number
+  adoptAtMs: number
+  /** The least time between two appends. */
+  appendEveryMs: number
+}
+
+/** The time during which a folder's state is not covered. It determines when this machine adopts the blocks. */
+class UncoveredPeriod {
+  /** Once appending is urgent it stays so until the state is covered, so that a later commit cannot postpone it. */
+  isUrgent = false
+  readonly #clock: Clock
+  readonly #sinceMs: number
+  /** When the wait for adoption began. */
+  #quietSinceMs: number
+
+  constructor(clock: Clock, nowMs: number) {
+    this.#clock = clock
+    this.#sinceMs = nowMs
+    this.#quietSinceMs = nowMs
+  }
+
+  /** Restarts the wait, since the author may still be appending. */
+  noteGroupChange(): void {
+    this.#quietSinceMs = this.#clock.monotonicMs()
+  }
+
+  /** An author that keeps appending can postpone adoption by at most `adoptMostMs`. */
+  adoptAtMs(patienceMs: number): number {
+    const latestStartMs = this.#sinceMs + groupTimes.adoptMostMs
+    return Math.min(this.#quietSinceMs, latestStartMs) + patienceMs
+  }
+
+  /** Call after a failed adoption. Returns the wait until the next one, which grows as this period goes on. */
+  postponeAdoption(patienceMs: number): number {
+    const uncoveredMs = this.#clock.monotonicMs() - this.#sinceMs
+    const waitMs = Math.min(groupTimes.adoptMostMs, uncoveredMs / 2)
+
+    const nextAdoptionMs = this.#clock.monotonicMs() + waitMs
+    this.#quietSinceMs = nextAdoptionMs - patienceMs
+    return waitMs
   }
 }
 

@@ -212,18 +212,25 @@ export class Groups {
     const elsewhere = blocks.filter((cid) => !sealing.store.readable.has(cid))
     const plain = elsewhere.filter((cid) => !isSealed(cid))
     const namesOfPlain = await sealing.namesOf(plain, options)
-    const names = elsewhere.map((cid) => (isSealed(cid) ? [cid] : namesOfPlain.shift()!))
 
-    const probed = await this.#probe(names.flat(), options)
-    const absent = new Set(probed.absent)
-    return { ...probed, absent: elsewhere.filter((_, at) => names[at]!.every((name) => absent.has(name))) }
+    // `namesOfPlain` has one list for each plaintext block, in the order of `elsewhere`.
+    const sought = elsewhere.map((cid) => {
+      const names = isSealed(cid) ? [cid] : namesOfPlain.shift()!
+      return { cid, names }
+    })
+    const allNames = sought.flatMap(({ names }) => names)
+
+    const probed = await this.#probe(allNames, options)
+    const absentNames = new Set(probed.absent)
+    const absentBlocks = sought.filter(({ names }) => names.every((name) => absentNames.has(name)))
+    return { ...probed, absent: absentBlocks.map(({ cid }) => cid) }
   }
 
   async #probe(
     blocks: readonly CID[],
     { first = [], signal }: Abortable & { first?: readonly PeerId[] } = {},
   ): Promise<Probed> {
-    const { membership, presence, peers, readable, clock } = this.#deps
+    const { membership, presence, readable } = this.#deps
 
     let absent = blocks.filter((cid) => !readable.has(cid))
     const silent = new Set<PeerId>()
@@ -234,9 +241,7 @@ export class Groups {
 
       const stillAbsent: CID[] = []
       for (const batch of chunksOf(absent, groupLimits.blocksProbed)) {
-        const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'has', blocks: batch }, 'has', { signal })
-        const asking = withDeadline(clock, groupTimes.probeMs, `asking ${peer} for blocks`, ask, { signal })
-        const answer = await asking.catch(logged(this.#deps.log, 'ask a member for blocks', signal))
+        const answer = await this.#askForBlocks(peer, batch, signal)
         signal?.throwIfAborted()
 
         if (!answer) silent.add(peer)
@@ -246,6 +251,15 @@ export class Groups {
     }
 
     return { absent, isComplete: silent.size === 0 || absent.length === 0, silent: [...silent] }
+  }
+
+  /** Asks a member which of these blocks it has. Undefined if it does not answer in time. */
+  #askForBlocks(peer: PeerId, blocks: CID[], signal: AbortSignal | undefined) {
+    const { peers, clock, log } = this.#deps
+    const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'has', blocks }, 'has', { signal })
+
+    const asking = withDeadline(clock, groupTimes.probeMs, `asking ${peer} for blocks`, ask, { signal })
+    return asking.catch(logged(log, 'ask a member for blocks', signal))
   }
 
   /**

@@ -1,8 +1,10 @@
-// The groups of a folder, as one machine knows them. The machine follows their records, keeps their manifests, and
-// indexes their blocks, so that it can tell which blocks of a new state are in no group yet and append those to its own
-// groups. coverage.ts decides what to append, and maintenance.ts what to rewrite. The *covered* state is the last one
-// whose blocks were all found in groups. A *group* is a bounded list of blocks that is replicated as a unit, and its
-// *manifest* stores that list. An *append* adds blocks to it, and a *rewrite* may also remove some.
+// The groups of a folder, as one machine knows them. A *group* is a bounded list of blocks that is replicated as a
+// unit, and its *manifest* stores that list. The machine follows the groups' records, keeps their manifests, and
+// indexes their blocks, so that it can tell which blocks of a new state are in no group yet. The *covered* state is the
+// last one whose blocks were all found in groups.
+//
+// An *append* adds blocks to a group, and a *rewrite* may also remove some. coverage.ts decides what to append, and
+// maintenance.ts what to rewrite.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -56,6 +58,14 @@ export interface Append extends Abortable {
 interface Appended {
   key: string
   count: number
+}
+
+/** What one append adds to a group. */
+interface Addition {
+  section: 'live' | 'missing'
+  count: number
+  /** The size of the group after the append. */
+  sizeBytes: number
 }
 
 export const coveredRow = (id: string): string => `covered/${id}`
@@ -262,8 +272,8 @@ export class LiveSet implements StoredSet {
    * for a private folder, already sealed.
    */
   async append(section: 'live' | 'missing', entries: readonly Entry[], how: Append): Promise<Appended> {
-    const { groups, store, time, self, random, sealing } = this.deps
-    const { kind, subject, label, signal } = how
+    const { groups, store, random, sealing } = this.deps
+    const { kind, signal } = how
     const basis = (await sealing?.sealBytes(how.basis)) ?? how.basis
 
     const repeatedAppend =
@@ -271,27 +281,26 @@ export class LiveSet implements StoredSet {
     if (repeatedAppend) return repeatedAppend
 
     // The *tail* is this machine's group that still has room. Without one, a new group is begun.
-    const sizeOf = ({ sizeBytes }: Entry): number => (section === 'live' ? sizeBytes : 0)
-    const tail = await this.#tails.find(kind, sizeOf(entries[0]!), { signal })
+    const tail = await this.#tails.find(kind, sizeIn(section, entries[0]!), { signal })
     const before = tail ? this.records.get(tail)! : await newGroup(this.records, this.deps, how)
     const key = tail ?? prefixOfSet(this.#id) + Buffer.from(random.bytes(9)).toString('base64url')
 
-    // Take as many entries as fit, and at least one.
-    let count = 0
-    let sizeBytes = before.sizeBytes
-    const countMax = Math.min(entries.length, groupLimits.blocksMax - before.group.blocks)
-    while (count < countMax) {
-      const entryBytes = sizeOf(entries[count]!)
-      if (count > 0 && sizeBytes + entryBytes > groups.bytesMax) break
-
-      sizeBytes += entryBytes
-      count++
-    }
-
-    const taken = entries.slice(0, count)
+    const addition = fitInto(before, section, entries, groups.bytesMax)
+    const taken = entries.slice(0, addition.count)
     const manifest = tail ? CID.parse(before.cid) : undefined
     const added = { [section]: taken, basis, isSealed: this.isSealed }
     const built = await appendToManifest(store, manifest, added, { signal })
+    const pin = this.#recordAfterAppend(before, built.root, addition, how)
+
+    await this.#storeManifest(key, pin, built, { isAppend: true, signal })
+    this.#tails.appended(kind, key)
+    this.#index.add(key, { ...noContents, [section]: taken })
+    await this.#publish(key, pin, signal)
+    return { key, count: addition.count }
+  }
+
+  #recordAfterAppend(before: GroupPin, manifest: CID, { section, count, sizeBytes }: Addition, how: Append): GroupPin {
+    const { time, self, sealing } = this.deps
 
     const group = {
       ...before.group,
@@ -299,21 +308,15 @@ export class LiveSet implements StoredSet {
       rewrites: 0,
       blocks: before.group.blocks + count,
       missing: before.group.missing + (section === 'missing' ? count : 0),
-      subject: subject?.toString() ?? before.group.subject,
+      subject: how.subject?.toString() ?? before.group.subject,
     }
-
-    const newLabel = {
-      name: sealing ? undefined : cutLabel(label),
+    const label = {
+      name: sealing ? undefined : cutLabel(how.label),
       by: self,
       atMs: Math.max(0, Math.round(time.nowMs())),
     }
-    const pin = { ...before, cid: built.root.toString(), sizeBytes, proven: [], label: newLabel, group }
 
-    await this.#storeManifest(key, pin, built, { isAppend: true, signal })
-    this.#tails.appended(kind, key)
-    this.#index.add(key, { live: [], retired: [], missing: [], [section]: taken })
-    await this.#publish(key, pin, signal)
-    return { key, count }
+    return { ...before, cid: manifest.toString(), sizeBytes, proven: [], label, group }
   }
 
   /**
@@ -359,18 +362,7 @@ export class LiveSet implements StoredSet {
     const { store } = this.deps
 
     const built = buildManifest(contents, contents.basis, this.isSealed)
-    const { live, retired, missing } = contents
-    const counts = {
-      blocks: live.length + retired.length + missing.length,
-      missing: missing.length,
-      retired: retired.length,
-    }
-
-    const subjectKey = before.group.subject && keyOfBlock(CID.parse(before.group.subject))
-    const keepsSubject = subjectKey && live.some(({ cid }) => keyOfBlock(cid) === subjectKey)
-    const subject = keepsSubject ? before.group.subject : undefined
-    const group = { ...before.group, ...counts, subject, rewrites: before.group.rewrites + 1 }
-    const pin = { ...before, cid: built.root.toString(), sizeBytes: bytesOf(live), proven: [], group }
+    const pin = recordAfterRewrite(before, built.root, contents)
 
     const blocks = new Map(built.blocks.map((block) => [keyOfBlock(block.cid), block]))
     const reader = { get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? (await store.get(cid)) }
@@ -541,4 +533,42 @@ export class LiveSet implements StoredSet {
     const published = await publishing.finally(() => this.#publishing.delete(key))
     this.note(key, published)
   }
+}
+
+/** Only live blocks count toward the size of a group. */
+function sizeIn(section: Addition['section'], { sizeBytes }: Entry): number {
+  return section === 'live' ? sizeBytes : 0
+}
+
+/** Takes as many of the entries as fit into the group. The first is taken whatever its size. */
+function fitInto(pin: GroupPin, section: Addition['section'], entries: readonly Entry[], bytesMax: number): Addition {
+  const countMax = Math.min(entries.length, groupLimits.blocksMax - pin.group.blocks)
+
+  let count = 0
+  let sizeBytes = pin.sizeBytes
+  while (count < countMax) {
+    const entryBytes = sizeIn(section, entries[count]!)
+    if (count > 0 && sizeBytes + entryBytes > bytesMax) break
+
+    sizeBytes += entryBytes
+    count++
+  }
+
+  return { section, count, sizeBytes }
+}
+
+function recordAfterRewrite(before: GroupPin, manifest: CID, { live, retired, missing }: Contents): GroupPin {
+  const counts = {
+    blocks: live.length + retired.length + missing.length,
+    missing: missing.length,
+    retired: retired.length,
+  }
+
+  // The record names a folder state as its subject only while that state's root is a live block.
+  const subjectKey = before.group.subject && keyOfBlock(CID.parse(before.group.subject))
+  const keepsSubject = subjectKey && live.some(({ cid }) => keyOfBlock(cid) === subjectKey)
+  const subject = keepsSubject ? before.group.subject : undefined
+
+  const group = { ...before.group, ...counts, subject, rewrites: before.group.rewrites + 1 }
+  return { ...before, cid: manifest.toString(), sizeBytes: bytesOf(live), proven: [], group }
 }

@@ -18,7 +18,7 @@ import { byHolders } from '../safety/deletion.ts'
 import { type GroupState, holdersOf } from '../verdict.ts'
 import { openBasis, plainEntries } from './live-index.ts'
 import type { LiveSet } from './live-set.ts'
-import { noContents } from './manifest.ts'
+import { type Contents, noContents } from './manifest.ts'
 
 /** True if holders are failing to fetch the group, none has it, and none is offline. Pure. */
 export function isStuck(state: GroupState): boolean {
@@ -48,9 +48,10 @@ export async function declareMissing(
   // Without the newest manifest, start from the largest revision that is here or on a holder. Holders release whatever
   // the new manifest omits, and may have a revision that this machine has never seen.
   const holderRevisions = hasNewestManifest ? undefined : await groups.heldContents(key, pin, { signal })
-  const largerRevisions = (holderRevisions?.held ?? []).filter(({ live }) => live.length > (contents?.live.length ?? 0))
-  const [largestHeld] = largerRevisions.sort((a, b) => b.live.length - a.live.length)
+  const largestHeld = largestRevision(holderRevisions?.held ?? [], { above: contents?.live.length ?? 0 })
   const base = largestHeld ?? contents
+
+  // With no revision at hand, start from an empty manifest, unless a silent holder may have an earlier revision.
   const hasEarlierRevisions = pin.group.revision + pin.group.rewrites > 1
   if (!base && !holderRevisions?.isComplete && hasEarlierRevisions) return
 
@@ -65,6 +66,12 @@ export async function declareMissing(
 
   const before = largestHeld?.subject ? { ...pin, group: { ...pin.group, subject: `${largestHeld.subject}` } } : pin
   await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of: before, signal })
+}
+
+/** The revision with the most live blocks, if it has more than `above`. */
+function largestRevision<T extends Contents>(revisions: readonly T[], { above }: { above: number }): T | undefined {
+  const larger = revisions.filter(({ live }) => live.length > above)
+  return larger.sort((a, b) => b.live.length - a.live.length)[0]
 }
 
 /**
@@ -118,7 +125,7 @@ export async function retireUnused(
   await walkBlocks(set.deps, root, visit, { signal })
   if (hasUnreadable || !set.groupOf(root)) return undefined
 
-  const plans: (() => Promise<void>)[] = []
+  const plans: Retirement[] = []
   // Plan all rewrites before running any, because planning needs the index and a rewrite invalidates it.
   for (const [key, pin] of [...set.records]) {
     const contents = await currentContents(set, key, { signal })
@@ -128,22 +135,41 @@ export async function retireUnused(
     const missingEntries = plainEntries(set.deps, contents.missing)
     if (!liveEntries || !missingEntries) continue
 
-    // One flag for each entry of the section, in order: true if the entry stays there.
     const keepsLive = liveEntries.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
     const keepsMissing = missingEntries.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))
-    if (!keepsLive.includes(false) && !keepsMissing.includes(false)) continue
-
-    plans.push(async () => {
-      // Read again, so that only one manifest is in memory at a time.
-      const { live, retired, missing, basis } = (await set.contents(key, { signal }))!
-      const unused = [...live.filter((_, at) => !keepsLive[at]), ...missing.filter((_, at) => !keepsMissing[at])]
-      const kept = { live: live.filter((_, at) => keepsLive[at]), missing: missing.filter((_, at) => keepsMissing[at]) }
-      await set.rewrite(key, { ...kept, retired: [...retired, ...unused], basis }, { of: pin, isChecked: true, signal })
-    })
+    const hasUnused = keepsLive.includes(false) || keepsMissing.includes(false)
+    if (hasUnused) plans.push({ key, pin, keepsLive, keepsMissing })
   }
 
-  for (const plan of plans) await plan()
+  for (const plan of plans) await retire(set, plan, { signal })
   return needed.size
+}
+
+/** A planned rewrite of one group. Each list has a flag for every entry of its section: true if the entry stays. */
+interface Retirement {
+  key: string
+  pin: GroupPin
+  keepsLive: boolean[]
+  keepsMissing: boolean[]
+}
+
+async function retire(
+  set: LiveSet,
+  { key, pin, keepsLive, keepsMissing }: Retirement,
+  { signal }: Abortable,
+): Promise<void> {
+  // Read the manifest again, so that only one is in memory at a time.
+  const { live, retired, missing, basis } = (await set.contents(key, { signal }))!
+
+  const unusedLive = live.filter((_, at) => !keepsLive[at])
+  const unusedMissing = missing.filter((_, at) => !keepsMissing[at])
+  const contents = {
+    live: live.filter((_, at) => keepsLive[at]),
+    missing: missing.filter((_, at) => keepsMissing[at]),
+    retired: [...retired, ...unusedLive, ...unusedMissing],
+    basis,
+  }
+  await set.rewrite(key, contents, { of: pin, isChecked: true, signal })
 }
 
 /** True if each group's current revision has a proven holder, or no member can hold it. Pure. */

@@ -15,6 +15,7 @@ import { hasAllBlocks, type Kind, walkBlocks } from '../../../core/walk.ts'
 import type { Context } from '../context.ts'
 import type { Coordinator } from '../coordinator/coordinator.ts'
 import { removalOfAll } from '../coordinator/holder-changes.ts'
+import type { TrackedPin } from '../coordinator/tracked-pin.ts'
 import { PinsError } from '../errors.ts'
 import { pinLimits } from '../limits.ts'
 import {
@@ -204,41 +205,54 @@ export class PinSets extends WakeableWorker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, log } = this.#deps
-
-    const attempt = (what: string, work: Promise<unknown>): Promise<unknown> =>
-      work.catch((error: unknown) => {
-        signal.throwIfAborted()
-        log.debug(`${what}: ${sentenceOf(error)}`)
-        this.sweepSoon()
-      })
+    const { clock } = this.#deps
 
     const isSweep = clock.monotonicMs() - this.#sweptAtMs >= groupTimes.alignMs
-    if (isSweep) {
-      this.#isSweepWanted = false
-      this.#sweptAtMs = clock.monotonicMs()
-
-      const sets = this.#scanCoordinated()
-      for (const [id, pin] of sets)
-        await attempt(`could not compare the set ${id} with its pin's record`, this.#checkParent(pin, signal))
-      for (const key of this.#deps.holdings.ownKeys())
-        await attempt(`could not check or rebuild the groups of ${key}`, this.#rebuild(key, signal))
-      for (const key of this.#convertible())
-        await attempt(`${key} was not divided into groups`, this.#convert(key, signal))
-    }
+    if (isSweep) await this.#sweep(signal)
 
     if (clock.monotonicMs() - this.#retriedAtMs >= groupTimes.maintainMs) {
       this.#retriedAtMs = clock.monotonicMs()
       for (const key of this.untracked) this.#due.add(key)
     }
 
-    for (const key of [...this.#due])
-      await attempt(`the groups of ${key} were not updated`, this.#reconcileGroups(key, signal))
+    for (const key of [...this.#due]) {
+      await this.#reconcileGroups(key, signal).catch(this.#sweepAgain(`the groups of ${key} were not updated`, signal))
+    }
 
     await this.#announceRoots(isSweep)
 
     const isUnfinished = this.#isSweepWanted || this.#due.size + this.untracked.size > 0
     return whileActive(groupTimes.provideMs, { unless: isUnfinished })
+  }
+
+  /** The check of all pins: compares sets with their pins, rebuilds broken sets, and converts large ungrouped pins. */
+  async #sweep(signal: AbortSignal): Promise<void> {
+    this.#isSweepWanted = false
+    this.#sweptAtMs = this.#deps.clock.monotonicMs()
+
+    for (const [id, group] of this.#scanCoordinated()) {
+      const failure = `could not compare the set ${id} with its pin's record`
+      await this.#checkParent(group, signal).catch(this.#sweepAgain(failure, signal))
+    }
+
+    for (const key of this.#deps.holdings.ownKeys()) {
+      const failure = `could not check or rebuild the groups of ${key}`
+      await this.#rebuild(key, signal).catch(this.#sweepAgain(failure, signal))
+    }
+
+    for (const key of this.#convertible()) {
+      const failure = `${key} was not divided into groups`
+      await this.#convert(key, signal).catch(this.#sweepAgain(failure, signal))
+    }
+  }
+
+  /** An error handler that logs `failure` and schedules another check of all pins. */
+  #sweepAgain(failure: string, signal: AbortSignal): (error: unknown) => void {
+    return (error) => {
+      signal.throwIfAborted()
+      this.#deps.log.debug(`${failure}: ${sentenceOf(error)}`)
+      this.sweepSoon()
+    }
   }
 
   /** Makes the coordinated pins with groups due. Returns, by set, a coordinated group that has pin requests. */
@@ -252,7 +266,7 @@ export class PinSets extends WakeableWorker {
   }
 
   async #reconcileGroups(key: string, signal: AbortSignal): Promise<void> {
-    const { coordinator, groups } = this.#deps
+    const { coordinator } = this.#deps
     this.#due.delete(key)
 
     const tracked = coordinator.get(key)
@@ -270,8 +284,14 @@ export class PinSets extends WakeableWorker {
       group?.group.set !== undefined && hasRequestsOf(group, pin)
     if (!states.every(isAligned)) await this.align(pin, pin.set!, { signal })
 
-    // Release the ungrouped copies once the groups are proven.
-    if (pin.holders.length === 0 || !isWanted(pin)) return
+    const hasUngroupedCopies = pin.holders.length > 0
+    if (hasUngroupedCopies && isWanted(pin)) await this.#releaseUngrouped(tracked, states, signal)
+  }
+
+  /** Releases a converted pin's ungrouped copies if its groups are proven. Otherwise the pin stays due. */
+  async #releaseUngrouped(tracked: TrackedPin, states: GroupState[], signal: AbortSignal): Promise<void> {
+    const { groups, copyLog } = this.#deps
+    const { key } = tracked
 
     const isEnough = states.every(({ report }) => report?.enough)
     const isProven = isEnough && (await groups.areJustified(states.map(byHolders), { signal }))
@@ -280,9 +300,9 @@ export class PinSets extends WakeableWorker {
       return
     }
 
-    await this.#deps.copyLog.around(removalOfAll(tracked, 'grouped', proversOf(states)), () =>
-      groups.update(key, (stored) => stored && { ...stored, holders: [], proven: [] }, { signal }),
-    )
+    const changes = removalOfAll(tracked, 'grouped', proversOf(states))
+    const withoutHolders = (stored: Pin | undefined) => stored && { ...stored, holders: [], proven: [] }
+    await copyLog.around(changes, () => groups.update(key, withoutHolders, { signal }))
   }
 
   /**
@@ -311,6 +331,7 @@ export class PinSets extends WakeableWorker {
       return
     }
 
+    // The pin's record was lost, so restore it from the group.
     if (!pin) {
       await groups.update(key, (stored) => stored ?? parentOf(group), { signal })
       return
@@ -397,7 +418,8 @@ export class PinSets extends WakeableWorker {
       signal,
     }
     const builder = await this.build(CID.parse(pin.cid), how)
-    const set = { ...builder.set, stamp: (pin.set?.stamp ?? -1) + 1 }
+    const stamp = pin.set ? pin.set.stamp + 1 : 0
+    const set = { ...builder.set, stamp }
 
     const updated = await groups.update(key, (stored) => stored && mergePins(stored, { ...stored, set }), { signal })
     if (!updated) return

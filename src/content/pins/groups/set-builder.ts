@@ -118,25 +118,7 @@ export class SetBuilder {
     await writer.flush({ signal })
 
     const placement = await this.#placement()
-    const group = {
-      kind,
-      revision: 1,
-      rewrites: 0,
-      blocks: entries.length,
-      missing: 0,
-      retired: 0,
-      subject: undefined,
-      set: undefined,
-      placement,
-    }
-    const pin: GroupPin = {
-      cid: root.toString(),
-      sizeBytes: bytesOf(entries),
-      pinRequests: this.#pinRequests(),
-      ended: [],
-      holders: [],
-      group,
-    }
+    const pin = this.#recordOfNewGroup(root, { kind, entries, placement })
     const key = prefixOfSet(this.#id) + this.#groupCount
     this.#groupCount++
 
@@ -183,6 +165,31 @@ export class SetBuilder {
       await local
         .drop(key, { kind: 'withdrawn' })
         .catch(logged(this.#deps.log, 'release the groups of an unfinished pin'))
+    }
+  }
+
+  #recordOfNewGroup(
+    manifest: CID,
+    { kind, entries, placement }: { kind: Kind; entries: Entry[]; placement: Placement },
+  ): GroupPin {
+    const group = {
+      kind,
+      revision: 1,
+      rewrites: 0,
+      blocks: entries.length,
+      missing: 0,
+      retired: 0,
+      subject: undefined,
+      set: undefined,
+      placement,
+    }
+    return {
+      cid: manifest.toString(),
+      sizeBytes: bytesOf(entries),
+      pinRequests: this.#pinRequests(),
+      ended: [],
+      holders: [],
+      group,
     }
   }
 

@@ -16,6 +16,7 @@ import { PinsError } from '../errors.ts'
 import type { OpaqueState, ReplicatedFolder } from '../folder-set.ts'
 import { type FolderDeps, LockAnnouncer } from '../locks/announcer.ts'
 import { type GroupPin, isTrash, setOfKey } from '../pin.ts'
+import type { GroupState } from '../verdict.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LiveSet } from './live-set.ts'
 import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from './maintenance.ts'
@@ -36,6 +37,9 @@ type Compaction = TypeOf<typeof compaction>
 const rows = message(compaction, {
   refuse: (what) => new PinsError('PIN_INVALID', `invalid compaction record on the disk: ${what}`),
 })
+
+/** The value of `Compaction.atMs` for a folder that is grouped, but was never compacted. */
+const neverCompactedMs = 1
 
 export class Upkeep {
   readonly locks: LockAnnouncer
@@ -94,7 +98,7 @@ export class Upkeep {
     if (!before) {
       // The first grouping leaves no garbage, so only record the size of the index groups. Later, without a state to
       // compare with, assume that a change made here has removed content.
-      if (last.atMs === 0) await this.#save({ ...last, indexBytes: this.#indexBytes(), atMs: 1 })
+      if (last.atMs === 0) await this.#save({ ...last, indexBytes: this.#indexBytes(), atMs: neverCompactedMs })
       else if (isOwn) await this.#save({ ...last, isDue: true, isOwn })
       return
     }
@@ -117,7 +121,10 @@ export class Upkeep {
     )
 
     let isFound = false
-    for (const cid of here) isFound ||= await readable.get(cid, { signal }).then(Boolean, () => false)
+    for (const cid of here) {
+      isFound = await readable.get(cid, { signal }).then(Boolean, () => false)
+      if (isFound) break
+    }
 
     if (!isFound && nowMs >= this.#dueMs.probe) {
       this.#dueMs.probe = nowMs + groupTimes.maintainMs + elsewhere.length * groupTimes.compactMsPerBlock
@@ -212,6 +219,7 @@ export class Upkeep {
     await this.#deps.hooks.purge.fulfil(purgeMs)
   }
 
+  /** The periodic check of the groups: repairs lost records, and groups that no holder can complete. */
   async #inspect(isKeeper: boolean, signal: AbortSignal): Promise<void> {
     const { groups, local, hooks } = this.#deps
     // Take groups out of the trash that stayed there because the folder was removed and restored while this machine
@@ -226,19 +234,26 @@ export class Upkeep {
 
     const states = await groups.states(new Map(unproven), { signal })
     for (const state of states) {
-      const { key, pin, report, isBehind } = state
-      if (report && pin) {
-        this.#set.note(key, pin)
-      } else if (pin && (isBehind || !pin.proven?.length)) {
-        // The group's record, or its last revision, may have been lost with its owners, so publish it again. The
-        // holders do that for a proven group.
-        this.#set.note(key, await groups.publish(key, pin, { signal }))
-      } else {
-        this.#set.unrecorded.delete(key)
-      }
-
-      if (isResponsible(key) && isStuck(state)) await declareMissing(this.#set, key, { signal })
+      await this.#updateRecord(state, signal)
+      if (isResponsible(state.key) && isStuck(state)) await declareMissing(this.#set, state.key, { signal })
     }
+  }
+
+  async #updateRecord({ key, pin, report, isBehind }: GroupState, signal: AbortSignal): Promise<void> {
+    if (report && pin) {
+      this.#set.note(key, pin)
+      return
+    }
+
+    // The group's record, or its last revision, may have been lost with its owners, so publish it again. The holders do
+    // that for a proven group.
+    if (pin && (isBehind || !pin.proven?.length)) {
+      const published = await this.#deps.groups.publish(key, pin, { signal })
+      this.#set.note(key, published)
+      return
+    }
+
+    this.#set.unrecorded.delete(key)
   }
 
   /**
@@ -327,7 +342,7 @@ export class Upkeep {
 
     const appendTimes = this.#set.records.values().map(({ label }) => label?.atMs ?? 0)
     const oldestAppendMs = appendTimes.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
-    const wasCompacted = compactedMs > 1
+    const wasCompacted = compactedMs > neverCompactedMs
     const sinceMs = wasCompacted ? compactedMs : oldestAppendMs
     return this.#deps.clock.nowMs() - sinceMs >= times.folderForgetEveryMs
   }
@@ -368,15 +383,17 @@ export class Upkeep {
       isOwn: false,
       indexBytes: this.#indexBytes(),
       blocks,
-      atMs: Math.max(1, Math.round(clock.nowMs())),
+      atMs: Math.max(neverCompactedMs, Math.round(clock.nowMs())),
     })
   }
 
+  /** The second step of a compaction, for the groups that have waited long enough. Returns the next step's delay. */
   async #releaseRetired(isKeeper: boolean, signal: AbortSignal): Promise<number> {
     const nowMs = this.#deps.clock.monotonicMs()
     this.#trackRetired(nowMs)
     if (this.#retired.size === 0) return groupTimes.maintainMs
 
+    // The other machines wait longer, so that normally only the keeper rewrites the groups.
     const waitMs = groupTimes.retiredMs * (isKeeper ? 1 : 3)
     const due = [...this.#retired].filter(([, { sinceMs }]) => nowMs - sinceMs >= waitMs)
     const oldestMs = Math.min(...Array.from(this.#retired.values(), ({ sinceMs }) => sinceMs))

@@ -15,7 +15,7 @@ import { walkBlocks } from '../../../core/walk.ts'
 import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
 import { bytesOf, compareManifests, readManifest } from '../groups/manifest.ts'
-import { isOfPin } from '../pin.ts'
+import { isOfPin, type Pin } from '../pin.ts'
 import type { Entry } from '../ports.ts'
 import { randomDescent } from '../proof.ts'
 import type { Reservation } from '../room.ts'
@@ -150,8 +150,9 @@ async function extensionBytesOf(deps: Context, { replica, signal }: Attempt, ses
 }
 
 export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void> {
-  const { store, fetcher, holdings, room } = deps
+  const { store, fetcher } = deps
   const { replica, signal } = attempt
+  // The replica may move on to a newer revision during the fetch. This attempt completes the current one.
   const { cid: root, sizeBytes, pin } = replica
 
   // For a folder, blocks that are only in the user's files are copied into the store, because the replica must survive
@@ -160,53 +161,72 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   const isHere = (cid: CID): boolean => store.has(cid) && !(copiesReferences && store.isReference?.(cid))
 
   using lease = store.lease(`hold ${replica.key}`, { isHeld: !replica.isPreferred })
-  const { controller, detach } = linkedController(signal)
-  using _detaching = { [Symbol.dispose]: detach }
-  // Progress is ignored while the manifest is fetched. `onBytes` gets its real value below.
-  let onBytes = (_bytes: number): void => {}
-  const onProgress = (): void => onBytes(session.report().bytes)
+  using progress = new GroupProgress(attempt, sizeBytes)
+  const onProgress = (): void => progress.note(session.report().bytes)
   await using session = fetcher.session(root, lease, { hints: attempt.sources(), background: true, signal, onProgress })
 
+  // Find out which blocks are needed.
   const { added, lost, hasRemovals } = await workFor(deps, attempt, { session, root, isHere })
   if (bytesOf(added) + bytesOf(lost) > sizeBytes) throw largerThanStated(replica)
   if (lost.length > 0) await attempt.onIncomplete()
-
   const { here = [], absent = [] } = Object.groupBy(added, ({ cid }) => (isHere(cid) ? 'here' : 'absent'))
 
-  // Release the blocks that this revision has dropped before reserving space, since the new blocks may not fit
-  // otherwise. The dropped blocks are thus freed even if the fetch never succeeds.
+  // Make room for them.
   const isReplacing = hasRemovals && added.length + lost.length > 0
-  if (isReplacing && (await holdings.keepPartial(replica, root, { alone: true }))) {
-    room.noteReleased()
-    room.collect()
-  }
-
+  if (isReplacing) await releaseDroppedBlocks(deps, replica, root)
   using _space = await claimDisk(deps, attempt, () => bytesOf(absent.filter(({ cid }) => !isHere(cid))))
   using reservation = await reserveForGroup(deps, attempt, { added, lease })
   if (!reservation) return
 
-  const manifestBytes = session.report().bytes
-  const presentBytes = sizeBytes - bytesOf(absent) - bytesOf(lost)
-  onBytes = (bytes) => {
-    const receivedBytes = bytes - manifestBytes
-    attempt.onProgress(Math.min(sizeBytes, presentBytes + receivedBytes))
-    reservation.noteReceived(receivedBytes)
-    if (receivedBytes > sizeBytes + limits.blockBytesMax) controller.abort(largerThanStated(replica))
-  }
+  // Fetch them, and record the revision as complete.
+  const missing = [...absent, ...lost]
+  progress.start({ reservation, manifestBytes: session.report().bytes, missingBytes: bytesOf(missing) })
+  const options = { copiesReferences, signal: progress.signal }
+  await fetchBlocks(deps, replica, { session, root, missing, here }, options)
+  await completeGroup(deps, attempt, { root, pin, reservation })
+}
 
+/**
+ * Releases the blocks that the revision `root` has dropped, since the new blocks may not fit otherwise. The dropped
+ * blocks are thus freed even if the fetch never succeeds.
+ */
+async function releaseDroppedBlocks({ holdings, room }: Context, replica: Replica, root: CID): Promise<void> {
+  const hasReleased = await holdings.keepPartial(replica, root, { alone: true })
+  if (!hasReleased) return
+
+  room.noteReleased()
+  room.collect()
+}
+
+/** Fetches the `missing` blocks and verifies those that are `here`. After a failure it keeps what has arrived. */
+async function fetchBlocks(
+  { holdings, log }: Context,
+  replica: Replica,
+  { session, root, missing, here }: { session: FetchSession; root: CID; missing: Entry[]; here: Entry[] },
+  options: { copiesReferences: boolean; signal: AbortSignal },
+): Promise<void> {
   const cidsOf = (entries: readonly Entry[]): CID[] => entries.map(({ cid }) => cid)
-  const options = { copiesReferences, signal: controller.signal }
+
   try {
-    await session.fetchAll(cidsOf([...absent, ...lost]), options)
+    await session.fetchAll(cidsOf(missing), options)
     await session.fetchAll(cidsOf(here), { ...options, rereads: true })
   } catch (error) {
-    if (!controller.signal.aborted)
-      await holdings.keepPartial(replica, root).catch(logged(deps.log, 'keep a partial copy'))
+    if (!options.signal.aborted) await holdings.keepPartial(replica, root).catch(logged(log, 'keep a partial copy'))
     throw error
   }
+}
 
+async function completeGroup(
+  { holdings, room }: Context,
+  attempt: Attempt,
+  { root, pin, reservation }: { root: CID; pin: Pin; reservation: Reservation },
+): Promise<void> {
+  const { replica } = attempt
   const isAlreadyComplete = replica.isHeld && root.equals(replica.cid) && !holdings.hasPartial(replica)
-  if (isAlreadyComplete) return reservation.keep()
+  if (isAlreadyComplete) {
+    reservation.keep()
+    return
+  }
 
   const wasRead = !replica.verified
   await holdings.complete(replica, pin)
@@ -218,6 +238,55 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   }
 
   attempt.onComplete(wasRead)
+}
+
+/** The part of a group's fetch that follows its manifest. */
+interface Transfer {
+  reservation: Reservation
+  /** What the session had received before the transfer began. */
+  manifestBytes: number
+  missingBytes: number
+}
+
+/** Reports the progress of a group's fetch, and aborts `signal` if more arrives than the group's stated size. */
+class GroupProgress implements Disposable {
+  readonly #attempt: Attempt
+  readonly #sizeBytes: number
+  readonly #linked: ReturnType<typeof linkedController>
+  /** Undefined while the manifest is fetched, which does not count as progress. */
+  #transfer: Transfer | undefined
+
+  constructor(attempt: Attempt, sizeBytes: number) {
+    this.#attempt = attempt
+    this.#sizeBytes = sizeBytes
+    this.#linked = linkedController(attempt.signal)
+  }
+
+  get signal(): AbortSignal {
+    return this.#linked.controller.signal
+  }
+
+  start(transfer: Transfer): void {
+    this.#transfer = transfer
+  }
+
+  /** `sessionBytes`: all that the session has received so far. */
+  note(sessionBytes: number): void {
+    if (!this.#transfer) return
+
+    const { reservation, manifestBytes, missingBytes } = this.#transfer
+    const receivedBytes = sessionBytes - manifestBytes
+    const presentBytes = this.#sizeBytes - missingBytes
+    this.#attempt.onProgress(Math.min(this.#sizeBytes, presentBytes + receivedBytes))
+    reservation.noteReceived(receivedBytes)
+
+    const isTooLarge = receivedBytes > this.#sizeBytes + limits.blockBytesMax
+    if (isTooLarge) this.#linked.controller.abort(largerThanStated(this.#attempt.replica))
+  }
+
+  [Symbol.dispose](): void {
+    this.#linked.detach()
+  }
 }
 
 interface Work {

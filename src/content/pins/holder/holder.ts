@@ -22,7 +22,7 @@ import { groupLimits, groupTimes } from '../groups/limits.ts'
 import { pinLimits, pinTimes } from '../limits.ts'
 import { LossCheck } from '../loss-check.ts'
 import type { HolderProgress, HoldRequest, KeyedProgress } from '../messages.ts'
-import { decodePinOf, isOfPin, isWanted, setOfKey } from '../pin.ts'
+import { decodePinOf, isOfPin, isWanted, type Pin, setOfKey } from '../pin.ts'
 import type { Reservation } from '../room.ts'
 import { oldestTrash } from '../trash.ts'
 import type { Replica } from './copy-index.ts'
@@ -49,6 +49,12 @@ interface HolderDeps extends Context {
   sendProgress: (progress: readonly KeyedProgress[]) => Promise<void>
 }
 
+/** Why this holder gave up a copy for lack of space. It applies only while `room.changes` still equals `changes`. */
+interface Refusal {
+  changes: number
+  why: string
+}
+
 export class Holder extends WakeableWorker {
   readonly name = 'holding copies'
   readonly losses: LossCheck
@@ -61,8 +67,8 @@ export class Holder extends WakeableWorker {
   readonly #running = new Set<Promise<void>>()
   /** Replicas that may lack a block, since the store has lost one. */
   readonly #toRecheck = new Set<Replica>()
-  /** By key, why this holder gave up a copy for lack of space. An entry is ignored once `room.changes` has moved on. */
-  readonly #refused = new Lru<string, { changes: number; why: string }>(pinLimits.holdRefusalsMax)
+  /** The latest refusal of each key. */
+  readonly #refused = new Lru<string, Refusal>(pinLimits.holdRefusalsMax)
   /** By folder, the monotonic time of the first request for one of its groups. */
   readonly #firstAskedAtMs = new Lru<string, number>(pinLimits.holdRefusalsMax)
   readonly #obstacles = new HoldObstacles((keys) => {
@@ -262,13 +268,15 @@ export class Holder extends WakeableWorker {
     return isBusy || this.#accepting.has(key)
   }
 
-  async #accept({ key, pin: bytes, others, from, again }: HoldRequest): Promise<HolderProgress> {
-    const { holdings, membership, clock, log, room } = this.#deps
-    const pin = decodePinOf(key, bytes)
+  /** Decides whether to hold the pin. If so, it creates or updates the replica, which the worker then fetches. */
+  async #accept(request: HoldRequest): Promise<HolderProgress> {
+    const { key, others } = request
+    const { holdings, membership, room } = this.#deps
+    const pin = decodePinOf(key, request.pin)
 
     const existing = holdings.get(key)
-    const refused = this.#refused.get(key)
-    const refusal = refused?.changes === room.changes ? refused.why : undefined
+    const lastRefusal = this.#refused.get(key)
+    const refusal = lastRefusal?.changes === room.changes ? lastRefusal.why : undefined
     const admission = admit({ pin, others }, existing, { self: membership.self, space: room, refusal })
     if (admission.action === 'refuse') {
       if (existing && admission.releases) await this.release(existing, { kind: 'unfinished' })
@@ -283,24 +291,41 @@ export class Holder extends WakeableWorker {
     const replica = await holdings.take(key, pin)
     if (isAddedAgain(replica, this.stateOf(replica), pin))
       this.#restart(replica, 'the content was added again', noObstacle)
+    if (mayNotFit) this.#markFullUntilMeasured(replica, pin, lastRefusal)
 
-    // Report `full` until the fetch has measured how much of the content is here already. Meanwhile the coordinator may
-    // choose another member.
-    if (mayNotFit) {
-      const why = refused?.why ?? 'checking which blocks are already stored'
-      const isUndecided = !refused || room.mayFitLater(pin.sizeBytes)
-      this.#update(replica, { isFull: true, isUndecided, why })
-    }
+    const wasRewritten = pin.group !== undefined && pin.group.rewrites > rewritesBefore
+    return await this.#applyRequest(replica, pin, request, { wasRewritten })
+  }
+
+  /**
+   * Reports `full` until the fetch has measured how much of the content is here already. Meanwhile the coordinator may
+   * choose another member.
+   */
+  #markFullUntilMeasured(replica: Replica, pin: Pin, lastRefusal: Refusal | undefined): void {
+    const why = lastRefusal?.why ?? 'checking which blocks are already stored'
+    const isUndecided = !lastRefusal || this.#deps.room.mayFitLater(pin.sizeBytes)
+    this.#update(replica, { isFull: true, isUndecided, why })
+  }
+
+  /** Stores the pin of an accepted request, schedules the work that it asks for, and returns the answer. */
+  async #applyRequest(
+    replica: Replica,
+    pin: Pin,
+    { key, others, from, again }: HoldRequest,
+    { wasRewritten }: { wasRewritten: boolean },
+  ): Promise<HolderProgress> {
+    const { holdings, clock, log } = this.#deps
 
     // Tolerate a failed write, because an unwritable disk may still hold the content. But if the group has locks, do
     // not report the copy as complete until they are stored.
-    let isUnlocked = false
+    let hasUnsavedLocks = false
     await holdings.noteRecord(replica, pin).catch((error: unknown) => {
-      isUnlocked = pin.group?.locks !== undefined
+      hasUnsavedLocks = pin.group?.locks !== undefined
       log.debug(`could not save the state of ${key}: ${sentenceOf(error)}`)
     })
 
     const { readAtMs } = this.#update(replica, { others, from, askedAtMs: clock.monotonicMs() })
+
     // After a failed audit, the coordinator sets `again` in every request until the next audit. One full read of the
     // replica answers them all, so do not repeat a recent one.
     if (again && clock.monotonicMs() - readAtMs > pinTimes.rereadLeastMs) {
@@ -310,11 +335,11 @@ export class Holder extends WakeableWorker {
       this.#recheck(replica)
     }
 
-    // After a rewrite, abort the running fetch: it may be waiting for a block that the group no longer needs.
-    if (pin.group && pin.group.rewrites > rewritesBefore) this.#abort(replica, 'the group was rewritten')
+    // The running fetch may be waiting for a block that the rewritten group no longer needs.
+    if (wasRewritten) this.#abort(replica, 'the group was rewritten')
 
     if (!replica.isHeld) this.wake()
-    return this.#progressOf(replica, { isUnlocked })
+    return this.#progressOf(replica, { hasUnsavedLocks })
   }
 
   #update(replica: Replica, change: Partial<FetchState>): FetchState {
@@ -334,11 +359,11 @@ export class Holder extends WakeableWorker {
 
   /**
    * The progress to report. A complete copy shows as `fetching` while a loss is being checked, or if its locks could
-   * not be stored (`isUnlocked`). The coordinator asks again.
+   * not be stored. The coordinator asks again.
    */
-  #progressOf(replica: Replica, { isUnlocked = false } = {}): HolderProgress {
+  #progressOf(replica: Replica, { hasUnsavedLocks = false } = {}): HolderProgress {
     const progress = progressOf(replica, this.stateOf(replica))
-    const isWithheld = replica.isHeld && (isUnlocked || this.losses.isRunning)
+    const isWithheld = replica.isHeld && (hasUnsavedLocks || this.losses.isRunning)
     return isWithheld ? { ...progress, state: 'fetching' } : progress
   }
 
@@ -489,16 +514,21 @@ export class Holder extends WakeableWorker {
         log.debug(`a batch of ${replicas.length} pins failed; fetching them one by one: ${sentenceOf(error)}`),
       )
       .finally(() => {
-        for (const replica of replicas) {
-          this.#fetching.delete(replica)
-          if (!replica.isHeld) this.#update(replica, { isAlone: true, readAtMs: Number.NEGATIVE_INFINITY })
-        }
-
-        void this.#report(replicas.filter(({ isHeld }) => isHeld))
+        this.#noteBatchEnded(replicas)
         this.#running.delete(running)
         this.wake()
       })
     this.#running.add(running)
+  }
+
+  /** Reports the replicas that the batch has completed. Each of the others is fetched alone next time. */
+  #noteBatchEnded(replicas: readonly Replica[]): void {
+    for (const replica of replicas) {
+      this.#fetching.delete(replica)
+      if (!replica.isHeld) this.#update(replica, { isAlone: true, readAtMs: Number.NEGATIVE_INFINITY })
+    }
+
+    void this.#report(replicas.filter(({ isHeld }) => isHeld))
   }
 
   async #fetch(attempt: Attempt): Promise<void> {
@@ -578,19 +608,12 @@ export class Holder extends WakeableWorker {
     replica: Replica,
     { needBytes, lease, signal }: { needBytes: number; lease: Lease; signal: AbortSignal },
   ): Promise<Reservation | undefined> {
-    const { room, clock } = this.#deps
+    const { room } = this.#deps
 
     let verdict = room.verdict(needBytes)
     if (verdict === 'full' && (await this.#evictTrash(needBytes, signal))) verdict = 'later'
     if (verdict !== 'fits') {
-      const { hasFailed, state } = afterNoSpace(this.stateOf(replica), verdict, clock.monotonicMs())
-      this.#update(replica, state)
-      if (hasFailed) throw new PinsError('NO_ROOM', noRoom(needBytes, room))
-
-      if (this.stateOf(replica).isUndecided && !room.mayFitLater(needBytes)) {
-        this.#update(replica, { isUndecided: false, why: noRoom(needBytes, room) })
-        void this.#report([replica])
-      }
+      this.#noteNoSpace(replica, needBytes, verdict)
       return undefined
     }
 
@@ -601,6 +624,20 @@ export class Holder extends WakeableWorker {
     }
 
     return room.reserve(needBytes, lease)
+  }
+
+  /** Makes the replica wait for space. Throws NO_ROOM if the fetch is to fail instead. */
+  #noteNoSpace(replica: Replica, needBytes: number, verdict: 'later' | 'full'): void {
+    const { room, clock } = this.#deps
+
+    const { hasFailed, state } = afterNoSpace(this.stateOf(replica), verdict, clock.monotonicMs())
+    this.#update(replica, state)
+    if (hasFailed) throw new PinsError('NO_ROOM', noRoom(needBytes, room))
+
+    if (this.stateOf(replica).isUndecided && !room.mayFitLater(needBytes)) {
+      this.#update(replica, { isUndecided: false, why: noRoom(needBytes, room) })
+      void this.#report([replica])
+    }
   }
 
   /**

@@ -94,31 +94,47 @@ export class Holdings extends CopyIndex {
 
   /** Loads the copies, and repairs mismatches of rows and roots, as after a crash before 0.4.0 or an offline unpin. */
   static async open(deps: HoldingsDeps): Promise<Holdings> {
-    const { table, roots, named } = deps
     const rows = await SummarizedTable.open(deps, { ...copyRules, storedFrom: deps.rowsInMemory })
     const holdings = new Holdings(deps, rows)
 
-    const keysWithoutRoot = holdings.ownKeys().filter((key) => !roots.has(cidOfKey(key)))
-    for (const key of keysWithoutRoot) holdings.own.delete(key)
-    const unpinned = Array.from(table.range(rowsBelow(unpinnedPrefix)), ([row]) => row)
-    await rows.write([
-      ...keysWithoutRoot.map((key) => ownRowOf(key, undefined)),
-      ...unpinned.flatMap((row) => holdings.get(keyOfRow(row)) ?? []).map(rowOf),
-      ...unpinned.map((row) => ({ delete: row })),
-    ])
-
-    const names = [...named.names(groupPrefix), ...named.names(pinPrefix)]
-    const namesWithoutRow = names.filter((name) => !holdings.get(name.replace(partialSuffix, '')))
-    await named.release(namesWithoutRow, { kind: 'leftover' })
-
-    for (const pending of [...holdings.#interrupted.values()]) {
-      if (!holdings.ownPin(pending.key)) await holdings.requestWritten(pending)
-    }
-    for (const key of holdings.#repinned.keys()) {
-      if (!roots.has(cidOfKey(key))) await holdings.forgetRepinned(key)
-    }
-
+    await holdings.#repairRows()
+    await holdings.#releaseLeftoverRoots()
+    await holdings.#forgetObsoleteRequests()
     return holdings
+  }
+
+  /** Deletes the own copies whose root is gone, and stores the current state of replicas that were unpinned offline. */
+  async #repairRows(): Promise<void> {
+    const { table, roots } = this.#deps
+
+    const keysWithoutRoot = this.ownKeys().filter((key) => !roots.has(cidOfKey(key)))
+    for (const key of keysWithoutRoot) this.own.delete(key)
+
+    const unpinnedRows = Array.from(table.range(rowsBelow(unpinnedPrefix)), ([row]) => row)
+    const unpinnedReplicas = unpinnedRows.flatMap((row) => this.get(keyOfRow(row)) ?? [])
+    await this.rows.write([
+      ...keysWithoutRoot.map((key) => ownRowOf(key, undefined)),
+      ...unpinnedReplicas.map(rowOf),
+      ...unpinnedRows.map((row) => ({ delete: row })),
+    ])
+  }
+
+  /** Releases the named roots that belong to no replica. */
+  async #releaseLeftoverRoots(): Promise<void> {
+    const { named } = this.#deps
+    const names = [...named.names(groupPrefix), ...named.names(pinPrefix)]
+    const namesWithoutRow = names.filter((name) => !this.get(name.replace(partialSuffix, '')))
+    await named.release(namesWithoutRow, { kind: 'leftover' })
+  }
+
+  /** Forgets the interrupted requests and the offline pins whose content is no longer kept here. */
+  async #forgetObsoleteRequests(): Promise<void> {
+    for (const pending of [...this.#interrupted.values()]) {
+      if (!this.ownPin(pending.key)) await this.requestWritten(pending)
+    }
+    for (const key of this.#repinned.keys()) {
+      if (!this.#deps.roots.has(cidOfKey(key))) await this.forgetRepinned(key)
+    }
   }
 
   rootsOf({ key, cid, pin, wasHeld }: Replica): CID[] {
@@ -258,7 +274,7 @@ export class Holdings extends CopyIndex {
    * group has a newer manifest by now, the older one is kept as verified and the replica stays incomplete.
    */
   complete(replica: Replica, pin = replica.pin): Promise<void> {
-    const { named, custody } = this.#deps
+    const { custody } = this.#deps
     const { key } = replica
     const root = pin.group ? CID.parse(pin.cid) : replica.cid
     return this.#turns.run(key, async () => {
@@ -270,12 +286,7 @@ export class Holdings extends CopyIndex {
       // Locks and custody must have seen the root before the row marks the copy complete.
       const isObserved = stored.pin.group?.locks !== undefined || custody?.tracks(key) === true
       const rowsWithRoot = isObserved ? [] : [row]
-      const edits = releasesOf([key + partialSuffix])
-      await this.#writeWith(rowsWithRoot, (rows) => {
-        if (!pin.group) return this.#keepPin(root, { edits, rows, reason: superseded })
-
-        return named.change({ edits: [{ name: key, root }, ...edits], rows, reason: { kind: 'superseded', by: root } })
-      })
+      await this.#writeWith(rowsWithRoot, (rows) => this.#keepComplete(key, pin, root, rows))
 
       if (isObserved) {
         const lockingPin = root.equals(replica.cid) ? replica.pin : pin
@@ -287,6 +298,15 @@ export class Holdings extends CopyIndex {
       if (this.has(replica))
         this.change(replica, { isHeld: root.equals(replica.cid), wasHeld: true, verified: pin.group && root })
     })
+  }
+
+  /** Keeps the root of a complete copy and releases its partial root, in one transaction with `rows`. */
+  #keepComplete(key: string, pin: Pin, root: CID, rows: PreparedRows): Promise<unknown> {
+    const partialRelease = releasesOf([key + partialSuffix])
+    if (!pin.group) return this.#keepPin(root, { edits: partialRelease, rows, reason: superseded })
+
+    const edits = [{ name: key, root }, ...partialRelease]
+    return this.#deps.named.change({ edits, rows, reason: { kind: 'superseded', by: root } })
   }
 
   /** Marks a replica as not held, until `complete` is called again. Call it when a block is missing. */

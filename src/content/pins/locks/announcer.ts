@@ -26,9 +26,9 @@ type Announced = ReturnType<typeof announcedStates.decode>
 type Terms = Map<Term['mode'], Term>
 
 /** Keeps the longest term of each mode. */
-function addTerm(terms: Terms, term: Term): Terms {
+function addTerm(terms: Terms, term: Term): void {
   const longest = terms.get(term.mode) ?? term
-  return terms.set(term.mode, longerOf(longest, term))
+  terms.set(term.mode, longerOf(longest, term))
 }
 
 export class LockAnnouncer {
@@ -132,7 +132,7 @@ export class LockAnnouncer {
     terms: Terms,
     options: Abortable,
   ): Promise<boolean> {
-    const { hooks, clock } = this.#deps
+    const { hooks } = this.#deps
     const existingNotices = [...this.#set.records.values()].flatMap(({ group }) => group.locks ?? [])
     const hasReleasable = inForce(existingNotices).some(isReleasableMode)
 
@@ -142,33 +142,53 @@ export class LockAnnouncer {
         for await (const lock of hooks.locks.since(before, state, options)) addTerm(terms, lock)
         if (!hasReleasable) return false
 
-        // With the states swapped, this lists the locks that have gone.
-        for await (const lock of hooks.locks.since(state, before, options)) {
-          if (isReleasableMode(lock)) return true
-        }
-        return false
+        return await this.#hasLiftedLock(before, state, options)
       }
     } catch {
       // The earlier state is unreadable, usually because it was garbage collected. Continue without it.
       options.signal?.throwIfAborted()
     }
 
-    // Without an earlier state to compare with, go through all locks. Skip old ones that a notice already covers,
-    // because announcing them again would restart their period.
-    const longest = existingNotices.reduce(addTerm, new Map() as Terms)
+    await this.#collectAllLocks(state, { existingNotices, last }, terms, options)
+    return hasReleasable
+  }
+
+  /** True if `before` has a releasable lock that `state` lacks. */
+  async #hasLiftedLock(before: OpaqueState, state: OpaqueState, options: Abortable): Promise<boolean> {
+    // With the states swapped, this lists the locks that have gone.
+    for await (const lock of this.#deps.hooks.locks.since(state, before, options)) {
+      if (isReleasableMode(lock)) return true
+    }
+    return false
+  }
+
+  /**
+   * Adds the locks of a state to `terms`, if there is no earlier state to compare with. Skips old locks that a notice
+   * already covers, because announcing them again would restart their period.
+   */
+  async #collectAllLocks(
+    state: OpaqueState,
+    { existingNotices, last }: { existingNotices: readonly Notice[]; last: Announced | undefined },
+    terms: Terms,
+    options: Abortable,
+  ): Promise<void> {
+    const { hooks, clock } = this.#deps
+
+    const longestNotices: Terms = new Map()
+    for (const notice of existingNotices) addTerm(longestNotices, notice)
+
     const recentMs = Math.min(last?.atMs ?? Number.POSITIVE_INFINITY, clock.nowMs()) - lockTimes.recentMs
     const isOld = ({ mode, untilMs, forMs }: StateLock): boolean => {
-      const given = longest.get(mode)
-      if (mode === 'hold' || !given) return false
+      const notice = longestNotices.get(mode)
+      if (mode === 'hold' || !notice) return false
 
       const lockedAtMs = untilMs - forMs
-      return lockedAtMs < recentMs && untilMs <= given.untilMs + slackOf(given.forMs)
+      return lockedAtMs < recentMs && untilMs <= notice.untilMs + slackOf(notice.forMs)
     }
 
     for await (const lock of hooks.locks.since(undefined, state, options)) {
       if (!isOld(lock)) addTerm(terms, lock)
     }
-    return hasReleasable
   }
 
   /**

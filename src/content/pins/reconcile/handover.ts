@@ -21,6 +21,11 @@ import { reasonToDrop } from './release-proof.ts'
 
 export type HandoverDeps = Context & { coordinator: Coordinator; pinSets: PinSets; holder: Holder }
 
+interface DormantPass {
+  slices: Iterator<string[]>
+  isDone: boolean
+}
+
 export class Handover {
   readonly #deps: HandoverDeps
   /**
@@ -31,7 +36,7 @@ export class Handover {
   /** Runs one proof at a time, since two would each get only some of the slices of `#pass`. */
   readonly #turns = new Turns()
   /** The pass over the dormant copies. Undefined until this machine is leaving. */
-  #pass: { slices: Iterator<string[]>; isDone: boolean } | undefined
+  #pass: DormantPass | undefined
 
   constructor(deps: HandoverDeps) {
     this.#deps = deps
@@ -100,26 +105,44 @@ export class Handover {
 
   /** Returns the keys that passed only because they are in the trash. */
   async #prove({ signal }: Abortable): Promise<string[]> {
-    const { holdings } = this.#deps
-    this.#pass ??= { slices: holdings.storedKeys(), isDone: false }
+    this.#pass ??= { slices: this.#deps.holdings.storedKeys(), isDone: false }
     const pass = this.#pass
 
+    // First the copies in memory.
     const keysToProve = this.#remaining().keys.filter((key) => this.#needsProof(key))
     const trashKeys = await this.#proveAll(keysToProve, { signal })
     let unprovenCount = keysToProve.filter((key) => this.#needsProof(key)).length
 
+    // Then the dormant ones. Unproven copies stay in memory, so pause the pass when there are too many.
     while (!pass.isDone && unprovenCount < pinLimits.workingMax) {
-      const slice = pass.slices.next()
-      const storedKeys: string[] = slice.done ? [] : slice.value
-      const keys = storedKeys.filter((key) => holdings.isDormant(key) && this.#needsProof(key))
-      for (const key of keys) holdings.load(key)
-      pass.isDone = slice.done === true
+      const keys = this.#loadNextSlice(pass)
+      const provenTrash = await this.#proveAll(keys, { signal })
 
-      trashKeys.push(...(await this.#proveAll(keys, { signal })))
+      trashKeys.push(...provenTrash)
       unprovenCount += keys.filter((key) => this.#needsProof(key)).length
-      for (const key of this.#proven.keys()) if (holdings.isDormant(key)) this.#proven.delete(key)
+      this.#forgetDormantProofs()
     }
     return trashKeys
+  }
+
+  /** Loads the dormant copies of the next slice that need a proof, and returns their keys. */
+  #loadNextSlice(pass: DormantPass): string[] {
+    const { holdings } = this.#deps
+    const slice = pass.slices.next()
+    if (slice.done) {
+      pass.isDone = true
+      return []
+    }
+
+    const keys = slice.value.filter((key) => holdings.isDormant(key) && this.#needsProof(key))
+    for (const key of keys) holdings.load(key)
+    return keys
+  }
+
+  #forgetDormantProofs(): void {
+    for (const key of this.#proven.keys()) {
+      if (this.#deps.holdings.isDormant(key)) this.#proven.delete(key)
+    }
   }
 
   #needsProof(key: string): boolean {

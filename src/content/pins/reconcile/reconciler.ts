@@ -1,9 +1,11 @@
-// Compares the copies on this machine with their records, and executes what decide.ts returns. A copy is checked when a
-// coordinator releases it, when no coordinator has asked for it lately, and after a member was lost. A release message
-// alone deletes nothing. It also writes records for roots that have none, as after an import without a running peer.
-// dormant-copies.ts finds the copies to check among those that are not in memory. A copy is either a *replica*, held
-// for the cluster, or an *own* copy of what was pinned here. An *orphan* is a copy without a record after a long
-// absence.
+// Compares the copies on this machine with their records, and executes what decide.ts returns. A copy is either a
+// *replica*, held for the cluster, or an *own* copy of what was pinned here. An *orphan* is a copy that has no record
+// after this machine's long absence.
+//
+// A copy is checked when a coordinator releases it, when no coordinator has asked for it lately, and after a member was
+// lost. A release message alone deletes nothing. dormant-copies.ts finds the copies to check that are not in memory.
+//
+// This worker also writes records for roots that have none, as after an import without a running peer.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import type { CID } from 'multiformats/cid'
@@ -279,7 +281,7 @@ export class Reconciler extends WakeableWorker {
   }
 
   async #check(check: Check, report: CoordinatorReport | undefined, { signal }: Abortable): Promise<void> {
-    const { holdings, holder, records } = this.#deps
+    const { holdings, records } = this.#deps
     const { key } = check
 
     // Note the local copies before reading the record, so that a copy made later is not judged by an outdated record.
@@ -300,6 +302,18 @@ export class Reconciler extends WakeableWorker {
     if (record.siblings.length === 0) return await this.#checkWithoutRecord(check, copies, record, { signal })
 
     this.orphans.settle(key)
+    await this.#checkAgainstRecord(check, copies, { record, report }, { signal })
+  }
+
+  /** Decides on copies whose record exists, and then publishes or releases them as decided. */
+  async #checkAgainstRecord(
+    check: Check,
+    copies: Copies,
+    { record, report }: { record: ReadRecord; report: CoordinatorReport | undefined },
+    { signal }: Abortable,
+  ): Promise<void> {
+    const { holder, records } = this.#deps
+    const { key } = check
 
     const isRequestedAgain = this.#askedAtMs(copies.replica) !== check.askedAtMs
     const isFull = copies.replica !== undefined && holder.stateOf(copies.replica).isFull
