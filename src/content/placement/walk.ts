@@ -54,89 +54,124 @@ export function orderTokens(zones: Uint16Array, tokens: readonly BigUint64Array[
 /**
  * The first `width` owners (indices of members) of every partition, row by row. There must be at least `width` members.
  */
-export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width: number): Uint16Array {
-  const rows = new Uint16Array(partitionCount * width)
-  // Each list has an extra item as its head. `zoneOrder` is one list of all zones, with the head `zoneCount`.
-  // `memberOrder` has one list for each zone, whose heads are numbered after the members.
-  const zoneOrder = new MoveToFrontLists(zoneCount + 1)
-  const memberOrder = new MoveToFrontLists(zones.length + zoneCount)
-  const headOf = (zone: number) => zones.length + zone
+export function ownerRows(order: TokenOrder, width: number): Uint16Array {
+  const walk = new BackwardWalk(order, width)
 
-  // The step at which each member was last passed. A higher step means nearer to the current position.
-  const passedAt = new Uint32Array(zones.length)
-  let steps = 0
+  // The ring wraps around, so a first lap establishes which members follow the last partition.
+  for (let partition = partitionCount - 1; partition >= 0; partition--) walk.passTokensOf(partition)
+  for (let partition = partitionCount - 1; partition >= 0; partition--) {
+    walk.passTokensOf(partition)
+    walk.fillRow(partition)
+  }
 
-  const passTokensOf = (partition: number) => {
+  return walk.rows
+}
+
+/** A counterclockwise walk around the ring. At each position it knows the clockwise order of zones and members. */
+class BackwardWalk {
+  readonly rows: Uint16Array
+  readonly #order: TokenOrder
+  readonly #width: number
+  /** One list of all zones, nearest first. Its head is the extra item `zoneCount`. */
+  readonly #zoneOrder: MoveToFrontLists
+  /** For each zone, a list of its members, nearest first. The heads are extra items, numbered after the members. */
+  readonly #memberOrder: MoveToFrontLists
+  /** The step at which each member was last passed. A higher step means nearer to the current position. */
+  readonly #passedAt: Uint32Array
+  #stepCount = 0
+  /** The next member of each zone, nearest first. The buffer is reused for all of the thousands of rows. */
+  readonly #round: Uint16Array
+
+  constructor(order: TokenOrder, width: number) {
+    const memberCount = order.zones.length
+    this.rows = new Uint16Array(partitionCount * width)
+    this.#order = order
+    this.#width = width
+    this.#zoneOrder = new MoveToFrontLists(order.zoneCount + 1)
+    this.#memberOrder = new MoveToFrontLists(memberCount + order.zoneCount)
+    this.#passedAt = new Uint32Array(memberCount)
+    this.#round = new Uint16Array(order.zoneCount)
+  }
+
+  /** Walks from the end of a partition to its start. */
+  passTokensOf(partition: number): void {
+    const { zones, zoneCount, ring, starts } = this.#order
+
     for (let at = starts[partition + 1]! - 1; at >= starts[partition]!; at--) {
       const member = ring[at]!
       const zone = zones[member]!
-      zoneOrder.toFront(zone, zoneCount)
-      memberOrder.toFront(member, headOf(zone))
-      steps++
-      passedAt[member] = steps
+      this.#zoneOrder.toFront(zone, zoneCount)
+      this.#memberOrder.toFront(member, this.#headOf(zone))
+      this.#stepCount++
+      this.#passedAt[member] = this.#stepCount
     }
   }
 
-  // The next member of each zone, nearest first. The buffer is reused for all of the thousands of rows.
-  const round = new Uint16Array(zoneCount)
+  /** Writes the owners of a partition, round by round. The walk must be at the partition's start. */
+  fillRow(partition: number): void {
+    let at = partition * this.#width
+    const end = at + this.#width
 
-  /** Fills `round` with the nearest member of each zone, and returns their number. */
-  const firstRound = (): number => {
+    let roundSize = this.#firstRound()
+    while (at < end) {
+      const takenCount = Math.min(roundSize, end - at)
+      for (let index = 0; index < takenCount; index++) this.rows[at + index] = this.#round[index]!
+
+      roundSize = this.#nextRound(at, at + takenCount)
+      at += takenCount
+    }
+  }
+
+  /** Fills `#round` with the nearest member of each zone, and returns their number. */
+  #firstRound(): number {
+    const head = this.#order.zoneCount
+
     let size = 0
-    let zone = zoneOrder.next[zoneCount]!
-    while (zone !== zoneCount && size < width) {
-      round[size] = memberOrder.next[headOf(zone)]!
+    let zone = this.#zoneOrder.next[head]!
+    while (zone !== head && size < this.#width) {
+      this.#round[size] = this.#memberOrder.next[this.#headOf(zone)]!
       size++
-      zone = zoneOrder.next[zone]!
+      zone = this.#zoneOrder.next[zone]!
     }
     return size
   }
 
   /**
-   * Fills `round` with the zones' successors of the members in `rows[from]` to `rows[to - 1]`, and returns their
-   * number.
+   * The previous round is in `rows`, from `start` up to but excluding `end`. For each of its members, this puts the
+   * next member of the same zone into `#round`. Returns their number.
    */
-  const nextRound = (from: number, to: number): number => {
+  #nextRound(start: number, end: number): number {
     let size = 0
-    for (let index = from; index < to; index++) {
-      const member = memberOrder.next[rows[index]!]!
-      const isZoneUsedUp = member >= zones.length
+    for (let index = start; index < end; index++) {
+      const member = this.#memberOrder.next[this.rows[index]!]!
+      const isZoneUsedUp = member >= this.#order.zones.length
       if (isZoneUsedUp) continue
 
-      // Sorted by insertion: rounds are short, and nearly in order already.
-      let place = size
-      while (place > 0 && passedAt[round[place - 1]!]! < passedAt[member]!) {
-        round[place] = round[place - 1]!
-        place--
-      }
-      round[place] = member
+      this.#insertIntoRound(member, size)
       size++
     }
     return size
   }
 
-  const fillRow = (partition: number) => {
-    let at = partition * width
-    const end = at + width
+  /** One step of an insertion sort, which is fast here because rounds are short and nearly in order already. */
+  #insertIntoRound(member: number, roundSize: number): void {
+    const round = this.#round
+    const passedAt = this.#passedAt
 
-    let size = firstRound()
-    while (at < end) {
-      const taken = Math.min(size, end - at)
-      for (let index = 0; index < taken; index++) rows[at + index] = round[index]!
+    let place = roundSize
+    while (place > 0) {
+      const previous = round[place - 1]!
+      if (passedAt[previous]! >= passedAt[member]!) break
 
-      size = nextRound(at, at + taken)
-      at += taken
+      round[place] = previous
+      place--
     }
+    round[place] = member
   }
 
-  // The ring wraps around, so a first lap establishes which members follow the last partition.
-  for (let partition = partitionCount - 1; partition >= 0; partition--) passTokensOf(partition)
-  for (let partition = partitionCount - 1; partition >= 0; partition--) {
-    passTokensOf(partition)
-    fillRow(partition)
+  #headOf(zone: number): number {
+    return this.#order.zones.length + zone
   }
-
-  return rows
 }
 
 /**

@@ -3,6 +3,7 @@
 // by writes, hints and read repair is eventually found. Each step compares with the next live member that offers space.
 
 import { sameBytes } from '../../base/bytes.ts'
+import { chunksOf } from '../../base/parallel.ts'
 import type { Random } from '../../base/random.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
@@ -47,20 +48,10 @@ export class AntiEntropyWorker implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { random, readiness, replica, rings } = this.#deps
+    const { random, readiness } = this.#deps
     const peer = this.#nextPeer()
-    if (peer) {
-      const repairedCount = await this.compareWith(peer, signal)
-      // The comparison succeeded, so both peers agree on the ring. `readiness` tracks whether this store is up to date.
-      const hasNothingToHandOver = replica.digests.held().every((partition) => rings.isOwner(partition))
-      await readiness.met(hasNothingToHandOver)
-      this.#statusText =
-        repairedCount === 0
-          ? `has the same records as ${peer}`
-          : `repaired ${counted(repairedCount, 'partition')} with ${peer}`
-    } else {
-      this.#statusText = 'no other owner is online to compare records with'
-    }
+    if (peer) await this.#compareAndNote(peer, signal)
+    else this.#statusText = 'no other owner is online to compare records with'
 
     if (readiness.isLastOwner) await readiness.met(true)
     await readiness.compared(peer)
@@ -71,6 +62,18 @@ export class AntiEntropyWorker implements Worker {
     return { next: 'later', delayMs, idleMs: times.idlePollMs }
   }
 
+  async #compareAndNote(peer: PeerId, signal: AbortSignal): Promise<void> {
+    const { readiness, replica, rings } = this.#deps
+    const repairedCount = await this.compareWith(peer, signal)
+
+    // The comparison succeeded, so both peers agree on the ring. `readiness` tracks whether this store is up to date.
+    const hasNothingToHandOver = replica.digests.held().every((partition) => rings.isOwner(partition))
+    await readiness.met(hasNothingToHandOver)
+
+    if (repairedCount === 0) this.#statusText = `has the same records as ${peer}`
+    else this.#statusText = `repaired ${counted(repairedCount, 'partition')} with ${peer}`
+  }
+
   /** Synchronizes all partitions shared with a peer, and returns how many differed. Throws like `RecordsClient.ask`. */
   async compareWith(peer: PeerId, signal: AbortSignal): Promise<number> {
     let differing = await this.#differingRanges(peer, [[0, partitionCount]], signal)
@@ -78,8 +81,7 @@ export class AntiEntropyWorker implements Worker {
     while (differing.some(([from, to]) => to - from > 1)) {
       const parts = differing.flatMap(split)
       differing = []
-      for (let start = 0; start < parts.length; start += recordLimits.rangesMax) {
-        const ranges = parts.slice(start, start + recordLimits.rangesMax)
+      for (const ranges of chunksOf(parts, recordLimits.rangesMax)) {
         const found = await this.#differingRanges(peer, ranges, signal)
         differing.push(...found)
       }

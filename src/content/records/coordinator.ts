@@ -149,44 +149,62 @@ export class QuorumCoordinator {
     early?: EarlyCopies,
   ): Promise<Outcome & { holders: Promise<PeerId[]> }> {
     const record: Carried = [key, encodeSet(set)]
-    return await this.#retryOnRingChange(async () => {
-      const { rings, membership, batchedPuts } = this.#deps
-      const fullPlan = planOf(this.#deps, key, asked, { asksAll: true })
-      const isAmongVoters = asked.among === 'voters' && hasNonVoters(rings.view)
-      // Skip former owners: they store nothing new, and the layout already keeps them from agreeing on another value.
-      const plan = { ...fullPlan, groups: fullPlan.groups.slice(0, isAmongVoters ? 2 : 1) }
-
-      const stored = early?.epoch === rings.epoch ? early.stored : undefined
-      let ownPut: Promise<unknown> | undefined
-      const ask = async (peer: PeerId): Promise<Answer> => {
-        const isStored = stored?.get(peer)
-        if (isStored && (await isStored())) return { type: 'kept', news: [], isOwner: true }
-
-        const putting = batchedPuts.put(peer, record)
-        if (peer === membership.self) ownPut = putting.catch(noAnswer)
-        return await putting
-      }
-      const call = this.#newCall(plan, asked, new Map(), ask)
-      const isEnough = await call.run().finally(() => void this.#leaveHints(key, record[1], plan, call))
-
-      // Voters that stored the value early can complete the quorum without this peer. Wait for the local copy too,
-      // because the caller's next plain write replaces only the version stored here.
-      if (ownPut && stored?.size) await abortable(ownPut, asked.signal)
-
-      const awake = currentOwners(plan).filter((peer) => membership.member(peer)?.liveness === 'alive')
-      const wantsSecondCopy = isEnough && isAmongVoters && awake.length > 1
-      if (wantsSecondCopy) await call.untilAnswers(2, strictTimes.secondCopyMs)
-
-      const outcome = { ...this.#outcome(key, plan, call, isEnough), set }
-      if (!isEnough) throw this.#unavailable(plan, outcome, asked, 'write')
-      return { ...outcome, holders: call.drained().then(() => [...call.answers.keys()]) }
-    })
+    return await this.#retryOnRingChange(() => this.#replicateOnce(record, set, asked, early))
   }
 
   /** Throws QUORUM_UNAVAILABLE if the key has fewer owners than the level asks for. */
   requireLevel(key: string, { level = 'quorum' }: Asked): void {
     const owners = this.#deps.rings.owners(partitionOf(key)).length
     if (owners === 0 || needOf(level, owners) === undefined) throw tooFewOwners(level, owners)
+  }
+
+  async #replicateOnce(
+    record: Carried,
+    set: SiblingSet,
+    asked: Asked,
+    early: EarlyCopies | undefined,
+  ): Promise<Outcome & { holders: Promise<PeerId[]> }> {
+    const { rings, membership, batchedPuts } = this.#deps
+    const [key, bytes] = record
+    const { plan, isAmongVoters } = this.#replicationPlan(key, asked)
+
+    const earlyCopies = early?.epoch === rings.epoch ? early.stored : undefined
+    let ownPut: Promise<unknown> | undefined
+    const ask = async (peer: PeerId): Promise<Answer> => {
+      const hasStoredEarly = earlyCopies?.get(peer)
+      if (hasStoredEarly && (await hasStoredEarly())) return { type: 'kept', news: [], isOwner: true }
+
+      const putting = batchedPuts.put(peer, record)
+      if (peer === membership.self) ownPut = putting.catch(noAnswer)
+      return await putting
+    }
+
+    const call = this.#newCall(plan, asked, new Map(), ask)
+    const isEnough = await call.run().finally(() => void this.#leaveHints(key, bytes, plan, call))
+
+    // Voters that stored the value early can complete the quorum without this peer. Wait for the local copy too,
+    // because the caller's next plain write replaces only the version stored here.
+    if (ownPut && earlyCopies?.size) await abortable(ownPut, asked.signal)
+
+    const awake = currentOwners(plan).filter((peer) => membership.member(peer)?.liveness === 'alive')
+    const wantsSecondCopy = isEnough && isAmongVoters && awake.length > 1
+    if (wantsSecondCopy) await call.untilAnswers(2, strictTimes.secondCopyMs)
+
+    const outcome = { ...this.#outcome(key, plan, call, isEnough), set }
+    if (!isEnough) throw this.#unavailable(plan, outcome, asked, 'write')
+    return { ...outcome, holders: call.drained().then(() => [...call.answers.keys()]) }
+  }
+
+  /**
+   * Asks the current owners, and the voters as a second group if the plan is narrowed to them. Former owners are
+   * skipped: they store nothing new, and the layout already keeps them from agreeing on another value.
+   */
+  #replicationPlan(key: string, asked: Asked): { plan: Plan; isAmongVoters: boolean } {
+    const fullPlan = planOf(this.#deps, key, asked, { asksAll: true })
+    const isAmongVoters = asked.among === 'voters' && hasNonVoters(this.#deps.rings.view)
+    const groupCount = isAmongVoters ? 2 : 1
+
+    return { plan: { ...fullPlan, groups: fullPlan.groups.slice(0, groupCount) }, isAmongVoters }
   }
 
   async #readOnce(key: string, asked: Asked, what: 'read' | 'write'): Promise<Outcome> {

@@ -7,6 +7,7 @@
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { chunksOf } from '../../base/parallel.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import type { View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -75,7 +76,6 @@ export class HandOffWorker extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { rings, readiness, membership } = this.#deps
-    const { handOffInFlight, handOffFailuresMax } = recordLimits
     await rings.update()
     // After a long absence (`wasAway`), a new owner would skip the records whose keys it lacks, in case they were
     // removed. The last owner has nobody to compare with, so end that state now, before another owner joins.
@@ -83,15 +83,8 @@ export class HandOffWorker extends WakeableWorker {
 
     const { epoch } = rings
     this.#hasRequestFailed = false
-    let failedCount = 0
-    const partitions = this.toHandOver()
-    for (let start = 0; start < partitions.length && failedCount < handOffFailuresMax; start += handOffInFlight) {
-      if (signal.aborted || rings.epoch !== epoch) return { next: 'now' }
-
-      const batch = partitions.slice(start, start + handOffInFlight)
-      const deleted = await Promise.all(batch.map((partition) => this.#handOver(partition, signal)))
-      failedCount += deleted.filter((isDeleted) => !isDeleted).length
-    }
+    const failedCount = await this.#handOverAll(epoch, signal)
+    if (failedCount === 'interrupted') return { next: 'now' }
 
     // Forget the earlier rings for which enough members have finished.
     if (rings.earlier.length > 0) await rings.settle(await this.#finishedMembers(signal), epoch)
@@ -103,6 +96,24 @@ export class HandOffWorker extends WakeableWorker {
     this.#failedSteps = this.#hasRequestFailed ? this.#failedSteps + 1 : 0
     const retryMs = backOffMs(this.#failedSteps, { firstMs: recordTimes.handOffRetryMs, mostMs: retryMostMs })
     return { next: 'later', delayMs: this.#isBusy ? retryMs : recordTimes.handOffPollMs }
+  }
+
+  /**
+   * Hands over the partitions in batches, until too many have failed, and returns how many have. It is interrupted by
+   * `signal`, and if the ring no longer has `epoch`.
+   */
+  async #handOverAll(epoch: string, signal: AbortSignal): Promise<number | 'interrupted'> {
+    let failedCount = 0
+
+    for (const batch of chunksOf(this.toHandOver(), recordLimits.handOffInFlight)) {
+      if (signal.aborted || this.#deps.rings.epoch !== epoch) return 'interrupted'
+
+      const deleted = await Promise.all(batch.map((partition) => this.#handOver(partition, signal)))
+      failedCount += deleted.filter((isDeleted) => !isDeleted).length
+      if (failedCount >= recordLimits.handOffFailuresMax) break
+    }
+
+    return failedCount
   }
 
   /** Sends a partition to its owners. Returns true if it was then deleted here. */

@@ -81,16 +81,25 @@ export async function listRecords(
   const listed: Listed = { entries, next, unreached }
   if (options.withCopies) listed.copies = copiesIn(latest, sets)
 
+  const doubt = doubtOfListing(deps, prefix, { pages: latest, unreached, isSteady })
+  return doubt ? new Inconclusive(listed, doubt) : listed
+}
+
+/** An error that says why keys may be missing from the list; undefined if the list is complete. */
+function doubtOfListing(
+  deps: ListingDeps,
+  prefix: string,
+  { pages, unreached, isSteady }: { pages: readonly Page[]; unreached: readonly PeerId[]; isSteady: boolean },
+): ReturnType<SilenceJudge['doubt']> {
   const subject = subjects.get(prefix.split('/')[0]!) ?? 'records'
   const unknown = `the list of ${subject} may be incomplete`
   if (!isSteady) {
     const sentence = `${unknown}: members are joining or leaving the cluster; try again`
-    return new Inconclusive(listed, new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true }))
+    return new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
   }
 
-  // An error if the members that did not answer could have keys that all the others lack.
-  const doubt = deps.silence.doubt(attendanceIn(deps, latest, unreached), { unknown, prefix })
-  return doubt ? new Inconclusive(listed, doubt) : listed
+  // The members that did not answer could have keys that all the others lack.
+  return deps.silence.doubt(attendanceIn(deps, pages, unreached), { unknown, prefix })
 }
 
 /** The lowest key at which a member's page was cut off; undefined if none was. */

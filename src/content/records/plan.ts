@@ -60,15 +60,24 @@ export function planOf(
     ...earlier.map((each) => earlierGroup(each, level)),
   ]
 
-  let standIns: PeerId[] = []
-  if (!isStrict && !narrowed) {
-    standIns = rings.standIns(partition).filter((peer) => livenessOf(peer) === 'alive')
-    // This peer is the stand-in of last resort, unless it is leaving and the write would be lost with it.
-    const isIncluded = owners.includes(membership.self) || standIns.includes(membership.self)
-    if (asksAll && !isIncluded && rings.stays) standIns.push(membership.self)
-  }
+  const usesStandIns = !isStrict && !narrowed
+  const standIns = usesStandIns ? standInsOf(deps, partition, { owners, asksAll, livenessOf }) : []
 
   return { groups, standIns, asksAll, isPatient: isStrict || level !== undefined, livenessOf }
+}
+
+function standInsOf(
+  { membership, rings }: PlanDeps,
+  partition: number,
+  { owners, asksAll, livenessOf }: { owners: readonly PeerId[] } & Pick<Plan, 'asksAll' | 'livenessOf'>,
+): PeerId[] {
+  const standIns = rings.standIns(partition).filter((peer) => livenessOf(peer) === 'alive')
+
+  // This peer is the stand-in of last resort, unless it is leaving and the write would be lost with it.
+  const isIncluded = owners.includes(membership.self) || standIns.includes(membership.self)
+  if (asksAll && !isIncluded && rings.stays) standIns.push(membership.self)
+
+  return standIns
 }
 
 /** Throws QUORUM_UNAVAILABLE if there are fewer owners than the level asks for. */

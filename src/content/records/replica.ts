@@ -294,16 +294,13 @@ export class Replica {
     key: string,
     missing: readonly PeerId[],
     decide: (set: SiblingSet, partition: number) => SiblingSet | Promise<SiblingSet>,
-    { onDecided, onLost, vote }: ChangeOptions = {},
+    options: ChangeOptions = {},
   ): Promise<Stored> {
     const partition = partitionOf(key)
     const wasOwner = this.#deps.rings.isOwner(partition)
     return this.exclusively(key, async () => {
       const rows = this.#rows(partition, key)
-      // Store an owner's copy if this peer was an owner when the change was queued, even if the ring has changed since.
-      // Also do so instead of creating a stand-in's copy without a hint: that would stay here forever, whereas hand-off
-      // moves an owner's copy.
-      const isOwner = wasOwner || (missing.length === 0 && !rows.stoodIn)
+      const isOwner = storesAsOwner(rows, { wasOwner, hasHints: missing.length > 0 })
 
       const before = this.#setOf(key, rows)
       const set = await decide(before, partition)
@@ -311,29 +308,42 @@ export class Replica {
       if (set === emptySet) return { set, bytes }
       if (!isOwner && !rows.stoodIn) this.#requireStandInRoom()
 
-      const old = isOwner ? rows.owned : rows.stoodIn
-      const isChanged = !old || !sameBytes(old, bytes)
-      const operations = this.hints.operations(key, missing)
-      if (vote) operations.push(vote)
-      if (isChanged) operations.push(...this.#storeOperations({ key, partition, before, set, bytes, isOwner }, rows))
-      if (isOwner && rows.stoodIn) operations.push({ delete: rowOf(kinds.stoodIn, partition, key) })
-      if (operations.length === 0) return { set, bytes }
-
-      const writing = this.#deps.table.write(operations)
-      onDecided?.(bytes)
-      // Report a failed commit before the next change of this key takes a dot.
-      await writing.catch((error) => {
-        onLost?.()
-        throw error
-      })
-
-      this.hints.note(key, missing)
-      this.nameTargets.replace(key, before, set)
-      if (isOwner) this.#stoodInKeys.delete(key)
-      else this.#stoodInKeys.add(key)
-      if (isChanged) this.onChange(key, set, rows.owned && before)
-      return { set, bytes }
+      const update = { key, partition, before, set, bytes, isOwner }
+      return await this.#commit(update, rows, missing, options)
     })
+  }
+
+  /** Writes an update together with its hints and vote. Once that is durable, it updates the state in memory. */
+  async #commit(
+    update: Update,
+    rows: Rows,
+    missing: readonly PeerId[],
+    { onDecided, onLost, vote }: ChangeOptions,
+  ): Promise<Stored> {
+    const { key, partition, before, set, bytes, isOwner } = update
+    const old = isOwner ? rows.owned : rows.stoodIn
+    const isChanged = !old || !sameBytes(old, bytes)
+
+    const operations = this.hints.operations(key, missing)
+    if (vote) operations.push(vote)
+    if (isChanged) operations.push(...this.#storeOperations(update, rows))
+    if (isOwner && rows.stoodIn) operations.push({ delete: rowOf(kinds.stoodIn, partition, key) })
+    if (operations.length === 0) return { set, bytes }
+
+    const writing = this.#deps.table.write(operations)
+    onDecided?.(bytes)
+    // Report a failed commit before the next change of this key takes a dot.
+    await writing.catch((error) => {
+      onLost?.()
+      throw error
+    })
+
+    this.hints.note(key, missing)
+    this.nameTargets.replace(key, before, set)
+    if (isOwner) this.#stoodInKeys.delete(key)
+    else this.#stoodInKeys.add(key)
+    if (isChanged) this.onChange(key, set, rows.owned && before)
+    return { set, bytes }
   }
 
   #rows(partition: number, key: string): Rows {
@@ -406,6 +416,15 @@ export class Replica {
     if (!this.ownedBytesOf(key)) operations.push({ delete: indexRow(key) })
     return operations
   }
+}
+
+/** True if a change is stored as an owner's copy, and false if as a stand-in's. */
+function storesAsOwner(rows: Rows, { wasOwner, hasHints }: { wasOwner: boolean; hasHints: boolean }): boolean {
+  // This peer was an owner when the change was queued. That counts even if the ring has changed since.
+  if (wasOwner) return true
+
+  // A new stand-in's copy without a hint would stay here forever, whereas hand-off moves an owner's copy.
+  return !hasHints && !rows.stoodIn
 }
 
 /** Deletes an owner's copy with its auxiliary rows. */

@@ -57,18 +57,7 @@ export async function sendPartition(
     if (!other || !sameBytes(other, hash)) differing.push(key)
   }
 
-  // With `known`, the peer accepts only keys that it already has, in case the others were removed. Exempt records with
-  // a hint: they may be missing there only because they have not been delivered yet.
-  const isUnconditional = (key: string) => !known || deps.replica.hints.ownersOf(key) !== undefined
-  const requestsFor = (keys: readonly string[], { known }: { known: boolean }): Put[] => {
-    const messages = batches(keys, (key) => deps.replica.ownedBytesOf(key))
-    return Array.from(messages, (records) => ({ type: 'put', records, missing: [], tells: true, known }))
-  }
-  const unconditional = differing.filter(isUnconditional)
-  const onlyIfKnown = differing.filter((key) => !isUnconditional(key))
-  const requests = [...requestsFor(unconditional, { known: false }), ...requestsFor(onlyIfKnown, { known: true })]
-
-  for (const request of requests) {
+  for (const request of putRequestsFor(deps.replica, differing, { known })) {
     const answer = expect(await deps.peers.ask(peer, request, options), 'kept')
     // A peer that is not an owner stores nothing. The ring has changed, and the worker's next step plans again.
     if (!answer.isOwner) throw invalid('an answer from a peer that does not own the partition')
@@ -76,6 +65,23 @@ export async function sendPartition(
   }
 
   return theirHashes
+}
+
+/**
+ * With `known`, the peer accepts only keys that it already has, in case the others were removed. Records with a hint
+ * are exempt: they may be missing there only because they have not been delivered yet.
+ */
+function putRequestsFor(replica: Replica, keys: readonly string[], { known }: { known: boolean }): Put[] {
+  const isUnconditional = (key: string) => !known || replica.hints.ownersOf(key) !== undefined
+  const unconditional = keys.filter(isUnconditional)
+  const onlyIfKnown = keys.filter((key) => !isUnconditional(key))
+
+  return [...putsOf(replica, unconditional, { known: false }), ...putsOf(replica, onlyIfKnown, { known: true })]
+}
+
+function putsOf(replica: Replica, keys: readonly string[], { known }: { known: boolean }): Put[] {
+  const messages = batches(keys, (key) => replica.ownedBytesOf(key))
+  return Array.from(messages, (records) => ({ type: 'put', records, missing: [], tells: true, known }))
 }
 
 /** Sends and fetches records until both peers have the merged partition. */

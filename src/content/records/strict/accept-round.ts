@@ -45,14 +45,18 @@ export class AcceptRounds {
 
     // For each voter that got the deciding proposal, a function that says whether its replica now has the value.
     const stored = new Map<PeerId, () => Promise<boolean>>()
-    const ask: AskVoter = async (peer, options) => {
-      const isOwn = ownVote && peer === membership.self
-      const followsOwnVote = !isOwn && hasVoted && (await hasVoted)
-      const request = followsOwnVote ? decidingProposal : firstProposal
-      const answering = isOwn ? ownVote : peers.ask(peer, request, options)
+    const send = (peer: PeerId, isDeciding: boolean, options: { timeoutMs: number }): Promise<Answer> => {
+      const request = isDeciding ? decidingProposal : firstProposal
+      const answering = ownVote && peer === membership.self ? ownVote : peers.ask(peer, request, options)
       if (request === decidingProposal) stored.set(peer, () => isStored(answering))
+      return answering
+    }
 
-      const answer = await answering
+    const ask: AskVoter = async (peer, options) => {
+      let followsOwnVote = false
+      if (hasVoted && peer !== membership.self) followsOwnVote = await hasVoted
+
+      const answer = await send(peer, followsOwnVote, options)
       if (answer.type === 'rejected') onRejected()
       return answer.type === 'chosen' ? { type: 'done', isDone: true } : answer
     }

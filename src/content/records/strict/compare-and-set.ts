@@ -90,6 +90,18 @@ interface Operation {
   defeated?: Prepared
 }
 
+/** What the prepare round of a ballot has established, and the step that its accept round proposes. */
+interface Proposal {
+  layout: Layout
+  quorum: Quorum
+  ballot: Ballot
+  /** Set if the ballot was promised earlier, so that the prepare round was skipped. */
+  prepared: Prepared | undefined
+  observed: Observed
+  step: Step
+  isFinal: boolean
+}
+
 export class Proposer {
   readonly #deps: ProposerDeps
   readonly #turns = new TurnsByKey<string>()
@@ -114,7 +126,7 @@ export class Proposer {
     signal: AbortSignal | undefined,
     { isUnanimous = false } = {},
   ): Promise<Chosen> {
-    const { layouts, clock, random } = this.#deps
+    const { layouts, clock } = this.#deps
     const operation: Operation = {
       key,
       change,
@@ -131,30 +143,36 @@ export class Proposer {
       if (observed?.isChosen) return { ...observed, result: observed.value, need: this.#quorumOf(layout, key).need }
     }
 
-    return await this.#turns.run(key, async () => {
-      for (let attempt = 0; clock.monotonicMs() < operation.deadlineMs; attempt++) {
-        // The first two attempts start at once, and later ones after a growing random pause.
-        const waitMs = recordTimes.ballotWaitMs * Math.min(attempt - 1, recordLimits.ballotsMax)
-        if (waitMs > 0) await sleep(clock, waitMs * random.unit(), signal)
-
-        signal?.throwIfAborted()
-        const chosen = await this.#attempt(operation, layouts.current!)
-        if (chosen) return chosen
-      }
-
-      const sentence = `the owners of '${shownKey(key)}' did not agree in time, so a write may or may not have happened; read it and try again`
-      throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
-    })
+    return await this.#turns.run(key, () => this.#attemptUntilChosen(operation))
   }
 
-  /** One ballot. Undefined if it was lost to another proposer or to a new layout. */
+  async #attemptUntilChosen(operation: Operation): Promise<Chosen> {
+    const { layouts, clock, random } = this.#deps
+    const { key, signal, deadlineMs } = operation
+
+    for (let attempt = 0; clock.monotonicMs() < deadlineMs; attempt++) {
+      // The first two attempts start at once, and later ones after a growing random pause.
+      const waitMs = recordTimes.ballotWaitMs * Math.min(attempt - 1, recordLimits.ballotsMax)
+      if (waitMs > 0) await sleep(clock, waitMs * random.unit(), signal)
+
+      signal?.throwIfAborted()
+      const chosen = await this.#attempt(operation, layouts.current!)
+      if (chosen) return chosen
+    }
+
+    const sentence = `the owners of '${shownKey(key)}' did not agree in time, so a write may or may not have happened; read it and try again`
+    throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
+  }
+
+  /**
+   * One ballot: learns the current value, applies the change to it, and has the result accepted. Undefined if the
+   * ballot was lost to another proposer or to a new layout.
+   */
   async #attempt(operation: Operation, layout: Layout): Promise<Chosen | undefined> {
-    const { key, change, signal, isUnanimous } = operation
-    const { clock } = this.#deps
+    const { key, change, isUnanimous } = operation
     // Retry a unanimous ballot after the transition. Until then, the previous owners keep votes that it cannot replace.
     if (isUnanimous && layout.previous) return undefined
 
-    const stamp = stampOf(layout)
     const quorum = this.#quorumOf(layout, key)
     const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
 
@@ -173,19 +191,21 @@ export class Proposer {
     // proposal of the change could still be chosen later, which only choosing a higher ballot prevents.
     if (observed.isChosen && !change?.wasProposed && !isUnanimous) return { ...observed, ...step, need: quorum.need }
 
-    const request: Request = {
-      type: 'propose',
-      stamp,
-      key,
-      ballot,
-      set: encodeSet(step.value),
-      isUnprepared: !!prepared,
-      decidesIn: undefined,
-    }
-    const asked = this.#votersToAsk(quorum, { isUnanimous, isFinal })
+    return await this.#propose(operation, { layout, quorum, ballot, prepared, observed, step, isFinal })
+  }
+
+  /** The accept round. Undefined if it was lost. */
+  async #propose(operation: Operation, proposal: Proposal): Promise<Chosen | undefined> {
+    const { change, signal, isUnanimous } = operation
+    const { layout, quorum, prepared, step, isFinal } = proposal
+
+    // The change keeps count of the voters that may have accepted it: all that are asked, less those that reject it.
     const countVotes = (count: number): void => {
       if (change && !(step.result instanceof RecordsError)) change.possibleVotes += count
     }
+
+    const request = requestFor(operation.key, proposal)
+    const asked = this.#votersToAsk(quorum, { isUnanimous, isFinal })
     countVotes(asked.owners.length)
     const accepted = await this.#accepting.run(asked, request, { signal, isFinal, onRejected: () => countVotes(-1) })
 
@@ -193,16 +213,16 @@ export class Proposer {
     if (prepared && isDefeated) operation.defeated = prepared
     if (!this.#isWon(operation, layout, accepted)) return undefined
 
-    this.#prepared.set(key, { stamp, ballot: successor(ballot), value: step.value, atMs: clock.monotonicMs() })
-    const isPublished = observed.isPublished && step.value === value
-    return {
-      ...step,
-      isPublished,
-      voters: [...accepted.answers.keys()],
-      need: quorum.need,
-      early: accepted.early,
-      isFinal,
-    }
+    this.#keepPrepared(operation.key, proposal)
+    const isPublished = proposal.observed.isPublished && step.value === proposal.observed.value
+    const voters = [...accepted.answers.keys()]
+    return { ...step, isPublished, voters, need: quorum.need, early: accepted.early, isFinal }
+  }
+
+  /** Voters that accept a ballot also promise its successor. Keeps that for the key's next write. */
+  #keepPrepared(key: string, { layout, ballot, step }: Proposal): void {
+    const atMs = this.#deps.clock.monotonicMs()
+    this.#prepared.set(key, { stamp: stampOf(layout), ballot: successor(ballot), value: step.value, atMs })
   }
 
   /** Advances the operation's round past the last one known here, and past its successor, which is promised with it. */
@@ -241,11 +261,7 @@ export class Proposer {
     const { rules, verifier } = this.#deps
     const { key, signal, defeated } = operation
     const quorum = this.#quorumOf(layout, key)
-    const quorums = [quorum]
-    if (layout.previous) {
-      const previousOwners = ownersOf(layout.previous, partitionOf(key))
-      quorums.push({ ...blocking(previousOwners), voters: layout.previous })
-    }
+    const quorums = [quorum, ...previousQuorums(layout, key)]
 
     const stamp = stampOf(layout)
     const queried = await vote(this.#deps, quorums, { type: 'query', stamp, key, ballot }, 'register', signal)
@@ -328,6 +344,26 @@ export class Proposer {
     const what = operation.change ? 'write' : 'read'
     const sentence = `this ${what} ${counts}${doubt}; ${advice}${alternative}`
     throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
+  }
+}
+
+/** During a transition, the quorum of the key's previous owners. Otherwise there is none. */
+function previousQuorums({ previous }: Layout, key: string): Quorum[] {
+  if (!previous) return []
+
+  const previousOwners = ownersOf(previous, partitionOf(key))
+  return [{ ...blocking(previousOwners), voters: previous }]
+}
+
+function requestFor(key: string, { layout, ballot, step, prepared }: Proposal): Request & { type: 'propose' } {
+  return {
+    type: 'propose',
+    stamp: stampOf(layout),
+    key,
+    ballot,
+    set: encodeSet(step.value),
+    isUnprepared: prepared !== undefined,
+    decidesIn: undefined,
   }
 }
 

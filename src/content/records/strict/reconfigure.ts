@@ -8,6 +8,7 @@ import { sleep } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import type { Random } from '../../../base/random.ts'
+import type { RingMember } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { RecordsError } from '../errors.ts'
 import { strictLimits, strictTimes } from '../limits.ts'
@@ -44,6 +45,8 @@ export interface ReconfigureDeps extends VoteDeps, SalvageDeps {
 
 /** Why the layout cannot follow the member list: too many voters are unreachable, or are lost for good. */
 export type Obstacle = 'unreachable' | 'lost'
+
+type Status = Answer & { type: 'status' }
 
 interface Survey {
   layout: Layout | undefined
@@ -93,8 +96,13 @@ export class Reconfigurer {
       const survey = await this.#survey()
       const { layout, older, answered } = survey
       if (isStrict) requireAllUpgraded(survey)
+
+      // While some members are too old for layouts, there is no policy to remove.
       if (!layout && !isStrict && older.length > 0) return []
-      if (!layout || !canReach({ ...layout, previous: null }, layout.voters, answered)) break
+
+      // A transition does not matter here, since the current voters alone choose the next layout.
+      const hasMajority = layout !== undefined && canReach({ ...layout, previous: null }, layout.voters, answered)
+      if (!hasMajority) break
 
       const policies = withPolicy(layout, prefix, isStrict)
       if (policies.length > strictLimits.policiesMax)
@@ -265,34 +273,34 @@ export class Reconfigurer {
 
   async #survey(): Promise<Survey> {
     const { layouts, membership } = this.#deps
-    const statuses = new Map<PeerId, Answer & { type: 'status' }>()
+    const statuses = new Map<PeerId, Status>()
     const answers = await this.#askAll({ type: 'status' })
     for (const [peer, answer] of answers) {
       if (answer.type === 'status') statuses.set(peer, answer)
     }
 
     const layout = layouts.current
-    // Without a layout, only other members can tell which version an unreachable member runs.
-    if (!layout) {
-      const reported = [...statuses.values()].flatMap(({ older }) => older)
-      for (const peer of reported) {
-        if (!statuses.has(peer) && !seemsUp(membership, peer)) layouts.noteRelease(peer, true)
-      }
-    }
+    if (!layout) this.#noteReportedOlder(statuses)
     const older = layouts.older().filter((peer) => !statuses.has(peer))
 
     const members = electorateOf(membership.view()).members.filter(({ peer }) => !older.includes(peer))
-    const target: Voter[] = []
-    for (const { sleeps: _, ...member } of members) {
-      const known = statuses.get(member.peer) ?? layout?.voters.find(({ peer }) => peer === member.peer)
-      if (known) target.push({ ...member, id: known.id, copies: known.copies })
-    }
+    const target = votersAmong(members, statuses, layout)
 
     const answered = ({ peer, id }: Voter): boolean => statuses.get(peer)?.id === id
     const exists = (voter: Voter): boolean =>
       statuses.has(voter.peer) ? answered(voter) : isMember(membership, voter.peer)
     const silent = members.map(({ peer }) => peer).filter((peer) => !statuses.has(peer))
     return { layout, target, older, silent, present: [...statuses.keys()], answered, exists }
+  }
+
+  /** Without a layout, only other members can tell that an unreachable member runs an older version. */
+  #noteReportedOlder(statuses: ReadonlyMap<PeerId, Status>): void {
+    const { layouts, membership } = this.#deps
+    const reported = [...statuses.values()].flatMap(({ older }) => older)
+
+    for (const peer of reported) {
+      if (!statuses.has(peer) && !seemsUp(membership, peer)) layouts.noteRelease(peer, true)
+    }
   }
 
   async #askAll(request: Request): Promise<Map<PeerId, Answer>> {
@@ -311,6 +319,20 @@ export class Reconfigurer {
     })
     return answers
   }
+}
+
+/** The members as voters. A silent member keeps its ID from the layout, and is left out if the layout lacks it. */
+function votersAmong(
+  members: readonly RingMember[],
+  statuses: ReadonlyMap<PeerId, Status>,
+  layout: Layout | undefined,
+): Voter[] {
+  const voters: Voter[] = []
+  for (const { sleeps: _, ...member } of members) {
+    const identity = statuses.get(member.peer) ?? layout?.voters.find(({ peer }) => peer === member.peer)
+    if (identity) voters.push({ ...member, id: identity.id, copies: identity.copies })
+  }
+  return voters
 }
 
 /** Throws unless every member is known to support layouts. */
