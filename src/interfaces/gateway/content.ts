@@ -45,13 +45,17 @@ export async function replyTo(originalContext: RequestContext, ref: Ref): Promis
         : await context.ways.resolve(context, ref)
     return await replyWith(context, target, pathBlocks, ref.path.at(-1))
   } catch (error) {
-    const { origin, format } = context.asked
-    // A site with its own origin can handle missing paths in its `_redirects` file.
-    const isMissing = codeOf(error) === 'PATH_NOT_FOUND' && origin !== undefined && format === undefined
-    const redirectsReply = isMissing && (await siteReply(context, ref, fileAt))
+    if (!mayApplyRedirects(context, error)) throw error
+
+    const redirectsReply = await siteReply(context, ref, fileAt)
     if (redirectsReply) return redirectsReply
     throw error
   }
+}
+
+/** A site with its own origin can handle missing paths in its `_redirects` file. */
+function mayApplyRedirects({ asked }: RequestContext, error: unknown): boolean {
+  return codeOf(error) === 'PATH_NOT_FOUND' && asked.origin !== undefined && asked.format === undefined
 }
 
 async function replyWith(
@@ -171,7 +175,7 @@ async function fileAt(context: RequestContext, ref: Ref): Promise<Reply> {
 
 /** `target` is what the path leads to: `file` itself, or the directory that has `file` as its index.html. */
 async function fileReply(context: RequestContext, target: Resolved, file: Resolved, name: string): Promise<Reply> {
-  const { signal, asked } = context
+  const { asked } = context
   const node = unixfsOf(file.block)
   if (node.type === 'directory' || node.type === 'shard') throw new Refused(404, `${file.cid} is a directory`)
   if (node.type === 'node')
@@ -182,12 +186,30 @@ async function fileReply(context: RequestContext, target: Resolved, file: Resolv
 
   const inlineContent = inlineContentOf(node)
   const firstBlocks = new FirstBlocksCache(context.content, file.block)
-  const type =
-    node.type === 'symlink'
-      ? 'inode/symlink'
-      : await typeOf(context, file, { whole: inlineContent, firstBlocks }, asked.filename ?? name)
+  let type = 'inode/symlink'
+  if (node.type !== 'symlink')
+    type = await typeOf(context, file, { whole: inlineContent, firstBlocks }, asked.filename ?? name)
+
   const wantsOtherFormat = asked.format && !asked.isLenient && type !== mediaTypes[asked.format]
   if (wantsOtherFormat) throw otherFormat(asked, `${file.cid} is a file (${type})`)
+
+  return fileContentReply(context, target, { file, type, inlineContent, firstBlocks })
+}
+
+interface OpenedFile {
+  file: Resolved
+  /** The media type. */
+  type: string
+  /** The whole content, if it is in the root block. */
+  inlineContent: Uint8Array | undefined
+  /** Has the blocks that were read to detect the media type. */
+  firstBlocks: FirstBlocksCache
+}
+
+/** Replies with the file's bytes or the requested range of them, unless the client has them already. */
+function fileContentReply(context: RequestContext, target: Resolved, opened: OpenedFile): Reply {
+  const { signal, asked } = context
+  const { file, type, inlineContent, firstBlocks } = opened
 
   return conditionalReply(context, target, { etag: `"${target.cid}"`, type }, (headers) => {
     // Content that can run scripts is sandboxed unless it has its own origin. Otherwise it could read other pages.

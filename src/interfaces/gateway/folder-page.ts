@@ -47,17 +47,17 @@ export async function* folderPage({
   contentLink,
   entries,
 }: FolderPage): AsyncGenerator<string> {
-  const crumbs = way.map(({ name, href }) => `<a href="${escaped(href)}">${escaped(name)}</a>`).join('/')
-  const archive = `<a class="all" href="${escaped(base)}/?format=tar">Save all</a>`
-  yield `${pageHead(title, style)}<header><h1>${escaped(title)}</h1>${archive}</header><p>Index of ${escaped(above)}${crumbs}</p><ul>\n`
-  if (way.length > 1) yield `<li><i>↩</i><a href="${escaped(base)}/..">..</a></li>\n`
+  yield headingOf({ title, above, way, base })
+  const hasParent = way.length > 1
+  if (hasParent) yield `<li><i>↩</i><a href="${escaped(base)}/..">..</a></li>\n`
 
   let count = 0
   let lines = ''
   for await (const entry of inOrder(entries)) {
     count++
     // Later rows omit the CID link, to limit the size of a page that may have a hundred thousand rows.
-    lines += lineOf(entry, base, count > gatewayLimits.folderPageSorted ? undefined : contentLink)
+    const showsCid = count <= gatewayLimits.folderPageSorted
+    lines += lineOf(entry, base, showsCid ? contentLink : undefined)
 
     if (lines.length < pieceCharacters) continue
     yield lines
@@ -65,6 +65,15 @@ export async function* folderPage({
   }
 
   yield `${lines}</ul><p>${totalText(count)}</p></body></html>\n`
+}
+
+/** The page up to the start of its list: the title, a button that downloads everything, and the breadcrumbs. */
+function headingOf({ title, above, way, base }: Omit<FolderPage, 'entries'>): string {
+  const archiveLink = `<a class="all" href="${escaped(base)}/?format=tar">Save all</a>`
+  const header = `<header><h1>${escaped(title)}</h1>${archiveLink}</header>`
+  const breadcrumbs = way.map(({ name, href }) => `<a href="${escaped(href)}">${escaped(name)}</a>`).join('/')
+
+  return `${pageHead(title, style)}${header}<p>Index of ${escaped(above)}${breadcrumbs}</p><ul>\n`
 }
 
 function totalText(count: number): string {

@@ -40,20 +40,32 @@ export interface Address {
  * The subdomain URL to redirect to, or undefined to serve the request here. Throws Refused if the CID or name is too
  * long for a DNS label.
  */
-export function subdomainRedirectOf(asked: ContentRequest, { protocol, host, url }: Address): string | undefined {
-  const { kind, names, format, origin } = asked
+export function subdomainRedirectOf(asked: ContentRequest, address: Address): string | undefined {
+  const { kind, origin } = asked
   if (kind === 'name') return undefined
+  if (!origin) return redirectFromPath(asked, address)
 
-  if (origin?.site !== undefined) {
-    const label = labelOf(asked)
-    // Redirect to the canonical encoding of an IPNS key, because each encoding would be a separate origin.
-    const isCanonical = kind === 'ipfs' || names[0]!.includes('.') || label === names[0]
-    return isCanonical ? undefined : `${protocol}://${label}.${kind}.${origin.site}${url}`
-  }
+  // A DNSLink site keeps its own host name.
+  if (origin.site === undefined) return undefined
+  return redirectToCanonical(asked, origin.site, address)
+}
 
+/** Redirects a subdomain to the canonical encoding of its IPNS key, because each encoding is a separate origin. */
+function redirectToCanonical(asked: ContentRequest, site: string, { protocol, url }: Address): string | undefined {
+  const label = labelOf(asked)
+  const rootName = asked.names[0]!
+
+  const isIpnsKey = asked.kind === 'ipns' && !rootName.includes('.')
+  if (!isIpnsKey || label === rootName) return undefined
+  return `${protocol}://${label}.${asked.kind}.${site}${url}`
+}
+
+/** Redirects `localhost/ipfs/CID/a` to `CID.ipfs.localhost/a`. */
+function redirectFromPath(asked: ContentRequest, { protocol, host, url }: Address): string | undefined {
+  const { kind, format } = asked
   const isVerifiable = format === 'raw' || format === 'car' || format === 'ipns-record'
   const isLocalhost = /^localhost(:\d+)?$/i.test(host)
-  if (origin || isVerifiable || !isLocalhost) return undefined
+  if (isVerifiable || !isLocalhost) return undefined
 
   // Drop `/ipfs/CID` from the path, since the subdomain now says that.
   const rest = url.replace(/^\/ip[fn]s\/[^/?]*\/*/, '/')

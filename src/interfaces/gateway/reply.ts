@@ -131,17 +131,22 @@ export function ranged(
   sizeBytes: number,
   read: (bytes: Bytes) => Body,
 ): Reply {
+  // With If-Range, the client wants the range only if the content still has that ETag, and otherwise everything.
   const isUnchanged = request['if-range'] === undefined || request['if-range'] === headers.etag
   const range = isUnchanged ? rangeOf(request.range as string | undefined, sizeBytes) : undefined
   if (range === 'none') return { status: 416, headers: { 'content-range': `bytes */${sizeBytes}` } }
 
-  const bytes = range ?? { offset: 0, length: sizeBytes }
-  const rangeHeader = range && {
-    'content-range': `bytes ${range.offset}-${range.offset + range.length - 1}/${sizeBytes}`,
+  const commonHeaders = { ...headers, 'accept-ranges': 'bytes' }
+  if (!range) {
+    const body = read({ offset: 0, length: sizeBytes })
+    return { status: 200, headers: { ...commonHeaders, 'content-length': sizeBytes }, body }
   }
+
+  const lastByte = range.offset + range.length - 1
+  const contentRange = `bytes ${range.offset}-${lastByte}/${sizeBytes}`
   return {
-    status: range ? 206 : 200,
-    headers: { ...headers, 'accept-ranges': 'bytes', 'content-length': bytes.length, ...rangeHeader },
-    body: read(bytes),
+    status: 206,
+    headers: { ...commonHeaders, 'content-length': range.length, 'content-range': contentRange },
+    body: read(range),
   }
 }

@@ -94,17 +94,25 @@ const noFormat = { format: undefined, isLenient: false, parameters: new Map<stri
 
 /** `?format=` takes precedence over the Accept header. */
 function formatOf(wanted: string | null, accept: string): Pick<ContentRequest, 'format' | 'isLenient' | 'parameters'> {
-  if (wanted === null && !/application\//i.test(accept)) return noFormat
+  if (wanted === null) return formatInAccept(accept)
 
-  const accepted = accept.split(',').map(acceptedOf)
-  const format = wanted === null ? accepted.find((range) => range.format)?.format : formatNamed(wanted)
-  const range = format && accepted.find((candidate) => candidate.format === format)
+  // The parameters, such as a CAR's version, can still come from the Accept header.
+  const format = formatNamed(wanted)
+  const ranges = accept.split(',').map(acceptedOf)
+  const range = ranges.find((candidate) => candidate.format === format)
 
-  return {
-    format,
-    isLenient: wanted === null && (format === 'json' || format === 'cbor'),
-    parameters: range?.parameters ?? new Map(),
-  }
+  return { format, isLenient: false, parameters: range?.parameters ?? new Map() }
+}
+
+/** The first format of `mediaTypes` that the Accept header lists, if any. */
+function formatInAccept(accept: string): Pick<ContentRequest, 'format' | 'isLenient' | 'parameters'> {
+  if (!/application\//i.test(accept)) return noFormat
+
+  const ranges = accept.split(',').map(acceptedOf)
+  const range = ranges.find((candidate) => candidate.format !== undefined)
+  const format = range?.format
+
+  return { format, isLenient: format === 'json' || format === 'cbor', parameters: range?.parameters ?? new Map() }
 }
 
 /** Parses one media range of an Accept header. `format` is undefined for a type that is not in `mediaTypes`. */

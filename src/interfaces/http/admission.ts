@@ -1,7 +1,12 @@
-// Keeps a burst of new connections from getting stuck in the kernel's queue. Node.js accepts one socket in each turn of
-// its event loop. On a busy peer the turns are long, so clients would wait in that queue, where backlog.ts cannot
-// refuse them and health probes time out. While sockets keep arriving, requests are therefore held back briefly, which
-// keeps the turns short. If the queue does not drain even so, new connections are refused until it has.
+// Keeps a burst of new connections from getting stuck in the kernel's queue.
+//
+// Node.js accepts one socket in each turn of its event loop. On a busy peer the turns are long, so clients would wait
+// in that queue, where backlog.ts cannot refuse them and health probes time out.
+//
+// The queue cannot be read, so it is inferred from a *streak*: successive turns that have each accepted a socket.
+// - During a short streak, requests start at once.
+// - During a longer one, they are held back briefly. That keeps the turns short, so the queue drains quickly.
+// - If the streak goes on even so, new connections are refused until it ends.
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
@@ -22,7 +27,7 @@ export class Admission {
   readonly #admitted = new WeakSet<Socket>()
   #openCount = 0
   /** The number of sockets that were accepted since the last turn without one. */
-  #streak = 0
+  #acceptedInStreak = 0
   #streakSinceMs = 0
   readonly #heldRequests: { begin: () => void; sinceMs: number }[] = []
 
@@ -46,26 +51,32 @@ export class Admission {
     }
     this.#admitted.add(socket)
 
+    const isQueueLikely = this.#acceptedInStreak >= queuedFromTurns
+    if (!isQueueLikely) {
+      handle()
+      return
+    }
+
     const begin = (): void => {
       if (!socket.destroyed) handle()
     }
-    if (this.#streak < queuedFromTurns) handle()
-    else this.#heldRequests.push({ begin, sinceMs: this.#clock.monotonicMs() })
+    this.#heldRequests.push({ begin, sinceMs: this.#clock.monotonicMs() })
   }
 
   get #isOverrun(): boolean {
     if (this.#openCount > this.#connectionsMax) return true
 
     const queuedForMs = this.#clock.monotonicMs() - this.#streakSinceMs
-    return this.#streak >= httpLimits.overdueMax && queuedForMs >= queuedMostMs
+    return this.#acceptedInStreak >= httpLimits.overdueMax && queuedForMs >= queuedMostMs
   }
 
   #accept(socket: Socket): void {
     this.#openCount++
     socket.once('close', () => this.#openCount--)
 
-    this.#streak++
-    if (this.#streak > 1) return
+    this.#acceptedInStreak++
+    const beginsStreak = this.#acceptedInStreak === 1
+    if (!beginsStreak) return
 
     this.#streakSinceMs = this.#clock.monotonicMs()
     setImmediate(() => this.#afterTurn(0))
@@ -73,9 +84,9 @@ export class Admission {
 
   /** Runs after each turn of a streak. Starts the held requests once a turn has no new socket, or they are overdue. */
   #afterTurn(streakBefore: number): void {
-    const streak = this.#streak
+    const streak = this.#acceptedInStreak
     const isDrained = streak === streakBefore
-    if (isDrained) this.#streak = 0
+    if (isDrained) this.#acceptedInStreak = 0
     else setImmediate(() => this.#afterTurn(streak))
 
     const [oldest] = this.#heldRequests

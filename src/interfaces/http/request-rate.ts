@@ -75,37 +75,56 @@ export function shareConnections(server: Pick<Server, 'on'>, isProxy?: (ip: stri
  * this limit for an upload. The timer then restarts once the response has been sent.
  */
 export function limitBody(clock: Clock, request: IncomingMessage, response: ServerResponse): () => void {
-  const { headers, socket } = request
+  const { headers } = request
   const hasBody = headers['transfer-encoding'] !== undefined || Boolean(Number(headers['content-length']))
   if (!hasBody) return () => {}
 
-  let cancelTimer = (): void => {}
-  const startTimer = (): void => {
-    cancelTimer()
-    if (request.complete || socket.destroyed) return
-
-    cancelTimer = clock.timer(times.routingIdleMs, () => {
-      if (!request.complete) socket.destroy()
-    })
-  }
-
-  const end = (): void => {
-    cancelTimer()
-    socket.off('close', end)
-  }
-  request.once('close', end)
-  socket.once('close', end)
+  const timer = new BodyTimer(clock, request)
   // Drain the body: some clients read a refusal only after they have finished sending.
   response.once('finish', () => request.resume())
 
-  startTimer()
+  timer.restart()
   return () => {
-    cancelTimer()
-    response.once('finish', startTimer)
+    timer.cancel()
+    response.once('finish', () => timer.restart())
   }
 }
 
-// Whether an address is loopback: a local program, or a proxy that serves many clients and limits them itself.
+/** Destroys a request's socket if the body is still incomplete when the time is up. */
+class BodyTimer {
+  readonly #clock: Clock
+  readonly #request: IncomingMessage
+  readonly #socket: Socket
+  #cancelTimer: (() => void) | undefined
+
+  constructor(clock: Clock, request: IncomingMessage) {
+    this.#clock = clock
+    this.#request = request
+    this.#socket = request.socket
+
+    const onClose = (): void => {
+      this.cancel()
+      this.#socket.off('close', onClose)
+    }
+    request.once('close', onClose)
+    this.#socket.once('close', onClose)
+  }
+
+  restart(): void {
+    this.cancel()
+    if (this.#request.complete || this.#socket.destroyed) return
+
+    this.#cancelTimer = this.#clock.timer(times.routingIdleMs, () => {
+      if (!this.#request.complete) this.#socket.destroy()
+    })
+  }
+
+  cancel(): void {
+    this.#cancelTimer?.()
+  }
+}
+
+/** Whether an address is loopback: a local program, or a proxy that serves many clients and limits them itself. */
 export function isLoopbackClient(address: string): boolean {
   return /^(127\.|::1$|::ffff:127\.)/.test(address)
 }

@@ -41,16 +41,20 @@ const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) 
  * take the position of the first omitted one. Throws REQUEST_INVALID.
  */
 export function splitOptions({ positional }: Operation, given: unknown[]): { first: unknown[]; options: Options } {
-  const fields = Object.values(positional.fields)
-  const lastIndex = given.length - 1
-  const lastField = fields[lastIndex]
-  const replacesOmitted = lastField && mayBeOmitted(lastField) && isOptions(given[lastIndex])
-  const optionsIndex = replacesOmitted ? lastIndex : fields.length
+  const optionsIndex = optionsIndexOf(Object.values(positional.fields), given)
 
   const options = given[optionsIndex] ?? {}
   if (!isOptions(options)) throw wrongArgument('the options', 'an object', options)
 
   return { first: given.slice(0, optionsIndex), options }
+}
+
+function optionsIndexOf(fields: Schema[], given: unknown[]): number {
+  const lastIndex = given.length - 1
+  const lastField = fields[lastIndex]
+
+  const optionsReplaceLastField = lastField && mayBeOmitted(lastField) && isOptions(given[lastIndex])
+  return optionsReplaceLastField ? lastIndex : fields.length
 }
 
 export function readPositional({ positional, body }: Operation, given: unknown[], signal: AbortSignal): unknown[] {
@@ -79,10 +83,8 @@ function readValue(schema: Schema, value: unknown, name: string): unknown {
   const isOmitted = value === undefined || (value === null && !schema.enum)
   if (isOmitted && mayBeOmitted(schema)) return undefined
 
-  // Copy a list or an object item by item, with the alternative of the schema that fits it.
-  const choices = (schema.anyOf as Schema[] | undefined) ?? [schema]
-  const containerType = Array.isArray(value) ? 'array' : 'object'
-  const { items, properties } = choices.find(({ type }) => type === containerType) ?? {}
+  // Copy a list or an object item by item.
+  const { items, properties } = containerSchemaOf(schema, value) ?? {}
   if (items) return Array.from(value as unknown[], (item) => readValue(items as Schema, item, `each of ${name}`))
   if (properties && isOptions(value)) return readFields(properties as Fields, value)
 
@@ -92,6 +94,13 @@ function readValue(schema: Schema, value: unknown, name: string): unknown {
   return readScalar(schema, value, name)
 }
 
+/** Among the alternatives that a schema allows, the one for lists if `value` is a list, or else that for objects. */
+function containerSchemaOf(schema: Schema, value: unknown): Schema | undefined {
+  const alternatives = (schema.anyOf as Schema[] | undefined) ?? [schema]
+  const wantedType = Array.isArray(value) ? 'array' : 'object'
+  return alternatives.find(({ type }) => type === wantedType)
+}
+
 function readScalar(schema: Schema, value: unknown, name: string): unknown {
   // An empty path, as from an unset variable, must not resolve to the working directory.
   if (value === '' && schema.format) throw new ArgumentError('REQUEST_INVALID', `${name} must not be empty`)
@@ -99,15 +108,20 @@ function readScalar(schema: Schema, value: unknown, name: string): unknown {
   // Times are rounded down, because file times such as `mtimeMs` have fractions of a millisecond.
   const normalized = isTime(schema, value, name) ? Math.floor(Number(value)) : value
 
-  // Unlike an HTTP request, a library call may give a relative path, Infinity for no limit, and any number of results.
-  const lenient = { ...schema, format: undefined, ...(name === 'most' && { minimum: 0, maximum: undefined }) }
+  // Infinity means no limit, and is checked like the largest integer.
   const finiteValue = normalized === Infinity ? Number.MAX_SAFE_INTEGER : normalized
-  const fault = faultOf(lenient, finiteValue, name)
+  const fault = faultOf(relaxedSchema(schema, name), finiteValue, name)
   if (fault === undefined) return normalized
 
   // An invalid `wait` has the same code as an invalid `copies`, since it is a number of copies too.
   const code = schema === keeping.wait ? codes.copies : codes[name]
   throw new ArgumentError(code ?? 'REQUEST_INVALID', fault)
+}
+
+/** Unlike an HTTP request, a library call may give a relative path, and ask for any number of results (`most`). */
+function relaxedSchema(schema: Schema, name: string): Schema {
+  if (name === 'most') return { ...schema, format: undefined, minimum: 0, maximum: undefined }
+  return { ...schema, format: undefined }
 }
 
 function isTime(schema: Schema, value: unknown, name: string): boolean {

@@ -88,32 +88,36 @@ class LibraryCall {
    * is thrown by that function, not by this one.
    */
   prepare(operation: Operation, method: Method, given: unknown[]): () => unknown {
-    const { signal } = this.#controller
-
     try {
-      for (const value of given) holdErrors(value)
-
-      const { first, options } = splitOptions(operation, given)
-      const values = readPositional(operation, first, signal)
-      const copiedOptions = {
-        ...readFields(operation.options as Fields, options),
-        ...this.#progressOf(options),
-        signal,
-      }
-      const callerSignal = signalFrom(options.signal)
-
+      const prepared = this.#copyArguments(operation, given)
       return () => {
-        this.#detachers.push(this.#calls.begin(this))
-        if (callerSignal) this.#detachers.push(onAbort(callerSignal, (error) => this.abort(error)))
-        signal.throwIfAborted()
-
-        return method(...values, copiedOptions)
+        this.#attach(prepared.callerSignal)
+        return method(...prepared.values, prepared.options)
       }
     } catch (error) {
       return () => {
         throw error
       }
     }
+  }
+
+  /** In the copied options, the call's own signal takes the place of the caller's. */
+  #copyArguments(operation: Operation, given: unknown[]) {
+    const { signal } = this.#controller
+    for (const value of given) holdErrors(value)
+
+    const { first, options } = splitOptions(operation, given)
+    const values = readPositional(operation, first, signal)
+    const copiedOptions = { ...readFields(operation.options as Fields, options), ...this.#progressOf(options), signal }
+
+    return { values, options: copiedOptions, callerSignal: signalFrom(options.signal) }
+  }
+
+  /** Lets the peer's closing and the caller's signal abort this call. Throws if it is aborted already. */
+  #attach(callerSignal: AbortSignal | undefined): void {
+    this.#detachers.push(this.#calls.begin(this))
+    if (callerSignal) this.#detachers.push(onAbort(callerSignal, (error) => this.abort(error)))
+    this.#controller.signal.throwIfAborted()
   }
 
   async answer(start: () => unknown, copy: Copy): Promise<unknown> {
@@ -157,10 +161,16 @@ class LibraryCall {
     const { signal } = this.#controller
 
     try {
-      for (let item = await (first ?? next()); !item.done; item = await next()) {
+      let item = await (first ?? next())
+      while (!item.done) {
         signal.throwIfAborted()
-        if (copy) yield copy(item.value)
-        else if ((item.value as Uint8Array).byteLength > 0) yield ownCopy(item.value as Uint8Array)
+        if (copy) {
+          yield copy(item.value)
+        } else {
+          const chunk = item.value as Uint8Array
+          if (chunk.byteLength > 0) yield ownCopy(chunk)
+        }
+        item = await next()
       }
       signal.throwIfAborted()
     } catch (error) {

@@ -59,9 +59,9 @@ export function encodeAttributes(attributes: Attributes): Uint8Array {
   const { multipart } = attributes
   if (!multipart?.runs || encodedSize(attributesShape, value) <= bytesMax) return storedAttributes.encode(value)
 
-  // Too large. The first pass drops only `digests`, and a second one drops `runs` too.
-  const runs = multipart.digests ? multipart.runs : undefined
-  return encodeAttributes({ ...attributes, multipart: { ...multipart, runs, digests: undefined } })
+  // Too large. Try again without the parts' checksums, and if those are gone already, without the parts' sizes.
+  if (multipart.digests) return encodeAttributes({ ...attributes, multipart: { ...multipart, digests: undefined } })
+  return encodeAttributes({ ...attributes, multipart: { ...multipart, runs: undefined } })
 }
 
 export function attributesOf({
@@ -95,9 +95,12 @@ function isValidHeader({ name, value }: StoredHeaders[number]): boolean {
  * seconds with up to 11 whole digits is updated, because potluck 0.2.0 did not apply other values to the file.
  */
 function withTime(headers: StoredHeaders, mtimeMs: number): StoredHeaders {
-  const isOutdated = ({ name, value }: StoredHeaders[number]): boolean =>
-    name === mtimeHeader && /^\d{1,11}(\.\d+)?$/.test(value) && mtimeOf(headers) !== mtimeMs
-  return headers.map((header) => (isOutdated(header) ? { ...header, value: (mtimeMs / 1000).toFixed(3) } : header))
+  return headers.map((header) => {
+    const isUpdatable = header.name === mtimeHeader && /^\d{1,11}(\.\d+)?$/.test(header.value)
+    if (!isUpdatable || mtimeOf(headers) === mtimeMs) return header
+
+    return { ...header, value: (mtimeMs / 1000).toFixed(3) }
+  })
 }
 
 /** The object's ETag, including its quotes. */
@@ -130,9 +133,10 @@ export interface ObjectPart {
 
 /** The parts of an object. Undefined if their sizes were not stored, or do not add up to `sizeBytes`. */
 export function partsOf({ multipart, checksum }: Attributes, sizeBytes: number): ObjectPart[] | undefined {
-  if (!multipart || multipart.count === 1)
-    return [{ offset: 0, length: sizeBytes, checksum: checksum && partChecksum(checksum, multipart, 0) }]
+  const checksumAt = (index: number): Checksum | undefined => checksum && partChecksum(checksum, multipart, index)
+  if (!multipart || multipart.count === 1) return [{ offset: 0, length: sizeBytes, checksum: checksumAt(0) }]
 
+  // Each run stands for `count` successive parts of the same size.
   const { runs } = multipart
   if (!runs) return undefined
   const countInRuns = runs.reduce((sum, run) => sum + run.count, 0)
@@ -142,7 +146,7 @@ export function partsOf({ multipart, checksum }: Attributes, sizeBytes: number):
   let offset = 0
   for (const { sizeBytes: length, count } of runs) {
     for (let index = 0; index < count; index++) {
-      parts.push({ offset, length, checksum: checksum && partChecksum(checksum, multipart, parts.length) })
+      parts.push({ offset, length, checksum: checksumAt(parts.length) })
       offset += length
     }
   }

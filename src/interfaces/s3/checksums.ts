@@ -79,39 +79,68 @@ export async function digestOfDigests(algorithm: Algorithm, digests: readonly Ui
   return hasher.digest()
 }
 
-/** The CRC of the parts' concatenation: appending n bytes multiplies a CRC by x^(8n), modulo the polynomial. */
+/**
+ * The CRC of the parts' concatenation, computed from their CRCs without reading the content.
+ *
+ * A CRC can be seen as a polynomial in x. If B has n bytes, then crc(A followed by B) = crc(A) * x^(8n) + crc(B),
+ * where addition is XOR. This applies that rule to one part after another.
+ */
 export function combineCrcs(algorithm: Crc, parts: readonly { digest: Uint8Array; sizeBytes: number }[]): Uint8Array {
-  const width = algorithm === 'CRC64NVME' ? 8 : 4
-  // The polynomials are bit-reversed: the highest bit is x^0, and a shift to the right multiplies by x.
-  const one = 1n << BigInt(8 * width - 1)
-
-  const multiply = (a: bigint, b: bigint): bigint => {
-    let product = 0n
-    let term = b
-    for (let bit = one; bit > 0n; bit >>= 1n) {
-      if (a & bit) product ^= term
-      term = term & 1n ? (term >> 1n) ^ polynomials[algorithm] : term >> 1n
-    }
-    return product
-  }
-
-  // x^(8n) by the number of bytes n, computed by halving.
-  const shifts = new Map([
-    [0, one],
-    [1, one >> 8n],
-  ])
-  const shiftOf = (sizeBytes: number): bigint => {
-    const half = Math.floor(sizeBytes / 2)
-    if (!shifts.has(sizeBytes)) shifts.set(sizeBytes, multiply(shiftOf(half), shiftOf(sizeBytes - half)))
-    return shifts.get(sizeBytes)!
-  }
+  const widthBytes = algorithm === 'CRC64NVME' ? 8 : 4
+  const arithmetic = new CrcArithmetic(polynomials[algorithm], widthBytes)
 
   let crc = 0n
   for (const { digest, sizeBytes } of parts) {
     const partCrc = BigInt(`0x${Buffer.from(digest).toString('hex')}`)
-    crc = multiply(crc, shiftOf(sizeBytes)) ^ partCrc
+    crc = arithmetic.multiply(crc, arithmetic.factorFor(sizeBytes)) ^ partCrc
   }
-  return bytesOf(crc, width)
+  return bytesOf(crc, widthBytes)
+}
+
+/**
+ * Arithmetic modulo a CRC's polynomial. Values are bit-reversed: the highest bit stands for x^0, and a shift to the
+ * right multiplies by x.
+ */
+class CrcArithmetic {
+  readonly #polynomial: bigint
+  readonly #highestBit: bigint
+  /** The results of `factorFor` so far, by the number of bytes. */
+  readonly #factors = new Map<number, bigint>()
+
+  constructor(polynomial: bigint, widthBytes: number) {
+    this.#polynomial = polynomial
+    this.#highestBit = 1n << BigInt(8 * widthBytes - 1)
+    this.#factors.set(0, this.#highestBit)
+    this.#factors.set(1, this.#highestBit >> 8n)
+  }
+
+  /** x^(8n) for n bytes. It is the product of the factors for the two halves of n. */
+  factorFor(sizeBytes: number): bigint {
+    const knownFactor = this.#factors.get(sizeBytes)
+    if (knownFactor !== undefined) return knownFactor
+
+    const half = Math.floor(sizeBytes / 2)
+    const factor = this.multiply(this.factorFor(half), this.factorFor(sizeBytes - half))
+    this.#factors.set(sizeBytes, factor)
+    return factor
+  }
+
+  /** Long multiplication: adds b * x^k for each power x^k that `a` has. */
+  multiply(a: bigint, b: bigint): bigint {
+    let product = 0n
+    let term = b
+    for (let bit = this.#highestBit; bit > 0n; bit >>= 1n) {
+      if (a & bit) product ^= term
+      term = this.#timesX(term)
+    }
+    return product
+  }
+
+  #timesX(value: bigint): bigint {
+    const shifted = value >> 1n
+    const overflows = (value & 1n) === 1n
+    return overflows ? shifted ^ this.#polynomial : shifted
+  }
 }
 
 const bytesOf = (value: bigint, width: number): Uint8Array =>

@@ -144,14 +144,23 @@ export async function completedAttributes(
   const multipart = { uploadId: upload.id, count: parts.length, isComposite: note.isComposite, runs, digests }
   const attributes = { md5, headers: note.headers, checksum, multipart }
 
-  const declared = declaredChecksum(headers)
-  if (declared && declared.algorithm !== checksum?.algorithm)
-    throw new S3Error('InvalidRequest', `the upload was not created with the checksum algorithm ${declared.algorithm}`)
-  // A client may give a composite checksum with or without the suffix that counts the parts.
-  if (declared && ![checksumText(attributes), base64(checksum!.digest)].includes(declared.value))
-    throw new S3Error('BadDigest', `the parts do not match the ${declared.algorithm} checksum of the object`)
-
+  requireDeclaredChecksum(headers, attributes)
   return attributes
+}
+
+/** If the request declares a checksum for the whole object, throws unless the object has it. */
+function requireDeclaredChecksum(headers: S3Request['headers'], attributes: Attributes): void {
+  const declared = declaredChecksum(headers)
+  if (!declared) return
+
+  const { checksum } = attributes
+  if (!checksum || declared.algorithm !== checksum.algorithm)
+    throw new S3Error('InvalidRequest', `the upload was not created with the checksum algorithm ${declared.algorithm}`)
+
+  // A client may give a composite checksum with or without the suffix that counts the parts.
+  const acceptedValues = [checksumText(attributes), base64(checksum.digest)]
+  if (!acceptedValues.includes(declared.value))
+    throw new S3Error('BadDigest', `the parts do not match the ${declared.algorithm} checksum of the object`)
 }
 
 /** The sizes of the parts, run-length encoded. */

@@ -39,33 +39,39 @@ export async function deleteObjects(call: S3Call): Promise<Reply> {
     throw malformedXml(`a request must list between 1 and ${s3Limits.deletesMax} objects`)
 
   const isQuiet = childrenOf(document, 'Quiet').some((quiet) => textOf(quiet).trim() === 'true')
-  const bypassesGovernance = asksToBypass(call)
+  const options = { isQuiet, bypassesGovernance: asksToBypass(call) }
 
-  const resultOf = async (deletion: Deletion): Promise<Markup | undefined> => {
-    const keyFields = fields({ Key: exactText(deletion.key), VersionId: deletion.version })
-    try {
-      const version = await remove(bucket, bypassesGovernance, deletion)
-      if (isQuiet) return undefined
-
-      const isMarker = version !== undefined && 'isDeleteMarker' in version
-      const marker = isMarker && fields({ DeleteMarker: true, DeleteMarkerVersionId: version.versionId })
-      return element('Deleted', [keyFields, marker])
-    } catch (error) {
-      const { code, message, status } = s3ErrorOf(error)
-      // Fail the whole request on a server error: clients retry requests, but not single keys. A retry is harmless.
-      if (status === 500 || status === 503) throw error
-      return element('Error', [keyFields, fields({ Code: code, Message: message })])
-    }
-  }
-
-  // Start all deletions at once, so that the bucket can batch them into shared commits.
-  const settled = await Promise.allSettled(deletions.map(resultOf))
+  // Start all deletions at once, so that the bucket can batch them into shared commits. Wait for all of them even if
+  // one fails.
+  const settled = await Promise.allSettled(deletions.map((deletion) => removeAndReport(bucket, deletion, options)))
   const results = settled.map((result) => {
     if (result.status === 'rejected') throw result.reason
     return result.value
   })
 
   return { xml: resultDocument('DeleteResult', results) }
+}
+
+/** Returns the element that reports one deletion or its error. With `isQuiet`, only errors are reported. */
+async function removeAndReport(
+  bucket: Bucket,
+  deletion: Deletion,
+  { isQuiet, bypassesGovernance }: { isQuiet: boolean; bypassesGovernance: boolean },
+): Promise<Markup | undefined> {
+  const keyFields = fields({ Key: exactText(deletion.key), VersionId: deletion.version })
+  try {
+    const version = await remove(bucket, bypassesGovernance, deletion)
+    if (isQuiet) return undefined
+
+    const isMarker = version !== undefined && 'isDeleteMarker' in version
+    const marker = isMarker && fields({ DeleteMarker: true, DeleteMarkerVersionId: version.versionId })
+    return element('Deleted', [keyFields, marker])
+  } catch (error) {
+    const { code, message, status } = s3ErrorOf(error)
+    // Fail the whole request on a server error: clients retry requests, but not single keys. A retry is harmless.
+    if (status === 500 || status === 503) throw error
+    return element('Error', [keyFields, fields({ Code: code, Message: message })])
+  }
 }
 
 function deletionOf(object: XmlElement): Deletion {

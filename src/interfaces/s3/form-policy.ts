@@ -112,17 +112,36 @@ export function requiredField(fields: FormFields, name: string): string {
   return value
 }
 
+interface FormCredential {
+  keyId: string
+  signature: string
+  /** Set only for signature version 4. */
+  scope?: string | undefined
+  region?: string | undefined
+}
+
+/** In signature version 2, the form has the key ID itself. */
+function credentialV2(fields: FormFields): FormCredential {
+  const signature = requiredField(fields, 'signature')
+  return { signature, keyId: requiredField(fields, 'awsaccesskeyid') }
+}
+
+/** In version 4, the form has `KEY_ID/DAY/REGION/s3/aws4_request`. The scope is all that follows the key ID. */
+function credentialV4(fields: FormFields): FormCredential {
+  const signature = requiredField(fields, 'x-amz-signature')
+  const credential = requiredField(fields, 'x-amz-credential')
+
+  const [, keyId = credential, scope, _day, region] = credentialPattern.exec(credential) ?? []
+  if (!scope || fields.get('x-amz-algorithm') !== algorithmV4)
+    throw new S3Error('InvalidArgument', `the form needs the algorithm ${algorithmV4} and a credential for s3`)
+
+  return { signature, keyId, scope, region }
+}
+
+/** Which access key the form claims to be signed with, and the checks of that claim. */
 export function formClaim(fields: FormFields, { expiresMs }: Policy): Claim {
   const isV4 = fields.has('x-amz-algorithm')
-  const signature = requiredField(fields, isV4 ? 'x-amz-signature' : 'signature')
-  const credential = requiredField(fields, isV4 ? 'x-amz-credential' : 'awsaccesskeyid')
-
-  // In version 2, the credential is the key ID itself. In version 4 it is `KEY_ID/DAY/REGION/s3/aws4_request`, and
-  // the scope is all that follows the key ID.
-  const parts = isV4 ? credentialPattern.exec(credential) : null
-  const [, keyId = credential, scope, _day, region] = parts ?? []
-  if (isV4 && (!scope || fields.get('x-amz-algorithm') !== algorithmV4))
-    throw new S3Error('InvalidArgument', `the form needs the algorithm ${algorithmV4} and a credential for s3`)
+  const { keyId, signature, scope, region } = isV4 ? credentialV4(fields) : credentialV2(fields)
 
   const policy = requiredField(fields, 'policy')
   return {

@@ -63,10 +63,7 @@ function ruleOf(ruleXml: Children, position: number): LifecycleRule {
     isEnabled,
     ...filterOf(ruleXml),
     ...expirationOf(ruleXml.group('Expiration', 'Days Date ExpiredObjectDeleteMarker')),
-    noncurrentDays: noncurrent && positiveInteger(noncurrent, 'NoncurrentDays'),
-    noncurrentKept: noncurrent?.has('NewerNoncurrentVersions')
-      ? positiveInteger(noncurrent, 'NewerNoncurrentVersions')
-      : undefined,
+    ...noncurrentExpirationOf(noncurrent),
     abortUploadDays: abort && positiveInteger(abort, 'DaysAfterInitiation'),
   }
 
@@ -82,12 +79,22 @@ function ruleOf(ruleXml: Children, position: number): LifecycleRule {
   return { id, ...rule }
 }
 
+/** When versions that have been replaced expire, and how many of them are kept regardless. */
+function noncurrentExpirationOf(xml: Children | undefined): Pick<LifecycleRule, 'noncurrentDays' | 'noncurrentKept'> {
+  if (!xml) return { noncurrentDays: undefined, noncurrentKept: undefined }
+
+  const noncurrentDays = positiveInteger(xml, 'NoncurrentDays')
+  if (!xml.has('NewerNoncurrentVersions')) return { noncurrentDays, noncurrentKept: undefined }
+  return { noncurrentDays, noncurrentKept: positiveInteger(xml, 'NewerNoncurrentVersions') }
+}
+
 function filterOf(rule: Children): Pick<LifecycleRule, 'isUnfiltered' | 'prefix' | 'tags' | 'sizeAbove' | 'sizeBelow'> {
   const filter = rule.group('Filter', `And ${conditionNames}`)
   if (rule.has('Prefix') === rule.has('Filter')) throw malformedXml('a rule needs either a Filter or a Prefix')
   if (filter?.has('And') && filter.size > 1)
     throw malformedXml('a Filter with And must have all its conditions inside the And')
 
+  // The conditions are inside `And`, directly inside `Filter`, or (a `Prefix` only) directly inside the rule.
   const conditions = filter?.group('And', conditionNames) ?? filter ?? rule
   const sizeAbove = conditions.integer('ObjectSizeGreaterThan')
   const sizeBelow = conditions.integer('ObjectSizeLessThan')
@@ -133,13 +140,10 @@ export function lifecycleDocument(rules: readonly LifecycleRule[]): Markup {
 
 function describeRule(rule: LifecycleRule): Markup {
   const { expireDays, expireAtMs, noncurrentDays, noncurrentKept, abortUploadDays } = rule
-  const hasAction = (expireDays ?? expireAtMs ?? noncurrentDays ?? abortUploadDays) !== undefined
-  // `ExpiredObjectDeleteMarker` is written as false only for a rule that has no other action, since every rule needs
-  // one.
   const expiration = fields({
     Days: expireDays,
     Date: expireAtMs === undefined ? undefined : dateOf(expireAtMs).toISOString(),
-    ExpiredObjectDeleteMarker: rule.expiresLoneMarkers || (hasAction ? undefined : false),
+    ExpiredObjectDeleteMarker: loneMarkersValueOf(rule),
   })
 
   return element('Rule', [
@@ -153,6 +157,14 @@ function describeRule(rule: LifecycleRule): Markup {
       AbortIncompleteMultipartUpload: abortUploadDays && fields({ DaysAfterInitiation: abortUploadDays }),
     }),
   ])
+}
+
+/** Every rule needs an action. So `false` is written if the rule has no other one, and is left out otherwise. */
+function loneMarkersValueOf(rule: LifecycleRule): boolean | undefined {
+  if (rule.expiresLoneMarkers) return true
+
+  const otherActions = [rule.expireDays, rule.expireAtMs, rule.noncurrentDays, rule.abortUploadDays]
+  return otherActions.some((action) => action !== undefined) ? undefined : false
 }
 
 function describeFilter(rule: LifecycleRule): Markup | Markup[] {

@@ -42,7 +42,10 @@ export async function listUploads(call: S3Call): Promise<Reply> {
 
 const compareKeys = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b))
 
-/** `all` must be sorted by upload ID, so that uploads of the same key are listed in that order. */
+/**
+ * The page that follows the key `after` and the upload `afterId`. Keys that share a part up to the delimiter are listed
+ * once, as that common prefix. `all` must be sorted by upload ID, so that uploads of one key are listed in that order.
+ */
 function pageOf(
   all: ListedUpload[],
   { prefix, delimiter, limit }: Listing,
@@ -51,27 +54,38 @@ function pageOf(
 ): Page<ListedUpload> {
   const matching = all.filter(({ key }) => key.startsWith(prefix)).sort((a, b) => compareKeys(a.key, b.key))
   const page: Page<ListedUpload> = { items: [], prefixes: [], next: undefined }
-  let nextPage: Page<ListedUpload>['next']
+  let lastListed: Page<ListedUpload>['next']
 
   for (const upload of matching) {
     const commonPrefix = commonPrefixOf(upload.key, prefix, delimiter)
-    const isPrefix = commonPrefix !== undefined
-    const name = commonPrefix ?? upload.key
+    const isDue =
+      commonPrefix === undefined ? isUploadAfter(upload, after, afterId) : isNewPrefix(commonPrefix, after, lastListed)
+    if (!isDue) continue
 
-    // At the key marker itself, only uploads after the ID marker remain.
-    const isAfterId = !isPrefix && afterId !== '' && upload.id > afterId
-    const isAfterMarker = name === after ? isAfterId : compareKeys(name, after) > 0
-    const isListedAlready = isPrefix && name === nextPage?.after
-    if (!isAfterMarker || isListedAlready) continue
+    const isFull = page.items.length + page.prefixes.length === limit
+    if (isFull) return { ...page, next: lastListed }
 
-    if (page.items.length + page.prefixes.length === limit) return { ...page, next: nextPage }
-
-    if (isPrefix) page.prefixes.push(name)
-    else page.items.push(upload)
-    nextPage = { after: name, afterVersion: isPrefix ? '' : upload.id }
+    if (commonPrefix === undefined) {
+      page.items.push(upload)
+      lastListed = { after: upload.key, afterVersion: upload.id }
+    } else {
+      page.prefixes.push(commonPrefix)
+      lastListed = { after: commonPrefix, afterVersion: '' }
+    }
   }
 
   return page
+}
+
+/** At the key marker itself, only the uploads after the ID marker remain, and none if there is no ID marker. */
+function isUploadAfter({ key, id }: ListedUpload, keyMarker: string, idMarker: string): boolean {
+  if (key === keyMarker) return idMarker !== '' && id > idMarker
+  return compareKeys(key, keyMarker) > 0
+}
+
+/** Whether a common prefix was listed neither on an earlier page nor just now. */
+function isNewPrefix(commonPrefix: string, keyMarker: string, lastListed: Page<ListedUpload>['next']): boolean {
+  return compareKeys(commonPrefix, keyMarker) > 0 && commonPrefix !== lastListed?.after
 }
 
 /** The key up to and including the first delimiter after the prefix. Undefined if there is no such delimiter. */

@@ -1,7 +1,10 @@
 // Relays a request about a multipart upload to its *host*, the member that stores it. The host checks the signature
-// again and answers the request as its own. A stream carries one request: a frame with its head, frames of its body,
-// and an empty frame. The host sends empty frames while it works, so that a long completion differs from a frozen
-// member, and then a frame with the reply.
+// again and answers the request as its own.
+//
+// A stream carries one request:
+// - The relaying member sends a frame with the request's head, frames with its body, and an empty frame for the end.
+// - The host sends empty frames as heartbeats while it works, so that a long completion does not look like a frozen
+//   member. Then it sends a frame with the reply.
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { abandoned, handledElsewhere } from '../../base/failures.ts'
@@ -89,11 +92,14 @@ async function receiveReply(channel: Channel, { clock, signal }: S3Call): Promis
   const read = (signal: AbortSignal): ReturnType<Channel['read']> => channel.read({ signal })
   const reader = new ByteReader(() => withDeadline(clock, silenceMs, 'waiting for a reply', read, { signal }))
 
+  // Skip the heartbeats.
   let frame = await nextFrame(reader)
   while (frame.byteLength === 0) frame = await nextFrame(reader)
 
   const { status, headers, xml } = replies.decode(frame)
-  return { status, headers: Object.fromEntries(headers), ...(xml !== undefined && { xml: { xml } }) }
+  const reply: Reply = { status, headers: Object.fromEntries(headers) }
+  if (xml !== undefined) reply.xml = { xml }
+  return reply
 }
 
 /** Serves the host's end of a stream. `answer` must turn failures into replies. */
@@ -106,17 +112,25 @@ export async function answerRelayed(
   const { method, url, headers, hostBucket } = heads.decode(await nextFrame(reader))
   const request = parseRequest(method, url, headers.flat(), () => hostBucket)
 
-  const beat = (): void => {
-    channel.write([frameOf([])]).catch(handledElsewhere)
-    cancelBeat = clock.timer(heartbeatMs, beat)
-  }
-  let cancelBeat = clock.timer(heartbeatMs, beat)
-  const reply = await answer(request, bodyOf(reader)).finally(() => cancelBeat())
+  const stopHeartbeats = startHeartbeats(channel, clock)
+  const reply = await answer(request, bodyOf(reader)).finally(stopHeartbeats)
   await channel.write([frameOf([encodeReply(reply)])])
 
   while (await channel.read().catch(abandoned)) {
     // Wait for the other member to drop the stream once it has the reply. Dropping it here could lose the reply.
   }
+}
+
+/** Sends an empty frame every `heartbeatMs`, until the returned function is called. */
+function startHeartbeats(channel: Channel, clock: Clock): () => void {
+  let cancelTimer = clock.timer(heartbeatMs, beat)
+
+  function beat(): void {
+    channel.write([frameOf([])]).catch(handledElsewhere)
+    cancelTimer = clock.timer(heartbeatMs, beat)
+  }
+
+  return () => cancelTimer()
 }
 
 function encodeReply({ status = 200, headers = {}, xml }: Reply): Uint8Array {
@@ -125,8 +139,11 @@ function encodeReply({ status = 200, headers = {}, xml }: Reply): Uint8Array {
 }
 
 async function* bodyOf(reader: ByteReader): AsyncGenerator<Buffer> {
-  for (let frame = await nextFrame(reader); frame.byteLength > 0; frame = await nextFrame(reader))
+  for (;;) {
+    const frame = await nextFrame(reader)
+    if (frame.byteLength === 0) return
     yield Buffer.from(frame.buffer, frame.byteOffset, frame.byteLength)
+  }
 }
 
 async function nextFrame(reader: ByteReader): Promise<Uint8Array> {

@@ -61,14 +61,7 @@ export async function openS3(
   }
   const exposed = await openExposed(handler, { address, what: 'S3', flag: '--s3', settings, clock, log })
 
-  // An unfinished upload exists on one member only, to which the others relay the requests about it.
-  const serveRelayed = (channel: Channel): Promise<void> =>
-    answerRelayed(channel, clock, (request, wire) =>
-      answerAsHost(deps, request, wire, channel).catch((error: unknown) => {
-        channel.gone.throwIfAborted()
-        return failureReply(deps, request.method, error)
-      }),
-    )
+  const serveRelayed = relayedRequestServer(deps)
   served.uploadHosts.servers.add(serveRelayed)
 
   return {
@@ -77,6 +70,19 @@ export async function openS3(
       served.uploadHosts.servers.delete(serveRelayed)
       await exposed[Symbol.asyncDispose]()
     },
+  }
+}
+
+/** An unfinished upload exists on one member only, to which the others relay the requests about it. */
+function relayedRequestServer(deps: ServerDeps): (channel: Channel) => Promise<void> {
+  return (channel) => {
+    const answerOrFailure = (request: S3Request, wire: AsyncIterable<Buffer>): Promise<Reply> =>
+      answerAsHost(deps, request, wire, channel).catch((error: unknown) => {
+        channel.gone.throwIfAborted()
+        return failureReply(deps, request.method, error)
+      })
+
+    return answerRelayed(channel, deps.clock, answerOrFailure)
   }
 }
 
@@ -107,11 +113,19 @@ function failureReply(deps: ServerDeps, method: string | undefined, error: unkno
   return errorReply(failure, id)
 }
 
-async function answer(
-  deps: ServerDeps,
-  { incoming, response, wire }: { incoming: IncomingMessage; response: ServerResponse; wire: AsyncIterable<Buffer> },
-  gone: AbortController,
-): Promise<void> {
+/** One HTTP request and its response. */
+interface Exchange {
+  incoming: IncomingMessage
+  response: ServerResponse
+  /** The body as it was sent. */
+  wire: AsyncIterable<Buffer>
+}
+
+/**
+ * Answers a CORS preflight at once. Any other request is authenticated, and then stored as a form, relayed to the
+ * member that has its upload, or run here.
+ */
+async function answer(deps: ServerDeps, { incoming, response, wire }: Exchange, gone: AbortController): Promise<void> {
   const { served, uploads, addressing, cors, clock } = deps
   const sentRequest = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders, (host) =>
     addressing.bucketOf(host),
@@ -121,6 +135,8 @@ async function answer(
     return await served.run(gone, async (signal) =>
       sendReply(response, await cors.preflight(incoming, sentRequest, signal), signal),
     )
+
+  // Set the CORS headers before authenticating, so that a web page can read a refusal too.
   if (sentRequest.headers.has('origin'))
     await served.run(gone, (signal) => cors.allow(response, sentRequest, undefined, signal))
 

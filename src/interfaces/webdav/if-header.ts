@@ -29,22 +29,30 @@ export function parseIf(header: string): ConditionList[] {
     const previous = lists.at(-1)
     // A list may name a resource only if the first list does. A list that names none inherits the previous one's.
     if (url && previous && !previous.url) throw malformed()
-    if (!scanner.take(/^\(/)) throw malformed()
 
-    const conditions: Condition[] = []
-    do {
-      conditionCount++
-      if (conditionCount > davLimits.conditionsMax)
-        throw new Refusal(400, `the If header has more than ${davLimits.conditionsMax} conditions`)
-      conditions.push(takeCondition(scanner))
-    } while (!scanner.take(/^\)/))
-
+    const conditions = takeConditions(scanner, davLimits.conditionsMax - conditionCount)
+    conditionCount += conditions.length
     lists.push({ url: url ?? previous?.url, conditions })
   } while (!scanner.isAtEnd)
 
   return lists
 }
 
+/** Takes one to `countMax` conditions in parentheses. */
+function takeConditions(scanner: HeaderScanner, countMax: number): Condition[] {
+  if (!scanner.take(/^\(/)) throw malformed()
+
+  const conditions: Condition[] = []
+  do {
+    if (conditions.length >= countMax)
+      throw new Refusal(400, `the If header has more than ${davLimits.conditionsMax} conditions`)
+    conditions.push(takeCondition(scanner))
+  } while (!scanner.take(/^\)/))
+
+  return conditions
+}
+
+/** Takes an optional `Not`, and then an entity tag in square brackets or a lock token in angle brackets. */
 function takeCondition(scanner: HeaderScanner): Condition {
   const isNegated = scanner.take(/^not(?=[\s<[])/i) !== undefined
 

@@ -43,9 +43,16 @@ export class DavLocks {
     if (this.#byPlace.size === 0) return []
 
     const nowMs = this.#clock.monotonicMs()
-    return place
-      .flatMap((_, level) => this.#byPlace.get(place.slice(0, level + 1).join('/')) ?? [])
-      .filter((lock) => lock.untilMs > nowMs && (lock.isDeep || lock.place.length === place.length))
+    const found: Lock[] = []
+    for (let depth = 1; depth <= place.length; depth++) {
+      const locks = this.#byPlace.get(place.slice(0, depth).join('/')) ?? []
+
+      for (const lock of locks) {
+        const reachesPlace = lock.isDeep || lock.place.length === place.length
+        if (reachesPlace && lock.untilMs > nowMs) found.push(lock)
+      }
+    }
+    return found
   }
 
   /** Throws 423 unless every locked resource that the change affects has a lock for which `isHeld` is true. */

@@ -87,29 +87,39 @@ function putFile(names: readonly string[], { headers, body }: UploadRequest): Se
 async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): AsyncGenerator<SentFile> {
   if (names.length > 0) throw new NodeError('REQUEST_INVALID', 'send the form to the link itself')
 
-  // Only the bytes of files count against the link's limit, so the form's other bytes have a limit of their own.
-  // Every byte of the body is taken from this allowance, and those that turn out to be file content are given back.
-  let spareBytes = formOverheadBytes
+  const allowance = new FormAllowance()
+  const parts = partsOf(String(headers['content-type']), allowance.charge(body!))
 
-  async function* bodyWithinLimit(): AsyncGenerator<Uint8Array> {
-    for await (const piece of body!()) {
-      if (spareBytes < 0) throw new NodeError('REQUEST_INVALID', 'the form contains too much data other than files')
-      spareBytes -= piece.byteLength
-      yield piece
-    }
-  }
-
-  async function* fileContentWithRefund(content: SentFile['content']): AsyncGenerator<Uint8Array> {
-    spareBytes += formOverheadBytes
-    for await (const piece of content) {
-      spareBytes += piece.byteLength
-      yield piece
-    }
-  }
-
-  for await (const { filename, content } of partsOf(String(headers['content-type']), bodyWithinLimit())) {
+  for await (const { filename, content } of parts) {
     if (filename === '') continue
-    yield { name: Buffer.from(filename, 'latin1').toString(), content: fileContentWithRefund(content) }
+    yield { name: Buffer.from(filename, 'latin1').toString(), content: allowance.refund(content) }
+  }
+}
+
+/**
+ * Limits the bytes of a form that are not file content, because only files count against the link's own limit. Every
+ * byte of the body is charged when it arrives, and refunded if it turns out to belong to a file.
+ */
+class FormAllowance {
+  #spareBytes = formOverheadBytes
+
+  /** Passes the request body on, and throws once the allowance is used up. */
+  async *charge(openBody: () => AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const piece of openBody()) {
+      if (this.#spareBytes < 0)
+        throw new NodeError('REQUEST_INVALID', 'the form contains too much data other than files')
+      this.#spareBytes -= piece.byteLength
+      yield piece
+    }
+  }
+
+  /** Passes one file's content on. Each file also adds room for the headers of a further one. */
+  async *refund(content: SentFile['content']): AsyncGenerator<Uint8Array> {
+    this.#spareBytes += formOverheadBytes
+    for await (const piece of content) {
+      this.#spareBytes += piece.byteLength
+      yield piece
+    }
   }
 }
 

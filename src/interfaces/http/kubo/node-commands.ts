@@ -15,6 +15,7 @@ import { type Call, type Command, several } from './command.ts'
 /** The version of Kubo that this API imitates and reports. Clients choose encodings by it. */
 const kuboVersion = '0.40.1'
 const providerEventType = 4
+const directionCodes = { inbound: 1, outbound: 2 }
 
 const keyList: Command = {
   options: 'l ipns-base',
@@ -27,21 +28,7 @@ export const nodeCommands: Record<string, Command> = {
     one: () => ({ Version: kuboVersion, Commit: `potluck-${version}`, Repo: '', System: '', Golang: '' }),
   },
   id: { args: [0, 1], options: 'format|f peerid-base peer-id', one: id },
-  'swarm/peers': {
-    options: 'verbose|v latency direction',
-    one({ deps, options }) {
-      const shows = (name: string): boolean | undefined => options.flag(name) || options.flag('verbose')
-      const peers = deps.needOnline().host.network.connected()
-      return {
-        Peers: peers.map(({ peer, remote, direction, latencyMs }) => ({
-          Addr: remote,
-          Peer: peer,
-          ...(shows('latency') && { Latency: latencyMs === undefined ? 'n/a' : `${latencyMs}ms` }),
-          ...(shows('direction') && { Direction: direction === 'in' ? 1 : 2 }),
-        })),
-      }
-    },
-  },
+  'swarm/peers': { options: 'verbose|v latency direction', one: listPeers },
   'swarm/connect': {
     writes: true,
     args: [1, several],
@@ -54,21 +41,7 @@ export const nodeCommands: Record<string, Command> = {
       return { Strings: lines }
     },
   },
-  'routing/findprovs': {
-    args: [1, 1],
-    options: 'num-providers|n verbose|v',
-    async *many(call) {
-      let remainingCount = call.options.integer('num-providers', 1) ?? 20
-      const { root } = await resolveIpfsPath(call, call.args[0]!)
-      const providers = call.deps.peer.routing.providers(root, { signal: call.signal, hubs: true })
-
-      for await (const { peer, addresses } of providers) {
-        yield { Extra: '', ID: '', Responses: [{ ID: peer, Addrs: addresses }], Type: providerEventType }
-        remainingCount--
-        if (remainingCount === 0) return
-      }
-    },
-  },
+  'routing/findprovs': { args: [1, 1], options: 'num-providers|n verbose|v', many: findProviders },
   'routing/provide': {
     writes: true,
     args: [1, several],
@@ -110,22 +83,42 @@ export const nodeCommands: Record<string, Command> = {
       return { ...sizes, NumObjects: blocks, RepoPath: '', Version: `potluck@${version}` }
     },
   },
-  'bitswap/stat': {
-    options: 'verbose|v human',
-    one({ deps }) {
-      const { components, host } = deps.needOnline()
-      const { bytesSent, bytesReceived } = components.exchange.status()
-      const uncounted = {
-        BlocksReceived: 0,
-        BlocksSent: 0,
-        DupBlksReceived: 0,
-        DupDataReceived: 0,
-        MessagesReceived: 0,
-      }
-      const peers = host.network.connected().map(({ peer }) => peer)
-      return { ...uncounted, Wantlist: [], Peers: peers, DataReceived: bytesReceived, DataSent: bytesSent }
-    },
-  },
+  'bitswap/stat': { options: 'verbose|v human', one: bitswapStatus },
+}
+
+function listPeers({ deps, options }: Call): object {
+  const shows = (name: string): boolean | undefined => options.flag(name) || options.flag('verbose')
+
+  const peers: object[] = []
+  for (const { peer, remote, direction, latencyMs } of deps.needOnline().host.network.connected()) {
+    const fields: Record<string, unknown> = { Addr: remote, Peer: peer }
+    if (shows('latency')) fields.Latency = latencyMs === undefined ? 'n/a' : `${latencyMs}ms`
+    if (shows('direction')) fields.Direction = direction === 'in' ? directionCodes.inbound : directionCodes.outbound
+    peers.push(fields)
+  }
+
+  return { Peers: peers }
+}
+
+async function* findProviders(call: Call): AsyncGenerator<object> {
+  let remainingCount = call.options.integer('num-providers', 1) ?? 20
+  const { root } = await resolveIpfsPath(call, call.args[0]!)
+  const providers = call.deps.peer.routing.providers(root, { signal: call.signal, hubs: true })
+
+  for await (const { peer, addresses } of providers) {
+    yield { Extra: '', ID: '', Responses: [{ ID: peer, Addrs: addresses }], Type: providerEventType }
+    remainingCount--
+    if (remainingCount === 0) return
+  }
+}
+
+function bitswapStatus({ deps }: Call): object {
+  const { components, host } = deps.needOnline()
+  const { bytesSent, bytesReceived } = components.exchange.status()
+  const peers = host.network.connected().map(({ peer }) => peer)
+
+  const uncounted = { BlocksReceived: 0, BlocksSent: 0, DupBlksReceived: 0, DupDataReceived: 0, MessagesReceived: 0 }
+  return { ...uncounted, Wantlist: [], Peers: peers, DataReceived: bytesReceived, DataSent: bytesSent }
 }
 
 async function id({ deps, args, options, signal }: Call): Promise<object> {
@@ -163,6 +156,7 @@ async function publish(call: Call): Promise<object> {
   const name = ownName(call)
   const path = args[0]!
 
+  // `only` and `onlyFlag` throw if an option has a value other than those listed.
   options.only('key', 'self', self, formatIpnsName(self))
   options.onlyFlag('v1compat', true)
   const ttlMs = options.durationMs('ttl') ?? times.ipnsTtlMs
@@ -185,6 +179,7 @@ async function* resolveName({ deps, args, options, signal }: Call): AsyncGenerat
   const [name = deps.needOnline().host.network.self] = args
   const isRecursive = options.flag('recursive') ?? true
 
+  // A name may point to another name. Follow the first one always, and further ones only if asked to.
   let path = name.startsWith('/ipns/') ? name : `/ipns/${name}`
   for (let hops = 0; hops === 0 || isRecursive; hops++) {
     const ref = parseIpnsRef(path)

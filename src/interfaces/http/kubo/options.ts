@@ -41,31 +41,19 @@ export class Options {
     const text = this.text(name)
     if (text === undefined) return undefined
 
-    // The digits are hexadecimal, octal or decimal. Any other text gives NaN, which is in no range.
-    const [, sign, digits] = /^([+-]?)(0x[\da-f]+|0o?[0-7]*|[1-9]\d*)$/i.exec(text) ?? []
-    const magnitude = Number(digits?.replace(/^0(?=\d)/, '0o'))
-    const value = sign === '-' ? -magnitude : magnitude
-    const isInRange = value >= least && value <= most
-    if (!isInRange) throw invalid(`option "${name}" must be an integer from ${least} to ${most}`)
-
-    // Adding 0 turns -0 into 0.
-    return value + 0
+    const value = parseGoInteger(text)
+    if (value === undefined || value < least || value > most)
+      throw invalid(`option "${name}" must be an integer from ${least} to ${most}`)
+    return value
   }
 
   /** A duration in Go's form, such as `1h30m`. */
   durationMs(name: string): number | undefined {
     const text = this.text(name)
     if (text === undefined) return undefined
-    if (text === '0') return 0
 
-    // Add up and remove each `NUMBER UNIT` from the start. A valid duration leaves no rest.
-    let totalMs = 0
-    const rest = text.replace(/(\d{1,15}(?:\.\d{1,15})?)(ns|us|µs|ms|s|m|h)/gy, (_all, count: string, unit: string) => {
-      totalMs += Number(count) * unitsMs[unit]!
-      return ''
-    })
-
-    if (rest !== '' || text === '') throw invalid(`option "${name}" must be a duration such as 30s or 1h30m`)
+    const totalMs = parseGoDurationMs(text)
+    if (totalMs === undefined) throw invalid(`option "${name}" must be a duration such as 30s or 1h30m`)
     return totalMs
   }
 
@@ -76,9 +64,41 @@ export class Options {
     return value
   }
 
+  /** Throws if the flag is given with the value that is not supported. */
   onlyFlag(name: string, supported: boolean): void {
-    if (this.flag(name) === !supported) throw invalid(`option "${name}=${!supported}" is not supported`)
+    const value = this.flag(name)
+    if (value !== undefined && value !== supported) throw invalid(`option "${name}=${value}" is not supported`)
   }
+}
+
+/** Parses an optional sign and a hexadecimal (`0x1f`), octal (`0o17` or `017`) or decimal number. */
+function parseGoInteger(text: string): number | undefined {
+  const [, sign, digits] = /^([+-]?)(0x[\da-f]+|0o?[0-7]*|[1-9]\d*)$/i.exec(text) ?? []
+  if (digits === undefined) return undefined
+
+  // JavaScript reads octal only with the prefix `0o`.
+  const magnitude = Number(digits.replace(/^0(?=\d)/, '0o'))
+  if (Number.isNaN(magnitude)) return undefined
+
+  const isNegative = sign === '-' && magnitude > 0
+  return isNegative ? -magnitude : magnitude
+}
+
+/** Adds up terms such as `1h` and `30m`. Undefined if the text has anything else. */
+function parseGoDurationMs(text: string): number | undefined {
+  if (text === '') return undefined
+  if (text === '0') return 0
+
+  let totalMs = 0
+  let rest = text
+  while (rest !== '') {
+    const [term, count, unit] = /^(\d{1,15}(?:\.\d{1,15})?)(ns|us|µs|ms|s|m|h)/.exec(rest) ?? []
+    if (term === undefined) return undefined
+
+    totalMs += Number(count) * unitsMs[unit!]!
+    rest = rest.slice(term.length)
+  }
+  return totalMs
 }
 
 /** Errors never quote a malformed name or any value, because it may be a misplaced secret. */

@@ -5,86 +5,81 @@ import { pinAt, pinPath, unpin } from '../../../peer/kubo/writes.ts'
 import { type Call, type Command, several } from './command.ts'
 
 export const pinCommands: Record<string, Command> = {
-  'pin/add': {
-    writes: true,
-    args: [1, several],
-    options: 'recursive|r name|n progress stream',
-    async *many(call) {
-      call.options.onlyFlag('recursive', true)
-
-      const pins: string[] = []
-      for (const path of call.args) {
-        const cid = await pinPath(call, path, call.options.text('name'))
-        pins.push(cid.toString())
-      }
-
-      yield { Pins: pins }
-    },
-  },
-  'pin/rm': {
-    writes: true,
-    args: [1, several],
-    options: 'recursive|r',
-    async one(call) {
-      call.options.onlyFlag('recursive', true)
-
-      const pins = []
-      for (const path of call.args) pins.push(await needPin(call, path, 'not pinned or pinned indirectly'))
-
-      // Remove each CID once. A second removal would take the pin of the same content under its other CID version.
-      const distinct = new Map(pins.map(({ cid }) => [cid.toString(), cid]))
-      for (const cid of distinct.values()) await unpin(call, cid)
-
-      return { Pins: pins.map(({ cid }) => cid.toString()) }
-    },
-  },
-  'pin/update': {
-    writes: true,
-    args: [2, 2],
-    options: 'unpin',
-    async one(call) {
-      const unpins = call.options.flag('unpin') ?? true
-      const from = await needPin(call, call.args[0]!, "'from' cid was not recursively pinned already")
-      const to = await pinPath(call, call.args[1]!, from.label)
-
-      if (unpins && (await areTwoPins(call, from.cid, to))) await unpin(call, from.cid)
-      return { Pins: [from.cid.toString(), to.toString()] }
-    },
-  },
+  'pin/add': { writes: true, args: [1, several], options: 'recursive|r name|n progress stream', many: addPins },
+  'pin/rm': { writes: true, args: [1, several], options: 'recursive|r', one: removePins },
+  'pin/update': { writes: true, args: [2, 2], options: 'unpin', one: updatePin },
   'pin/ls': {
     args: [0, several],
     // kubo-rpc-client repeats the arguments as `paths`.
     options: 'type|t stream|s names name|n quiet|q paths',
-    async *many(call) {
-      const { options } = call
-      const wantedText = options.text('name') ?? ''
-      const isStream = options.flag('stream')
-      const showsNames = options.flag('names') || wantedText !== ''
-
-      const keys: Record<string, object> = {}
-      for await (const { cid, label = '' } of listedPins(call)) {
-        if (!label.includes(wantedText)) continue
-
-        const name = showsNames ? label : ''
-        if (isStream) yield { Cid: `${cid}`, Type: 'recursive', ...(name && { Name: name }) }
-        else keys[`${cid}`] = { Type: 'recursive', Name: name }
-      }
-
-      if (!isStream) yield { Keys: keys }
-    },
+    many: listPins,
   },
-  'pin/verify': {
-    options: 'verbose quiet|q',
-    async *many({ deps, options, signal }) {
-      const isVerbose = options.flag('verbose')
-      for await (const { cid, held, why = 'no complete copy is proven' } of deps.peer.pinList({ signal })) {
-        if (held === 0) yield { Cid: cid, Ok: false, BadNodes: [{ Cid: cid, Err: why }] }
-        else if (isVerbose) yield { Cid: cid, Ok: true }
-      }
-    },
-  },
+  'pin/verify': { options: 'verbose quiet|q', many: verifyPins },
 }
 
+async function* addPins(call: Call): AsyncGenerator<object> {
+  call.options.onlyFlag('recursive', true)
+
+  const pins: string[] = []
+  for (const path of call.args) {
+    const cid = await pinPath(call, path, call.options.text('name'))
+    pins.push(cid.toString())
+  }
+
+  yield { Pins: pins }
+}
+
+async function removePins(call: Call): Promise<object> {
+  call.options.onlyFlag('recursive', true)
+
+  const pins = []
+  for (const path of call.args) pins.push(await needPin(call, path, 'not pinned or pinned indirectly'))
+
+  // One pin can stand for both the CIDv0 and the CIDv1 of its content. Remove each CID only once, or the second
+  // removal would take the other version too.
+  const distinct = new Map(pins.map(({ cid }) => [cid.toString(), cid]))
+  for (const cid of distinct.values()) await unpin(call, cid)
+
+  return { Pins: pins.map(({ cid }) => cid.toString()) }
+}
+
+async function updatePin(call: Call): Promise<object> {
+  const unpins = call.options.flag('unpin') ?? true
+  const from = await needPin(call, call.args[0]!, "'from' cid was not recursively pinned already")
+  const to = await pinPath(call, call.args[1]!, from.label)
+
+  if (unpins && (await areTwoPins(call, from.cid, to))) await unpin(call, from.cid)
+  return { Pins: [from.cid.toString(), to.toString()] }
+}
+
+/** Yields one result per pin with the option `stream`, and otherwise a single result with all pins. */
+async function* listPins(call: Call): AsyncGenerator<object> {
+  const { options } = call
+  const wantedText = options.text('name') ?? ''
+  const isStream = options.flag('stream')
+  const showsNames = options.flag('names') || wantedText !== ''
+
+  const keys: Record<string, object> = {}
+  for await (const { cid, label = '' } of listedPins(call)) {
+    if (!label.includes(wantedText)) continue
+
+    const name = showsNames ? label : ''
+    if (isStream) yield { Cid: `${cid}`, Type: 'recursive', ...(name && { Name: name }) }
+    else keys[`${cid}`] = { Type: 'recursive', Name: name }
+  }
+
+  if (!isStream) yield { Keys: keys }
+}
+
+async function* verifyPins({ deps, options, signal }: Call): AsyncGenerator<object> {
+  const isVerbose = options.flag('verbose')
+  for await (const { cid, held, why = 'no complete copy is proven' } of deps.peer.pinList({ signal })) {
+    if (held === 0) yield { Cid: cid, Ok: false, BadNodes: [{ Cid: cid, Err: why }] }
+    else if (isVerbose) yield { Cid: cid, Ok: true }
+  }
+}
+
+/** The pins that the arguments name, or all pins if there are no arguments. No pin has the type `direct`. */
 async function* listedPins(call: Call): AsyncGenerator<{ cid: unknown; label?: string | undefined }> {
   const isDirect = call.options.only('type', 'all', 'recursive', 'direct') === 'direct'
   for (const path of call.args) {

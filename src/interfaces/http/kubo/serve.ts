@@ -42,12 +42,7 @@ async function answer(foreignCall: ForeignCall): Promise<void> {
 
   const options = new Options(query, command.options ?? '')
   const args = query.getAll('arg')
-  const [least, most] = command.args ?? [0, 0]
-  if (args.length < least) {
-    const needed = least === 1 ? 'an argument' : `${least} arguments`
-    throw invalid(`this command needs ${needed}`)
-  }
-  if (args.length > Math.min(most, rpcLimits.argumentsMax)) throw invalid('there are too many arguments')
+  requireArgumentCount(command, args.length)
 
   const timeoutMs = options.durationMs('timeout')
   const { controller, detach } = linkedController(foreignCall.signal)
@@ -55,6 +50,7 @@ async function answer(foreignCall: ForeignCall): Promise<void> {
   const expire = (): void => controller.abort(new BaseError('TIMED_OUT', 'context deadline exceeded'))
   const cancel = timeoutMs ? deps.clock.timer(timeoutMs, expire) : undefined
 
+  // A line of progress is dropped if the client is behind with reading.
   const progress = (line: object): void => {
     if (!response.writableNeedDrain && !response.writableEnded) withHeadSent(response, jsonLines).write(lineOf(line))
   }
@@ -67,6 +63,16 @@ async function answer(foreignCall: ForeignCall): Promise<void> {
   }
 }
 
+function requireArgumentCount(command: Command, count: number): void {
+  const [least, most] = command.args ?? [0, 0]
+  if (count < least) {
+    const needed = least === 1 ? 'an argument' : `${least} arguments`
+    throw invalid(`this command needs ${needed}`)
+  }
+  if (count > Math.min(most, rpcLimits.argumentsMax)) throw invalid('there are too many arguments')
+}
+
+/** A command answers with one JSON value (`one`), with a JSON value per line (`many`), or with raw `bytes`. */
 async function run(command: Command, call: Call): Promise<void> {
   if ('one' in command) return sendJson(call.response, 200, await command.one(call))
   if ('many' in command) return await send(call, jsonLines, linesOf(command.many(call)))
