@@ -146,9 +146,10 @@ export type Refusal = keyof typeof refusals
 
 /** Decrypts the secret. `isExposed`: a former reader of one of the key's private folders may know it too. */
 export function secretOf(
-  { state, keys, envelopes, self, hasDeparted }: Rights,
+  rights: Rights,
   { id, key }: Known,
 ): { text: string; isExposed: boolean } | 'unreadable' | 'damaged' {
+  const { state, keys, envelopes, self, hasDeparted } = rights
   const departedAdmins = key.handedOverBy?.filter((peer) => hasDeparted?.(peer)) ?? []
   const privateIds = key.folders?.filter(isPrivateId) ?? []
   let secret: Uint8Array | undefined = key.secret
@@ -160,17 +161,26 @@ export function secretOf(
     const folderKey: FolderKey | undefined = keys.keyFor(folder, secret)
     if (!folderKey) return 'unreadable'
 
-    // The secret is exposed if this folder key was ever given to somebody who is no longer entitled to it.
-    const holders = keys.held(folder).find((held) => held.key.id === folderKey.id)?.holders
-    const entitled = new Set([...recipientsIn(state, folder), ...withRecoveryKeys(state, folder, departedAdmins)])
-    if (!holders?.isSubsetOf(entitled)) isExposed = true
-
+    if (isKnownToOthers(rights, folder, folderKey, departedAdmins)) isExposed = true
     secret = folderKey.open(secret)?.plain
   }
   if (key.isAdmin && secret) secret = envelopes.open(secret, adminKeyContext)
 
   const text = Buffer.from(secret ?? []).toString()
   return idOf(text) === id ? { text, isExposed } : 'damaged'
+}
+
+/** Whether a private folder's key was ever given to somebody who is no longer entitled to it. */
+function isKnownToOthers(
+  { state, keys }: Rights,
+  folder: string,
+  folderKey: FolderKey,
+  departedAdmins: readonly PeerId[],
+): boolean {
+  const holders = keys.held(folder).find((held) => held.key.id === folderKey.id)?.holders
+  const entitled = new Set([...recipientsIn(state, folder), ...withRecoveryKeys(state, folder, departedAdmins)])
+
+  return holders === undefined || !holders.isSubsetOf(entitled)
 }
 
 /** Those of `departedAdmins` whose access was not revoked, plus their recovery keys and the keys of their kits. */
@@ -224,8 +234,13 @@ export function hasAdminRights(state: State, { key, maker, atMs }: Known): boole
   if (key.folders) return false
 
   // Any machine that has been an ordinary member since the key was made can have read its secret.
-  const nonAdmins = [...(state.machines?.values() ?? [])].filter(({ standing }) => standing !== 'admin')
-  return nonAdmins.every(({ standing, memberUntilMs }) => standing !== 'member' && memberUntilMs < atMs)
+  for (const { standing, memberUntilMs } of state.machines?.values() ?? []) {
+    if (standing === 'admin') continue
+
+    const lostMembershipEarlier = standing !== 'member' && memberUntilMs < atMs
+    if (!lostMembershipEarlier) return false
+  }
+  return true
 }
 
 export interface EndedKey {

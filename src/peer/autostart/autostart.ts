@@ -140,22 +140,9 @@ export class Autostart {
   /** Throws SERVICE_FAILED. */
   async install(): Promise<InstalledService> {
     const service = await this.#needControllable()
-    const { name, file, text, enable, linger, log, owner, lowPriority = '' } = service
+    const { name, file, linger, log, owner } = service
     const ports = await this.#prepareHome(owner)
-
-    const isNew = !existsSync(file)
-    const isNewServer = isNew && service.runsAsRoot !== undefined
-    try {
-      const priority = await asOwner(owner, () => this.#choosePriority({ isNewServer }))
-      await makeFolders(dirname(file))
-      const content = priority === 'normal' ? text.replace(lowPriority, '') : text
-      await writeFile(file, content)
-      await this.run(enable)
-    } catch (error) {
-      // Remove a newly written service file, or `status` would report the service as installed.
-      if (isNew) await rm(file, { force: true }).catch(keepFirstError)
-      throw new NodeError('SERVICE_FAILED', `the service was not installed: ${sentenceOf(error)}`, { cause: error })
-    }
+    await this.#writeAndEnable(service)
 
     const isRefused = linger && !(await this.#succeeds(linger))
     const starts = await this.#startsWhen(service, { isRefused })
@@ -172,6 +159,23 @@ export class Autostart {
     }
   }
 
+  async #writeAndEnable({ file, text, enable, owner, runsAsRoot, lowPriority = '' }: ServiceWithOwner): Promise<void> {
+    const isNew = !existsSync(file)
+    const isSystemWide = runsAsRoot !== undefined
+
+    try {
+      const priority = await asOwner(owner, () => this.#choosePriority({ isNewServer: isNew && isSystemWide }))
+      await makeFolders(dirname(file))
+      const content = priority === 'normal' ? text.replace(lowPriority, '') : text
+      await writeFile(file, content)
+      await this.run(enable)
+    } catch (error) {
+      // Remove a newly written service file, or `status` would report the service as installed.
+      if (isNew) await rm(file, { force: true }).catch(keepFirstError)
+      throw new NodeError('SERVICE_FAILED', `the service was not installed: ${sentenceOf(error)}`, { cause: error })
+    }
+  }
+
   get #installCommand(): string {
     return commands.inHome(this.#home.path, commands.serviceInstall())
   }
@@ -185,29 +189,16 @@ export class Autostart {
     return 'normal'
   }
 
+  /** Makes sure that the service can run in this home directory, and returns the ports that had to be chosen. */
   async #prepareHome(owner: Owner | undefined): Promise<Ports> {
     const home = this.#home
-    if (owner && hasFilesOfRoot(home.path)) {
-      const advice = `stop its peer, and run '${systemCommands.changeOwner(owner.name, home.path)}', also for its folders and disks`
-      throw new NodeError(
-        'SERVICE_FAILED',
-        `the service would run as ${owner.name}, but potluck's home directory has files owned by root; ${advice}`,
-      )
-    }
+    if (owner) requireNoFilesOfRoot(home.path, owner)
 
     const isRunning = await isTaken(home)
     const { command } = this.#system.command()
-    const neededPaths = owner ? command.filter(isAbsolute) : []
 
     return await asOwner(owner, async () => {
-      for (const path of neededPaths) {
-        await stat(path).catch(() => {
-          throw new NodeError(
-            'SERVICE_FAILED',
-            `the service would run as ${owner?.name}, who cannot reach ${path}; install potluck where that user can`,
-          )
-        })
-      }
+      if (owner) await requireReachable(command.filter(isAbsolute), owner)
 
       // Make sure that config.json exists. The service waits for it, as the sign that the home directory's disk is
       // mounted.
@@ -230,8 +221,9 @@ export class Autostart {
     // The query fails for a user who is not logged in and has lingering disabled.
     const output = await this.#system.run(lingers).catch(() => 'Linger=no')
     const answer = /Linger=(yes|no)/.exec(output)?.[1]
-    const endsAtLogout = answer === undefined ? isRefused : answer === 'no'
-    return endsAtLogout ? 'session' : 'boot'
+    if (answer === 'yes') return 'boot'
+    if (answer === 'no') return 'session'
+    return isRefused ? 'session' : 'boot'
   }
 
   /**
@@ -354,6 +346,28 @@ export class Autostart {
       command: this.#system.command().command,
       installId: Buffer.from(this.#random.bytes(8)).toString('hex'),
       owner,
+    })
+  }
+}
+
+function requireNoFilesOfRoot(homePath: string, owner: Owner): void {
+  if (!hasFilesOfRoot(homePath)) return
+
+  const advice = `stop its peer, and run '${systemCommands.changeOwner(owner.name, homePath)}', also for its folders and disks`
+  throw new NodeError(
+    'SERVICE_FAILED',
+    `the service would run as ${owner.name}, but potluck's home directory has files owned by root; ${advice}`,
+  )
+}
+
+/** Call it while acting as `owner`. */
+async function requireReachable(paths: readonly string[], owner: Owner): Promise<void> {
+  for (const path of paths) {
+    await stat(path).catch(() => {
+      throw new NodeError(
+        'SERVICE_FAILED',
+        `the service would run as ${owner.name}, who cannot reach ${path}; install potluck where that user can`,
+      )
     })
   }
 }

@@ -256,42 +256,44 @@ export class ServedFolders {
 
   /** Like `ingest`, for the content of one `Bucket.write`. Small content stays in memory, which saves a transaction. */
   async ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
+    // Read until the content ends, or turns out to be too large for memory.
     const chunks = content[Symbol.asyncIterator]()
     let firstBytes = Buffer.alloc(0)
     while (firstBytes.byteLength <= limits.inlineBytesMax) {
       const { done, value } = await chunks.next()
-      if (done) {
-        const block = Block.of(codecs.raw, firstBytes)
-        const sizeBytes = firstBytes.byteLength
-        return { block, cid: block.cid, sizeBytes, dagBytes: sizeBytes, [Symbol.asyncDispose]: async () => {} }
-      }
+      if (done) return ingestedInMemory(firstBytes)
       firstBytes = Buffer.concat([firstBytes, value])
     }
 
-    async function* allChunks(): AsyncGenerator<Uint8Array> {
-      try {
-        yield firstBytes
-        yield* { [Symbol.asyncIterator]: () => chunks }
-      } finally {
-        await chunks.return?.()
-      }
-    }
-
-    return await this.ingest(folder, allChunks(), options)
+    return await this.ingest(folder, withFirstBytes(firstBytes, chunks), options)
   }
 
   /** The bytes of a file of a folder. Only the blocks of the range are fetched, and they are cached within a bound. */
   read(folder: OpenFolder, cid: CID, range: ReadOptions): AsyncGenerator<Uint8Array> {
     const { id } = folder.options
-    const space = this.#deps
-      .needFolders()
-      .private.all()
-      .find((candidate) => candidate.id === id)
+    const privateFolders = this.#deps.needFolders().private.all()
+    const space = privateFolders.find((candidate) => candidate.id === id)
 
     const options = { signal: range.signal, resolved: { root: cid, path: [], space } }
     return this.#deps.reading.stream(folder.options.name, 'cat', options, (content, _, signal) =>
       readFile(content, cid, { ...range, signal }),
     )
+  }
+}
+
+function ingestedInMemory(bytes: Uint8Array): Ingested {
+  const block = Block.of(codecs.raw, bytes)
+  const sizeBytes = bytes.byteLength
+  return { block, cid: block.cid, sizeBytes, dagBytes: sizeBytes, [Symbol.asyncDispose]: async () => {} }
+}
+
+/** Puts the bytes that were already read from an iterator back in front of its remaining chunks. */
+async function* withFirstBytes(firstBytes: Uint8Array, rest: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
+  try {
+    yield firstBytes
+    yield* { [Symbol.asyncIterator]: () => rest }
+  } finally {
+    await rest.return?.()
   }
 }
 

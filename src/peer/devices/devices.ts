@@ -194,22 +194,16 @@ export class Devices implements Worker, AsyncDisposable {
     return this.#listening ? `listens for paired devices on port ${this.#listening.listener.port}` : 'does not listen'
   }
 
+  /** Checks whether devices have been revoked, and then opens or closes the listener as needed. */
   async step(): Promise<StepResult> {
-    const { clock, log } = this.#deps
+    const { clock } = this.#deps
     const isFullCheckDue = clock.monotonicMs() >= this.#checkAllAtMs
     if (isFullCheckDue) this.#checkAllAtMs = clock.monotonicMs() + deviceLimits.idleCheckMs
 
     const ids = isFullCheckDue ? this.#ids() : [...this.#requests.keys()]
     await Promise.allSettled(ids.map((id) => this.#check(id)))
 
-    try {
-      await this.#turns.run(() => this.#reconcile(isFullCheckDue))
-      if (isFullCheckDue) this.#lastWarning = ''
-    } catch (error) {
-      const warning = `paired devices cannot connect: ${sentenceOf(error)}`
-      if (this.#openListener && warning !== this.#lastWarning) log.warn(warning)
-      this.#lastWarning = warning
-    }
+    await this.#reconcileOrWarn(isFullCheckDue)
 
     return {
       next: 'later',
@@ -223,6 +217,18 @@ export class Devices implements Worker, AsyncDisposable {
     // Not awaited: a step may be waiting for records, which close after this.
     void this.#loop?.stop()
     await this.#close()
+  }
+
+  /** Logs a failure, unless it is the same as the last one. */
+  async #reconcileOrWarn(isFullCheck: boolean): Promise<void> {
+    try {
+      await this.#turns.run(() => this.#reconcile(isFullCheck))
+      if (isFullCheck) this.#lastWarning = ''
+    } catch (error) {
+      const warning = `paired devices cannot connect: ${sentenceOf(error)}`
+      if (this.#openListener && warning !== this.#lastWarning) this.#deps.log.warn(warning)
+      this.#lastWarning = warning
+    }
   }
 
   /** Opens the listener if it is needed, and closes it otherwise. */
@@ -282,7 +288,8 @@ export class Devices implements Worker, AsyncDisposable {
 
     if (state === 'unknown') this.#idsWithoutKey.add(id)
     else this.#idsWithoutKey.delete(id)
-    if (typeof state === 'object') return state
+    const isGrant = typeof state === 'object'
+    if (isGrant) return state
 
     const refusal = notPaired()
     for (const request of this.#requests.get(id) ?? []) request.abort(refusal)

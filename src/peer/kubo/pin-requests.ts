@@ -189,33 +189,42 @@ export class PinRequests {
 
     const { clock } = this.#deps
     const nowMs = clock.monotonicMs()
+    const runningCounts = this.#runningCountsByStage()
     let nextMs = Number.POSITIVE_INFINITY
-    const countByStage = { queued: 0, removed: 0 }
-    for (const { isFetch } of this.#running.values()) {
-      if (isFetch) countByStage.queued++
-      else countByStage.removed++
-    }
 
     for (const { request, dueMs } of this.#entries.values()) {
       const { id, stage } = request
       if (stage === 'kept' || stage === 'failed') continue
       if (this.#running.has(id) || this.#awaitsSuccessor(request)) continue
+
       if (dueMs > nowMs) {
         nextMs = Math.min(nextMs, dueMs)
-        continue
+      } else if (runningCounts[stage] < requestLimits.fetchesAtOnce) {
+        this.#start(request)
+        runningCounts[stage]++
       }
-
-      if (countByStage[stage] < requestLimits.fetchesAtOnce) this.#start(request)
-      countByStage[stage]++
     }
 
     if (Number.isFinite(nextMs)) this.#cancelTimer = clock.timer(nextMs - nowMs, () => this.#schedule())
   }
 
+  /** An attempt fetches content for a `queued` request, and releases it for a `removed` one. */
+  #runningCountsByStage(): { queued: number; removed: number } {
+    const counts = { queued: 0, removed: 0 }
+    for (const { isFetch } of this.#running.values()) {
+      if (isFetch) counts.queued++
+      else counts.removed++
+    }
+    return counts
+  }
+
   /** Whether a replacement is still queued, also through several replacements. Until then the old content stays. */
   #awaitsSuccessor({ successor }: ServiceRequest): boolean {
-    const next = successor === undefined ? undefined : this.#entries.get(successor)?.request
-    return next !== undefined && (next.stage === 'queued' || this.#awaitsSuccessor(next))
+    if (successor === undefined) return false
+
+    const replacement = this.#entries.get(successor)?.request
+    if (!replacement) return false
+    return replacement.stage === 'queued' || this.#awaitsSuccessor(replacement)
   }
 
   #start(request: ServiceRequest): void {
@@ -245,20 +254,31 @@ export class PinRequests {
       const isSuperseded = this.#entries.get(id)?.request !== request
       if (isSuperseded || (failure && signal.aborted)) return
 
-      if (failure) {
-        const failures = request.failures + 1
-        const isFinal =
-          stage === 'queued' && (failures >= requestLimits.attemptsMax || failure.http === unprocessableStatus)
-        const why = this.#explain(request, failure)
-        await this.#write([{ ...request, stage: isFinal ? 'failed' : stage, failures, why }])
-        this.#postpone(id, failures)
-      } else if (stage === 'queued') {
-        await this.#write([{ ...request, stage: 'kept', why: undefined }])
-      } else {
-        await this.#table.write([{ delete: id }])
-        this.#entries.delete(id)
-      }
+      if (failure) await this.#recordFailure(request, failure)
+      else await this.#recordSuccess(request)
     })
+  }
+
+  async #recordSuccess(request: ServiceRequest): Promise<void> {
+    if (request.stage === 'queued') {
+      await this.#write([{ ...request, stage: 'kept', why: undefined }])
+      return
+    }
+
+    // The content of a removed request has been released.
+    await this.#table.write([{ delete: request.id }])
+    this.#entries.delete(request.id)
+  }
+
+  /** A fetch is given up after too many attempts, or if its content cannot be pinned. A release is always retried. */
+  async #recordFailure(request: ServiceRequest, failure: { http: number; message: string }): Promise<void> {
+    const { id, stage } = request
+    const failures = request.failures + 1
+    const isHopeless = failures >= requestLimits.attemptsMax || failure.http === unprocessableStatus
+    const nextStage = stage === 'queued' && isHopeless ? 'failed' : stage
+
+    await this.#write([{ ...request, stage: nextStage, failures, why: this.#explain(request, failure) }])
+    this.#postpone(id, failures)
   }
 
   #explain({ pin }: ServiceRequest, { message }: { message: string }): string {

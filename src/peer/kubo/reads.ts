@@ -94,13 +94,18 @@ function namedLinks(block: Block): Link[] {
   return linksOf(block).map((cid) => ({ name: '', cid, tsize: 0 }))
 }
 
-/** Links in depth-first order, down to `depthMax` levels. `isUnique` reports each target once over all paths. */
+/**
+ * Links in depth-first order, down to `depthMax` levels.
+ *
+ * `isUnique` reports each target once over all paths. A block may still be read twice: if it is first reached near the
+ * depth limit and later from higher up, the second visit finds links below it that the first could not reach.
+ */
 export async function* linksAt(
   context: RpcContext,
   paths: readonly string[],
   { depthMax, isUnique }: { depthMax: number; isUnique: boolean },
 ): AsyncGenerator<{ from: CID; link: Link }> {
-  /** For each visited block, the greatest remaining depth with which it was reached. */
+  /** With `isUnique`: for each visited block, the greatest remaining depth with which it was reached. */
   const visited = new Map<string, number>()
 
   async function* linksBelow(
@@ -113,14 +118,15 @@ export async function* linksAt(
     if (depth > limits.dagDepthMax || visited.size > limits.walkNodesMax)
       throw new FilesError('DAG_TOO_LARGE', 'the DAG is too large or too deep to list')
 
+    const remainingDepth = depthMax - depth
     for (const link of namedLinks(await reader.get(from, options))) {
-      const remainingDepth = depthMax - depth
-      const earlierRemainingDepth = visited.get(link.cid.toString())
-      // Report a block on its first visit. Descend into it again only if this visit can go deeper.
-      if (earlierRemainingDepth === undefined) yield { from, link }
-      else if (earlierRemainingDepth >= remainingDepth) continue
+      const key = link.cid.toString()
+      const earlierRemainingDepth = visited.get(key)
+      const isFirstVisit = earlierRemainingDepth === undefined
+      if (!isFirstVisit && earlierRemainingDepth >= remainingDepth) continue
 
-      if (isUnique) visited.set(link.cid.toString(), remainingDepth)
+      if (isFirstVisit) yield { from, link }
+      if (isUnique) visited.set(key, remainingDepth)
       yield* linksBelow(reader, link.cid, depth + 1, options)
     }
   }

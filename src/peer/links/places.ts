@@ -113,9 +113,13 @@ export function verdictOf(
   probes: readonly ProbeResult[],
   { isHomeOpen = false } = {},
 ): Verdict {
-  const probesAt = (place: Place) => probes.filter((result) => result.place === place)
-  const verdicts = places.map((place) => verdictAt(place, probesAt(place))).filter((verdict) => verdict !== undefined)
-  const [best] = verdicts.toSorted((a, b) => ranks[b.opens] - ranks[a.opens] || b.proofs - a.proofs)
+  const verdicts: CountedVerdict[] = []
+  for (const place of places) {
+    const probesOfPlace = probes.filter((result) => result.place === place)
+    const verdict = verdictAt(place, probesOfPlace)
+    if (verdict) verdicts.push(verdict)
+  }
+  const [best] = verdicts.toSorted(bestFirst)
 
   const { url } = places[0]!
   if (!best)
@@ -129,8 +133,19 @@ export function verdictOf(
   return { url: best.url, opens: best.opens, note }
 }
 
-/** Undefined if no probe of this URL succeeded. `proofs` counts the other machines that opened it. */
-function verdictAt(place: Place, probes: readonly ProbeResult[]): (Verdict & { proofs: number }) | undefined {
+interface CountedVerdict extends Verdict {
+  /** The number of other machines that opened the URL. */
+  proofs: number
+}
+
+/** A wider reach counts first, and then the number of machines that have confirmed it. */
+function bestFirst(a: CountedVerdict, b: CountedVerdict): number {
+  if (a.opens !== b.opens) return ranks[b.opens] - ranks[a.opens]
+  return b.proofs - a.proofs
+}
+
+/** Who can open one URL, according to its probes. Undefined if none of them succeeded. */
+function verdictAt(place: Place, probes: readonly ProbeResult[]): CountedVerdict | undefined {
   const successes = probes.filter((result) => result.opened)
   if (successes.length === 0) return undefined
 
@@ -154,6 +169,7 @@ function verdictAt(place: Place, probes: readonly ProbeResult[]): (Verdict & { p
   const [other] = successesOfOthers
   if (other) return verdict('home', `${other.by} has reached the link in a test; ${internetAdvice}`)
 
+  // Only this machine has opened the URL. Either no other one has tried, or all that tried have failed.
   const failed = probes.find(({ by }) => by !== undefined)
   if (!failed) return verdict('home', `no other machine was available to test the link; ${internetAdvice}`)
 

@@ -105,25 +105,27 @@ export class LinkReachability {
   async #probe(served: Omit<Surroundings, 'own' | 'told'>): Promise<Base> {
     const { own, others: currentOthers, random } = this.#deps
     const others = currentOthers()
-    const directAddresses = (others?.addresses ?? []).filter((address) => !/\/p2p-circuit/.test(address))
-    const told = directAddresses.flatMap((address) => ipIn(address) ?? [])
+    const told = directIpsIn(others?.addresses ?? [])
     const places = placesOf({ ...served, own: own(), told }).slice(0, limits.linkPlacesMax)
 
     // A probe fetches a URL with a random question, and expects this peer's answer to it. This machine probes every
     // candidate, and so does each chosen member.
     const question = base32.baseEncode(random.bytes(16))
     const urls = places.map(({ url }) => `${url}/link/try/${question}`)
+    const answer = this.answer(question)
     const isLocalOnly = places.every((place) => place.for === 'machine')
     const members = isLocalOnly ? [] : chooseProbers(others?.connected ?? [])
-    const results = await Promise.all([
-      ...places.map(async (place, at) => {
-        const opened = await respondsWith(this.#deps, urls[at]!, this.answer(question))
-        return [{ place, by: undefined, isOutside: false, opened }]
-      }),
-      ...members.map((member) => this.#ask(others!, member, places, { urls, answer: this.answer(question) })),
-    ])
+
+    const ownProbes = places.map((place, index) => this.#probeFromHere(place, urls[index]!, answer))
+    const membersProbes = members.map((member) => this.#ask(others!, member, places, { urls, answer }))
+    const results = await Promise.all([...ownProbes, ...membersProbes])
 
     return verdictOf(places, results.flat(), { isHomeOpen: served.home !== undefined })
+  }
+
+  async #probeFromHere(place: Place, url: string, answer: string): Promise<ProbeResult> {
+    const opened = await respondsWith(this.#deps, url, answer)
+    return { place, by: undefined, isOutside: false, opened }
   }
 
   /** Asks a member to probe the URLs. Returns no results if it does not answer or runs an older release. */
@@ -149,7 +151,8 @@ export class LinkReachability {
       // Ignore failed probes of a local network address by a member that is outside or relayed. From another network
       // that address is unreachable anyway, so the failure says nothing about firewalls.
       const isElsewhere = isOutside || relayed
-      return results.filter(({ place, opened }) => opened || place.for !== 'home' || !isElsewhere)
+      const isMeaningful = ({ place, opened }: ProbeResult): boolean => opened || place.for !== 'home'
+      return isElsewhere ? results.filter(isMeaningful) : results
     } catch {
       return []
     }
@@ -183,6 +186,16 @@ export function linkReachabilityOf(
   peer.onSetting('links.url', requireSeparateOrigins)
   peer.onSetting('page.origins', requireSeparateOrigins)
   return reachability
+}
+
+/** The IP addresses in those multiaddrs that do not lead through a relay. */
+function directIpsIn(multiaddrs: readonly string[]): string[] {
+  const ips: string[] = []
+  for (const multiaddr of multiaddrs) {
+    const ip = ipIn(multiaddr)
+    if (ip !== undefined && !multiaddr.includes('/p2p-circuit')) ips.push(ip)
+  }
+  return ips
 }
 
 /** Chooses the members that probe: some in the local network and some outside it. */

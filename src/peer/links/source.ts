@@ -15,6 +15,12 @@ interface StoredLink extends Pick<Link, 'source' | 'shown' | 'madeMs'> {
   kept: Link['shown']
 }
 
+interface FolderIdentity {
+  /** The text that resolves to the folder: its name or its ID. */
+  route: string
+  ids: string[]
+}
+
 type FolderResolver = NonNullable<NameResolvers['folder']>
 
 /** One resolution of a link's REF. */
@@ -39,6 +45,7 @@ export class SourceLookup {
     ...(pinsLabeled && !this.#link && { pinsLabeled }),
   })
 
+  /** The root of the folder `name`, if that is the one that the link was made for. `rootOf` resolves any folder. */
   async #resolveFolder(
     rootOf: FolderResolver,
     name: string,
@@ -47,12 +54,13 @@ export class SourceLookup {
     const source = this.#link?.source
     if (source && source.name !== name) return undefined
 
-    // A folder that cannot be read yet may still be the wrong one. If it is not, the second read throws.
-    const isUnreadable = (error: unknown): true => {
+    // For a stored link, a folder that cannot be read yet counts as existing, so that its identity is checked below.
+    // If it is another folder, nothing is found. If it is the right one, the second read throws the error again.
+    const assumeExisting = (error: unknown): true => {
       if (!this.#link) throw error
       return true
     }
-    const exists = source !== undefined || (await rootOf(name, options).catch(isUnreadable))
+    const exists = source !== undefined || (await rootOf(name, options).catch(assumeExisting))
     if (!exists) return undefined
 
     const linkedIds = source ? source.folderIds : await this.#inferFolderIds(name, options)
@@ -79,11 +87,9 @@ export class SourceLookup {
       if (!link || privateFolder.store.hide(link.shown!).equals(link.kept)) return [privateFolder.id]
 
       // Otherwise the link may have been made for a plain folder that was later converted into this private one.
-      const statements = folders.private.deps.ledger.all()
-      const isLinkOlder = statements.some(
-        (statement) => folderIdOf(statement) === privateFolder.id && link.madeMs <= statement.atMs,
-      )
-      const isConverted = isLinkOlder && (await folders.convertedNames(options)).has(privateFolder.id)
+      const isConverted =
+        this.#hasStatementSince(privateFolder.id, link.madeMs) &&
+        (await folders.convertedNames(options)).has(privateFolder.id)
       return isConverted ? [privateFolder.id] : []
     }
 
@@ -97,6 +103,12 @@ export class SourceLookup {
     return wasPrivate ? [] : idsMeantAt(link.madeMs, record)
   }
 
+  /** Whether the ledger of rights has a statement about a private folder from this time or later. */
+  #hasStatementSince(folderId: string, sinceMs: number): boolean {
+    const statements = this.#folders().private.deps.ledger.all()
+    return statements.some((statement) => folderIdOf(statement) === folderId && sinceMs <= statement.atMs)
+  }
+
   /**
    * The folder's present IDs, which change when it is made private, and the text that resolves to it. Undefined if it
    * was removed or merged into another, or this machine may no longer read it.
@@ -105,30 +117,38 @@ export class SourceLookup {
     name: string,
     ids: readonly string[],
     options: Abortable,
-  ): Promise<{ route: string; ids: string[] } | undefined> {
+  ): Promise<FolderIdentity | undefined> {
     if (ids.length === 0) return undefined
 
-    const folders = this.#folders()
     const privateId = ids.find(isPrivateId)
-    if (privateId) {
-      const mayRead = folders.private.all().some(({ id, access }) => id === privateId && access !== 'none')
-      return mayRead ? { route: privateId, ids: [privateId] } : undefined
-    }
+    if (privateId) return this.#privateIdentity(privateId)
+
+    const folders = this.#folders()
 
     const isMeant = (id: string): boolean => ids.includes(id)
+    // If a private folder has the same name, only the ID leads to the plain one.
     const hasNamesake = folders.private.all().some((folder) => folder.name === name)
     const plainIdentity = (id: string) => ({ route: hasNamesake ? typedIdOf(id) : name, ids: [...ids] })
 
     const openFolder = folders.plain.get(name)
     if (openFolder?.ids.some(isMeant)) return plainIdentity(openFolder.options.id)
 
+    // The folder is not open here. Its record says whether it still exists, or has been made private.
     const record = await folders.plainRecord(await this.#plainName(name, options), options)
     const successor = record?.converted.find((conversion) => conversion.ids.some(isMeant))
     if (successor) return await this.#currentIdentity(name, [successor.to], options)
 
     const id = record?.ids.find(isMeant)
+    if (id === undefined) return undefined
+
     const isOtherOpen = openFolder !== undefined && !record?.ids.includes(openFolder.options.id)
-    return id === undefined || isOtherOpen ? undefined : plainIdentity(id)
+    return isOtherOpen ? undefined : plainIdentity(id)
+  }
+
+  #privateIdentity(privateId: string): FolderIdentity | undefined {
+    const privateFolders = this.#folders().private.all()
+    const mayRead = privateFolders.some(({ id, access }) => id === privateId && access !== 'none')
+    return mayRead ? { route: privateId, ids: [privateId] } : undefined
   }
 
   async #plainName(typed: string, options: Abortable): Promise<string> {

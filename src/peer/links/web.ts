@@ -33,12 +33,17 @@ export async function webBase(deps: WebDeps, { signal }: Abortable): Promise<Bas
   const results = await Promise.allSettled(hubs.map((hub) => baseAt(deps, hub, { signal })))
   signal?.throwIfAborted()
 
-  const bases = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
+  const bases: Base[] = []
+  const failures: unknown[] = []
+  for (const result of results) {
+    if (result.status === 'fulfilled') bases.push(result.value)
+    else failures.push(result.reason)
+  }
+
   const [best] = bases.toSorted((one, other) => rankOf(other) - rankOf(one))
   if (best) return best
 
-  const obstacles = results.flatMap((result) => (result.status === 'rejected' ? sentenceOf(result.reason) : []))
-  throw new NodeError('CONFIG_INVALID', obstacles.join('; '))
+  throw new NodeError('CONFIG_INVALID', failures.map((failure) => sentenceOf(failure)).join('; '))
 }
 
 export function isOwnHub({ knownHubs }: Pick<Online, 'knownHubs'>, peer: PeerId): boolean {
@@ -47,7 +52,9 @@ export function isOwnHub({ knownHubs }: Pick<Online, 'knownHubs'>, peer: PeerId)
 
 /** A wider reach counts first, and then encryption. */
 function rankOf({ opens, url }: Base): number {
-  return 2 * reaches.indexOf(opens) + Number(url.startsWith('https:'))
+  const reachRank = reaches.indexOf(opens)
+  const encryptionBonus = url.startsWith('https:') ? 1 : 0
+  return 2 * reachRank + encryptionBonus
 }
 
 async function baseAt(deps: WebDeps, hub: Connected, { signal }: Abortable): Promise<Base> {
@@ -67,6 +74,7 @@ async function baseAt(deps: WebDeps, hub: Connected, { signal }: Abortable): Pro
   if (!hubUrl) throw obstacle(advice.noUrl)
 
   const url = `${hubUrl}/at/${host.network.self}`
+  // Fetch a random question through the hub. Only this peer can give the right answer to it.
   const question = base32.baseEncode(random.bytes(16))
   const probe = `${url}/link/try/${question}`
   const isReached = await respondsWith({ fetch: fetchLate, clock }, probe, opening.answer(question), signal)

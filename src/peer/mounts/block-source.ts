@@ -1,8 +1,10 @@
-// Supplies the blocks of one mounted folder from the local store, or fetches them into the cache. A fetch fails after
-// some seconds without data. It waits longer (is *patient*) if a *holder*, a machine that stores the blocks, was
-// connected and may only have paused. Time is counted in *ticks* of a timer that runs while the source is in use.
-// Fetches start in one shared session, so that on a slow link a block that waits behind others does not count as
-// stalled.
+// Supplies the blocks of one mounted folder from the local store, or fetches them into the cache.
+//
+// A fetch starts in a session that all fetches share, so that on a slow link a block that waits behind others does not
+// count as stalled. If that session fails, the fetch tries again in one of its own.
+//
+// A timer *ticks* while the source is in use, and a fetch fails after some ticks without data. A *patient* fetch waits
+// longer, because a machine that stores the blocks (a *holder*) was connected and may only have paused.
 import type { CID } from 'multiformats/cid'
 import { abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -124,10 +126,9 @@ export class BlockSource implements AsyncDisposable {
     this.#startTicks()
 
     const { controller, detach } = linkedController(request.signal)
-    const joinsPatientWait = this.#waits.values().some((other) => other.isPatient && other.quietTicks > 0)
-    const isPatient = joinsPatientWait || this.#patience?.hasHolder() === true
-    const wait = { quietTicks: 0, isPatient, controller }
-    if (this.#clock.monotonicMs() < this.#sleepsUntilMs) controller.abort(noAnswerError())
+    const wait = { quietTicks: 0, isPatient: this.#deservesPatience(), controller }
+    const isAboutToSleep = this.#clock.monotonicMs() < this.#sleepsUntilMs
+    if (isAboutToSleep) controller.abort(noAnswerError())
     this.#waits.add(wait)
     request.waits.add(wait)
 
@@ -146,6 +147,12 @@ export class BlockSource implements AsyncDisposable {
       if (this.#waits.size === 0) this.#quietTicks = 0
       this.#idleTicks = 0
     }
+  }
+
+  /** A new fetch is patient if a holder is connected, or if another fetch is already waiting patiently for one. */
+  #deservesPatience(): boolean {
+    const isOtherWaiting = this.#waits.values().some((other) => other.isPatient && other.quietTicks > 0)
+    return isOtherWaiting || this.#patience?.hasHolder() === true
   }
 
   /**
@@ -219,19 +226,25 @@ export class BlockSource implements AsyncDisposable {
       }
     }
 
-    // Abort the overdue fetches, except the patient ones while this machine has a network.
     for (const wait of this.#waits) wait.quietTicks++
+    this.#abortOverdueFetches()
+    this.#cancelTick = this.#clock.timer(readLimits.tickMs, () => this.#tick())
+  }
+
+  /** Spares the patient fetches until their longer timeout, as long as this machine has a network. */
+  #abortOverdueFetches(): void {
     const overdueWaits = [...this.#waits].filter(({ quietTicks }) => quietTicks >= readLimits.failedTicks)
-    const mayWait = overdueWaits.length > 0 && this.#patience?.isOnline()
+    if (overdueWaits.length === 0) return
+
+    const mayWait = this.#patience?.isOnline()
     for (const { isPatient, quietTicks, controller } of overdueWaits) {
       const keepsWaiting = mayWait && isPatient && quietTicks < readLimits.patientTicks
       if (!keepsWaiting) controller.abort(noAnswerError())
     }
+
     // A read that hangs would keep the machine from sleeping, so the patient fetches must fail before it does.
     if (mayWait && overdueWaits.some(({ isPatient }) => isPatient))
       this.#cancelSleepListener ??= this.#patience!.beforeSleep(() => this.#failBeforeSleep())
-
-    this.#cancelTick = this.#clock.timer(readLimits.tickMs, () => this.#tick())
   }
 
   #failBeforeSleep(): void {

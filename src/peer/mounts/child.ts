@@ -19,8 +19,9 @@ export class MountChild {
   /** The last line of the child's standard error, where libfuse explains failures. */
   lastErrorLine = ''
   readonly #socket: Duplex
-  /** The changes of the folder that the child has not been notified of yet. */
-  #unsentChanges = 0
+  #isNotifying = false
+  /** Whether the folder has changed since the last notification was sent. */
+  #hasUnsentChange = false
 
   constructor(deps: MountedFolderDeps & { log: Log }, options: MountedFolderOptions) {
     const warn = (line: string): void => deps.log.warn(`the mount at ${options.path}: ${line}`)
@@ -47,6 +48,7 @@ export class MountChild {
     const channel = new Channel<MountCalls>(this.#socket, folder)
     this.calls = channel.remote
 
+    // Once the socket closes or the process exits, release the folder. Kill the process if it does not exit in time.
     this.ended = Promise.race([channel.closed, exited.promise]).then(async () => {
       this.hasEnded = true
       this.#socket.destroy()
@@ -63,16 +65,16 @@ export class MountChild {
    * in a single further notification.
    */
   async changed(): Promise<void> {
-    const isNotifying = this.#unsentChanges > 0
-    this.#unsentChanges++
-    if (isNotifying) return
+    this.#hasUnsentChange = true
+    if (this.#isNotifying) return
 
-    while (this.#unsentChanges > 0) {
-      const sent = this.#unsentChanges
+    this.#isNotifying = true
+    while (this.#hasUnsentChange) {
+      this.#hasUnsentChange = false
       // This fails only if the process has ended, which `ended` reports.
       await this.calls.changed().catch(() => {})
-      this.#unsentChanges -= sent
     }
+    this.#isNotifying = false
   }
 
   close(): Promise<void> {

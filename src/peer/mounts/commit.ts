@@ -26,9 +26,8 @@ export async function commitChanges(
 
   // Delete a removed directory's S3 marker (the object `dir/`) too. A mount does not show the marker, and leaving it
   // would keep the directory in the folder.
-  const removedPaths = changes.filter(({ before, now }) => before !== null && now?.type !== 'folder')
-  const markers = removedPaths.map(({ path }) => `${path}/${markerName}`)
-  for (const [path, { item }] of await state.nodes.shownAtAll(state.state.top, markers)) {
+  const markerCandidates = await state.nodes.shownAtAll(state.state.top, possibleMarkerPaths(changes))
+  for (const [path, { item }] of markerCandidates) {
     if (isMarker(path, item)) puts.push({ names: path.split('/'), item: undefined })
   }
 
@@ -37,8 +36,15 @@ export async function commitChanges(
   // The first entries of `puts` and `tags` correspond to `changes`. Those for markers follow them.
   return changes.map(({ path }, at) => {
     const isConflictCopy = puts[at]!.names.join('/') !== path
-    return isConflictCopy ? null : tags[at] || null
+    if (isConflictCopy) return null
+    return tags[at] || null
   })
+}
+
+/** Where the markers would be below the paths that had an entry, and are no directory after the change. */
+function possibleMarkerPaths(changes: readonly Change[]): string[] {
+  const removals = changes.filter(({ before, now }) => before !== null && now?.type !== 'folder')
+  return removals.map(({ path }) => `${path}/${markerName}`)
 }
 
 /** `unseen` is an item at the same path that the mount has not seen. The change must not replace it. */
@@ -50,8 +56,13 @@ function putOf(
   const names = path.split('/')
   const item = now && itemOf(now)
   const isConflict = item && unseen && !isSameContent(unseen, item)
-  if (!isConflict) return { names, item, copyOfMs: now?.copyOfMs, before: isBeside ? null : before, from, isDistinct }
+  if (!isConflict) {
+    // `null` says that the change replaces no version.
+    const replacedTag = isBeside ? null : before
+    return { names, item, copyOfMs: now?.copyOfMs, before: replacedTag, from, isDistinct }
+  }
 
+  // Keep both: the change goes beside the unseen item, under the name of a conflict copy.
   const copyOfMs = Math.round(nowMs)
   const copyName = conflictName(names.at(-1)!, machineOf(options), copyOfMs)
   return { names: names.with(-1, copyName), item, copyOfMs, before: null }
@@ -61,5 +72,6 @@ function itemOf({ type, mode, mtimeMs, stored }: NonNullable<Change['now']>): It
   if (type === 'folder') return { type, mode: mode & 0o777 }
 
   const content = { ...stored!, cid: CID.parse(stored!.cid) }
-  return type === 'link' ? { type, ...content } : { type, ...content, mode: mode & 0o777, mtimeMs: fileTimeOf(mtimeMs) }
+  if (type === 'link') return { type, ...content }
+  return { type, ...content, mode: mode & 0o777, mtimeMs: fileTimeOf(mtimeMs) }
 }

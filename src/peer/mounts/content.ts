@@ -31,6 +31,7 @@ interface Read {
   request: Request
   result: Promise<Uint8Array>
   controller: AbortController
+  /** Cancels the timer that abandons this read if nobody asks for it again. */
   cancelExpiry?: () => void
 }
 
@@ -116,6 +117,7 @@ export class MountContent implements AsyncDisposable {
       return existing
     }
 
+    // The source outlives a reopening of the folder, so its callbacks look up the current folder each time.
     const source = new BlockSource(
       { store, session: (...all) => folderReader.folder.session(...all) },
       this.#deps.clock,
@@ -135,22 +137,17 @@ export class MountContent implements AsyncDisposable {
     work: (request: Request) => Promise<Uint8Array>,
   ): Promise<Uint8Array> {
     signal.throwIfAborted()
-    const { clock } = this.#deps
 
     const existing = this.#reads.get(key)
     const read = existing ?? startRead(work)
     this.#reads.set(key, read)
     read.cancelExpiry?.()
 
-    const interimTimeout = Promise.withResolvers<undefined>()
     const waitMs = !existing && source.isStalled() ? readLimits.stalledInterimMs : readLimits.interimMs
-    const cancel = clock.timer(waitMs, () => interimTimeout.resolve(undefined))
-    const bytes = await abortable(Promise.race([read.result, interimTimeout.promise]), signal)
-      .finally(cancel)
-      .catch((error: unknown) => {
-        this.#abandon(key, read)
-        throw error
-      })
+    const bytes = await this.#resultWithin(read, waitMs, signal).catch((error: unknown) => {
+      this.#abandon(key, read)
+      throw error
+    })
 
     // A concurrent call has taken or abandoned this read. Only one caller may own the bytes, so this one must retry.
     if (this.#reads.get(key) !== read) throw errno(interim.moving)
@@ -161,8 +158,16 @@ export class MountContent implements AsyncDisposable {
 
     // The read goes on. Abandon it if the mount does not ask for it again.
     read.cancelExpiry?.()
-    read.cancelExpiry = clock.timer(readLimits.idleMs, () => this.#abandon(key, read))
+    read.cancelExpiry = this.#deps.clock.timer(readLimits.idleMs, () => this.#abandon(key, read))
     throw errno(source.isStalled(read.request) ? interim.stalled : interim.moving)
+  }
+
+  /** Resolves with undefined if the read is still in progress after `waitMs`. */
+  #resultWithin(read: Read, waitMs: number, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const timeout = Promise.withResolvers<undefined>()
+    const cancelTimer = this.#deps.clock.timer(waitMs, () => timeout.resolve(undefined))
+
+    return abortable(Promise.race([read.result, timeout.promise]), signal).finally(cancelTimer)
   }
 
   #abandon(key: string, read: Read): void {

@@ -111,11 +111,8 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
       const { clock } = this.#deps
       const files = await withDeadline(clock, mountLimits.rulesMs, 'fetching the ignore rules', read, { signal })
 
-      this.#ruleFiles = files.flatMap(({ cid, content }) => (content instanceof Error ? [] : { cid, content }))
-      const rules = files.flatMap((shared) =>
-        rulesInForce({ path: shared.name, local: undefined, synced: undefined, shared }),
-      )
-      return folder.options.skipsSystemFiles ? rules : [...rules, allSystemFiles]
+      this.#rememberRuleFiles(files)
+      return ignoreRulesOf(folder, files)
     })
 
   readonly store: PeerCalls['store'] = (contents) =>
@@ -150,16 +147,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   readonly commit: PeerCalls['commit'] = (changes) =>
     this.#run(({ options: { id } }, signal) =>
       this.#deps.needFolders().write(this.#options.name, signal, (folder) => {
-        // Refuse the commit if the folder was made private or replaced meanwhile. A private folder uses a different
-        // store than the one that received the content.
-        const hasOtherStore = this.#uncommittedContent && this.#uncommittedContent.folder.store !== folder.store
-        if (folder.options.id !== id || hasOtherStore)
-          throw new FoldersError(
-            'FOLDER_PAUSED',
-            'the folder was made private or replaced while changes were being saved',
-            { retryable: true },
-          )
-
+        this.#requireSameFolder(folder, id)
         return commitChanges(writable(folder), changes, signal, this.#deps.clock.nowMs())
       }),
     ).finally(() => this.#releaseUncommittedContent())
@@ -175,6 +163,25 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     this.#watched?.stop()
     this.#releaseUncommittedContent()
     await this.#content[Symbol.asyncDispose]()
+  }
+
+  #rememberRuleFiles(files: readonly SharedRuleFile[]): void {
+    this.#ruleFiles = []
+    for (const { cid, content } of files) {
+      if (!(content instanceof Error)) this.#ruleFiles.push({ cid, content })
+    }
+  }
+
+  /**
+   * Refuses a commit if the folder was made private or replaced meanwhile. A private folder uses a different store than
+   * the one that received the content.
+   */
+  #requireSameFolder(folder: OpenFolder, expectedId: string): void {
+    const hasOtherStore = this.#uncommittedContent && this.#uncommittedContent.folder.store !== folder.store
+    if (folder.options.id === expectedId && !hasOtherStore) return
+
+    const why = 'the folder was made private or replaced while changes were being saved'
+    throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
   }
 
   #releaseUncommittedContent(): void {
@@ -210,6 +217,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     return folder
   }
 
+  /** Reports the changes of this folder instead of the previous one, until `#watched.stop` is called. */
   #watch(folder: OpenFolder, { name, onChange }: Pick<MountedFolderOptions, 'name' | 'onChange'>): void {
     this.#watched?.stop()
 
@@ -228,4 +236,12 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     repairs.start()
     stops.push(stopRepairs, folder.onClose(stopRepairs))
   }
+}
+
+/** The rules of the folder's ignore files. If the folder shares system files, a last rule says so. */
+function ignoreRulesOf(folder: OpenFolder, files: readonly SharedRuleFile[]): Awaited<ReturnType<PeerCalls['rules']>> {
+  const rules = files.flatMap((shared) =>
+    rulesInForce({ path: shared.name, local: undefined, synced: undefined, shared }),
+  )
+  return folder.options.skipsSystemFiles ? rules : [...rules, allSystemFiles]
 }

@@ -1,5 +1,6 @@
 // The mounts of this machine: their operations, and what other operations must know about them. A mount's *staged*
-// changes are written to this disk, but not yet shared. Its row `isWanted` until the user unmounts it.
+// changes are written to this disk, but not yet shared. Each mount is stored as a `row`, in which `isWanted` is true
+// until the user unmounts it.
 import { readlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
@@ -103,11 +104,11 @@ export class Mounts implements AsyncDisposable {
     if (!info) return
 
     const { name, path, state } = info
-    throw refused(
-      state === 'unmounted'
-        ? `in the former mount of '${name}' at ${path}, ${stagedText(info)}; '${commands.wait()}' waits until all changes are shared`
-        : `the folder '${name}' still has a mount; run '${commands.unmount(path)}' first`,
-    )
+    if (state !== 'unmounted')
+      throw refused(`the folder '${name}' still has a mount; run '${commands.unmount(path)}' first`)
+
+    const advice = `'${commands.wait()}' waits until all changes are shared`
+    throw refused(`in the former mount of '${name}' at ${path}, ${stagedText(info)}; ${advice}`)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -132,19 +133,29 @@ export class Mounts implements AsyncDisposable {
     if (!existingMount) await requireNoMount(this.#deps, path)
     if (this.#isStopping) throw new NodeError('STOPPING', 'the peer is stopping', { retryable: true })
 
-    const { id: folderId, name } = folder.options
     const id = Buffer.from(random.bytes(8)).toString('hex')
-    // Reuse an earlier mount of this folder, so that the unshared changes and files that it left appear again.
-    const isReusable = ({ row }: Mount): boolean => !row.isWanted && (!isReadOnly || row.staged === 0)
-    const mount =
-      existingMount ??
-      this.all(folder).find(isReusable) ??
-      new Mount(this.#deps, { id, folderId, name, path, isReadOnly, isWanted: false, staged: 0 })
+    const mount = existingMount ?? this.#reusedOrNewMount(folder, { id, path, isReadOnly })
     // Add the mount if it is new, and drop the forgotten ones.
     this.#mounts = [...new Set([...this.all(), mount])]
 
     await mount.mount({ path, isReadOnly }, signal)
     return mount.info
+  }
+
+  /**
+   * Prefers an earlier mount of this folder that has been unmounted, so that the unshared changes and files that it
+   * left appear again. A read-only mount does not take over unshared changes.
+   */
+  #reusedOrNewMount(
+    folder: OpenFolder,
+    { id, path, isReadOnly }: { id: string; path: string; isReadOnly: boolean },
+  ): Mount {
+    const isReusable = ({ row }: Mount): boolean => !row.isWanted && (!isReadOnly || row.staged === 0)
+    const earlierMount = this.all(folder).find(isReusable)
+    if (earlierMount) return earlierMount
+
+    const { id: folderId, name } = folder.options
+    return new Mount(this.#deps, { id, folderId, name, path, isReadOnly, isWanted: false, staged: 0 })
   }
 
   async #resolveMountPoint(givenPath: unknown): Promise<string> {

@@ -1,7 +1,10 @@
 // Stores a file that was written through a mount, with the same CID that scanning it in a directory would produce.
 // Unchanged full chunks normally keep their blocks and are not fetched, so a small edit of a large file costs little.
-// The file is described by *extents*, `[start, end, source]`. A source is a *staged* file with newly written bytes, or
-// the CID of the earlier content. A byte has the same offset in its source as in the file. Gaps (holes) read as zeros.
+//
+// The file is described by *extents*, `[start, end, source]`. A source is either the CID of the earlier content, or a
+// *staged* file with newly written bytes. For example, after 10 bytes of a 100-byte file were overwritten:
+//   [0, 40, CID], [40, 50, STAGED_FILE], [50, 100, CID]
+// A byte has the same offset in its source as in the file. Gaps between extents (holes) read as zeros.
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CID } from 'multiformats/cid'
@@ -25,28 +28,36 @@ const { chunkBytes } = defaultProfile
 
 /** The caller flushes the writer. */
 export async function storeStaged(deps: StoreStagedDeps, content: Unstored): Promise<Stored> {
-  const { writer, signal } = deps
-  if ('target' in content) {
-    const target = Buffer.from(content.target)
-    const block = symlinkBlock(defaultProfile, target)
-    await writer.put(block, { signal })
-    return { cid: `${block.cid}`, sizeBytes: target.byteLength, dagBytes: block.bytes.byteLength }
-  }
+  if ('target' in content) return await storeSymlink(deps, content.target)
+  return await storeFile(deps, content.extents, content.sizeBytes)
+}
 
-  const { extents, sizeBytes } = content
+async function storeSymlink({ writer, signal }: StoreStagedDeps, targetPath: string): Promise<Stored> {
+  const target = Buffer.from(targetPath)
+  const block = symlinkBlock(defaultProfile, target)
+  await writer.put(block, { signal })
+
+  return { cid: `${block.cid}`, sizeBytes: target.byteLength, dagBytes: block.bytes.byteLength }
+}
+
+async function storeFile(deps: StoreStagedDeps, extents: readonly Extent[], sizeBytes: number): Promise<Stored> {
+  const { writer, signal } = deps
   const layout = new FileLayout(defaultProfile)
   const unchanged = await unchangedLeaves(deps, extents)
   let zeroLeaf: Part | undefined
 
   // An empty file has one empty leaf.
-  for (let start = 0; start === 0 || start < sizeBytes; start += chunkBytes) {
+  const chunkCount = Math.max(1, Math.ceil(sizeBytes / chunkBytes))
+  for (let index = 0; index < chunkCount; index++) {
     signal.throwIfAborted()
+    const start = index * chunkBytes
     const length = Math.min(chunkBytes, sizeBytes - start)
     const chunkExtents = within(extents, start, start + length)
+
+    // Reuse the leaf of an earlier hole or of the unchanged content, if it has the right size.
     const isHole = chunkExtents.length === 0
-    const reusableLeaf = isHole ? zeroLeaf : unchanged.get(start)
-    const leaf =
-      reusableLeaf?.sizeBytes === length ? reusableLeaf : await storeChunk(deps, chunkExtents, { start, length })
+    let leaf = isHole ? zeroLeaf : unchanged.get(start)
+    if (!leaf || leaf.sizeBytes !== length) leaf = await storeChunk(deps, chunkExtents, { start, length })
     if (isHole) zeroLeaf = leaf
 
     for (const node of layout.add(leaf)) await writer.put(node, { signal })

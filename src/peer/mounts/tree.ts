@@ -34,8 +34,11 @@ export async function lookUp(tree: Tree, path: string): ReturnType<PeerCalls['lo
   const { nodes, state, isFrozen } = tree
   // The root and the virtual directory are in no listing, so they get a made-up entry.
   const isVirtual = mayBeUnlisted(path) && !(await nodes.shownAt(state.top, [path]))
-  if (isVirtual)
-    return { entries: [[path, directoryEntry(state.top?.latestMs, isFrozen || path !== '')]], isAll: false }
+  if (isVirtual) {
+    const isRoot = path === ''
+    const entry = directoryEntry(state.top?.latestMs, isRoot ? isFrozen : true)
+    return { entries: [[path, entry]], isAll: false }
+  }
 
   const view = await viewOf(tree, parentOf(path))
   if (view.find) return { entries: await view.find(nameOf(path)), isAll: false }
@@ -51,21 +54,33 @@ export async function* pagesOf(tree: Tree, path: string): AsyncGenerator<NamedEn
 async function viewOf(tree: Tree, path: string): Promise<View> {
   const { nodes, state } = tree
   const names = path === '' ? [] : path.split('/')
-  const [first, kind, ...rest] = names
+  const [first, ...below] = names
   // A real entry hides the virtual directory of the same name.
   const isVirtual = first && mayBeUnlisted(first) && !(await nodes.shownAt(state.top, [first]))
-  if (!isVirtual) return await filesView(tree, state.top, names)
 
-  // Below the virtual directory are `files/PATH` and `snapshots/NAME/PATH`.
+  return isVirtual ? await virtualView(tree, below) : await filesView(tree, state.top, names)
+}
+
+/** A path below the virtual directory, which has `files/PATH` and `snapshots/NAME/PATH`. */
+async function virtualView(tree: Tree, [kind, ...rest]: string[]): Promise<View> {
+  const { state } = tree
   if (!kind) return fixedView(['files', 'snapshots'].map((name) => [name, directoryEntry(state.top?.latestMs)]))
   if (kind === 'files') return await versionsView(tree, rest.join('/'))
-  if (kind !== 'snapshots') return fixedView([])
+  if (kind === 'snapshots') return await snapshotsView(tree, rest)
+  return fixedView([])
+}
 
+/** The list of snapshots, or a directory inside one of them. */
+async function snapshotsView(tree: Tree, [snapshotName, ...below]: string[]): Promise<View> {
+  const { state } = tree
   const stored = (state.snapshots ?? []).filter((entry): entry is Snapshot => entry.kind !== 'schedule')
   const snapshots = withUniqueNames(stored, ({ label }, suffix) => usableName(label) + suffix)
-  if (rest.length === 0) return fixedView(Array.from(snapshots, ([name, { atMs }]) => [name, directoryEntry(atMs)]))
+  if (snapshotName === undefined) {
+    const entries = Array.from(snapshots, ([name, { atMs }]): NamedEntry => [name, directoryEntry(atMs)])
+    return fixedView(entries)
+  }
 
-  return await filesView({ ...tree, isFrozen: true }, snapshots.get(rest[0]!)?.top, rest.slice(1))
+  return await filesView({ ...tree, isFrozen: true }, snapshots.get(snapshotName)?.top, below)
 }
 
 function fixedView(entries: NamedEntry[]): View {

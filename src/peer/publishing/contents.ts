@@ -60,11 +60,13 @@ export interface Contents {
 /** Walks the stored part of a DAG without reading its raw leaves. Throws DAG_TOO_LARGE, and as `publicLinks` does. */
 export async function storedContents(store: BlockStore, root: CID, { signal }: Abortable): Promise<Contents> {
   const contents = { keys: new Set<string>(), storedBytes: 0, isWhole: true }
-  // The same bytes have links under one codec and none under another, so `keys` cannot tell what has been expanded.
+  // The nodes whose links have been followed, by codec and key. The key alone would not do: the same bytes can be a
+  // node with links under one codec, and a leaf under another.
   const expanded = new Set<string>()
   const pendingCids = [root]
 
-  for (let cid = pendingCids.pop(); cid; cid = pendingCids.pop()) {
+  while (pendingCids.length > 0) {
+    const cid = pendingCids.pop()!
     signal?.throwIfAborted()
     if (!store.has(cid)) {
       contents.isWhole = false
@@ -72,8 +74,10 @@ export async function storedContents(store: BlockStore, root: CID, { signal }: A
     }
 
     const key = keyOfBlock(cid)
-    if (!contents.keys.has(key)) contents.storedBytes += store.sizeOf(cid) ?? 0
-    contents.keys.add(key)
+    if (!contents.keys.has(key)) {
+      contents.keys.add(key)
+      contents.storedBytes += store.sizeOf(cid) ?? 0
+    }
     if (contents.keys.size > blocksMax)
       throw new FilesError('DAG_TOO_LARGE', `${root} has over ${blocksMax} blocks; publish it in parts`)
 

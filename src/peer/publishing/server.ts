@@ -181,22 +181,40 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
 
   /** Withdraws and releases the copies that are not served. False if one has to stay for now. */
   async #release(signal: AbortSignal): Promise<boolean> {
-    const { store, online } = this.#deps
-    const isServed = (cid: CID): boolean => this.#served.has(publicationKey(cid))
+    await this.#withdrawEnding()
+    await this.#renameUnservedRoots()
+    return await this.#releaseEndedRoots(signal)
+  }
 
+  #isServed(cid: CID): boolean {
+    return this.#served.has(publicationKey(cid))
+  }
+
+  /** Withdraws the hidden copies from the DHT, except those that have been published again meanwhile. */
+  async #withdrawEnding(): Promise<void> {
     for (const { copy, loop } of [...this.#ending]) {
       await loop.stop()
-      if (!isServed(copy.cid)) await this.#host?.announcer.withdraw(copy.cid)
+      if (!this.#isServed(copy.cid)) await this.#host?.announcer.withdraw(copy.cid)
       this.#ending.shift()
     }
+  }
 
-    // Rename the roots first, so that a restart cannot take them for published ones.
+  /** Marks the roots of copies that are not served as ended, so that a restart cannot take them for published ones. */
+  async #renameUnservedRoots(): Promise<void> {
+    const { store } = this.#deps
+
     for (const cid of this.#keptRoots()) {
-      if (isServed(cid)) continue
+      if (this.#isServed(cid)) continue
 
       await store.pins.keep(endedPrefix + cid.toV1(), cid, { drops: rootPrefix + cid.toV1() })
+      // If the content was published again during the renaming, its new copy must restore the root.
       this.#served.get(publicationKey(cid))?.copy.wake()
     }
+  }
+
+  /** Returns whether all ended roots are released. */
+  async #releaseEndedRoots(signal: AbortSignal): Promise<boolean> {
+    const { store, online } = this.#deps
 
     for (const name of store.pins.names(endedPrefix)) {
       if (await this.#isLastCopy(store.pins.kept(name)!, signal)) continue

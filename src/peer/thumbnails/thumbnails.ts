@@ -9,6 +9,8 @@ import { Lru } from '../../base/lru.ts'
 import { chore, type Worker } from '../../base/worker.ts'
 import { readFile } from '../../content/files/read/read.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import type { Ref } from '../../core/ref.ts'
 import type { Space } from '../../folders/private/private-folder.ts'
 import type { Reading } from '../operations/reading.ts'
 import { thumbnailCheck } from './check.ts'
@@ -109,7 +111,7 @@ export class Thumbnails implements Worker, AsyncDisposable {
     this.#failures.set(key, { failure, untilMs })
   }
 
-  /** Checks the format and size before reading the whole picture, which may have to be fetched from another machine. */
+  /** Reads the picture, which may have to be fetched from another machine, within a time limit. */
   async #read({ cid, space }: Picture, signal: AbortSignal): Promise<Uint8Array> {
     const { clock, reading } = this.#deps
     const support = await this.#decoder.support({ signal })
@@ -117,19 +119,28 @@ export class Thumbnails implements Worker, AsyncDisposable {
 
     const resolved = { root: cid, path: [], space }
     const read = (signal: AbortSignal): Promise<Uint8Array> =>
-      reading.run(String(cid), 'cat', { signal, resolved }, async (content, _, signal) => {
-        const bytesUpTo = async (length: number): Promise<Uint8Array> =>
-          Buffer.concat(await Array.fromAsync(readFile(content, cid, { length, signal })))
-
-        const { type, sizeBytes = 0 } = await resolvePath(content, resolved, { signal })
-        const format = type === 'file' ? formatOf(await bytesUpTo(signatureBytes)) : undefined
-        if (!format) throw new ThumbnailFailure('unknown')
-        if (!support.formats.includes(format)) throw new ThumbnailFailure('unsupported')
-        if (sizeBytes > limits.inputBytesMax) throw new ThumbnailFailure('bytes')
-
-        return await bytesUpTo(sizeBytes)
-      })
+      reading.run(String(cid), 'cat', { signal, resolved }, (content, _, signal) =>
+        readPicture(content, resolved, { formats: support.formats, signal }),
+      )
 
     return await withDeadline(clock, limits.readMs, 'reading the picture', read, { signal })
   }
+}
+
+/** Reads a picture in full only if its first bytes show one of `formats`, and it is not too large. */
+async function readPicture(
+  content: BlockReader,
+  ref: Ref,
+  { formats, signal }: { formats: readonly string[]; signal: AbortSignal },
+): Promise<Uint8Array> {
+  const bytesUpTo = async (length: number): Promise<Uint8Array> =>
+    Buffer.concat(await Array.fromAsync(readFile(content, ref.root, { length, signal })))
+
+  const { type, sizeBytes = 0 } = await resolvePath(content, ref, { signal })
+  const format = type === 'file' ? formatOf(await bytesUpTo(signatureBytes)) : undefined
+  if (!format) throw new ThumbnailFailure('unknown')
+  if (!formats.includes(format)) throw new ThumbnailFailure('unsupported')
+  if (sizeBytes > limits.inputBytesMax) throw new ThumbnailFailure('bytes')
+
+  return await bytesUpTo(sizeBytes)
 }

@@ -3,6 +3,7 @@
 // so that a command can follow without locking the home. Each change holds the store's lock.
 
 import { join } from 'node:path'
+import type { CID } from 'multiformats/cid'
 import type { Got } from '../../../api/content.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -21,6 +22,8 @@ import { changesBelow } from './plan.ts'
 import { stageChanges } from './stage.ts'
 
 const rowBytesMax = 64 * 1024
+/** The store keeps each version that the directory may have under this prefix and its CID. */
+const versionPrefix = 'version/'
 const anyText = text('text', rowBytesMax)
 
 const followRow = map('followed link', {
@@ -29,7 +32,10 @@ const followRow = map('followed link', {
   password: maybe(anyText),
   /** The owner and the title of the link. A new ticket with the same source continues where the old one ended. */
   source: anyText,
-  /** The version in the directory, followed by those of updates that were interrupted since. */
+  /**
+   * The version in the directory, followed by those of updates that were interrupted since. The directory may have
+   * files of any of them. The first is undefined before the first update.
+   */
   bases: list('list of versions', maybe(cid('CID')), guestLimits.basesMax),
   updatedMs: maybe(count('time')),
 })
@@ -122,6 +128,7 @@ export class Followed {
 
     await download.requireOfferedType()
 
+    // Find out what differs from the earlier versions, and download it into a staging directory.
     const originals = new Originals(store.table('originals'))
     const versions = { top: path, stored: store.readable, content, originals, repairs, signal }
     const changes = await Array.fromAsync(changesBelow(versions, [], row.bases, root))
@@ -131,16 +138,15 @@ export class Followed {
     // version's root block, and add it to the bases, before any file changes.
     await content.fetchDag(root, { signal, linksOf: () => [] })
     await originals.save()
-    await store.pins.keep(`version/${root}`, root)
-    const earlierBases = row.bases.filter((base) => !root.equals(base))
-    await this.#save({ ...row, bases: [...earlierBases.slice(0, guestLimits.basesMax - 1), root] })
+    await store.pins.keep(versionPrefix + root, root)
+    await this.#save({ ...row, bases: withBase(row.bases, root) })
 
     const setAside = await applyChanges(versions, changes, clock.nowMs())
     await this.#save({ ...row, bases: [root], updatedMs: Math.floor(clock.nowMs()) })
 
     // The directory now has only the new version, so drop what was kept for the earlier ones.
     await originals.forget(changes.map(({ names }) => join(path, ...names)))
-    const outdatedRootNames = [...store.pins.names('version/')].filter((name) => name !== `version/${root}`)
+    const outdatedRootNames = [...store.pins.names(versionPrefix)].filter((name) => name !== versionPrefix + root)
     await store.pins.release(outdatedRootNames, { kind: 'superseded', by: root })
 
     const seconds = (clock.monotonicMs() - startMs) / 1000
@@ -161,4 +167,10 @@ export class Followed {
     await writeWhole(this.#deps, this.#rowPath, [rows.encode(row)], { mode: 0o600 })
     await syncPath(this.#directory)
   }
+}
+
+/** Makes `root` the last of the bases. If there would be too many, it replaces the one that was last. */
+function withBase(bases: FollowRow['bases'], root: CID): FollowRow['bases'] {
+  const otherBases = bases.filter((base) => !root.equals(base))
+  return [...otherBases.slice(0, guestLimits.basesMax - 1), root]
 }

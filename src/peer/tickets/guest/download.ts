@@ -58,26 +58,23 @@ export class GuestDownload implements AsyncDisposable {
     this.#lease = store.lease('get')
     this.#spareChannel = Promise.resolve(dialog.channel)
 
+    this.content = new OnlineContent(store, () => this.#openSession(store, onProgress))
+  }
+
+  /** A fetch session whose only supplier is the owner. */
+  #openSession(store: BlockStore, onProgress: LongOptions['onProgress']): ReturnType<typeof sessionWith> {
     const owner = {
-      peer: visit.ticket.peer,
+      peer: this.#visit.ticket.peer,
       open: () => this.#nextChannel(),
       onBroken: () => {
         this.#spareChannel ??= this.#reconnect()
       },
     }
-    const { throttles, clock, log } = deps
-    this.content = new OnlineContent(store, () => {
-      const sessionDeps = {
-        self: 'guest' as PeerId,
-        store,
-        writer: store.writer(this.#lease),
-        linksOf,
-        throttles,
-        clock,
-        log,
-      }
-      return sessionWith(sessionDeps, owner, shown.root, { signal: this.signal, onProgress })
-    })
+
+    const { throttles, clock, log } = this.#deps
+    const writer = store.writer(this.#lease)
+    const sessionDeps = { self: 'guest' as PeerId, store, writer, linksOf, throttles, clock, log }
+    return sessionWith(sessionDeps, owner, this.shown.root, { signal: this.signal, onProgress })
   }
 
   /**
@@ -86,7 +83,7 @@ export class GuestDownload implements AsyncDisposable {
    */
   async requireOfferedType(): Promise<void> {
     const { root, isFolder } = this.shown
-    const { type } = await resolvePath(this.content, { root, path: [] }, this)
+    const { type } = await resolvePath(this.content, { root, path: [] }, { signal: this.signal })
 
     const offered = isFolder ? 'directory' : 'file'
     if (type !== offered)
@@ -141,9 +138,10 @@ export class GuestDownload implements AsyncDisposable {
     return channel
   }
 
+  /** Undefined after a failure. If the failure is final, as for a ticket that has ended, it aborts the download. */
   async #reconnect(): Promise<Channel | undefined> {
     try {
-      const { dialog } = await this.#visit.enter('blocks', this.shown.root, this)
+      const { dialog } = await this.#visit.enter('blocks', this.shown.root, { signal: this.signal })
       this.#failure = undefined
       return dialog.channel
     } catch (error) {
@@ -154,20 +152,23 @@ export class GuestDownload implements AsyncDisposable {
   }
 
   async #attributesIn(path: string[]): Promise<Map<string, Attributes>> {
-    const { block } = await resolvePath(this.content, { root: this.shown.root, path }, this)
-    const paths = await Array.fromAsync(linksIn(this.content, block, this), ({ name }) => [...path, name].join('/'))
+    const { content, signal } = this
+    const { block } = await resolvePath(content, { root: this.shown.root, path }, { signal })
+    const links = linksIn(content, block, { signal })
+    const paths = await Array.fromAsync(links, ({ name }) => [...path, name].join('/'))
     return await this.attributesOf(paths)
   }
 
   async #requestAttributes(paths: readonly string[]): Promise<readonly Attributes[]> {
-    const dialog = this.#attributesDialog ?? (await this.#visit.enter('attributes', this.shown.root, this)).dialog
+    const { signal } = this
+    const dialog = this.#attributesDialog ?? (await this.#visit.enter('attributes', this.shown.root, { signal })).dialog
     this.#attributesDialog = dialog
 
     try {
       await dialog.say(pathLists, paths)
 
       const answer = () => dialog.hear(attributeLists)
-      return await withDeadline(this.#deps.clock, guestTimes.answerMs, 'the answer', answer, this)
+      return await withDeadline(this.#deps.clock, guestTimes.answerMs, 'the answer', answer, { signal })
     } catch (error) {
       dialog.channel.abort(error as Error)
       this.#attributesDialog = undefined

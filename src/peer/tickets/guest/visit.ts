@@ -81,7 +81,9 @@ export class Visit implements Disposable {
   /** Opens a connection for blocks. Throws unless the owner shows the content that a fixed ticket names. */
   async look(options: Abortable): Promise<{ dialog: Dialog; shown: Shown }> {
     const { dialog, answer } = await this.enter('blocks', undefined, options)
-    if (answer.kind !== 'shown' || this.ticket.root?.equals(answer.root) === false)
+    const isOtherRoot =
+      answer.kind === 'shown' && this.ticket.root !== undefined && !this.ticket.root.equals(answer.root)
+    if (answer.kind !== 'shown' || isOtherRoot)
       throw new NodeError('LINK_UNAVAILABLE', 'the sender offers other content than this ticket names')
 
     return { dialog, shown: answer }
@@ -93,7 +95,9 @@ export class Visit implements Disposable {
     root: CID | undefined,
     options: Abortable,
   ): Promise<{ dialog: Dialog; answer: GuestAnswer }> {
-    const signal = AbortSignal.any([this.#disposal.signal, options.signal ?? this.#disposal.signal])
+    const signals = [this.#disposal.signal]
+    if (options.signal) signals.push(options.signal)
+    const signal = AbortSignal.any(signals)
     const request = { wants, root, secret: this.ticket.secret, password: this.#password }
 
     for (let round = 1; ; round++) {
@@ -102,7 +106,10 @@ export class Visit implements Disposable {
       } catch (error) {
         signal.throwIfAborted()
         if (codeOf(error) !== 'LINK_UNAVAILABLE') throw error
-        if (round === guestLimits.dialRounds) throw this.#hasExpired ? this.errorFor('unknown') : error
+        // An owner that stays unreachable after the ticket's expiry has probably stopped serving it.
+        const isLastRound = round === guestLimits.dialRounds
+        if (isLastRound && this.#hasExpired) throw this.errorFor('unknown')
+        if (isLastRound) throw error
       }
 
       await sleep(this.#deps.clock, guestTimes.redialMs, signal)
