@@ -47,36 +47,44 @@ function newest(pins: Pin[]): Pin[] {
  */
 export async function previewAll(deps: Parts, change: Change, options: Abortable): Promise<Preview> {
   const view = viewOf(changedMembers(deps.membership.view().members, change))
-  const preview = { bytes: 0, byPeer: {} as Record<PeerId, number> }
-  const moved = new Set<string>()
-  const short = new Set<string>()
+  const moves = new MoveCounter()
   const unreached = new Set<PeerId>()
-
-  const count = (key: string, pin: Pin): void => {
-    const target = targetIn(view, key, pin)
-    // The groups of one pin or folder count as one pin.
-    const counted = pin.group ? setOfKey(key) : key
-    if (target.length < copiesOf(pin)) short.add(counted)
-
-    const newHolders = target.filter((peer) => !pin.holders.includes(peer))
-    for (const peer of newHolders) {
-      moved.add(counted)
-      preview.bytes += pin.sizeBytes
-      preview.byPeer[peer] = (preview.byPeer[peer] ?? 0) + pin.sizeBytes
-    }
-  }
 
   for (const prefix of [pinPrefix, groupPrefix]) {
     for await (const read of pagesBelow(deps.records, prefix, options)) {
       const page = acceptPartial(read)
       for (const peer of page.unreached) unreached.add(peer)
       for (const [key, pin] of pinsIn(page.entries)) {
-        if (isWanted(pin) && !pin.set) count(key, pin)
+        if (isWanted(pin) && !pin.set) moves.count(key, pin, targetIn(view, key, pin))
       }
     }
   }
 
-  return { pins: moved.size, ...preview, short: short.size, unreached: [...unreached] }
+  const { moved, bytes, byPeer, short } = moves
+  return { pins: moved.size, bytes, byPeer, short: short.size, unreached: [...unreached] }
+}
+
+/** Adds up what would be copied. The groups of one pin or folder count as one pin. */
+class MoveCounter {
+  /** The pins that would get a new holder. */
+  readonly moved = new Set<string>()
+  /** The pins that would have fewer copies than they ask for. */
+  readonly short = new Set<string>()
+  readonly byPeer: Record<PeerId, number> = {}
+  bytes = 0
+
+  /** `target`: the members that would hold the pin after the change. */
+  count(key: string, pin: Pin, target: readonly PeerId[]): void {
+    const countedAs = pin.group ? setOfKey(key) : key
+    if (target.length < copiesOf(pin)) this.short.add(countedAs)
+
+    const newHolders = target.filter((peer) => !pin.holders.includes(peer))
+    for (const peer of newHolders) {
+      this.moved.add(countedAs)
+      this.bytes += pin.sizeBytes
+      this.byPeer[peer] = (this.byPeer[peer] ?? 0) + pin.sizeBytes
+    }
+  }
 }
 
 /** The members after a change. A change to a peer that is not in the ring has no effect. */

@@ -84,12 +84,10 @@ export class KeptCopies extends WakeableWorker {
 
     const kept = this.#isLossNew ? await this.#afterLoss(signal) : new Map<string, KeptCopy>()
     if (kept.size > 0) {
-      this.#doubtedCopies = kept
-      this.#passCount = 0
-      // Wait a moment, because one lost block is often followed by more.
-      this.#dueMs = Math.min(this.#dueMs ?? Number.POSITIVE_INFINITY, clock.monotonicMs() + times.recheckAfterMs)
+      this.#scheduleRepairOf(kept)
       await this.#storeDoubt()
     } else if (this.#dueMs === undefined && !this.#isLossNew && table.get(doubtRow)) {
+      // No repair is pending, so there is nothing to resume after a restart.
       await table.write([{ delete: doubtRow }])
     }
 
@@ -99,7 +97,16 @@ export class KeptCopies extends WakeableWorker {
     return { next: 'later', delayMs }
   }
 
-  /** Continues after a failed write: an unwritable disk must not prevent a repair onto another disk. */
+  #scheduleRepairOf(copies: Map<string, KeptCopy>): void {
+    this.#doubtedCopies = copies
+    this.#passCount = 0
+
+    // Wait a moment, because one lost block is often followed by more.
+    const soonMs = this.#deps.clock.monotonicMs() + times.recheckAfterMs
+    this.#dueMs = Math.min(this.#dueMs ?? soonMs, soonMs)
+  }
+
+  /** Writes `doubtRow`. A failure is only logged: an unwritable disk must not prevent a repair onto another disk. */
   async #storeDoubt(): Promise<void> {
     const { table, log } = this.#deps
     if (table.get(doubtRow)) return
@@ -152,12 +159,7 @@ export class KeptCopies extends WakeableWorker {
 
   async #repairAll(signal: AbortSignal): Promise<void> {
     const { table, clock } = this.#deps
-    const kept = this.#listCopies(Array.from(this.#doubtedCopies.values(), ({ key }) => key))
-
-    // Match by key, not by root: a lock's manifest may have been extended or merged, and still lack the same blocks.
-    const keys = new Set(this.#doubtedCopies.values().map(({ reason, key }) => `${reason} ${key}`))
-    const stillKept = kept.entries().filter(([, { reason, key }]) => keys.has(`${reason} ${key}`))
-    this.#doubtedCopies = new Map(stillKept.map(([id, copy]) => [id, this.#doubtedCopies.get(id) ?? copy]))
+    this.#doubtedCopies = this.#doubtedAndStillKept()
 
     for (const [id, copy] of this.#doubtedCopies) {
       const isRepaired = await this.#repair(copy, signal)
@@ -169,6 +171,23 @@ export class KeptCopies extends WakeableWorker {
     const waitMs = backOffMs(this.#passCount, { firstMs: pinTimes.holdPollMs, mostMs: times.pinsConfirmedMs })
     this.#dueMs = this.#doubtedCopies.size > 0 ? clock.monotonicMs() + waitMs : undefined
     if (this.#doubtedCopies.size === 0 && !this.#isLossNew) await table.write([{ delete: doubtRow }])
+  }
+
+  /** The doubted copies as they are now, without those that have been released since the loss. */
+  #doubtedAndStillKept(): Map<string, KeptCopy> {
+    const doubted = [...this.#doubtedCopies.values()]
+    const kept = this.#listCopies(doubted.map(({ key }) => key))
+
+    // Match by key, not by root: a lock's manifest may have been extended or merged, and still lack the same blocks.
+    const reasonAndKeyOf = ({ reason, key }: KeptCopy): string => `${reason} ${key}`
+    const doubtedKeys = new Set(doubted.map(reasonAndKeyOf))
+
+    const stillKept = new Map<string, KeptCopy>()
+    for (const [id, copy] of kept) {
+      // An existing entry is reused, because it remembers a failed repair.
+      if (doubtedKeys.has(reasonAndKeyOf(copy))) stillKept.set(id, this.#doubtedCopies.get(id) ?? copy)
+    }
+    return stillKept
   }
 
   /** Fetches the missing blocks of a copy. Returns true if the copy is complete now. */

@@ -1,5 +1,6 @@
 // Which of the pins and folders that this peer coordinates have all their copies at one site (a zone that is a separate
 // location). safety/sites.ts decides that for each, and the member that asks adds up the answers (shortage.ts).
+import type { RingMember } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import type { ReportDeps } from './coordinator/reports.ts'
@@ -30,7 +31,7 @@ export function onOneSiteHere(deps: OneSiteDeps): OnOneSite[] {
 }
 
 function evidenceOf({ coordinator, presence, membership }: OneSiteDeps, tracked: TrackedPin): SiteEvidence {
-  const { pin, answers } = tracked
+  const { pin } = tracked
   const { members } = membership.view()
   const offloaders = offloadersOf(pin)
 
@@ -40,29 +41,39 @@ function evidenceOf({ coordinator, presence, membership }: OneSiteDeps, tracked:
     return !presence.isGone(peer) && (pin.proven?.includes(peer) === true || coordinator.confirms(tracked, peer))
   }
 
-  // Planning is costly, so it is done only if the obstacles are asked for. The result says why a member lacks a copy.
-  const obstacles: SiteEvidence['obstacles'] = () => {
-    const { target } = coordinator.plan(tracked)
-    return (peer) => {
-      const answer = answers.get(peer)
-      if (!presence.seesPeer(peer)) return 'away'
-      if (answer?.state === 'full') return 'room'
-
-      const isFailing = answer
-        ? answer.state === 'failing' || answer.failedAudits > 0
-        : presence.isUnresponsive(peer, { hasCopy: false })
-      if (isFailing) return 'failing'
-
-      return target.includes(peer) ? 'copying' : undefined
-    }
+  const mayHold = ({ peer, capacity }: RingMember): boolean => {
+    if (offloaders.has(peer)) return false
+    return capacity > 0 || pin.group?.placement.preferred.includes(peer) === true
   }
 
   return {
     copies: copiesOf(pin),
-    allowed: members.filter(
-      ({ peer, capacity }) => !offloaders.has(peer) && (capacity > 0 || pin.group?.placement.preferred.includes(peer)),
-    ),
+    allowed: members.filter(mayHold),
     proven: members.filter(({ peer }) => hasProvenCopy(peer)),
-    obstacles,
+    // Planning is costly, so it is done only if the obstacles are asked for.
+    obstacles: () => {
+      const { target } = coordinator.plan(tracked)
+      return (peer) => whyNoCopyOn(peer, presence, tracked, target)
+    },
   }
+}
+
+/** Why a member lacks a copy. Undefined if nothing is wrong with it, but it is not among the planned holders. */
+function whyNoCopyOn(
+  peer: PeerId,
+  presence: OneSiteDeps['presence'],
+  { answers }: TrackedPin,
+  target: readonly PeerId[],
+): 'away' | 'room' | 'failing' | 'copying' | undefined {
+  if (!presence.seesPeer(peer)) return 'away'
+
+  const answer = answers.get(peer)
+  if (answer) {
+    if (answer.state === 'full') return 'room'
+    if (answer.state === 'failing' || answer.failedAudits > 0) return 'failing'
+  } else if (presence.isUnresponsive(peer, { hasCopy: false })) {
+    return 'failing'
+  }
+
+  return target.includes(peer) ? 'copying' : undefined
 }

@@ -5,6 +5,9 @@
 //
 // The same record describes a *group*: a bounded list of blocks, stored in a *manifest*, that is replicated as a unit.
 // A *series* is a line of pins that extend one another and share their holders.
+//
+// A request's ID also carries data, in the form `TAG~abc:VERSION.TURNS`. Only the random `abc` is always present.
+// See `tagOf`, `cidVersionOf` and `turnsOf`.
 
 import { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
@@ -306,14 +309,16 @@ function mergeCids(a: Pin, b: Pin): string {
 function mergeLabels(a: Label | undefined, b: Label | undefined): Label | undefined {
   if (!a || !b) return a ?? b
 
-  const rank = ({ name, by, atMs }: Label) => [name === undefined ? 0 : 1, atMs, name ?? '', by] as const
-  const ours = rank(a)
-  const theirs = rank(b)
+  const isNamedA = a.name !== undefined
+  const isNamedB = b.name !== undefined
+  if (isNamedA !== isNamedB) return isNamedA ? a : b
+  if (a.atMs !== b.atMs) return a.atMs > b.atMs ? a : b
 
-  const differsAt = ours.findIndex((value, index) => value !== theirs[index])
-  if (differsAt === -1) return a
-
-  return ours[differsAt]! > theirs[differsAt]! ? a : b
+  // Break a tie in the same way on every member.
+  const nameA = a.name ?? ''
+  const nameB = b.name ?? ''
+  if (nameA !== nameB) return nameA > nameB ? a : b
+  return a.by >= b.by ? a : b
 }
 
 /** Merges a new label into the pin. */
@@ -438,12 +443,14 @@ const recordedVersion = ({ cid }: Pick<Pin, 'cid'>): number => (cid.startsWith('
 /** The CID under which the content is pinned, and a second one if it is pinned under both versions. */
 export function cidsOf(pin: Pin): { cid: string; alsoAs?: string } {
   const versions = new Set(effectiveRequests(pin).map((pinRequest) => cidVersionOf(pin, pinRequest)))
-  const hasRecorded = versions.has(recordedVersion(pin))
-  versions.delete(recordedVersion(pin))
-  const other = versions.size > 0 ? otherVersionOf(CID.parse(pin.cid))?.toString() : undefined
+  const recorded = recordedVersion(pin)
+  const hasOtherVersion = [...versions].some((version) => version !== recorded)
+  if (!hasOtherVersion) return { cid: pin.cid }
+
+  const other = otherVersionOf(CID.parse(pin.cid))?.toString()
   if (other === undefined) return { cid: pin.cid }
 
-  return hasRecorded ? { cid: pin.cid, alsoAs: other } : { cid: other }
+  return versions.has(recorded) ? { cid: pin.cid, alsoAs: other } : { cid: other }
 }
 
 /** True for a request in the trash: its number of turns is odd. */
@@ -495,10 +502,11 @@ export function endOf(pin: Pick<Pin, 'pinRequests'>): number | undefined {
 
 /** When the first pin request ends; infinity if none does. */
 export function firstEndOf({ pinRequests }: Pick<Pin, 'pinRequests'>): number {
-  return pinRequests.reduce(
-    (first, { expiresMs = Number.POSITIVE_INFINITY }) => Math.min(first, expiresMs),
-    Number.POSITIVE_INFINITY,
-  )
+  let firstMs = Number.POSITIVE_INFINITY
+  for (const { expiresMs } of pinRequests) {
+    if (expiresMs !== undefined) firstMs = Math.min(firstMs, expiresMs)
+  }
+  return firstMs
 }
 
 /** Sorted by ID. Of several items with one ID, the last one stays. */

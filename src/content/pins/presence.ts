@@ -72,16 +72,7 @@ export class Presence {
 
   /** Records departures and returns, and recounts the members. */
   async update(): Promise<void> {
-    const joined = this.#membership.members().filter(({ state }) => state === 'joined')
-    this.#counted = this.#count(joined)
-    this.#votes = this.#count(this.#voters())
-
-    const hasCompany = joined.some((member) => member.peer !== this.#membership.self && this.#isSeen(member))
-    if (hasCompany) this.#companySinceMs ??= this.#clock.monotonicMs()
-    else this.#companySinceMs = undefined
-
-    const here = this.#membership.members().filter((member) => this.isHere(member))
-    this.#hereSince = new Map(here.map(({ peer }) => [peer, this.#hereSince.get(peer) ?? this.#clock.monotonicMs()]))
+    this.#recount()
 
     const nowMs = Math.max(0, Math.round(this.#clock.nowMs()))
     for (const member of this.#membership.members()) {
@@ -104,6 +95,7 @@ export class Presence {
       }
     }
 
+    // Drop what is known about peers that are no longer in the member list.
     for (const peer of this.#awaySince.keys()) {
       if (!this.#membership.member(peer)) await this.#forgetAbsence(peer)
     }
@@ -224,8 +216,8 @@ export class Presence {
   get mayAdd(): boolean {
     if (this.seesMajority || sleepersOf(this.#membership.view()).size === 0) return false
 
-    const companyMs = this.#clock.monotonicMs() - (this.#companySinceMs ?? Number.POSITIVE_INFINITY)
-    if (companyMs < pinTimes.membersSeenMs) return false
+    const nowMs = this.#clock.monotonicMs()
+    if (this.#companySinceMs === undefined || nowMs - this.#companySinceMs < pinTimes.membersSeenMs) return false
 
     return this.#voters().every(({ peer }) => this.seesPeer(peer) || this.isGone(peer))
   }
@@ -237,8 +229,24 @@ export class Presence {
 
   /** True if a member has left, or has been online for long enough to deliver what it wrote while it was cut off. */
   isCaughtUp(peer: PeerId): boolean {
-    const hereMs = this.#clock.monotonicMs() - (this.#hereSince.get(peer) ?? Number.POSITIVE_INFINITY)
-    return this.hasLeft(peer) || hereMs >= times.pinsConfirmedMs
+    const nowMs = this.#clock.monotonicMs()
+    const sinceMs = this.#hereSince.get(peer)
+    const isHereForLong = sinceMs !== undefined && nowMs - sinceMs >= times.pinsConfirmedMs
+    return this.hasLeft(peer) || isHereForLong
+  }
+
+  /** Updates the counts, and the times since which members have been online. */
+  #recount(): void {
+    const joined = this.#membership.members().filter(({ state }) => state === 'joined')
+    this.#counted = this.#count(joined)
+    this.#votes = this.#count(this.#voters())
+
+    const hasCompany = joined.some((member) => member.peer !== this.#membership.self && this.#isSeen(member))
+    if (hasCompany) this.#companySinceMs ??= this.#clock.monotonicMs()
+    else this.#companySinceMs = undefined
+
+    const here = this.#membership.members().filter((member) => this.isHere(member))
+    this.#hereSince = new Map(here.map(({ peer }) => [peer, this.#hereSince.get(peer) ?? this.#clock.monotonicMs()]))
   }
 
   #voters(): Member[] {

@@ -78,11 +78,7 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
 
     case 'audit': {
       const hashes = await answerAudit(store, request.blocks, request.nonce)
-      // One missing block usually means more, so check all replicas. The auditor probably has the block to repair with.
-      if (hashes.includes(undefined)) {
-        for (const cid of request.blocks) holder.noteFailedAudit(pinKey(cid), from)
-        holder.recheckAllSoon()
-      }
+      if (hashes.includes(undefined)) repairAfterAudit(holder, request, from)
       return { ...head(), kind: 'hashes', hashes }
     }
 
@@ -114,7 +110,8 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
 
     case 'digests': {
       const digests = digestsFor(deps, request, from)
-      return { ...head(), kind: 'digests', digests: digests && !request.isDetailed ? combined(digests) : digests }
+      if (request.isDetailed || !digests) return { ...head(), kind: 'digests', digests }
+      return { ...head(), kind: 'digests', digests: combined(digests) }
     }
 
     case 'waiting': {
@@ -125,6 +122,12 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
       return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt, onOneSite, backlog }
     }
   }
+}
+
+/** One missing block usually means more, so all replicas are checked. The auditor probably has the missing block. */
+function repairAfterAudit(holder: Holder, { blocks }: Extract<Request, { kind: 'audit' }>, auditor: PeerId): void {
+  for (const cid of blocks) holder.noteFailedAudit(pinKey(cid), auditor)
+  holder.recheckAllSoon()
 }
 
 /** The reports on the requested pins. Those that do not fit in the message are undefined, and are requested again. */

@@ -71,19 +71,30 @@ const stemOf = ({ id }: { id: string }): string => turnsOf(id).stem
 /** The new IDs depend on `copies`, so concurrent changes both survive a merge, and the higher number applies. */
 function withCopies(pin: Pin, copies: number, nowMs: number): Pin {
   const requestsByStem = Map.groupBy([...pin.pinRequests, ...pin.ended], stemOf)
-  const successors = Array.from(Map.groupBy(activeIn(pin), stemOf), ([stem, requests]): PinRequest => {
-    const lastTurns = Math.max(...requestsByStem.get(stem)!.map(({ id }) => turnsOf(id).turns))
-    // Round up to an even number, and add an even number, so that the successor is active.
-    const turns = lastTurns + (lastTurns % 2) + 2 * copies
-    if (`${stem}.${turns + spareTurns}`.length > pinLimits.requestIdCharactersMax)
+
+  const successors: PinRequest[] = []
+  for (const [stem, requests] of Map.groupBy(activeIn(pin), stemOf)) {
+    const turns = successorTurns(requestsByStem.get(stem)!, copies)
+    const longestLaterId = `${stem}.${turns + spareTurns}`
+    if (longestLaterId.length > pinLimits.requestIdCharactersMax)
       throw new PinsError('COPIES_INVALID', `${pin.cid} has been changed too often; ${contentAdvice.removeAllPins}`)
 
-    const longest = requests.find(({ expiresMs }) => expiresMs === undefined) ?? requests[0]!
-    return { ...longest, id: `${stem}.${turns}`, copies }
-  })
+    const longestLived = requests.find(({ expiresMs }) => expiresMs === undefined) ?? requests[0]!
+    successors.push({ ...longestLived, id: `${stem}.${turns}`, copies })
+  }
 
   const rest = withoutRequests(pin, (request) => !isRemoved(request), nowMs)
   return { ...rest, pinRequests: [...rest.pinRequests, ...successors].sort((a, b) => (a.id < b.id ? -1 : 1)) }
+}
+
+/**
+ * The turns of the next request with one stem. The number is even, so that the request is active. For example, after
+ * `abc.3` a change to 2 copies gives `abc.8`: 3 is rounded up to 4, and each copy adds 2.
+ */
+function successorTurns(predecessors: readonly { id: string }[], copies: number): number {
+  const lastTurns = Math.max(...predecessors.map(({ id }) => turnsOf(id).turns))
+  const evenTurns = lastTurns + (lastTurns % 2)
+  return evenTurns + 2 * copies
 }
 
 /** True if a value of the record has ended a predecessor of the request, and left no active successor. */

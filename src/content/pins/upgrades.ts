@@ -201,6 +201,7 @@ export class Upgrades extends WakeableWorker {
     const awaitsOnline = this.#attempts === 0 && this.restMs() > 0
     await Promise.all(due.values().map((member) => this.#ask(member, signal, { awaitsOnline })))
 
+    // Publish this member's own level once, for the times when it is offline.
     const key = prefix + membership.self
     const isDue = levelOf(table.get(key)) < poolLevel && membership.member(membership.self) !== undefined
     // Postpone writing the record while no member could store it. On a storage machine, the ring of unencrypted records
@@ -241,28 +242,27 @@ export class Upgrades extends WakeableWorker {
     }
   }
 
-  /** Asks a member for its level, or reads its record. Returns false if neither gave a result. */
+  /**
+   * Asks a member for its level, or else reads its record. Returns false if neither gave a result. With `awaitsOnline`,
+   * the record of an online member is not read.
+   */
   async #ask(
     { peer, incarnation }: Member,
     signal: AbortSignal | undefined,
     { awaitsOnline = false } = {},
   ): Promise<boolean> {
-    const { peers, presence, records, table, clock } = this.#deps
-    const withTimeout = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
-      withDeadline(clock, groupTimes.probeMs, `asking which version of potluck ${peer} runs`, work, { signal }).catch(
-        logged(this.#deps.log, 'ask a member for its version', signal),
-      )
+    const { peers, presence, records, table } = this.#deps
 
-    const answer = presence.seesPeer(peer)
-      ? await withTimeout((signal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal }))
-      : undefined
+    const askMember = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
+    const answer = presence.seesPeer(peer) ? await this.#probe(peer, askMember, signal) : undefined
     if (!answer && awaitsOnline && presence.seesPeer(peer)) return false
 
-    const record = answer
-      ? undefined
-      : acceptPartial(await withTimeout((signal) => records.get(prefix + peer, { signal })))
-    const recordedLevels = record?.siblings.map(({ value }) => levelOf(value)) ?? []
-    const level = Math.max(answer?.level ?? 0, ...recordedLevels)
+    let level = answer?.level ?? 0
+    if (!answer) {
+      const readRecord = (signal: AbortSignal) => records.get(prefix + peer, { signal })
+      const record = acceptPartial(await this.#probe(peer, readRecord, signal))
+      for (const { value } of record?.siblings ?? []) level = Math.max(level, levelOf(value))
+    }
     signal?.throwIfAborted()
 
     if (level > 0) {
@@ -275,6 +275,18 @@ export class Upgrades extends WakeableWorker {
 
     if (answer) this.#answered.set(peer, incarnation)
     return level > 0 || answer !== undefined
+  }
+
+  /** Runs a request for a member's level under a time limit. A failure is logged, and gives undefined. */
+  #probe<T>(
+    peer: PeerId,
+    request: (signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal | undefined,
+  ): Promise<T | undefined> {
+    const { clock, log } = this.#deps
+    const what = `asking which version of potluck ${peer} runs`
+    const asking = withDeadline(clock, groupTimes.probeMs, what, request, { signal })
+    return asking.catch(logged(log, 'ask a member for its version', signal))
   }
 }
 

@@ -114,8 +114,8 @@ export class DormantPins {
     if (isSplit || !mayBeDormant(pin) || stored.isStandInFor(key)) return false
     if (!isWanted(pin)) return true
 
-    // If it left memory, that holder's claim would be reset. The next comparison could then load the pin again,
-    // forever.
+    // A pin stays while an online holder has not confirmed it. If it left memory, that holder's claim would be reset,
+    // and the next comparison could load the pin again, over and over.
     if (this.claims.unconfirmedHolders(tracked).some((peer) => presence.seesPeer(peer))) return false
 
     const hasRefused = (answer: HolderAnswer): boolean => answer.state === 'full' && !isUndecided(answer)
@@ -172,28 +172,40 @@ export class DormantPins {
       const key = anyOf(stored.keysIn(partition, pinPrefix))
       if (key !== undefined) keys.add(key)
     }
-    if (!coversAll) return [...keys]
 
+    if (coversAll) for (const key of this.#keysCoveringAllHolders()) keys.add(key)
+    return [...keys]
+  }
+
+  /** The keys of a few dormant pins, chosen so that every holder has at least one of them. */
+  #keysCoveringAllHolders(): string[] {
+    const keys: string[] = []
     const covered = new Set<PeerId>()
     for (const [{ key, pin }] of this.examples()) {
       if (pin.holders.every((peer) => covered.has(peer))) continue
 
       for (const peer of pin.holders) covered.add(peer)
-      keys.add(key)
+      keys.push(key)
     }
-    return [...keys]
+    return keys
   }
 
   #wantedKinds(): PinKind[] {
     return kindsIn(this.#deps.stored.tally).filter(({ state }) => state === 'wanted')
   }
 
-  /** Counts the dormant pins of each kind and standing, and returns each count under the key of one such pin. */
+  /**
+   * Counts the dormant pins of each kind and *standing* (what the claims say about their holders in a partition). Each
+   * count is returned under the key of one such pin.
+   */
   #countByExample(coordinated: ReadonlySet<number>): Map<string, number> {
     const { stored, inMemory } = this.#deps
-    const summarized = ({ key, pin, partition }: TrackedPin): boolean =>
+
+    // The tally also counts the pins in memory, so those must be subtracted.
+    const isInTally = ({ key, pin, partition }: TrackedPin): boolean =>
       !pin.group && coordinated.has(partition) && !stored.isStandInFor(key)
-    const loaded = Map.groupBy(inMemory.values().filter(summarized), ({ partition }) => partition)
+    const loaded = Map.groupBy(inMemory.values().filter(isInTally), ({ partition }) => partition)
+
     const counts = new Map<string, number>()
 
     for (const { name, proven } of this.#wantedKinds()) {
@@ -206,7 +218,8 @@ export class DormantPins {
         if (count <= 0) continue
 
         const standing = this.claims.standingIn(partition, proven)
-        byStanding.set(standing, { partition, count: count + (byStanding.get(standing)?.count ?? 0) })
+        const countSoFar = byStanding.get(standing)?.count ?? 0
+        byStanding.set(standing, { partition, count: countSoFar + count })
       }
 
       for (const { partition, count } of byStanding.values()) {

@@ -6,10 +6,11 @@ import type { PeerId } from '../../../core/peer.ts'
 import type { Membership } from '../../../core/ports.ts'
 import { ringOf } from '../../placement/ring.ts'
 import { spreadOrder, walkOfGroup } from '../groups/placement.ts'
+import type { Group } from '../groups/record.ts'
 import { copiesOf, isOfPin, offloadersOf, type Pin, placeOf } from '../pin.ts'
 import type { Presence } from '../presence.ts'
 import type { Upgrades } from '../upgrades.ts'
-import { type Plan, planOnRing, planPin, type Standing } from './plan.ts'
+import { type Plan, planOnRing, planPin, type Situation, type Standing } from './plan.ts'
 import { isConfirmed, isUnfit, type TrackedPin } from './tracked-pin.ts'
 
 /** The cluster state that planning reads. Planning never changes it. */
@@ -26,7 +27,7 @@ const membersOfView = new WeakMap<View, ReadonlyMap<PeerId, RingMember>>()
 
 export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Plan {
   const { key, pin } = tracked
-  const { membership, presence, upgrades } = deps
+  const { membership, presence } = deps
   const view = membership.view()
   const offloaders = offloadersOf(pin)
 
@@ -34,24 +35,31 @@ export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Pl
   const { seesMajority: sees, mayAdd } = presence
   const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees, mayAdd }
 
-  if (!pin.group) {
-    const candidates = (most: number) => walkOfPin(view, key, pin, most)
-    return planOnRing({ ...situation, candidates, offloaders })
-  }
+  if (pin.group) return planForGroup(deps, view, { key, group: pin.group, offloaders }, situation)
 
+  const candidates = (most: number) => walkOfPin(view, key, pin, most)
+  return planOnRing({ ...situation, candidates, offloaders })
+}
+
+function planForGroup(
+  { membership, upgrades }: ClusterState,
+  view: View,
+  { key, group, offloaders }: { key: string; group: Group; offloaders: ReadonlySet<PeerId> },
+  situation: Omit<Situation, 'walk'>,
+): Plan {
+  const { named, copies, standing } = situation
   const outdated = new Set(view.members.map(({ peer }) => peer).filter((peer) => upgrades.isOutdated(peer)))
-  const placed = { key, group: pin.group, copies: situation.copies }
+  const walkWithout = (except: ReadonlySet<PeerId>) => walkOfGroup(view, { key, group, copies, except })
+
+  // Only a folder's groups get an always-on holder, through which its machines exchange changes.
   const staysOn = isOfPin(key) ? undefined : (peer: PeerId): boolean => membership.member(peer)?.presence === 'always'
-  const plan = planPin({
-    ...situation,
-    staysOn,
-    ...walkOfGroup(view, { ...placed, except: offloaders.union(outdated) }),
-  })
-  const hasNoTarget = plan.target.length === 0 && pin.holders.some((peer) => standing(peer).holds)
+  const plan = planPin({ ...situation, staysOn, ...walkWithout(offloaders.union(outdated)) })
+
+  const hasNoTarget = plan.target.length === 0 && named.some((peer) => standing(peer).holds)
   if (!hasNoTarget) return plan
 
   // Only excluded members are left. One of them takes the group; otherwise the last holder could never leave.
-  const { walk } = walkOfGroup(view, { ...placed, except: outdated })
+  const { walk } = walkWithout(outdated)
   const holding = walk.filter(({ peer }) => standing(peer).holds)
   return planPin({ ...situation, copies: 1, walk: holding.length > 0 ? holding : walk })
 }
@@ -131,6 +139,7 @@ export function provenHolders(
   })
 }
 
+/** Describes a member as a possible holder of a pin. `Standing` explains each field. */
 export function standingOf(
   { presence }: ClusterState,
   tracked: TrackedPin,
@@ -148,9 +157,14 @@ export function standingOf(
   // If no member has a complete copy of a group, even a full holder may have a needed part, so it is not removed.
   const mayHavePart = group !== undefined && !isHeldByOther && !group.placement.excluded.includes(peer)
 
+  // A member that has long been offline and has no current copy is not chosen, unless it is a sleeper that will catch
+  // up. An offline member that may have a copy is waited for.
   const isBehind = !mayHaveCopy && presence.isAwayForLong(peer)
   const isMeantToHold = isNamed || group?.placement.preferred.includes(peer) === true
   const lags = isBehind && presence.sleeps(peer) && isMeantToHold
+  const isWrittenOff = isBehind && !lags
+
+  const isUnfitByAnswer = answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others: isHeldByOther })
 
   return {
     lags,
@@ -158,11 +172,6 @@ export function standingOf(
     gone: presence.isGone(peer),
     left: presence.hasLeft(peer),
     full: answer?.state === 'full' && !isOptimistic && !mayHavePart,
-    unfit:
-      (answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others: isHeldByOther })) ||
-      presence.isUnresponsive(peer, { hasCopy: isNamed }) ||
-      // Do not choose a member that has long been offline and has no current copy, unless it is a sleeper that will
-      // catch up (`lags`). An offline member that may have a copy is waited for.
-      (isBehind && !lags),
+    unfit: isUnfitByAnswer || presence.isUnresponsive(peer, { hasCopy: isNamed }) || isWrittenOff,
   }
 }

@@ -18,7 +18,7 @@ import { rowAfter, rowsBelow } from '../../../core/rows.ts'
 import { compareManifests } from '../groups/manifest.ts'
 import { isOfPin, type Pin, prefixOfSet } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
-import { type CustodyEntry, entries, type Observed, observations, wholeMs } from './formats.ts'
+import { type CustodyEntry, entries, type Observed, observations, type Rank, wholeMs } from './formats.ts'
 import { SnapshotJournal } from './journal.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
 import { compareRanks, isSafeMove, observe, rankOf } from './rules.ts'
@@ -123,15 +123,7 @@ export class Custody {
       let after = observe(before, key, pin, nowMs)
       if (isComplete && compareRanks(rankOf(pin), after.rank) > 0) after = { ...after, rank: rankOf(pin) }
 
-      const writes: TableOperation[] = []
-      const isOfFolder = pin.group !== undefined && !isOfPin(key)
-      if (isOfFolder) {
-        // The subject is the folder state that the record names. It becomes current here only once its blocks are
-        // stored.
-        const subject = parseCid(pin.group?.subject)?.toString()
-        if (isComplete) writes.push(...this.journal.changes(key, { subject, rank: after.rank }, nowMs))
-        else writes.push(...this.journal.outdatedWrites(key, { subject, rank: rankOf(pin) }, nowMs))
-      }
+      const writes = this.#journalWrites(key, pin, { isComplete, completeRank: after.rank, nowMs })
 
       const hasChanged = !before || !equals(observations.encode(before), observations.encode(after))
       if (hasChanged) writes.push(observationWrite(key, after))
@@ -203,6 +195,22 @@ export class Custody {
       if (isHere() || this.journal.has(key) || this.entries({ key }).length > 0) return
       await this.#deps.table.write([{ delete: observedPrefix + key }])
     })
+  }
+
+  /**
+   * The journal's entries for the *subject* of a folder's group: the folder state that its record names. That state
+   * becomes current here only once its blocks are stored. Until then, it merely outdates the previous one.
+   */
+  #journalWrites(
+    key: string,
+    pin: Pin,
+    { isComplete, completeRank, nowMs }: { isComplete: boolean; completeRank: Rank; nowMs: number },
+  ): TableOperation[] {
+    if (pin.group === undefined || isOfPin(key)) return []
+
+    const subject = parseCid(pin.group.subject)?.toString()
+    if (isComplete) return this.journal.changes(key, { subject, rank: completeRank }, nowMs)
+    return this.journal.outdatedWrites(key, { subject, rank: rankOf(pin) }, nowMs)
   }
 
   #entriesBelow(start: string): CustodyEntry[] {

@@ -168,7 +168,8 @@ export class LocalGroups extends WakeableWorker {
     const dueKeys = due.map(([key]) => key)
     await this.releaseProven(dueKeys, { signal })
 
-    const nextMs = this.#pending.values().reduce((first, { dueMs }) => Math.min(first, dueMs), Number.POSITIVE_INFINITY)
+    let nextMs = Number.POSITIVE_INFINITY
+    for (const { dueMs } of this.#pending.values()) nextMs = Math.min(nextMs, dueMs)
     const untilNextMs = Math.max(0, nextMs - clock.monotonicMs())
     return whileActive(Math.min(groupTimes.alignMs, untilNextMs))
   }
@@ -182,12 +183,13 @@ export class LocalGroups extends WakeableWorker {
 
   /** Releases the pending groups among `keys` that holders have proven. Returns the states of those still pending. */
   async releaseProven(keys: readonly string[], options: Abortable): Promise<GroupState[]> {
-    const { groups, onReleased } = this.#deps
+    const { groups } = this.#deps
     const pendingKeys = keys.filter((key) => this.#pending.has(key))
     const askedGroups = new Map(pendingKeys.map((key) => [key, this.#all.get(key)!]))
     const pins = new Map(Array.from(askedGroups, ([key, { pin }]) => [key, pin]))
     const states = await groups.states(pins, options)
 
+    // By key, the holders whose proven copies justify dropping the local one.
     const cases = states.map((state) => ({ ...byHolders(state), key: state.key }))
     const justified = await groups.justified(cases, options)
     const proofs = new Map(justified.map(({ key, provers }) => [key, provers]))
@@ -202,18 +204,26 @@ export class LocalGroups extends WakeableWorker {
         // failed, between writing the group and publishing it.
         await groups.publish(key, local.pin, options)
       } else if (pin?.pinRequests.length === 0) {
+        // Nobody asks for the content any more, so no proof is needed.
         await this.#release(key, local, { kind: 'ended' })
       } else if (pin && proofs.has(key) && (await this.#hasNoOnlyCopy(pin, options))) {
         await this.#release(key, local, { kind: 'proven', root: CID.parse(pin.cid), provers: proofs.get(key)! })
       }
     }
 
-    if (this.#writtenBytes >= groupLimits.collectBytes && states.some(({ key }) => !this.#pending.has(key))) {
-      this.#writtenBytes = 0
-      onReleased()
-    }
+    const isAnyReleased = states.some(({ key }) => !this.#pending.has(key))
+    if (isAnyReleased) this.#collectIfWorthwhile()
 
     return states.filter(({ key }) => this.#pending.has(key))
+  }
+
+  /** Asks for a garbage collection, if enough has been written since the last one. */
+  #collectIfWorthwhile(): void {
+    if (this.#writtenBytes < groupLimits.collectBytes) return
+
+    const { onReleased } = this.#deps
+    this.#writtenBytes = 0
+    onReleased()
   }
 
   /**

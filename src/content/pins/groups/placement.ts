@@ -28,6 +28,8 @@ export interface PlacedGroup {
   except: ReadonlySet<PeerId>
 }
 
+const ranks = { pairedVoter: 0, chosenAtFirst: 1, withRoom: 2, withoutRoom: 3 }
+
 export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGroup): GroupWalk {
   const { series, setBytes, first, crowded, preferred: preferredPeers } = group.placement
 
@@ -49,18 +51,30 @@ export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGr
     return { ...walkWith(spreadOrder(others, seed, neededCount)), copies: spreadCopies }
   }
 
-  // With exactly two voters, each must be able to serve a bucket alone, so both come before the sleepers.
-  const voters = votersOf(view.members)
-  const pair = voters.length === 2 && view.members.length > 2 ? voters : []
-  // Lower goes first: the pair of voters, the members that were chosen at first, others with room, those without.
-  const rank = (member: RingMember): number => {
-    if (!roomy.includes(member)) return 2
-    if (pair.includes(member)) return -1
-    return first.includes(member.peer) ? 0 : 1
-  }
-
+  // The content fits, so all its groups share one order.
+  const rank = rankingForWholeCopies(view, roomy, first)
   const order = spreadOrder(others, series, neededCount).sort((a, b) => rank(a) - rank(b))
   return { ...walkWith(order), copies }
+}
+
+/**
+ * Ranks the members for content that is kept whole; a lower rank is asked first. `roomy` are the members with room for
+ * all of it, and `first` those that were chosen when it was written.
+ */
+function rankingForWholeCopies(
+  { members }: View,
+  roomy: readonly RingMember[],
+  first: readonly PeerId[],
+): (member: RingMember) => number {
+  // With exactly two voters, each must be able to serve a bucket alone, so both come before the sleepers.
+  const voters = votersOf(members)
+  const pair = voters.length === 2 && members.length > 2 ? voters : []
+
+  return (member) => {
+    if (!roomy.includes(member)) return ranks.withoutRoom
+    if (pair.includes(member)) return ranks.pairedVoter
+    return first.includes(member.peer) ? ranks.chosenAtFirst : ranks.withRoom
+  }
 }
 
 /**
@@ -72,8 +86,11 @@ export function initialPlaces(
   members: readonly (RingMember & { freeBytes: number | undefined })[],
   { setBytes, copies, holding }: { setBytes: number; copies: number; holding: ReadonlySet<PeerId> },
 ): Pick<Placement, 'first' | 'crowded'> {
-  const roomOf = ({ peer, freeBytes }: (typeof members)[number]): number =>
-    holding.has(peer) ? Number.MAX_VALUE : (freeBytes ?? -1)
+  const roomOf = ({ peer, freeBytes }: (typeof members)[number]): number => {
+    // A member that has some of the content always fits, and sorts first. One that did not answer never fits.
+    if (holding.has(peer)) return Number.MAX_VALUE
+    return freeBytes ?? -1
+  }
   const fitting = members.filter((member) => roomOf(member) >= setBytes).sort((a, b) => roomOf(b) - roomOf(a))
 
   const crowded = members.filter((member) => member.freeBytes !== undefined && !fitting.includes(member))
@@ -143,13 +160,18 @@ function uniformOf(seed: string): number {
   return (bits + 0.5) / 2 ** 48
 }
 
-/** Shares that add up to `count` and are proportional to capacity, except that none exceeds 1. */
+/**
+ * Shares that add up to `count` and are proportional to capacity, except that none exceeds 1.
+ * For example, 2 copies on capacities of 8, 1 and 1 give the shares 1, 0.5 and 0.5.
+ */
 function sharesOf(capacities: readonly number[], count: number): number[] {
   // Take out the largest members, whose shares would reach 1. The others divide what remains of `count`.
   let remainingCapacity = capacities.reduce((sum, capacity) => sum + capacity, 0)
   let remainingCount = count
   for (const capacity of capacities.toSorted((a, b) => b - a)) {
-    if (remainingCount === 1 || capacity * remainingCount < remainingCapacity || capacity === remainingCapacity) break
+    const isShareBelowOne = capacity * remainingCount < remainingCapacity
+    const isLastMember = capacity === remainingCapacity
+    if (remainingCount === 1 || isShareBelowOne || isLastMember) break
     remainingCapacity -= capacity
     remainingCount--
   }

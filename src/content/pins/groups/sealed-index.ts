@@ -138,15 +138,18 @@ export class SealedIndex implements Disposable {
         if (rows.length === 0) return
         options.signal?.throwIfAborted()
 
-        const isUnused = (row: string): boolean => {
-          const block = plainCid(Buffer.from(row, 'base64url'))
-          return !store.has(block) && !this.known(block).some((name) => listed.has(name))
-        }
-        await table.write(rows.filter(isUnused).map((row) => ({ delete: row })))
+        const unusedRows = rows.filter((row) => this.#isUnused(row, listed))
+        await table.write(unusedRows.map((row) => ({ delete: row })))
         // Continue after the last row: '!' sorts before every character of base64url.
         from = `${rows.at(-1)}!`
       }
     })
+  }
+
+  /** True if a row's plaintext block is not stored here, and none of its sealed names is `listed`. */
+  #isUnused(row: string, listed: BlockIndex): boolean {
+    const block = plainCid(Buffer.from(row, 'base64url'))
+    return !this.#deps.store.has(block) && !this.known(block).some((name) => listed.has(name))
   }
 
   #note(key: string, pin: GroupPin): void {
@@ -165,6 +168,7 @@ export class SealedIndex implements Disposable {
     }
     if (before?.toString() === pin.cid && !isDamaged) return
 
+    // Read only what was added since the last indexed manifest, or everything if that one is damaged.
     using lease = store.lease('manifest')
     const from = before && (await this.#isWhole(before)) ? before : undefined
     const difference = await groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root), { lease })
@@ -186,7 +190,10 @@ export class SealedIndex implements Disposable {
     const { store } = this.#deps
     // Reading the whole manifest is necessary only if the store has lost blocks.
     if (!(store as { hasLosses?: boolean }).hasLosses) return store.has(manifest)
-    return await readManifest(store, manifest).then(Boolean, () => false)
+    return await readManifest(store, manifest).then(
+      () => true,
+      () => false,
+    )
   }
 
   /** Indexes the entries. Returns false if some label could not be decrypted. */
@@ -198,8 +205,10 @@ export class SealedIndex implements Disposable {
       const rows = new Map<string, Uint8Array>()
       for (const entry of batch) {
         const block = plainOf(entry)
-        isComplete &&= block !== undefined
-        if (!block) continue
+        if (!block) {
+          isComplete = false
+          continue
+        }
 
         const row = rowOf(block)
         const { digest } = entry.cid.multihash

@@ -60,6 +60,7 @@ export abstract class CopyIndex {
   readonly #groups = new Set<Replica>()
   readonly #incomplete = new Set<Replica>()
   protected readonly own = new Map<string, Pin>()
+  /** The sizes of the replicas in memory. See `heldBytes`, `openBytes` and `brokenBytes`. */
   readonly #bytes = { held: 0, open: 0, broken: 0 }
   /** The complete replicas that are not in memory. */
   readonly #dormant: { count: number; sizeBytes: number }
@@ -240,7 +241,7 @@ export abstract class CopyIndex {
   /** True while the rows of a key may be behind its copies in memory. */
   protected abstract isBeingWritten(key: string): boolean
 
-  /** True if memory has the last word on a key, even if its rows have yet to be deleted. */
+  /** True if memory says which copies a key has. Its rows are then ignored: they may be about to be deleted. */
   #isInMemory(key: string): boolean {
     return this.replicas.has(key) || this.own.has(key) || this.residency.has(key)
   }
@@ -255,6 +256,7 @@ export abstract class CopyIndex {
     return { replica: replica && decodeReplicaRow(replica), own: own && decodePin(own) }
   }
 
+  /** Loads both copies of a key from their rows into memory. */
   protected read(key: string): void {
     const { replica, own } = this.#rowsOf(key)
     this.touch(key)
@@ -281,17 +283,17 @@ export abstract class CopyIndex {
     if (this.isBeingWritten(key) || (hasCopy && !this.rows.isStored)) return false
 
     const stored = this.#rowsOf(key)
-    const isCurrent =
-      requestIds(stored.replica?.pin) === requestIds(replica?.pin) && requestIds(stored.own) === requestIds(own)
-    if (!isCurrent || stored.replica?.isHeld === false) return false
+    const isReplicaStored = requestIds(stored.replica?.pin) === requestIds(replica?.pin)
+    const isOwnStored = requestIds(stored.own) === requestIds(own)
+    if (!isReplicaStored || !isOwnStored || stored.replica?.isHeld === false) return false
 
-    this.#hasDormant ||= hasCopy
+    if (hasCopy) this.#hasDormant = true
     this.own.delete(key)
-    if (!replica || !stored.replica) return true
-
-    this.#count(replica, -1)
-    this.replicas.delete(key)
-    this.#countDormant(stored.replica.pin.sizeBytes, 1)
+    if (replica && stored.replica) {
+      this.#count(replica, -1)
+      this.replicas.delete(key)
+      this.#countDormant(stored.replica.pin.sizeBytes, 1)
+    }
     return true
   }
 
@@ -305,8 +307,11 @@ export abstract class CopyIndex {
     const replica = this.replicaOf(key, pin)
     const { cid } = replica
 
+    // The row's claim to be complete counts only if the store still keeps the root, and no block is known to be lost.
     const hasRoot = pin.group ? named.kept(key)?.equals(cid) === true : roots.has(cid)
     const isHeld = isClaimed && hasRoot && !this.#brokenDormantKeys.has(key)
+
+    // The oldest rows lack `wasHeld`. There, a root that no own copy explains shows that the replica was complete.
     const hadRoot = wasHeld ?? (roots.has(cid) && !own)
 
     return { ...replica, isHeld, wasHeld: isHeld || hadRoot, verified: pin.group && isHeld ? cid : undefined }
@@ -338,11 +343,16 @@ export abstract class CopyIndex {
   }
 
   protected change(replica: Replica, change: Partial<Replica>): void {
-    const isCounted = this.has(replica)
-    if (isCounted) this.#count(replica, -1)
+    // A released replica is no longer part of the totals.
+    if (!this.has(replica)) {
+      Object.assign(replica, change)
+      return
+    }
+
+    this.#count(replica, -1)
     Object.assign(replica, change)
-    if (isCounted) this.#count(replica, 1)
-    if (isCounted) this.touch(replica.key)
+    this.#count(replica, 1)
+    this.touch(replica.key)
   }
 
   /** Adds a replica to the totals (`sign` 1), or takes it out of them (-1). */

@@ -55,24 +55,29 @@ function isKeptHere({ pinRequests }: Pin): boolean {
  */
 function describe(row: string, bytes: Uint8Array): RowFacts {
   const key = keyOfRow(row)
-  if (row.startsWith(ownPrefix)) {
-    const pin = decodePin(bytes)
-    const shares = isKeptHere(pin) ? [{ kind: copyKinds.own, digest: ownDigest(key) }] : []
-    return { shares, dueMs: mayOwnBeDormant(pin) ? undefined : atStartMs }
-  }
+  if (row.startsWith(ownPrefix)) return describeOwn(key, decodePin(bytes))
+  return describeReplica(key, decodeReplicaRow(bytes))
+}
 
-  const replica = decodeReplicaRow(bytes)
+function describeOwn(key: string, pin: Pin): RowFacts {
+  const shares = isKeptHere(pin) ? [{ kind: copyKinds.own, digest: ownDigest(key) }] : []
+  return { shares, dueMs: mayOwnBeDormant(pin) ? undefined : atStartMs }
+}
+
+function describeReplica(key: string, replica: ReplicaRow): RowFacts {
   const { pin, isHeld } = replica
   const { sizeBytes } = pin
-  const atStart = mayReplicaBeDormant(replica) ? undefined : atStartMs
-  if (!isHeld) return { shares: [], dueMs: atStart }
-  if (isWanted(pin))
-    return { shares: [{ kind: copyKinds.held, digest: replicaDigest(key, pin), sizeBytes }], dueMs: atStart }
+  const loadAtMs = mayReplicaBeDormant(replica) ? undefined : atStartMs
+  if (!isHeld) return { shares: [], dueMs: loadAtMs }
 
-  return {
-    shares: [{ kind: copyKinds.removed, sizeBytes }],
-    dueMs: atStart ?? Math.max(endOf(pin) ?? 0, atStartMs + 1),
+  if (isWanted(pin)) {
+    const share = { kind: copyKinds.held, digest: replicaDigest(key, pin), sizeBytes }
+    return { shares: [share], dueMs: loadAtMs }
   }
+
+  // The end of the trash period must sort after `atStartMs`, which marks the rows to load at the start.
+  const dueMs = loadAtMs ?? Math.max(endOf(pin) ?? 0, atStartMs + 1)
+  return { shares: [{ kind: copyKinds.removed, sizeBytes }], dueMs }
 }
 
 export const copyRules: SummaryRules = {

@@ -1,6 +1,10 @@
 // How much time has demonstrably passed on this machine. Pure. Time counts while the peer runs. A gap (a stop, a sleep,
 // a clock that was set) counts only if the clocks of other members have advanced by the same amount. A *zero* is what a
 // wall clock would have shown when the count began: it is constant for a good clock.
+//
+// For example, a clock that shows 15:00 after two counted hours has the zero 13:00. Setting it to 18:00 then makes
+// a gap of three hours. If other clocks confirm the gap, the count becomes five hours. If they do not, the zero becomes
+// 16:00, and 13:00 is kept as a *low*, so that what was stamped before the jump does not expire three hours early.
 
 import { pinLimits, pinTimes } from '../limits.ts'
 
@@ -103,16 +107,22 @@ function membersAfter(before: Reckoning, readings: readonly Reading[], elapsedMs
 export function expiredBeforeMs({ elapsedMs, zeroMs, lows }: Reckoning, periodMs: number, wallMs: number): number {
   const periodStartMs = elapsedMs - periodMs
   // Use the lowest zero that has applied since the period began, so that no jump of the clock shortens the period.
-  const [, lowMs = zeroMs] = lows.find(([untilMs]) => untilMs > periodStartMs) ?? []
+  const firstLowInPeriod = lows.find(([untilMs]) => untilMs > periodStartMs)
+  const lowMs = firstLowInPeriod ? zeroOf(firstLowInPeriod) : zeroMs
   const provenNowMs = elapsedMs + Math.min(lowMs, zeroMs)
   return Math.min(wallMs, provenNowMs) - periodMs
+}
+
+function zeroOf([, zeroMs]: Reckoning['lows'][number]): number {
+  return zeroMs
 }
 
 /** Records that `zeroMs` has applied until now. It replaces the past zeros that are not lower by more than drift. */
 function withLow(reckoning: Reckoning, zeroMs: number): Reckoning {
   const lower = reckoning.lows.filter(([, lowMs]) => lowMs < zeroMs - pinTimes.clockDriftMs)
   // The list is sorted, so the first entry after the lower ones is the lowest of those that are replaced.
-  const [, lowestReplacedMs = zeroMs] = reckoning.lows[lower.length] ?? []
+  const lowestReplaced = reckoning.lows[lower.length]
+  const lowestReplacedMs = lowestReplaced ? zeroOf(lowestReplaced) : zeroMs
   const latest = [reckoning.elapsedMs, Math.min(zeroMs, lowestReplacedMs)] as const
 
   const lows = [...lower, latest]
