@@ -15,7 +15,7 @@ import type { AntiEntropyWorker } from './anti-entropy.ts'
 import type { RecordsClient } from './peers.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
-import { deciders, isMet, isVoter, majority, ownersOf, viewOfVoters } from './strict/layout.ts'
+import { deciders, isMet, isVoter, type Layout, majority, ownersOf, viewOfVoters } from './strict/layout.ts'
 import type { LayoutStore } from './strict/layout-store.ts'
 import { electorateOf } from './strict/voting.ts'
 import { expect } from './sync.ts'
@@ -44,48 +44,73 @@ interface Answered {
   isCaughtUp: boolean
 }
 
+type Answers = ReadonlyMap<PeerId, Answered>
+
 /** A member that needs longer to answer and to compare its records is not ready to take over. */
 const answerMs = 10_000
 
 /** What would be unavailable without this member. Empty if nothing would. */
 export async function obstaclesToAbsence(deps: AbsenceDeps, signal: AbortSignal): Promise<RecordsObstacle[]> {
   const { membership, rings, layouts, replica } = deps
-  const { self } = membership
   const { epoch } = rings
   const answers = await askMembers(deps, signal)
 
   const obstacles: RecordsObstacle[] = []
-  const addObstacle = (kind: RecordsObstacle['kind'], lacking: readonly PeerId[] | undefined): void => {
-    if (!lacking) return
-
-    const others = lacking.filter((peer) => peer !== self)
-    const { silent = [], behind = [] } = Object.groupBy(others, (peer) => (answers.has(peer) ? 'behind' : 'silent'))
+  const addObstacle = (kind: RecordsObstacle['kind'], needed: readonly PeerId[]): void => {
+    const others = needed.filter((peer) => peer !== membership.self)
+    const silent = others.filter((peer) => !answers.has(peer))
+    const behind = others.filter((peer) => answers.has(peer))
     obstacles.push({ kind, silent, behind })
   }
 
-  const partitions = [...Array(partitionCount).keys()]
-  const isCaughtUp = (peer: PeerId): boolean => answers.get(peer)?.isCaughtUp === true
-  const groups = partitions.flatMap((partition) => rings.groups(partition))
-  // With hints, this member has stood in for an offline owner, and so may be part of any partition's quorum.
-  const affectedGroups = groups.filter((owners) => owners.includes(self) || replica.hints.size > 0)
-  addObstacle('quorum', lackingIn(affectedGroups, isCaughtUp))
+  const lackingOwners = lackingForQuorums(deps, answers)
+  if (lackingOwners) addObstacle('quorum', lackingOwners)
 
   const undelivered = replica.hints.owners().filter((peer) => answers.has(peer))
   if (undelivered.length > 0 || epoch !== rings.epoch) addObstacle('handoff', undelivered)
 
-  if (!layouts.current) return obstacles
-  const { voters, previous } = layouts.current
-  const hasVote = (peer: PeerId): boolean => isCaughtUp(peer) && isVoter(voters, peer, answers.get(peer)?.voterId)
-  const electorates = [deciders(voters).owners, ...partitions.map((partition) => ownersOf(voters, partition))]
-  const ownElectorates = electorates.filter((owners) => owners.includes(self))
-  addObstacle('majority', lackingIn(ownElectorates, hasVote))
+  const layout = layouts.current
+  if (!layout) return obstacles
 
-  const planned = electorateOf(rings.view)
-  const isChanging = previous !== null || viewOfVoters(voters).epoch !== planned.epoch
-  const takesPart = [...voters, ...(previous ?? []), ...planned.members].some(({ peer }) => peer === self)
-  if (isChanging && takesPart) addObstacle('transition', [])
+  const lackingVoters = lackingForMajorities(membership.self, layout, answers)
+  if (lackingVoters) addObstacle('majority', lackingVoters)
+  if (takesPartInTransition(deps, layout)) addObstacle('transition', [])
 
   return obstacles
+}
+
+/** The owners that are missing for the quorums to which this member belongs. Undefined if all quorums are met. */
+function lackingForQuorums({ membership, rings, replica }: AbsenceDeps, answers: Answers): PeerId[] | undefined {
+  const groups = allPartitions().flatMap((partition) => rings.groups(partition))
+
+  // With hints, this member has stood in for an offline owner, and so may be part of any partition's quorum.
+  const affectedGroups = groups.filter((owners) => owners.includes(membership.self) || replica.hints.size > 0)
+  return lackingIn(affectedGroups, (peer) => answers.get(peer)?.isCaughtUp === true)
+}
+
+/** Like `lackingForQuorums`, for the voters of each partition and for those that choose the next layout. */
+function lackingForMajorities(self: PeerId, { voters }: Layout, answers: Answers): PeerId[] | undefined {
+  const hasVote = (peer: PeerId): boolean => {
+    const answer = answers.get(peer)
+    return answer?.isCaughtUp === true && isVoter(voters, peer, answer.voterId)
+  }
+
+  const electorates = [deciders(voters).owners, ...allPartitions().map((partition) => ownersOf(voters, partition))]
+  const ownElectorates = electorates.filter((owners) => owners.includes(self))
+  return lackingIn(ownElectorates, hasVote)
+}
+
+/** True if the layout is changing or about to, and this member is a past, present or planned voter. */
+function takesPartInTransition({ membership, rings }: AbsenceDeps, { voters, previous }: Layout): boolean {
+  const planned = electorateOf(rings.view)
+  const isChanging = previous !== null || viewOfVoters(voters).epoch !== planned.epoch
+
+  const involved = [...voters, ...(previous ?? []), ...planned.members]
+  return isChanging && involved.some(({ peer }) => peer === membership.self)
+}
+
+function allPartitions(): number[] {
+  return [...Array(partitionCount).keys()]
 }
 
 /** The members that do not count, of the groups without a majority. Undefined if every group has one. */

@@ -1,7 +1,12 @@
 // Delivers the changes of the records under a prefix to one reader. Notifications come from this replica and from
 // gossip, which can be lost. Whenever one may have been missed, the prefix is listed again and compared with the
 // versions that the reader has seen. A slow reader gets only the latest version of each key.
-// A *gap* is a period in which notifications may have been lost. The first listing is the *baseline*.
+//
+// A *gap* is a period in which notifications may have been lost. The first listing is the *baseline*: it only records
+// which versions exist. A change reaches the reader in three steps:
+// 1. `#onNotified` or the listing in `#compare` finds a version.
+// 2. `#offer` puts it into `#unread`, unless the reader has already seen it.
+// 3. `take` hands it to the reader, and notes it in `#seen`.
 
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -146,7 +151,8 @@ export class Changes extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { endedMs, tookMs } = this.#lastListing
-    const dueMs = this.#gap ? endedMs + tookMs * pauseFactors[this.#gap] : Number.POSITIVE_INFINITY
+    const pauseMs = this.#gap ? tookMs * pauseFactors[this.#gap] : Number.POSITIVE_INFINITY
+    const dueMs = endedMs + pauseMs
     const delayMs = dueMs - this.#clock.monotonicMs()
     if (delayMs > 0) return { next: 'later', delayMs }
 
@@ -164,14 +170,15 @@ export class Changes extends WakeableWorker {
 
   /** Lists the prefix, and queues what differs from the versions that the reader has seen. */
   async #compare(signal: AbortSignal): Promise<void> {
+    // The keys that the listing has not shown so far. They count as removed only after a complete listing.
     const unlisted = new Map(this.#seen)
-    let hasAll = false
+    let hasReachedEnd = false
     let hasFailed = false
 
     for await (const { entries, isComplete, isWorthRepeating, next } of this.#pages(signal)) {
       if (!isComplete) unlisted.clear()
-      hasFailed ||= isWorthRepeating
-      hasAll = next === undefined
+      if (isWorthRepeating) hasFailed = true
+      hasReachedEnd = next === undefined
 
       for (const found of entries) {
         unlisted.delete(found.key)
@@ -187,7 +194,7 @@ export class Changes extends WakeableWorker {
     }
 
     // Report keys that are no longer listed as removed: their tombstone expired, or this peer has left their cluster.
-    if (!hasAll) unlisted.clear()
+    if (!hasReachedEnd) unlisted.clear()
     for (const [key, seen] of unlisted) {
       const hasChangedSince = this.#seen.get(key) !== seen || this.#unread.get(key) !== undefined
       if (hasChangedSince) continue

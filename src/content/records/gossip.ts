@@ -45,6 +45,11 @@ export interface GossipDeps {
   log: Log
 }
 
+interface AddressedNews {
+  news: News
+  recipients: readonly PeerId[]
+}
+
 /** A queued key with its current record. */
 interface Outgoing {
   key: string
@@ -120,7 +125,19 @@ export class Gossip implements Disposable {
   }
 
   async #spread(): Promise<void> {
-    const { audience, broadcast, membership } = this.#deps
+    const { forAll, byRecipient } = this.#routeNextMessage()
+
+    for (const [peer, message] of byRecipient) {
+      if (await this.#sendDirectly(peer, message)) continue
+      for (const news of message) forAll.add(news)
+    }
+
+    if (forAll.size > 0) await this.#deps.broadcast.publish(commonTopic, messages.encode([...forAll]))
+  }
+
+  /** Dequeues the next news, and divides it between the common topic and the topics of single members. */
+  #routeNextMessage(): { forAll: Set<News>; byRecipient: Map<PeerId, News[]> } {
+    const { audience, membership } = this.#deps
     const isSmall = membership.view().members.length <= recordLimits.floodedMembersMax
     const forAll = new Set<News>()
     const byRecipient = new Map<PeerId, News[]>()
@@ -140,12 +157,7 @@ export class Gossip implements Disposable {
       }
     }
 
-    for (const [peer, message] of byRecipient) {
-      if (await this.#sendDirectly(peer, message)) continue
-      for (const news of message) forAll.add(news)
-    }
-
-    if (forAll.size > 0) await broadcast.publish(commonTopic, messages.encode([...forAll]))
+    return { forAll, byRecipient }
   }
 
   /** False if the member is not connected. It is then dialed for the next message. */
@@ -166,7 +178,7 @@ export class Gossip implements Disposable {
    * Dequeues as many keys as fit into one message. The newest come first, so that the backlog of a burst does not delay
    * later writes.
    */
-  #take(): { news: News; recipients: readonly PeerId[] }[] {
+  #take(): AddressedNews[] {
     const message: Outgoing[] = []
     let roomBytes: number = recordLimits.newsBytes
 
@@ -174,7 +186,7 @@ export class Gossip implements Disposable {
       const stored = this.#deps.replica.read(key)
       const version = stored ? contextOf(stored.set) : ''
 
-      // Keys and versions get space first. Whole records fill the remainder below.
+      // Keys and versions get space first. Whole records fill the remainder afterwards.
       // An upper estimate: a character of the key takes at most three bytes, and the rest is encoding overhead.
       const sizeBytes = 3 * key.length + version.length + 16
       if (sizeBytes > recordLimits.newsBytes) {
@@ -191,10 +203,17 @@ export class Gossip implements Disposable {
       message.push({ key, set: stored.bytes, version, recipients })
     }
 
-    return message.map(({ key, set, version, recipients }) => {
-      if (set.byteLength > roomBytes) return { news: [key, null, version], recipients }
-      roomBytes -= set.byteLength
-      return { news: [key, set, version], recipients }
-    })
+    return withRecordsThatFit(message, roomBytes)
   }
+}
+
+/** Turns queued keys into news. Each includes its whole record if that fits into what is left of `spareBytes`. */
+function withRecordsThatFit(message: readonly Outgoing[], spareBytes: number): AddressedNews[] {
+  let roomBytes = spareBytes
+  return message.map(({ key, set, version, recipients }) => {
+    if (set.byteLength > roomBytes) return { news: [key, null, version], recipients }
+
+    roomBytes -= set.byteLength
+    return { news: [key, set, version], recipients }
+  })
 }

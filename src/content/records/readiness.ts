@@ -46,8 +46,10 @@ export class Readiness {
    * the peer has compared records with another owner and has handed off the partitions that it no longer owns.
    */
   get wasAway(): boolean {
-    this.#wasAway ||=
-      this.#lastContactMs !== undefined && this.#deps.clock.nowMs() - this.#lastContactMs > times.absenceMs
+    if (this.#wasAway || this.#lastContactMs === undefined) return this.#wasAway
+
+    const sinceContactMs = this.#deps.clock.nowMs() - this.#lastContactMs
+    this.#wasAway = sinceContactMs > times.absenceMs
     return this.#wasAway
   }
 

@@ -41,6 +41,18 @@ const ringMember: Shape<RingMember> = {
 export const ring = list('ring', ringMember, limits.membersMax)
 const storedRings = message(list('list of rings', ring, recordLimits.ringsMax + 1), { refuse: invalid })
 
+/** The owners in the ring with this `epoch`. */
+interface OwnersCache {
+  epoch: string
+  byPartition: Map<number, readonly PeerId[]>
+  /** The same lists by their text, so that partitions with equal owners share one array. */
+  byText: Map<string, readonly PeerId[]>
+}
+
+function emptyOwnersCache(epoch: string): OwnersCache {
+  return { epoch, byPartition: new Map(), byText: new Map() }
+}
+
 export class Rings {
   readonly #deps: RingsDeps
   #copies: number
@@ -49,8 +61,7 @@ export class Rings {
   /** The cached results of `sharedWith`. */
   #shared: { epoch: string; byPeer: Map<string, number[]> } = { epoch: '', byPeer: new Map() }
 
-  /** Cached owners in the current ring, by partition, and by their own text so that equal lists are shared. */
-  #owners: { epoch: string; lists: Map<number | string, readonly PeerId[]> } = { epoch: '', lists: new Map() }
+  #owners = emptyOwnersCache('')
 
   private constructor(deps: RingsDeps, copies: number, earlier: View[]) {
     this.#deps = deps
@@ -71,7 +82,7 @@ export class Rings {
   /** Changes the number of owners per key. Records then move as they would after a restart with the new setting. */
   set copies(copies: number) {
     this.#copies = copies
-    this.#owners = { epoch: '', lists: new Map() }
+    this.#owners = emptyOwnersCache('')
     this.#shared = { epoch: '', byPeer: new Map() }
   }
 
@@ -98,7 +109,8 @@ export class Rings {
 
     const earlier = [...this.#earlier, this.#present].filter(({ epoch }) => epoch !== view.epoch)
     // Drop surplus rings from the middle. The oldest have the records from before a burst of joins.
-    this.#earlier = earlier.toSpliced(recordLimits.ringsMax / 2, earlier.length - recordLimits.ringsMax)
+    const surplusCount = Math.max(0, earlier.length - recordLimits.ringsMax)
+    this.#earlier = earlier.toSpliced(recordLimits.ringsMax / 2, surplusCount)
     this.#present = view
     await this.#save()
     return true
@@ -106,15 +118,17 @@ export class Rings {
 
   /** The owners of a partition by the present ring, the primary first. */
   owners(partition: number): readonly PeerId[] {
-    if (this.#owners.epoch !== this.epoch) this.#owners = { epoch: this.epoch, lists: new Map() }
-    const known = this.#owners.lists.get(partition)
-    if (known) return known
+    if (this.#owners.epoch !== this.epoch) this.#owners = emptyOwnersCache(this.epoch)
+
+    const { byPartition, byText } = this.#owners
+    const cached = byPartition.get(partition)
+    if (cached) return cached
 
     const found = recordOwners(this.#present, partition, this.#copies)
     const text = found.join()
-    const owners = this.#owners.lists.get(text) ?? found
-    this.#owners.lists.set(partition, owners)
-    this.#owners.lists.set(text, owners)
+    const owners = byText.get(text) ?? found
+    byPartition.set(partition, owners)
+    byText.set(text, owners)
     return owners
   }
 
@@ -206,7 +220,7 @@ export class Rings {
       const former = ownersThen(partition)
       const formerCount = countIn(former, stillMembers)
       const finishedCount = countIn(former, knownAndDone)
-      if (finishedCount >= Math.min(majorityOf(formerCount), formerCount)) continue
+      if (formerCount === 0 || finishedCount >= majorityOf(formerCount)) continue
 
       // Where the owners are the same, nothing has to move.
       const present = ownersNow(partition)

@@ -101,7 +101,9 @@ export class SilenceJudge {
 
     const { silent, established } = attendance
     if (silent.length === 0) return undefined
-    if (coverage.hasAll && !silent.includes(membership.self)) return undefined
+
+    const canRelyOnOwnReplica = coverage.hasAll && !silent.includes(membership.self)
+    if (canRelyOnOwnReplica) return undefined
     if (established.length > 0 && !this.#isHiding(attendance, partition)) return undefined
 
     const cause = `${labels.list(silent)} did not answer`
@@ -111,6 +113,7 @@ export class SilenceJudge {
     })
   }
 
+  /** True if the silent members may hide a record in this partition, or in any if `partition` is undefined. */
   #isHiding({ silent, empty }: Attendance, partition: number | undefined): boolean {
     const { membership, rings, coverage } = this.#deps
     const { copies } = rings

@@ -28,7 +28,8 @@ export class Acceptor {
     for (const [row, bytes] of rowsOf(deps.table, kinds.promise)) {
       const [, accepted] = promises.decode(bytes)
       const { key } = partsOfRow(row)
-      if (accepted?.[1]) this.#unissued.set(key, decodeWrite(accepted[1]).id)
+      const [, acceptedWrite] = accepted ?? []
+      if (acceptedWrite) this.#unissued.set(key, decodeWrite(acceptedWrite).id)
     }
     for (const key of [...this.#unissued.keys()]) this.noticed(key, deps.replica.read(key)?.set)
   }
@@ -41,7 +42,11 @@ export class Acceptor {
 
       // If the accepted write is in the record already, report only its ballot. The proposer need not complete that
       // write, but the ballot must still outrank writes that were accepted earlier.
-      const reported: Accepted | undefined = accepted && [accepted[0], this.#unissued.has(key) ? accepted[1] : null]
+      let reported = accepted
+      if (accepted && !this.#unissued.has(key)) {
+        const [acceptedBallot] = accepted
+        reported = [acceptedBallot, null]
+      }
       await this.#write(key, ballot, reported)
       return { type: 'promised', set: this.#deps.replica.bytesOf(key) ?? null, accepted: reported ?? null }
     })

@@ -75,6 +75,7 @@ export class LayoutWorker implements Worker {
     if (!layouts.current && onlineMembers.length < 2) return idle
     if (rank >= strictLimits.initiatorsMax && this.#isOwnEntryCurrent()) return idle
 
+    // Wait for this member's turn. An earlier member may have changed the layout by then.
     const turn = Math.min(rank, turnsMax + random.unit())
     await sleep(clock, strictTimes.staggerMs * turn, signal)
     if (!this.#isCurrent() && layouts.stamp === stamp) await abortable(reconfigurer.follow(), signal)
@@ -134,9 +135,8 @@ export class LayoutWorker implements Worker {
     const common = { voters, absent, isInUse: this.#isInUse() }
     if (isLost) return { ...common, state: 'lost', advice: recoveryAdvice(membership.view()) }
 
-    const isEnough = quorums.every(
-      ({ voters, absentMax }) => voters.filter((peer) => absent.includes(peer)).length <= absentMax,
-    )
+    const absentCountIn = (peers: readonly PeerId[]): number => peers.filter((peer) => absent.includes(peer)).length
+    const isEnough = quorums.every((quorum) => absentCountIn(quorum.voters) <= quorum.absentMax)
     if (isEnough) return { ...common, state: 'available' }
     return { ...common, state: 'waiting', advice: absenceAdvice(this.#deps, absent) }
   }
@@ -157,14 +157,20 @@ export class LayoutWorker implements Worker {
     if (isDue()) await this.catchUp(signal, clock.monotonicMs())
     if (!isDue() || reconfigurer.obstacle === 'lost') return undefined
 
+    const absent = this.#absentInTransition()
+    const isGivingUpVote = !this.#shouldVote() && isVoter(layouts.current?.voters ?? [], membership.self, layouts.id)
+    const canProceed = !reconfigurer.obstacle && layouts.current !== undefined && absent.length === 0
+    return isGivingUpVote || canProceed ? absent : undefined
+  }
+
+  /** The offline members among the planned, present and previous voters. */
+  #absentInTransition(): PeerId[] {
+    const { layouts, membership } = this.#deps
     const { voters = [], previous } = layouts.current ?? {}
+
     const involved = [...electorateOf(membership.view()).members, ...voters, ...(previous ?? [])]
     const involvedPeers = new Set(involved.map(({ peer }) => peer))
-    const absent = [...involvedPeers].filter((peer) => isMember(membership, peer) && !seemsUp(membership, peer))
-
-    const isGivingUp = !this.#shouldVote() && isVoter(voters, membership.self, layouts.id)
-    const canProceed = !reconfigurer.obstacle && layouts.current !== undefined && absent.length === 0
-    return isGivingUp || canProceed ? absent : undefined
+    return [...involvedPeers].filter((peer) => isMember(membership, peer) && !seemsUp(membership, peer))
   }
 
   /**

@@ -70,7 +70,9 @@ export function compareBallots(a: Ballot, b: Ballot): number {
 
 /** The value accepted under the highest ballot. */
 export function highest<T extends readonly [Ballot, unknown]>(accepted: readonly (T | null)[]): T | undefined {
-  return accepted.filter((each) => each !== null).sort((a, b) => compareBallots(b[0], a[0]))[0]
+  const votes = accepted.filter((each) => each !== null)
+  const highestFirst = votes.sort(([ballotA], [ballotB]) => compareBallots(ballotB, ballotA))
+  return highestFirst[0]
 }
 
 /** The numbers in lineages and stamps are written in base 36 with a fixed width, so that they sort as text. */
@@ -141,6 +143,7 @@ export function deciders(voters: Voters): Group {
  * entry gives the same for the previous voters.
  */
 export function toleranceOf({ voters, previous }: Layout): { voters: readonly PeerId[]; absentMax: number }[] {
+  // All partitions have the same number of voters, so partition 0 stands for every one.
   const tolerance = (all: Voters, { owners, need }: Group) => ({
     voters: deciders(all).owners,
     absentMax: owners.length - need,
@@ -241,6 +244,7 @@ export function withPolicy({ policies, number }: Layout, prefix: string, isStric
   const isCoveredByOthers = strictPolicyOf(others, prefix) !== undefined
   if (!isStrict && current && !isCoveredByOthers) return others
 
-  const since = isStrict ? (current?.since ?? number + 1) : 0
+  const strictSince = current?.since ?? number + 1
+  const since = isStrict ? strictSince : 0
   return [...others, { prefix, isStrict, since }].sort((a, b) => (a.prefix < b.prefix ? -1 : 1))
 }

@@ -66,6 +66,20 @@ export function verifiedSet(verifier: Verifier, key: string, bytes: Uint8Array):
   return set
 }
 
+/** Returns a test for the partitions that `peer` has to copy: it votes on them now, and their voters have changed. */
+function partitionsTakenOverBy(peer: PeerId, previous: Voters, voters: Voters): (partition: number) => boolean {
+  const unchangedVoters = voters.filter((voter) => isVoter(previous, voter.peer, voter.id))
+  const unchanged = new Set(unchangedVoters.map((voter) => voter.peer))
+
+  return (partition) => {
+    const before = ownersOf(previous, partition)
+    const now = ownersOf(voters, partition)
+    const hasSameVoters =
+      before.length === now.length && before.every((owner) => unchanged.has(owner) && now.includes(owner))
+    return now.includes(peer) && !hasSameVoters
+  }
+}
+
 export class Registers {
   readonly #deps: RegistersDeps
   readonly #turns = new TurnsByKey<string>()
@@ -75,8 +89,8 @@ export class Registers {
   }
 
   get isEmpty(): boolean {
-    // Stops at the first row.
-    return Iterator.from(rowsOf(this.#deps.table, kinds.register)).every(() => false)
+    const [firstRow] = rowsOf(this.#deps.table, kinds.register)
+    return firstRow === undefined
   }
 
   hasValue(key: string): boolean {
@@ -101,14 +115,16 @@ export class Registers {
 
     const { accepted } = this.#load(layout, key)
     if (!accepted) return true
-    const proposed = verifiedSet(verifier, key, accepted[1])
+
+    const [acceptedBallot, acceptedValue] = accepted
+    const proposed = verifiedSet(verifier, key, acceptedValue)
     const stored = replica.read(key)?.set ?? emptySet
     if (includes(stored, proposed)) return true
 
     // The register may be one write ahead of the replica if that write was interrupted when the other voter went
     // offline. That is harmless: the replica lacks the write, so it was never acknowledged.
     const isAtMostOneAhead = strictWrites(proposed, layout.lineage) <= strictWrites(stored, layout.lineage) + 1
-    return wasVotedIn(layout, accepted[0]) && isAtMostOneAhead
+    return wasVotedIn(layout, acceptedBallot) && isAtMostOneAhead
   }
 
   /** The value that this member has accepted last, if it votes on the key. */
@@ -174,7 +190,7 @@ export class Registers {
 
   /** One page of the accepted values that `peer` takes over in the current transition. */
   async page({ stamp, after }: Request & { type: 'registers' }, peer: PeerId): Promise<Answer> {
-    const { layouts, table, membership } = this.#deps
+    const { layouts, membership } = this.#deps
     layouts.require(stamp)
 
     // Wait for votes under the previous layout that are still being committed, since they count too.
@@ -183,14 +199,12 @@ export class Registers {
     const { previous, voters } = layout
     if (!previous || !isVoter(previous, membership.self, layouts.id)) throw notVoter()
 
-    const unchanged = new Set(voters.filter(({ peer, id }) => isVoter(previous, peer, id)).map(({ peer }) => peer))
-    const isTakenOver = (partition: number): boolean => {
-      const before = ownersOf(previous, partition)
-      const now = ownersOf(voters, partition)
-      const stays = before.length === now.length && before.every((owner) => unchanged.has(owner) && now.includes(owner))
-      return now.includes(peer) && !stays
-    }
+    return this.#pageAfter(after, layout, partitionsTakenOverBy(peer, previous, voters))
+  }
 
+  /** As many accepted values as fit into one message, from the partitions that pass `isTakenOver`. */
+  #pageAfter(after: string, layout: Layout, isTakenOver: (partition: number) => boolean): Answer {
+    const { table } = this.#deps
     const entries: [string, AcceptedSet][] = []
     let sizeBytes = 0
     // Appending NUL gives the first row after that of `after`, and '0' is the character after '/'.
