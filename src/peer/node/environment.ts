@@ -50,7 +50,7 @@ export function realEnvironment(home: Home, random: Random): Omit<Environment, '
 
 /** Creates the identity and the cluster secret at the first start. */
 async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
-  const { home, store, pieces, linksOf, clock, random, log, activities } = deps
+  const { home, store, linksOf, clock, random, log, activities } = deps
 
   // `withholds` is true in the open network if the store has a cluster's content. Only public pins are then served.
   const { withholds } = await enterNetwork({ home, store, log }, config.network)
@@ -64,27 +64,31 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   // Register the hub's protocol before listening, so that even the first peer to connect sees that this is a hub.
   const beforeStart = async (network: Network): Promise<unknown> =>
     config.hub && (await serveHubPort(network, deps.hubPort))
-  const host = scope.use(
-    await openHost(
-      { clock, random, log, activity: activities?.members, datastore: store.table('libp2p'), beforeStart },
-      hostOptions(config, identity, secret),
-    ),
-  )
+  const hostDeps = { clock, random, log, activity: activities?.members, datastore: store.table('libp2p'), beforeStart }
+  const host = scope.use(await openHost(hostDeps, hostOptions(config, identity, secret)))
   await noticeCopy({ home, store, random, log })
 
-  const halfWrittenPaths = (): Set<string> => new Set(Array.from(pieces.halfWritten().values(), ({ path }) => path))
-  const disk = { home: home.path, clock, random, log, begun: halfWrittenPaths }
   const ports: OnlinePorts = {
     ...deps,
     host,
     assemble: (given, settings) => assemble({ ...given, publicPins }, settings),
+    ...directoryPorts(deps),
+  }
+  return await assembleOnline(ports, config, scope)
+}
+
+/** The ports through which folders reach their directories in the file system. */
+function directoryPorts(deps: OnlineDeps): Pick<OnlinePorts, 'requireDirectory' | 'openDisk'> {
+  const { home, pieces, clock, random, log } = deps
+  const halfWrittenPaths = (): Set<string> => new Set(Array.from(pieces.halfWritten().values(), ({ path }) => path))
+  const disk = { home: home.path, clock, random, log, begun: halfWrittenPaths }
+
+  return {
     requireDirectory: (table, options) => requireDirectory({ ...disk, table }, options),
     // Idle folders may stop scanning only if the system reports unmounted disks and moved parent directories.
     openDisk: (parts, state, options) =>
       openDisk({ ...disk, ...parts, state }, { ...options, scansAlways: !deps.environment.diskEvents }),
   }
-
-  return await assembleOnline(ports, config, scope)
 }
 
 export function hostOptions(config: Config, identity: Uint8Array, secret: Uint8Array | undefined): HostOptions {

@@ -51,7 +51,6 @@ export interface FoldersPorts extends Pick<ActivityDeps, 'activities'> {
 
 /** Opens the folders of this machine. Undefined if it is not a member of a cluster. */
 export async function openFolders(deps: FoldersPorts, components: Components): Promise<AllFolders | undefined> {
-  const { store, openDisk, settings, beforeFolderRename } = deps
   const { members, records, exchange, pins, circles, ledger, keys, sealed, openVault } = components
   if (members.standing !== 'member') return undefined
 
@@ -60,24 +59,8 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
   const plainRecords = new FolderRecords(records, (author, atMs, to) => mayConvert(ledger, { author, atMs, to }))
   await using scope = new Scope()
 
-  const plainFolders = scope.use(
-    await Folders.open({
-      ...common,
-      membership: circles.readable.membership,
-      rights: circles.readable.rights,
-      records: plainRecords,
-      fetcher: exchange,
-      pins,
-      staging,
-      async measure(cid, { earlier, ...options } = {}) {
-        if (earlier) return measureLaterDag(store, cid, earlier, options)
-        return (await measureDag(store, cid, options)).dagBytes
-      },
-      isJoining: () => settings().bootstrap.length > 0 && members.view().members.length < 2,
-      beforeRename: async (from, to) => await beforeFolderRename?.(components, from, to),
-      openDisk: (state, options) => openDisk({ store, table: common.table }, state, options),
-    }),
-  )
+  const plainPorts = plainFolderPorts(deps, components, { common, staging, records: plainRecords })
+  const plainFolders = scope.use(await Folders.open(plainPorts))
 
   const privateFolders = await PrivateFolders.open({
     ...common,
@@ -108,6 +91,35 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
   return all
 }
 
+function plainFolderPorts(
+  { store, openDisk, settings, beforeFolderRename }: FoldersPorts,
+  components: Components,
+  {
+    common,
+    staging,
+    records,
+  }: { common: ReturnType<typeof commonPorts>; staging: StagingPort; records: FolderRecords },
+): Parameters<typeof Folders.open>[0] {
+  const { members, exchange, pins, circles } = components
+
+  return {
+    ...common,
+    membership: circles.readable.membership,
+    rights: circles.readable.rights,
+    records,
+    fetcher: exchange,
+    pins,
+    staging,
+    async measure(cid, { earlier, ...options } = {}) {
+      if (earlier) return measureLaterDag(store, cid, earlier, options)
+      return (await measureDag(store, cid, options)).dagBytes
+    },
+    isJoining: () => settings().bootstrap.length > 0 && members.view().members.length < 2,
+    beforeRename: async (from, to) => await beforeFolderRename?.(components, from, to),
+    openDisk: (state, options) => openDisk({ store, table: common.table }, state, options),
+  }
+}
+
 /** The ports that plain folders, private folders and the conversions between them share. */
 function commonPorts(deps: FoldersPorts) {
   const { home, store, pendingWrites, onReleased, settings, observer, activities, clock, random, log } = deps
@@ -131,10 +143,10 @@ function commonPorts(deps: FoldersPorts) {
   }
 }
 
-function stagingPort(
-  { staging, settings }: FoldersPorts,
-  ledger: Components['ledger'],
-): NonNullable<FoldersDeps['staging']> {
+type StagingPort = NonNullable<FoldersDeps['staging']>
+
+/** The port through which a folder sends its edits directly to other members, over the staging protocol. */
+function stagingPort({ staging, settings }: FoldersPorts, ledger: Components['ledger']): StagingPort {
   return {
     call: (...given) => staging()?.call(...given) ?? Promise.reject(new Error('this peer is starting')),
     isLimited: () => settings()['limit.upload'] > 0 || settings()['limit.download'] > 0,

@@ -32,7 +32,13 @@ export function awaitedHere(parts: Parts, kit: Kit): string[] {
 
 /** The private folders that the excluded machines could read, and the kits they sponsored that now need confirming. */
 export function affectedBy(components: Components, excluded: readonly PeerId[]): Pick<Rotated, 'folders' | 'kits'> {
-  const { ledger, keys } = components
+  const folders = foldersReadBy(components, excluded)
+  const kits = kitsToConfirm(components, excluded)
+
+  return { ...(folders.length > 0 && { folders }), ...(kits.length > 0 && { kits }) }
+}
+
+function foldersReadBy({ ledger, keys }: Components, excluded: readonly PeerId[]): NonNullable<Rotated['folders']> {
   const folders: NonNullable<Rotated['folders']> = []
 
   for (const [id, { readers, recovery }] of ledger.state.folders) {
@@ -51,11 +57,16 @@ export function affectedBy(components: Components, excluded: readonly PeerId[]):
     })
   }
 
+  return folders
+}
+
+function kitsToConfirm(components: Components, excluded: readonly PeerId[]): string[] {
   const kits: string[] = []
-  for (const [statement, kit] of ledger.state.kits) {
+
+  for (const [statement, kit] of components.ledger.state.kits) {
     const hasLostSponsor = kit.sponsors.some((peer) => excluded.includes(peer))
     if (hasLostSponsor && isUnconfirmed(components, kit)) kits.push(kitIdOf(statement))
   }
 
-  return { ...(folders.length > 0 && { folders }), ...(kits.length > 0 && { kits }) }
+  return kits
 }

@@ -89,6 +89,28 @@ interface KnownHubsDeps {
   log: Log
 }
 
+/**
+ * The addresses that come first in a hub's list. For a hub that the user has named, they are:
+ * 1. An address that the hub reports. The first address is shown to the user, and the typed one has not been tested if
+ *    the hub was already connected.
+ * 2. The address that the user typed, because a host name outlasts the addresses that the hub reports.
+ */
+function leadingAddresses(
+  reported: readonly string[],
+  storedHub: Hub | undefined,
+  typedAddress: string | undefined,
+): string[] {
+  if (typedAddress) return [...reported.slice(0, 1), withoutPeerId(typedAddress.trim())]
+  if (storedHub?.origin === 'named') return storedHub.addresses.slice(0, 2)
+
+  return []
+}
+
+/** The peer ID at the end of `…/p2p/PEER_ID`. An address without one is returned whole, and matches no peer. */
+function lastPeerIn(address: string): PeerId {
+  return address.split('/p2p/').at(-1) as PeerId
+}
+
 /** Records the hubs that connect, and gives the host the list of peers to stay connected to. */
 export class KnownHubs implements Disposable {
   readonly #deps: KnownHubsDeps
@@ -140,7 +162,8 @@ export class KnownHubs implements Disposable {
 
     if (!connection?.protocols.includes(hubProtocol)) {
       // An empty list of protocols only means that the peer has not reported them yet.
-      const isNoLongerHub = storedHub?.origin === 'met' && connection?.protocols.length
+      const hasReportedProtocols = connection !== undefined && connection.protocols.length > 0
+      const isNoLongerHub = storedHub?.origin === 'met' && hasReportedProtocols
       if (isNoLongerHub) await this.#list.delete(peer).then(() => this.#updateDialing())
       return
     }
@@ -161,19 +184,13 @@ export class KnownHubs implements Disposable {
     storedHub: Hub | undefined,
     typedAddress: string | undefined,
   ): string[] {
-    // Keep the address that the user gave, because a host name outlasts the addresses that the hub reports. Put it
-    // second, since the first address is the one shown to the user, and the given address has not been tested if the
-    // hub was already connected.
-    const earlierUserAddresses = storedHub?.origin === 'named' ? storedHub.addresses.slice(0, 2) : []
-    const userAddresses = typedAddress
-      ? [...addresses.slice(0, 1), withoutPeerId(typedAddress.trim())]
-      : earlierUserAddresses
+    const leading = leadingAddresses(addresses, storedHub, typedAddress)
 
     // If an unknown peer lists a bootstrap address as its own, accept that only if we are connected to it there.
     // Otherwise any stranger could pose as a hub that the user has chosen.
     const isCredible = (address: string) => storedHub || address === remote || !this.#bootstrap.includes(address)
 
-    return [...new Set([...userAddresses, ...addresses.filter(isCredible)])]
+    return [...new Set([...leading, ...addresses.filter(isCredible)])]
   }
 
   /** Stops dialing addresses that were removed from the setting. Added ones are dialed only after a restart. */
@@ -196,7 +213,7 @@ export class KnownHubs implements Disposable {
       .remove(forgotten)
       .catch((error: unknown) => log.debug(`cannot remove a forgotten hub from the stored list: ${sentenceOf(error)}`))
 
-    const bootstrap = this.#bootstrap.filter((address) => !members.isForgotten(address.split('/p2p/').at(-1) as PeerId))
+    const bootstrap = this.#bootstrap.filter((address) => !members.isForgotten(lastPeerIn(address)))
     host.stayConnected([...bootstrap, ...this.wanted()])
   }
 }

@@ -56,10 +56,12 @@ export class MachineNameSync extends WakeableWorker {
   #stopWatchingVault: (() => void) | undefined
   /** How many exchanges in a row have left a name missing. */
   #incompleteExchanges = 0
-  /** True if a name has arrived since the last step. Such a step only stores it, unless an exchange is due anyway. */
+  /** True if a name has arrived since the last step. */
   #hasNewName = false
-  /** Counts the events that call for an exchange (the start, renames, new members), and those that have had one. */
-  readonly #exchangeRequests = { seen: 1, handled: 0 }
+  /** Counts the events that call for an exchange: the start, renames and new members. */
+  #exchangeRequests = 1
+  /** The value that `#exchangeRequests` had when the last completed exchange began. */
+  #handledRequests = 0
 
   constructor(deps: MachinesDeps, { name }: { name: string }) {
     super()
@@ -80,7 +82,7 @@ export class MachineNameSync extends WakeableWorker {
   rename(name: string): void {
     this.#ownName = name
     this.#names.set(this.#deps.members.self, name)
-    this.#exchangeRequests.seen++
+    this.#exchangeRequests++
     this.wake()
   }
 
@@ -98,11 +100,18 @@ export class MachineNameSync extends WakeableWorker {
     const { members } = this.#deps
     if (members.standing !== 'member') return { next: 'later', delayMs: nodeTimes.machineNamesMostMs }
 
-    const skipsExchange = this.#hasNewName && this.#exchangeRequests.handled === this.#exchangeRequests.seen
+    // A step that was woken only by a new name just stores that name.
+    const isExchangeRequested = this.#handledRequests !== this.#exchangeRequests
+    const needsExchange = isExchangeRequested || !this.#hasNewName
     this.#hasNewName = false
-    await this.#store()
-    if (!skipsExchange) await this.#exchange(signal)
 
+    await this.#store()
+    if (needsExchange) await this.#exchange(signal)
+
+    return this.#scheduleNextStep({ hasExchanged: needsExchange })
+  }
+
+  #scheduleNextStep({ hasExchanged }: { hasExchanged: boolean }): StepResult {
     const backOff = { firstMs: nodeTimes.machineNamesFirstMs, mostMs: nodeTimes.machineNamesMostMs }
     if (this.#knowsAllNames()) {
       this.#incompleteExchanges = 0
@@ -110,12 +119,12 @@ export class MachineNameSync extends WakeableWorker {
     }
 
     // Back off while a name is missing: a new member publishes its name soon, but one of an older release never does.
-    if (!skipsExchange) this.#incompleteExchanges++
+    if (hasExchanged) this.#incompleteExchanges++
     return { next: 'later', delayMs: backOffMs(this.#incompleteExchanges, backOff) }
   }
 
   async #exchange(signal: AbortSignal): Promise<void> {
-    const { seen } = this.#exchangeRequests
+    const requestsAtStart = this.#exchangeRequests
     const { own, vault } = this.#records()
 
     if (own) await this.#publishName(own, signal)
@@ -123,7 +132,7 @@ export class MachineNameSync extends WakeableWorker {
     if (vault) this.#stopWatchingVault ??= vault.watch(machinePrefix, (found) => this.#learn(found))
 
     await this.#store()
-    this.#exchangeRequests.handled = seen
+    this.#handledRequests = requestsAtStart
   }
 
   /** Reads the names from all members. Returns the members that did not answer. */
@@ -165,7 +174,7 @@ export class MachineNameSync extends WakeableWorker {
     if (this.#knowsAllNames()) return
 
     this.#incompleteExchanges = 0
-    this.#exchangeRequests.seen++
+    this.#exchangeRequests++
     this.wake()
   }
 

@@ -162,6 +162,7 @@ export async function leaveCluster(
   if (servesOthers) await prepare?.(signal)
   await members.beginLeave()
 
+  // Writes that arrive during a handoff need another one, so repeat until `awaitWrites` has had nothing to wait for.
   do {
     for (const { records, pins } of parts) await handOff({ records, pins, members }, clock, { signal, onProgress })
   } while (servesOthers && awaitWrites && (await awaitWrites(signal)))
@@ -193,30 +194,49 @@ async function handOff(
   clock: Clock,
   { signal, onProgress }: LongOptions,
 ): Promise<void> {
-  let totalPartitions = 0
-  let totalBytes = 0
+  const progress = new HandoffProgress({ members, records, pins }, onProgress)
 
   // Continue until no records and no content are left to hand off. Then ask for fresh proofs of the copies: those that
   // others had when the handoff began may have been lost since.
-  while (!(records.drained() && pins.drained() && (await pins.proveDrained({ signal })))) {
+  const isDrained = (): boolean => records.drained() && pins.drained()
+  while (!isDrained() || !(await pins.proveDrained({ signal }))) {
+    progress.report()
+    await sleep(clock, times.drainPollMs, signal)
+  }
+}
+
+/** Reports the handoff of the records, counted in partitions, and after that the copying of content, in bytes. */
+class HandoffProgress {
+  readonly #part: RecordsAndPins & Pick<Components, 'members'>
+  readonly #onProgress: LongOptions['onProgress']
+  #totalPartitions = 0
+  #totalBytes = 0
+
+  constructor(part: RecordsAndPins & Pick<Components, 'members'>, onProgress: LongOptions['onProgress']) {
+    this.#part = part
+    this.#onProgress = onProgress
+  }
+
+  report(): void {
+    const { members, records, pins } = this.#part
     const partitionsLeft = records.status().partitionsToHandOver
     const bytesLeft = pins.bytesToHandOver()
 
     // The totals can grow as the other members learn that this one is leaving.
-    totalPartitions = Math.max(totalPartitions, partitionsLeft)
-    totalBytes = Math.max(totalBytes, bytesLeft)
+    this.#totalPartitions = Math.max(this.#totalPartitions, partitionsLeft)
+    this.#totalBytes = Math.max(this.#totalBytes, bytesLeft)
 
     const absent = absentMembersNote(members)
     if (records.drained()) {
-      const done = totalBytes - bytesLeft
-      onProgress?.({ phase: 'copying', done, total: totalBytes, unit: 'bytes', note: absent ?? copyingNote(pins) })
+      const total = this.#totalBytes
+      const done = total - bytesLeft
+      this.#onProgress?.({ phase: 'copying', done, total, unit: 'bytes', note: absent ?? copyingNote(pins) })
     } else {
-      const done = totalPartitions - partitionsLeft
+      const total = this.#totalPartitions
+      const done = total - partitionsLeft
       const content = bytesLeft > 0 ? `and ${formatSize(bytesLeft)} of content` : undefined
-      onProgress?.({ phase: 'handing off', done, total: totalPartitions, unit: 'partitions', note: absent ?? content })
+      this.#onProgress?.({ phase: 'handing off', done, total, unit: 'partitions', note: absent ?? content })
     }
-
-    await sleep(clock, times.drainPollMs, signal)
   }
 }
 

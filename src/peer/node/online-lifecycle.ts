@@ -1,6 +1,8 @@
-// Owns the online part of a peer and its settings. Joining, leaving and replacing the secret run one at a time, and a
-// join or leave reopens the online part. If a join fails to reopen it, the change is rolled back. If the peer still
-// cannot go online, it keeps retrying in the background.
+// Owns the online part of a peer (its network, members and folders) and its settings.
+//
+// Joining, leaving, replacing the secret and changing a setting run one at a time, through `#inTurn`. A join or a leave
+// closes the online part, changes the home directory, and opens the online part again. If a join fails to open it, the
+// change is rolled back. If the peer still cannot go online, it keeps retrying in the background.
 
 import * as commands from '../../advice/commands.ts'
 import type { Joined, JoinPreview, Left, Rotated, Visible } from '../../api/cluster.ts'
@@ -175,7 +177,7 @@ export class OnlineLifecycle implements AsyncDisposable {
    * again with a new identity. Keeps trying in the background while no member answers.
    */
   async finishJoin(attempt = 1): Promise<void> {
-    const { store, clock, log } = this.#deps
+    const { store, log } = this.#deps
     const table = store.table(rejoinTable)
     const { signal } = this.#stop
     if (!table.get(rejoinRow)) return
@@ -183,9 +185,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     try {
       const online = this.need()
       const { bootstrap } = this.#config
-      const { members } = online.components
-      const others = members.members().filter(({ peer }) => peer !== members.self)
-      const isWelcome = await this.#isWelcome([...bootstrap, ...others.map(({ peer }) => `/p2p/${peer}`)], { signal })
+      const isWelcome = await this.#isWelcome([...bootstrap, ...addressesOfOtherMembers(online)], { signal })
 
       await this.#inTurn({}, async () => {
         if (isWelcome === undefined || online !== this.#online) return
@@ -202,8 +202,14 @@ export class OnlineLifecycle implements AsyncDisposable {
       if (!signal.aborted) log.warn(`the join is not finished: ${sentenceOf(error)}`)
     }
 
+    this.#finishJoinLater(attempt)
+  }
+
+  /** Schedules the next attempt, which does nothing if the join is finished by then. */
+  #finishJoinLater(attempt: number): void {
     const delayMs = backOffMs(attempt, { firstMs: times.welcomeMs, mostMs: times.idleDiscoveryMs })
-    sleep(clock, delayMs, signal)
+
+    sleep(this.#deps.clock, delayMs, this.#stop.signal)
       .then(() => this.finishJoin(attempt + 1))
       // `finishJoin` logs its own failures, so only the shutdown ends up here.
       .catch(handledElsewhere)
@@ -267,8 +273,7 @@ export class OnlineLifecycle implements AsyncDisposable {
   async #isWelcome(bootstrap: readonly string[], { signal }: Abortable): Promise<boolean | undefined> {
     const { members } = this.need().components
     const { clock } = this.#deps
-    // Each address ends in `/p2p/PEER_ID`.
-    const inviters = bootstrap.flatMap((address) => /\/p2p\/([^/]+)$/.exec(address)?.[1] ?? []) as PeerId[]
+    const inviters = peersIn(bootstrap)
 
     // Exchange member lists now, because the user's next command may run on the inviter and refer to this machine.
     const introduce = (peer: PeerId): Promise<boolean> => {
@@ -311,40 +316,53 @@ export class OnlineLifecycle implements AsyncDisposable {
     // Measure this before the handoff, which releases the roots that show what is pinned.
     const unpinned = await unpinnedData(this.#deps.store, components.pins, { signal })
 
-    // The handoff ends when the caller aborts it, or when the online part closes.
-    const { controller, detach } = linkedController(signal)
-    const onClose = () => controller.abort(this.#session.signal.reason)
     const session = this.#session.signal
-    session.addEventListener('abort', onClose, { once: true })
-
+    const handoff = this.#handoffSignal(signal)
     try {
-      await leaveCluster(components, this.#deps.clock, { ...steps, signal: controller.signal })
+      await leaveCluster(components, this.#deps.clock, { ...steps, signal: handoff.signal })
     } finally {
-      detach()
-      session.removeEventListener('abort', onClose)
+      handoff.detach()
     }
 
-    return await this.#inTurn({}, async () => {
-      session.throwIfAborted()
-      await components.members.saved()
-      const planned = withFormerMembers(this.#deps.store, await planLeave(this.#deps.home))
-      const change = await withFormerRights(this.#deps, planned)
+    const left = { peerId, ...(shortPinCount > 0 && { short: shortPinCount }), ...(unpinned && { unpinned }) }
+    return await this.#inTurn({}, () => this.#reopenAlone(components, session, left))
+  }
 
-      await this.#close()
-      const previousConfig = this.#config
+  /** A signal that aborts when the caller's does, or when the online part closes. Call `detach` after the handoff. */
+  #handoffSignal(callerSignal: AbortSignal | undefined): { signal: AbortSignal; detach: () => void } {
+    const { controller, detach: detachFromCaller } = linkedController(callerSignal)
+    const session = this.#session.signal
+    const onClose = () => controller.abort(this.#session.signal.reason)
+    session.addEventListener('abort', onClose, { once: true })
 
-      // Once the change is on disk it is never rolled back, because the other members have taken over.
-      const failure = await journalChange(this.#deps.home, change).catch((error: Error) => error)
-      await this.#reopenOrRetry(async () => {
-        await finishChange(this.#deps)
-        const config = failure ? previousConfig : mergeConfig({ ...previousConfig, bootstrap: [] }, {})
-        await this.open(config)
-      })
-      if (failure) throw failure
+    const detach = (): void => {
+      detachFromCaller()
+      session.removeEventListener('abort', onClose)
+    }
+    return { signal: controller.signal, detach }
+  }
 
-      this.#online?.collectSoon()
-      return { peerId, ...(shortPinCount > 0 && { short: shortPinCount }), ...(unpinned && { unpinned }) }
+  /** The last step of a leave: takes the home directory out of its cluster, goes online again, and returns `left`. */
+  async #reopenAlone(components: Online['components'], session: AbortSignal, left: Left): Promise<Left> {
+    session.throwIfAborted()
+    await components.members.saved()
+    const planned = withFormerMembers(this.#deps.store, await planLeave(this.#deps.home))
+    const change = await withFormerRights(this.#deps, planned)
+
+    await this.#close()
+    const previousConfig = this.#config
+
+    // Once the change is on disk it is never rolled back, because the other members have taken over.
+    const failure = await journalChange(this.#deps.home, change).catch((error: Error) => error)
+    await this.#reopenOrRetry(async () => {
+      await finishChange(this.#deps)
+      const config = failure ? previousConfig : mergeConfig({ ...previousConfig, bootstrap: [] }, {})
+      await this.open(config)
     })
+    if (failure) throw failure
+
+    this.#online?.collectSoon()
+    return left
   }
 
   rotate(exclude: readonly string[], { signal }: Abortable): Promise<Rotated> {
@@ -531,6 +549,22 @@ export class OnlineLifecycle implements AsyncDisposable {
       if (reopenAtStart && reopenAtStart === this.#reopen) await this.#reopenOrRetry(reopenAtStart)
     })
   }
+}
+
+function addressesOfOtherMembers({ components: { members } }: Online): string[] {
+  const others = members.members().filter(({ peer }) => peer !== members.self)
+  return others.map(({ peer }) => `/p2p/${peer}`)
+}
+
+/** The peer IDs of the addresses that end in `/p2p/PEER_ID`. */
+function peersIn(addresses: readonly string[]): PeerId[] {
+  const peers: PeerId[] = []
+  for (const address of addresses) {
+    const match = /\/p2p\/([^/]+)$/.exec(address)
+    if (match) peers.push(match[1] as PeerId)
+  }
+
+  return peers
 }
 
 function requireAddresses(key: ConfigKey, addresses: readonly string[]): void {

@@ -64,11 +64,12 @@ export async function enterNetwork(deps: NetworkDeps, network: Config['network']
     await requireMayBeOpen(deps)
     log.warn(sentenceOfTrouble(withheldContent))
 
-    // The public pins are queued again at every start.
+    // Drop all queued announcements, which may include the cluster's. The public pins are queued again at every start.
     await withReserve(home, () => clearTable(store.table('announcements')))
   }
 
-  // Both networks store their DHT in the same rows, so even a hub would pass on its cluster's CIDs.
+  // Clear the DHT's rows on a switch to the open network. Both networks use the same rows, so even a hub, which has no
+  // content, would otherwise pass on its cluster's CIDs.
   const clearsDht = withholds || (isOpen && !(await wasOpen(deps)))
   if (clearsDht) {
     for (const prefix of dhtPrefixes) await withReserve(home, () => clearTable(prefixed(store.table('libp2p'), prefix)))
@@ -86,12 +87,16 @@ export async function enterNetwork(deps: NetworkDeps, network: Config['network']
 export function withFormerMembers(store: Stored, change: Change): Change {
   if (!knowsOthers(store)) return change
 
-  return { ...change, tables: { ...change.tables, [formerMembersTable]: [['any', 'AQ==']] } }
+  // One row with an arbitrary key, and the byte 1 in base64 as its value.
+  const markerRows: [string, string][] = [['any', 'AQ==']]
+  return { ...change, tables: { ...change.tables, [formerMembersTable]: markerRows } }
 }
 
 /** Whether the stored member list has more than this machine. Members that have left or were forgotten count too. */
 export function knowsOthers(store: Stored): boolean {
-  return [...store.table(clusterTables.members).range({ from: 'entry/', to: 'entry0', limit: 2 })].length > 1
+  // Each member has one row under `entry/`. '0' is the character after '/'.
+  const firstEntries = [...store.table(clusterTables.members).range({ from: 'entry/', to: 'entry0', limit: 2 })]
+  return firstEntries.length > 1
 }
 
 function obstacleIn(store: Stored): string | undefined {

@@ -31,35 +31,21 @@ export function offerRecovery(
   folders: PrivateFolders | undefined,
   rescues: () => boolean,
 ): () => void {
-  const { ledger, formerLedgers, openVault, records } = components
+  const { ledger, formerLedgers } = components
   const ledgers = [ledger, ...formerLedgers]
   const services = [
     { name: recoveryService, serve: serveRecovery, isNeeded: () => ledgers.some(hasRecoveryKey) },
     { name: kitService, serve: serveKit, isNeeded: () => ledgers.some(({ state }) => state.kits.size > 0) },
   ]
 
-  const handlerOf =
-    (serve: (typeof services)[number]['serve']): DoorHandler =>
-    async (channel, accept) => {
-      const vault = await openVault()
-      const deps = {
-        ...vault,
-        ledger,
-        formerLedgers,
-        folders,
-        votes: records.votes,
-        isMember: isAdmitted(components),
-        isLettingGo: isGivingUpStorage(components),
-        rescues: rescues(),
-      }
-
-      return serve(deps, channel, accept)
-    }
-
+  // The functions that unregister the services, by the service's name.
   const closers = new Map<string, () => void>()
   const registerNeeded = (): void => {
     for (const { name, serve, isNeeded } of services) {
-      if (!closers.has(name) && isNeeded()) closers.set(name, door.handle(name, handlerOf(serve)))
+      if (closers.has(name) || !isNeeded()) continue
+
+      const handler = doorHandlerOf(serve, { components, folders, rescues })
+      closers.set(name, door.handle(name, handler))
     }
   }
 
@@ -69,6 +55,36 @@ export function offerRecovery(
   return () => {
     stopListening()
     for (const close of closers.values()) close()
+  }
+}
+
+interface HandlerDeps {
+  components: Components
+  folders: PrivateFolders | undefined
+  rescues: () => boolean
+}
+
+/** Serves each visitor from the vault, with this machine's role and settings at the time of the visit. */
+function doorHandlerOf(
+  serve: typeof serveRecovery | typeof serveKit,
+  { components, folders, rescues }: HandlerDeps,
+): DoorHandler {
+  const { ledger, formerLedgers, openVault, records } = components
+
+  return async (channel, accept) => {
+    const vault = await openVault()
+    const deps = {
+      ...vault,
+      ledger,
+      formerLedgers,
+      folders,
+      votes: records.votes,
+      isMember: isAdmitted(components),
+      isLettingGo: isGivingUpStorage(components),
+      rescues: rescues(),
+    }
+
+    return serve(deps, channel, accept)
   }
 }
 

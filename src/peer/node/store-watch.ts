@@ -50,37 +50,54 @@ export class StoreWatch implements Worker, Disposable {
   }
 
   async step(signal?: AbortSignal): Promise<StepResult> {
-    const { home, store, activities, events, folderPaths, clock } = this.#deps
+    const { home, store, activities, events, folderPaths } = this.#deps
     // The first disk is the home directory's.
     const addedDisks = store.disks.all().slice(1)
 
-    // The layout is a text that changes when one of these paths is moved, or its disk is mounted or unmounted.
     const paths = [home.path, ...addedDisks.map(({ place }) => place.path), ...folderPaths()]
-    const layout = await abortable(events.places(paths), signal)
-    if (layout !== this.#lastLayout) activities.disks.note()
-    this.#lastLayout = layout
+    this.#noteLayout(await abortable(events.places(paths), signal))
+    this.#noteUsage()
 
-    const usage = JSON.stringify([store.stats(), store.garbage()])
-    if (usage !== this.#lastUsage) this.#noteActivity()
-    this.#lastUsage = usage
-
-    // An idle store leaves a read of its database open. An active one renews the watch, since its disks may have
-    // changed.
     if (activities.store.isIdle) {
-      this.#cancelIdleTimer = clock.timer(nodeTimes.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
+      this.#scheduleIdleRead()
     } else {
+      // Renew the watch, since the disks of an active store may have changed.
       const places = addedDisks.filter(({ isReadable }) => isReadable).map(({ place }) => place)
       const directories = [home.path, ...places.map(({ path }) => path)]
       const blockDirectories = [home.at('blocks'), ...places.map(blocksDirectory)]
-      const watching = await events.watch(directories, blockDirectories, this.#noteActivity)
-
-      this.#watching?.[Symbol.dispose]()
-      this.#watching = watching
-      // Without a watch, changes would go unnoticed, so the store must not become idle.
-      if (!watching) this.#noteActivity()
+      this.#replaceWatch(await events.watch(directories, blockDirectories, this.#noteActivity))
     }
 
     return { next: 'later', delayMs: times.idleCheckMs / 2, idleMs: times.idleCheckMs }
+  }
+
+  /** The layout is a text that changes when a watched path is moved, or its disk is mounted or unmounted. */
+  #noteLayout(layout: string): void {
+    if (layout !== this.#lastLayout) this.#deps.activities.disks.note()
+    this.#lastLayout = layout
+  }
+
+  /** The store counts as active if its figures have changed since the last step. */
+  #noteUsage(): void {
+    const { store } = this.#deps
+    const usage = JSON.stringify([store.stats(), store.garbage()])
+
+    if (usage !== this.#lastUsage) this.#noteActivity()
+    this.#lastUsage = usage
+  }
+
+  /** Leaves a read of the database open, because beginning and ending reads would keep the disk spinning. */
+  #scheduleIdleRead(): void {
+    const { store, clock } = this.#deps
+    this.#cancelIdleTimer = clock.timer(nodeTimes.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
+  }
+
+  #replaceWatch(watching: Disposable | undefined): void {
+    this.#watching?.[Symbol.dispose]()
+    this.#watching = watching
+
+    // Without a watch, changes would go unnoticed, so the store must not become idle.
+    if (!watching) this.#noteActivity()
   }
 
   [Symbol.dispose](): void {

@@ -1,7 +1,9 @@
 // Issues tickets, the invites that carry a role, and redeems them. A joining machine has no cluster secret yet, so it
-// connects to the door (the listener for peers without that secret), directly or forwarded by a member, or through a
-// relay with the network key from its ticket. The handlers for these routes are registered only once this machine has
-// a stored ticket.
+// reaches this machine in one of three ways:
+// - at the door, the listener for peers without that secret;
+// - at the door of another member, which forwards the connection;
+// - through a relay, with the network key from its ticket.
+// The handlers for these routes are registered only once this machine has a stored ticket.
 
 import * as commands from '../../../advice/commands.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -86,7 +88,7 @@ export class TicketIssuer implements AsyncDisposable {
     { zone, further, ...terms }: TicketTerms,
     options: Abortable = {},
   ): Promise<{ line: string; rotated: Rotated | undefined }> {
-    const { host, roles, random, ledger } = this.#deps
+    const { roles, random } = this.#deps
     const rotated = await roles.enable(options)
 
     return await this.#inTurn(async () => {
@@ -103,15 +105,23 @@ export class TicketIssuer implements AsyncDisposable {
       await this.#store.put(token, { ...terms, usedBy: undefined, isAssigned: false, issuedMs, generation })
       await this.#serve()
 
-      // The line carries shortened IDs, by which the invited machine recognizes this cluster and the granted folders.
-      const { networkKey } = keysOf(current)
-      const cluster = terms.role === 'storage' ? ledger.all()[0]?.id.slice(0, clusterCharacters) : undefined
-      const grants = terms.folders?.map((id) => id.slice(-grantCharacters))
-      const addresses = host.network.addresses()
-      const line = encodeTicket({ token, role: terms.role, addresses, networkKey, zone, further, cluster, grants })
-
+      const line = this.#lineOf(token, { zone, further, ...terms }, current)
       return { line, rotated }
     })
+  }
+
+  /** The line that the user passes to the invited machine. */
+  #lineOf(token: Uint8Array, { role, folders, zone, further }: TicketTerms, key: Secrets['current']): string {
+    const { host, ledger } = this.#deps
+    const { networkKey } = keysOf(key)
+
+    // The line carries shortened IDs, by which the invited machine recognizes this cluster and the granted folders.
+    // A cluster's ID is that of the first statement in its ledger.
+    const cluster = role === 'storage' ? ledger.all()[0]?.id.slice(0, clusterCharacters) : undefined
+    const grants = folders?.map((id) => id.slice(-grantCharacters))
+
+    const addresses = host.network.addresses()
+    return encodeTicket({ token, role, addresses, networkKey, zone, further, cluster, grants })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
