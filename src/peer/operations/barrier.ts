@@ -1,6 +1,6 @@
-// Adds this machine's pending changes, from mounts and directories, to their folders, and returns the changes that it
-// could not add. Snapshots, `wait`, `risk`, `kit check` and `leave` run this before they report data as kept. Each
-// decides what to do about the remaining changes.
+// A change made in a mount or a folder's directory reaches the folder only after a delay. The functions here add such
+// pending changes at once, and return the ones that they could not add, as findings (descriptions of what is at risk).
+// Snapshots, `wait`, `risk`, `kit check` and `leave` call them before they report data as kept.
 
 import type { FindingInfo } from '../../api/findings.ts'
 import type { MountInfo } from '../../api/mounts.ts'
@@ -103,10 +103,11 @@ export async function commitPendingDeletions(
 ): Promise<void> {
   const share = async (signal: AbortSignal): Promise<void> => await folder?.disk.shareDeletions?.({ signal })
 
-  // The folder goes on sharing the deletions in the background, and reports failures in its status.
-  await withDeadline(clock, 2 * settleLimits.pauseMostMs, 'the deletion', share, { signal }).catch(() =>
-    signal?.throwIfAborted(),
-  )
+  const timeoutMs = 2 * settleLimits.pauseMostMs
+  const sharing = withDeadline(clock, timeoutMs, 'the deletion', share, { signal })
+
+  // Ignore a failure: the folder goes on sharing the deletions in the background, and reports failures in its status.
+  await sharing.catch(() => signal?.throwIfAborted())
 }
 
 /** Returns the changes that a snapshot would lack. Throws scan errors, except that a missing disk is tolerated. */
@@ -161,7 +162,8 @@ export async function publishPending(
   })
 
   for (;;) {
-    const failures = (await Promise.all(openFolders().map((folder) => deliver(deps, folder, signal)))).flat()
+    const deliveries = openFolders().map((folder) => deliver(deps, folder, signal))
+    const failures = (await Promise.all(deliveries)).flat()
     const [firstFailure] = omissionsOf(failures)
 
     if (!firstFailure || !insists) {
@@ -193,6 +195,7 @@ async function deliver({ clock }: BarrierDeps, folder: OpenFolder, signal: Abort
   }
 
   const publishing = withDeadline(clock, folderLimits.copiesStalledMs, 'grouping', work, { signal })
+  // `failure` is the error's message, or undefined after a success.
   const failure = await publishing.catch(sentenceOf)
   signal.throwIfAborted()
   if (!failure || isPublished) return []

@@ -40,30 +40,40 @@ export async function foldersToGrant(
   const clusterFolders = requireConclusive(await folders.known(options))
   const readable = folders.private.all().filter(({ id }) => clusterFolders.some(({ ids }) => ids.includes(id)))
 
-  const find = (typed: string): PrivateFolder => {
-    const name = folderName(typed).normalize('NFC')
-    const matches = readable.filter((folder) => folder.id === name || folder.name === name)
-
-    if (matches.length === 0) {
-      const isPlain = clusterFolders.some((folder) => folder.name === name)
-      if (isPlain) throw invalid(`the folder '${name}' is not private, so every member can read it; leave it out`)
-      throw unknownFolder(name)
-    }
-
-    if (matches.length > 1) {
-      const namesakes = matches.map(({ id }) => ({ id, path: folders.get(id)?.options.path }))
-      throw ambiguousName(name, namesakes)
-    }
-
-    return requireWritable(matches[0]!, name)
-  }
-
+  const find = (typed: string) => findWritable(typed, { folders, clusterFolders, readable })
   const found = chosen === 'all' ? readable.filter(({ access }) => access === 'write') : chosen.map(find)
   const distinct = [...new Set(found)]
   if (distinct.length > grantsMax)
     throw invalid(`an invite grants at most ${grantsMax} folders; '${commands.folderGrant()}' adds more`)
 
   return distinct
+}
+
+interface Candidates {
+  folders: AllFolders
+  /** The plain and private folders of the cluster. */
+  clusterFolders: readonly { name: string }[]
+  /** The private folders that this machine can read. */
+  readable: readonly PrivateFolder[]
+}
+
+/** Finds a private folder by its name or ID. */
+function findWritable(typed: string, { folders, clusterFolders, readable }: Candidates): PrivateFolder {
+  const name = folderName(typed).normalize('NFC')
+  const matches = readable.filter((folder) => folder.id === name || folder.name === name)
+
+  if (matches.length === 0) {
+    const isPlain = clusterFolders.some((folder) => folder.name === name)
+    if (isPlain) throw invalid(`the folder '${name}' is not private, so every member can read it; leave it out`)
+    throw unknownFolder(name)
+  }
+
+  if (matches.length > 1) {
+    const namesakes = matches.map(({ id }) => ({ id, path: folders.get(id)?.options.path }))
+    throw ambiguousName(name, namesakes)
+  }
+
+  return requireWritable(matches[0]!, name)
 }
 
 function requireWritable(folder: PrivateFolder, name: string): PrivateFolder {

@@ -25,45 +25,67 @@ interface LeavingOptions extends Reporting {
   signal: AbortSignal
 }
 
-export async function leave(deps: LeavingDeps, { keepKeys, onProgress, signal }: LeavingOptions): Promise<Left> {
-  const { lifecycle, keys, uploads, clock } = deps
+export async function leave(deps: LeavingDeps, options: LeavingOptions): Promise<Left> {
+  const steps = new LeavingSteps(deps, options)
 
-  // `lifecycle.leave` calls `prepare` and `awaitWrites`. They collect in `details` what the user has to be told.
-  const details: Partial<Left> = {}
+  const left = await deps.lifecycle.leave({
+    onProgress: options.onProgress,
+    prepare: (signal) => steps.prepare(signal),
+    awaitWrites: (signal) => steps.awaitWrites(signal),
+    signal: options.signal,
+  })
 
-  const publish = async (signal: AbortSignal): Promise<void> => {
-    const { folders } = lifecycle.need()
-    const unshared = await publishPending(deps, folders, { insists: true, onProgress, signal })
-    if (unshared.length > 0) details.unshared = unshared
-    else delete details.unshared
+  return { ...left, ...steps.details }
+}
+
+class LeavingSteps {
+  /** What the steps have found that the user has to be told. */
+  readonly details: Partial<Left> = {}
+  readonly #deps: LeavingDeps
+  readonly #options: LeavingOptions
+  /** The deadline that all calls of `awaitWrites` share. The first call sets it. */
+  #uploadsUntilMs: number | undefined
+
+  constructor(deps: LeavingDeps, options: LeavingOptions) {
+    this.#deps = deps
+    this.#options = options
   }
 
-  const prepare = async (signal: AbortSignal): Promise<void> => {
-    const { components, keyHandovers } = lifecycle.need()
-    await publish(signal)
+  /** Runs before the handoff. Publishes pending changes, and hands over the access keys that are to be kept. */
+  async prepare(signal: AbortSignal): Promise<void> {
+    const { components, keyHandovers } = this.#deps.lifecycle.need()
+    await this.#publish(signal)
 
-    const keysOfThisMachine = await keys.endingWith(components.members.self, { signal })
-    const keptKeys = keepKeys ? requireConclusive(keysOfThisMachine).filter(({ mayBeKept }) => mayBeKept) : []
+    const ownKeys = await this.#deps.keys.endingWith(components.members.self, { signal })
+    const keptKeys = this.#options.keepKeys ? requireConclusive(ownKeys).filter(({ mayBeKept }) => mayBeKept) : []
     for (const key of keptKeys) await handOverKey(components, keyHandovers, key, { signal })
 
-    const endingKeys = acceptPartial(keysOfThisMachine).filter((key) => !keptKeys.includes(key))
-    if (keptKeys.length > 0) details.keptKeys = keptKeys.map(({ name }) => name)
-    if (endingKeys.length > 0) details.endingKeys = endingKeys
+    const endingKeys = acceptPartial(ownKeys).filter((key) => !keptKeys.includes(key))
+    if (keptKeys.length > 0) this.details.keptKeys = keptKeys.map(({ name }) => name)
+    if (endingKeys.length > 0) this.details.endingKeys = endingKeys
   }
 
-  // All calls of `awaitWrites` share one deadline. It returns true if it waited, so that new data may have arrived.
-  let untilMs: number | undefined
-  const awaitWrites = async (signal: AbortSignal): Promise<boolean> => {
-    untilMs ??= clock.monotonicMs() + uploadLimits.leaveWaitMs
-    const hasWaited = await awaitUploads(deps, untilMs, { onProgress, signal })
+  /** Runs after each handoff. True if it has waited for uploads, whose data then needs another handoff. */
+  async awaitWrites(signal: AbortSignal): Promise<boolean> {
+    const { lifecycle, uploads, clock } = this.#deps
+    const { onProgress } = this.#options
 
-    if (hasWaited) await publish(signal)
-    else Object.assign(details, uploadsEnding(uploads, lifecycle.need().folders))
+    this.#uploadsUntilMs ??= clock.monotonicMs() + uploadLimits.leaveWaitMs
+    const hasWaited = await awaitUploads(this.#deps, this.#uploadsUntilMs, { onProgress, signal })
+
+    if (hasWaited) await this.#publish(signal)
+    else Object.assign(this.details, uploadsEnding(uploads, lifecycle.need().folders))
     return hasWaited
   }
 
-  const left = await lifecycle.leave({ onProgress, prepare, awaitWrites, signal })
-  return { ...left, ...details }
+  async #publish(signal: AbortSignal): Promise<void> {
+    const { folders } = this.#deps.lifecycle.need()
+    const { onProgress } = this.#options
+    const unshared = await publishPending(this.#deps, folders, { insists: true, onProgress, signal })
+
+    if (unshared.length > 0) this.details.unshared = unshared
+    else delete this.details.unshared
+  }
 }
 
 /** Waits until no upload is active, or until `untilMs`. False if that took no waiting. */

@@ -27,9 +27,13 @@ export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   needOnline: () => Pick<Components, 'names' | 'ipns' | 'members'>
 }
 
-export function peerNames({ operations, needOnline, follow, clock, log }: NamesDeps): PeerNames {
-  const needNames = () => requireMember(needOnline()).names
+type IpnsMethod = 'publish' | 'resolve'
 
+export function peerNames(deps: NamesDeps): PeerNames {
+  return { ...ipnsMethods(deps), ...clusterNameMethods(deps) }
+}
+
+function ipnsMethods({ operations, needOnline }: NamesDeps): Pick<PeerNames, IpnsMethod> {
   return {
     publish: (ref, { lifetimeMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -46,7 +50,13 @@ export function peerNames({ operations, needOnline, follow, clock, log }: NamesD
         const peer = parseIpnsName(name)
         return ipnsInfo(peer, await needOnline().ipns.resolve(peer, { signal }))
       }),
+  }
+}
 
+function clusterNameMethods({ operations, needOnline, follow, clock, log }: NamesDeps): Omit<PeerNames, IpnsMethod> {
+  const needNames = () => requireMember(needOnline()).names
+
+  return {
     get: (name, options = {}) =>
       operations.run(options, (signal) => needNames().get(name, { ...definedOnly(options), signal })),
     set: (name, value, options = {}) =>

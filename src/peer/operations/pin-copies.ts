@@ -25,9 +25,8 @@ export function setPinCopies(
 ): Promise<PinsSet> {
   return deps.operations.run(options, async (signal) => {
     const refs = [given ?? []].flat()
-    const hasRefs = refs.length > 0
     if (copies === undefined) throw new NodeError('REQUEST_INVALID', 'give the number of copies with --copies')
-    if (all === hasRefs) throw new NodeError('REQUEST_INVALID', 'either name the pins, or give --all')
+    requireOneSelection(refs, { all })
     requireValidPinRequest(deps.pinning(), { copies })
 
     const { pins, ledger, members } = deps.online()!.components
@@ -41,6 +40,7 @@ export function setPinCopies(
       if (!lower) throw unconfirmed(loweredCount, copies)
     }
 
+    // Each result gets the number of copies that its pin has afterwards, or 0 if the pin was removed meanwhile.
     const results = chosen.map(({ cid, copies: before }) => ({ cid, before, copies }))
     await eachOf(results, writesAtOnce, async (result) => {
       result.copies = (await pins.setCopies(CID.parse(result.cid), { copies, mayLower: lower, signal })) ?? 0
@@ -48,6 +48,12 @@ export function setPinCopies(
 
     return { pins: results, notes: notesOf(deps, results, { copies, all }) }
   })
+}
+
+function requireOneSelection(refs: readonly string[], { all }: { all: boolean }): void {
+  const hasRefs = refs.length > 0
+  const isBothOrNeither = all === hasRefs
+  if (isBothOrNeither) throw new NodeError('REQUEST_INVALID', 'either name the pins, or give --all')
 }
 
 type Chosen = Pick<PinInfo, 'cid' | 'copies'>
@@ -76,8 +82,9 @@ async function pinsNamed(deps: TrashDeps, refs: readonly string[], options: Abor
       pinStatus(deps.pinning(), await rootOf(content, resolved, signal), { signal }),
     )
     const pin = await finding.catch((error: unknown) => {
-      const namesFolder = codeOf(error) === 'NOT_PINNED' && deps.online()?.folders?.plain.get(ref.split('/')[0]!)
-      throw namesFolder ? folderRefusal(ref) : error
+      const [firstSegment] = ref.split('/')
+      const isInFolder = codeOf(error) === 'NOT_PINNED' && deps.online()?.folders?.plain.get(firstSegment!)
+      throw isInFolder ? folderRefusal(ref) : error
     })
     if (isOfFolder(pin)) throw folderRefusal(ref)
 

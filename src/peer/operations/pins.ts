@@ -168,9 +168,9 @@ async function estimateOf(
 }
 
 /**
- * Adds a root to the local store. When this peer runs as a member, it turns each root that no cluster copy accounts for
- * into a cluster pin. A root that is already kept for a cluster pin would be passed over, and would end with that pin,
- * so a note marks it as pinned again.
+ * Adds a root to the local store. Later, when this peer runs as a member, it turns such roots into cluster pins.
+ * It skips a root that is already kept for a cluster pin, so that root would end with that pin. To prevent this, a note
+ * marks it as pinned again.
  */
 async function pinLocally(pinning: PinningDeps, cid: CID, writer: PinOptions['writer']): Promise<void> {
   const table = pinning.store.table(clusterTables.pins)
@@ -316,11 +316,12 @@ export async function unpinContent(
     info = { ...info, ...stillPinned(other) }
   }
 
-  // The cluster's pin, if there is one.
+  // If the cluster has the pin, src/content/pins releases its copies, including this peer's.
   if (await pins?.unpin(cid, { isFinal: now, isAutomatic, onStillPinned, signal })) return info
   if (await pins?.isRemoved(cid, { signal })) throw notPinned(cid)
 
-  // A local pin under both versions of its CID: adding the root again under the other version drops this one.
+  // Otherwise the pin is local. If both versions of its CID are pinned, the content stays: adding its root again under
+  // the other version drops only this one.
   const otherVersion = otherLocalVersion(pinning, cid)
   if (otherVersion) {
     const rows = pinning.store.table(clusterTables.pins).prepare([{ delete: repinnedPrefix + cid.toString() }])
@@ -328,16 +329,22 @@ export async function unpinContent(
     return { ...info, final: true, ...stillPinned(otherVersion.toString()) }
   }
 
-  // Remove the root here only if the pin is local. For a cluster pin, src/content/pins releases the copies, including
-  // this peer's.
+  const wasPinned = await removeLocalRoot(pinning, cid)
+  if (!wasPinned) throw notPinned(cid)
+
+  return { ...info, final: true }
+}
+
+/**
+ * Removes a root from the local store, and returns whether it was there. If the root was kept for a cluster pin, a note
+ * tells src/content/pins that it was unpinned here.
+ */
+function removeLocalRoot(pinning: PinningDeps, cid: CID): Promise<boolean> {
   const table = pinning.store.table(clusterTables.pins)
   const notes = isClusterPin(table, cid) ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : []
   const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true }, rows: table.prepare(notes) } as const
 
-  const wasPinned = await rootsIn(pinning).remove(cid, change)
-  if (!wasPinned) throw notPinned(cid)
-
-  return { ...info, final: true }
+  return rootsIn(pinning).remove(cid, change)
 }
 
 function stillPinned(alsoAs: string): Pick<PinInfo, 'alsoAs' | 'note'> {

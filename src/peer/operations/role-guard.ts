@@ -64,7 +64,8 @@ type Method = (...args: never[]) => unknown
 export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): void {
   for (const { name, operation } of listOperations(operations)) {
     // `name` is a path such as ['folders', 'list'], for which the owner is `peer.folders`.
-    const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), peer as object)
+    let owner: object = peer
+    for (const key of name.slice(0, -1)) owner = Reflect.get(owner, key)
     guard(owner, name, operation.gives, deps)
   }
 
@@ -127,9 +128,8 @@ function isAllowedOnStorage(name: string, args: readonly unknown[]): boolean {
   if (storageOperations.has(name)) return true
   if (name !== 'folders.restore') return false
 
-  // Allow restoring locked data on a storage machine. Otherwise an admin could hide that data by making its holder a
-  // storage machine.
-  // The options are the third argument of `folders.restore`.
+  // Allow restoring locked data, or an admin could hide that data by making its holder a storage machine. The options
+  // are the third argument of `folders.restore`.
   const options = args[2] as { locked?: unknown } | undefined
   return Boolean(options?.locked)
 }

@@ -14,30 +14,43 @@ type Method = (...args: unknown[]) => unknown
 export function withFolderArguments(methods: PeerFolders, needFolders: () => AllFolders): PeerFolders {
   const wrapped = { ...methods } as unknown as Record<string, Method>
   for (const [key, { positional }] of Object.entries(folderOperations)) {
-    if (Object.keys(positional.fields)[0] !== 'name') continue
+    const [firstArgument] = Object.keys(positional.fields)
+    if (firstArgument !== 'name') continue
 
-    const method = wrapped[key]!
-    wrapped[key] = (typed, ...rest) => {
-      if (typeof typed !== 'string') return method(typed, ...rest)
-
-      const folders = openFolders(needFolders)
-      const name = typedFolderName(typed, needFolders)
-      const root = folders.find((folder) => folder.name === name)?.path
-
-      // Let these methods identify a file by its full path on disk. `put`, `delete`, `move` and `purge` do not accept
-      // one, because a misinterpreted path would make them change the wrong file. For `restore`, the file is an option
-      // in its third argument; for the others, it is the second argument.
-      if (['files', 'versions', 'settle'].includes(key)) rest[0] = relativeFile(rest[0], root)
-      if (key === 'restore' && rest[1]) {
-        const options = rest[1] as { file?: string }
-        rest[1] = { ...options, file: relativeFile(options.file, root) }
-      }
-
-      return method(name, ...rest)
-    }
+    wrapped[key] = withFolderArgument(key, wrapped[key]!, needFolders)
   }
 
   return wrapped as unknown as PeerFolders
+}
+
+function withFolderArgument(operation: string, method: Method, needFolders: () => AllFolders): Method {
+  return (typed, ...rest) => {
+    if (typeof typed !== 'string') return method(typed, ...rest)
+
+    const folders = openFolders(needFolders)
+    const name = typedFolderName(typed, needFolders)
+    const root = folders.find((folder) => folder.name === name)?.path
+
+    return method(name, ...withRelativeFile(operation, rest, root))
+  }
+}
+
+/**
+ * Lets some operations identify a file by its full path on disk. `put`, `delete`, `move` and `purge` do not accept one,
+ * because a misinterpreted path would make them change the wrong file. `args` are those after the folder's name.
+ */
+function withRelativeFile(operation: string, args: unknown[], root: string | undefined): unknown[] {
+  if (['files', 'versions', 'settle'].includes(operation)) {
+    const [file, ...others] = args
+    return [relativeFile(file, root), ...others]
+  }
+
+  if (operation === 'restore' && args[1]) {
+    const options = args[1] as { file?: string }
+    return args.with(1, { ...options, file: relativeFile(options.file, root) })
+  }
+
+  return args
 }
 
 export function typedFolderName(typed: string, needFolders: () => AllFolders): string {

@@ -44,20 +44,25 @@ export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[
   const vaultPins = vault()?.pins
   if (vaultPins) pools.push(vaultPins.pool)
 
-  return pools.flatMap((pool) =>
-    pool.locks.sets().map(({ set: id, name: nameWhenLocked, sizeBytes, remainingMs, hasHold, isCapped }) => {
-      const name = keys.nameOf(id) ?? nameWhenLocked
-      return {
-        id,
-        ...(name !== undefined && { name }),
-        size: sizeBytes,
-        ...(remainingMs !== undefined && { until: timeOf(pool.locks.now.wallMs + remainingMs) }),
-        ...(hasHold && { hold: true }),
-        ...(isCapped && { capped: true }),
-        ...(pool.doubtedLocks().get(id) === 'incomplete' && { incomplete: true }),
-      }
-    }),
-  )
+  return pools.flatMap((pool) => pool.locks.sets().map((lockedSet) => lockedInfoOf(lockedSet, pool, keys)))
+}
+
+/** The locked blocks of one folder ID. */
+type LockedSet = ReturnType<Pool['locks']['sets']>[number]
+
+function lockedInfoOf(lockedSet: LockedSet, pool: Pool, keys: Components['keys']): LockedFolderInfo {
+  const { set: id, name: nameWhenLocked, sizeBytes, remainingMs, hasHold, isCapped } = lockedSet
+  const name = keys.nameOf(id) ?? nameWhenLocked
+
+  return {
+    id,
+    ...(name !== undefined && { name }),
+    size: sizeBytes,
+    ...(remainingMs !== undefined && { until: timeOf(pool.locks.now.wallMs + remainingMs) }),
+    ...(hasHold && { hold: true }),
+    ...(isCapped && { capped: true }),
+    ...(pool.doubtedLocks().get(id) === 'incomplete' && { incomplete: true }),
+  }
 }
 
 /** Sums up the locked data of a folder, which has one set of blocks for each of its IDs. */
@@ -118,10 +123,15 @@ export async function restoreCopy(deps: LockedDeps, name: string, request: Reque
   }
 
   return await restoreLocked(deps, lockedCopies, name, request).catch((error: unknown) => {
-    const isFirstFailureClearer =
-      failure && codeOf(error) === 'SNAPSHOT_UNKNOWN' && codeOf(failure) !== 'FOLDER_UNKNOWN'
-    throw isFirstFailureClearer ? failure : error
+    throw clearerError(failure, error)
   })
+}
+
+/** Prefers the live folder's error if that folder exists, and the locked states merely lack the snapshot. */
+function clearerError(liveError: unknown, lockedError: unknown): unknown {
+  if (!liveError || codeOf(liveError) === 'FOLDER_UNKNOWN') return lockedError
+
+  return codeOf(lockedError) === 'SNAPSHOT_UNKNOWN' ? liveError : lockedError
 }
 
 /** Whether the live folder has lost the requested snapshot or content although it was locked. */
@@ -146,6 +156,7 @@ async function isTampered(
   const found = await stateAt(lockedCopies, atMs)
   if (!found) return false
 
+  // Compare the locked state with the live one. Their blocks are read from the locked data, or else from the folder.
   const get: LockedFolder['get'] = (cid) => found.folder.get(cid).catch(() => state.reader.get(cid, { signal }))
   const nodes = new Nodes({ reader: { get }, writer: discardingWriter }, { signal })
   return await hasBrokenLock(nodes, found.state, state.state, deps.needOnline().components.pins.pool.locks.now)
@@ -191,19 +202,31 @@ export async function lockedContent(
   const lists = await Promise.all(
     lockedCopies.map(async (folder) => (await folder.snapshots()).map((entry) => ({ ...entry, folder }))),
   )
-  const lockedSnapshots = lists.flat()
-  const { folder, snapshot, name: snapshotName } = findListed(lockedSnapshots, label)
-
-  const isAmbiguous = lockedSnapshots.some(
-    (other) => other.name === snapshotName && !other.snapshot.top.unixfsRoot.equals(snapshot.top.unixfsRoot),
-  )
-  if (isAmbiguous)
-    throw new FoldersError(
-      'SNAPSHOT_INVALID',
-      `several folders called '${name}' have that snapshot; name one by its ID: ${lockedCopies.map(({ id }) => id).join(', ')}`,
-    )
+  const { folder, snapshot } = findUnambiguous(lists.flat(), label, { name, lockedCopies })
 
   return { folder, top: snapshot.top, seenMs: snapshot.atMs, steps }
+}
+
+type LockedSnapshot = Awaited<ReturnType<LockedFolder['snapshots']>>[number] & { folder: LockedFolder }
+
+/** Finds a snapshot by its label. Throws SNAPSHOT_INVALID if folders of the same name have different ones. */
+function findUnambiguous(
+  lockedSnapshots: LockedSnapshot[],
+  label: string,
+  { name, lockedCopies }: { name: string; lockedCopies: readonly LockedFolder[] },
+): LockedSnapshot {
+  const found = findListed(lockedSnapshots, label)
+
+  const isAmbiguous = lockedSnapshots.some(
+    (other) => other.name === found.name && !other.snapshot.top.unixfsRoot.equals(found.snapshot.top.unixfsRoot),
+  )
+  if (!isAmbiguous) return found
+
+  const ids = lockedCopies.map(({ id }) => id).join(', ')
+  throw new FoldersError(
+    'SNAPSHOT_INVALID',
+    `several folders called '${name}' have that snapshot; name one by its ID: ${ids}`,
+  )
 }
 
 async function restoreLocked(

@@ -80,10 +80,7 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
   }
   if (options.dryRun) return { changed: false, readers, ...consequences }
 
-  if (consequences.affected.length > 0 && !options.yes) {
-    const listed = consequences.affected.map(({ kind, name }) => `the ${kind} '${name}'`).join(', ')
-    throw new NodeError('CONFIRMATION_NEEDED', `making '${name}' private affects ${listed}; confirm that with --yes`)
-  }
+  if (!options.yes) requireNothingAffected(name, consequences.affected)
 
   const id = await folders.conversions.start(handle.folder.options.name, options).catch((error: unknown) => {
     throw withConsequence(error, 'the folder is unchanged')
@@ -94,6 +91,16 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
 
   await ownRecoveryKey(online, id, { isShown: false })
   return { changed: true, readers: readersIn(id), ...consequences }
+}
+
+function requireNothingAffected(folderName: string, affected: readonly Affected[]): void {
+  if (affected.length === 0) return
+
+  const listed = affected.map(({ kind, name }) => `the ${kind} '${name}'`).join(', ')
+  throw new NodeError(
+    'CONFIRMATION_NEEDED',
+    `making '${folderName}' private affects ${listed}; confirm that with --yes`,
+  )
 }
 
 /** Whether a lock is in force. Also checks the folder's state, which shows locks that only other machines enforce. */
@@ -144,28 +151,37 @@ async function affectedBy(
   const { components, linkLists } = deps.needOnline()
   const { name } = folder.options
 
-  const keys = (await Array.fromAsync(deps.keys.list({ signal })))
-    .filter(({ folders }) => folders?.includes(name) ?? true)
-    .map((key): Affected => ({ kind: key.device ? 'device' : 'key', name: key.name }))
+  // An access key without a list of folders reaches all of them.
+  const allKeys = await Array.fromAsync(deps.keys.list({ signal }))
+  const keys = allKeys.filter(({ folders }) => folders?.includes(name) ?? true).map(affectedKey)
 
-  // Each member stores its own links. `shown` is the CID that a link gives away; an upload link has none.
+  // Each member stores its own links, so all are asked. The answer is undefined for one that cannot be reached.
   const ask = async (peer: PeerId): Promise<readonly PlainLink[] | undefined> => {
     if (peer === folder.self) return plainLinks(deps)
     return components.pins.pool.groups.isAway(peer) ? undefined : await linksAt(linkLists, peer, { signal })
   }
   const answers = await Promise.all(members.map(ask))
   const memberLinks = members.flatMap((peerId, index) => (answers[index] ?? []).map((link) => ({ ...link, peerId })))
-  const links = (await linksInto(deps, folder, memberLinks, signal)).map(
-    ({ ref, shown, peerId }): Affected => ({ kind: shown ? 'link' : 'upload link', name: ref, peerId }),
-  )
+  const links = (await linksInto(deps, folder, memberLinks, signal)).map(affectedLink)
 
+  // A publication exposes content like a link does.
   const records = acceptPartial(await listRecords(components.records, { signal }))
   const published = records.flatMap((found) => publicationOf(found, components.ledger) ?? [])
   const publishedLinks = published.map(({ ref, cid }) => ({ ref, shown: cid }))
   const exposing = await linksInto(deps, folder, publishedLinks, signal)
   const publications = exposing.map(({ shown }): Affected => ({ kind: 'publication', name: shown.toString() }))
 
-  return { affected: [...keys, ...links, ...publications], unasked: members.filter((_, index) => !answers[index]) }
+  const unasked = members.filter((_, index) => !answers[index])
+  return { affected: [...keys, ...links, ...publications], unasked }
+}
+
+function affectedKey({ device, name }: { device?: unknown; name: string }): Affected {
+  return { kind: device ? 'device' : 'key', name }
+}
+
+/** `shown` is the CID that a link gives away. An upload link has none. */
+function affectedLink({ ref, shown, peerId }: PlainLink & { peerId: PeerId }): Affected {
+  return { kind: shown ? 'link' : 'upload link', name: ref, peerId }
 }
 
 /** The links whose REF is in the folder, and the links that expose some of its content under another REF. */

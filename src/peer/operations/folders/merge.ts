@@ -22,12 +22,13 @@ export function folderMerge({ operations, needFolders }: FolderFilesDeps): PeerF
 
       const from = source.folder.options
       const to = target.folder.options
+      // The merged folder keeps its versions for the longer of the two periods.
       const sourceKeepMs = source.folder.retention.keepMs
       const targetKeepMs = target.folder.retention.keepMs
       if (sourceKeepMs !== targetKeepMs) {
         const keepMs = Math.max(sourceKeepMs, targetKeepMs)
-        for (const { options } of [source.folder, target.folder])
-          await folders.plain.setRetention(options.name, { keepMs }, { signal })
+        await folders.plain.setRetention(source.folder.options.name, { keepMs }, { signal })
+        await folders.plain.setRetention(target.folder.options.name, { keepMs }, { signal })
       }
 
       await folders.plain.names.merge(from.name, to.name, { signal })
@@ -35,8 +36,10 @@ export function folderMerge({ operations, needFolders }: FolderFilesDeps): PeerF
       const root = source.folder.state.cid
       if (root) await folders.plain.write(to.name, signal, (folder) => folder.state.join(root, { signal }))
 
-      const closed = from.path !== undefined && to.path !== undefined && { closed: from.path }
-      return { name: to.name, path: folders.plain.get(to.name)?.options.path ?? '', ...closed }
+      const merged = { name: to.name, path: folders.plain.get(to.name)?.options.path ?? '' }
+      // If both folders had a directory here, the source's is no longer synchronized.
+      if (from.path !== undefined && to.path !== undefined) return { ...merged, closed: from.path }
+      return merged
     })
 }
 
@@ -55,7 +58,8 @@ function requireMergeableWith(folder: OpenFolder, other: OpenFolder): void {
     throw refusal(`'${name}' has S3 versions, tags or rules, and cannot be merged; copy the files instead`)
   folder.requireRunning()
 
-  // Versions that ended before a state's `forgottenMs` have expired there. Allow for one interval between expiry runs.
+  // `other` has deleted the versions that ended before its `forgottenMs`, and would delete such versions of `folder`
+  // too. Versions are deleted only at intervals, so those that are at most one interval older do not count.
   const oldestVersionMs = folder.state.state.top?.oldestMs ?? Number.POSITIVE_INFINITY
   const keptSinceMs = other.state.state.forgottenMs - times.folderForgetEveryMs
   if (oldestVersionMs < keptSinceMs)

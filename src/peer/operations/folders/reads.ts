@@ -37,46 +37,57 @@ export interface Located {
 }
 
 export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | 'read' | 'thumbnail' | 'zip'> {
-  const { clock, operations, reading, thumbnails, needFolders } = deps
+  return { stat: statMethod(deps), read: readMethod(deps), thumbnail: thumbnailMethod(deps), zip: zipMethod(deps) }
+}
 
-  return {
-    stat: (name, file = '', { cid, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        const { item, below, space, name: entryName } = await locate(needFolders(), { name, file, cid }, signal)
-        const about = { name: entryName, type: item.type, ...(space && { private: true }) }
+function statMethod({ operations, needFolders }: FolderReadsDeps): PeerFolders['stat'] {
+  return (name, file = '', { cid, ...options } = {}) =>
+    operations.run(options, async (signal) => {
+      const { item, below, space, name: entryName } = await locate(needFolders(), { name, file, cid }, signal)
+      const about = { name: entryName, type: item.type, ...(space && { private: true }) }
 
-        if (item.type !== 'folder') return { ...about, cid: `${item.cid}`, size: item.sizeBytes }
-        return { ...about, cid: below?.unixfsRoot.toString() ?? null, size: below?.bytes ?? 0 }
-      }),
-    read: (name, file, { cid, offset, length, ...options } = {}) =>
-      operations.stream(options, async function* (signal) {
-        const { item, space } = await locate(needFolders(), { name, file, cid }, signal)
-        if (item.type !== 'file') throw notAFile(file, item.type)
+      if (item.type !== 'folder') return { ...about, cid: `${item.cid}`, size: item.sizeBytes }
+      return { ...about, cid: below?.unixfsRoot.toString() ?? null, size: below?.bytes ?? 0 }
+    })
+}
 
-        const resolved = { root: item.cid, path: [], space }
-        yield* reading.stream(name, 'cat', { signal, resolved }, (content, _, signal) =>
-          readFile(content, item.cid, { offset, length, signal }),
-        )
-      }),
-    thumbnail: (name, file, { cid, size = 'small', ...options } = {}) =>
-      operations.stream(options, async function* (signal) {
-        const { item, space } = await locate(needFolders(), { name, file, cid }, signal)
-        if (item.type !== 'file') throw notAFile(file, item.type)
-        yield await thumbnails.of({ cid: item.cid, space }, thumbnailSizeOf(size), { signal })
-      }),
-    zip: (name, file = '', { only, ...options } = {}) =>
-      operations.stream(options, async function* (signal) {
-        const { item, below, space, name: entryName } = await locate(needFolders(), { name, file }, signal)
-        if (item.type !== 'folder') throw new FilesError('NOT_DIRECTORY', `'${file}' is a file, not a directory`)
-        if (!below?.items) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there are no files in '${entryName}'`)
+function readMethod({ operations, reading, needFolders }: FolderReadsDeps): PeerFolders['read'] {
+  return (name, file, { cid, offset, length, ...options } = {}) =>
+    operations.stream(options, async function* (signal) {
+      const { item, space } = await locate(needFolders(), { name, file, cid }, signal)
+      if (item.type !== 'file') throw notAFile(file, item.type)
 
-        const cid = below.unixfsRoot
-        const resolved = { root: cid, path: [], space }
-        yield* reading.stream(name, 'cat', { signal, resolved }, (content, _, signal) =>
-          zipOf(content, { cid }, { name: entryName, only, atMs: clock.nowMs(), signal }),
-        )
-      }),
-  }
+      // Given `resolved`, `reading.stream` skips its own lookup, and only provides a reader for the blocks.
+      const resolved = { root: item.cid, path: [], space }
+      yield* reading.stream(name, 'cat', { signal, resolved }, (content, _, signal) =>
+        readFile(content, item.cid, { offset, length, signal }),
+      )
+    })
+}
+
+function thumbnailMethod({ operations, thumbnails, needFolders }: FolderReadsDeps): PeerFolders['thumbnail'] {
+  return (name, file, { cid, size = 'small', ...options } = {}) =>
+    operations.stream(options, async function* (signal) {
+      const { item, space } = await locate(needFolders(), { name, file, cid }, signal)
+      if (item.type !== 'file') throw notAFile(file, item.type)
+
+      yield await thumbnails.of({ cid: item.cid, space }, thumbnailSizeOf(size), { signal })
+    })
+}
+
+function zipMethod({ clock, operations, reading, needFolders }: FolderReadsDeps): PeerFolders['zip'] {
+  return (name, file = '', { only, ...options } = {}) =>
+    operations.stream(options, async function* (signal) {
+      const { item, below, space, name: entryName } = await locate(needFolders(), { name, file }, signal)
+      if (item.type !== 'folder') throw new FilesError('NOT_DIRECTORY', `'${file}' is a file, not a directory`)
+      if (!below?.items) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there are no files in '${entryName}'`)
+
+      const cid = below.unixfsRoot
+      const resolved = { root: cid, path: [], space }
+      yield* reading.stream(name, 'cat', { signal, resolved }, (content, _, signal) =>
+        zipOf(content, { cid }, { name: entryName, only, atMs: clock.nowMs(), signal }),
+      )
+    })
 }
 
 /** The current entry at a path, or its version with this CID. Throws FOLDER_PATH_UNKNOWN, and errors from opening. */
@@ -116,6 +127,7 @@ async function versionOf(folder: OpenFolder, names: string[], cid: string): Prom
   const current = await currentOf(folder, names)
   if (current && matches(cidOf(current))) return current
 
+  // Walk down to the path's row, which has all its versions: the current ones in `live`, and earlier ones in `past`.
   const { nodes, state } = folder.state
   let row: Row | undefined
   let directory = state.top

@@ -14,21 +14,21 @@ export function namesText(paths: readonly string[], files: number): string {
   return ` (${named.join(', ')}${more})`
 }
 
-export function lossReasons({
-  lostFiles,
-  lostPaths = [],
-  earlier,
-  lostVersions,
-  unwritten,
-}: RecoveredFolder): string[] {
-  const { files = 0, paths = [] } = earlier ?? {}
-  const unrecoveredCount = lostFiles - files
-
+export function lossReasons(folder: RecoveredFolder): string[] {
+  const { lostFiles, lostPaths = [], earlier, lostVersions, unwritten } = folder
+  // `lostFiles` includes the files that came back in an earlier version.
+  const { files: earlierCount = 0, paths: earlierPaths = [] } = earlier ?? {}
+  const unrecoveredCount = lostFiles - earlierCount
   const reasons: string[] = []
-  if (unrecoveredCount > 0)
-    reasons.push(`${counted(unrecoveredCount, 'file')} could not be recovered${namesText(lostPaths, unrecoveredCount)}`)
-  if (files > 0)
-    reasons.push(`${counted(files, 'file')} came back only in an earlier version${namesText(paths, files)}`)
+
+  if (unrecoveredCount > 0) {
+    const names = namesText(lostPaths, unrecoveredCount)
+    reasons.push(`${counted(unrecoveredCount, 'file')} could not be recovered${names}`)
+  }
+  if (earlierCount > 0) {
+    const names = namesText(earlierPaths, earlierCount)
+    reasons.push(`${counted(earlierCount, 'file')} came back only in an earlier version${names}`)
+  }
   if (lostVersions > 0) reasons.push(`${counted(lostVersions, 'earlier version')} could not be recovered`)
   if (unwritten !== undefined) reasons.push(`not all files are written yet (${unwritten}), and the peer keeps trying`)
 

@@ -70,16 +70,7 @@ export class UploadParts {
     while (await reader.hasMore()) {
       // No signal is passed, so that the received data is stored even if the client has disconnected.
       await using part = await served.ingest(folder, reader.take(fileLimits.partBytes), {})
-      const isStored = await this.#turns.run(identityOf(claim), async () => {
-        // Check the offset again: a request from a broken connection may still be running alongside the client's retry,
-        // and only one of them may store this part.
-        if (offset !== this.offset(folder, claim)) return false
-
-        const upload = await uploads.resumable(folder, identityOf(claim))
-        const { cid, sizeBytes } = part
-        await uploads.putPart(folder, upload, { number: offset / chunkBytes, cid, sizeBytes, note: new Uint8Array() })
-        return true
-      })
+      const isStored = await this.#storePart(folder, claim, part, offset)
       if (!isStored) break
 
       offset += part.sizeBytes
@@ -116,6 +107,23 @@ export class UploadParts {
 
       if (isUsed) await uploads.complete(upload, async () => {})
       else await uploads.abort(upload)
+    })
+  }
+
+  /**
+   * Appends a part at `offset`. False if the upload is no longer at that offset: a request from a broken connection may
+   * still be running alongside the client's retry, and only one of them may store this part.
+   */
+  #storePart(folder: OpenFolder, claim: Claim, part: Ingested, offset: number): Promise<boolean> {
+    const { uploads } = this.#deps
+
+    return this.#turns.run(identityOf(claim), async () => {
+      if (offset !== this.offset(folder, claim)) return false
+
+      const upload = await uploads.resumable(folder, identityOf(claim))
+      const { cid, sizeBytes } = part
+      await uploads.putPart(folder, upload, { number: offset / chunkBytes, cid, sizeBytes, note: new Uint8Array() })
+      return true
     })
   }
 

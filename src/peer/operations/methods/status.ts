@@ -72,7 +72,8 @@ function statusAfterChange(deps: Deps, preview: string, options: Abortable): Pro
 
   return operations.run(options, async (signal) => {
     // `forget=NAME` names a machine, which may be unknown here until the members are asked.
-    const machinesToForget = /^forget=(.+)$/su.exec(preview)?.slice(1) ?? []
+    const machineToForget = /^forget=(.+)$/su.exec(preview)?.[1]
+    const machinesToForget = machineToForget === undefined ? [] : [machineToForget]
     await learnMachines(online, machinesToForget, { clock: ports.clock, signal })
     const info = await previewChange(components, online.machines.names, preview, { signal })
 

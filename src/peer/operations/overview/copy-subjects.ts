@@ -37,32 +37,54 @@ export async function namedSubjects(
   const listings = folders
     ? [folders.ended.list({ signal }).then(acceptPartial), folders.known({ signal }).then(acceptPartial)]
     : []
-  const named: { ids: readonly string[]; name: string }[] = []
 
   // Ignore listings that fail, so that the log can be shown while other machines are offline.
+  const named: NamedFolder[] = []
   for (const listing of await Promise.allSettled(listings)) {
     if (listing.status === 'fulfilled') named.push(...listing.value)
   }
   for (const { ids, options } of folders?.all() ?? []) named.push({ ids, name: options.name })
 
-  const folderNames = new Map<string, string>()
-  for (const { ids, name } of named) {
-    for (const id of ids) folderNames.set(id, name)
-  }
-
-  const converted = new Set(await folders?.conversions.replaced({ signal }).catch(() => []))
+  const folderNames = namesById(named)
+  const convertedIds = new Set(await folders?.conversions.replaced({ signal }).catch(() => []))
   const pinsByCid = new Map(pins.map((pin) => [versionOneOf(pin.cid), pin]))
 
-  return (id) => {
-    if (converted.has(id)) return { about: 'folder', title: 'the unencrypted form of a folder that was made private' }
+  return (id) => subjectOf(id, { folderNames, convertedIds, pinsByCid })
+}
 
-    const folder = folderNames.get(id)
-    if (folder !== undefined) return { about: 'folder', folder, title: `the folder ${folder}` }
+interface NamedFolder {
+  ids: readonly string[]
+  name: string
+}
 
-    const key = versionOneOf(id)
-    if (key === undefined) return unnamedSubject(id)
-
-    const { cid = id, label = cid } = pinsByCid.get(key) ?? {}
-    return { about: 'content', cid, title: `the pin ${label}` }
+/** If an ID occurs several times, the last name wins. */
+function namesById(folders: readonly NamedFolder[]): Map<string, string> {
+  const names = new Map<string, string>()
+  for (const { ids, name } of folders) {
+    for (const id of ids) names.set(id, name)
   }
+
+  return names
+}
+
+interface KnownNames {
+  folderNames: ReadonlyMap<string, string>
+  /** The IDs of the plain folders that were made private. */
+  convertedIds: ReadonlySet<string>
+  /** By version 1 of the CID. */
+  pinsByCid: ReadonlyMap<string | undefined, Pick<PinInfo, 'cid' | 'label'>>
+}
+
+function subjectOf(id: string, { folderNames, convertedIds, pinsByCid }: KnownNames): Subject {
+  if (convertedIds.has(id)) return { about: 'folder', title: 'the unencrypted form of a folder that was made private' }
+
+  const folder = folderNames.get(id)
+  if (folder !== undefined) return { about: 'folder', folder, title: `the folder ${folder}` }
+
+  const key = versionOneOf(id)
+  if (key === undefined) return unnamedSubject(id)
+
+  const pin = pinsByCid.get(key)
+  const cid = pin?.cid ?? id
+  return { about: 'content', cid, title: `the pin ${pin?.label ?? cid}` }
 }

@@ -1,5 +1,7 @@
-// `replaces`: ends a pin once its successor has its copies, and no name points to it. The call that pins the successor
-// does that if it can within seconds. Otherwise this worker does, for example after the name of a feed has moved on.
+// The option `replaces`: a new pin, the successor, takes the place of an old one. The old pin ends once the successor
+// has its copies and no name points to the old pin. The call that pins the successor waits a few seconds for that. If
+// an obstacle remains, the replacement is stored, and this worker tries again in the background.
+// A request is one act of pinning. A pin has several if it was pinned more than once.
 import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../../api/pins.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -9,6 +11,7 @@ import { type StepResult, WakeableWorker, whileActive } from '../../../base/work
 import { containsBlock } from '../../../content/files/read/dag.ts'
 import { targetOf } from '../../../content/records/name-targets.ts'
 import { parseCid } from '../../../core/cid.ts'
+import type { Member } from '../../../core/member.ts'
 import { may } from '../../../core/rights.ts'
 import { counted } from '../../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -73,9 +76,10 @@ export class PinReplacements extends WakeableWorker {
     if (successor.toV1().equals(old.toV1())) return result
     if (requests.length === 0) return withNote(result, `nothing was replaced, because ${old} is not pinned`)
 
-    // The blocks of an offloaded pin may be gone from here. The old pin then goes to the trash.
-    const isContained =
-      (await containsBlock(this.#deps.readable, successor, old, { signal }).catch(missingBlock)) ?? false
+    // The old pin can skip the trash only if the successor contains it. That cannot be checked if the successor's
+    // blocks were offloaded, so a missing block counts as "not contained".
+    const containsOld = await containsBlock(this.#deps.readable, successor, old, { signal }).catch(missingBlock)
+    const isContained = containsOld ?? false
     const replacement = { old: `${old}`, successor: result.cid, requests, isContained, isOffloaded: offload, isByKey }
 
     const wantedCopies = options.copies ?? Math.max(copies, this.#deps.pinning().copies)
@@ -123,12 +127,8 @@ export class PinReplacements extends WakeableWorker {
     const pins = clusterPins(this.#deps.pinning())
     const neededCopies = copiesNeeded(wantedCopies, this.#possibleCopies(replacement))
 
-    const holders = members.filter(({ capacity }) => capacity > 0)
-    const onlineHolders = holders.filter(({ liveness }) => liveness === 'alive')
-    if (pins && onlineHolders.length < neededCopies) return 'too few members are online for the copies of the new pin'
-
-    // A suspected member is still asked to coordinate and to hold pins, so a wait could only run out.
-    if (pins && holders.some(({ liveness }) => liveness === 'suspect')) return 'a member does not answer'
+    const obstacle = pins && whyWaitingIsFutile(members, neededCopies)
+    if (obstacle) return obstacle
 
     const successor = CID.parse(replacement.successor)
     const offlineMembers = members.filter(({ liveness, state }) => liveness === 'dead' && state === 'joined')
@@ -181,6 +181,7 @@ export class PinReplacements extends WakeableWorker {
     if (pins) {
       await pins.unpin(cid, { ...options, isFinal: decision === 'end', isAutomatic: isByKey, expected: requests })
     } else {
+      // Keep a local pin that was pinned again after the replacement began.
       const isSamePin = requests.includes(this.#localRequest(cid) ?? '')
       if (isSamePin) await unpinContent(pinning, cid, options)
     }
@@ -223,6 +224,17 @@ export class PinReplacements extends WakeableWorker {
   #localRequest(cid: CID): string | undefined {
     return this.#deps.store.pins.get(cid)?.addedMs.toString()
   }
+}
+
+function whyWaitingIsFutile(members: readonly Member[], neededCopies: number): string | undefined {
+  const holders = members.filter(({ capacity }) => capacity > 0)
+  const onlineHolders = holders.filter(({ liveness }) => liveness === 'alive')
+  if (onlineHolders.length < neededCopies) return 'too few members are online for the copies of the new pin'
+
+  // A suspected member is still asked to coordinate and to hold pins, so a wait could only run out.
+  if (holders.some(({ liveness }) => liveness === 'suspect')) return 'a member does not answer'
+
+  return undefined
 }
 
 /** The successor is pinned by now, so a failure only postpones the replacement. */

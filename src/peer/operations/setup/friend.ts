@@ -66,9 +66,7 @@ export async function inviteFriend(peer: Peer, options: InviteOptions): Promise<
   const zone = await checkFriend(peer, options)
 
   const plainNames = await plainFolders(peer, { signal })
-  // `convert` is true for all plain folders, false for none, or a list of names.
-  const chosen = convert === true ? plainNames : convert || []
-  if (!Array.isArray(chosen)) throw new NodeError('REQUEST_INVALID', 'convert must be true, false or a list of folders')
+  const chosen = foldersToConvert(convert, plainNames)
 
   // If `rendezvous` is undefined, this only reads the setting.
   const usesRendezvous = (await peer.config('rendezvous', rendezvous)).rendezvous !== 'off'
@@ -78,17 +76,29 @@ export async function inviteFriend(peer: Peer, options: InviteOptions): Promise<
   for (const name of new Set([...plainNames, ...chosen])) {
     const isChosen = chosen.includes(name)
     const converting = isChosen ? peer.folders.set(name, { private: true, yes: true, signal, onProgress }) : undefined
-    // `why` is the reason if the conversion failed.
-    const why = await converting?.then(() => undefined, sentenceOf)
+    const failure = await converting?.then(
+      () => undefined,
+      (error: unknown) => sentenceOf(error),
+    )
     signal?.throwIfAborted()
 
-    folders.push({ name, private: isChosen && why === undefined, ...(why !== undefined && { why }) })
+    if (failure === undefined) folders.push({ name, private: isChosen })
+    else folders.push({ name, private: false, why: failure })
   }
 
   const members = usesRendezvous ? await Array.fromAsync(peer.members({ signal })) : []
   const withoutRendezvous = members.filter(lacksRendezvous).map(({ peerId }) => peerId)
 
   return { ...invited, folders, withoutRendezvous }
+}
+
+/** `convert` is true for all plain folders, false for none, or a list of names. */
+function foldersToConvert(convert: InviteOptions['convert'], plainNames: string[]): string[] {
+  if (convert === true) return plainNames
+  if (!convert) return []
+  if (Array.isArray(convert)) return convert
+
+  throw new NodeError('REQUEST_INVALID', 'convert must be true, false or a list of folders')
 }
 
 function lacksRendezvous({ self, state, role, addresses }: MemberInfo): boolean {

@@ -33,17 +33,16 @@ export async function secondHome(
   const firstConfig = mergeConfig({}, await readSettings(first))
   const otherConfigs: Config[] = [firstConfig]
 
+  // Try `-friend`, `-friend2` and so on, until one is unused or already belongs to the inviting household.
   for (let number = 1; ; number++) {
     const suffix = number > 1 ? `-friend${number}` : '-friend'
     const home = new Home(first.path + suffix)
 
     if (await home.isMissing()) {
-      // Copy `rendezvous` only if the user has set it to 'off'. The default is off too, but only the explicit value
-      // keeps an invite from turning it on.
-      const isDeclined = (await readSettings(first)).rendezvous === 'off'
-      const { name, presence, mdns, upnp } = firstConfig
+      // Read the saved setting, since the merged one is 'off' by default too.
+      const isRendezvousDeclined = (await readSettings(first)).rendezvous === 'off'
 
-      await writeSettings(home, { name, presence, mdns, upnp, ...(isDeclined && { rendezvous: 'off' }) })
+      await writeSettings(home, inheritedSettings(firstConfig, { isRendezvousDeclined }))
       await chooseFreePorts(home, otherConfigs)
       return home
     }
@@ -54,6 +53,14 @@ export async function secondHome(
     signal?.throwIfAborted()
     otherConfigs.push(config)
   }
+}
+
+/** Only an explicit `rendezvous: 'off'` keeps an invite from turning the rendezvous on, so that choice is passed on. */
+function inheritedSettings(
+  { name, presence, mdns, upnp }: Config,
+  { isRendezvousDeclined }: { isRendezvousDeclined: boolean },
+): Partial<Config> {
+  return { name, presence, mdns, upnp, ...(isRendezvousDeclined && { rendezvous: 'off' }) }
 }
 
 async function isHomeFor(line: string, home: Home, { bootstrap }: Config, open: () => Promise<Peer>): Promise<boolean> {

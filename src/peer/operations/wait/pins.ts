@@ -33,12 +33,13 @@ export class PinWork {
   #reasonsOf(info: PinInfo): WaitReason[] {
     const membership = this.#pinning.components!.members
     // Content that survives the loss of n machines has n + 1 copies. If its tolerance is unknown, count none.
-    const copiesWithAway = (info.tolerates?.withAway.machines ?? -1) + 1
+    const toleratedLosses = info.tolerates?.withAway.machines
+    const copiesWithAway = toleratedLosses === undefined ? 0 : toleratedLosses + 1
 
     // Do not wait for machines that are often off, if their copies are proven already.
-    return pinReasons(info).filter(
-      ({ kind }) => kind !== 'away' || !sufficeWithSleepers(membership, copiesWithAway, info.copies),
-    )
+    const isExcused = ({ kind }: WaitReason): boolean =>
+      kind === 'away' && sufficeWithSleepers(membership, copiesWithAway, info.copies)
+    return pinReasons(info).filter((reason) => !isExcused(reason))
   }
 
   async #list(signal: AbortSignal): Promise<Map<string, WaitReason[]>> {
