@@ -52,24 +52,43 @@ export function annotated<T extends Annotated>(
   if (liftsHold && !context.isAdmin) throw new FoldersError('LOCKED', protectionOf(before, context)!)
 
   if (retention === undefined) return { ...before, tags, hold }
-  if (retention) requirePeriod(retention.untilMs - context.nowMs, context)
+  return { ...before, tags, hold, retention: changedRetention(before, retention, context) }
+}
+
+/**
+ * The retention that results from a request, in which null asks to remove it. A lock may always be extended in the same
+ * mode. Any other change needs the same right as deleting the version, except that a legal hold does not matter.
+ */
+function changedRetention(
+  before: Annotated,
+  requested: Omit<Retention, 'sinceMs'> | null,
+  context: LockContext,
+): Retention | undefined {
+  if (!requested) {
+    requireUnlocked(before, context)
+    return undefined
+  }
+
+  const { mode, untilMs } = requested
+  requirePeriod(untilMs - context.nowMs, context)
 
   const old = before.retention
-  const hasSameMode = retention && old && retention.mode === old.mode
-  if (hasSameMode && retention.untilMs === old.untilMs) return { ...before, tags, hold }
+  if (old?.mode === mode && untilMs === old.untilMs) return old
 
-  const isExtension = hasSameMode && retention.untilMs > old.untilMs
-  if (!isExtension) {
-    const why = protectionOf({ ...before, hold: undefined }, context)
-    if (why) throw new FoldersError('LOCKED', why)
+  if (old?.mode === mode && untilMs > old.untilMs) {
+    // If the old lock may only seem over because the clock has jumped ahead, keep its start time. Otherwise a short
+    // extension would end a lock that has most of its period left.
+    const sinceMs = onlySeemsOver(old, context) ? old.sinceMs : context.nowMs
+    return { mode, sinceMs, untilMs }
   }
-  if (!retention) return { ...before, tags, hold, retention: undefined }
 
-  // If the old lock may only seem over because the clock has jumped ahead, keep its start time. Otherwise a short
-  // extension would end a lock that has most of its period left.
-  const keepsStart = isExtension && onlySeemsOver(old, context)
-  const sinceMs = keepsStart ? old.sinceMs : context.nowMs
-  return { ...before, tags, hold, retention: { mode: retention.mode, sinceMs, untilMs: retention.untilMs } }
+  requireUnlocked(before, context)
+  return { mode, sinceMs: context.nowMs, untilMs }
+}
+
+function requireUnlocked(version: Annotated, context: LockContext): void {
+  const why = protectionOf({ ...version, hold: undefined }, context)
+  if (why) throw new FoldersError('LOCKED', why)
 }
 
 function onlySeemsOver(span: Span, context: LockContext): boolean {

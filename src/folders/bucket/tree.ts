@@ -64,9 +64,7 @@ export async function putInBucket(
 
   /** Replaces a row's live entry, or deletes it if `item` is undefined. Each write gets its own ID (`dot`). */
   const write = (row: Row, item: BucketPut['item']): Row => {
-    const currentExtension = row.live[0]?.item.extension
-    const isUnchanged = item ? currentExtension && sameBytes(currentExtension, item.extension) : row.live.length === 0
-    if (isUnchanged) return row
+    if (hasItem(row, item)) return row
 
     writeCount++
     const dot = { writer, count: writeCount }
@@ -85,6 +83,14 @@ export async function putInBucket(
 
   if (!bucket || bucket === state.bucket) return state
   return { ...state, bucket, vector: new Map(state.vector).set(writer, writeCount) }
+}
+
+/** True if writing `item` would change nothing. Items are compared by their extensions alone. */
+function hasItem(row: Row, item: BucketPut['item']): boolean {
+  if (!item) return row.live.length === 0
+
+  const currentExtension = row.live[0]?.item.extension
+  return currentExtension !== undefined && sameBytes(currentExtension, item.extension)
 }
 
 const noSettings: BucketSettings = { versioning: undefined, hasLock: false, defaultRetention: undefined }

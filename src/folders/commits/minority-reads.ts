@@ -55,8 +55,13 @@ export class MinorityReads {
     const tryMerge = (): Promise<boolean> => abortable(this.#merge(found), signal)
 
     const isComplete = found.hasAllAcknowledged && (await tryMerge())
-    if (!isComplete && (await readPolicyOf(this.#folder, { signal })) === 'strict') return undefined
-    if (!isComplete) await tryMerge()
+    if (!isComplete) {
+      const policy = await readPolicyOf(this.#folder, { signal })
+      if (policy === 'strict') return undefined
+
+      // The policy accepts a state that may lack writes, so the read goes on even if this merge fails.
+      await tryMerge()
+    }
 
     await this.#deps.requireCurrent(this.#folder, signal).catch((error: unknown) => {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
@@ -64,6 +69,7 @@ export class MinorityReads {
     return isComplete ? 'acknowledged' : 'local'
   }
 
+  /** Merges the commits that a register lists into the folder's state. Resolves to false if that fails. */
   #merge(found: Parameters<typeof registerIn>[1]): Promise<boolean> {
     const { clock, log, stopped } = this.#deps
     const version = found.context

@@ -25,6 +25,9 @@ import { commitLimits } from './limits.ts'
 
 const { writersMax, recentMax, changesMax, keyBytes, stagedMax, manifestsMax } = commitLimits
 
+// Each writer (a machine's ID within the folder) numbers its writes. A `count` is the number of one such write, and a
+// version vector has the latest count of each writer. A manifest is a list of the blocks that a commit has added.
+
 /** A recent commit: the writer's count before it, and the hashes of its keys. */
 const recent = row('commit', { from: count('count'), keys: bytes('keys', changesMax * keyBytes) })
 const staged = row('manifest', { count: count('count'), manifest: cid('manifest') })
@@ -79,23 +82,25 @@ export const settingsKey = ''
 /** False if a concurrent commit, which the author of `commit` had not seen, may have touched one of the same keys. */
 export function mayFollow({ era, writers }: Register, commit: Commit): boolean {
   const ownHashes = new Set(hashesIn(hashesOf([...commit.keys, settingsKey])))
-  const sharesKey = ({ keys }: Position['recent'][number]): boolean =>
-    hashesIn(keys).some((hash) => ownHashes.has(hash))
+  return era === commit.era && writers.every((position) => isCompatible(position, commit, ownHashes))
+}
 
-  const isCompatible = ({ writer, count, recent }: Position): boolean => {
-    const seenCount = commit.base.get(writer) ?? 0
-    if (seenCount >= count) return true
+/** True if `commit` has seen all commits of one writer, or if those that it has missed touched only other keys. */
+function isCompatible({ writer, count, recent }: Position, commit: Commit, ownHashes: ReadonlySet<number>): boolean {
+  const seenCount = commit.base.get(writer) ?? 0
+  if (seenCount >= count) return true
 
-    // An earlier attempt by this writer succeeded after all. It used the same counts, so this commit must be redone.
-    if (writer === commit.writer) return false
+  // An earlier attempt by this writer succeeded after all. It used the same counts, so this commit must be redone.
+  if (writer === commit.writer) return false
 
-    // The first unseen commit is the latest one that began at a count that the author had seen.
-    const firstUnseen = recent.findLastIndex(({ from }) => from <= seenCount)
-    const areKeysKnown = firstUnseen >= 0
-    return areKeysKnown && !recent.slice(firstUnseen).some(sharesKey)
-  }
+  // The first unseen commit is the latest one that began at a count that the author had seen. For example, if commits
+  // began at 3, 5 and 8 and the author has seen 5 writes, it has missed the last two.
+  const firstUnseen = recent.findLastIndex(({ from }) => from <= seenCount)
+  const areKeysKnown = firstUnseen >= 0
+  if (!areKeysKnown) return false
 
-  return era === commit.era && writers.every(isCompatible)
+  const unseenHashes = recent.slice(firstUnseen).flatMap(({ keys }) => hashesIn(keys))
+  return !unseenHashes.some((hash) => ownHashes.has(hash))
 }
 
 export function withCommit(before: Register, commit: Commit): Register {

@@ -99,30 +99,42 @@ class Copier {
    * Passes the blocks below `root` to `onBatch`. Nodes that neither store has are copied first, to follow their links.
    */
   async walk(root: CID, onBatch: (nodes: CID[], leaves: CID[]) => Promise<void>): Promise<void> {
-    const privateStore = this.#target.store
-    const plainStore = this.#deps.store.readable
+    const { linksOf } = this.#deps.private.deps
     const { signal } = this.#parts
-
-    const fetch = (nodes: CID[]): Promise<void> => this.copy(nodes)
-    const get = async (cid: CID): Promise<Block> => {
-      const store = privateStore.has(cid) ? privateStore : plainStore
-      const stored = await store.get(cid, { signal }).catch(missingBlock)
-      return stored ?? (await fetch([cid]).then(() => privateStore.get(cid, { signal })))
-    }
-    const readable = { has: (cid: CID) => privateStore.has(cid) || plainStore.has(cid), get }
 
     const nodes: CID[] = []
     const leaves: CID[] = []
+    // `splice(0)` returns the collected blocks and empties the list for the next batch.
     const flush = (): Promise<void> => onBatch(nodes.splice(0), leaves.splice(0))
     const visit = (cid: CID, kind: string): Promise<void> | undefined => {
       if (kind === 'data') leaves.push(cid)
       else nodes.push(cid)
-      return nodes.length + leaves.length >= conversionLimits.blocksProbed ? flush() : undefined
+
+      const isBatchFull = nodes.length + leaves.length >= conversionLimits.blocksProbed
+      return isBatchFull ? flush() : undefined
     }
 
-    const { linksOf } = this.#deps.private.deps
+    const readable = { has: (cid: CID) => this.#isInEitherStore(cid), get: (cid: CID) => this.#readNode(cid) }
+    const fetch = (missingNodes: CID[]): Promise<void> => this.copy(missingNodes)
     await walkBlocks({ ...this.#deps, readable, linksOf }, root, visit, { fetch, signal })
     await flush()
+  }
+
+  #isInEitherStore(cid: CID): boolean {
+    return this.#target.store.has(cid) || this.#deps.store.readable.has(cid)
+  }
+
+  /** Reads a node from the store that has it. If that fails, the node is copied into the private store first. */
+  async #readNode(cid: CID): Promise<Block> {
+    const privateStore = this.#target.store
+    const plainStore = this.#deps.store.readable
+    const { signal } = this.#parts
+
+    const store = privateStore.has(cid) ? privateStore : plainStore
+    const stored = await store.get(cid, { signal }).catch(missingBlock)
+    if (stored) return stored
+
+    return await this.copy([cid]).then(() => privateStore.get(cid, { signal }))
   }
 
   /** Returns the blocks that the private store lacks, and leases the others. */

@@ -128,17 +128,16 @@ export class ObjectFolders implements AsyncDisposable {
       const privateFolder = folders.private.all().find((folder) => folder.id === id)
       if (privateFolder?.access !== 'write') return true
     } else {
+      // If the folder is being made private, the conversion decides. Otherwise the answer is undefined.
       const isNeeded = await folders.conversions.needsStaged(id, name, { signal })
       if (isNeeded !== undefined) return isNeeded
     }
 
     try {
-      // If a private folder has the same name, the plain one must be opened by its ID.
-      const isNameTaken = name !== undefined && folders.get(name)?.isPrivate
-      const nameOrId = isNameTaken ? typedIdOf(id) : (name ?? id)
-      const folder = await folders.attach(nameOrId, signal)
-      if (folder.ids.includes(id)) this.#noteStaged(folder)
-      return folder.ids.includes(id)
+      const folder = await folders.attach(this.#nameToOpen(id, name), signal)
+      const isSameFolder = folder.ids.includes(id)
+      if (isSameFolder) this.#noteStaged(folder)
+      return isSameFolder
     } catch (error) {
       // A private folder of the same name prevents opening this one, so another member has to settle its commits.
       if (codeOf(error) === 'FOLDER_EXISTS') return true
@@ -150,6 +149,12 @@ export class ObjectFolders implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.abort(new Error('this peer is stopping'))
     for (const folder of this.#deps.folders.all()) await this.#committers.get(folder)?.idle()
+  }
+
+  /** A private folder is opened by its ID. So is a plain one whose name a private folder has taken. */
+  #nameToOpen(id: string, name: string | undefined): string {
+    if (name === undefined) return id
+    return this.#deps.folders.get(name)?.isPrivate ? typedIdOf(id) : name
   }
 
   #noteStaged(folder: OpenFolder): void {

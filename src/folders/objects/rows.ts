@@ -97,23 +97,32 @@ export async function putsFor(
   }
 
   const name = names.at(-1)!
-  const [first, ...conflicting] = filesIn(name, row)
-  const stored = item?.type === 'file' && first ? { ...item, mode: modeAfter(first.item) } : item
-  const put: Put = { names, item: stored, before: first ? tagOf(first) : null }
+  const [current, ...conflicting] = filesIn(name, row)
+  const put = putReplacing(current, names, item)
   if (item) return [put]
+
+  // The rest handles a deletion.
   if (conflicting.length === 0) return objectIn(name, row) ? [put] : []
 
   // Move conflict copies to their own rows first, or one would take over the name and the object would still exist.
   const conflictingTags = new Set(conflicting.map(tagOf))
   const related = await nodes.related.shown(directory!, [name])
   const copies = related.filter((shown) => conflictingTags.has(tagOf(shown)))
-  const moves = copies.map((copy) => ({
-    names: [...names.slice(0, -1), copy.name],
-    item: copy.item,
-    before: tagOf(copy),
-    copyOfMs: copy.entries[0]!.atMs,
-  }))
+  const moves = copies.map((copy) => putOfCopy(names.slice(0, -1), copy))
   return [...moves, put]
+}
+
+/** The put that replaces or deletes the file at `names`. A new file's permissions follow from those of the old one. */
+function putReplacing(current: Shown | undefined, names: readonly string[], item: StoredItem | undefined): Put {
+  if (!current) return { names, item, before: null }
+
+  const stored = item?.type === 'file' ? { ...item, mode: modeAfter(current.item) } : item
+  return { names, item: stored, before: tagOf(current) }
+}
+
+/** The put that stores a conflict copy under the name by which it is shown. */
+function putOfCopy(parentNames: readonly string[], copy: Shown): Put {
+  return { names: [...parentNames, copy.name], item: copy.item, before: tagOf(copy), copyOfMs: copy.entries[0]!.atMs }
 }
 
 function filesIn(name: string, row: Row | undefined): Shown[] {

@@ -7,6 +7,7 @@ import type { StateDeps } from '../state/deps.ts'
 import { offlineLimits } from './limits.ts'
 
 type Store = StateDeps['store']
+type RootEdit = { name: string; root: CID | undefined; metadataOnly: boolean }
 
 const prefixOf = (id: string): string => `folder-offline/${id}/`
 
@@ -60,14 +61,28 @@ export class OfflineRoots {
     }
     await writer.flush()
 
-    const changed = [...roots].filter(([name, cid]) => `${pins.kept(this.#prefix + name)}` !== `${cid}`)
-    const edits = changed.map(([name, root]) => ({ name: this.#prefix + name, root, metadataOnly: name === 'state' }))
+    const edits = this.#editsFor(roots)
     if (edits.length > 0) await pins.change({ edits, reason: { kind: 'cache' } })
     this.#changedLists.clear()
+  }
+
+  /** The edits for those roots that differ from the stored ones. An undefined root is released. */
+  #editsFor(roots: ReadonlyMap<string, CID | undefined>): RootEdit[] {
+    const edits: RootEdit[] = []
+    for (const [shortName, root] of roots) {
+      const name = this.#prefix + shortName
+      const isUnchanged = this.#store.pins.kept(name)?.toString() === root?.toString()
+      if (!isUnchanged) edits.push({ name, root, metadataOnly: shortName === 'state' })
+    }
+    return edits
   }
 }
 
 /** Hashes a path to the index of its list. */
-const listIndexOf = (path: string): number =>
-  Buffer.from(path).reduce((sum, byte) => (sum * 31 + byte) % offlineLimits.lists, 0)
+function listIndexOf(path: string): number {
+  let index = 0
+  for (const byte of Buffer.from(path)) index = (index * 31 + byte) % offlineLimits.lists
+  return index
+}
+
 const cidOf = (text: string): CID => CID.decode(Buffer.from(text, 'base64'))

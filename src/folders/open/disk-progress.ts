@@ -11,12 +11,9 @@ import { isMarker } from '../objects/markers.ts'
 import type { StateRoots } from '../state/roots.ts'
 import type { Changes, ChangesOptions, Wanted } from '../types.ts'
 
-/**
- * Of the `roots`, `state` is the current state, `done` the last one fully written, and `next` the one being written.
- */
-
 interface Deps {
   nodes: Nodes
+  /** Its `state` is the current state, `done` the last one fully written, and `next` the one being written. */
   roots: StateRoots
   breaks: Breaks
   topOf: (state: CID) => Promise<State['top']>
@@ -40,7 +37,11 @@ export class DiskProgress {
 
   constructor(deps: Deps) {
     this.#deps = deps
-    this.#needsFullComparison = deps.roots.done?.toString() !== (deps.roots.state?.toString() ?? '')
+
+    // Without a written state, the disk counts as behind even if the folder has no state either.
+    const { done, state } = deps.roots
+    const isDiskCurrent = done !== undefined && done.toString() === state?.toString()
+    this.#needsFullComparison = !isDiskCurrent
   }
 
   changes({ cid, top }: { cid: CID | undefined; top: State['top'] }, options: ChangesOptions): Changes {

@@ -1,7 +1,9 @@
-// Lets a member that forwards its writes to a bucket (commits/preference.ts) fall behind during a series of commits.
-// Otherwise every member behind a load balancer would merge each head, read each new manifest and publish a head in
-// turn. S3 reads do not depend on that, since they read the register, the record that orders commits. Any other use of
-// the folder ends the lag. While the folder lags, each of its workers runs only once in `periodMs`.
+// Lets a folder fall behind (*lag*) on a member that is forwarding a series of bucket writes to another member
+// (commits/preference.ts). While the folder lags, each of its workers runs only once in `periodMs`.
+//
+// Without this, every member behind a load balancer would merge each head (the announcement of a new state), read each
+// new manifest and publish a head in turn. S3 reads do not need that work, since they read the register, the record
+// that orders commits. Any other use of the folder ends the lag.
 
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -124,6 +126,7 @@ export class Lag implements Disposable {
     }
   }
 
+  /** Prolongs the lag. Among many members (a crowd), the offsets are spread evenly in the order of the peer IDs. */
   #extend(): void {
     const { others, self } = this.#folder
     const rank = others.filter(({ peer }) => peer < self).length

@@ -58,18 +58,29 @@ async function renamedSinceWritten(
   const rows = await rowsAt(nodes, state.top, new Set(paths.flatMap(prefixesOf)))
   const departures = [...rows].flatMap(([path, row]) => unseenDepartures(path, row, written.vector))
   const destinations = await destinationsOf(nodes, state.top, departures)
-  const moved = Map.groupBy(destinations, ([{ path }]) => path)
-
-  // Each selected path follows its own rename, or else that of its nearest renamed ancestor.
-  const renamed: string[] = []
-  for (const path of paths) {
-    const nearest = prefixesOf(path).findLast((prefix) => moved.has(prefix))
-    if (nearest === undefined) continue
-    for (const [, to] of moved.get(nearest)!) renamed.push(to.path + path.slice(nearest.length))
+  const newPathsByOldPath = new Map<string, string[]>()
+  for (const [from, to] of destinations) {
+    const earlier = newPathsByOldPath.get(from.path) ?? []
+    newPathsByOldPath.set(from.path, [...earlier, to.path])
   }
 
-  // Keep one spelling of each path.
-  const spellings = Map.groupBy(renamed, (path) => path.normalize())
+  return oneSpellingEach(paths.flatMap((path) => pathsAfterRenames(path, newPathsByOldPath)))
+}
+
+/**
+ * A path follows its own rename, or else that of its nearest renamed ancestor: if `a` has become `b`, then `a/x` is now
+ * `b/x`. The result is empty if neither was renamed.
+ */
+function pathsAfterRenames(path: string, newPathsByOldPath: ReadonlyMap<string, string[]>): string[] {
+  const renamedPrefix = prefixesOf(path).findLast((prefix) => newPathsByOldPath.has(prefix))
+  if (renamedPrefix === undefined) return []
+
+  const rest = path.slice(renamedPrefix.length)
+  return newPathsByOldPath.get(renamedPrefix)!.map((newPrefix) => newPrefix + rest)
+}
+
+function oneSpellingEach(paths: readonly string[]): string[] {
+  const spellings = Map.groupBy(paths, (path) => path.normalize())
   return Array.from(spellings.values(), ([first]) => first!)
 }
 

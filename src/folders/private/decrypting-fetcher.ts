@@ -71,11 +71,13 @@ export class DecryptingFetcher implements Fetcher {
   }
 }
 
+/** A pending request for one plaintext block. */
 interface Wanted {
   cid: CID
-  /** Further sealed names to try if the current one does not decrypt to this block. */
-  others: CID[]
-  fail: ((error: unknown) => void)[]
+  /** The sealed names that have not been requested yet. The next is tried if one does not decrypt to this block. */
+  untriedNames: CID[]
+  /** One callback for each caller that waits for the block. */
+  onFailure: ((error: unknown) => void)[]
 }
 
 class DecryptingSession implements FetchSession {
@@ -153,8 +155,11 @@ class DecryptingSession implements FetchSession {
     const here = await readLocalBlock({ store: this.#store, writer: this.#writer }, cid, signal, { isKept })
     if (here) return await work(here)
 
+    // `promise` settles when `work` has finished with the block, or when the request fails.
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const onLacking = skipsLacking ? (): void => reject(unavailable(cid)) : undefined
+
+    // The block may still arrive after this call was aborted. `work` must not run then.
     let isOver = false
     const begin = (block: Block): void => {
       if (isOver) return
@@ -196,11 +201,11 @@ class DecryptingSession implements FetchSession {
     this.#arrivals.add(cid, listener, how)
     const existing = this.#byPlainHash.get(keyOfBlock(cid))
     if (existing) {
-      existing.fail.push(fail)
+      existing.onFailure.push(fail)
       return
     }
 
-    const wanted = { cid, others: [], fail: [fail] }
+    const wanted = { cid, untriedNames: [], onFailure: [fail] }
     this.#byPlainHash.set(keyOfBlock(cid), wanted)
 
     const { refusal } = this.#permission
@@ -215,7 +220,9 @@ class DecryptingSession implements FetchSession {
 
   /** Looks up the sealed names of wanted blocks in batches, since requests come in bursts. */
   async #nameAll(): Promise<void> {
+    // Let the rest of the current burst join the first batch.
     await Promise.resolve()
+
     while (this.#unnamed.length > 0 && !this.#isClosed) {
       const batch = this.#unnamed
       this.#unnamed = []
@@ -239,23 +246,26 @@ class DecryptingSession implements FetchSession {
     const absent = new Set(probed?.absent)
     if (this.#isClosed) return
 
-    const local: Wanted[] = []
+    // If this machine holds the ciphertext itself, it need not ask the network.
+    const heldHere: Wanted[] = []
     for (const [at, wanted] of batch.entries()) {
-      wanted.others = names[at]!.toSorted((a, b) => Number(absent.has(a)) - Number(absent.has(b)))
-      if (wanted.others[0] && held.has(wanted.others[0])) local.push(wanted)
+      wanted.untriedNames = withAbsentLast(names[at]!, absent)
+      const [firstName] = wanted.untriedNames
+      if (firstName && held.has(firstName)) heldHere.push(wanted)
       else this.#requestNextName(wanted, unavailable)
     }
 
-    await eachOf(local, privateLimits.blocksAtOnce, async (wanted) => {
-      const sealed = await held.get(wanted.others[0]!, options).catch(missingBlock)
+    await eachOf(heldHere, privateLimits.blocksAtOnce, async (wanted) => {
+      const sealed = await held.get(wanted.untriedNames[0]!, options).catch(missingBlock)
       if (this.#isClosed) return
       const isDelivered = sealed !== undefined && (await this.#deliver(wanted, sealed))
       if (!isDelivered) this.#requestNextName(wanted, unavailable)
     })
   }
 
+  /** Asks the network for the next sealed name. If none is left, the request fails with `errorOf`. */
   #requestNextName(wanted: Wanted, errorOf: (cid: CID) => Error): void {
-    const name = wanted.others.shift()
+    const name = wanted.untriedNames.shift()
     if (!name) {
       this.#giveUp(wanted, errorOf(wanted.cid))
       return
@@ -278,6 +288,7 @@ class DecryptingSession implements FetchSession {
     }
   }
 
+  /** Decrypts a block, stores it if it is to be kept, and passes it to the callers. False if decryption fails. */
   async #deliver({ cid }: Wanted, sealed: Block): Promise<boolean> {
     const block = this.#deps.sealing.open(sealed, cid, this.#writer)
     if (!block) return false
@@ -294,8 +305,12 @@ class DecryptingSession implements FetchSession {
 
     this.#byPlainHash.delete(keyOfBlock(wanted.cid))
     this.#arrivals.lacking(wanted.cid)
-    for (const fail of wanted.fail) fail(error)
+    for (const fail of wanted.onFailure) fail(error)
   }
+}
+
+function withAbsentLast(names: readonly CID[], absent: ReadonlySet<CID>): CID[] {
+  return [...names.filter((name) => !absent.has(name)), ...names.filter((name) => absent.has(name))]
 }
 
 function unavailable(cid: CID): Error {

@@ -64,21 +64,10 @@ export function formatKitKey({ secret, id, addresses }: KitKey): string {
 
 /** As lenient as `parseRecoveryKey`. Throws RECOVERY_KEY_INVALID. */
 export function parseKitKey(typed: string): KitKey {
-  const invalid = (why: string): FoldersError => new FoldersError('RECOVERY_KEY_INVALID', why)
-  const compact = compactOf(typed, charactersMax)
-  const [, beforeDot, afterDot = ''] = keyPattern.exec(compact.replace(restOfPage, '')) ?? []
-  if (compact.includes('potluckkey') && beforeDot === undefined)
-    throw invalid(`this is the recovery key of one folder; ${recoveryAdvice.useFolderKey}`)
-  if (beforeDot === undefined)
-    throw invalid(`this is not the key of a kit: such a key starts with '${prefix}', and ${recoveryAdvice.printKitKey}`)
-
-  // The first part has a fixed length, so the dot may be left out.
-  const hasDot = afterDot !== ''
-  const secretPart = hasDot ? beforeDot : beforeDot.slice(0, firstCharacters)
-  const addressPart = hasDot ? afterDot : beforeDot.slice(firstCharacters)
-
+  const { secretPart, addressPart } = splitKey(typed)
   const body = bodyOf(secretPart)
   const addressBytes = addressPart === '' ? new Uint8Array(0) : bodyOf(addressPart)
+
   if (body?.byteLength !== secretBytes + kitIdBytes)
     throw invalid(
       'this key is mistyped or incomplete before its dot; that part has seven groups of eight characters after its prefix',
@@ -90,6 +79,26 @@ export function parseKitKey(typed: string): KitKey {
 
   const id = base32.baseEncode(body.subarray(secretBytes))
   return { secret: body.slice(0, secretBytes), id, addresses: addressesIn(addressBytes) }
+}
+
+/** Finds the key in the typed text, and returns its two parts without checking them. */
+function splitKey(typed: string): { secretPart: string; addressPart: string } {
+  const compact = compactOf(typed, charactersMax)
+  const [, beforeDot, afterDot = ''] = keyPattern.exec(compact.replace(restOfPage, '')) ?? []
+
+  if (beforeDot === undefined) {
+    if (compact.includes('potluckkey'))
+      throw invalid(`this is the recovery key of one folder; ${recoveryAdvice.useFolderKey}`)
+    throw invalid(`this is not the key of a kit: such a key starts with '${prefix}', and ${recoveryAdvice.printKitKey}`)
+  }
+  if (afterDot !== '') return { secretPart: beforeDot, addressPart: afterDot }
+
+  // The first part has a fixed length, so the dot may be left out.
+  return { secretPart: beforeDot.slice(0, firstCharacters), addressPart: beforeDot.slice(firstCharacters) }
+}
+
+function invalid(why: string): FoldersError {
+  return new FoldersError('RECOVERY_KEY_INVALID', why)
 }
 
 /** Each address follows a byte with its length. A length of 0 starts the padding. */

@@ -55,7 +55,7 @@ export class PrivateRecords extends FolderRecords {
   }
 
   override async heads(id: string, options: HeadsOptions = {}): Promise<Concluded<Head[]>> {
-    const { self, log } = this.#deps
+    const { self } = this.#deps
     // Copy the known heads first. Otherwise a newer head that arrives while the list is read would make the listed one
     // look like a rollback.
     const newestBefore = new Map(this.#newest)
@@ -63,18 +63,26 @@ export class PrivateRecords extends FolderRecords {
     const listed = new Map(acceptPartial(read).map((head) => [head.peer, head]))
     for (const head of listed.values()) await this.#remember(head)
 
-    const isSetBack = (peer: PeerId): boolean => sequenceOf(listed.get(peer)) < sequenceOf(newestBefore.get(peer))
-    const ownHead = this.#newest.get(self)
-    if (ownHead && isSetBack(self) && this.#isReaderOrAuthor(self)) await this.publishHead(id, ownHead, options)
-    const heads = [...this.#newest.values()].filter(({ peer }) => this.#isReaderOrAuthor(peer))
+    // A machine's head is rolled back if the list lacks it, or has an older one than this machine has seen before.
+    const isRolledBack = (peer: PeerId): boolean => sequenceOf(listed.get(peer)) < sequenceOf(newestBefore.get(peer))
 
+    // This machine repairs the rollback of its own head, and reports those of the others.
+    const ownHead = this.#newest.get(self)
+    if (ownHead && isRolledBack(self) && this.#isReaderOrAuthor(self)) await this.publishHead(id, ownHead, options)
+
+    const heads = [...this.#newest.values()].filter(({ peer }) => this.#isReaderOrAuthor(peer))
     // A head that is out of reach is no evidence of a rollback.
     if (read instanceof Inconclusive) return mapRead(read, () => heads.map((head) => this.#authorized(head)))
+
     return heads.map((head) => {
-      if (head.peer === self || !isSetBack(head.peer)) return this.#authorized(head)
-      log.warn(`in a private folder, ${head.machine}: ${rollbackText}`)
-      return { ...this.#authorized(head), trouble: rollbackText }
+      const needsReport = head.peer !== self && isRolledBack(head.peer)
+      return needsReport ? this.#reportRollback(head) : this.#authorized(head)
     })
+  }
+
+  #reportRollback(head: Head): Head {
+    this.#deps.log.warn(`in a private folder, ${head.machine}: ${rollbackText}`)
+    return { ...this.#authorized(head), trouble: rollbackText }
   }
 
   override onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
@@ -155,7 +163,8 @@ export class PrivateRecords extends FolderRecords {
   /** Sets `grouped` to null unless the head's machine may write, so that nobody merges its state. */
   #authorized(head: Head): Head {
     const isAuthor = isAuthorIn(this.#deps.ledger.state, this.#id, head.peer)
-    return { ...head, grouped: (isAuthor && head.grouped) || null }
+    if (!isAuthor) return { ...head, grouped: null }
+    return { ...head, grouped: head.grouped ?? null }
   }
 
   async #remember(head: Head): Promise<void> {
@@ -167,24 +176,37 @@ export class PrivateRecords extends FolderRecords {
 
 const sequenceOf = (head: Head | undefined): number => head?.sequence ?? 0
 
+/** The values of a record that readers of the folder have written, decrypted. Undecryptable ones are left out. */
+function decryptSiblings({ keys, ledger }: PrivateRecordsDeps, id: string, found: Found): Found['siblings'] {
+  const siblings: Found['siblings'][number][] = []
+  for (const sibling of found.siblings) {
+    // Accept former readers too, so that a revoked writer's definition stays valid. Heads are authorized separately.
+    if (!ledger.state.folders.get(id)?.readers.has(sibling.author)) continue
+
+    const isRemoval = !sibling.value
+    const value = sibling.value && keys.open(id, sibling.value)
+    if (isRemoval || value) siblings.push({ ...sibling, value })
+  }
+  return siblings
+}
+
 /** A view of the vault's records that shows only this folder, and encrypts and decrypts values transparently. */
 function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; name: string }): RecordAccess {
-  const { records, keys, ledger } = deps
+  const { records, keys } = deps
+
+  // Callers know the folder's definition by its name, but the vault has it under the folder's ID.
   const keyByName = `folder/${name}`
   const keyById = `folder/${id}`
   const keyOf = (key: string): string => (key.startsWith('folder/') ? keyById : key)
+
   // Listing the definitions or removals of all folders lists only those of this one.
-  const prefixOf = (prefix: string): string => (/^folder(-ended)?\/$/.test(prefix) ? prefix + id : prefix)
+  const prefixOf = (prefix: string): string => {
+    const listsAllFolders = prefix === 'folder/' || prefix === 'folder-ended/'
+    return listsAllFolders ? prefix + id : prefix
+  }
 
   const decrypt = <T extends Found>(found: T): T => {
-    const siblings = found.siblings.flatMap((sibling) => {
-      // Accept former readers too, so that a revoked writer's definition stays valid. Heads are authorized separately.
-      if (!ledger.state.folders.get(id)?.readers.has(sibling.author)) return []
-      const value = sibling.value && keys.open(id, sibling.value)
-      const isUndecryptable = sibling.value && !value
-      return isUndecryptable ? [] : [{ ...sibling, value }]
-    })
-
+    const siblings = decryptSiblings(deps, id, found)
     return { ...found, key: found.key === keyById ? keyByName : found.key, siblings, winner: undefined }
   }
 

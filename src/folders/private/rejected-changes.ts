@@ -55,18 +55,33 @@ export class RejectedChanges implements Worker {
     if (heads.length === 0 || heads.some(({ root }) => root.equals(cid))) return false
 
     const accepted = await Promise.all(heads.map(({ root }) => readState(shared.reader, root, { signal })))
-    // A state's `vector` counts the writes that it has from each writer ID.
-    const rejected = [...state.vector].filter(([writer, count]) =>
-      accepted.every(({ vector }) => (vector.get(writer) ?? 0) < count),
-    )
 
-    // A purge adds no write. So if an accepted state has the same writes but another CID, treat the difference as a
-    // rejected purge.
-    const hasSameWrites = (other: State): boolean =>
-      other.forgottenMs === state.forgottenMs && includes(other, state) && includes(state, other)
-    if (rejected.length === 0) return accepted.some(hasSameWrites)
-    if (!rejected.some(([writer]) => isDiskWriter(options, writer))) return true
+    const unacceptedWriters = writersAheadOf(accepted, state)
+    if (unacceptedWriters.length === 0) {
+      // A purge adds no write. So if an accepted state has the same writes but another CID, treat the difference as a
+      // rejected purge.
+      return accepted.some((other) => hasSameWrites(other, state))
+    }
+
+    const hasOwnChanges = unacceptedWriters.some((writer) => isDiskWriter(options, writer))
+    if (!hasOwnChanges) return true
+
     // This machine's own changes may exist nowhere else, so reset the state only once they are all in its directory.
-    return options.path !== undefined && !options.only && shared.done === shared.root
+    const hasWholeDirectory = options.path !== undefined && !options.only
+    return hasWholeDirectory && shared.done === shared.root
   }
+}
+
+/** The writer IDs of which `state` has more writes than any accepted state. A `vector` counts the writes of each ID. */
+function writersAheadOf(accepted: readonly State[], state: State): string[] {
+  const writers: string[] = []
+  for (const [writer, count] of state.vector) {
+    const isAccepted = accepted.some(({ vector }) => (vector.get(writer) ?? 0) >= count)
+    if (!isAccepted) writers.push(writer)
+  }
+  return writers
+}
+
+function hasSameWrites(a: State, b: State): boolean {
+  return a.forgottenMs === b.forgottenMs && includes(a, b) && includes(b, a)
 }

@@ -26,6 +26,20 @@ export interface UngroupedDeps {
   folders: PrivateFolders
 }
 
+/** The encrypted announcement of a machine's state. */
+type SealedHead = { peer: PeerId; sealed: Uint8Array }
+
+/** True if one of the heads names the state that this machine has stored. */
+function isStateNamed({ id, store, sealing }: PrivateFolder, heads: readonly SealedHead[]): boolean {
+  const state = keptState(store.pins, id)
+  if (!state) return false
+
+  return heads.some(({ peer, sealed }) => {
+    const bytes = sealing.openBytes(sealed)
+    return bytes && decodeHead(peer, bytes).grouped?.equals(state)
+  })
+}
+
 export class Ungrouped {
   readonly #deps: UngroupedDeps
   readonly #id: string
@@ -38,7 +52,7 @@ export class Ungrouped {
   /** The blocks that have been sent, by their plaintext CIDs. */
   readonly #sent: BlockIndex
 
-  constructor(deps: UngroupedDeps, id: string, heads: readonly { peer: PeerId; sealed: Uint8Array }[]) {
+  constructor(deps: UngroupedDeps, id: string, heads: readonly SealedHead[]) {
     const { folders, ledger, votes } = deps
     this.#deps = deps
     this.#id = id
@@ -48,12 +62,7 @@ export class Ungrouped {
     this.#register = registerIn({ isAuthor }, votes.readVoted(registerPrefix + id))
 
     const writableFolder = folders.all().find((folder) => folder.id === id && folder.access === 'write')
-    const state = writableFolder && keptState(writableFolder.store.pins, id)
-    const isNamed = heads.some(({ peer, sealed }) => {
-      const bytes = state && writableFolder.sealing.openBytes(sealed)
-      return bytes && decodeHead(peer, bytes).grouped?.equals(state)
-    })
-    this.#writableFolder = isNamed ? undefined : writableFolder
+    if (writableFolder && !isStateNamed(writableFolder, heads)) this.#writableFolder = writableFolder
   }
 
   /** The manifests of the commits that are staged here. Like a group's manifest, each lists sealed blocks. */

@@ -313,9 +313,11 @@ export class FolderRecords {
     if (found === 'unreached') return undefined
     if (found?.ids.includes(id) || found?.rivals.some((rival) => rival.id === id)) return false
 
+    // The folder may still have the ID under a new name.
     const renamed = await this.renamed(id, options)
-    if (typeof renamed === 'object' && renamed.name !== name) return await this.lacksId(renamed.name, id, options)
-    return renamed === 'unreached' ? undefined : true
+    if (renamed === 'unreached') return undefined
+    if (renamed && renamed.name !== name) return await this.lacksId(renamed.name, id, options)
+    return true
   }
 
   /** The latest head of each machine that has the folder open. */
@@ -421,10 +423,10 @@ export class FolderRecords {
 
   async #groupedStates(id: string, options: Abortable): Promise<Concluded<string[]>> {
     return mapRead(await this.#listDecoded(prefixOfSet(id), options, pinOf), (pins) => {
-      const kept = pins
-        .filter((pin) => pin.pinRequests.length)
-        .sort((a, b) => (a.label?.atMs ?? 0) - (b.label?.atMs ?? 0))
-      return kept.flatMap((pin) => pin.group?.subject ?? []).filter(isCid)
+      const wanted = pins.filter((pin) => pin.pinRequests.length > 0)
+      const oldestFirst = wanted.sort((a, b) => (a.label?.atMs ?? 0) - (b.label?.atMs ?? 0))
+      // A group's `subject` is the state for which it was made.
+      return oldestFirst.flatMap((pin) => pin.group?.subject ?? []).filter(isCid)
     })
   }
 

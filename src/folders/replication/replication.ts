@@ -137,22 +137,29 @@ export class FolderReplication implements AsyncDisposable {
    * True if other machines have proven copies of every write in a state, so that this machine may drop its own copy.
    */
   async isSafe(state: State): Promise<boolean> {
-    const { store, clock } = this.#deps
+    const { store } = this.#deps
     if (this.#legacy.areNeeded && (await hasWholeCopies(this.#folder, this.#deps, state))) return true
 
     const { covered } = this.set
     const coveredState = covered && (await readState(store, covered).catch(missingBlock))
     if (!coveredState || !includes(coveredState, state)) return false
 
-    const key = covered.toString()
+    return await this.#areGroupsProven(covered.toString())
+  }
+
+  /** Checks the other machines' proofs, or reuses a recent check. `key` identifies the state that the groups cover. */
+  #areGroupsProven(key: string): Promise<boolean> {
+    const { clock, log } = this.#deps
     const atMs = clock.monotonicMs()
-    if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= folderLimits.echoMs) {
-      const isProven = this.set
-        .isProvenElsewhere()
-        .catch((error: unknown) => logged(this.#deps.log, 'confirm a copy before a deletion')(error) ?? false)
-      this.#lastProof = { key, atMs, isProven }
-    }
-    return await this.#lastProof.isProven
+    const last = this.#lastProof
+    if (last?.key === key && atMs - last.atMs < folderLimits.echoMs) return last.isProven
+
+    const isProven = this.set.isProvenElsewhere().catch((error: unknown) => {
+      logged(log, 'confirm a copy before a deletion')(error)
+      return false
+    })
+    this.#lastProof = { key, atMs, isProven }
+    return isProven
   }
 
   /**
@@ -194,20 +201,25 @@ export class FolderReplication implements AsyncDisposable {
 
   async #statusOfState(options: Abortable): Promise<Replication> {
     const wanted = this.#deps.copies()
-    if (!this.#folder.state.cid) {
-      const none = { wanted, copies: 0, copiesWithAway: 0, holders: [], groups: 0 }
-      const isEmpty = this.#folder.others.every(({ root }) => !root)
-      return isEmpty
-        ? { ...none, state: 'safe' }
-        : { ...none, state: 'unknown', why: 'its file list has not arrived on this machine' }
-    }
+    if (!this.#folder.state.cid) return this.#statusWithoutState(wanted)
 
     await this.set.load(options)
     const legacy = this.#legacy.areCounted ? await legacyStatus(this.#folder, this.#deps, options) : undefined
     if (legacy && !this.set.isActive) return legacy
+
+    // While both kinds of copies count, report the kind that has more. Lost files are always reported.
     const grouped = await this.set.status(options)
     const isLegacyAhead = legacy && !grouped.lost && legacy.copiesWithAway > grouped.copiesWithAway
     return isLegacyAhead ? legacy : grouped
+  }
+
+  /** A folder without a state here is empty, and so safe, unless another machine has announced a state. */
+  #statusWithoutState(wanted: number): Replication {
+    const none = { wanted, copies: 0, copiesWithAway: 0, holders: [], groups: 0 }
+    const isEmpty = this.#folder.others.every(({ root }) => !root)
+    if (isEmpty) return { ...none, state: 'safe' }
+
+    return { ...none, state: 'unknown', why: 'its file list has not arrived on this machine' }
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -57,35 +57,61 @@ export function belongsTo(extent: Extent, version: Version | undefined): boolean
 /** The current extent of a mass change. It comes from the history, so restoring some files does not change it. */
 export async function extentOf(nodes: Nodes, snapshot: MassSnapshot, top: Directory | undefined): Promise<Extent> {
   const first = firstExtent(snapshot)
-  const losses: Version[] = []
-  const undos = new Set<string>()
-  const isLater = ({ latestMs }: Summary): boolean => latestMs > first.endMs
+  const later = new LaterChanges(nodes, snapshot.atMs, first.endMs)
+  await later.collectBelow(top)
 
-  // Gathers the files of the snapshot that were lost after it was noticed, and the restores made since then.
-  const collect = (row: Row): void => {
-    const lost = row.past.filter(({ atMs, untilMs }) => atMs < snapshot.atMs && untilMs > first.endMs)
-    losses.push(...lost.filter((version) => !isReturn(row, successorOf(row, version))))
+  const { losses, undos } = later
+  const lostAtMs = losses.filter(({ by, untilMs }) => !isUndo({ undos }, by, untilMs)).map(({ untilMs }) => untilMs)
+  return { ...extended(first, lostAtMs), undos }
+}
 
-    for (const entry of [...row.live, ...row.past]) {
-      const isLaterUndo = entry.atMs > first.endMs && isRestore(entry.dot) && isReturn(row, entry)
-      if (isLaterUndo) undos.add(keyOfWrite(entry.dot, entry.atMs))
-    }
+/** Collects from a folder's history what has happened since a mass change was noticed. */
+class LaterChanges {
+  /** The snapshot's files that were lost since then. */
+  readonly losses: Version[] = []
+  /** The restores that have brought earlier content back since then; see `Extent.undos`. */
+  readonly undos = new Set<string>()
+  readonly #nodes: Nodes
+  readonly #snapshotMs: number
+  readonly #noticedMs: number
+
+  constructor(nodes: Nodes, snapshotMs: number, noticedMs: number) {
+    this.#nodes = nodes
+    this.#snapshotMs = snapshotMs
+    this.#noticedMs = noticedMs
   }
 
-  const visit = async (directory: Directory | undefined): Promise<void> => {
-    // Skip directories without earlier versions (`oldestMs`) or without changes since then.
-    if (!directory || directory.oldestMs === undefined || !isLater(directory)) return
-    for await (const rows of nodes.groupsWhere(directory.names, isLater)) {
+  async collectBelow(directory: Directory | undefined): Promise<void> {
+    const hasLaterChanges = ({ latestMs }: Summary): boolean => latestMs > this.#noticedMs
+    // A directory without `oldestMs` has no earlier versions.
+    if (!directory || directory.oldestMs === undefined || !hasLaterChanges(directory)) return
+
+    for await (const rows of this.#nodes.groupsWhere(directory.names, hasLaterChanges)) {
       for (const [, row] of rows) {
-        collect(row)
-        await visit(row.below)
+        this.#collectLosses(row)
+        this.#collectUndos(row)
+        await this.collectBelow(row.below)
       }
     }
   }
-  await visit(top)
 
-  const lostAtMs = losses.filter(({ by, untilMs }) => !isUndo({ undos }, by, untilMs)).map(({ untilMs }) => untilMs)
-  return { ...extended(first, lostAtMs), undos }
+  #collectLosses(row: Row): void {
+    for (const version of row.past) {
+      const wasInSnapshot = version.atMs < this.#snapshotMs
+      const hasEndedLater = version.untilMs > this.#noticedMs
+      if (!wasInSnapshot || !hasEndedLater) continue
+
+      // Replacing a file with its own earlier content is no loss.
+      if (!isReturn(row, successorOf(row, version))) this.losses.push(version)
+    }
+  }
+
+  #collectUndos(row: Row): void {
+    for (const entry of [...row.live, ...row.past]) {
+      const isLaterUndo = entry.atMs > this.#noticedMs && isRestore(entry.dot) && isReturn(row, entry)
+      if (isLaterUndo) this.undos.add(keyOfWrite(entry.dot, entry.atMs))
+    }
+  }
 }
 
 /** True if the entry brings back content that the file had before. */

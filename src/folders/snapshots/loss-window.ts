@@ -54,19 +54,24 @@ export class LossWindow {
    * change. If a few losses came long before the rest, they count as ordinary edits, and a later checkpoint is chosen.
    */
   get start(): Checkpoint | undefined {
-    const all = this.checkpoints
     const lostCounts = this.#lostCounts
     const mostLost = Math.max(...lostCounts)
-    const pauses = all.map((_, at) => this.#pauseBefore(at))
 
-    const isStart = (checkpoint: Checkpoint, at: number): boolean => {
-      // A checkpoint after a pause much longer than all later ones may have a few losses less than the maximum.
-      const longestLaterMs = Math.max(...pauses.slice(at + 1))
-      const isApart = pauses[at]! > Math.max(massLimits.pauseMs, 4 * longestLaterMs)
-      const leastLost = isApart ? mostLost - Math.max(2, mostLost / 10) : mostLost
-      return lostCounts[at]! >= Math.max(leastLost, massThreshold(filesIn(checkpoint)))
-    }
-    return all.findLast(isStart)
+    return this.checkpoints.findLast((checkpoint, at) => {
+      // A checkpoint after a long pause may have lost a few files less than the maximum: two, or a tenth.
+      const toleratedCount = this.#followsLongPause(at) ? Math.max(2, mostLost / 10) : 0
+      const lostCount = lostCounts[at]!
+      return lostCount >= mostLost - toleratedCount && lostCount >= massThreshold(filesIn(checkpoint))
+    })
+  }
+
+  /** True if the pause before a checkpoint is much longer than every pause after it. */
+  #followsLongPause(at: number): boolean {
+    let longestLaterMs = 0
+    for (let later = at + 1; later < this.checkpoints.length; later++)
+      longestLaterMs = Math.max(longestLaterMs, this.#pauseBefore(later))
+
+    return this.#pauseBefore(at) > Math.max(massLimits.pauseMs, 4 * longestLaterMs)
   }
 
   /** True while several files are being lost, which may become a mass change. */
@@ -95,28 +100,28 @@ export class LossWindow {
   #thin(): void {
     const all = this.checkpoints
 
-    // The cost of merging a checkpoint into its predecessor. The merged one may span at most a quarter of the window.
-    const weightOf = (at: number): number => {
-      const before = all[at - 1]!
-      const checkpoint = all[at]!
-      if (checkpoint.lastMs - before.firstMs > massLimits.windowMs / 4) return Number.POSITIVE_INFINITY
-
-      const addedFiles = Math.max(0, filesIn(checkpoint) - filesIn(before))
-      return this.#pauseBefore(at) + massLimits.checkpointMs * addedFiles
-    }
-
-    // The first and the last checkpoint are not candidates.
-    const weights = all.slice(1, -1).map((_, at) => weightOf(at + 1))
-    const lightest = Math.min(...weights)
-    if (!Number.isFinite(lightest)) {
+    // The first and the last checkpoint are not candidates, so `costs[0]` belongs to `all[1]`.
+    const costs = all.slice(1, -1).map((_, at) => this.#costOfMerging(at + 1))
+    const lowestCost = Math.min(...costs)
+    if (!Number.isFinite(lowestCost)) {
       // No merge is allowed, so drop the oldest checkpoint.
       all.shift()
       return
     }
 
-    const at = weights.indexOf(lightest) + 1
+    const at = costs.indexOf(lowestCost) + 1
     const [dropped] = all.splice(at, 1)
     extend(all[at - 1]!, dropped!)
+  }
+
+  /** The cost of merging a checkpoint into its predecessor. The merged one may span at most a quarter of the window. */
+  #costOfMerging(at: number): number {
+    const before = this.checkpoints[at - 1]!
+    const checkpoint = this.checkpoints[at]!
+    if (checkpoint.lastMs - before.firstMs > massLimits.windowMs / 4) return Number.POSITIVE_INFINITY
+
+    const addedFiles = Math.max(0, filesIn(checkpoint) - filesIn(before))
+    return this.#pauseBefore(at) + massLimits.checkpointMs * addedFiles
   }
 }
 

@@ -81,6 +81,7 @@ export class Headroom {
     exactBytes = async (): Promise<number> => mostBytes,
   ): Promise<Disposable> {
     let bytes = mostBytes
+    // A recent measurement is good enough only for a claim that is well below it.
     const isFresh = this.#clock.monotonicMs() - this.#estimate.atMs < times.spaceKnownMs
     if (!isFresh || bytes > this.#spareBytes / 2) await this.#measureSpace()
 
@@ -98,6 +99,10 @@ export class Headroom {
       throw diskFull(await this.space())
     }
 
+    return this.#grant(bytes)
+  }
+
+  #grant(bytes: number): Disposable {
     this.#estimate.spareBytes -= bytes
     this.#claimedBytes += bytes
     const pending = this.#pendingWrites.add(bytes)

@@ -50,7 +50,8 @@ export async function historyOfFolder({ state: shared }: Source, options: Aborta
   const files: FileHistory[] = []
   for (const [path, row] of rows) {
     options.signal?.throwIfAborted()
-    if (row.past.every((version) => contentOf(version).every((key) => countedContents.has(key)))) continue
+    const hasOnlyCountedContent = row.past.flatMap(contentOf).every((key) => countedContents.has(key))
+    if (hasOnlyCountedContent) continue
 
     const versions = await versionsOf(reader, row, countedContents, options)
     files.push({ path, bytes: versions.reduce((sum, { bytes }) => sum + bytes, 0), versions })
@@ -88,6 +89,7 @@ export function overBudget({ bytes, files }: HistorySize, budgetBytes: number): 
   return keysToDrop
 }
 
+/** A list with the key of a file's content. It is empty for a link or a directory. */
 const contentOf = ({ item }: Entry): string[] => (item.type === 'file' ? [keyOfBlock(item.cid)] : [])
 
 /** The rows in which anything has happened since a time. */
@@ -121,26 +123,35 @@ async function versionsOf(
   options: Abortable,
 ): Promise<FileHistory['versions']> {
   const seenLeaves = new Set<string>()
-  const newBytes = async ({ item }: Entry): Promise<number> => {
-    if (item.type !== 'file') return 0
-    const whole = [{ cid: item.cid, length: item.sizeBytes }]
-    const leaves = item.cid.code === codecs.raw ? whole : leavesOf(reader, item.cid, { ...options, skipRaw: true })
-
-    let bytes = 0
-    for await (const { cid, length } of leaves) {
-      if (addNew(seenLeaves, keyOfBlock(cid))) bytes += length
-    }
-    return bytes
-  }
 
   // Mark the leaves of the current content as seen, so that versions are not charged for them.
-  for (const entry of live) await newBytes(entry)
+  for (const entry of live) await countUnseenBytes(reader, entry, seenLeaves, options)
 
   const versions: FileHistory['versions'] = []
   for (const version of past) {
-    const isNew = contentOf(version).some((key) => addNew(countedContents, key))
-    const bytes = isNew ? await newBytes(version) : 0
+    const [content] = contentOf(version)
+    const isNewContent = content !== undefined && addNew(countedContents, content)
+    const bytes = isNewContent ? await countUnseenBytes(reader, version, seenLeaves, options) : 0
     versions.push({ key: keyOfDot(version.dot), bytes })
   }
   return versions
+}
+
+/** The size of a file's leaves (its blocks of data) that are not in `seenLeaves`. It adds them to that set. */
+async function countUnseenBytes(
+  reader: BlockReader,
+  { item }: Entry,
+  seenLeaves: Set<string>,
+  options: Abortable,
+): Promise<number> {
+  if (item.type !== 'file') return 0
+
+  const whole = [{ cid: item.cid, length: item.sizeBytes }]
+  const leaves = item.cid.code === codecs.raw ? whole : leavesOf(reader, item.cid, { ...options, skipRaw: true })
+
+  let bytes = 0
+  for await (const { cid, length } of leaves) {
+    if (addNew(seenLeaves, keyOfBlock(cid))) bytes += length
+  }
+  return bytes
 }

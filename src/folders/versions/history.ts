@@ -69,9 +69,10 @@ export class FolderHistory {
     using handle = await this.#folders.read(name, signal, { isKnown: async ({ options }) => options.isPaused === true })
     const { nodes, state } = handle.folder.state
     const { now } = pins.pool.locks
+    // Releasing all locks would also end those of a mode that can be lifted, so do it only if the state has none.
     let mayRelease = true
     for await (const lock of stateLocksSince(nodes, undefined, state)) {
-      mayRelease &&= !isReleasableMode(lock)
+      if (isReleasableMode(lock)) mayRelease = false
       if (isInForce(lock, now))
         throw new FoldersError(
           'LOCKED',
@@ -121,20 +122,23 @@ export class FolderHistory {
     let knownMs = Number.NEGATIVE_INFINITY
 
     for (const source of sources) {
+      // Once the time up to `atMs` is accounted for, a further source only supplies the missing groups.
       const isCurrent = knownMs >= atMs - folderLimits.snapshotLagMs
       if (isCurrent && (holdsAll || source === 'member')) break
 
-      const usable = found.filter(
-        (snapshot) => snapshot.source === source && !(isCurrent && coveredKeys.has(snapshot.key)),
-      )
-      const latest = usable.sort((a, b) => b.sinceMs - a.sinceMs).slice(0, folderLimits.snapshotsRead)
+      let usable = found.filter((snapshot) => snapshot.source === source)
+      if (isCurrent) usable = usable.filter(({ key }) => !coveredKeys.has(key))
+
+      // A snapshot's `subject` is the CID of its state. Only the source's newest readable state advances `knownMs`.
       let newestSubject: string | undefined
-      for (const snapshot of latest) {
+      for (const snapshot of newestOf(usable)) {
         const { key, subject } = snapshot
         coveredKeys.add(key)
-        if (!isReadableBySubject.has(subject))
-          isReadableBySubject.set(subject, await this.#addStateOf(folder, snapshot, states, signal))
-        if (!isReadableBySubject.get(subject)) continue
+
+        const isReadable =
+          isReadableBySubject.get(subject) ?? (await this.#addStateOf(folder, snapshot, states, signal))
+        isReadableBySubject.set(subject, isReadable)
+        if (!isReadable) continue
 
         newestSubject ??= subject
         if (subject === newestSubject) knownMs = Math.max(knownMs, snapshot.knownMs)
@@ -200,4 +204,9 @@ export class FolderHistory {
       return false
     }
   }
+}
+
+/** The snapshots that are worth reading, newest first. */
+function newestOf(snapshots: readonly Found[]): Found[] {
+  return snapshots.toSorted((a, b) => b.sinceMs - a.sinceMs).slice(0, folderLimits.snapshotsRead)
 }
