@@ -23,23 +23,15 @@ type Risk = (options: Waiting) => Promise<RiskReport>
 
 export async function checkStop(cluster: Cluster, risk: Risk, signal: AbortSignal): Promise<StopCheck> {
   const { components } = cluster
-  const { members, ledger } = components
+  const { members } = components
+  const instances = instancesOf(components)
 
-  // Plain content and the vault of private folders each have their own records and pins. Storage machines have only the
-  // vault.
-  const instances: RecordsAndPins[] = ledger.roleOf(members.self) === 'storage' ? [] : [components]
-  const vault = components.vault()
-  if (vault && !ledger.isEmpty) instances.push(vault)
-
+  // `patience` repeats a test for a limited time. Waiting for copies is pointless if no other member is online.
+  const patience = hasLivePeers(components) ? newPatience(cluster.clock, signal) : noPatience
   const unchecked = (error: unknown): Reason[] => {
     signal.throwIfAborted()
     return [{ kind: 'unchecked', message: `the check is incomplete: ${sentenceOf(error)}`, peers: [] }]
   }
-  const hasLivePeers = members
-    .members()
-    .some(({ peer, state, liveness }) => peer !== members.self && state !== 'left' && liveness !== 'dead')
-  // `patience` repeats a test for a limited time. Waiting for copies is pointless if no other member is online.
-  const patience = hasLivePeers ? newPatience(cluster.clock, signal) : noPatience
 
   const ofUploads = await uploadReasons(cluster.uploads, patience)
   const ofContent = await contentReasons(instances, risk, { patience, signal }).catch(unchecked)
@@ -54,6 +46,25 @@ export async function checkStop(cluster: Cluster, risk: Risk, signal: AbortSigna
 
   const byMessage = new Map(reasons.map((reason) => [reason.message, reason]))
   return { ok: reasons.length === 0, reasons: [...byMessage.values()] }
+}
+
+/**
+ * Plain content and the vault of private folders each have their own records and pins. Storage machines have only the
+ * vault.
+ */
+function instancesOf(components: Components): RecordsAndPins[] {
+  const { members, ledger } = components
+  const instances: RecordsAndPins[] = []
+  if (ledger.roleOf(members.self) !== 'storage') instances.push(components)
+
+  const vault = components.vault()
+  if (vault && !ledger.isEmpty) instances.push(vault)
+  return instances
+}
+
+function hasLivePeers({ members }: Components): boolean {
+  const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
+  return others.some(({ liveness }) => liveness !== 'dead')
 }
 
 /** Throws STILL_NEEDED. */

@@ -41,10 +41,7 @@ export class Heartbeat extends WakeableWorker {
     if (url === '' || !isWell()) return { next: 'later', delayMs: alertLimits.rememberedMs }
 
     const { atMs, failures } = this.#lastRequest
-    // The interval is at most the setting `alerts.after`. After a failure the next attempt comes sooner.
-    const mostMs = soon(alertLimits.heartbeatMs, config())
-    const everyMs = failures === 0 ? mostMs : backOffMs(failures, { ...alertLimits.retry, mostMs })
-    const dueMs = atMs + everyMs
+    const dueMs = atMs + intervalMs(failures, config())
     if (clock.monotonicMs() < dueMs) return { next: 'later', delayMs: dueMs - clock.monotonicMs() }
 
     const request = (signal: AbortSignal): Promise<void> => environment.alerts.heartbeat(url, { signal })
@@ -58,4 +55,10 @@ export class Heartbeat extends WakeableWorker {
     this.#lastRequest = { url, atMs: clock.monotonicMs(), failures: failure ? failures + 1 : 0 }
     return { next: 'now' }
   }
+}
+
+/** The interval is at most the setting `alerts.after`. After a failure the next attempt comes sooner. */
+function intervalMs(failures: number, config: Config): number {
+  const mostMs = soon(alertLimits.heartbeatMs, config)
+  return failures === 0 ? mostMs : backOffMs(failures, { ...alertLimits.retry, mostMs })
 }

@@ -169,10 +169,13 @@ export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): 
 
 /** How many pins have too few copies, and why. */
 export function waitingText({ pins, folders = 0, reasons }: Shortage, noun = 'pin'): string {
-  const counts = noun === 'pin' ? { pin: pins - folders, folder: folders } : { [noun]: pins }
-  const kinds = Object.entries(counts)
-    .filter(([, count]) => count > 0)
-    .map(([kind, count]) => counted(count, kind))
+  // `pins` includes the folders. They are named separately, unless the caller gives one noun for all.
+  const kinds: string[] = []
+  const namesFolders = noun === 'pin'
+  const nounCount = namesFolders ? pins - folders : pins
+  if (nounCount > 0) kinds.push(counted(nounCount, noun))
+  if (namesFolders && folders > 0) kinds.push(counted(folders, 'folder'))
+
   const verb = pins === 1 ? 'has' : 'have'
   const why = reasons.map((reason) => (reasons.length > 1 ? `${reason.pins} of them: ${reason.why}` : reason.why))
 

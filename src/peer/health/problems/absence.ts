@@ -9,8 +9,8 @@ export type AbsenceSettings = Pick<Config, 'presence' | 'alerts.after' | 'repair
 
 export interface Absence {
   /** The wall time at which the member was last seen. It is used for display and for merging reports. */
-  /** How long it has been absent while a member could have noticed that. */
   seenAtMs: number | undefined
+  /** How long it has been absent while a member could have noticed that. */
   watchedMs: number
 }
 

@@ -4,7 +4,7 @@
 
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import type { Finding } from '../findings/causes.ts'
+import type { CopiesCause, Finding } from '../findings/causes.ts'
 import { findingsOf, isOnSleepers } from '../findings/list.ts'
 import { adviceFor, lapseId } from '../findings/remedies.ts'
 import { sentenceOfFinding } from '../findings/sentences.ts'
@@ -55,6 +55,7 @@ export function lacksWith(before: readonly Lack[], facts: SafetyFacts, patience:
     const old = previousById.get(problem.id)
     previousById.delete(problem.id)
 
+    // A lack that has become a problem stays one, even if more time would be allowed now.
     const wasDue = old !== undefined && isDue(old)
     lacks.push({ problem, allowedMs: wasDue ? 0 : allowedMs, lastedMs: old?.lastedMs ?? 0, isConfirmed: true })
   }
@@ -78,16 +79,10 @@ function isOver({ problem }: Lack, { waiting, folders, isOffline }: SafetyFacts)
 
 function candidatesIn(facts: SafetyFacts, patience: Patience): Candidate[] {
   const findings = findingsOf(facts)
-  const copyProblems = findings.flatMap((finding) => tooFewCopiesProblem(finding, facts) ?? [])
+  const all = copyProblems(findings, facts).map((problem): Candidate => {
+    return { problem, allowedMs: problemLimits.lackingMs }
+  })
 
-  // One problem for all missing off-site copies, since the cause is usually the same. It skips folders that are already
-  // reported for too few copies.
-  const offSite = findings.find(
-    (finding) => 'lack' in finding && !copyProblems.some(({ folder }) => folder === finding.folder),
-  )
-  if (offSite) copyProblems.push(offSiteProblem(troubleOf(offSite, facts)))
-
-  const all: Candidate[] = copyProblems.map((problem) => ({ problem, allowedMs: problemLimits.lackingMs }))
   for (const finding of findings) {
     if ('lost' in finding && finding.lost.files > 0) all.push(unreadableCandidate(finding, facts, patience))
   }
@@ -97,8 +92,22 @@ function candidatesIn(facts: SafetyFacts, patience: Patience): Candidate[] {
   }
   for (const problem of keylessProblems(findings, facts)) all.push({ problem, allowedMs: patience.keylessMs })
 
+  // Of candidates with one ID the last wins, so a folder's unreadable files replace its shortage of copies.
   const byId = new Map(all.map((candidate) => [candidate.problem.id, candidate]))
   return [...byId.values()]
+}
+
+/** The problems of content that has too few copies, or none off-site. */
+function copyProblems(findings: readonly Finding[], facts: SafetyFacts): Problem[] {
+  const problems = findings.flatMap((finding) => tooFewCopiesProblem(finding, facts) ?? [])
+
+  // One problem for all missing off-site copies, since the cause is usually the same. It skips folders that are already
+  // reported for too few copies.
+  const isReported = (finding: Finding): boolean => problems.some(({ folder }) => folder === finding.folder)
+  const offSite = findings.find((finding) => 'lack' in finding && !isReported(finding))
+  if (offSite) problems.push(offSiteProblem(troubleOf(offSite, facts)))
+
+  return problems
 }
 
 function troubleOf(finding: Finding, facts: SafetyFacts): Trouble {
@@ -127,20 +136,19 @@ function unreadableCandidate(
 }
 
 function tooFewCopiesProblem(finding: Finding, facts: SafetyFacts): Problem | undefined {
-  if (finding.cause === 'pinsShort' || finding.cause === 'pinsSingle') {
-    // The details quote other members and may contain private names, so alerts get only the summary and the remedy.
-    const details = troubleOf(finding, facts)
-    const what = 'some pins or folders have had too few copies for more than a day'
-    return {
-      id: 'content',
-      kind: 'copies',
-      ...details,
-      what: `${what}: ${details.what}`,
-      outside: { ...details, what },
-    }
-  }
+  if (finding.cause === 'pinsShort' || finding.cause === 'pinsSingle') return pinCopiesProblem(finding, facts)
+  if ('copies' in finding && !('lost' in finding)) return folderCopiesProblem(finding, facts)
+  return undefined
+}
 
-  if (!('copies' in finding) || 'lost' in finding) return undefined
+function pinCopiesProblem(finding: Finding, facts: SafetyFacts): Problem {
+  // The details quote other members and may contain private names, so alerts get only the summary and the remedy.
+  const details = troubleOf(finding, facts)
+  const what = 'some pins or folders have had too few copies for more than a day'
+  return { id: 'content', kind: 'copies', ...details, what: `${what}: ${details.what}`, outside: { ...details, what } }
+}
+
+function folderCopiesProblem(finding: Finding<CopiesCause>, facts: SafetyFacts): Problem | undefined {
   const { name, is, copies, why } = finding.copies
 
   // Absent machines are reported separately, so copies that cannot be counted without them add no problem.

@@ -59,17 +59,26 @@ export class CopiesWatch extends WakeableWorker {
 
       // A check can fail when members connect or disconnect during it. It is then simply repeated.
       const isCalm = await withDeadline(clock, problemLimits.lookMs, this.name, check, { signal }).catch(() => false)
-      this.#isCalm = isCalm && this.#dueMs === Number.POSITIVE_INFINITY
-
+      const hasNewEvent = this.#dueMs !== Number.POSITIVE_INFINITY
+      this.#isCalm = isCalm && !hasNewEvent
       if (!isCalm) this.#unsettledCheckCount++
-      const delayMs = isCalm ? mostMs : backOffMs(this.#unsettledCheckCount, { firstMs: this.#firstDelayMs, mostMs })
-      const beforeProblemMs = Math.max(this.#firstDelayMs, this.#deps.dueInMs() - this.#firstDelayMs)
-      const nextMs = clock.monotonicMs() + Math.min(delayMs, beforeProblemMs)
-      this.#dueMs = Math.min(this.#dueMs, nextMs)
+
+      const delayMs = this.#delayAfterCheckMs(isCalm)
+      this.#dueMs = Math.min(this.#dueMs, clock.monotonicMs() + delayMs)
     }
 
     const waitMs = Math.min(this.#dueMs - clock.monotonicMs(), mostMs)
     return whileActive(waitMs, { unless: !this.#isCalm })
+  }
+
+  /** The usual delay, shortened if necessary so that a check runs just before a finding becomes a problem. */
+  #delayAfterCheckMs(isCalm: boolean): number {
+    const { copiesMostMs: mostMs } = problemLimits
+    const firstMs = this.#firstDelayMs
+
+    const usualMs = isCalm ? mostMs : backOffMs(this.#unsettledCheckCount, { firstMs, mostMs })
+    const beforeProblemMs = Math.max(firstMs, this.#deps.dueInMs() - firstMs)
+    return Math.min(usualMs, beforeProblemMs)
   }
 
   get #firstDelayMs(): number {

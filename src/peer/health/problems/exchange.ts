@@ -57,19 +57,20 @@ export class ReportExchange extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
-    const dueMs = (peer: PeerId): number => {
-      const sent = this.#sent.get(peer)
-      if (sent?.version === this.#version) return Number.POSITIVE_INFINITY
-      return sent?.dueMs ?? 0
-    }
-
-    const due = this.#partners().filter((peer) => dueMs(peer) <= clock.monotonicMs())
+    const due = this.#partners().filter((peer) => this.#dueMsOf(peer) <= clock.monotonicMs())
     await Promise.all(due.map((peer) => this.#exchange(peer, signal)))
 
     const recheckMs = this.#recheckMs > clock.monotonicMs() ? this.#recheckMs : Number.POSITIVE_INFINITY
-    const nextMs = Math.min(recheckMs, ...this.#partners().map(dueMs))
-    const delayMs = nextMs - clock.monotonicMs()
+    const dueTimes = this.#partners().map((peer) => this.#dueMsOf(peer))
+    const delayMs = Math.min(recheckMs, ...dueTimes) - clock.monotonicMs()
     return { next: 'later', delayMs: Math.min(delayMs, problemLimits.askAgain.mostMs) }
+  }
+
+  /** When to report to a member: never if it needs no new report, and otherwise at once unless a retry waits. */
+  #dueMsOf(peer: PeerId): number {
+    const sent = this.#sent.get(peer)
+    if (sent?.version === this.#version) return Number.POSITIVE_INFINITY
+    return sent?.dueMs ?? 0
   }
 
   #partners(): PeerId[] {

@@ -132,11 +132,14 @@ async function isDismissed(
 ): Promise<boolean> {
   const found = await components.records.get(dismissalKey(peer), options).catch(() => options.signal?.throwIfAborted())
   const siblings = acceptPartial(found)?.siblings ?? []
-  const byAdmins = siblings.filter(({ author, atMs }) => components.ledger.wasAdmin(author, atMs))
 
-  return byAdmins.some(
-    ({ value }) => value && decoded(incarnationCodec, value).some((dismissed) => dismissed > incarnation),
-  )
+  for (const { author, atMs, value } of siblings) {
+    if (!components.ledger.wasAdmin(author, atMs) || !value) continue
+
+    const [dismissedIncarnation] = decoded(incarnationCodec, value)
+    if (dismissedIncarnation !== undefined && dismissedIncarnation > incarnation) return true
+  }
+  return false
 }
 
 function lapseOf({ components }: Online, { peer, name, site }: Keeper): Lapse {

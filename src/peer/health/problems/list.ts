@@ -99,7 +99,7 @@ const detectors: readonly ((evidence: Evidence) => Problem[])[] = [
   diskFailures,
   damage,
   unopenedFolders,
-  ({ folders, self }) => folders.flatMap((folder) => [...ofFolder(folder, self), ...strandedFiles(folder, self)]),
+  folderProblems,
   ({ mounts = [] }) => [...mounts],
   ({ kits = [] }) => [...kits],
   badCertificate,
@@ -264,46 +264,63 @@ function damage({ rotten, hasLostCatalog, hasIncompleteLocks, self: peer }: Evid
   return problems
 }
 
-function ofFolder(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
-  const { id, name, pause, failure, suspects, massChanges, shortage, outdated } = folder
-  const problems: Problem[] = []
+function folderProblems({ folders, self }: Evidence): Problem[] {
+  return folders.flatMap((folder) => [
+    ...stoppedFolder(folder, self),
+    ...suspectFiles(folder, self),
+    ...massChanges(folder, self),
+    ...spaceShortage(folder, self),
+    ...outdatedMembers(folder),
+    ...strandedFiles(folder, self),
+  ])
+}
 
+function stoppedFolder(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
+  const { id, name, pause, failure, shortage } = folder
+  // A failure during a shortage of space is reported only as that shortage.
   const hasStopped = pause !== undefined || (failure !== undefined && !shortage)
-  if (hasStopped) {
-    const what = pause === undefined ? `in the folder ${name} ${failure}` : `the folder ${name} has paused: ${pause}`
-    const mend = 'synchronization resumes automatically once the cause is fixed'
-    const text = inFolder(folder, { what, mend }, (label) => `${label} has paused itself`)
-    const cause = pause === undefined ? 'failing' : 'paused'
-    problems.push({ id: `paused/${id}`, kind: 'paused', peer, ...text, finding: { cause, folder: name } })
-  }
+  if (!hasStopped) return []
 
-  if (suspects > 0) {
-    const files = suspects === 1 ? '1 file' : `${suspects} files`
-    const details = {
-      what: `${files} in the folder ${name} changed without an edit, and may be damaged`,
-      mend: heldAdvice(name),
-    }
-    const text = inFolder(folder, details, (label) => `${files} in ${label} may be damaged`, { isHarmless: true })
-    problems.push({ id: `rot/${id}`, kind: 'rot', peer, ...text })
-  }
+  const what = pause === undefined ? `in the folder ${name} ${failure}` : `the folder ${name} has paused: ${pause}`
+  const mend = 'synchronization resumes automatically once the cause is fixed'
+  const text = inFolder(folder, { what, mend }, (label) => `${label} has paused itself`)
+  const cause = pause === undefined ? 'failing' : 'paused'
+  return [{ id: `paused/${id}`, kind: 'paused', peer, ...text, finding: { cause, folder: name } }]
+}
 
-  for (const { snapshot, ...details } of massChanges) {
+function suspectFiles(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
+  const { id, name, suspects } = folder
+  if (suspects === 0) return []
+
+  const files = suspects === 1 ? '1 file' : `${suspects} files`
+  const details = {
+    what: `${files} in the folder ${name} changed without an edit, and may be damaged`,
+    mend: heldAdvice(name),
+  }
+  const text = inFolder(folder, details, (label) => `${files} in ${label} may be damaged`, { isHarmless: true })
+  return [{ id: `rot/${id}`, kind: 'rot', peer, ...text }]
+}
+
+function massChanges(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
+  return folder.massChanges.map(({ snapshot, ...details }) => {
     const text = inFolder(folder, details, (label) => `mass change in ${label}`, { isHarmless: true })
-    problems.push({ id: `mass-change/${id}/${snapshot}`, kind: 'mass-change', peer, ...text })
-  }
+    return { id: `mass-change/${folder.id}/${snapshot}`, kind: 'mass-change', peer, ...text }
+  })
+}
 
-  if (shortage) {
-    const text = inFolder(folder, shortage, (label) => `the disk has no room for ${label}`)
-    problems.push({ id: `space/${id}`, kind: 'space', peer, ...text })
-  }
+function spaceShortage(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
+  if (!folder.shortage) return []
 
-  if (outdated) {
-    const summary = (label: string): string => `some members need an upgrade to open ${label}`
-    const text = inFolder(folder, outdated, summary, { isHarmless: true })
-    problems.push({ id: `upgrade/${id}`, kind: 'upgrade', peer: undefined, ...text })
-  }
+  const text = inFolder(folder, folder.shortage, (label) => `the disk has no room for ${label}`)
+  return [{ id: `space/${folder.id}`, kind: 'space', peer, ...text }]
+}
 
-  return problems
+function outdatedMembers(folder: FolderEvidence): Problem[] {
+  if (!folder.outdated) return []
+
+  const summary = (label: string): string => `some members need an upgrade to open ${label}`
+  const text = inFolder(folder, folder.outdated, summary, { isHarmless: true })
+  return [{ id: `upgrade/${folder.id}`, kind: 'upgrade', peer: undefined, ...text }]
 }
 
 function strandedFiles(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {

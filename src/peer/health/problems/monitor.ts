@@ -343,18 +343,25 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
     this.#dueMs = Math.max(this.#dueMs, monotonicMs)
     this.#lacks = lacksAfter(this.#lacks, passedMs)
-
-    const quietMs = this.#rot.quietMs + passedMs
-    const isRotRecent = this.#rot.blocks > 0 && quietMs < problemLimits.rotMs
-    this.#rot = isRotRecent ? { ...this.#rot, quietMs } : emptyState.rot
-
-    for (const peer of this.#reportedByPeer.keys()) {
-      if (!others.some((member) => member.peer === peer)) this.#reportedByPeer.delete(peer)
-    }
+    this.#ageRot(passedMs)
+    this.#dropReportsExceptOf(others)
 
     if (this.#tracker.signature === before) return
     this.#copiesWatch.checkSoon()
     this.#wake()
+  }
+
+  /** Forgets the damaged blocks once no more have been found for `rotMs`. */
+  #ageRot(passedMs: number): void {
+    const quietMs = this.#rot.quietMs + passedMs
+    const isRecent = this.#rot.blocks > 0 && quietMs < problemLimits.rotMs
+    this.#rot = isRecent ? { ...this.#rot, quietMs } : emptyState.rot
+  }
+
+  #dropReportsExceptOf(members: readonly Member[]): void {
+    for (const peer of this.#reportedByPeer.keys()) {
+      if (!members.some((member) => member.peer === peer)) this.#reportedByPeer.delete(peer)
+    }
   }
 
   #machines(): MachineEvidence[] {
