@@ -126,17 +126,23 @@ function* wantsIn(wantlist: Uint8Array): Generator<MessageItem> {
   for (const { number, bytes: entry } of fields(wantlist)) {
     if (number !== wantlistField.entries) continue
 
-    let cid: CID | undefined
-    const want: Omit<WantEntry, 'cid'> = { cancel: false, type: 'block', sendDontHave: false }
-    for (const field of fields(entry)) {
-      if (field.number === entryField.block) cid = cidOf(field.bytes)
-      else if (field.number === entryField.cancel) want.cancel = field.value === 1
-      else if (field.number === entryField.wantType) want.type = field.value === 1 ? 'have' : 'block'
-      else if (field.number === entryField.sendDontHave) want.sendDontHave = field.value === 1
-    }
-
-    if (cid) yield { want: { cid, ...want } }
+    const want = wantIn(entry)
+    if (want) yield { want }
   }
+}
+
+function wantIn(entry: Uint8Array): WantEntry | undefined {
+  let cid: CID | undefined
+  const want: Omit<WantEntry, 'cid'> = { cancel: false, type: 'block', sendDontHave: false }
+
+  for (const field of fields(entry)) {
+    if (field.number === entryField.block) cid = cidOf(field.bytes)
+    else if (field.number === entryField.cancel) want.cancel = field.value === 1
+    else if (field.number === entryField.wantType) want.type = field.value === 1 ? 'have' : 'block'
+    else if (field.number === entryField.sendDontHave) want.sendDontHave = field.value === 1
+  }
+
+  return cid && { cid, ...want }
 }
 
 function blockIn(bytes: Uint8Array): { cid: CID; bytes: Uint8Array } | undefined {
@@ -149,19 +155,25 @@ function blockIn(bytes: Uint8Array): { cid: CID; bytes: Uint8Array } | undefined
   if (!prefix) return undefined
 
   // The prefix is a CID without its digest: version, codec, hash function and digest length.
-  const numbers: number[] = []
-  for (let at = 0; at < prefix.byteLength && numbers.length < 4; ) {
-    const { value, next } = readVarint(prefix, at)
-    numbers.push(value)
-    at = next
-  }
-
-  const [version, codec = 0, hash = 0] = numbers
+  const [version, codec = 0, hash = 0] = leadingVarints(prefix, 4)
   const digest = digestOf(hash, data)
   if (!digest || (version !== 0 && version !== 1)) return undefined
 
   // Copy the bytes, because a view would keep the whole message in memory.
   return { cid: CID.create(version, codec, createDigest(hash, digest)), bytes: data.slice() }
+}
+
+/** The first `count` varints, or fewer if the bytes end earlier. */
+function leadingVarints(bytes: Uint8Array, count: number): number[] {
+  const numbers: number[] = []
+  let at = 0
+
+  while (at < bytes.byteLength && numbers.length < count) {
+    const { value, next } = readVarint(bytes, at)
+    numbers.push(value)
+    at = next
+  }
+  return numbers
 }
 
 function presenceIn(bytes: Uint8Array): Presence | undefined {

@@ -3,15 +3,19 @@
 // A client requests blocks from a server that may have them. The client keeps one stream open while it fetches; closing
 // it cancels all outstanding requests.
 //
-// Goals: keep the link busy (the client requests far ahead, up to the bytes that it can accept), low overhead per block
-// (the answer for a small block adds about two bytes), no round trip between blocks, and each block read into memory
-// only once. The client controls the flow: the server sends only requested blocks, so no unread data accumulates.
-// Non-goals: discovering providers, pushing unrequested blocks, and trust (the client verifies every block).
+// The client controls the flow. It requests far ahead, up to the bytes that it can accept, so the link stays busy and
+// there is no round trip between blocks. The server sends only requested blocks, so no unread data accumulates. The
+// answer for a small block adds about two bytes, and each block is read into memory only once. The protocol does not
+// discover providers, and needs no trust: the client verifies every block.
 //
-// Client to server, frames: a varint with the length of what follows, a varint with the kind (1 want, 2 have), then
-// CIDs in binary form, one after the other, at most `blocksRequestWantsMax`.
-// Server to client, for every CID in the order in which they were asked: a varint that is 0 if the server does not have
-// the block and its size plus 1 if it does; after a want, the block's bytes follow.
+// The client sends frames, each of which consists of:
+// - a varint with the length of what follows,
+// - a varint with the kind: 1 for `want`, 2 for `have`,
+// - up to `blocksRequestWantsMax` CIDs in binary form.
+//
+// The server answers every CID, in the order of the requests, with:
+// - a varint that is 0 if it lacks the block, and otherwise the block's size plus 1,
+// - the block's bytes, if it has the block and the request was a `want`.
 //
 // A server that also offers `/potluck/crowd/1.0.0` (crowd/crowd.ts) understands three more kinds of frames:
 // - 3, share: a want that may be answered with a referral of three varints: 2^22 plus the size, the tag, the depth.

@@ -76,17 +76,21 @@ export class Gateways {
     if (pauseMs > 0) await sleep(clock, pauseMs, signal)
 
     const { status, retryAfter, body } = await https(`${url}/ipfs/${cid}?format=raw`, { accept, signal })
-    if (busyStatuses.has(status)) {
-      const { firstMs, mostMs } = exchangeLimits.gatewayRetry
-      // A missing or non-numeric Retry-After header counts as 0.
-      const askedMs = Number(retryAfter) * 1_000 || 0
-      const busyMs = Math.min(Math.max(askedMs, firstMs), mostMs)
-      this.#busyUntilMs.set(url, clock.monotonicMs() + busyMs)
-    }
+    if (busyStatuses.has(status)) this.#noteBusy(url, retryAfter)
 
     // The body of an error does not count as progress.
     const bytes = await this.#read(body, status === 200 ? options : { signal })
     return { status, bytes }
+  }
+
+  /** Pauses requests to a gateway for as long as its Retry-After header asks, within bounds. */
+  #noteBusy(url: string, retryAfter: string | undefined): void {
+    const { firstMs, mostMs } = exchangeLimits.gatewayRetry
+    // A missing or non-numeric header counts as 0.
+    const askedMs = Number(retryAfter) * 1_000 || 0
+    const busyMs = Math.min(Math.max(askedMs, firstMs), mostMs)
+
+    this.#busyUntilMs.set(url, this.#deps.clock.monotonicMs() + busyMs)
   }
 
   /** Stops just beyond the largest block, so that the fetch rejects the answer like any wrong one. */

@@ -44,20 +44,29 @@ export class LastSupplier implements AsyncDisposable {
     const [peer] = Object.keys(sources) as PeerId[]
     if (!peer || blocks !== 1 || bytes > exchangeLimits.smallReadBytesMax) return
 
+    const length = this.#extendSeries(peer)
+    const isLongEnough = length >= exchangeLimits.guessAfterReads
+    if (isLongEnough && !this.#stream && !this.#isClosed) this.#openStream(peer)
+  }
+
+  /** Returns the new length of the series. Another peer, or a long pause, starts a new one. */
+  #extendSeries(peer: PeerId): number {
     const last = this.#series
     const atMs = this.#deps.clock.monotonicMs()
     const continues = last?.peer === peer && atMs - last.atMs < exchangeLimits.idleStreamMs
-    this.#series = { peer, length: continues ? last.length + 1 : 1, atMs }
 
-    const isLongEnough = this.#series.length >= exchangeLimits.guessAfterReads
-    if (this.#stream || this.#isClosed || !isLongEnough) return
+    const length = continues ? last.length + 1 : 1
+    this.#series = { peer, length, atMs }
+    return length
+  }
 
-    const stream = new SharedStream(this.#deps.clock, peer, () => {
+  #openStream(peer: PeerId): void {
+    const endSeries = (): void => {
       this.#series = undefined
       this.#stream = undefined
-    })
-    this.#stream = stream
-    stream.open(this.#deps.connect)
+    }
+    this.#stream = new SharedStream(this.#deps.clock, peer, endSeries)
+    this.#stream.open(this.#deps.connect)
   }
 
   /** Gets a block from the last supplier. Returns undefined if the caller has to search. */
@@ -128,14 +137,22 @@ class SharedStream {
   open(connect: LastSupplierDeps['connect']): void {
     const end = (): void => this.end()
     const events: SupplierEvents = { onAnswer: (cid, bytes) => this.#answered(cid, bytes), onGone: end }
-    Promise.resolve(connect(this.peer, events)).then((supplier) => {
-      this.#supplier = supplier
-      // A supplier without `query` uses Bitswap, whose answers can arrive in any order, so it cannot be used here.
-      if (this.#hasEnded || !supplier?.query) return end()
 
-      this.#setTimer()
-      this.#send()
-    }, end)
+    const connecting = Promise.resolve(connect(this.peer, events))
+    connecting.then((supplier) => this.#connected(supplier), end)
+  }
+
+  #connected(supplier: Supplier | undefined): void {
+    this.#supplier = supplier
+
+    // A supplier without `query` uses Bitswap, whose answers can arrive in any order, so it cannot be used here.
+    if (this.#hasEnded || !supplier?.query) {
+      this.end()
+      return
+    }
+
+    this.#setTimer()
+    this.#send()
   }
 
   get(cid: CID): Promise<Block | undefined> {

@@ -7,8 +7,13 @@ import { LagEstimate } from './lag.ts'
 import { memberTimes } from './limits.ts'
 
 /**
- * `behind` is the first late tick. No deadline may expire at it, because answers may have arrived during the delay and
- * must be read first. A late tick right after it is `late` instead, or a busy peer would never detect a failure.
+ * The kinds of ticks:
+ * - `punctual`: the timer fired on time.
+ * - `slept`: the timer was so late, or the wall clock jumped so far, that the machine must have slept.
+ * - `behind`: the timer was late. No deadline may expire at this tick, because answers may have arrived during the
+ *   delay and must be read first. Another tick follows shortly.
+ * - `late`: the timer was late right after a `behind` tick. Deadlines do expire now, or a peer that is always busy
+ *   would never detect a failure.
  */
 export type Punctuality = 'punctual' | 'late' | 'behind' | 'slept'
 
@@ -48,22 +53,27 @@ export class AwakeTime {
     const { jumpMs, lateMs } = gapBetween(this.#lastReading, now, this.#dueMs)
     this.#lastReading = now
 
-    const isLate = lateMs > memberTimes.timerLateMs
-    const slept = Math.max(lateMs, jumpMs) >= times.sleptMs
-    const isBehind = isLate && !this.#isBehind && !slept
-    this.#isBehind = isBehind
+    const punctuality = this.#punctualityOf(lateMs, jumpMs)
+    this.#isBehind = punctuality === 'behind'
 
-    if (isLate && (slept || isBehind)) {
+    // The delay of a `late` tick stays in the awake time, so that deadlines come closer even under constant load.
+    const wasPaused = lateMs > memberTimes.timerLateMs && punctuality !== 'late'
+    if (wasPaused) {
       this.#pausedMs += lateMs
       this.#nowMs -= lateMs
     }
-    if (isBehind) this.#dueMs = clockMs + memberTimes.timerLateMs
 
-    if (slept) return 'slept'
+    if (punctuality === 'behind') this.#dueMs = clockMs + memberTimes.timerLateMs
+    if (punctuality !== 'slept') this.lag.note(lateMs, clockMs)
+    return punctuality
+  }
 
-    this.lag.note(lateMs, clockMs)
-    if (isBehind) return 'behind'
-    return isLate ? 'late' : 'punctual'
+  #punctualityOf(lateMs: number, jumpMs: number): Punctuality {
+    if (Math.max(lateMs, jumpMs) >= times.sleptMs) return 'slept'
+
+    const isLate = lateMs > memberTimes.timerLateMs
+    if (!isLate) return 'punctual'
+    return this.#isBehind ? 'late' : 'behind'
   }
 
   /** Sets the time of the next tick, given in awake time. Does nothing after a `behind` tick, which sets it itself. */

@@ -1,9 +1,13 @@
-// Chooses the members that a member stays connected to. A small cluster is a full mesh, which in a large one would need
-// hundreds of connections each. There the members are arranged in several circles, each ordered by a different hash of
-// their IDs, and connect to their two neighbours in every circle. All members then have about equally many connections,
-// both ends choose the same connections without coordination, any two members are a few hops apart, and a join or leave
-// affects only two neighbours per circle. Pure. From Law and Siu, "Distributed construction of random expander
-// networks" (2003).
+// Chooses the members that a member stays connected to. Pure.
+//
+// In a small cluster, everybody connects to everybody. In a large one, that would take hundreds of connections each.
+// There the members are arranged in several circles, each ordered by a different hash of their IDs, and a member
+// connects to its two neighbours in every circle. As a result:
+// - All members have about equally many connections, and any two members are a few hops apart.
+// - Both ends choose the same connections without coordination.
+// - A member that joins or leaves affects only two neighbours per circle.
+//
+// From Law and Siu, "Distributed construction of random expander networks" (2003).
 
 import type { PeerId } from '../../core/peer.ts'
 import { memberLimits } from './limits.ts'
@@ -28,39 +32,59 @@ export function neighboursAmong(self: PeerId, others: readonly PeerId[]): Set<Pe
   const ownSeed = seedOf(self)
   const seeds = others.map(seedOf)
   const chosen = new Set<PeerId>()
-
   for (let circle = 0; circle < memberLimits.meshCircles; circle++) {
-    const start = placeOf(ownSeed, circle)
-
-    // Going around the circle from `self`, its neighbours are the first member and the last one.
-    const first = { peer: others[0]!, distance: Number.POSITIVE_INFINITY }
-    const last = { peer: others[0]!, distance: Number.NEGATIVE_INFINITY }
-
-    for (let at = 0; at < others.length; at++) {
-      const peer = others[at]!
-      // `>>> 0` takes the difference modulo 2^32, which is the distance going forward around the circle.
-      let distance = (placeOf(seeds[at]!, circle) - start) >>> 0
-      // Members with the same position are ordered by ID.
-      if (distance === 0 && peer < self) distance = fullCircle
-
-      const isFirst = distance < first.distance || (distance === first.distance && peer < first.peer)
-      if (isFirst) {
-        first.peer = peer
-        first.distance = distance
-      }
-
-      const isLast = distance > last.distance || (distance === last.distance && peer > last.peer)
-      if (isLast) {
-        last.peer = peer
-        last.distance = distance
-      }
-    }
-
-    chosen.add(first.peer)
-    chosen.add(last.peer)
+    const { first, last } = neighboursInCircle(circle, { peer: self, seed: ownSeed }, { others, seeds })
+    chosen.add(first)
+    chosen.add(last)
   }
 
   return chosen
+}
+
+/**
+ * Going once around a circle from `self`, its neighbours are the first member that it meets and the last one. Members
+ * with the same position are ordered by ID. `seeds` has the seed of each of the `others`, in the same order.
+ */
+function neighboursInCircle(
+  circle: number,
+  self: { peer: PeerId; seed: number },
+  { others, seeds }: { others: readonly PeerId[]; seeds: readonly number[] },
+): { first: PeerId; last: PeerId } {
+  const start = placeOf(self.seed, circle)
+  const first = { peer: others[0]!, distance: Number.POSITIVE_INFINITY }
+  const last = { peer: others[0]!, distance: Number.NEGATIVE_INFINITY }
+
+  for (let at = 0; at < others.length; at++) {
+    const peer = others[at]!
+    // `>>> 0` takes the difference modulo 2^32, which is the distance going forward around the circle.
+    let distance = (placeOf(seeds[at]!, circle) - start) >>> 0
+    // A member at our own position with a lower ID is just behind us, so we meet it after a whole round.
+    if (distance === 0 && peer < self.peer) distance = fullCircle
+
+    if (comesBefore(peer, distance, first)) {
+      first.peer = peer
+      first.distance = distance
+    }
+    if (comesAfter(peer, distance, last)) {
+      last.peer = peer
+      last.distance = distance
+    }
+  }
+
+  return { first: first.peer, last: last.peer }
+}
+
+interface Position {
+  peer: PeerId
+  distance: number
+}
+
+function comesBefore(peer: PeerId, distance: number, other: Position): boolean {
+  return distance === other.distance ? peer < other.peer : distance < other.distance
+}
+
+function comesAfter(peer: PeerId, distance: number, other: Position): boolean {
+  return distance === other.distance ? peer > other.peer : distance > other.distance
 }
 
 // FNV-1a. The hash only needs to be cheap and the same on every peer.

@@ -44,26 +44,37 @@ export class Reconciling implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { memberList, network, random, proven } = this.#deps
+    const { memberList, random } = this.#deps
 
-    const { own } = memberList
-    const addresses = claimedAddresses(network.addresses())
-    const hasMoved = own && own.state !== 'left' && own.addresses.join() !== addresses.join()
-    if (hasMoved) await memberList.claim({ addresses })
+    const newAddresses = this.#changedAddresses()
+    if (newAddresses) await memberList.claim({ addresses: newAddresses })
     await memberList.save()
 
     this.#waitedMs += memberTimes.addressesPollMs
     if (this.#waitedMs >= memberTimes.reconcileEveryMs) {
       this.#waitedMs = 0
 
-      const peers = proven()
-      const peer = peers[Math.floor(random.unit() * peers.length)]
+      const peer = this.#randomConnectedMember()
       if (peer !== undefined) await this.with(peer, { signal }).catch((error: unknown) => this.#logFailure(peer, error))
     }
 
     // Jitter of 25%, so that members which started together do not all compare at once.
     const jitter = 0.75 + 0.5 * random.unit()
     return { next: 'later', delayMs: memberTimes.addressesPollMs * jitter, idleMs: memberTimes.idleProbeMs }
+  }
+
+  /** This peer's addresses, if it is a member and its claim lists other ones. */
+  #changedAddresses(): string[] | undefined {
+    const { own } = this.#deps.memberList
+    const addresses = claimedAddresses(this.#deps.network.addresses())
+    if (!own || own.state === 'left') return undefined
+
+    return own.addresses.join() === addresses.join() ? undefined : addresses
+  }
+
+  #randomConnectedMember(): PeerId | undefined {
+    const peers = this.#deps.proven()
+    return peers[Math.floor(this.#deps.random.unit() * peers.length)]
   }
 
   // No retry is needed, since the next round picks a member again.

@@ -53,25 +53,31 @@ export class Neighborhood {
     return this.#hostsOf(address).some((host) => isPrivate(host) || this.isOnLink(host))
   }
 
-  /**
-   * Whether to dial an address that was named by a peer or hub at `sources`. A stranger may name an address on our own
-   * link, because that is how two peers behind one router find each other, and the dial does not leave the link.
-   */
+  /** Whether to dial an address that was named by a peer or hub at `sources`. */
   believes(address: Multiaddr, sources: readonly Multiaddr[]): boolean {
-    const name = dnsNameOf(address)
-    if (name === undefined && !isLocalAddress(address)) return true
-
-    const isNeighbor = sources.some((source) => this.#hostsOf(source).some(isLocalAddress))
-    // A DNS name is always accepted here. `lookup` checks its IP addresses when it is dialed.
-    if (name !== undefined) {
-      if (isNeighbor) this.trust(address)
+    const isDnsName = dnsNameOf(address) !== undefined
+    if (isDnsName) {
+      // A DNS name is always accepted here. `lookup` checks its IP addresses when it is dialed.
+      if (this.#isNeighborAt(sources)) this.trust(address)
       return true
     }
 
-    const isAtSourceIp = sources.some((source) => ipOfAddress(source) === ipOfAddress(address))
-    if (isNeighbor || isAtSourceIp) return true
+    return !isLocalAddress(address) || this.#believesLocal(address, sources)
+  }
 
+  #believesLocal(address: Multiaddr, sources: readonly Multiaddr[]): boolean {
+    if (this.#isNeighborAt(sources)) return true
+
+    const isAtSourceIp = sources.some((source) => ipOfAddress(source) === ipOfAddress(address))
+    if (isAtSourceIp) return true
+
+    // A stranger may name an address on our own link. That is how two peers behind one router find each other, and
+    // the dial does not leave the link.
     return !isLoopbackAddress(address) && this.isOnLink(address)
+  }
+
+  #isNeighborAt(sources: readonly Multiaddr[]): boolean {
+    return sources.some((source) => this.#hostsOf(source).some(isLocalAddress))
   }
 
   /** Returns `believes` for the hub at a URL. */

@@ -49,10 +49,7 @@ export function publicHttps(isAllowed: (ip: string) => boolean = isPublicIp): Ht
   let agent: Agent | undefined
 
   const send = (url: URL, accept: string, signal: AbortSignal): Promise<IncomingMessage> => {
-    // Remove the brackets around an IPv6 address.
-    const host = url.hostname.replace(/^\[|\]$/g, '')
-    if (url.protocol !== 'https:') throw new NetError('DIAL_FAILED', 'it redirects to an address without HTTPS')
-    if (isIP(host) && !isAllowed(host)) throw notPublic(host)
+    requireAllowedUrl(url, isAllowed)
 
     const https = process.getBuiltinModule('node:https')
     agent ??= new https.Agent({ keepAlive: true, timeout: times.stallMs, lookup: lookupWithin(isAllowed) })
@@ -77,6 +74,15 @@ export function publicHttps(isAllowed: (ip: string) => boolean = isPublicIp): Ht
     }
     throw new NetError('DIAL_FAILED', `it redirects more than ${redirectsMax} times`)
   }
+}
+
+/** Checks the protocol, and the host if it is an IP address. `lookupWithin` checks a host name when it is dialed. */
+function requireAllowedUrl(url: URL, isAllowed: (ip: string) => boolean): void {
+  if (url.protocol !== 'https:') throw new NetError('DIAL_FAILED', 'it redirects to an address without HTTPS')
+
+  // Remove the brackets around an IPv6 address.
+  const host = url.hostname.replace(/^\[|\]$/g, '')
+  if (isIP(host) && !isAllowed(host)) throw notPublic(host)
 }
 
 function lookupWithin(isAllowed: (ip: string) => boolean): LookupFunction {

@@ -62,9 +62,11 @@ export function foldersAwaiting(
 }
 
 /**
- * The public keys of the kits that may have received a folder key without its creator knowing. `earlier` holds the IDs
- * of the statements that the creator knew. `readers.ever` are the folder's past and present readers, and
- * `readers.since` the ones admitted by statements outside `earlier`.
+ * The public keys of the kits that may have received a folder key without the key's creator knowing. These are the kits
+ * that a past or present reader of the folder (`readers.ever`) has made or confirmed, in one of two cases:
+ * - The creator did not know that statement. `earlier` holds the IDs of the statements that it knew.
+ * - The creator did not know that the statement's author is a reader. `readers.since` holds the readers that were
+ *   admitted by statements outside `earlier`.
  */
 export function kitsAdmitted(
   statements: readonly Statement[],

@@ -51,8 +51,11 @@ export async function explore(
   while (prefix !== '' && countWithin(servers.values(), prefix) < limits.dhtReplicas) {
     const wider = prefix.slice(0, -1)
     const stopsHere = prefix.length > routingLimits.exploreBitsMax || isAlone(wider)
-    // The result then covers only this key: its prefix is the key's whole position.
-    if (stopsHere) return { prefix: prefixOf(positionOf(key)), slot: wider, servers }
+    if (stopsHere) {
+      // Widening would cost too much, or help no other key. The servers found so far are known to be the nearest only
+      // for this key, so the region shrinks to the key's own position.
+      return { prefix: prefixOf(positionOf(key)), slot: wider, servers }
+    }
 
     await exploration.cover(siblingOf(prefix), options)
     prefix = wider

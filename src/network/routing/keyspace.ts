@@ -46,11 +46,16 @@ export function isWithin(position: Uint8Array, prefix: Prefix): boolean {
 /** The range of a subtree's positions as hex strings: `from` is inclusive and `to` exclusive. */
 export function hexRange(prefix: Prefix): { from: string; to: string } {
   const digits = Math.ceil(prefix.length / 4)
-  // Pad the prefix to whole hex digits with the given bit, and convert each four bits.
-  const hex = (fill: string) =>
-    prefix.padEnd(digits * 4, fill).replaceAll(/.{4}/g, (nibble) => Number.parseInt(nibble, 2).toString(16))
-  // 'g' follows the last hexadecimal digit.
-  return { from: hex('0'), to: `${hex('1')}g` }
+  const paddedHex = (fill: string) => hexOfBits(prefix.padEnd(digits * 4, fill))
+
+  // For example, the prefix '01' gives the range from '4' to '7g'. 'g' follows the last hexadecimal digit, so all
+  // positions that begin with '7' sort before '7g'.
+  return { from: paddedHex('0'), to: `${paddedHex('1')}g` }
+}
+
+/** Converts each four bits to a hex digit. */
+function hexOfBits(bits: string): string {
+  return bits.replaceAll(/.{4}/g, (nibble) => Number.parseInt(nibble, 2).toString(16))
 }
 
 export function lastPositionIn(prefix: Prefix): Uint8Array {

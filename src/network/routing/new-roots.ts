@@ -49,7 +49,11 @@ export class NewRoots extends WakeableWorker {
 
   /** Whether another root may be queued: there is a DHT server, and neither the queue nor the rate is at its limit. */
   get hasRoom(): boolean {
-    const recentRoots = Math.ceil((this.#spentUntilMs - this.#deps.clock.monotonicMs()) / newRootEveryMs)
+    // Each queued root moves `#spentUntilMs` one interval into the future. The number of intervals by which it is still
+    // ahead of the clock is therefore the number of roots that count against the rate.
+    const aheadMs = this.#spentUntilMs - this.#deps.clock.monotonicMs()
+    const recentRoots = Math.ceil(aheadMs / newRootEveryMs)
+
     const load = Math.max(this.#queue.length, recentRoots)
     return this.#deps.dht.size() > 0 && load < routingLimits.newRootsMax
   }
@@ -95,9 +99,12 @@ export class NewRoots extends WakeableWorker {
     const sendTo = (region: Region) => sendProviderRecords(this.#deps, { roots: [root], region }, options)
 
     const cached = nearest([...this.#cachedServers.values()], root.position).slice(0, earlyServers)
-    const earlySend = sendTo({ prefix: '', slot: '', servers: new Map(cached.map((server) => [server.peer, server])) })
-    // The predicate says that no other root needs this region, so a single lookup is enough.
-    const exploring = explore(this.#deps, root.key, () => true, { signal })
+    const cachedRegion = { prefix: '', slot: '', servers: new Map(cached.map((server) => [server.peer, server])) }
+    const earlySend = sendTo(cachedRegion)
+
+    // No other root needs this region, so a single lookup is enough.
+    const isAlone = () => true
+    const exploring = explore(this.#deps, root.key, isAlone, { signal })
     const [{ failed }, { roots }] = await Promise.all([earlySend, exploring.then(sendTo)])
 
     for (const { peer } of failed) this.#cachedServers.delete(peer)

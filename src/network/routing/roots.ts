@@ -1,10 +1,14 @@
 // The durable table of the root CIDs that this peer announces to the DHT. Only their counts are kept in memory. A
 // root's *position* is its place in the DHT's keyspace, and a *region* is a range of positions with a common prefix.
 //
-// `root/POSITION` stores when a root is due to be announced, and `due/TIME/POSITION` indexes the roots by that time. A
-// region's roots are due together, so finding them takes one range scan per due time. If follower.ts is in use,
-// `held/POSITION` lists the DHT servers that have the root's provider record. Changes are serialized, since each reads
-// the result of the previous one.
+// The table has these rows:
+// - `root/POSITION`: the time at which the root is due to be announced.
+// - `due/TIME/POSITION`: the number of the next attempt in one byte, then the root's key. A region's roots are due
+//   together, so finding them takes one range scan per due time.
+// - `held/POSITION`: the DHT servers that have the root's provider record. Written only if follower.ts is in use.
+// - `counts`: how many roots there are, and how many of them are waiting.
+//
+// Changes are serialized, since each reads the result of the previous one.
 import { decode, encode } from '@ipld/dag-cbor'
 import { Turns } from '../../base/turns.ts'
 import type { Deferrable, Table, TableOperation } from '../../core/ports.ts'
@@ -185,18 +189,24 @@ export class Roots {
       // The write starts now, so close the batch.
       if (this.#openBatch?.roots === roots) this.#openBatch = undefined
 
-      const added = new Map<string, Root>()
-      for (const root of roots) {
-        const row = rootRow(root.position)
-        if (!this.#table.get(row)) added.set(row, root)
-      }
-      if (added.size === 0) return false
+      const newRoots = this.#notYetStored(roots)
+      if (newRoots.length === 0) return false
 
-      const operations = [...added.values()].flatMap(putRoot)
-      await this.#write(operations, { total: added.size, waiting: added.size }, { isDeferred: true })
+      const counts = { total: newRoots.length, waiting: newRoots.length }
+      await this.#write(newRoots.flatMap(putRoot), counts, { isDeferred: true })
       return true
     })
     return { roots, done }
+  }
+
+  /** The roots that the table lacks, each position only once. */
+  #notYetStored(roots: Root[]): Root[] {
+    const byRow = new Map<string, Root>()
+    for (const root of roots) {
+      const row = rootRow(root.position)
+      if (!this.#table.get(row)) byRow.set(row, root)
+    }
+    return [...byRow.values()]
   }
 
   async #write(

@@ -107,15 +107,19 @@ export function assign(roots: Root[], servers: Server[], { replicas, indexes }: 
 }
 
 /**
- * When the roots of a region are due again: each region has a time of its own within the cycle, by its place in the
- * keyspace, so that the work spreads evenly; `phase` (0 <= phase < 1) shifts it, so that peers do not all visit the
- * same servers at the same time. The result is later than `nowMs`, by at most one cycle.
+ * When the roots of a region are due again: later than `nowMs`, by at most one cycle.
+ *
+ * Each region has its own time within the cycle, so that the work spreads evenly. A region that begins a quarter into
+ * the keyspace is due a quarter into each cycle. `phase` (0 <= phase < 1) shifts all these times, so that peers do not
+ * all visit the same servers at once.
  */
 export function nextSlotMs(prefix: Prefix, phase: number, nowMs: number): number {
   const cycleMs = routingTimes.announceEveryMs
-  const slotMs = Math.floor(((startOf(prefix) + phase) % 1) * cycleMs)
-  const nextCycle = Math.floor((nowMs - slotMs) / cycleMs) + 1
-  return nextCycle * cycleMs + slotMs
+  const partOfCycle = (startOf(prefix) + phase) % 1
+  const offsetMs = Math.floor(partOfCycle * cycleMs)
+
+  const lastDueCycle = Math.floor((nowMs - offsetMs) / cycleMs)
+  return (lastDueCycle + 1) * cycleMs + offsetMs
 }
 
 /** The time of an announcement, the number of servers assigned to each root, and the region's next renewal time. */

@@ -1,6 +1,7 @@
-// Keeps this peer connected: a Worker that dials bootstrap addresses, peers that were discovered (by mDNS, the DHT, or
-// known from before a restart) while connections are few, and peers whose connection was lost. Each has a backoff of
-// its own. Bootstrap addresses and hubs are never given up: such a peer may start long after this one.
+// A worker that keeps this peer connected. It dials three kinds of "targets", each with a backoff of its own:
+// - Bootstrap addresses and hubs. They are never given up, since such a peer may start long after this one.
+// - Peers that were discovered by mDNS or the DHT, or are known from before a restart, while connections are few.
+// - Peers whose connection was lost. They are treated like discovered peers.
 
 import { backOffMs, withJitter } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -169,24 +170,33 @@ export class AutoDialer extends WakeableWorker {
     const connected = new Map(this.#network.connected().map((connection) => [connection.peer, connection]))
     const unconnected = this.#reviewTargets(connected)
 
-    // The longest-waiting targets come first, or dead addresses would be due again before a live one is dialed.
     const nowMs = this.#clock.monotonicMs()
+    // Not awaited: a dial that gets no answer must not hold up those that become due meanwhile.
+    for (const target of this.#chooseDials(unconnected, connected.size, nowMs)) void this.#dial(target, signal)
+
+    return { next: 'later', delayMs: this.#delayUntilNextDue(unconnected, nowMs) }
+  }
+
+  /** The targets to dial now: bootstrap addresses and hubs, and discovered peers as long as connections are few. */
+  #chooseDials(unconnected: readonly Target[], connectionCount: number, nowMs: number): Target[] {
+    // The longest-waiting targets come first, or dead addresses would be due again before a live one is dialed.
     const due = unconnected
       .filter((target) => target.dueMs <= nowMs && !this.#dialing.has(target))
       .sort((a, b) => a.dueMs - b.dueMs)
 
-    const connectionsMissing = Math.max(0, this.#connectionsWanted - connected.size)
+    const connectionsMissing = Math.max(0, this.#connectionsWanted - connectionCount)
     const discoveredDialsMax = Math.min(connectionsMissing, limits.dialsInBackgroundMax)
+
     const bootstrap = this.#nextToDial(due, { isBootstrap: true, dialsMax: bootstrapDialsMax })
     const discovered = this.#nextToDial(due, { isBootstrap: false, dialsMax: discoveredDialsMax })
+    return [...bootstrap, ...discovered]
+  }
 
-    // Not awaited: a dial that gets no answer must not hold up those that become due meanwhile.
-    for (const target of [...bootstrap, ...discovered]) void this.#dial(target, signal)
-
+  /** The wait for the first target that was not yet due at `nowMs`. Without such a target, it is the longest wait. */
+  #delayUntilNextDue(unconnected: readonly Target[], nowMs: number): number {
     const laterMs = unconnected.map(({ dueMs }) => dueMs).filter((dueMs) => dueMs > nowMs)
     const waitMs = Math.min(...laterMs) - this.#clock.monotonicMs()
-    const delayMs = Math.min(Math.max(waitMs, stepDelayMinMs), times.redialMostMs)
-    return { next: 'later', delayMs }
+    return Math.min(Math.max(waitMs, stepDelayMinMs), times.redialMostMs)
   }
 
   /** Returns the targets that lack a connection. The others are marked as reached or, if only discovered, removed. */

@@ -1,7 +1,9 @@
-// The order in which a peer's addresses are dialed, one after the other: direct before relayed, and unlikely ones last,
-// since each attempt may cost seconds. A private address comes first if this machine is in that network, and after the
-// relays if not. Addresses that failed recently come last for a while, longer each time, but stay in the list. A dial
-// times out after a few dead addresses, so among failed addresses the least recently tried comes first.
+// The order in which a peer's addresses are dialed. They are tried one after the other, and each attempt may cost
+// seconds, so unlikely ones come last:
+// - Direct addresses come before relayed ones.
+// - A private address comes first if this machine is in that network, and after the relays if it is not.
+// - An address that has failed comes last for a while, and for longer after each failure. A dial times out after a few
+//   dead addresses, so the failed ones take turns: the least recently tried comes first.
 
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { backOffMs } from '../../../base/backoff.ts'
@@ -51,11 +53,14 @@ export class DialOrder {
   }
 
   compare(a: Multiaddr, b: Multiaddr): number {
-    return (
-      this.rank(a) - this.rank(b) ||
-      this.#turnOf(a) - this.#turnOf(b) ||
-      Number(isWebSocket(a)) - Number(isWebSocket(b))
-    )
+    const byRank = this.rank(a) - this.rank(b)
+    if (byRank !== 0) return byRank
+
+    const byTurn = this.#turnOf(a) - this.#turnOf(b)
+    if (byTurn !== 0) return byTurn
+
+    // Among otherwise equal addresses, WebSocket comes last.
+    return Number(isWebSocket(a)) - Number(isWebSocket(b))
   }
 
   /** Tie-breaker: addresses that never failed or that worked last come first, then the oldest failure. */

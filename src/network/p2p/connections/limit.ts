@@ -59,31 +59,37 @@ interface LimitDeps {
 
 /** Keeps the number of connections within its limit until the scope ends. */
 export function limitConnections(deps: LimitDeps, scope: Scope): void {
-  const { node, most: connectionsMax = networkLimits.connectionsMax, protectedPeers, isUseful, clock } = deps
+  const { node, most: connectionsMax = networkLimits.connectionsMax, clock } = deps
   const openedMs = new WeakMap<Connection, number>()
 
   const onOpen = ({ detail }: CustomEvent<Connection>) => {
     openedMs.set(detail, clock.monotonicMs())
 
     const open = node.getConnections().filter(({ status }) => status === 'open')
-    if (open.length <= connectionsMax) return
-
-    const protectedNow = protectedPeers()
-    const candidates = open.map((connection) => ({
-      connection,
-      site: siteOf(connection.remoteAddr),
-      isProtected: protectedNow.has(connection.remotePeer.toString()),
-      isUseful: isUseful(connection),
-      isBusy: isBusy(connection),
-      ageMs: clock.monotonicMs() - (openedMs.get(connection) ?? 0),
-    }))
-
-    const evicted = toEvict(candidates)
-    evicted?.connection.abort(new NetError('STREAM_BROKEN', 'there are too many connections'))
+    if (open.length > connectionsMax) evictOneOf(open, deps, openedMs)
   }
 
   node.addEventListener('connection:open', onOpen)
   scope.defer(() => node.removeEventListener('connection:open', onOpen))
+}
+
+function evictOneOf(
+  open: readonly Connection[],
+  { protectedPeers, isUseful, clock }: LimitDeps,
+  openedMs: WeakMap<Connection, number>,
+): void {
+  const protectedNow = protectedPeers()
+  const candidates = open.map((connection) => ({
+    connection,
+    site: siteOf(connection.remoteAddr),
+    isProtected: protectedNow.has(connection.remotePeer.toString()),
+    isUseful: isUseful(connection),
+    isBusy: isBusy(connection),
+    ageMs: clock.monotonicMs() - (openedMs.get(connection) ?? 0),
+  }))
+
+  const evicted = toEvict(candidates)
+  evicted?.connection.abort(new NetError('STREAM_BROKEN', 'there are too many connections'))
 }
 
 /** Limits the number of inbound handshakes in progress. */

@@ -1,5 +1,8 @@
 // Limits the provider records that this peer stores as a DHT server, per providing peer and in total. The datastore
 // (libp2p/datastore.ts) asks the quota before it stores a new record.
+//
+// Counting all stored records can take long, so the count advances in slices, in key order. A record that is added or
+// deleted meanwhile changes the counts only if counting has passed its key. Otherwise counting will see the change.
 import { limits } from '../../../core/limits.ts'
 import type { Table } from '../../../core/ports.ts'
 import { rowAfter } from '../../../core/rows.ts'

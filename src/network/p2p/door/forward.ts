@@ -43,11 +43,12 @@ interface GuestTerms {
 /** Starts forwarding machines that join. Returns a function that stops it. */
 export function forwardVisitors({ node, network, door, clock }: ForwardDeps): () => void {
   const isTarget = (peer: PeerId): boolean => network.speaks(peer, forwardedProtocol)
+  const service = new OnDemandService(isTarget, () => door.handle(forwardService, handler))
   let visitsUnderWay = 0
 
   const forward = async (visitor: Channel, accept: () => void, signal: AbortSignal): Promise<void> => {
     const peer = (await readText(visitor, signal)) as PeerId
-    if (!targets.has(peer) || visitsUnderWay >= doorLimits.forwardedMax) return
+    if (!service.hasTarget(peer) || visitsUnderWay >= doorLimits.forwardedMax) return
     accept()
 
     visitsUnderWay++
@@ -61,8 +62,9 @@ export function forwardVisitors({ node, network, door, clock }: ForwardDeps): ()
 
   const handler: DoorHandler = (visitor, accept) =>
     withDeadline(clock, doorLimits.forwardMs, 'forwarding', (signal) => forward(visitor, accept, signal))
-  const { targets, stop } = offerWhileNeeded(node, isTarget, () => door.handle(forwardService, handler))
-  return stop
+
+  service.start(node)
+  return () => service.stop()
 }
 
 /**
@@ -70,11 +72,12 @@ export function forwardVisitors({ node, network, door, clock }: ForwardDeps): ()
  */
 export function forwardGuests({ node, network, door, clock }: ForwardDeps, terms: GuestTerms): () => void {
   const isTarget = (peer: PeerId): boolean => terms.relaysFor(peer) && network.speaks(peer, forwardedGuestProtocol)
+  const service = new OnDemandService(isTarget, () => door.handle(forwardGuestService, forward, { isForGuests: true }))
 
   const forward: DoorHandler = async (guest, accept, site) => {
     const signal = guest.gone
     const peer = (await readText(guest, signal)) as PeerId
-    if (!targets.has(peer)) return
+    if (!service.hasTarget(peer)) return
 
     const target = await network.open(peer, [forwardedGuestProtocol], { signal })
     try {
@@ -96,9 +99,8 @@ export function forwardGuests({ node, network, door, clock }: ForwardDeps, terms
     })
   }
 
-  const offer = (): (() => void) => door.handle(forwardGuestService, forward, { isForGuests: true })
-  const { targets, stop } = offerWhileNeeded(node, isTarget, offer)
-  return stop
+  service.start(node)
+  return () => service.stop()
 }
 
 /** Lets the peers that this one `trusts` forward guests to this peer's door. Returns a function that stops it. */
@@ -118,37 +120,48 @@ export function receiveGuests(
   })
 }
 
-/** Keeps a service open while some connected peer is a target. `offer` returns the function that closes it. */
-function offerWhileNeeded(
-  node: Libp2p,
-  isTarget: (peer: PeerId) => boolean,
-  offer: () => () => void,
-): { targets: ReadonlySet<PeerId>; stop: () => void } {
-  const targets = new Set<PeerId>()
-  let close: (() => void) | undefined
+/** Keeps a door service open only while some connected peer is a target. */
+class OnDemandService {
+  readonly #isTarget: (peer: PeerId) => boolean
+  readonly #open: () => () => void
+  readonly #targets = new Set<PeerId>()
+  readonly #listening = new AbortController()
+  /** Set while the service is open. */
+  #close: (() => void) | undefined
 
-  const update = (id: { toString(): string }): void => {
-    const peer = plainPeerId(id)
-    if (isTarget(peer)) targets.add(peer)
-    else targets.delete(peer)
+  /** `open` opens the service, and returns the function that closes it. */
+  constructor(isTarget: (peer: PeerId) => boolean, open: () => () => void) {
+    this.#isTarget = isTarget
+    this.#open = open
+  }
 
-    if (targets.size > 0) close ??= offer()
-    else {
-      close?.()
-      close = undefined
+  start(node: Libp2p): void {
+    const { signal } = this.#listening
+    node.addEventListener('peer:identify', ({ detail }) => this.#review(plainPeerId(detail.peerId)), { signal })
+    node.addEventListener('peer:disconnect', ({ detail }) => this.#review(plainPeerId(detail)), { signal })
+    for (const peer of node.getPeers()) this.#review(plainPeerId(peer))
+  }
+
+  stop(): void {
+    this.#listening.abort()
+    this.#close?.()
+  }
+
+  hasTarget(peer: PeerId): boolean {
+    return this.#targets.has(peer)
+  }
+
+  #review(peer: PeerId): void {
+    if (this.#isTarget(peer)) this.#targets.add(peer)
+    else this.#targets.delete(peer)
+
+    if (this.#targets.size > 0) {
+      this.#close ??= this.#open()
+    } else {
+      this.#close?.()
+      this.#close = undefined
     }
   }
-
-  const listening = new AbortController()
-  node.addEventListener('peer:identify', ({ detail }) => update(detail.peerId), { signal: listening.signal })
-  node.addEventListener('peer:disconnect', ({ detail }) => update(detail), { signal: listening.signal })
-  for (const peer of node.getPeers()) update(peer)
-
-  const stop = (): void => {
-    listening.abort()
-    close?.()
-  }
-  return { targets, stop }
 }
 
 async function readText(channel: Channel, signal: AbortSignal): Promise<string> {

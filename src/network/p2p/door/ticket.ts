@@ -74,25 +74,28 @@ export function decodeGuestTicket(pasted: string): GuestTicket {
   const starts = [...text.matchAll(ticketStart)]
   if (starts.length > rotationLimits.invitesInMessageMax) throw severalTickets()
 
-  const [first, ...others] = starts.map((start) => {
-    const [prefix, version] = start
-    if (version !== '1') throw invalid('this ticket has a newer format: update potluck on this machine')
-
-    const rest = text.slice(start.index + prefix.length)
-    const body = bodyAtStart(rest, domain)
-    if (!body) throw invalid('this ticket is damaged or not complete: copy all of it again')
-
-    // The body is directly followed by a slash and more text.
-    const hasPath = /^[\w-]+\/\S/.test(rest)
-    if (hasPath) throw invalid('a ticket takes no path: leave out what follows it')
-
-    return tickets.decode(body)
-  })
+  const [first, ...others] = starts.map((start) => decodeAt(text, start))
 
   if (!first && hasInvite(text)) throw invalid(ticketAdvice.notATicket)
   if (!first) throw invalid("this is not a ticket: a ticket starts with 'potluckticket1-'")
   if (others.some(({ secret }) => secret !== first.secret)) throw severalTickets()
   return first
+}
+
+/** Decodes the ticket that begins at a match of `ticketStart`. */
+function decodeAt(text: string, start: RegExpExecArray): GuestTicket {
+  const [prefix, version] = start
+  if (version !== '1') throw invalid('this ticket has a newer format: update potluck on this machine')
+
+  const rest = text.slice(start.index + prefix.length)
+  const body = bodyAtStart(rest, domain)
+  if (!body) throw invalid('this ticket is damaged or not complete: copy all of it again')
+
+  // The body is directly followed by a slash and more text.
+  const hasPath = /^[\w-]+\/\S/.test(rest)
+  if (hasPath) throw invalid('a ticket takes no path: leave out what follows it')
+
+  return tickets.decode(body)
 }
 
 function severalTickets(): NetError {

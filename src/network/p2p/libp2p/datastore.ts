@@ -1,7 +1,10 @@
-// libp2p's datastore over a Table, so that the peer store and the records of the DHT survive a restart. libp2p writes
-// all the time, and all of it can be learned from other peers again, so writes are batched about once a second. While
-// this peer is idle, peer store updates wait longer. A crash loses the pending writes. Untrusted peers control the
-// data, so the numbers of values and peers are limited here, and that of provider records by a quota.
+// libp2p's datastore over a Table, so that the peer store and the records of the DHT survive a restart.
+//
+// libp2p writes all the time, and all of it can be learned from other peers again. Writes are therefore batched about
+// once a second, and a crash loses the pending ones. A write moves from `#pendingWrites` to `#batchBeingWritten` and
+// then to the table, and a read looks in these places in the same order.
+//
+// Untrusted peers control the data, so the numbers of values, peers and provider records are limited.
 import { NotFoundError } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { BaseDatastore } from 'datastore-core'
@@ -148,10 +151,7 @@ export class TableDatastore extends BaseDatastore {
     await this.#flushing
     if (this.#pendingWrites.size === 0 || this.#isClosed) return
 
-    this.#cancelTimer?.()
-    this.#stopWaitingForResume?.()
-    this.#cancelTimer = undefined
-    this.#stopWaitingForResume = undefined
+    this.#cancelScheduledFlush()
 
     this.#flushing ??= this.#write().finally(() => {
       this.#flushing = undefined
@@ -163,6 +163,13 @@ export class TableDatastore extends BaseDatastore {
   async close(): Promise<void> {
     await this.flush()
     this.#isClosed = true
+  }
+
+  #cancelScheduledFlush(): void {
+    this.#cancelTimer?.()
+    this.#stopWaitingForResume?.()
+    this.#cancelTimer = undefined
+    this.#stopWaitingForResume = undefined
   }
 
   async #write(): Promise<void> {

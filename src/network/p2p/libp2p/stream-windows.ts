@@ -8,7 +8,7 @@
 // messages, each of which is encrypted separately and wakes the other side. Small updates are therefore accumulated.
 // The amount held back is a small fraction of the window, so the sender never blocks on it.
 
-import type { StreamMuxerFactory } from '@libp2p/interface'
+import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
 import { networkLimits } from '../limits.ts'
 import { FrameParts } from './frame-parts.ts'
@@ -37,11 +37,7 @@ export function yamuxWithWindows(): () => StreamMuxerFactory {
 
     factory.createStreamMuxer = (connection) => {
       const muxer = create(connection)
-
-      const timed = roundTripsOf(muxer)
-      const measuredMs = timed.getRTT.bind(timed)
-      timed.getRTT = () => Math.max(measuredMs(), leastRoundTripMs)
-
+      boundRoundTripTime(muxer)
       decodeFramesWith(muxer, new FrameParts())
       onNewStream(muxer, holdSmallUpdates)
       return muxer
@@ -49,6 +45,13 @@ export function yamuxWithWindows(): () => StreamMuxerFactory {
 
     return factory
   }
+}
+
+/** Makes the muxer see a round-trip time of at least `leastRoundTripMs`. */
+function boundRoundTripTime(muxer: StreamMuxer): void {
+  const timed = roundTripsOf(muxer)
+  const measuredMs = timed.getRTT.bind(timed)
+  timed.getRTT = () => Math.max(measuredMs(), leastRoundTripMs)
 }
 
 function holdSmallUpdates(stream: FramedStream): void {

@@ -54,13 +54,9 @@ export async function startPunch(
     // Wait half a round trip, until our SYNC reaches the other side, so that both sides dial at the same moment.
     await sleep(clock, halfWayMs, options.signal)
 
+    const dial = (signal: AbortSignal) => side.dial(addresses, 'server', signal)
     try {
-      await withPunchDeadline(
-        clock,
-        networkTimes.punchDialMs,
-        (signal) => side.dial(addresses, 'server', signal),
-        options,
-      )
+      await withPunchDeadline(clock, networkTimes.punchDialMs, dial, options)
       return { way: 'punched', tries }
     } catch (error) {
       options.signal?.throwIfAborted()

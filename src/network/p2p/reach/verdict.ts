@@ -32,9 +32,11 @@ export interface DialBackResult {
 export type Verdict = 'dialable' | 'undialable' | 'unknown'
 
 /**
- * Whether this peer can be dialed. One success from a public IPv4 network is enough. Otherwise a success is needed for
- * every IP address at which peers saw this one, because a local success says nothing about what the router lets in.
- * Other failures for the same address are ignored. Strangers may lie, so in the open network the majority decides.
+ * Whether this peer can be dialed.
+ * - In the open network, strangers may lie, so the majority of the results decides.
+ * - In a cluster, one success at a public IPv4 address is enough.
+ * - Without that, each IP address at which peers saw this one needs at least one success, because a local success
+ *   says nothing about what the router lets in.
  */
 export function verdictOf(
   results: readonly DialBackResult[],

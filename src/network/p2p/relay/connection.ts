@@ -21,29 +21,33 @@ export function circuitConnection(
   const connection = new CircuitConnection(stream, remote)
   if (!most) return { connection, limits: undefined }
 
-  const { seconds, bytes } = most
-  const endMs = clock.monotonicMs() + (seconds ?? 0) * 1000
+  return { connection, limits: remainingLimits(connection, most, clock) }
+}
 
-  // Define getters, so that each read gives the current remainder. Spreading them in would evaluate them only once.
+/** What is left of a relay's limits. The fields are getters, so that each read gives the current remainder. */
+function remainingLimits(
+  connection: CircuitConnection,
+  { seconds, bytes }: CircuitLimits,
+  clock: Clock,
+): ConnectionLimits {
+  const startMs = clock.monotonicMs()
+
+  const secondsLeft = (allowedSeconds: number): number => {
+    const endMs = startMs + allowedSeconds * 1000
+    const leftMs = endMs - clock.monotonicMs()
+    return Math.max(0, Math.round(leftMs / 1000))
+  }
+  const bytesLeft = (allowedBytes: number): bigint => {
+    const usedBytes = Math.max(connection.sentBytes, connection.receivedBytes)
+    return BigInt(Math.max(0, allowedBytes - usedBytes))
+  }
+
+  // A limit that the relay has not set gets no field at all.
   const remaining: ConnectionLimits = {}
-  const define = (name: keyof ConnectionLimits, get: () => number | bigint) =>
-    Object.defineProperty(remaining, name, { get, enumerable: true })
-
-  if (seconds !== undefined) {
-    define('seconds', () => {
-      const leftMs = endMs - clock.monotonicMs()
-      return Math.max(0, Math.round(leftMs / 1000))
-    })
-  }
-
-  if (bytes !== undefined) {
-    define('bytes', () => {
-      const usedBytes = Math.max(connection.sentBytes, connection.receivedBytes)
-      return BigInt(Math.max(0, bytes - usedBytes))
-    })
-  }
-
-  return { connection, limits: remaining }
+  if (seconds !== undefined)
+    Object.defineProperty(remaining, 'seconds', { get: () => secondsLeft(seconds), enumerable: true })
+  if (bytes !== undefined) Object.defineProperty(remaining, 'bytes', { get: () => bytesLeft(bytes), enumerable: true })
+  return remaining
 }
 
 class CircuitConnection extends AbstractMultiaddrConnection {

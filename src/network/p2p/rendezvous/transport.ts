@@ -76,6 +76,16 @@ export function isThroughRendezvous({ remoteAddr }: Pick<Connection, 'remoteAddr
   return remoteAddr.getComponents().some(({ name }) => name === 'memory' || name === 'udp')
 }
 
+/** The peers to which at least two attempts in a row have failed, the last one because of symmetric NATs. */
+function uncrossablePeers(failed: Session['failed']): PeerId[] {
+  const peers: PeerId[] = []
+  for (const [, { error, peer, failures }] of failed) {
+    const isSymmetric = error instanceof RendezvousFailure && error.why === 'symmetric'
+    if (peer && isSymmetric && failures > 1) peers.push(peer)
+  }
+  return peers
+}
+
 export class RendezvousTransport implements Transport {
   readonly [transportSymbol] = true
   readonly [Symbol.toStringTag] = 'potluck-rendezvous'
@@ -142,14 +152,8 @@ export class RendezvousTransport implements Transport {
     if (!dht.bootstrapped) return { state: 'starting' }
     if (isCutOff(dht)) return { state: 'blocked' }
 
-    const uncrossable: PeerId[] = []
-    for (const [, { error, peer, failures }] of failed) {
-      const isSymmetric = error instanceof RendezvousFailure && error.why === 'symmetric'
-      if (peer && isSymmetric && failures > 1) uncrossable.push(peer)
-    }
-
     const lacksNodes = dht.firewalled && dht.nodes.length < rendezvousLimits.nodesMin
-    return { state: 'ready', lacksNodes, isSymmetric: dht.randomized, uncrossable }
+    return { state: 'ready', lacksNodes, isSymmetric: dht.randomized, uncrossable: uncrossablePeers(failed) }
   }
 
   dialFilter(addresses: Multiaddr[]): Multiaddr[] {
@@ -176,19 +180,22 @@ export class RendezvousTransport implements Transport {
     const ownKey = parseRendezvous(session.address.toString())!.key
     if (key === ownKey) throw new NetError('DIAL_FAILED', 'that is this peer itself')
 
-    const { attempts, failed } = session
-    const lastFailure = failed.get(key)
+    const lastFailure = session.failed.get(key)
     if (lastFailure && lastFailure.untilMs > this.#deps.clock.monotonicMs()) throw lastFailure.error
 
-    if (!attempts.has(key)) {
-      if (attempts.size >= rendezvousLimits.attemptsMax)
-        throw new NetError('DIAL_FAILED', 'too many machines are being dialed at the rendezvous', { retryable: true })
+    const attempt = session.attempts.get(key) ?? this.#startAttempt(session, key, address)
+    return await abortable(attempt, signal)
+  }
 
-      const attempt = this.#attempt(session, key, address).finally(() => attempts.delete(key))
-      attempts.set(key, attempt)
-    }
+  /** Lists a new attempt in the session for as long as it runs. Throws DIAL_FAILED if too many are running. */
+  #startAttempt(session: Session, key: string, address: Multiaddr): Promise<Connection> {
+    const { attempts } = session
+    if (attempts.size >= rendezvousLimits.attemptsMax)
+      throw new NetError('DIAL_FAILED', 'too many machines are being dialed at the rendezvous', { retryable: true })
 
-    return await abortable(attempts.get(key)!, signal)
+    const attempt = this.#attempt(session, key, address).finally(() => attempts.delete(key))
+    attempts.set(key, attempt)
+    return attempt
   }
 
   async #attempt({ dht, stop, failed }: Session, key: string, address: Multiaddr): Promise<Connection> {

@@ -79,22 +79,25 @@ export function renewed(
   if (generation > currentSecrets.generation + rotationLimits.generationsAheadMax)
     throw refused("the new key was refused: it is too many generations ahead of this hub's key")
 
-  const untilMs = Math.round(nowMs) + times.rotationOverlapMs
-  const replaced = {
-    secret: currentSecrets.current.bytes,
-    untilMs,
-    members,
-    bootstrap: true,
-    ...(storage && { storage }),
-  }
-  const previous = currentSecrets.previous.filter((old) => old.untilMs > nowMs && !sameBytes(old.secret, networkKey))
-
   return {
     current: { kind: 'hub', bytes: networkKey },
     generation,
     rotation: undefined,
-    previous: [replaced, ...previous].slice(0, limits.secretsKeptMax),
+    previous: previousKeysAfter(currentSecrets, { networkKey, members, storage }, nowMs),
   }
+}
+
+/** The old keys that stay valid for a while: the one that is being replaced, and earlier ones that have not expired. */
+function previousKeysAfter(
+  { current, previous }: Secrets,
+  { networkKey, members, storage }: Omit<Renewal, 'generation'>,
+  nowMs: number,
+): Secrets['previous'] {
+  const untilMs = Math.round(nowMs) + times.rotationOverlapMs
+  const replaced = { secret: current.bytes, untilMs, members, bootstrap: true, ...(storage && { storage }) }
+  const stillValid = previous.filter((old) => old.untilMs > nowMs && !sameBytes(old.secret, networkKey))
+
+  return [replaced, ...stillValid].slice(0, limits.secretsKeptMax)
 }
 
 /** On a hub: accepts new keys. Returns a function that stops serving. */
@@ -148,17 +151,13 @@ export class HubRenewal extends WakeableWorker implements Disposable {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { network, membership, isForgotten, log } = this.#deps
+    const { network, log } = this.#deps
     const renewal = this.#renewal()
     if (!renewal) return { next: 'later', delayMs: times.rotationOverlapMs }
 
     let missedCount = 0
     for (const { peer, protocols } of network.connected()) {
-      const isHub = protocols.includes(protocol) && !membership.proven(peer)
-      if (!isHub || isForgotten(peer)) continue
-
-      const acknowledged = this.#acknowledged.get(peer)
-      if (acknowledged && sameBytes(acknowledged, renewal.networkKey)) continue
+      if (!this.#isEligibleHub(peer, protocols) || this.#hasAcknowledged(peer, renewal)) continue
 
       try {
         await this.#send(peer, renewal, { signal })
@@ -175,6 +174,17 @@ export class HubRenewal extends WakeableWorker implements Disposable {
 
   [Symbol.dispose](): void {
     this.#stop()
+  }
+
+  #isEligibleHub(peer: PeerId, protocols: readonly string[]): boolean {
+    const { membership, isForgotten } = this.#deps
+    const isHub = protocols.includes(protocol) && !membership.proven(peer)
+    return isHub && !isForgotten(peer)
+  }
+
+  #hasAcknowledged(hub: PeerId, { networkKey }: Renewal): boolean {
+    const acknowledgedKey = this.#acknowledged.get(hub)
+    return acknowledgedKey !== undefined && sameBytes(acknowledgedKey, networkKey)
   }
 
   /** The renewal to send. Undefined without a rotation, if it excluded a peer, or if this peer lacks the secret. */

@@ -78,30 +78,17 @@ const tickets = message(
   { refuse },
 )
 
-export function encodeTicket({
-  addresses: allAddresses,
-  networkKey,
-  zone,
-  further,
-  cluster,
-  grants,
-  ...rest
-}: Ticket): string {
-  const listedAddresses = addressesToShow(allAddresses)
+export function encodeTicket(ticket: Ticket): string {
+  const shownAddresses = addressesToShow(ticket.addresses)
   // Never leave the list empty: the addresses also identify the issuer.
-  const addresses = listedAddresses.length > 0 ? listedAddresses : allAddresses
+  const addresses = shownAddresses.length > 0 ? shownAddresses : ticket.addresses
   const isRelayed = addresses.some((address) => address.includes('/p2p-circuit'))
 
-  const body = tickets.encode({
-    ...rest,
-    addresses,
-    zone,
-    cluster,
-    grants,
-    further: further?.length ? further : undefined,
-    networkKey: isRelayed ? networkKey : undefined,
-  })
+  const { token, role, zone, cluster, grants } = ticket
+  const further = ticket.further?.length ? ticket.further : undefined
+  const networkKey = isRelayed ? ticket.networkKey : undefined
 
+  const body = tickets.encode({ token, role, addresses, zone, cluster, grants, further, networkKey })
   return `potluck2-${textOfBody(body)}`
 }
 
@@ -120,13 +107,11 @@ export function encodeInvite({ key, generation, addresses, zone, further = [] }:
   const listedAddresses = addressesToShow(addresses)
   const keyField = key.kind === 'hub' ? { networkKey: key.bytes } : { secret: key.bytes }
 
-  const body = dagCbor.encode({
-    addresses: listedAddresses,
-    ...keyField,
-    ...(generation > 0 && { generation }),
-    ...(zone && { zone }),
-    ...(further.length > 0 && { further }),
-  })
+  const fields: Record<string, unknown> = { addresses: listedAddresses, ...keyField }
+  if (generation > 0) fields.generation = generation
+  if (zone) fields.zone = zone
+  if (further.length > 0) fields.further = further
+  const body = dagCbor.encode(fields)
 
   // Throws if the joining machine could not read the invite.
   decodeBody(key.kind, body)
@@ -201,13 +186,10 @@ function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
       'this invite was made by another program: its secret, addresses or rotation count are missing or invalid',
     )
 
-  return {
-    key: { kind, bytes: key },
-    generation: generation as number,
-    addresses,
-    ...(typeof zone === 'string' && { zone }),
-    ...(further !== undefined && { further: addressList.read(further, refuse) }),
-  }
+  const invite: Invite = { key: { kind, bytes: key }, generation: generation as number, addresses }
+  if (typeof zone === 'string') invite.zone = zone
+  if (further !== undefined) invite.further = addressList.read(further, refuse)
+  return invite
 }
 
 function invalid(sentence: string): NetError {

@@ -89,18 +89,24 @@ export class ValidSecrets implements Admission {
     if (byteLength % limits.proofBytes !== 0 || byteLength > limits.proofsBytesMax) return false
 
     // Every part is checked against every secret, so that the time taken does not show which one matched.
-    let proven = false
+    let isProven = false
     for (const { keys, old } of this.list()) {
-      const admitted = keys.memberKey !== undefined && (old === undefined || old.members.has(peer))
-
-      for (let at = 0; at < byteLength; at += limits.proofBytes) {
-        const part = proof.subarray(at, at + limits.proofBytes)
-        const matches = provesMember(keys.memberKey ?? nobodysKey, peer, part)
-        proven ||= admitted && matches
-      }
+      const admitsPeer = keys.memberKey !== undefined && (old === undefined || old.members.has(peer))
+      const matches = anyPartProves(keys.memberKey ?? nobodysKey, peer, proof)
+      if (admitsPeer && matches) isProven = true
     }
-    return proven
+    return isProven
   }
+}
+
+/** Whether one of the HMACs in `proof` was made with this key. It checks all of them, even after a match. */
+function anyPartProves(memberKey: Uint8Array, peer: PeerId, proof: Uint8Array): boolean {
+  let hasMatch = false
+  for (let at = 0; at < proof.byteLength; at += limits.proofBytes) {
+    const part = proof.subarray(at, at + limits.proofBytes)
+    if (provesMember(memberKey, peer, part)) hasMatch = true
+  }
+  return hasMatch
 }
 
 /** Stands in for a missing member key, so that the check takes as long. A match with it never counts. */
