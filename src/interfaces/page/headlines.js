@@ -134,7 +134,8 @@ function specialWords({ id, kind, peerId, folder }) {
   if (ownId.startsWith('stranded/')) return [`Some files in ${where} have no copies`, unshareableAdvice]
   if (kind === 'rot' && ownId !== 'rot') return [`Some files in ${where} may be damaged`, heldAdvice]
 
-  return {
+  /** @type {Record<string, Words>} */
+  const wordsById = {
     'membership/self': words.excluded,
     'membership/open': openNetworkWords,
     'kit-missing': words.keyUnprinted,
@@ -142,7 +143,8 @@ function specialWords({ id, kind, peerId, folder }) {
     'off-site': words.offSite,
     content: words.pinsShort,
     locks: words.lock,
-  }[ownId]
+  }
+  return wordsById[ownId]
 }
 
 /** @type {Words} */
@@ -212,19 +214,38 @@ function findingHeadline(alike, viewer) {
       source: first,
     }
 
-  const otherFolderCount = new Set(alike.map(({ folder }) => folder)).size - 1
-  const folders =
-    first.folder && otherFolderCount > 0
-      ? `${first.folder} and ${counted(otherFolderCount, 'more folder')}`
-      : first.folder
-
   /** @type {Record<string, Words>} */
-  const words = findingWords(folders ?? 'some data')
+  const words = findingWords(foldersText(alike) ?? 'some data')
   const [title, effect] = words[first.cause] ?? ['potluck needs your attention']
 
   const step = stepFor(first, viewer)
   const advice = step ? [effect, step].filter(Boolean).join(' ') : effect
   return { title, advice, way: wayForFinding(first, viewer), source: first }
+}
+
+/**
+ * `Photos`, or `Photos and 2 more folders`. Undefined if the first finding is not about a folder.
+ * @param {Finding[]} findings
+ */
+function foldersText(findings) {
+  const first = findings[0]?.folder
+  const otherCount = new Set(findings.map(({ folder }) => folder)).size - 1
+  if (!first || otherCount === 0) return first
+
+  return `${first} and ${counted(otherCount, 'more folder')}`
+}
+
+/**
+ * Leaves out pending and unknown findings, unless they have the cause of the first finding that is not a note.
+ * @param {readonly Finding[]} findings
+ */
+function findingsToShow(findings) {
+  const decidingFinding = findings.find(({ level }) => level !== 'note')
+
+  return findings.filter(({ level, cause }) => {
+    const isUndecided = level === 'pending' || level === 'unknown'
+    return !isUndecided || cause === decidingFinding?.cause
+  })
 }
 
 /**
@@ -239,12 +260,8 @@ export function headlinesOf({ problems = [], findings = [] }, viewer) {
   /** @type {Headline[]} */
   const notes = []
 
-  // A pending or unknown finding is shown only if it has the cause of the first finding that is not a note.
-  const decidingFinding = findings.find(({ level }) => level !== 'note')
-  const isUndecided = (/** @type {string} */ level) => level === 'pending' || level === 'unknown'
-  const shownFindings = findings.filter(({ level, cause }) => cause === decidingFinding?.cause || !isUndecided(level))
-
-  for (const alike of groupBy(shownFindings, ({ cause, level }) => `${cause} ${level}`).values()) {
+  const groups = groupBy(findingsToShow(findings), ({ cause, level }) => `${cause} ${level}`)
+  for (const alike of groups.values()) {
     const headline = findingHeadline(alike, viewer)
     const sameTitled = urgent.find(({ title }) => title === headline.title)
 

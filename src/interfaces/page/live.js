@@ -122,9 +122,13 @@ async function onConnectionLost() {
     () => undefined,
     (error) => error.code,
   )
-  if (code !== 'TOKEN_INVALID') return change({ link: code === undefined ? state.link : 'lost' })
-
-  cancelReconnect?.()
-  disconnect()
-  change({ link: 'refused' })
+  if (code === 'TOKEN_INVALID') {
+    cancelReconnect?.()
+    disconnect()
+    change({ link: 'refused' })
+  } else {
+    // If the peer has answered, only the stream broke, and the reconnect needs no warning.
+    const hasAnswered = code === undefined
+    change({ link: hasAnswered ? state.link : 'lost' })
+  }
 }

@@ -87,27 +87,37 @@ export async function load(address, { most, signal }) {
 export async function follow(operation, args = {}, { signal, onProgress, onResult } = {}) {
   const response = await send(`/api/v1/${operation}`, { headers: jsonHeaders, body: JSON.stringify(args), signal })
 
-  // The response has one JSON object per line.
-  let unfinishedLine = ''
   let lastResult
   const handleLine = (line) => {
     if (line === '') return
+
     const { progress, result, error } = JSON.parse(line)
     if (error) throw new PeerError(error)
-    if (progress) return onProgress?.(progress)
 
-    lastResult = result
-    onResult?.(result)
+    if (progress) {
+      onProgress?.(progress)
+    } else {
+      lastResult = result
+      onResult?.(result)
+    }
   }
 
+  // The response has one JSON object per line.
+  await forEachLine(response.body, handleLine)
+  return lastResult
+}
+
+/** Calls `onLine` with each line of a stream of text as soon as it has arrived. */
+async function forEachLine(body, onLine) {
   // Safari before 27 cannot iterate over a stream.
-  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader()
+  const reader = body.pipeThrough(new TextDecoderStream()).getReader()
+  let unfinishedLine = ''
+
   for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
     const lines = (unfinishedLine + piece.value).split('\n')
     unfinishedLine = lines.pop()
-    for (const line of lines) handleLine(line)
+    for (const line of lines) onLine(line)
   }
 
-  handleLine(unfinishedLine)
-  return lastResult
+  onLine(unfinishedLine)
 }

@@ -32,70 +32,102 @@ const addZone = {
  * @returns {Description}
  */
 export function describeFinding(finding, isZone = false) {
-  const { kind, severity, folder, count, bytes, obstacles, unreadable } = finding
+  const { kind, severity, unreadable } = finding
+  if (kind === 'files' && unreadable) return unreadableFiles(finding)
 
-  const size = bytes > 0 ? ` (${sizeText(bytes)})` : ''
-  const amount = (/** @type {string} */ word) => `${counted(count, word)}${size}`
-  const elsewhere = isZone ? 'in another zone' : 'on another machine'
-  const lackText = severity === 'loss' ? `with no copy ${elsewhere}` : `with no proven copy ${elsewhere}`
-
-  // An obstacle says why a machine has no proven copy. A lean machine never has one; any other could still get it.
-  const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
-  const isPlain = folder !== undefined && obstacles.some(({ reason }) => reason === 'plain')
-  const link = isPlain ? [`Make ${folder} private …`, to('home', 'private', folder)] : seeMachines
-  const addRemedy = isZone ? addZone : addMachine
-  const remedy = hasCandidate ? { link } : addRemedy
-  const openLink = openFolder(folder)
-
-  const unreadableFiles = {
-    title: `${amount('file')} cannot be read even now`,
-    ...(!hasCandidate && { advice: 'Add them again from a backup, unless a missing disk has them.' }),
-  }
   const descriptions = {
-    files: unreadable ? unreadableFiles : { title: `${amount('file')} ${lackText}`, ...remedy },
-    versions: { title: `${amount('earlier version')} ${lackText}`, ...remedy },
-    pins: { title: `${amount('pin')} ${lackText}`, ...remedy },
-    names: { title: `${amount('name')} ${lackText}`, ...remedy },
-    blockstore: {
-      title: `${amount('unpinned block')} ${lackText}`,
-      advice: 'The program that stored them must pin them.',
-    },
-    encrypted: { title: `Encrypted data of ${amount('private folder')} ${lackText}`, ...remedy },
-    changes: { title: `The latest changes have no proven copy ${elsewhere}`, advice: 'Check again in a moment.' },
-    staged: {
-      title: 'Changes in a mount are not shared yet',
-      advice: 'Close the files in it, and check again.',
-      ...openLink,
-    },
-    unscanned: {
-      title: 'Not all changes on this disk have been read',
-      advice: 'Check again when the folder is up to date.',
-      ...openLink,
-    },
-    paused: {
-      title: 'Changes on this disk are not being read',
-      advice: 'Whatever has changed since exists only here.',
-      ...openLink,
-    },
-    unshareable: {
-      title: `${amount('file')} cannot be shared`,
-      advice: 'The folder gives the reason for each.',
-      ...openLink,
-    },
-    localChanges: {
-      title: `${amount('local change')} in a receive-only folder`,
-      advice: 'They are never sent. Copy these files into a folder that sends.',
-      ...openLink,
-    },
-    records: { title: 'The list of where your data is stored may be lost', ...addRemedy },
+    ...missingCopies(finding, isZone),
+    ...unsharedChanges(finding),
+    records: { title: 'The list of where your data is stored may be lost', ...addRemedy(isZone) },
     soleReader: soleReader(finding, isZone),
     soleAdmin: soleAdmin(severity, isZone),
     unchecked: { title: 'Not everything could be checked' },
     remote: remote(finding, isZone),
   }
-
   return /** @type {Description} */ (descriptions[kind])
 }
+
+/** @param {RiskFinding} finding */
+function unreadableFiles(finding) {
+  const title = `${amountOf(finding, 'file')} cannot be read even now`
+  if (hasCandidate(finding)) return { title }
+  return { title, advice: 'Add them again from a backup, unless a missing disk has them.' }
+}
+
+/**
+ * By kind of finding, the descriptions of content that lacks a copy elsewhere.
+ * @param {RiskFinding} finding
+ * @param {boolean} isZone
+ */
+function missingCopies(finding, isZone) {
+  const elsewhere = isZone ? 'in another zone' : 'on another machine'
+  const lackText = finding.severity === 'loss' ? `with no copy ${elsewhere}` : `with no proven copy ${elsewhere}`
+  const lacking = (/** @type {string} */ word) => `${amountOf(finding, word)} ${lackText}`
+  const remedy = remedyFor(finding, isZone)
+
+  return {
+    files: { title: lacking('file'), ...remedy },
+    versions: { title: lacking('earlier version'), ...remedy },
+    pins: { title: lacking('pin'), ...remedy },
+    names: { title: lacking('name'), ...remedy },
+    blockstore: { title: lacking('unpinned block'), advice: 'The program that stored them must pin them.' },
+    encrypted: { title: `Encrypted data of ${lacking('private folder')}`, ...remedy },
+    changes: { title: `The latest changes have no proven copy ${elsewhere}`, advice: 'Check again in a moment.' },
+  }
+}
+
+/**
+ * By kind of finding, the descriptions of changes that a folder has not shared.
+ * @param {RiskFinding} finding
+ */
+function unsharedChanges(finding) {
+  /** @type {(title: string, advice: string) => object} */
+  const inFolder = (title, advice) => ({ title, advice, ...openFolder(finding.folder) })
+
+  return {
+    staged: inFolder('Changes in a mount are not shared yet', 'Close the files in it, and check again.'),
+    unscanned: inFolder('Not all changes on this disk have been read', 'Check again when the folder is up to date.'),
+    paused: inFolder('Changes on this disk are not being read', 'Whatever has changed since exists only here.'),
+    unshareable: inFolder(`${amountOf(finding, 'file')} cannot be shared`, 'The folder gives the reason for each.'),
+    localChanges: inFolder(
+      `${amountOf(finding, 'local change')} in a receive-only folder`,
+      'They are never sent. Copy these files into a folder that sends.',
+    ),
+  }
+}
+
+/**
+ * For example, `3 files (1.5 GB)`.
+ * @param {RiskFinding} finding
+ * @param {string} word
+ */
+function amountOf({ count, bytes }, word) {
+  const size = bytes > 0 ? ` (${sizeText(bytes)})` : ''
+  return `${counted(count, word)}${size}`
+}
+
+/**
+ * @param {RiskFinding} finding
+ * @param {boolean} isZone
+ */
+function remedyFor(finding, isZone) {
+  if (!hasCandidate(finding)) return addRemedy(isZone)
+
+  const { folder, obstacles } = finding
+  const isPlain = folder !== undefined && obstacles.some(({ reason }) => reason === 'plain')
+  if (isPlain) return { link: [`Make ${folder} private …`, to('home', 'private', folder)] }
+  return { link: seeMachines }
+}
+
+/**
+ * Whether an existing machine could still get a copy. An obstacle says why a machine has no proven copy, and only a
+ * lean machine can never have one.
+ * @param {RiskFinding} finding
+ */
+const hasCandidate = ({ obstacles }) => obstacles.some(({ reason }) => reason !== 'lean')
+
+/** @param {boolean} isZone */
+const addRemedy = (isZone) => (isZone ? addZone : addMachine)
 
 /** @param {string | undefined} folder */
 const openFolder = (folder) => (folder === undefined ? {} : { link: ['Open the folder', to('folders', folder)] })

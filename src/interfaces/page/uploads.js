@@ -37,15 +37,16 @@ export function uploadTo([folder, ...names], files) {
 
   // Start a new queue once every file of the last one has been added. A queue with failures stays, for their retry.
   if (!queue || queue.placed.length === queue.files) queue = new UploadQueue(changed)
-  queue.add(
-    files.map(({ path, file }) => {
-      // `anyName` skips a photo that is already there under any name, since a phone's picker may rename it each time.
-      // Files within a chosen directory have stable names.
-      const isMedia = /^(image|video)\//.test(file.type) || ['image', 'video'].includes(kindOf(path))
-      const anyName = isMedia && !path.includes('/')
-      return { folder, path: [...names, path].join('/'), file, isMedia, anyName, offset: 0, restarts: 0 }
-    }),
-  )
+  queue.add(files.map((chosen) => newUpload(folder, names, chosen)))
+}
+
+function newUpload(folder, directoryNames, { path, file }) {
+  const isMedia = /^(image|video)\//.test(file.type) || ['image', 'video'].includes(kindOf(path))
+  // `anyName` skips a photo that is already there under any name, since a phone's picker may rename it each time.
+  // Files within a chosen directory have stable names.
+  const anyName = isMedia && !path.includes('/')
+
+  return { folder, path: [...directoryNames, path].join('/'), file, isMedia, anyName, offset: 0, restarts: 0 }
 }
 
 /** Stops all uploads. Files that have been added stay. */

@@ -6,6 +6,12 @@ import { sha256 } from './sha256.js'
 
 const codecs = { raw: 0x55, dagPb: 0x70 }
 
+// The protobuf field numbers of a dag-pb node, of its links, and of the UnixFS message in its data.
+const nodeField = { data: 1, links: 2 }
+const linkField = { hash: 1, name: 2, dagSize: 3 }
+const unixfsField = { type: 1, fileSize: 3, blockSize: 4 }
+const unixfsFileType = 2
+
 /**
  * Reads one chunk at a time. Throws if the file cannot be read.
  * @param {Blob} file
@@ -36,11 +42,13 @@ export async function fileCid(file, { signal, chunkBytes = 2 ** 20, linksMax = 1
 async function nodeOver(parts) {
   const size = parts.reduce((sum, part) => sum + part.size, 0)
 
-  // The numbers are those of the protobuf fields. PBLink: Hash 1, Name 2, Tsize 3. PBNode: Data 1, Links 2.
-  const links = parts.flatMap(({ cid, dagSize }) => field(2, [...field(1, cid), ...field(2, []), ...field(3, dagSize)]))
-  // UnixFS Data: Type 1 (2 is a file), filesize 3, blocksizes 4.
-  const unixfsFile = [...field(1, 2), ...field(3, size), ...parts.flatMap((part) => field(4, part.size))]
-  const bytes = Uint8Array.from([...links, ...field(1, unixfsFile)])
+  const links = parts.flatMap((part) => bytesField(nodeField.links, linkTo(part)))
+  const unixfsFile = [
+    ...numberField(unixfsField.type, unixfsFileType),
+    ...numberField(unixfsField.fileSize, size),
+    ...parts.flatMap((part) => numberField(unixfsField.blockSize, part.size)),
+  ]
+  const bytes = Uint8Array.from([...links, ...bytesField(nodeField.data, unixfsFile)])
 
   const dagSize = parts.reduce((sum, part) => sum + part.dagSize, bytes.length)
   return { cid: await cidOf(codecs.dagPb, bytes), size, dagSize }
@@ -52,15 +60,37 @@ async function nodeOver(parts) {
  */
 const cidOf = async (codec, bytes) => [1, codec, 0x12, 32, ...(await sha256(bytes))]
 
-/**
- * A protobuf field: a varint (wire type 0) for a number, and length-prefixed bytes (wire type 2) for an array.
- * @type {(number: number, value: number | number[]) => number[]}
- */
-const field = (number, value) =>
-  typeof value === 'number' ? [number << 3, ...varint(value)] : [(number << 3) | 2, ...varint(value.length), ...value]
+/** @param {Part} part */
+function linkTo({ cid, dagSize }) {
+  return [
+    ...bytesField(linkField.hash, cid),
+    ...bytesField(linkField.name, []),
+    ...numberField(linkField.dagSize, dagSize),
+  ]
+}
 
-/** @type {(value: number) => number[]} */
-const varint = (value) => (value < 128 ? [value] : [(value % 128) + 128, ...varint(Math.floor(value / 128))])
+// A protobuf field begins with its number, shifted left by three bits that hold its wire type.
+const wireTypes = { varint: 0, bytes: 2 }
+
+/** @type {(number: number, value: number) => number[]} */
+const numberField = (number, value) => [(number << 3) | wireTypes.varint, ...varint(value)]
+
+/** @type {(number: number, bytes: number[]) => number[]} */
+const bytesField = (number, bytes) => [(number << 3) | wireTypes.bytes, ...varint(bytes.length), ...bytes]
+
+/**
+ * Seven bits per byte, the lowest first. The highest bit of a byte says that another one follows.
+ * @param {number} value
+ */
+function varint(value) {
+  const bytes = []
+  let rest = value
+  while (rest >= 128) {
+    bytes.push((rest % 128) + 128)
+    rest = Math.floor(rest / 128)
+  }
+  return [...bytes, rest]
+}
 
 const base32Digits = 'abcdefghijklmnopqrstuvwxyz234567'
 

@@ -63,7 +63,9 @@ export class UploadQueue {
   }
 
   retry() {
-    const uploads = this.failed.splice(0).map(({ upload }) => Object.assign(upload, { restarts: 0 }))
+    const uploads = this.failed.splice(0).map(({ upload }) => upload)
+    for (const upload of uploads) upload.restarts = 0
+
     this.#waiting = [...uploads.reverse(), ...this.#waiting]
     this.#advance()
   }
@@ -73,7 +75,10 @@ export class UploadQueue {
     this.#stop.abort()
   }
 
-  /** The uploads that were renamed because their name was taken. Empty if any of them collided with another upload. */
+  /**
+   * The uploads that were renamed because their name was taken. The result is empty if any of them was meant for the
+   * same path as another upload, since replacing would then overwrite a file that was just uploaded.
+   */
   replaceable() {
     const byPath = groupBy(this.placed, ({ upload, file }) => `${upload.folder}/${file}`)
     const renamed = this.placed.filter(({ outcome }) => outcome === 'renamed')
@@ -90,9 +95,13 @@ export class UploadQueue {
         const uploads = batch.map(({ upload }) => upload)
         const { results } = await finish(name, uploads, { ...this.#context, replace: true })
 
+        // Where the original name now has the content, the renamed copy is no longer needed.
         const replaced = batch.filter(({ file }, index) => results[index]?.placed?.storedAs === file)
         await ask('folder/delete-many', { name, files: replaced.map(({ storedAs }) => storedAs) })
-        for (const placed of replaced) Object.assign(placed, { outcome: 'replaced', storedAs: placed.file })
+        for (const placed of replaced) {
+          placed.outcome = 'replaced'
+          placed.storedAs = placed.file
+        }
         this.#onChange()
 
         const failure = results.find(({ failed }) => failed)?.failed
@@ -105,18 +114,31 @@ export class UploadQueue {
   #advance() {
     if (this.#stop.signal.aborted) return
 
-    const isFull = this.#arrived.length >= uploadLimits.finishedTogether
-    while (!isFull && this.#sendingCount < uploadLimits.parallelFiles && this.#waiting.length > 0)
-      void this.#send(/** @type {Upload} */ (this.#waiting.pop()))
-
-    const [first] = this.#arrived
-    if (first && !this.#isFinishing) {
-      const isReady = isFull || this.#hasGatheredEnough || this.#sendingCount === 0
-      if (isReady) void this.#finish(first.folder)
-      else this.#gather()
-    }
+    const isBatchFull = this.#arrived.length >= uploadLimits.finishedTogether
+    if (!isBatchFull) this.#startWaitingUploads()
+    if (!this.#isFinishing) this.#finishOrGather(isBatchFull)
 
     this.#onChange()
+  }
+
+  #startWaitingUploads() {
+    while (this.#sendingCount < uploadLimits.parallelFiles && this.#waiting.length > 0) {
+      const upload = /** @type {Upload} */ (this.#waiting.pop())
+      void this.#send(upload)
+    }
+  }
+
+  /**
+   * Adds the uploads that have arrived to their folder, unless it is worth waiting for more.
+   * @param {boolean} isBatchFull
+   */
+  #finishOrGather(isBatchFull) {
+    const [first] = this.#arrived
+    if (!first) return
+
+    const isReady = isBatchFull || this.#hasGatheredEnough || this.#sendingCount === 0
+    if (isReady) void this.#finish(first.folder)
+    else this.#gather()
   }
 
   /** Waits a moment for more files to arrive before the batch is added. */

@@ -72,6 +72,22 @@ export function SelectionActions({ actions, ...selection }) {
 /** The maximum total length of the file names in one download URL. By default, nginx limits a URL to 8 KB. */
 const namesLengthMax = 6_000
 
+/**
+ * Splits a selection into archives whose URLs are short enough, and returns the names in each. An empty list stands for
+ * the whole directory.
+ * @param {Entry[]} chosen
+ * @param {boolean} isAll
+ * @returns {string[][]}
+ */
+function archivesOf(chosen, isAll) {
+  if (isAll) return [[]]
+
+  // Each name adds `&only=NAME` to the URL.
+  const queryLengthOf = (/** @type {string} */ only) => String(new URLSearchParams({ only })).length + 1
+  const names = chosen.map((entry) => entry.name)
+  return splitByWeight(names, queryLengthOf, namesLengthMax)
+}
+
 /** @param {Chosen} props */
 function Download({ name, path, chosen, isAll }) {
   const [isListing, setListing] = useState(false)
@@ -87,10 +103,7 @@ function Download({ name, path, chosen, isAll }) {
 
   const zip = (/** @type {string[]} */ only) =>
     addressOf({ folder: name, path: path.join('/') }, { format: 'zip', only })
-  const queryLengthOf = (/** @type {string} */ only) => String(new URLSearchParams({ only })).length + 1
-  const names = chosen.map((entry) => entry.name)
-  // Each part lists the names in one archive. An empty list stands for the whole directory.
-  const parts = isAll ? [[]] : splitByWeight(names, queryLengthOf, namesLengthMax)
+  const parts = archivesOf(chosen, isAll)
   if (parts.length === 1) return html`<a class="button" href=${zip(parts[0] ?? [])} download>${label}</a>`
 
   /** @type {(part: string[], index: number) => unknown} */

@@ -28,13 +28,7 @@ export function ReadersDialog({ folder: { name, readers = [] }, onClose }) {
   const [chosen, choose] = useState(/** @type {Reader | undefined} */ (undefined))
   if (chosen) return html`<${AccessDialog} name=${name} reader=${chosen} onClose=${() => choose(undefined)} />`
 
-  const eligible = members.filter(({ state, role }) => state !== 'left' && role !== 'storage')
-  const peers = new Set([...readers, ...eligible].map(({ peerId }) => peerId))
-  const rows = Array.from(peers, (peerId) => {
-    const member = members.find((candidate) => candidate.peerId === peerId)
-    const access = readers.find((reader) => reader.peerId === peerId)?.access ?? 'none'
-    return /** @type {Reader} */ ({ peerId, member, access, machine: member ? nameOf(member) : peerId })
-  })
+  const rows = rowsOf(readers, members)
   const mayChange = rows.some(({ member, access }) => member?.self && access === 'write')
 
   return html`
@@ -73,31 +67,53 @@ function AccessDialog({ name, reader: { peerId, machine, access: before, member 
     onClose()
   }
 
-  const effectText = () => {
-    if (isForbidden) return 'Only an admin can reduce the access of an admin. This machine is a member.'
-    if (access === 'none')
-      return `${machine} cannot read what is written from now on, and its recovery key stops working. It keeps the files that it already has.`
-    if (isReduced) return `Changes on ${machine} are no longer accepted.`
-    return `${machine} can read every file and all earlier versions. Revoking later does not take these back.`
-  }
-
-  const actionText = () => {
-    if (!isReduced) return 'Grant access'
-    return access === 'none' ? 'Revoke access' : 'Make it read-only'
-  }
+  const change = { machine, access, isReduced, isForbidden }
 
   return html`
     <${Dialog} title=${machine} onClose=${onClose}>
       <${Choice} legend=${`Access to ${name}`} options=${accessOptions} value=${access} onChange=${setAccess} />
-      ${access !== before && html`<p class="banner care" role="status">${effectText()}</p>`}
+      ${access !== before && html`<p class="banner care" role="status">${effectText(change)}</p>`}
       <div class="buttons">
         <${Act} class=${isReduced ? 'danger' : 'main'} disabled=${access === before || isForbidden} run=${save}>
-          ${actionText()}
+          ${actionText(change)}
         <//>
         <button onClick=${onClose}>Cancel</button>
       </div>
     <//>
   `
+}
+
+/** @typedef {{ machine: string, access: Access, isReduced: boolean, isForbidden: boolean }} AccessChange */
+
+/** @param {AccessChange} change */
+function effectText({ machine, access, isReduced, isForbidden }) {
+  if (isForbidden) return 'Only an admin can reduce the access of an admin. This machine is a member.'
+  if (access === 'none')
+    return `${machine} cannot read what is written from now on, and its recovery key stops working. It keeps the files that it already has.`
+  if (isReduced) return `Changes on ${machine} are no longer accepted.`
+  return `${machine} can read every file and all earlier versions. Revoking later does not take these back.`
+}
+
+/** @param {AccessChange} change */
+function actionText({ access, isReduced }) {
+  if (!isReduced) return 'Grant access'
+  return access === 'none' ? 'Revoke access' : 'Make it read-only'
+}
+
+/**
+ * The machines to list: the folder's readers, and then the other members that could become readers.
+ * @param {readonly { peerId: string, access: Access }[]} readers
+ * @param {MemberInfo[]} members
+ */
+function rowsOf(readers, members) {
+  const eligible = members.filter(({ state, role }) => state !== 'left' && role !== 'storage')
+  const peers = new Set([...readers, ...eligible].map(({ peerId }) => peerId))
+
+  return Array.from(peers, (peerId) => {
+    const member = members.find((candidate) => candidate.peerId === peerId)
+    const access = readers.find((reader) => reader.peerId === peerId)?.access ?? 'none'
+    return /** @type {Reader} */ ({ peerId, member, access, machine: member ? nameOf(member) : peerId })
+  })
 }
 
 /** @param {{ name: string, onClose: () => void, children?: unknown }} props */

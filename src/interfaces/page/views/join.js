@@ -31,14 +31,16 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
   // A storage invite from another cluster, while this machine is in use: the friend's copies get a second home
   // directory.
   const isForFriend = isInUse && preview?.storage && preview.origin === 'other'
-  const join = async () => {
-    if (isForFriend) {
-      const result = await ask('setup/apply', { invite: line })
-      if (result.unconfirmed)
-        say("No member answers, and the invite was not used. Try again while your friend's machine is on.")
-      return result.second ? setSecondHome(result) : onJoined()
-    }
+  const join = () => (isForFriend ? keepFriendsCopies() : joinCluster())
 
+  const keepFriendsCopies = async () => {
+    const result = await ask('setup/apply', { invite: line })
+    if (result.unconfirmed)
+      say("No member answers, and the invite was not used. Try again while your friend's machine is on.")
+    return result.second ? setSecondHome(result) : onJoined()
+  }
+
+  const joinCluster = async () => {
     /** @type {import('../../../api/cluster.ts').Joined} */
     const { renamed = [], warning } = await ask('join', { line }).finally(onTried)
     if (warning) sayWrong({ message: warning })

@@ -90,7 +90,9 @@ function useSettings(onEdit) {
 
 /** The alert setting for the first-run guide. `onEdit` is called with true while there is unsaved input. */
 export function AlertAddress({ onEdit }) {
-  return html`${useSettings(onEdit)?.row('alerts.url', ...everydaySettings['alerts.url'])}<${AlertTest} />`
+  const settings = useSettings(onEdit)
+  const [label, explanation] = everydaySettings['alerts.url']
+  return html`${settings?.row('alerts.url', label, explanation)}<${AlertTest} />`
 }
 
 export function Settings() {
@@ -129,8 +131,9 @@ export function Settings() {
 /** `next` is a saved value that applies after a restart. `atOnce` is true if a change needs no restart. */
 function Setting({ name, label, explain, value, next, kind, choices, atOnce, onSet, onEdit }) {
   const saved = next ?? value
-  // The state is undefined until the user types, so that the input follows the saved value.
-  const [typed = saved, setTyped] = useState()
+  // `draft` is undefined until the user types, so that the input follows the saved value.
+  const [draft, setTyped] = useState()
+  const typed = draft ?? saved
   const isEdited = typed !== saved
   useLayoutEffect(() => onEdit?.(isEdited), [isEdited])
 
