@@ -70,24 +70,25 @@ export class AsidePlaces {
 
   /** Moves a file, under its own path, into a directory `name` that is never cleaned up. Returns that directory. */
   async save(path: string, name: string): Promise<string> {
-    const { files, root, asides } = this.#deps
-    const moveTo = async (top: string): Promise<boolean> => {
-      // The directories from `top/name` down to the file's parent.
-      const names = [name, ...path.split('/')].slice(0, -1)
-      const folders = names.map((_, at) => [top, ...names.slice(0, at + 1)].join('/'))
-      for (const folder of folders) await files.makeFolder(folder)
-
-      if (await files.rename(root.at(path), `${top}/${name}/${path}`)) return true
-
-      for (const folder of folders.reverse()) await files.removeFolder(folder)
-      return false
-    }
-
-    if (await moveTo(asides)) return `${asides}/${name}`
+    const { asides } = this.#deps
+    if (await this.#moveBelow(asides, `${name}/${path}`, path)) return `${asides}/${name}`
 
     const hidden = await this.#makeHidden(path)
-    if (await moveTo(hidden)) return `${hidden}/${name}`
+    if (await this.#moveBelow(hidden, `${name}/${path}`, path)) return `${hidden}/${name}`
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a separate disk`)
+  }
+
+  /** Moves the file at `path` to `top/subpath`, and makes the directories between. False on another file system. */
+  async #moveBelow(top: string, subpath: string, path: string): Promise<boolean> {
+    const { files, root } = this.#deps
+    const folders: string[] = []
+    for (const name of subpath.split('/').slice(0, -1)) folders.push(`${folders.at(-1) ?? top}/${name}`)
+    for (const folder of folders) await files.makeFolder(folder)
+
+    if (await files.rename(root.at(path), `${top}/${subpath}`)) return true
+
+    for (const folder of folders.reverse()) await files.removeFolder(folder)
+    return false
   }
 
   /**

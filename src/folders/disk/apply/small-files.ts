@@ -92,22 +92,17 @@ async function contentsOf(
   cids: CID[],
   { signal }: Abortable,
 ): Promise<Uint8Array[]> {
-  // The value is undefined for an oversized block.
-  const received = new Map<string, Uint8Array | undefined>()
-  const keyOf = (cid: CID): string => textOf(cid.bytes)
-  const onLeaf = (cid: CID, block: Block) => {
-    const isOversized = block.bytes.byteLength > limits.inlineBytesMax
-    received.set(keyOf(cid), isOversized ? undefined : block.lasting().bytes)
-  }
+  const received = new ReceivedContents()
+  const onLeaf = (cid: CID, block: Block) => received.add(cid, block)
 
   if (storage.isLean) {
     for (const cid of cids.filter((cid) => store.readable.has(cid))) {
-      if (received.has(keyOf(cid))) continue
+      if (received.has(cid)) continue
       const block = await readLocal(store, cid, { signal })
-      if (block) onLeaf(cid, block)
+      if (block) received.add(cid, block)
     }
 
-    const remote = cids.filter((cid) => !received.has(keyOf(cid)))
+    const remote = cids.filter((cid) => !received.has(cid))
     await state.fetchAll(remote, { signal, onLeaf, isKept: false })
   } else {
     await state.fetchAll(cids, { signal, onLeaf })
@@ -117,11 +112,31 @@ async function contentsOf(
   const reader = storage.isLean ? new LeanReader({ state, store }) : store
   const contents: Uint8Array[] = []
   for (const cid of cids) {
-    if (!received.has(keyOf(cid))) onLeaf(cid, await reader.get(cid, { signal }))
-    const bytes = received.get(keyOf(cid))
-    if (!bytes) throw new FilesError('DAG_INVALID', 'a file is larger than another machine reported')
-    contents.push(bytes)
+    if (!received.has(cid)) received.add(cid, await reader.get(cid, { signal }))
+    contents.push(received.require(cid))
   }
 
   return contents
+}
+
+/** The contents of a batch's files, by CID. */
+class ReceivedContents {
+  /** The value is undefined for an oversized block. */
+  readonly #bytesByCid = new Map<string, Uint8Array | undefined>()
+
+  add(cid: CID, block: Block): void {
+    const isOversized = block.bytes.byteLength > limits.inlineBytesMax
+    this.#bytesByCid.set(textOf(cid.bytes), isOversized ? undefined : block.lasting().bytes)
+  }
+
+  has(cid: CID): boolean {
+    return this.#bytesByCid.has(textOf(cid.bytes))
+  }
+
+  /** Throws DAG_INVALID if the block was oversized. */
+  require(cid: CID): Uint8Array {
+    const bytes = this.#bytesByCid.get(textOf(cid.bytes))
+    if (!bytes) throw new FilesError('DAG_INVALID', 'a file is larger than another machine reported')
+    return bytes
+  }
 }

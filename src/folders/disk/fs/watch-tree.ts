@@ -114,18 +114,8 @@ class WatchedTree implements Watcher {
       for (const entry of entries ?? []) {
         if (!entry.isDirectory() || watched.isClosed || watched.below.has(entry.name)) continue
 
-        const childPath = path === '' ? entry.name : `${path}/${entry.name}`
-        try {
-          const added = this.#watch(childPath)
-          watched.below.set(entry.name, added)
-
-          // A synchronous call is acceptable here: adding the watcher has just cached the inode.
-          const stats = linkCountingDevice === undefined ? undefined : lstatSync(join(this.#root, childPath))
-          const hasNoSubdirectories = stats?.nlink === 2 && stats.dev === linkCountingDevice
-          if (!hasNoSubdirectories) unlisted.push({ watched: added, path: childPath })
-        } catch (error) {
-          ignoreIfUnwatchable(error)
-        }
+        const child = this.#watchExisting({ watched, path }, entry.name, linkCountingDevice)
+        if (child) unlisted.push(child)
       }
     }
 
@@ -140,6 +130,23 @@ class WatchedTree implements Watcher {
     }
 
     this.isStarting = false
+  }
+
+  /** Watches a subdirectory that a listing has found. Returns it if it may have subdirectories of its own. */
+  #watchExisting(parent: Unlisted, name: string, linkCountingDevice: number | undefined): Unlisted | undefined {
+    const path = parent.path === '' ? name : `${parent.path}/${name}`
+    try {
+      const watched = this.#watch(path)
+      parent.watched.below.set(name, watched)
+      if (linkCountingDevice === undefined) return { watched, path }
+
+      // A synchronous call is acceptable here: adding the watcher has just cached the inode.
+      const { nlink, dev } = lstatSync(join(this.#root, path))
+      const hasNoSubdirectories = nlink === 2 && dev === linkCountingDevice
+      return hasNoSubdirectories ? undefined : { watched, path }
+    } catch (error) {
+      return ignoreIfUnwatchable(error)
+    }
   }
 
   close(): void {

@@ -42,17 +42,21 @@ export async function mayChangeUnseen(
   inspected: readonly Inspected[],
   nowMs: number,
 ): Promise<Set<string>> {
-  const files = inspected.filter(({ diskStat, volume }) => diskStat?.kind === 'file' && hasUsableCtime(volume))
-  const { fresh = [], recent = [] } = Object.groupBy(files, ({ entry, diskStat }) => {
-    const ageMs = Math.abs(nowMs - diskStat!.mtimeMs)
-    if (ageMs < diskLimits.justChangedMs) return 'fresh'
+  const justChanged: string[] = []
+  const possiblyOpen: Inspected[] = []
+  for (const file of inspected) {
+    const { path, entry, diskStat, volume } = file
+    if (diskStat?.kind !== 'file' || !hasUsableCtime(volume)) continue
+
     // Listing open files is slow, so skip old, unindexed files. Their pages are clean, so a write would update the
     // time.
-    return entry || ageMs < diskLimits.writtenBackMs ? 'recent' : 'resting'
-  })
+    const ageMs = Math.abs(nowMs - diskStat.mtimeMs)
+    if (ageMs < diskLimits.justChangedMs) justChanged.push(path)
+    else if (entry || ageMs < diskLimits.writtenBackMs) possiblyOpen.push(file)
+  }
 
-  const inUse = recent.length > 0 ? await inspector.inUse(recent) : []
-  return new Set([...fresh.map(({ path }) => path), ...inUse])
+  const inUse = possiblyOpen.length > 0 ? await inspector.inUse(possiblyOpen) : []
+  return new Set([...justChanged, ...inUse])
 }
 
 /** The files among `read` whose content is suspect, each with its previous index entry. */

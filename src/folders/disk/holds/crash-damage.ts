@@ -155,10 +155,12 @@ export class CrashDamage {
     const { path, entry, diskStat } = inspected
     if (!foundItem || !diskStat) return undefined
 
+    // There are two cases: an indexed file was damaged, or a wanted file was placed and damaged before it was indexed.
     const isDamage = entry?.receivedAtMs !== undefined && (await this.#isDamage(inspected, entry, foundItem))
     if (!isDamage) {
       const differsFromWanted = wanted?.item && !isSameContent(wanted.item, foundItem)
-      if (!differsFromWanted || !(await this.#isUnrecorded(inspected, wanted))) return undefined
+      const isUnrecordedRemnant = differsFromWanted && (await this.#isUnrecorded(inspected, wanted))
+      if (!isUnrecordedRemnant) return undefined
     }
 
     // A version tag that names no writes, so that a user's edit of the damaged file supersedes no version.
@@ -181,12 +183,13 @@ export class CrashDamage {
     return zeros?.all === true
   }
 
+  /** True if a received file differs from its index entry because of a crash. Its size, time and content must agree. */
   async #isDamage(
     { path, diskStat, volume }: Inspected,
     entry: IndexEntry,
     foundItem: Item | undefined,
   ): Promise<boolean> {
-    const { item, stat, receivedAtMs = 0 } = entry
+    const { item } = entry
     const isInDoubt = this.#isInDoubt(entry)
     if (!diskStat || item.type !== 'file' || foundItem?.type !== 'file') return false
     if (foundItem.cid.equals(item.cid)) return false
@@ -196,12 +199,7 @@ export class CrashDamage {
     if (isInDoubt && foundItem.sizeBytes === 0 && this.#hasCrashed) return true
     if (foundItem.sizeBytes > item.sizeBytes) return false
 
-    // An unchanged time rules out an edit only if any edit would have changed it. That is so if the time is at least
-    // one tick of the disk's clock before the file was received.
-    const wouldShowEdit = diskStat.mtimeMs + volume.timeStepMs - 1 <= receivedAtMs
-    const hasKeptTime = diskStat.mtimeMs === stat.mtimeMs && (isInDoubt || wouldShowEdit)
-    const predatesReceipt = isInDoubt && diskStat.mtimeMs <= receivedAtMs
-    if (!hasKeptTime && !predatesReceipt) return false
+    if (!timeRulesOutEdit(entry, diskStat, volume.timeStepMs, isInDoubt)) return false
     if (foundItem.sizeBytes === 0) return true
 
     // A partly zeroed file of full length counts as damaged only if it is in doubt (`#isInDoubt`). Otherwise, a few
@@ -297,17 +295,38 @@ export class CrashDamage {
     let offset = 0
     for await (const piece of readFile(state.reader, written)) {
       const bytes = await file.read(offset, piece.byteLength)
-      for (let at = 0; at < bytes.byteLength; at += zeroSector.byteLength) {
-        const sector = bytes.subarray(at, at + zeroSector.byteLength)
-        const equals = (other: Uint8Array): boolean =>
-          Buffer.compare(sector, other.subarray(0, sector.byteLength)) === 0
-        const isZeroOrIntact = equals(zeroSector) || (allowsIntact && equals(piece.subarray(at)))
-        if (!isZeroOrIntact) return false
-      }
+      const intactBytes = allowsIntact ? piece : undefined
+      if (!isZeroedOrIntact(bytes, intactBytes)) return false
 
       if (bytes.byteLength < piece.byteLength) break
       offset += piece.byteLength
     }
     return true
   }
+}
+
+/** True if the modification time of a received file shows that nobody has edited it since. */
+function timeRulesOutEdit(entry: IndexEntry, diskStat: FileStat, timeStepMs: number, isInDoubt: boolean): boolean {
+  const { stat, receivedAtMs = 0 } = entry
+  const hasIndexedTime = diskStat.mtimeMs === stat.mtimeMs
+  if (isInDoubt) return hasIndexedTime || diskStat.mtimeMs <= receivedAtMs
+
+  // An unchanged time rules out an edit only if any edit would have changed it. That is so if the time is at least
+  // one tick of the disk's clock before the file was received.
+  const wouldShowEdit = diskStat.mtimeMs + timeStepMs - 1 <= receivedAtMs
+  return hasIndexedTime && wouldShowEdit
+}
+
+/** True if each sector of `bytes` is zeros, or equals the same sector of `written`, if that is given. */
+function isZeroedOrIntact(bytes: Uint8Array, written: Uint8Array | undefined): boolean {
+  for (let at = 0; at < bytes.byteLength; at += zeroSector.byteLength) {
+    const sector = bytes.subarray(at, at + zeroSector.byteLength)
+    if (startsWith(zeroSector, sector)) continue
+    if (!written || !startsWith(written.subarray(at), sector)) return false
+  }
+  return true
+}
+
+function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
+  return Buffer.compare(prefix, bytes.subarray(0, prefix.byteLength)) === 0
 }

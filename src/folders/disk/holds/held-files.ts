@@ -98,16 +98,21 @@ export class HeldFiles {
   }
 
   #updateReason(path: string, hold: Hold | undefined): void {
-    const addToCount = (reason: HoldReason | undefined, by: number): void => {
-      if (reason === undefined) return
-      this.#counts.set(reason, (this.#counts.get(reason) ?? 0) + by)
-      if (this.#counts.get(reason) === 0) this.#counts.delete(reason)
-    }
+    const previousReason = this.#reasons.get(path)
+    if (previousReason !== undefined) this.#addToCount(previousReason, -1)
 
-    addToCount(this.#reasons.get(path), -1)
-    addToCount(hold?.reason, 1)
-    if (hold) this.#reasons.set(path, hold.reason)
-    else this.#reasons.delete(path)
+    if (hold) {
+      this.#addToCount(hold.reason, 1)
+      this.#reasons.set(path, hold.reason)
+    } else {
+      this.#reasons.delete(path)
+    }
+  }
+
+  #addToCount(reason: HoldReason, by: number): void {
+    const count = (this.#counts.get(reason) ?? 0) + by
+    if (count === 0) this.#counts.delete(reason)
+    else this.#counts.set(reason, count)
   }
 }
 

@@ -41,18 +41,7 @@ export class MovedOrigins {
     const moves = directories.length > 0 ? await this.#deps.state.traceDirectories?.(directories) : undefined
     const movesBySource = Map.groupBy(moves ?? [], ({ from }) => from.normalize())
 
-    const followed: MovedPath[] = []
-    for (const movedPath of all) {
-      for (const directory of withAncestors([parentOf(movedPath.origin)])) {
-        const pathBelow = movedPath.origin.slice(directory.length)
-        // Skip directories above the one that was first moved, which records its own moves. Directories that were moved
-        // into each other would otherwise yield longer origins on every call.
-        if (!movedPath.path.endsWith(pathBelow)) continue
-
-        for (const { to } of movesBySource.get(directory.normalize()) ?? [])
-          followed.push({ ...movedPath, origin: to + pathBelow })
-      }
-    }
+    const followed = all.flatMap((movedPath) => withMovedOrigins(movedPath, movesBySource))
 
     const isNew = (movedPath: MovedPath) => movedPath.origin !== movedPath.path && !this.#moved.includes(movedPath)
     await this.#moved.update(followed.filter(isNew))
@@ -64,4 +53,22 @@ export class MovedOrigins {
   #noteChanged(path: string): void {
     if (this.#directories.size > 0 && this.#directories.has(path.normalize())) this.isDue = true
   }
+}
+
+/** Copies of a moved path, one for each move of a directory above its origin, with the origin after that move. */
+function withMovedOrigins(
+  movedPath: MovedPath,
+  movesBySource: ReadonlyMap<string, readonly { to: string }[]>,
+): MovedPath[] {
+  const followed: MovedPath[] = []
+  for (const directory of withAncestors([parentOf(movedPath.origin)])) {
+    const pathBelow = movedPath.origin.slice(directory.length)
+    // Skip directories above the one that was first moved, which records its own moves. Directories that were moved
+    // into each other would otherwise yield longer origins on every call.
+    if (!movedPath.path.endsWith(pathBelow)) continue
+
+    const moves = movesBySource.get(directory.normalize()) ?? []
+    for (const { to } of moves) followed.push({ ...movedPath, origin: to + pathBelow })
+  }
+  return followed
 }

@@ -148,19 +148,12 @@ export class Deletions {
     renamed: ReadonlyMap<string, Origin>,
     areMoreMissing: () => Promise<boolean>,
   ): Promise<readonly Read[]> {
-    const { index, inspector, clock } = this.#deps
+    const { index, inspector } = this.#deps
     if (this.#phase === 'releasing') return edited
     if (this.delayed.size === 0 && edited.every(({ item }) => item)) return edited
 
-    // Collect the plain deletions. Those that are part of another change, such as a rename, are never delayed.
     const isReplaced = replacedBy(index, edited, renamed)
-    const deleted: IndexEntry[] = []
-    for (const { inspected, item } of edited) {
-      const { path, entry } = inspected
-      if (item || !entry) continue
-      if (isReplaced?.(path) || wasJustPacked(index, path, clock.nowMs())) continue
-      deleted.push(entry)
-    }
+    const deleted = this.#plainDeletions(edited, isReplaced)
 
     // Once many paths have been added, deletions no longer extend the delay. A program that keeps adding files, such as
     // a recorder that deletes its oldest ones, is not moving the folder away.
@@ -186,6 +179,20 @@ export class Deletions {
     }
 
     return [...released, ...edited.filter(({ inspected }) => !newlyDelayed.has(inspected.path))]
+  }
+
+  /** The entries of deleted paths, except those that are part of another change, such as a rename, and never wait. */
+  #plainDeletions(edited: readonly Read[], isReplaced: ((path: string) => boolean) | undefined): IndexEntry[] {
+    const { index, clock } = this.#deps
+    const deleted: IndexEntry[] = []
+    for (const { inspected, item } of edited) {
+      const { path, entry } = inspected
+      if (item || !entry) continue
+
+      const isPartOfOtherChange = isReplaced?.(path) || wasJustPacked(index, path, clock.nowMs())
+      if (!isPartOfOtherChange) deleted.push(entry)
+    }
+    return deleted
   }
 
   /** Ends the delay: passes the delayed paths to `check`, which scans and shares them. */
@@ -236,15 +243,7 @@ export class Deletions {
   async #updatePace(deleted: readonly IndexEntry[], areMoreMissing: () => Promise<boolean>): Promise<void> {
     const { clock } = this.#deps
     const { sinceMs } = this.#round.pace
-    const delayedForMs = sinceMs === undefined ? 0 : clock.monotonicMs() - sinceMs
-
-    // Skip files that last changed during this delay, so that a program that keeps making and deleting temporary files
-    // does not prolong it.
-    const predatesDelay = ({ stat }: IndexEntry): boolean => {
-      const changedMs = stat.changedMs || stat.mtimeMs
-      return Math.abs(clock.nowMs() - changedMs) >= delayedForMs
-    }
-    const countedDeletions = deleted.filter((entry) => !this.delayed.has(entry.path) && predatesDelay(entry))
+    const countedDeletions = this.#deletionsToCount(deleted)
     if (countedDeletions.length === 0) return
 
     const isBurst = sinceMs !== undefined || countedDeletions.filter(isFile).length > 1 || (await areMoreMissing())
@@ -253,18 +252,37 @@ export class Deletions {
     const isNewSeries = !round.pace.continues(countedDeletions.length, clock.monotonicMs())
     if (isNewSeries) round.sharedEarly = []
 
-    // Count a deleted ignore file as a mass deletion, so that it is delayed. Sharing its deletion would share the files
-    // that it ignored, which cannot be taken back.
-    const hasIgnoreFile = countedDeletions.some(({ path }) => ruleFileNames.includes(path))
-    const pathCount = hasIgnoreFile
-      ? Math.max(settleLimits.massPaths, countedDeletions.length)
-      : countedDeletions.length
-    round.pace.note({ paths: pathCount, isBurst }, clock.monotonicMs())
+    round.pace.note({ paths: pathCountOf(countedDeletions), isBurst }, clock.monotonicMs())
+  }
+
+  /**
+   * Leaves out the deletions that are already delayed, and those of files that last changed during this delay. A
+   * program that keeps making and deleting temporary files would otherwise prolong it.
+   */
+  #deletionsToCount(deleted: readonly IndexEntry[]): IndexEntry[] {
+    const { clock } = this.#deps
+    const { sinceMs } = this.#round.pace
+    const delayedForMs = sinceMs === undefined ? 0 : clock.monotonicMs() - sinceMs
+
+    return deleted.filter(({ path, stat }) => {
+      if (this.delayed.has(path)) return false
+      const changedMs = stat.changedMs || stat.mtimeMs
+      return Math.abs(clock.nowMs() - changedMs) >= delayedForMs
+    })
   }
 
   #reset(): void {
     this.#round = newRound(this.#round.id + 1)
   }
+}
+
+/**
+ * The number of paths that these deletions count as. A deleted ignore file counts as a mass deletion, so that it is
+ * delayed. Sharing its deletion would share the files that it ignored, which cannot be taken back.
+ */
+function pathCountOf(deleted: readonly IndexEntry[]): number {
+  const hasIgnoreFile = deleted.some(({ path }) => ruleFileNames.includes(path))
+  return hasIgnoreFile ? Math.max(settleLimits.massPaths, deleted.length) : deleted.length
 }
 
 const isFile = ({ item }: IndexEntry): boolean => item.type !== 'folder'

@@ -20,12 +20,20 @@ export class GrowingFiles {
   )
 
   /** True if a changed file should be read later. One that never stops changing is still read periodically. */
-  waits({ path, entry, diskStat }: Inspected, nowMs: number): boolean {
-    // A database with a write-ahead log.
-    if (diskStat?.journal !== undefined) return this.#databaseWaits(path, diskStat.sizeBytes, nowMs)
-    if (diskStat?.kind === 'file' && diskStat.sizeBytes > defaultProfile.chunkBytes)
-      return this.#largeWaits(path, diskStat.changedMs, nowMs)
+  waits(inspected: Inspected, nowMs: number): boolean {
+    const { path, diskStat } = inspected
+    const isDatabaseWithLog = diskStat?.journal !== undefined
+    if (isDatabaseWithLog) return this.#databaseWaits(path, diskStat.sizeBytes, nowMs)
 
+    const isLargeFile = diskStat?.kind === 'file' && diskStat.sizeBytes > defaultProfile.chunkBytes
+    if (isLargeFile) return this.#largeWaits(path, diskStat.changedMs, nowMs)
+
+    return this.#smallWaits(inspected, nowMs)
+  }
+
+  /** True if a small file is still growing. */
+  #smallWaits({ path, entry, diskStat }: Inspected, nowMs: number): boolean {
+    // The mark is removed here, and set again below if the file still waits.
     const wasGrowing = this.#waitingSmallFiles.delete(path)
     if (entry?.stat.kind !== 'file' || diskStat?.kind !== 'file') return false
     if (diskStat.sizeBytes <= entry.stat.sizeBytes) return false

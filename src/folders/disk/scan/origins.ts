@@ -88,24 +88,25 @@ export class Origins {
   of({ path, entry, volume }: Inspected, diskStat: FileStat, identity: Identity): IndexEntry | undefined {
     if (volume.modes && this.#departed.size === 0) return entry
 
-    // Without stable inodes, two files with the same time have the same fingerprint.
-    const isSameFile =
-      entry?.stat.fingerprint === diskStat.fingerprint && (volume.stableInodes || hasContent(entry, identity))
-    const isIndexed = entry?.tag !== undefined
-    if (isIndexed && (diskStat.kind === 'folder' || isSameFile)) return entry
+    if (isAtIndexedPath(entry, diskStat, identity, volume)) return entry
 
-    // The strongest match has the same inode, time and content.
+    // A disk with modes needs no match by inode or from the index, since it has kept the mode itself.
     const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(diskStat))
     const [byName, byContent] = contentKeys(path, diskStat, identity).map((key) => this.#departed.get(key))
+
+    // The strongest match has the same inode, time and content.
     if (byInode?.stat.mtimeMs === diskStat.mtimeMs && hasContent(byInode, identity)) return byInode
 
-    // Otherwise take the best of the weaker matches.
+    // The next best matches have the same content and time.
     const undated = Array.isArray(identity) ? undefined : this.#departed.get(`undated ${keyOfBlock(identity.cid)}`)
-    const alike = byName ?? byContent
-    if (alike) return alike
+    if (byName) return byName
+    if (byContent) return byContent
 
     const fromIndex = volume.modes ? undefined : this.#searchIndex(diskStat, identity)
-    return fromIndex ?? entry ?? undated ?? this.#departed.get(`path ${path}`) ?? byInode
+    if (fromIndex) return fromIndex
+
+    // The weakest matches have only the path, the content or the inode in common.
+    return entry ?? undated ?? this.#departed.get(`path ${path}`) ?? byInode
   }
 
   /** Searches the index by content and time, for an old path that was noticed before a restart or not yet at all. */
@@ -120,6 +121,21 @@ export class Origins {
     this.#departed = new Lru(diskLimits.originsKept)
     this.renames = new Renames(this.#deps)
   }
+}
+
+/** True if a path has a shared version, and now has any directory or the very file that its entry describes. */
+function isAtIndexedPath(
+  entry: IndexEntry | undefined,
+  diskStat: FileStat,
+  identity: Identity,
+  volume: Inspected['volume'],
+): boolean {
+  if (entry?.tag === undefined) return false
+  if (diskStat.kind === 'folder') return true
+  if (entry.stat.fingerprint !== diskStat.fingerprint) return false
+
+  // Without stable inodes, two files with the same time have the same fingerprint.
+  return volume.stableInodes || hasContent(entry, identity)
 }
 
 function hasContent({ item }: IndexEntry, identity: Identity): boolean {

@@ -17,36 +17,58 @@ export function replacedBy(
   edited: readonly Read[],
   renamed: ReadonlyMap<string, Origin>,
 ): ((path: string) => boolean) | undefined {
-  /** Paths whose deletion, with everything below them, belongs to a change in this batch. */
-  const superseded = new Set(renamed.values().map(({ entry }) => entry.path))
-  /** By directory, the number of new files that have not been matched with a deleted one yet. */
-  const newFiles = new Map<string, number>()
+  const causes = new DeletionCauses(index, renamed)
+  for (const edit of edited) causes.note(edit)
 
-  for (const { inspected, item } of edited) {
-    const { path, entry } = inspected
-    if (!item || item.type === 'folder') continue
+  if (causes.isEmpty) return undefined
+  return (path) => causes.claim(path)
+}
+
+/** The changes of one batch that can account for deletions. */
+class DeletionCauses {
+  readonly #index: FileIndex
+  readonly #renamed: ReadonlyMap<string, Origin>
+  /** Paths whose deletion, with everything below them, belongs to a change in this batch. */
+  readonly #superseded: Set<string>
+  /** By directory, the number of new files that have not been matched with a deleted one yet. */
+  readonly #newFileCounts = new Map<string, number>()
+
+  constructor(index: FileIndex, renamed: ReadonlyMap<string, Origin>) {
+    this.#index = index
+    this.#renamed = renamed
+    this.#superseded = new Set(renamed.values().map(({ entry }) => entry.path))
+  }
+
+  get isEmpty(): boolean {
+    return this.#superseded.size === 0 && this.#newFileCounts.size === 0
+  }
+
+  note({ inspected: { path, entry }, item }: Read): void {
+    if (!item || item.type === 'folder') return
     const directory = parentOf(path)
 
     // Git has moved loose refs (one file for each) into this file, so share their deletion with it. With both loose
     // and packed refs in the folder, potluck's repair of git repositories would see conflicts that do not exist.
-    if (nameOf(path) === 'packed-refs') superseded.add(pathIn(directory, 'refs'))
+    if (nameOf(path) === 'packed-refs') this.#superseded.add(pathIn(directory, 'refs'))
 
-    if (entry?.item.type === 'folder') superseded.add(path)
-    else if (!entry && !renamed.has(path)) newFiles.set(directory, (newFiles.get(directory) ?? 0) + 1)
+    const replacesDirectory = entry?.item.type === 'folder'
+    if (replacesDirectory) this.#superseded.add(path)
+
+    const isNewFile = !entry && !this.#renamed.has(path)
+    if (isNewFile) this.#newFileCounts.set(directory, (this.#newFileCounts.get(directory) ?? 0) + 1)
   }
-  if (superseded.size === 0 && newFiles.size === 0) return undefined
 
-  return (path) => {
+  /** True if a change accounts for the deletion of a path. Each new file accounts for only one deleted file. */
+  claim(path: string): boolean {
     for (let ancestor = path; ancestor !== ''; ancestor = parentOf(ancestor)) {
-      if (superseded.has(ancestor)) return true
+      if (this.#superseded.has(ancestor)) return true
     }
 
-    // Each deleted file uses up one of the directory's new files.
-    const unmatchedCount = newFiles.get(parentOf(path))
+    const unmatchedCount = this.#newFileCounts.get(parentOf(path))
     if (!unmatchedCount) return false
-    if (ruleFileNames.includes(path) || index.get(path)?.item.type === 'folder') return false
+    if (ruleFileNames.includes(path) || this.#index.get(path)?.item.type === 'folder') return false
 
-    newFiles.set(parentOf(path), unmatchedCount - 1)
+    this.#newFileCounts.set(parentOf(path), unmatchedCount - 1)
     return true
   }
 }

@@ -166,18 +166,30 @@ export class Stubs {
   }
 
   /** The stub that a missing path may have become. */
-  #stubFor({ path, parent, entry }: Inspected, lookup: StubLookup): Stub | undefined {
+  #stubFor(inspected: Inspected, lookup: StubLookup): Stub | undefined {
+    const { path } = inspected
+
     // Check the ancestors too: a macOS package is a directory that is evicted whole.
     for (let ancestor = path; ancestor !== ''; ancestor = parentOf(ancestor)) {
       const stub = lookup.byInode.get(this.#stubInodes.get(ancestor))
       if (stub) return stub
     }
 
+    const wasWithheld = this.#withheldDeletions.has(path)
+    const candidates = this.#similarStubs(inspected, lookup)
+    return candidates.find((stub) => wasWithheld || stub.atMs > lookup.recentSinceMs)
+  }
+
+  /** The stubs that match a missing path by name or size, which is weaker evidence than an inode. */
+  #similarStubs({ path, parent, entry }: Inspected, lookup: StubLookup): Stub[] {
+    const candidates: Stub[] = []
+
     // Match by name if the path's directory is gone too, or the path is known to have had a stub.
-    const wasMoved = this.#withheldDeletions.has(path)
-    const candidates: (Stub | undefined)[] = []
-    if (!parent || wasMoved || this.#stubInodes.has(path)) {
-      for (const name of path.split('/')) candidates.push(lookup.byName.get(name))
+    if (!parent || this.#withheldDeletions.has(path) || this.#stubInodes.has(path)) {
+      for (const name of path.split('/')) {
+        const stub = lookup.byName.get(name)
+        if (stub) candidates.push(stub)
+      }
     }
 
     // Also match by size or name: if the file was evicted and moved between two scans, its stub's inode is unknown.
@@ -188,7 +200,7 @@ export class Stubs {
       }
     }
 
-    return candidates.find((stub) => stub !== undefined && (wasMoved || stub.atMs > lookup.recentSinceMs))
+    return candidates
   }
 
   /**
@@ -204,15 +216,7 @@ export class Stubs {
       const pathByInode = new Map(this.unindexed.entries().map(([path, { inode }]) => [inode, path]))
       pathByInode.delete(undefined)
 
-      const movedEntries = new Map<string, IndexEntry>()
-      // Sorted, so that a directory comes before its contents.
-      for (const path of [...this.#withheldDeletions].sort()) {
-        const entry = this.#movedEntry(path, pathByInode)
-        if (!entry) continue
-
-        const parent = parentOf(entry.path)
-        if (movedEntries.has(parent) || index.get(parent)) movedEntries.set(entry.path, entry)
-      }
+      const movedEntries = this.#movedEntries(pathByInode)
       if (movedEntries.size === 0) return
 
       await index.write([...movedEntries.values()].flatMap((entry) => [{ entry }, { done: entry.path }]))
@@ -224,6 +228,20 @@ export class Stubs {
       }
       await this.save()
     })
+  }
+
+  /** The new entries of withheld paths that have moved to their stubs, by new path. Each needs an indexed parent. */
+  #movedEntries(pathByInode: ReadonlyMap<Stub['inode'], string>): Map<string, IndexEntry> {
+    const movedEntries = new Map<string, IndexEntry>()
+    // Sorted, so that a directory comes before its contents.
+    for (const path of [...this.#withheldDeletions].sort()) {
+      const entry = this.#movedEntry(path, pathByInode)
+      if (!entry) continue
+
+      const parent = parentOf(entry.path)
+      if (movedEntries.has(parent) || this.#deps.index.get(parent)) movedEntries.set(entry.path, entry)
+    }
+    return movedEntries
   }
 
   /** The new entry of a path that is queued for removal, if the same item is queued where its stub is. */

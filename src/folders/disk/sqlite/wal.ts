@@ -35,39 +35,74 @@ export function isWalHeader(header: Uint8Array): boolean {
 
 /** Indexes a log's committed pages up to the first stale or torn frame, as SQLite does. Undefined without a commit. */
 export async function indexWal(wal: Pick<OpenFile, 'read'>, header: Uint8Array): Promise<WalIndex | undefined> {
+  const log = parseHeader(header)
+  if (!log) return undefined
+
+  const commits = new Commits()
+  let sum = log.sum
+  for await (const { frame, offset } of framesOf(wal, frameHeaderBytes + log.pageBytes)) {
+    sum = checksumAfter(frame, sum, log)
+    if (!isValidFrame(frame, sum, log)) break
+    commits.add(frame, offset)
+  }
+
+  const { pages, offsets } = commits
+  return pages === 0 ? undefined : { pageBytes: log.pageBytes, pages, offsets }
+}
+
+interface WalHeader {
+  isLittleEndian: boolean
+  pageBytes: number
+  /** The salt changes whenever SQLite starts the log again from its beginning. */
+  salt: bigint
+  sum: Checksum
+}
+
+/** Undefined if the header is incomplete or invalid. */
+function parseHeader(header: Uint8Array): WalHeader | undefined {
   if (header.byteLength < walHeaderBytes || !isWalHeader(header)) return undefined
 
-  const head = viewOf(header)
-  const isLittleEndian = head.getUint32(headerField.magic) === walMagic
-  const pageBytes = head.getUint32(headerField.pageBytes)
+  const view = viewOf(header)
+  const isLittleEndian = view.getUint32(headerField.magic) === walMagic
+  const pageBytes = view.getUint32(headerField.pageBytes)
   const isPageSize = pageBytes >= 512 && pageBytes <= 65_536 && Number.isInteger(Math.log2(pageBytes))
-  let sum = checksum([0, 0], header.subarray(0, headerField.checksum), isLittleEndian)
-  if (!isPageSize || !hasChecksumAt(head, headerField.checksum, sum)) return undefined
+  const sum = checksum([0, 0], header.subarray(0, headerField.checksum), isLittleEndian)
+  if (!isPageSize || !hasChecksumAt(view, headerField.checksum, sum)) return undefined
 
-  const offsets = new Map<number, number>()
-  const uncommitted = new Map<number, number>()
-  let pages = 0
-  for await (const { frame, offset } of framesOf(wal, frameHeaderBytes + pageBytes)) {
+  return { isLittleEndian, pageBytes, salt: view.getBigUint64(headerField.salt), sum }
+}
+
+/** The checksum runs on through the log. It covers each frame's fields before the salt, and its page. */
+function checksumAfter(frame: Uint8Array, before: Checksum, { isLittleEndian }: WalHeader): Checksum {
+  const withFields = checksum(before, frame.subarray(0, frameField.salt), isLittleEndian)
+  return checksum(withFields, frame.subarray(frameHeaderBytes), isLittleEndian)
+}
+
+/** False for a torn frame, and for one that is left from an earlier use of the log and so has another salt. */
+function isValidFrame(frame: Uint8Array, sum: Checksum, { salt }: WalHeader): boolean {
+  const view = viewOf(frame)
+  return view.getBigUint64(frameField.salt) === salt && hasChecksumAt(view, frameField.checksum, sum)
+}
+
+/** Collects the pages of frames. They count only once a later frame has committed their transaction. */
+class Commits {
+  /** The size of the database after the last commit; 0 if there was none. */
+  pages = 0
+  readonly offsets = new Map<number, number>()
+  readonly #uncommitted = new Map<number, number>()
+
+  add(frame: Uint8Array, frameOffset: number): void {
     const view = viewOf(frame)
-    // The checksum runs on through the log. It covers each frame's fields before the salt, and its page.
-    sum = checksum(sum, frame.subarray(0, frameField.salt), isLittleEndian)
-    sum = checksum(sum, frame.subarray(frameHeaderBytes), isLittleEndian)
-    // A frame with another salt is left from an earlier use of the log.
-    const isStale = view.getBigUint64(frameField.salt) !== head.getBigUint64(headerField.salt)
-    if (isStale || !hasChecksumAt(view, frameField.checksum, sum)) break
-
-    uncommitted.set(view.getUint32(frameField.page), offset + frameHeaderBytes)
+    this.#uncommitted.set(view.getUint32(frameField.page), frameOffset + frameHeaderBytes)
 
     // Only the last frame of a transaction has the size of the database.
     const pagesAfterCommit = view.getUint32(frameField.pagesAfterCommit)
-    if (pagesAfterCommit === 0) continue
+    if (pagesAfterCommit === 0) return
 
-    pages = pagesAfterCommit
-    for (const [page, at] of uncommitted) offsets.set(page, at)
-    uncommitted.clear()
+    this.pages = pagesAfterCommit
+    for (const [page, offset] of this.#uncommitted) this.offsets.set(page, offset)
+    this.#uncommitted.clear()
   }
-
-  return pages === 0 ? undefined : { pageBytes, pages, offsets }
 }
 
 /**

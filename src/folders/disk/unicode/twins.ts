@@ -107,10 +107,8 @@ export class Twins {
 
       for (const [name, versions] of versionsByName) {
         for (const spelling of spellings.of(directory, name)) {
-          for (const version of found.get(spelling) ?? []) {
-            const stored = { path: pathIn(parent, spelling), tag: version.tag }
-            versions.push({ ...version, tag: joinTags(pathIn(directory, name), [stored])! })
-          }
+          const storedVersions = found.get(spelling) ?? []
+          versions.push(...withLocalTags(storedVersions, pathIn(parent, spelling), pathIn(directory, name)))
         }
       }
     }
@@ -219,14 +217,7 @@ export class Twins {
       return spellings.of(local, nameOf(path)).flatMap((name) => stored.map((parent) => pathIn(parent, name)))
     }
 
-    const needed = new Set<string>()
-    for (const start of paths) {
-      for (let path = start; !isAscii(path) && !needed.has(path); path = parentOf(path)) needed.add(path)
-    }
-    const byDepth = Map.groupBy(needed, (path) => path.split('/').length)
-    const parentsFirst = [...byDepth].sort(([a], [b]) => a - b)
-
-    for (const [, level] of parentsFirst) {
+    for (const level of nonAsciiByLevel(paths)) {
       const current = await state.currentAt([...new Set(level.flatMap(candidatesOf))])
       for (const path of level) {
         const existing = candidatesOf(path).filter((candidate) => current.has(candidate))
@@ -247,7 +238,10 @@ export class Twins {
 
     // The first twin is written to the disk. Prefer a directory, as in any conflict, and then the twin that the disk
     // already has.
-    const rankOf = ({ path, item }: Twin): number => 2 * Number(item.type === 'folder') + Number(indexed.includes(path))
+    const rankOf = ({ path, item }: Twin): number => {
+      const directoryRank = item.type === 'folder' ? 2 : 0
+      return indexed.includes(path) ? directoryRank + 1 : directoryRank
+    }
     twins.sort((a, b) => rankOf(b) - rankOf(a))
 
     const stored = new Set([...twins.map(({ path }) => path), ...indexed])
@@ -255,24 +249,43 @@ export class Twins {
   }
 }
 
+/** The paths and their ancestors that are not pure ASCII, grouped by depth, with the topmost group first. */
+function nonAsciiByLevel(paths: readonly string[]): string[][] {
+  const nonAscii = new Set<string>()
+  for (const start of paths) {
+    for (let path = start; !isAscii(path) && !nonAscii.has(path); path = parentOf(path)) nonAscii.add(path)
+  }
+
+  const byDepth = Map.groupBy(nonAscii, (path) => path.split('/').length)
+  const depths = [...byDepth.keys()].sort((a, b) => a - b)
+  return depths.map((depth) => byDepth.get(depth)!)
+}
+
+/** The versions of a stored path, with the tags that they have at the local path. */
+function withLocalTags(versions: readonly PathVersion[], storedPath: string, localPath: string): PathVersion[] {
+  return versions.map((version) => ({
+    ...version,
+    tag: joinTags(localPath, [{ path: storedPath, tag: version.tag }])!,
+  }))
+}
+
 const isAlike = (a: Item, b: Item): boolean => (a.type === 'folder' && b.type === 'folder') || isSameContent(a, b)
 
 /** What the disk should have for a set of twins. A blocked twin is queued under a spelling other than the local one. */
 function wantedOf({ local, twins }: TwinSet): Wanted[] {
-  const [first] = twins
+  const [written] = twins
+  if (!written) return [{ path: local, item: undefined, tag: joinTags(local, []) }]
 
-  const { merged = [], blocked = [] } = Object.groupBy(twins, ({ item }) =>
-    isAlike(first!.item, item) ? 'merged' : 'blocked',
-  )
+  const merged = twins.filter(({ item }) => isAlike(written.item, item))
+  const wanted: Wanted[] = [{ path: local, item: written.item, tag: joinTags(local, merged) }]
 
-  return [
-    { path: local, item: first?.item, tag: joinTags(local, merged) },
-    ...blocked.map(({ path, item, tag }) => ({
-      path: path === local ? first!.path : path,
-      item,
-      tag: blockedTag(tag),
-    })),
-  ]
+  for (const { path, item, tag } of twins) {
+    if (isAlike(written.item, item)) continue
+    // If the written twin has taken this twin's spelling on disk, the two exchange their spellings.
+    const queuedPath = path === local ? written.path : path
+    wanted.push({ path: queuedPath, item, tag: blockedTag(tag) })
+  }
+  return wanted
 }
 
 /** A local edit as edits of stored paths. */

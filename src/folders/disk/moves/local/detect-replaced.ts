@@ -7,37 +7,46 @@ import type { Read } from '../../scan/read-items.ts'
 import { isSameObject, type Origin } from './renames.ts'
 
 /**
- * The paths that had a directory and have another one now, because one of the two was moved, and the old paths of the
- * files that have left with such a directory.
- * `renamed` has the origins of renamed paths, by their new paths.
+ * Returns the paths at which one directory has replaced another through a move, and the old paths of the files that
+ * have left with the replaced one. `renamed` has the origins of renamed paths, by their new paths.
+ *
+ * For example, after `mv a old; mkdir a`, the result has `a`, and `a/x` for a file that is now at `old/x`.
  */
 export function replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Set<string> {
-  const changedDirectories = new Set<string>()
-  for (const { inspected } of read) {
-    const { path, entry, diskStat } = inspected
-    const staysDirectory = entry?.item.type === 'folder' && diskStat?.kind === 'folder'
-    if (staysDirectory && entry.stat.fingerprint !== diskStat.fingerprint) changedDirectories.add(path)
-  }
+  const changedDirectories = pathsWithOtherDirectory(read)
   if (changedDirectories.size === 0) return changedDirectories
 
   const renamedPaths = new Set(renamed.entries().flatMap(([to, { entry }]) => [to, entry.path]))
   const replaced = changedDirectories.intersection(renamedPaths)
+
   const newPathByOld = new Map(renamed.entries().map(([to, { entry }]) => [entry.path, to]))
-
-  // Add the files that have left with a replaced directory.
   for (const { inspected } of read) {
-    const { path, entry, diskStat } = inspected
-    const directory = parentOf(path)
-    if (!entry || !replaced.has(directory)) continue
-
-    const { kind } = diskStat ?? entry.stat
-    const to = newPathByOld.get(directory)
-    if (kind === 'folder' || to === undefined || isDiscarded(directory, to)) continue
-
-    const hasStayed = diskStat !== undefined && isSameObject(entry.stat, diskStat)
-    if (!hasStayed) replaced.add(path)
+    const directory = parentOf(inspected.path)
+    if (replaced.has(directory) && hasLeftWithParent(inspected, newPathByOld.get(directory)))
+      replaced.add(inspected.path)
   }
   return replaced
+}
+
+/** The paths that are indexed as one directory, and have a different directory on disk. */
+function pathsWithOtherDirectory(read: readonly Read[]): Set<string> {
+  const paths = new Set<string>()
+  for (const { inspected } of read) {
+    const { path, entry, diskStat } = inspected
+    const staysDirectory = entry?.item.type === 'folder' && diskStat?.kind === 'folder'
+    if (staysDirectory && entry.stat.fingerprint !== diskStat.fingerprint) paths.add(path)
+  }
+  return paths
+}
+
+/** True if an indexed file has left its path, and its directory was moved to `newParent` without being discarded. */
+function hasLeftWithParent({ path, entry, diskStat }: Read['inspected'], newParent: string | undefined): boolean {
+  if (!entry || newParent === undefined) return false
+
+  const { kind } = diskStat ?? entry.stat
+  if (kind === 'folder' || isDiscarded(parentOf(path), newParent)) return false
+
+  return diskStat === undefined || !isSameObject(entry.stat, diskStat)
 }
 
 /**

@@ -59,20 +59,26 @@ export class RenameParts {
       }
     }
 
-    // Edited files and empty directories match no key, so look for their names in their parent's new directory.
+    // The reverse order puts a directory before its contents, which need its new path.
     for (const path of withoutMatch.reverse()) {
-      const newParent = this.#directories.get(parentOf(path))
-      if (newParent === undefined) continue
-
-      const target = pathIn(newParent, nameOf(path))
-      if (!this.unmatched.has(target)) continue
-
-      this.unmatched.delete(target)
-      this.#directories.set(path, target)
-      newPaths.push(target)
+      const target = this.#takeByName(path)
+      if (target !== undefined) newPaths.push(target)
     }
 
     return newPaths
+  }
+
+  /** Edited files and empty directories match no key, so this looks for their names in their parent's new directory. */
+  #takeByName(path: string): string | undefined {
+    const newParent = this.#directories.get(parentOf(path))
+    if (newParent === undefined) return undefined
+
+    const target = pathIn(newParent, nameOf(path))
+    if (!this.unmatched.has(target)) return undefined
+
+    this.unmatched.delete(target)
+    this.#directories.set(path, target)
+    return target
   }
 
   #match(path: string, stat: FileStat): string | undefined {

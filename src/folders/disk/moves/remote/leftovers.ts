@@ -73,14 +73,11 @@ export class Leftovers {
 
   /** Filters out the changes that would share a leftover or its ignored files. Call it under the `turns` lock. */
   async screen(changed: Inspected[]): Promise<Inspected[]> {
-    const { index, destinations, exclusions } = this.#deps
+    const { destinations } = this.#deps
     const added = changed.filter(({ entry, diskStat }) => diskStat && entry?.tag === undefined)
     if (added.length === 0) return changed
 
-    // The user did not add these directories: the puller has made them, or has left them over.
-    const isFromPuller = ({ path, diskStat }: Inspected): boolean =>
-      diskStat!.kind === 'folder' && (this.making.has(path) || isUnversioned(index.get(path), diskStat))
-    const pullerDirectories = new Set(added.filter(isFromPuller).map(({ path }) => path))
+    const pullerDirectories = new Set(added.filter((each) => this.#isFromPuller(each)).map(({ path }) => path))
 
     // Look up where the folder now has the directories that contain the additions.
     const indexedAncestors = this.#indexedAncestors(added.map(({ path }) => parentOf(path)))
@@ -88,12 +85,9 @@ export class Leftovers {
     directories.delete('')
     const currentPaths = await destinations.locate([...directories])
 
-    // Test the ignore rules against the path that the entry would have in the moved directory, because a rule that
-    // names the directory may have been updated along with the move.
-    const isIgnored = ({ path, diskStat }: Inspected): boolean => {
-      const base = indexedAncestors.get(parentOf(path))!
-      const to = currentPaths.get(base) ?? base
-      return to !== base && exclusions.ignores(to + path.slice(base.length), diskStat!.kind === 'folder')
+    const isIgnored = (addition: Inspected): boolean => {
+      const ancestor = indexedAncestors.get(parentOf(addition.path))!
+      return this.#isIgnoredAfterMove(addition, ancestor, currentPaths.get(ancestor))
     }
     const ignored = new Set(added.filter(isIgnored))
     const unignored = changed.filter((inspected) => !ignored.has(inspected))
@@ -105,6 +99,23 @@ export class Leftovers {
     return unignored.filter(
       ({ path }) => !pullerDirectories.has(path) || filledByUser.has(path) || currentPaths.get(path) === path,
     )
+  }
+
+  /** True for a directory that the user did not add: the puller has made it, or has left it over. */
+  #isFromPuller({ path, diskStat }: Inspected): boolean {
+    if (diskStat?.kind !== 'folder') return false
+    return this.making.has(path) || isUnversioned(this.#deps.index.get(path), diskStat)
+  }
+
+  /**
+   * True if an ancestor of an entry was moved, and the path that the entry would have there is ignored. A rule that
+   * names the ancestor may have been updated along with the move.
+   */
+  #isIgnoredAfterMove({ path, diskStat }: Inspected, ancestor: string, movedTo: string | undefined): boolean {
+    if (movedTo === undefined || movedTo === ancestor) return false
+
+    const pathAfterMove = movedTo + path.slice(ancestor.length)
+    return this.#deps.exclusions.ignores(pathAfterMove, diskStat!.kind === 'folder')
   }
 
   /**

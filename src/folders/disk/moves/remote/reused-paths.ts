@@ -9,7 +9,7 @@ import { evictedBy } from '../../../../content/files/system/placeholders.ts'
 import type { Wanted } from '../../../types.ts'
 import type { Parents } from '../../apply/parents.ts'
 import type { Placer } from '../../apply/placer.ts'
-import { isInaccessible } from '../../fs/inspector.ts'
+import { type Inspector, isInaccessible } from '../../fs/inspector.ts'
 import type { DiskParts } from '../../parts.ts'
 import type { FoundFollowers } from './followers.ts'
 
@@ -51,20 +51,8 @@ export class ReusedPaths {
     const directories = await inspector.at([...targets.keys()])
     this.#due.clear()
 
-    // Keep the directories that are still the indexed ones, and whose replacements are still queued.
-    const targetBySource = new Map<string, string>()
-    const replacements: Wanted[] = []
-    for (const directory of directories) {
-      const wanted = index.wanted(directory.path)
-      if (isInaccessible(directory) || wanted?.item?.type !== 'folder') continue
-
-      const { path, entry, diskStat } = directory
-      const isAsIndexed = diskStat !== undefined && diskStat.fingerprint === entry?.stat.fingerprint
-      if (!isAsIndexed) continue
-
-      targetBySource.set(path, targets.get(path)!)
-      replacements.push(wanted)
-    }
+    const replacements = this.#queuedReplacements(directories)
+    const targetBySource = new Map(replacements.map(({ path }) => [path, targets.get(path)!]))
     if (targetBySource.size === 0) return
 
     // The lock keeps a scan from sharing an entry before it is held.
@@ -83,6 +71,20 @@ export class ReusedPaths {
     const areRecorded = results.every(({ status }) => status === 'fulfilled')
 
     if (areRecorded) await pendingFollowers.move(found, (path) => parents.need(path))
+  }
+
+  /** The queued directories that will replace these ones. Skips a directory that is no longer the indexed one. */
+  #queuedReplacements(directories: Awaited<ReturnType<Inspector['at']>>): Wanted[] {
+    const replacements: Wanted[] = []
+    for (const directory of directories) {
+      const wanted = this.#deps.index.wanted(directory.path)
+      if (isInaccessible(directory) || wanted?.item?.type !== 'folder') continue
+
+      const { entry, diskStat } = directory
+      const isAsIndexed = diskStat !== undefined && diskStat.fingerprint === entry?.stat.fingerprint
+      if (isAsIndexed) replacements.push(wanted)
+    }
+    return replacements
   }
 
   #note({ path, item }: Wanted): void {
