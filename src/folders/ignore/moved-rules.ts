@@ -69,7 +69,10 @@ export class MovedRules {
     return this.#ignoresNow(directory, true)
   }
 
-  /** For a path that has lost its rule, the paths at which an added rule would match it after a directory move. */
+  /**
+   * For a path that has lost its rule, the paths at which an added rule would match it after a directory move. If the
+   * rule `/old/key` has become `/new/key`, the path `old/key` has the target `new/key`.
+   */
   targetsOf(path: string, isFolder: boolean): string[] {
     const hasLostRule = this.#ignoredBefore(path, isFolder) && !this.#ignoresNow(path, isFolder)
     if (!hasLostRule) return []
@@ -80,14 +83,16 @@ export class MovedRules {
     const allNames = path.split('/')
     for (let start = 0; start < allNames.length; start++) {
       const names = allNames.slice(start)
-      const targets = replacements.flatMap(({ directories, matchesAdded }) =>
-        directories
-          .map((directory) => [directory, ...names].join('/'))
-          .filter((target) => matchesAdded(target, isFolder) && this.#ignoresNow(target, isFolder)),
-      )
+      const targets = replacements.flatMap((replacement) => this.#targetsEndingIn(names, isFolder, replacement))
       if (targets.length > 0) return targets
     }
     return []
+  }
+
+  /** The paths that consist of one of the replacement's directories and `names`, and that its added rules ignore. */
+  #targetsEndingIn(names: readonly string[], isFolder: boolean, { directories, matchesAdded }: Replacement): string[] {
+    const candidates = directories.map((directory) => [directory, ...names].join('/'))
+    return candidates.filter((target) => matchesAdded(target, isFolder) && this.#ignoresNow(target, isFolder))
   }
 }
 
@@ -97,10 +102,13 @@ export class MovedRules {
  */
 function rulesWithDirectory(text: string): string[][] {
   const [own = '', syncthing = '[]'] = text.split('\0')
+
+  // An empty line separates potluck's own files.
   const files = own.split('\n\n').map((file) => file.split('\n').filter((rule) => !rule.startsWith('!')))
 
-  const positive = (JSON.parse(syncthing) as SyncthingRule[]).filter(({ keepsBelow }) => keepsBelow === undefined)
-  files.push(positive.map((rule) => `\0${JSON.stringify(rule)}`))
+  const syncthingRules: SyncthingRule[] = JSON.parse(syncthing)
+  const notNegated = syncthingRules.filter(({ keepsBelow }) => keepsBelow === undefined)
+  files.push(notNegated.map((rule) => `\0${JSON.stringify(rule)}`))
 
   return files.map((rules) => rules.filter((rule) => directoriesOf(rule).length > 0))
 }
@@ -110,8 +118,16 @@ function syncthingRuleIn(rule: string): SyncthingRule | undefined {
 }
 
 function matcherOfRules(rules: ReadonlySet<string>): Ignores {
-  const matchesOwn = matcherOf([[...rules].filter((rule) => !syncthingRuleIn(rule)).join('\n')])
-  const matchesSyncthing = syncthingMatcher([...rules].flatMap((rule) => syncthingRuleIn(rule) ?? []))
+  const ownRules: string[] = []
+  const syncthingRules: SyncthingRule[] = []
+  for (const rule of rules) {
+    const syncthingRule = syncthingRuleIn(rule)
+    if (syncthingRule) syncthingRules.push(syncthingRule)
+    else ownRules.push(rule)
+  }
+
+  const matchesOwn = matcherOf([ownRules.join('\n')])
+  const matchesSyncthing = syncthingMatcher(syncthingRules)
 
   return (path, isFolder) => matchesOwn(isFolder ? `${path}/` : path) || matchesSyncthing(path, isFolder)
 }

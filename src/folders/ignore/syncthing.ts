@@ -28,39 +28,61 @@ export async function readSyncthingRules(
   read: (path: string) => Promise<Uint8Array>,
   system: NodeJS.Platform,
 ): Promise<SyncthingRule[]> {
-  const foldsCase = system === 'darwin' || system === 'win32'
-  const files = new Set<string>()
-  const rules = syncthingFiles.map((line) => ruleOf(line, { foldsCase, escape: '\\' }))
-  let bytesLeft: number = limits.folderRulesBytesMax
+  const reader = new RuleReader(read, system)
+  await reader.include(syncthingRulesName)
 
-  const include = async (file: string): Promise<void> => {
-    if (files.has(file)) return
-    files.add(file)
-    if (files.size > includedFilesMax) throw new SyntaxError(`more than ${includedFilesMax} files are included`)
+  const ofRuleFiles = Array.from(reader.files, (file) => ({ source: `^${RegExp.escape(file)}$`, foldsCase: true }))
+  return [...ofRuleFiles, ...reader.rules]
+}
 
-    const bytes = await read(file)
-    bytesLeft -= bytes.byteLength
-    if (bytesLeft < 0) throw new SyntaxError('the included files are too large')
+/** Matches the directives `#include FILE` and `#escape=CHARACTER`. It captures the keyword and the value. */
+const directivePattern = /^#(include(?=\s|$)|escape\s*=)\s*(.*)/
 
-    const syntax = { foldsCase, escape: system === 'win32' ? '|' : '\\' }
+/** Collects the rules of a file and of those that it includes, within the limits for all of them together. */
+class RuleReader {
+  readonly files = new Set<string>()
+  readonly rules: SyncthingRule[]
+  readonly #read: (path: string) => Promise<Uint8Array>
+  /** The syntax with which each file begins. */
+  readonly #defaultSyntax: Syntax
+  #bytesLeft: number = limits.folderRulesBytesMax
+
+  constructor(read: (path: string) => Promise<Uint8Array>, system: NodeJS.Platform) {
+    const foldsCase = system === 'darwin' || system === 'win32'
+    this.#read = read
+    this.#defaultSyntax = { foldsCase, escape: system === 'win32' ? '|' : '\\' }
+    this.rules = syncthingFiles.map((line) => ruleOf(line, { foldsCase, escape: '\\' }))
+  }
+
+  async include(file: string): Promise<void> {
+    if (this.files.has(file)) return
+    this.files.add(file)
+    if (this.files.size > includedFilesMax) throw new SyntaxError(`more than ${includedFilesMax} files are included`)
+
+    const bytes = await this.#read(file)
+    this.#bytesLeft -= bytes.byteLength
+    if (this.#bytesLeft < 0) throw new SyntaxError('the included files are too large')
+
+    const syntax = { ...this.#defaultSyntax }
     for (const [index, { text, isGuessed }] of decodeLines(bytes).entries()) {
       const line = text.trim().normalize('NFC')
-      // The directives are `#include FILE` and `#escape=CHARACTER`.
-      const [, directive, value = ''] = /^#(include(?=\s|$)|escape\s*=)\s*(.*)/.exec(line) ?? []
+      if (line === '' || line.startsWith('//')) continue
 
+      const [, directive, value = ''] = directivePattern.exec(line) ?? []
       try {
-        if (directive === 'include') await include(posix.join(posix.dirname(file), value.replaceAll('\\', '/')))
+        if (directive === 'include') await this.include(includedPath(file, value))
         else if (directive) syntax.escape = value
-        else if (line !== '' && !line.startsWith('//')) rules.push(ruleOf(line, { ...syntax, isGuessed }))
+        else this.rules.push(ruleOf(line, { ...syntax, isGuessed }))
       } catch (error) {
         throw new SyntaxError(`line ${index + 1} of '${file}': ${sentenceOf(error)}`)
       }
     }
   }
-  await include(syncthingRulesName)
+}
 
-  const ofRuleFiles = Array.from(files, (file) => ({ source: `^${RegExp.escape(file)}$`, foldsCase: true }))
-  return [...ofRuleFiles, ...rules]
+/** An included file is named relative to the file that includes it. */
+function includedPath(includingFile: string, name: string): string {
+  return posix.join(posix.dirname(includingFile), name.replaceAll('\\', '/'))
 }
 
 interface Syntax {
@@ -88,17 +110,20 @@ function ruleOf(line: string, syntax: Syntax): SyncthingRule {
   const body = sourceOf(glob.replace(/^(\/|\*\*\/)/, ''), { ...syntax, isGuessed })
   const end = glob.endsWith('/') ? '' : '(/|$)'
   const source = start + body + end
-  try {
-    // This only checks that the expression is valid.
-    RegExp(source, 'su')
-  } catch {
-    throw new SyntaxError("the pattern has an unclosed '{' or a reversed range")
-  }
+  requireValid(source)
 
   // The start of the pattern, up to its first special character.
   const literalStart = isAnchored ? /^[^*?[{\\|]*/.exec(glob.slice(1))![0] : ''
   const foldsCase = syntax.foldsCase || prefixes.includes('(?i)')
   return { source, foldsCase, keepsBelow: isNegated ? literalStart : undefined }
+}
+
+function requireValid(source: string): void {
+  try {
+    RegExp(source, 'su')
+  } catch {
+    throw new SyntaxError("the pattern has an unclosed '{' or a reversed range")
+  }
 }
 
 /** Translates a glob into a regular expression. */

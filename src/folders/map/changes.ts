@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import { machineOfCopy } from './conflict-names.ts'
 import { compareTexts, isSuspect, keyOfDot, machineOf } from './entries.ts'
 import { successorOf } from './renames.ts'
-import type { Dot, Row } from './types.ts'
+import type { Dot, Entry, Row } from './types.ts'
 
 export interface Change {
   path: string
@@ -27,23 +27,9 @@ export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, 
   const successors = past.map((version) => successorOf(row, version))
   const isReplacement = (dot: Dot) => successors.some((entry) => entry?.dot === dot)
 
-  const written = fileEntries.map((entry): Change => {
-    const { dot, atMs, item, isCopy } = entry
-    const what = isReplacement(dot) ? 'changed' : 'added'
-    const content = item.type === 'folder' ? { cid: undefined, sizeBytes: 0 } : item
-    const machine = (isCopy && machineOfCopy(path)) || machineOf(dot)
-    const renamedFrom = origins?.get(keyOfDot(dot))
-
-    return {
-      path,
-      what,
-      atMs,
-      machine,
-      cid: content.cid,
-      sizeBytes: content.sizeBytes,
-      ...(renamedFrom && { renamedFrom }),
-      ...(isSuspect(entry) && { suspect: true as const }),
-    }
+  const written = fileEntries.map((entry) => {
+    const what = isReplacement(entry.dot) ? 'changed' : 'added'
+    return writeOf(path, entry, what, origins?.get(keyOfDot(entry.dot)))
   })
 
   const deleted: Change[] = []
@@ -55,6 +41,19 @@ export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, 
   }
 
   return [...written, ...deleted]
+}
+
+/** The change that wrote an entry. */
+function writeOf(path: string, entry: Entry, what: Change['what'], renamedFrom: string | undefined): Change {
+  const { dot, atMs, item, isCopy } = entry
+  const { cid, sizeBytes } = item.type === 'folder' ? { cid: undefined, sizeBytes: 0 } : item
+  // A conflict copy is named after the machine that wrote its content. Another one may have written its entry.
+  const machineInName = isCopy ? machineOfCopy(path) : undefined
+
+  const change: Change = { path, what, atMs, machine: machineInName || machineOf(dot), cid, sizeBytes }
+  if (renamedFrom) change.renamedFrom = renamedFrom
+  if (isSuspect(entry)) change.suspect = true
+  return change
 }
 
 export function newestFirst(changes: readonly Change[]): Change[] {

@@ -67,19 +67,13 @@ async function* removals(nodes: Nodes, pair: Pair, pathPrefix: string): AsyncGen
 
 /** Yields new and changed items. It uses a stack, since nested generators pass each result through every level. */
 async function* additions(nodes: Nodes, { enters, ...top }: Pair): AsyncGenerator<Wanted> {
-  // A level is a directory being listed: its path prefix, its unread changes, and the current batch in reverse order.
-  const levelOf = (pair: Pair, above: string) => ({
-    above,
-    rest: changedNames(nodes, pair),
-    batch: [] as ShownChange[],
-  })
-  const stack = [levelOf(top, '')]
+  const stack = [levelOf(nodes, top, '')]
 
   while (stack.length > 0) {
     const level = stack.at(-1)!
     const change = level.batch.pop()
     if (!change) {
-      const next = await level.rest.next()
+      const next = await level.unread.next()
       if (next.done) stack.pop()
       else level.batch = next.value.toReversed()
       continue
@@ -88,13 +82,26 @@ async function* additions(nodes: Nodes, { enters, ...top }: Pair): AsyncGenerato
     const [name, before, now] = change
     if (!now) continue
 
-    const path = level.above + name
+    const path = level.pathPrefix + name
     const tag = tagOf(now)
     const isChanged = !before || tagOf(before) !== tag || isFolder(before) !== isFolder(now)
     if (isChanged) yield { path, item: now.item, tag }
+
     if (now.below && enters?.(path) !== false)
-      stack.push(levelOf({ before: before?.below, now: now.below }, `${path}/`))
+      stack.push(levelOf(nodes, { before: before?.below, now: now.below }, `${path}/`))
   }
+}
+
+/** A directory that `additions` is listing. */
+interface Level {
+  pathPrefix: string
+  unread: AsyncGenerator<ShownChange[]>
+  /** The rest of the batch that was read last, in reverse order. */
+  batch: ShownChange[]
+}
+
+function levelOf(nodes: Nodes, pair: Pair, pathPrefix: string): Level {
+  return { pathPrefix, unread: changedNames(nodes, pair), batch: [] }
 }
 
 /**

@@ -206,12 +206,12 @@ const packedState = row('state', {
   forgottenMs: count('time'),
   top: maybe(directory),
 })
-const withSnapshots = extended<TypeOf<typeof packedState> & Pick<State, 'snapshots'>, 'snapshots'>(packedState, {
+const stateWithSnapshots = extended<TypeOf<typeof packedState> & Pick<State, 'snapshots'>, 'snapshots'>(packedState, {
   key: 'snapshots',
   width: 4,
   shape: list('list of snapshots', snapshotEntry, mapLimits.snapshotEntriesMax),
 })
-const withBucket = extended<TypeOf<typeof withSnapshots> & Pick<State, 'bucket'>, 'bucket'>(withSnapshots, {
+const withBucket = extended<TypeOf<typeof stateWithSnapshots> & Pick<State, 'bucket'>, 'bucket'>(stateWithSnapshots, {
   key: 'bucket',
   width: 5,
   shape: directory,
@@ -230,6 +230,9 @@ export function encodeState({ vector, ...state }: State): Uint8Array {
 /** Throws FOLDER_INVALID. */
 export function decodeState(bytes: Uint8Array): State {
   const { form, vector, forgottenMs, top, snapshots, bucket } = states.decode(bytes)
-  const sinceForm3 = form >= 3 && { ...(snapshots?.length && { snapshots }), ...(bucket && { bucket }) }
-  return { form, vector: new Map(vector), forgottenMs, top, ...sinceForm3 }
+  const state: State = { form, vector: new Map(vector), forgottenMs, top }
+  if (form < 3) return state
+
+  const withSnapshots = snapshots?.length ? { ...state, snapshots } : state
+  return bucket ? { ...withSnapshots, bucket } : withSnapshots
 }

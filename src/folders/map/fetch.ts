@@ -34,45 +34,58 @@ export async function fetchMap(
   top: Directory | undefined,
   { signal }: Abortable = {},
 ): Promise<void> {
-  // Request each block only once: fetched blocks reach the store with a delay, and a malicious map may link one block
-  // from countless places.
-  const seen = new Seen()
-  /** The hash prefix of each requested node, by the hash of its block. */
-  const prefixByRequest = new Map<string, string>()
-  let failure: unknown
+  const requests = new NodeRequests({ store, nodes })
+  const roots = top ? [{ cid: top.names, at: '' }] : []
 
-  const requestMissing = (places: Place[]) => {
-    // `seen.add` is false for a block that was requested before.
-    const missing = places.filter(({ cid }) => !store.has(cid) && seen.add(cid))
-    if (prefixByRequest.size + missing.length > limits.walkItemsMax)
+  await reader.fetchAll(requests.addMissing(roots), { signal, linksOf: (block) => requests.receive(block) })
+  if (requests.failure) throw requests.failure
+}
+
+/** The nodes that one fetch has requested. The reader passes each block to `receive`, and fetches what that returns. */
+class NodeRequests {
+  /** The first error. It is not thrown at once, since an exception in the reader would also abort fetching files. */
+  failure: unknown
+  readonly #deps: Pick<FetchMapDeps, 'store' | 'nodes'>
+  /**
+   * Each block is requested only once: fetched blocks reach the store with a delay, and a malicious map may link one
+   * block from countless places.
+   */
+  readonly #seen = new Seen()
+  /** The hash prefix of each node that has not arrived yet, by the hash of its block. */
+  readonly #prefixByRequest = new Map<string, string>()
+
+  constructor(deps: Pick<FetchMapDeps, 'store' | 'nodes'>) {
+    this.#deps = deps
+  }
+
+  /** Returns the CIDs of the nodes that are neither stored nor requested yet, and records them as requested. */
+  addMissing(places: Place[]): CID[] {
+    // `add` is false for a block that was requested before.
+    const missing = places.filter(({ cid }) => !this.#deps.store.has(cid) && this.#seen.add(cid))
+    if (this.#prefixByRequest.size + missing.length > limits.walkItemsMax)
       throw invalid(
         `more than ${limits.walkItemsMax} blocks of the folder's file list would have to be fetched at once`,
       )
 
-    for (const { cid, at } of missing) prefixByRequest.set(textOf(cid.multihash.bytes), at)
+    for (const { cid, at } of missing) this.#prefixByRequest.set(textOf(cid.multihash.bytes), at)
     return missing.map(({ cid }) => cid)
   }
 
-  // The reader calls this with each fetched block, and then fetches the CIDs that it returns.
-  const linksOf = (block: Block) => {
+  /** Decodes a fetched node, and returns the missing nodes that it links to. */
+  receive(block: Block): CID[] {
     const hash = textOf(block.cid.multihash.bytes)
-    const at = prefixByRequest.get(hash)
-    prefixByRequest.delete(hash)
-    if (failure || at === undefined) return []
+    const at = this.#prefixByRequest.get(hash)
+    this.#prefixByRequest.delete(hash)
+    if (this.failure || at === undefined) return []
 
     try {
-      const node = nodes.decodeAndCache(block, at)
-      return requestMissing(placesIn(node, at))
+      const node = this.#deps.nodes.decodeAndCache(block, at)
+      return this.addMissing(placesIn(node, at))
     } catch (error) {
-      // Throw later: an exception from this callback would also abort the fetching of files.
-      failure = error
+      this.failure = error
       return []
     }
   }
-
-  const roots = top ? [{ cid: top.names, at: '' }] : []
-  await reader.fetchAll(requestMissing(roots), { signal, linksOf })
-  if (failure) throw failure
 }
 
 export async function fetchTrees(deps: FetchMapDeps, { top, bucket }: State, options: Abortable): Promise<void> {

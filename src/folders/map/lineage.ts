@@ -43,15 +43,21 @@ export async function lineageOf(nodes: Nodes, top: Directory | undefined, path: 
     const renamedFrom = new Map(origins.entries().map(([key, origin]) => [key, origin.path]))
     stays.push({ ...stay, renamedFrom })
 
-    // `found` is the version that was renamed. Its stay has only that version and those before it.
-    const latestFirst = [...origins.values()].sort((a, b) => b.found.untilMs - a.found.untilMs)
-    for (const { path, row, found } of latestFirst) {
-      const isUpToRename = (old: Version) => old === found || (old.atMs <= found.atMs && old.untilMs <= found.untilMs)
-      const past = row.past.filter(isUpToRename)
-      waiting.push({ path, row: { ...row, live: [], past }, untilMs: found.untilMs })
-    }
+    waiting.push(...staysBefore([...origins.values()]))
   }
   return stays
+}
+
+/** The stays that ended with these renames, latest first. `found` is the version that was renamed. */
+function staysBefore(origins: readonly { path: string; row: Row; found: Version }[]): Omit<Stay, 'renamedFrom'>[] {
+  const latestFirst = origins.toSorted((a, b) => b.found.untilMs - a.found.untilMs)
+
+  return latestFirst.map(({ path, row, found }) => {
+    // A stay has only the renamed version and those before it.
+    const isUpToRename = (old: Version) => old === found || (old.atMs <= found.atMs && old.untilMs <= found.untilMs)
+    const past = row.past.filter(isUpToRename)
+    return { path, row: { ...row, live: [], past }, untilMs: found.untilMs }
+  })
 }
 
 /** The lineage of a path that was deleted before a directory above it was renamed. */

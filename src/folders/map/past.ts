@@ -37,21 +37,11 @@ export function pastAt(row: Row, atMs: number, query: PastQuery): Past {
   if (row.past.length === 0 && row.live.every((entry) => entry.atMs <= atMs)) return { entries: row.live }
 
   const entriesByDot = new Map([...row.past, ...row.live].map((entry) => [keyOfDot(entry.dot), entry]))
-  // An entry had been replaced by then if a successor has a plausible time that is not after `atMs`.
-  const isNotYetReplaced = (entry: Entry): boolean =>
-    !successorsOf(entry, entriesByDot).some(
-      (later) => later.atMs >= entry.atMs - times.folderClockSlackMs && later.atMs <= atMs,
-    )
-
-  // Drop an entry if a version that it replaced was still current then. A clock that was behind has dated it too early.
-  const candidates = entriesAt(row, atMs).filter(isNotYetReplaced)
-  const isBackdated = (entry: Entry): boolean =>
-    candidates.some((other) => successorsOf(other, entriesByDot).includes(entry))
-  const current = candidates.length > 1 ? candidates.filter((entry) => !isBackdated(entry)) : candidates
+  const current = currentEntriesAt(row, atMs, entriesByDot)
 
   // A newer version whose end time is unreliable may have been the current one.
   const unreliable = row.past.find(
-    (old) => old.atMs <= atMs && endsTooEarly(old, entriesByDot, query) && isNotYetReplaced(old),
+    (old) => old.atMs <= atMs && endsTooEarly(old, entriesByDot, query) && !wasReplacedBy(old, atMs, entriesByDot),
   )
   if (unreliable && current.every((entry) => entry.atMs < unreliable.atMs)) {
     const mayGuess = query.isNamed || row.live.length === 0
@@ -61,6 +51,22 @@ export function pastAt(row: Row, atMs: number, query: PastQuery): Past {
   if (current.length === 0) return pastWithoutEntry(row, atMs, query)
   const endsInFuture = current.some((entry) => isVersion(entry) && isFuture(entry.untilMs, query))
   return endsInFuture ? { entries: current, gap: 'clock' } : { entries: current }
+}
+
+/** The entries whose times include `atMs`, without those that the order of the writes rules out. */
+function currentEntriesAt(row: Row, atMs: number, entriesByDot: ReadonlyMap<string, Entry>): Entry[] {
+  const candidates = entriesAt(row, atMs).filter((entry) => !wasReplacedBy(entry, atMs, entriesByDot))
+  if (candidates.length <= 1) return candidates
+
+  // Drop an entry if a version that it replaced was still current then. A clock that was behind has dated it too early.
+  const backdated = new Set(candidates.flatMap((entry) => successorsOf(entry, entriesByDot)))
+  return candidates.filter((entry) => !backdated.has(entry))
+}
+
+/** True if an entry had been replaced by the time `atMs`: a successor has a plausible time that is not after it. */
+function wasReplacedBy(entry: Entry, atMs: number, entriesByDot: ReadonlyMap<string, Entry>): boolean {
+  const earliestPlausibleMs = entry.atMs - times.folderClockSlackMs
+  return successorsOf(entry, entriesByDot).some((later) => later.atMs >= earliestPlausibleMs && later.atMs <= atMs)
 }
 
 /** The answer if no kept entry was current at `atMs`: either the name did not exist, or the history has a gap. */
@@ -120,10 +126,16 @@ export function chooseAmongConflicts(
   // If the file still has the winning content, its last change removed the conflict copy, so restore all entries.
   if (undo) return isPresent(first) ? then : first.entries
 
-  const latestMs = Math.max(...then.map((entry) => entry.atMs))
-  const isByTime = atMs !== undefined && atMs >= latestMs && atMs - latestMs <= listedStepMs
-  const chosen = isByTime ? then.filter((entry) => entry.atMs === latestMs) : first.entries
-  return then.every(isPresent) && chosen.includes(first.entries[0]!) ? then : chosen
+  const chosen = writtenJustBefore(then, atMs) ?? first.entries
+  const isAlreadyShown = then.every(isPresent) && chosen.includes(first.entries[0]!)
+  return isAlreadyShown ? then : chosen
+}
+
+/** The latest of the entries, if they were written at `atMs` or in the second before. Otherwise undefined. */
+function writtenJustBefore(entries: readonly Entry[], atMs: number | undefined): Entry[] | undefined {
+  const latestMs = Math.max(...entries.map((entry) => entry.atMs))
+  const isJustBefore = atMs !== undefined && atMs >= latestMs && atMs - latestMs <= listedStepMs
+  return isJustBefore ? entries.filter((entry) => entry.atMs === latestMs) : undefined
 }
 
 function isVersion(entry: Entry): entry is Version {

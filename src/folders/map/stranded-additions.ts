@@ -141,22 +141,15 @@ export async function movesOfUnwritten(
   edits: readonly Edit[],
   isUnwritten: (path: string) => boolean,
 ): Promise<Move[]> {
-  // The directories that the edits replace with unrelated ones.
-  const directories: TaggedPath[] = []
-  for (const { path, before: tag, now, isDistinct } of edits) {
-    if (isDistinct && tag && now?.type === 'folder') directories.push({ path, tag })
-  }
+  const directories = directoriesReplacedBy(edits)
   if (directories.length === 0) return []
 
   const rows = await rowsAt(nodes, before.top, new Set(directories.map(({ path }) => path)))
-  const wasCurrent = ({ path, tag }: TaggedPath): boolean => {
-    const live = rows.get(path)?.live ?? []
-    return live.length > 0 && live.every(({ dot }) => parseTag(tag).dots.has(keyOfDot(dot)))
-  }
+  const currentDirectories = directories.filter(({ path, tag }) => isCurrentVersion(rows.get(path), tag))
 
   const search = new UnwrittenSearch(nodes, edits, isUnwritten)
   const replaced: Replaced[] = []
-  for (const departure of await departuresOfReplaced(nodes, after.top, directories.filter(wasCurrent))) {
+  for (const departure of await departuresOfReplaced(nodes, after.top, currentDirectories)) {
     const added: Replaced['added'] = new Map()
     await search.collect(departure.path, rows.get(departure.path)!.below, added)
     if (added.size > 0) replaced.push({ ...departure, added })
@@ -172,6 +165,21 @@ export async function movesOfUnwritten(
     const live = rowsAfter.get(move.path)?.live ?? []
     return { ...move, entries: move.entries.filter((entry) => isAmong(live, entry)) }
   })
+}
+
+/** The directories that the edits replace with unrelated ones. */
+function directoriesReplacedBy(edits: readonly Edit[]): TaggedPath[] {
+  const directories: TaggedPath[] = []
+  for (const { path, before: tag, now, isDistinct } of edits) {
+    if (isDistinct && tag && now?.type === 'folder') directories.push({ path, tag })
+  }
+  return directories
+}
+
+/** True if a row has live entries, and the tag names all of them. */
+function isCurrentVersion(row: Row | undefined, tag: string): boolean {
+  const live = row?.live ?? []
+  return live.length > 0 && live.every(({ dot }) => parseTag(tag).dots.has(keyOfDot(dot)))
 }
 
 /** Searches moved directories for the additions and edits of other machines that the moving disk had not written. */
