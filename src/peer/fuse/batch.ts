@@ -61,35 +61,48 @@ interface Renames {
 
 export function changesOf(batch: readonly BatchEntry[]): Change[] {
   const byPath = new Map(batch.map((entry) => [entry.path, entry]))
-  // An entry was renamed if its origin is another path of this batch, and is still the version at that path.
-  const renamed = batch.filter(
-    ({ path, origin }) => origin && origin.path !== path && byPath.get(origin.path)?.before === origin.tag,
-  )
-
-  const targets = new Map<string, string>()
-  for (const { path, now, origin } of renamed) {
-    if (now?.type === 'folder') targets.set(origin!.path, path)
-  }
-
-  const renames = { byPath, targets }
+  const renamed = batch.filter((entry) => isRenamed(entry, byPath))
+  const renames = { byPath, targets: directoryTargetsOf(renamed) }
   const moved = new Set(renamed.filter((entry) => isMove(entry, renames)))
 
   return batch.map((entry) => {
     const { path, before, now, stored, origin, isBeside } = entry
-    const from = moved.has(entry) ? origin : undefined
-    // The path has an unrelated entry now if a directory has moved to or from it, or its file has left with one.
-    const isDifferentEntry =
-      now?.type === 'folder' ? moved.has(entry) || targets.has(path) : isVacated(entry, renames) && !targets.has(path)
+    const isMoved = moved.has(entry)
 
     return {
       path,
       before,
       now: now && { ...now, stored },
-      from,
-      isDistinct: before !== null && isDifferentEntry,
+      from: isMoved ? origin : undefined,
+      isDistinct: before !== null && hasUnrelatedEntry(entry, isMoved, renames),
       isBeside,
     }
   })
+}
+
+/** True if an entry's origin is another path of this batch, and is still the version at that path. */
+function isRenamed({ path, origin }: BatchEntry, byPath: Renames['byPath']): boolean {
+  if (!origin || origin.path === path) return false
+  return byPath.get(origin.path)?.before === origin.tag
+}
+
+function directoryTargetsOf(renamed: readonly BatchEntry[]): Renames['targets'] {
+  const targets = new Map<string, string>()
+  for (const { path, now, origin } of renamed) {
+    if (now?.type === 'folder') targets.set(origin!.path, path)
+  }
+  return targets
+}
+
+/**
+ * True if what a path has now is unrelated to what it had before. For a directory, that is so if a directory has moved
+ * to or from the path. For anything else, it is so if the former file has left with its directory.
+ */
+function hasUnrelatedEntry(entry: BatchEntry, isMoved: boolean, renames: Renames): boolean {
+  const hasDirectoryLeft = renames.targets.has(entry.path)
+  if (entry.now?.type === 'folder') return isMoved || hasDirectoryLeft
+
+  return isVacated(entry, renames) && !hasDirectoryLeft
 }
 
 /** True if the path's former entry has left with its directory, and another directory has replaced that one. */

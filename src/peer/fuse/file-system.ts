@@ -8,7 +8,7 @@ import { MountDatabases } from './databases.ts'
 import { DueMoves } from './due-moves.ts'
 import { EntryCache } from './entry-cache.ts'
 import { loggedByPeer } from './failures.ts'
-import { cutOff, newInode } from './inode.ts'
+import { cutOff, type Inode, newInode } from './inode.ts'
 import { MountJournal } from './journal.ts'
 import type { PathRecord } from './journal-format.ts'
 import { Layers } from './layers.ts'
@@ -119,19 +119,30 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
 
 /** Recreates the place that a journal record describes. `entry` is the folder's entry, needed only if `sent` is set. */
 function restore(overlay: Overlay, record: PathRecord, entry: Entry | undefined): void {
-  const { path, before, sent, now, isPinned, fragment } = record
+  const { path, before, sent, now, isPinned } = record
 
   // The earlier process may have ended before its commit was confirmed. If the folder has the content that was sent,
   // base the path on that version, so that a later write does not conflict with it.
   const wasCommitted = entry !== undefined && entry.stored?.cid === sent
-  const inode = now && Object.assign(newInode(now, now.content), now)
+  const inode = restoredInode(record)
   const place = overlay.add(path, wasCommitted ? entry.tag : before, inode)
-  // A file that was only partly written is marked as incomplete, so that it replaces nothing (fragments.ts).
-  if (inode && fragment) Object.assign(inode, { closed: fragment.whole, failed: cutOff() })
   place.isPinned = isPinned
 
   // Count each record as a change, unless it only says that an unmodified SQLite database is pinned.
   const isOnlyPinned = isPinned && now?.content.stored && now.origin?.path === path
   if (!isOnlyPinned) place.changes++
   overlay.settle(place)
+}
+
+/** Undefined for a deletion. */
+function restoredInode({ now, fragment }: PathRecord): Inode | undefined {
+  if (!now) return undefined
+  const inode: Inode = Object.assign(newInode(now, now.content), now)
+
+  // A file that was only partly written is marked as incomplete, so that it replaces nothing (fragments.ts).
+  if (fragment) {
+    inode.closed = fragment.whole
+    inode.failed = cutOff()
+  }
+  return inode
 }

@@ -43,20 +43,29 @@ export async function setFragmentsAside(
     // A program may have opened the file meanwhile.
     if (!isDue(place) || place.holds > 0) continue
 
-    const inode = place.inode!
-    const { content, closed, closedMtimeMs: mtimeMs = inode.mtimeMs } = inode
-    if (content.sizeBytes > 0) setInode(aside, newInode(inode, content))
-
-    // Go back to the last complete content: one that is still waiting to be shared, or else the folder's.
-    const hasUnsharedVersion = closed !== undefined && place.changes > 0
-    if (hasUnsharedVersion)
-      Object.assign(inode, { content: closed, saved: closed, mtimeMs, failed: undefined, isTouched: false })
-    else overlay.revert(place)
-
-    const changed = aside.inode ? [aside] : []
-    if (hasUnsharedVersion) changed.push(place)
-    onChanged(changed)
+    onChanged(moveFragment(overlay, place, aside))
   }
+}
+
+/** Moves the fragment at `place` to `aside`, unless it is empty. Returns the places that have changes to record. */
+function moveFragment(overlay: Overlay, place: Place, aside: Place): Place[] {
+  const inode = place.inode!
+  const { content, closed, closedMtimeMs: mtimeMs = inode.mtimeMs } = inode
+  const changed: Place[] = []
+  if (content.sizeBytes > 0) {
+    setInode(aside, newInode(inode, content))
+    changed.push(aside)
+  }
+
+  // Go back to the last complete content: one that is still waiting to be shared, or else the folder's.
+  const hasUnsharedVersion = closed !== undefined && place.changes > 0
+  if (hasUnsharedVersion) {
+    Object.assign(inode, { content: closed, saved: closed, mtimeMs, failed: undefined, isTouched: false })
+    changed.push(place)
+  } else {
+    overlay.revert(place)
+  }
+  return changed
 }
 
 /**

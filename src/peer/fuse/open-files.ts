@@ -135,11 +135,7 @@ export class OpenFiles {
     // Use a new staged file for later writes, because the journal may still refer to the bytes of the current one.
     if (sizeBytes === 0) this.#closeStagedFile(inode)
 
-    // A truncation can cancel a failed write. After a truncation to 0, the failure is cleared once the program writes
-    // the first byte again. A truncation to the size at the last close clears any failed append.
-    if (inode.failed && sizeBytes === 0) inode.failed = [[0, 1, '']]
-    if (inode.failed && sizeBytes > 0 && sizeBytes === inode.closed?.sizeBytes)
-      clearFailedRange(inode, sizeBytes, Number.POSITIVE_INFINITY)
+    if (inode.failed) cancelFailureByTruncation(inode, sizeBytes)
 
     if (inode.writers === 0) this.#endWriting(inode)
   }
@@ -228,24 +224,31 @@ export class OpenFiles {
   /** Prepares a change of the file, and returns the content to modify. */
   #beginChange(inode: Inode): Content {
     const { content, place } = inode
-    if (content === inode.closed) inode.closedMtimeMs = inode.mtimeMs
+    const isFirstChange = content === inode.closed
+    if (isFirstChange) inode.closedMtimeMs = inode.mtimeMs
     touch(inode, this.#deps.clock.nowMs(), { isModified: true })
 
-    // Copy the content first if the journal refers to it.
-    if (content === inode.saved) {
-      inode.content = { sizeBytes: content.sizeBytes, extents: [...content.extents] }
-      // If the file was flushed with data but not closed, this further change shows that the save was not finished.
-      inode.outlastsFlush ||= content !== inode.closed && content.sizeBytes > 0
-      if (place && content !== inode.closed && isUnfinished(inode)) this.#deps.journal.append([place])
-    }
+    const isInJournal = content === inode.saved
+    if (isInJournal) this.#copyBeforeChange(inode)
 
     // After the first change, or a change of an emptied file, the path must be listed as changed.
-    if (place && (content === inode.closed || content.sizeBytes === 0)) {
+    if (place && (isFirstChange || content.sizeBytes === 0)) {
       this.#deps.overlay.settle(place)
       this.#deps.committer.schedule()
     }
 
     return inode.content
+  }
+
+  /** Gives the inode a copy of its content to modify, because the journal refers to the present one. */
+  #copyBeforeChange(inode: Inode): void {
+    const { content, place } = inode
+    const isFlushedButNotClosed = content !== inode.closed
+    inode.content = { sizeBytes: content.sizeBytes, extents: [...content.extents] }
+
+    // If the file was flushed with data but not closed, this further change shows that the save was not finished.
+    inode.outlastsFlush ||= isFlushedButNotClosed && content.sizeBytes > 0
+    if (place && isFlushedButNotClosed && isUnfinished(inode)) this.#deps.journal.append([place])
   }
 
   /** Records the current content in the journal. False if it was recorded already, or the file has been deleted. */
@@ -282,6 +285,17 @@ export class OpenFiles {
   #closeStagedFile(inode: Inode): void {
     this.#deps.staging.close(inode.file)
     inode.file = undefined
+  }
+}
+
+/** Updates the failed ranges of a file that has just been truncated. */
+function cancelFailureByTruncation(inode: Inode, sizeBytes: number): void {
+  if (sizeBytes === 0) {
+    // Only the first byte stays marked, so the failure is cleared once the program writes that byte again.
+    inode.failed = [[0, 1, '']]
+  } else if (sizeBytes > 0 && sizeBytes === inode.closed?.sizeBytes) {
+    // The file has its size at the last close again, which undoes any failed append.
+    clearFailedRange(inode, sizeBytes, Number.POSITIVE_INFINITY)
   }
 }
 

@@ -98,8 +98,26 @@ export class RemoteReader {
   }
 
   #readAhead(handle: number, range: ReadRange, length: number): void {
-    const { cid, offset, end } = range
     const nowMs = this.#clock.monotonicMs()
+    const run = this.#extendRun(handle, range, length, nowMs)
+    if (run.bytes < chunkBytes) return
+
+    this.#noteSequentialReader(handle, nowMs)
+
+    const current = chunkIndexOf(run.next - 1)
+    const lastWanted = Math.min(current + this.#chunksAhead(run, nowMs), chunkIndexOf(range.end - 1))
+    run.asked = Math.max(run.asked, current)
+    while (run.asked < lastWanted && this.#requests.size < readLimits.waitingMax) {
+      run.asked++
+      void this.#chunk(range, run.asked)
+    }
+
+    // The reader has passed the chunk two before the current one, and the kernel has cached it.
+    this.#free(keyOf(range, current - 2))
+  }
+
+  /** Adds a read to the handle's run, or starts a new run if the read is not sequential. */
+  #extendRun(handle: number, { cid, offset }: ReadRange, length: number, nowMs: number): Run {
     let run = this.#runs.get(handle)
 
     // A read within one chunk of the expected offset still counts as sequential, because the kernel's own read-ahead
@@ -110,33 +128,30 @@ export class RemoteReader {
 
     run.next = Math.max(run.next, offset + length)
     run.bytes += length
-    if (run.bytes < chunkBytes) return
+    return run
+  }
 
+  /** Records that a handle reads ahead, and forgets those that have become idle. */
+  #noteSequentialReader(handle: number, nowMs: number): void {
     this.#readAheadAtMs.set(handle, nowMs)
     for (const [other, atMs] of this.#readAheadAtMs) {
       if (nowMs - atMs > readLimits.idleMs) this.#readAheadAtMs.delete(other)
     }
+  }
 
-    // Read ahead as much as the program reads in `aheadMs`, but no more than its share among all sequential readers.
+  /** As many chunks as the program reads in `aheadMs`, but no more than its share among all sequential readers. */
+  #chunksAhead(run: Run, nowMs: number): number {
     const pacedBytes = run.bytes * Math.min(1, readLimits.aheadMs / (nowMs - run.startMs))
     const fairChunks = Math.floor(readLimits.aheadChunks / this.#readAheadAtMs.size)
-    const aheadChunks = Math.min(Math.ceil(pacedBytes / chunkBytes), fairChunks)
+    return Math.min(Math.ceil(pacedBytes / chunkBytes), fairChunks)
+  }
 
-    const current = chunkIndexOf(run.next - 1)
-    const lastWanted = Math.min(current + aheadChunks, chunkIndexOf(end - 1))
-    run.asked = Math.max(run.asked, current)
-    while (run.asked < lastWanted && this.#requests.size < readLimits.waitingMax) {
-      run.asked++
-      void this.#chunk(range, run.asked)
-    }
+  #free(key: string): void {
+    const chunk = this.#chunks.get(key)
+    if (!chunk) return
 
-    // Free the chunk two before the current one. The reader has passed it, and the kernel has cached it.
-    const key = keyOf(range, current - 2)
-    const passed = this.#chunks.get(key)
-    if (passed) {
-      this.#chunks.delete(key)
-      free(passed)
-    }
+    this.#chunks.delete(key)
+    free(chunk)
   }
 
   #chunk(range: ReadRange, index: number): Uint8Array | Promise<Uint8Array> {

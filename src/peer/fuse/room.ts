@@ -16,6 +16,19 @@ interface RoomDeps {
   committer: MountCommitter
 }
 
+/** The free space for staging, and the total that the peer has sent, at a monotonic time. */
+interface Progress {
+  atMs: number
+  freeBytes: number
+  sentBytes: number
+}
+
+function hasProgressed(before: Progress, now: Progress): boolean {
+  const hasFreed = now.freeBytes > before.freeBytes
+  const hasSent = now.sentBytes - before.sentBytes >= mountLimits.movingBytes
+  return hasFreed || hasSent
+}
+
 export class StagingRoom {
   readonly #deps: RoomDeps
   /** After a wait has failed, writes that find the disk full fail at once until this time. */
@@ -46,7 +59,7 @@ export class StagingRoom {
       // If no room is made, the write fails with ENOSPC.
       withDeadline(clock, mountLimits.roomCopyingMs, 'making room', () => call).catch(() => undefined)
 
-    let lastProgress = { atMs: clock.monotonicMs(), freeBytes: staging.space().freeBytes, sentBytes: 0 }
+    let lastProgress: Progress = { atMs: clock.monotonicMs(), freeBytes: staging.space().freeBytes, sentBytes: 0 }
     for (let round = 0; ; round++) {
       // Try an added disk first, if the peer has one.
       const { disk, sentBytes } = (await ask(peer.room())) ?? {}
@@ -65,9 +78,7 @@ export class StagingRoom {
         freeBytes: staging.space().freeBytes,
         sentBytes: sentBytes ?? lastProgress.sentBytes,
       }
-      const hasFreed = current.freeBytes > lastProgress.freeBytes
-      const hasSent = current.sentBytes - lastProgress.sentBytes >= mountLimits.movingBytes
-      if (hasFreed || hasSent) lastProgress = current
+      if (hasProgressed(lastProgress, current)) lastProgress = current
 
       const patienceMs = sentBytes === undefined ? mountLimits.roomMs : mountLimits.roomCopyingMs
       if (current.atMs - lastProgress.atMs >= patienceMs) break

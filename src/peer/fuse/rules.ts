@@ -11,7 +11,7 @@ import { platform } from '../../base/platform.ts'
 import { limits } from '../../core/limits.ts'
 import { IgnoreKeeper, type LocalTree } from '../../folders/ignore/keeper.ts'
 import { ignoring, isNeverShared, rulesText } from '../../folders/ignore/left-out.ts'
-import type { MovedPaths } from '../../folders/ignore/moved-paths.ts'
+import type { MovedPath, MovedPaths } from '../../folders/ignore/moved-paths.ts'
 import type { MovedRules } from '../../folders/ignore/moved-rules.ts'
 import { parseRules, ruleFileNames } from '../../folders/ignore/patterns.ts'
 import type { RecordStorage } from '../../folders/ignore/records.ts'
@@ -46,6 +46,14 @@ interface RulesDeps {
 
 /** The path with each conflict copy's name replaced by that of its original. */
 const originalPathOf = (path: string): string => path.replace(/[^/]+/g, (name) => originalOf(name) ?? name)
+
+/** An entry's path in the folder, if its name and content are unchanged, so that at most its directory has moved. */
+function pathBeforeDirectoryMove({ path, now, origin, stored }: BatchEntry): string | undefined {
+  if (!origin || nameOf(origin.path) !== nameOf(path)) return undefined
+
+  const hasKnownContent = now?.type === 'folder' || stored !== undefined
+  return hasKnownContent && origin.cid === stored?.cid ? origin.path : undefined
+}
 
 function recordsIn(directory: string): RecordStorage {
   return {
@@ -190,17 +198,20 @@ export class Rules {
     if (!this.#isRead && this.#deps.local.mayExist) await this.#keeper.searchLater([''])
     if (!this.#movedPaths.mayApply) return
 
-    const { shared = [], local = [] } = Object.groupBy(moves, ([{ path, before }]) => {
+    const escaping: MovedPath[] = []
+    const sharedTargets = new Set<string>()
+    for (const [{ path, before, inode }, target] of moves) {
       const isShared = before !== null && !this.#deps.local.entryAt(path)
-      return isShared ? 'shared' : 'local'
-    })
-    const found = local.flatMap(([{ path, inode }, next]) => {
-      if (this.ignores(parentOf(path), true)) return []
-      return this.#movedPaths.after(path, next.path, inode!.type === 'folder') ?? []
-    })
+      if (isShared) {
+        sharedTargets.add(target.path)
+      } else if (!this.ignores(parentOf(path), true)) {
+        const movedPath = this.#movedPaths.after(path, target.path, inode!.type === 'folder')
+        if (movedPath) escaping.push(movedPath)
+      }
+    }
 
-    const sharedTargets = new Set(shared.map(([, next]) => next.path))
-    await this.#movedPaths.update(found, ({ path }) => !sharedTargets.has(path))
+    // A path to which a shared entry moves must not stay ignored because of an earlier move.
+    await this.#movedPaths.update(escaping, ({ path }) => !sharedTargets.has(path))
   }
 
   /** Keeps local entries that have yet to move ignored, even if their rules match only their targets. */
@@ -217,7 +228,8 @@ export class Rules {
   }
 
   /** True if a changed entry must stay on this machine. */
-  async isLocal({ path, now, origin, content, stored }: BatchEntry): Promise<boolean> {
+  async isLocal(entry: BatchEntry): Promise<boolean> {
+    const { path, now, origin, content } = entry
     if (!now) return false
     if (isNeverShared(path)) return true
 
@@ -225,14 +237,18 @@ export class Rules {
     if (!origin) await this.#keeper.screen([{ path, isFolder }], { isShared: this.#isShared })
 
     // An ignored entry that is already in the folder stays shared if it only moves with its directory.
-    const movesWithDirectory =
-      origin && (isFolder || stored) && origin.cid === stored?.cid && nameOf(origin.path) === nameOf(path)
-    if (this.ignores(path, isFolder)) return !(movesWithDirectory && this.ignores(origin.path, isFolder))
+    const oldPath = pathBeforeDirectoryMove(entry)
+    const movesWithDirectory = oldPath !== undefined
+    if (this.ignores(path, isFolder)) {
+      const wasSharedThoughIgnored = movesWithDirectory && this.ignores(oldPath, isFolder)
+      return !wasSharedThoughIgnored
+    }
 
-    // A system file is shared only if the folder has it already.
-    const isOwnSystemFile =
-      this.#systemFiles.has(path, isFolder) && !(movesWithDirectory && this.#systemFiles.has(origin.path, isFolder))
-    if (isOwnSystemFile) return !(await this.#deps.entries.lookup(path))
+    // A system file is shared only if the folder has it already, at this path or at the one before the move.
+    if (this.#systemFiles.has(path, isFolder)) {
+      const wasSharedSystemFile = movesWithDirectory && this.#systemFiles.has(oldPath, isFolder)
+      if (!wasSharedSystemFile) return !(await this.#deps.entries.lookup(path))
+    }
 
     if (now.type !== 'file' || movesWithDirectory) return false
     return isFragment(path) || (await this.#deps.databases.isJournal(path, content!))
