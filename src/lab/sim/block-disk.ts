@@ -108,21 +108,24 @@ export class BlockDisk {
     return this.memory.underway.size > 0
   }
 
-  // Inline blocks are corrupted in place, so that a running store, which shares the buffer, sees the damage. A file's
-  // bytes are copied first, because the code that wrote them may still use that buffer.
+  /** Corrupts the stored bytes of a block, if the disk has it. */
   #garble(hashText: string): void {
     const bytes = this.#bytesOf(hashText)
     if (!bytes) return
 
-    const { fileId, offset = 0 } = this.#placeOf(hashText) ?? {}
-    const file = fileId === undefined ? undefined : this.memory.files.get(fileId)
-    // `offset` is 0 for an inline block and for one that has a file of its own. Every 16th byte is inverted.
-    const corruptedBytes = file ? Uint8Array.from(file.bytes) : bytes
-    for (let at = 0; at < bytes.byteLength; at += 16) corruptedBytes[offset + at]! ^= 0xff
-
-    this.#isIntact.delete(corruptedBytes)
+    const place = this.#placeOf(hashText)
+    const file = place && this.memory.files.get(place.fileId)
+    if (file) {
+      // Corrupt a copy, because the code that wrote the file may still use its buffer.
+      const corruptedBytes = Uint8Array.from(file.bytes)
+      invertSomeBytes(corruptedBytes, place.offset ?? 0, bytes.byteLength)
+      this.memory.files.set(file.fileId, { ...file, bytes: corruptedBytes })
+    } else {
+      // Corrupt an inline block in place, so that a running store, which shares the buffer, sees the damage.
+      invertSomeBytes(bytes, 0, bytes.byteLength)
+      this.#isIntact.delete(bytes)
+    }
     this.memory.changes++
-    if (file) this.memory.files.set(file.fileId, { ...file, bytes: corruptedBytes })
   }
 
   /** A block's stored bytes, intact or not. They are in a file, in a part of a file, or inline in the catalog. */
@@ -156,6 +159,11 @@ export class BlockDisk {
     if (this.#cache.changes !== changes) this.#cache = { changes, held: new Map(), pinned: new Map() }
     return this.#cache
   }
+}
+
+/** Inverts every 16th byte of a range. */
+function invertSomeBytes(bytes: Uint8Array, offset: number, length: number): void {
+  for (let at = 0; at < length; at += 16) bytes[offset + at]! ^= 0xff
 }
 
 /**

@@ -171,15 +171,25 @@ export class Cluster<P extends AsyncDisposable> {
 
   /** Starts the program on the disk's durable data. Never resolves if the program crashes during startup. */
   async start(peer: SimulatedPeer<P>): Promise<P> {
+    const { run, secrets } = this.#beginRun(peer)
+    const program = await this.#deps.start(this.#portsOf(peer, run, secrets))
+
+    // If the run has ended during the startup, never resolve.
+    if (peer.run !== run) return await new Promise(() => {})
+    run.program = program
+    return program
+  }
+
+  /** Switches a machine on, mounts its disk, and attaches it to the network. */
+  #beginRun(peer: SimulatedPeer<P>): { run: Run<P>; secrets: StoredSecrets | undefined } {
     if (peer.run) throw new Error(`${peer.name} is already running`)
 
-    peer.machine.isOn = true
+    const { machine, book, peer: self } = peer
+    machine.isOn = true
     const clock = new PeerClock(this.time, { skewMs: peer.skewMs })
     clock.eventMs = peer.eventMs
-    const { machine, book } = peer
     const disk = peer.disk.mount(clock)
 
-    const self = peer.peer
     const invited = this.#invitedSecret
     const secrets = invited && new StoredSecrets({ clock, table: disk.table('home') }, { self, invited })
     const network = new SimulatedNetwork(
@@ -190,8 +200,22 @@ export class Cluster<P extends AsyncDisposable> {
     const run: Run<P> = { clock, network, disk, program: undefined, onPowerLoss: [] }
     peer.run = run
     this.fabric.changed()
+    return { run, secrets }
+  }
 
-    const program = await this.#deps.start({
+  #portsOf(peer: SimulatedPeer<P>, run: Run<P>, secrets: StoredSecrets | undefined): MachinePorts {
+    const { clock, network, disk } = run
+    const openStore: MachinePorts['openStore'] = (linksOf, userFile) =>
+      openMemoryStore({
+        disk: peer.disk.blocks.memory,
+        linksOf,
+        clock,
+        commit: () => disk.commit(),
+        ...(userFile && { userFile }),
+        clones: false,
+      })
+
+    return {
       name: peer.name,
       network,
       broadcast: this.#gossip.portOf(network),
@@ -202,30 +226,17 @@ export class Cluster<P extends AsyncDisposable> {
       random: fork(this.random),
       log: countingLog(this.#deps.log(peer.name), clock),
       table: (name) => disk.table(name),
-      openStore: (linksOf, userFile) =>
-        openMemoryStore({
-          disk: peer.disk.blocks.memory,
-          linksOf,
-          clock,
-          commit: () => disk.commit(),
-          ...(userFile && { userFile }),
-          clones: false,
-        }),
+      openStore,
       isDiskFull: () => peer.disk.faults.isFull,
       isUnplugged: () => this.fabric.unplugged.has(peer.machine),
       onPowerLoss: (listener) => {
         run.onPowerLoss.push(listener)
       },
-      zone: machine.zone,
+      zone: peer.machine.zone,
       capacity: peer.capacity,
       nameOf: (other) => this.nameOf(other),
       invitedBy: peer.invitedBy,
-    })
-
-    // If the run has ended during the startup, never resolve.
-    if (peer.run !== run) return await new Promise(() => {})
-    run.program = program
-    return program
+    }
   }
 
   /** Starts the programs of these peers, and runs the simulation until all are up. */

@@ -134,7 +134,7 @@ export class Fabric {
 
   /** Rechecks all connections. Call this after a link changed, or a machine went off or on, slept or woke. */
   changed(): void {
-    for (const line of this.lines) line.reachChanged()
+    for (const connection of this.lines) connection.reachChanged()
   }
 
   /** How long one segment takes from one machine to another, resending included. */
@@ -168,7 +168,7 @@ export class Fabric {
     from: Host,
     address: string,
     peer: PeerId | undefined,
-    done: (line: SimulatedConnection | undefined, why: string) => void,
+    done: (connection: SimulatedConnection | undefined, why: string) => void,
   ): void {
     const target = this.machines.get(address)
     const later = (delayMs: number, act: () => void): void => {
@@ -188,17 +188,25 @@ export class Fabric {
 
       const to = target.host
       if (!to || target.refuses) return fail(`${address} refuses connections`)
-      if (peer !== undefined && to.self !== peer) return fail(`another peer answers at ${address}`)
-      if (!areInOneCluster(from, to)) return fail(`${address} is in another cluster`)
-      if (this.#isFull(to) || this.#isFull(from)) return fail(`${address} has too many connections`)
-      if (from.machine.host !== from || to === from) return fail('it is this peer itself')
 
+      const refusal = this.#handshakeRefusal(from, to, { address, peer })
+      if (refusal) return fail(refusal)
       done(this.#connect(from, to), '')
     }
 
     const tripMs = this.delayMs(from.machine, target) + this.delayMs(target, from.machine)
     const trips = target.host ? handshakeTrips : 1
     later(tripMs * trips, connect)
+  }
+
+  /** Why a handshake with the host at the dialed address fails; undefined if it succeeds. */
+  #handshakeRefusal(from: Host, to: Host, dialed: { address: string; peer: PeerId | undefined }): string | undefined {
+    const { address, peer } = dialed
+    if (peer !== undefined && to.self !== peer) return `another peer answers at ${address}`
+    if (!areInOneCluster(from, to)) return `${address} is in another cluster`
+    if (this.#isFull(to) || this.#isFull(from)) return `${address} has too many connections`
+    if (from.machine.host !== from || to === from) return 'it is this peer itself'
+    return undefined
   }
 
   connectionsOf(host: Host): Iterable<SimulatedConnection> {
@@ -210,32 +218,32 @@ export class Fabric {
   }
 
   /** Unregisters one end of a connection, and the connection itself once both ends are closed. */
-  forget(line: SimulatedConnection, host: Host): void {
-    this.#connectionsByHost.get(host)?.delete(line)
-    if (!line.isOpenAt(line.other(host))) this.lines.delete(line)
+  forget(connection: SimulatedConnection, host: Host): void {
+    this.#connectionsByHost.get(host)?.delete(connection)
+    if (!connection.isOpenAt(connection.other(host))) this.lines.delete(connection)
   }
 
   #connect(from: Host, to: Host): SimulatedConnection {
-    for (const line of this.connectionsOf(from)) {
-      if (line.isWhole && line.other(from) === to) return line
+    for (const connection of this.connectionsOf(from)) {
+      if (connection.isWhole && connection.other(from) === to) return connection
     }
 
-    const line = new SimulatedConnection(this, from, to)
-    this.lines.add(line)
+    const connection = new SimulatedConnection(this, from, to)
+    this.lines.add(connection)
     for (const host of [from, to]) {
       host.machine.sentBytes += handshakeBytes
       const connections = this.#connectionsByHost.get(host) ?? new Set()
-      this.#connectionsByHost.set(host, connections.add(line))
+      this.#connectionsByHost.set(host, connections.add(connection))
     }
 
-    to.opened(line, 'in')
-    from.opened(line, 'out')
-    return line
+    to.opened(connection, 'in')
+    from.opened(connection, 'out')
+    return connection
   }
 
   /** Closes all connections of a host. `isTold`: the remote ends are notified, as after a kill but not a power cut. */
   leave(host: Host, { isTold }: { isTold: boolean }): void {
-    for (const line of [...this.connectionsOf(host)]) line.endAt(host, { isTold })
+    for (const connection of [...this.connectionsOf(host)]) connection.endAt(host, { isTold })
     this.#connectionsByHost.delete(host)
   }
 }
@@ -248,7 +256,11 @@ interface Lane {
   lastAtMs: number
 }
 
-/** A connection between two hosts. */
+/**
+ * A connection between two hosts. A message takes three steps: `#travel` decides whether it can leave now, `#depart`
+ * schedules its arrival, and `#arrive` delivers it. If the link is cut or the receiver sleeps, the message waits in
+ * `#blockedLanes`, and travels again after the next change of the network.
+ */
 export class SimulatedConnection {
   readonly #fabric: Fabric
   readonly #hosts: [Host, Host]

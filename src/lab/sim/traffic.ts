@@ -118,21 +118,15 @@ async function measure(
   const restSeconds = time.nowMs / 1000
 
   // Count the traffic at rest.
-  const sentBytesBefore = cluster.peers.map(({ machine }) => machine.sentBytes)
-  const alarms = new Set<string>()
-  let usedCpuMs = 0
+  const meter = new RestMeter(cluster)
   for (let passedMs = 0; passedMs < countedMs; passedMs += alarmsPollMs) {
     signal.throwIfAborted()
     const beforeMs = gauge.cpuMs()
     await time.run(alarmsPollMs)
-    usedCpuMs += gauge.cpuMs() - beforeMs
-    for (const alarm of alarmsOf(cluster.peers)) alarms.add(alarm)
+    meter.sample(gauge.cpuMs() - beforeMs)
   }
   const usedBytes = gauge.memoryBytes() - baselineMemoryBytes
-  const rates = cluster.peers.map(
-    ({ machine }, index) => ((machine.sentBytes - sentBytesBefore[index]!) / countedMs) * 1000,
-  )
-  const connectionCounts = cluster.peers.map(({ run }) => [...cluster.fabric.connectionsOf(run!.network)].length)
+  const traffic = meter.traffic()
 
   // Time how long the others need to notice a loss.
   const lost = cluster.peers.at(-1)!
@@ -147,19 +141,52 @@ async function measure(
   for (const peer of cluster.peers) cluster.crash(peer, { power: true })
   return {
     members,
-    bytesPerSecond: mean(rates),
-    bytesPerSecondMost: Math.max(...rates),
-    lines: mean(connectionCounts),
-    linesMost: Math.max(...connectionCounts),
-    pingBytesPerSecond: mean(connectionCounts) * pingBytesPerSecond,
+    ...traffic,
     joinedSeconds,
     lastJoinedSeconds,
     restSeconds,
     noticedByHalfSeconds,
     noticedByAllSeconds,
-    falseAlarms: alarms.size,
-    corePerMember: usedCpuMs / countedMs / members,
+    falseAlarms: meter.alarms.size,
+    corePerMember: meter.usedCpuMs / countedMs / members,
     bytesPerMember: usedBytes / members,
+  }
+}
+
+/** Observes a cluster at rest. Create it at the start of the `countedMs`. */
+class RestMeter {
+  /** The pairs in which one member has considered the other suspect or dead. */
+  readonly alarms = new Set<string>()
+  usedCpuMs = 0
+  readonly #cluster: Cluster<MemberProgram>
+  readonly #sentBytesBefore: number[]
+
+  constructor(cluster: Cluster<MemberProgram>) {
+    this.#cluster = cluster
+    this.#sentBytesBefore = cluster.peers.map(({ machine }) => machine.sentBytes)
+  }
+
+  /** Notes the current alarms, and the CPU time that was used since the last sample. */
+  sample(cpuMs: number): void {
+    this.usedCpuMs += cpuMs
+    for (const peer of this.#cluster.peers) {
+      for (const other of programOf(peer).notAlive()) this.alarms.add(`${peer.name} of ${other}`)
+    }
+  }
+
+  traffic() {
+    const { peers, fabric } = this.#cluster
+    const sentBytes = peers.map(({ machine }, index) => machine.sentBytes - this.#sentBytesBefore[index]!)
+    const rates = sentBytes.map((bytes) => (bytes / countedMs) * 1000)
+    const connectionCounts = peers.map(({ run }) => [...fabric.connectionsOf(run!.network)].length)
+
+    return {
+      bytesPerSecond: mean(rates),
+      bytesPerSecondMost: Math.max(...rates),
+      lines: mean(connectionCounts),
+      linesMost: Math.max(...connectionCounts),
+      pingBytesPerSecond: mean(connectionCounts) * pingBytesPerSecond,
+    }
   }
 }
 
@@ -187,13 +214,6 @@ async function pollUntil(
     signal.throwIfAborted()
     await cluster.time.run(pollMs)
   }
-}
-
-function alarmsOf(peers: readonly Peer[]): string[] {
-  return peers.flatMap((peer) => {
-    const doubted = programOf(peer).notAlive()
-    return doubted.map((other) => `${peer.name} of ${other}`)
-  })
 }
 
 function programOf(peer: Peer): MemberProgram {

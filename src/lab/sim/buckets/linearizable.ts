@@ -45,11 +45,14 @@ function checkWinners(requests: readonly Request[], judged: Judged): void {
   }
 }
 
-/** Searches depth-first for a valid order of one key's requests. */
+/**
+ * Searches depth-first for a valid order of one key's requests. Each level of the search chooses the next request.
+ * Requests are identified by their indexes.
+ */
 export function isLinearizable(requests: readonly Request[]): boolean {
   const triedPositions = new Set<string>()
 
-  /** True if the requests with the indexes in `left` can be ordered, starting from `value`. */
+  /** True if the `remaining` requests can be ordered, when the key has `value`. */
   const search = (remaining: readonly number[], value: string): boolean => {
     // Writes with an unknown outcome need not take effect, so the search succeeds once only those remain.
     const firstEndMs = Math.min(...remaining.map((at) => requests[at]!.endMs))
@@ -59,21 +62,31 @@ export function isLinearizable(requests: readonly Request[]): boolean {
     if (triedPositions.has(position)) return false
     triedPositions.add(position)
 
-    // A request can come next if no other ended before it started, and if it agrees with the current value.
-    const candidates = remaining.filter((at) => {
-      const { startMs, found = value, notFound } = requests[at]!
-      return startMs <= firstEndMs && found === value && notFound !== value
-    })
-
-    // If a read can come next, try only that order. A read leaves the value unchanged, so placing it first cannot make
-    // another request impossible.
-    const readIndex = candidates.find((at) => requests[at]!.written === undefined)
-    const without = (taken: number): number[] => remaining.filter((at) => at !== taken)
-    const choices = readIndex === undefined ? candidates : [readIndex]
-    return choices.some((at) => search(without(at), requests[at]!.written ?? value))
+    const candidates = remaining.filter((at) => canComeNext(requests[at]!, value, firstEndMs))
+    for (const next of worthTrying(candidates, requests)) {
+      const rest = remaining.filter((at) => at !== next)
+      const nextValue = requests[next]!.written ?? value
+      if (search(rest, nextValue)) return true
+    }
+    return false
   }
 
   return search([...requests.keys()], absent)
+}
+
+/** A request can come next if no other ended before it started, and if it agrees with the current value. */
+function canComeNext({ startMs, found, notFound }: Request, value: string, firstEndMs: number): boolean {
+  const agreesWithValue = (found === undefined || found === value) && notFound !== value
+  return startMs <= firstEndMs && agreesWithValue
+}
+
+/**
+ * If a read can come next, only that order needs to be tried. A read leaves the value unchanged, so placing it first
+ * cannot make another request impossible.
+ */
+function worthTrying(candidates: number[], requests: readonly Request[]): number[] {
+  const readIndex = candidates.find((at) => requests[at]!.written === undefined)
+  return readIndex === undefined ? candidates : [readIndex]
 }
 
 function lineOf({ peer, startMs, endMs, found, notFound, written }: Request): string {

@@ -11,6 +11,8 @@ import { pick } from '../random.ts'
 import { grant, onBucket } from './client.ts'
 import { absent, type Request } from './linearizable.ts'
 
+type BucketWork = (bucket: Bucket, local: LocalPeer, options: { signal: AbortSignal }) => Promise<void>
+
 const bucketName = 'bucket'
 const keys = ['a', 'a/b']
 const refusal = new Error('the precondition failed')
@@ -94,27 +96,25 @@ export class BucketWorkload implements Workload {
       if (found !== undefined && valueIn(current) !== found) throw refusal
     }
 
+    const send: BucketWork = async (bucket, { served }, options) => {
+      const isDeletion = written === absent
+      await using content = isDeletion ? undefined : await served.ingestObject(bucket.folder, streamOf(bytes), options)
+      const object = content && { content, mtimeMs: 0, extension: Buffer.from(written) }
+
+      // Log the request first, because it may take effect even if no response arrives.
+      this.#requests.add(request)
+      const stored = await bucket.write({ key, object, check }).catch((error: unknown) => {
+        this.#recordFailure(request, error)
+        throw error
+      })
+
+      request.endMs = history.nowMs
+      this.#lastSeenValues.set(key, written)
+      if (stored && 'cid' in stored) this.#checkDurable(peer, stored)
+    }
+
     const condition = found === undefined ? '' : ` if it is ${found}`
-    const isDone = await this.#use(
-      peer,
-      `sets the object ${key} to ${written}${condition}`,
-      'write',
-      async (bucket, { served }, options) => {
-        await using content =
-          written === absent ? undefined : await served.ingestObject(bucket.folder, streamOf(bytes), options)
-        const object = content && { content, mtimeMs: 0, extension: Buffer.from(written) }
-
-        this.#requests.add(request)
-        const stored = await bucket.write({ key, object, check }).catch((error: unknown) => {
-          this.#recordFailure(request, error)
-          throw error
-        })
-
-        request.endMs = history.nowMs
-        this.#lastSeenValues.set(key, written)
-        if (stored && 'cid' in stored) this.#checkDurable(peer, stored)
-      },
-    )
+    const isDone = await this.#use(peer, `sets the object ${key} to ${written}${condition}`, 'write', send)
 
     const others = ledger.members().filter((other) => other !== peer && other.run?.program && !other.run.clock.asleep)
     if (isDone && others.length > 0) await this.#read(pick(random, others), key)
@@ -172,19 +172,14 @@ export class BucketWorkload implements Workload {
       const [object] = objects
       if (!key || !object) return
       const chunks = await Array.fromAsync(served.read(bucket.folder, object.cid, options))
-      const isRight = Buffer.concat(chunks)
-        .toString()
-        .startsWith(`${valueIn(object)} `)
+      const text = Buffer.concat(chunks).toString()
+      const isRight = text.startsWith(`${valueIn(object)} `)
       judged.check(checkers.readable, isRight, `${peer.name} reads the wrong content for ${valueIn(object)}`)
     })
   }
 
-  #use(
-    peer: Peer,
-    what: string,
-    use: Use,
-    work: (bucket: Bucket, local: LocalPeer, options: { signal: AbortSignal }) => Promise<void>,
-  ): Promise<boolean> {
+  /** Opens the bucket on `peer` and runs `work`, as one operation of the history. Returns true on success. */
+  #use(peer: Peer, what: string, use: Use, work: BucketWork): Promise<boolean> {
     return this.#stage.users.run(peer, what, (program) =>
       onBucket(program, { bucket: bucketName, use }, (bucket, options) => work(bucket, program.peer, options)),
     )

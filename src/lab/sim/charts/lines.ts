@@ -129,27 +129,53 @@ interface Scale {
   ticks: number[]
 }
 
-/** Maps values to coordinates between `start` and `end`, with round numbers as bounds and ticks. */
-export function scaleOf(axis: Axis, values: readonly number[], [start, end]: [number, number]): Scale {
+/** The values at the two ends of an axis. */
+interface Bounds {
+  from: number
+  to: number
+}
+
+/** The coordinates of the two ends of an axis. */
+type Extent = [start: number, end: number]
+
+/** Keeps a floating-point error from adding a step to an axis. */
+const roundingMargin = 1e-9
+
+/** Maps values to coordinates within `extent`, with round numbers as bounds and ticks. */
+export function scaleOf(axis: Axis, values: readonly number[], extent: Extent): Scale {
   const includedValues = [...values, axis.from, axis.to].filter((value) => value !== undefined)
   const low = Math.min(...includedValues)
   const high = Math.max(...includedValues)
+  return axis.isLogarithmic ? logarithmicScale(low, high, extent) : linearScale(low, high, extent)
+}
 
-  if (axis.isLogarithmic) {
-    // `from` and `to` are exponents. The margins keep a value just beyond a power of ten from adding a whole decade.
-    const from = Math.floor(Math.log10(low) + 0.05)
-    const to = Math.max(Math.ceil(Math.log10(high) - 1e-9), 1)
-    const step = Math.ceil((to - from) / 8)
-    const ticks = Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => 10 ** (from + index * step))
-    return { at: (value) => start + ((Math.log10(value) - from) / (to - from)) * (end - start), ticks }
-  }
+/** A scale between two powers of ten, with at most eight steps. */
+function logarithmicScale(low: number, high: number, extent: Extent): Scale {
+  // `from` and `to` are exponents. The margins keep a value just beyond a power of ten from adding a whole decade.
+  const from = Math.floor(Math.log10(low) + 0.05)
+  const to = Math.max(Math.ceil(Math.log10(high) - roundingMargin), 1)
 
-  // Aim at five steps. The fallbacks after `||` apply if all values are equal, or if the upper bound would be 0.
+  const decadesPerStep = Math.ceil((to - from) / 8)
+  const tickCount = Math.floor((to - from) / decadesPerStep) + 1
+  const ticks = Array.from({ length: tickCount }, (_, index) => 10 ** (from + index * decadesPerStep))
+  return { at: (value) => coordinateOf(Math.log10(value), { from, to }, extent), ticks }
+}
+
+/** A scale of about five steps. */
+function linearScale(low: number, high: number, extent: Extent): Scale {
+  // The fallbacks after `||` apply if all values are equal, or if the upper bound would be 0.
   const step = roundStep((high - low) / 5 || 1)
   const from = Math.floor(low / step) * step
-  const to = Math.ceil(high / step - 1e-9) * step || step
-  const ticks = Array.from({ length: Math.round((to - from) / step) + 1 }, (_, index) => from + index * step)
-  return { at: (value) => start + ((value - from) / (to - from)) * (end - start), ticks }
+  const to = Math.ceil(high / step - roundingMargin) * step || step
+
+  const tickCount = Math.round((to - from) / step) + 1
+  const ticks = Array.from({ length: tickCount }, (_, index) => from + index * step)
+  return { at: (value) => coordinateOf(value, { from, to }, extent), ticks }
+}
+
+function coordinateOf(value: number, { from, to }: Bounds, [start, end]: Extent): number {
+  const share = (value - from) / (to - from)
+  return start + share * (end - start)
 }
 
 /** Rounds up to 1, 2 or 5 times a power of ten. */

@@ -103,28 +103,17 @@ export class ClaimsRun {
   }
 
   async #injectFaults(): Promise<void> {
-    const { cluster, history, random } = this.#world
+    const { cluster, random } = this.#world
     const { features, friend, laptop } = this.#claims
 
-    const cutOff: Peer[] = []
-    if (features.friend === 'friend away') cutOff.push(friend)
-    if (random.unit() < 0.3) cutOff.push(laptop)
-    for (const { name, machine } of cutOff) {
-      history.event(`${name} is cut off`)
-      cluster.fabric.unplugged.add(machine)
-      cluster.fabric.changed()
-    }
+    if (features.friend === 'friend away') this.#cutOff(friend)
+    if (random.unit() < 0.3) this.#cutOff(laptop)
 
     if (features.friend === 'friend quits') {
       this.#hasLapsed = features.secrecy === 'private'
       this.#setCapacity(friend, 0)
     }
-
-    if (features.sleepers) {
-      history.event(`${laptop.name} sleeps`)
-      cluster.sleep(laptop)
-      cluster.time.schedule(60_000 * random.unit(), () => cluster.wake(laptop))
-    }
+    if (features.sleepers) this.#sleepBriefly(laptop)
 
     // Choose a machine to lose an added disk. Exclude the second laptop, which has none.
     const running = cluster.running().filter((peer) => peer !== this.#claims.second?.peer)
@@ -134,6 +123,20 @@ export class ClaimsRun {
     loseDisk(this.#world, pick(random, running))
     // Give the periodic disk check time to detect the loss.
     await cluster.time.run(10 * storeTimes.diskCheckMs)
+  }
+
+  #cutOff({ name, machine }: Peer): void {
+    const { cluster, history } = this.#world
+    history.event(`${name} is cut off`)
+    cluster.fabric.unplugged.add(machine)
+    cluster.fabric.changed()
+  }
+
+  #sleepBriefly(peer: Peer): void {
+    const { cluster, history, random } = this.#world
+    history.event(`${peer.name} sleeps`)
+    cluster.sleep(peer)
+    cluster.time.schedule(60_000 * random.unit(), () => cluster.wake(peer))
   }
 
   /**
@@ -168,28 +171,21 @@ export class ClaimsRun {
   async #followAdvice(): Promise<boolean> {
     const { cluster, judged } = this.#world
     const roundsByCause = new Map<string, number>()
-    const { laptop, features } = this.#claims
+    const { laptop } = this.#claims
 
     for (;;) {
       await cluster.time.run(calmMs)
       this.#claims.observe(cluster.running())
       const { findings = [], problems = [] } = (await this.#runUntilDone(programOf(laptop).peer.status()))!
-      if (findings.some(({ cause }) => cause === 'offSiteEnded')) {
-        const isProblem = problems.some(({ kind }) => kind === 'copies')
-        const sentence = 'status lists the end of the off-site copy as a finding, but not as a problem'
-        judged.check(checkers.lapse, isProblem, sentence)
-      }
+      if (findings.some(({ cause }) => cause === 'offSiteEnded')) this.#checkLapseIsProblem(problems)
 
       const [firstFinding] = findings
       if (!firstFinding) break
 
-      // Accept permanently lost content if a disk was lost, or if the folder is lean or partial. In such a folder, an
-      // edit destroys the previous content if it has not been replicated yet.
-      const mayLose = this.#hasLostDisk || features.use === 'lean' || features.use === 'partial'
       const rounds = roundsByCause.get(firstFinding.cause) ?? 0
       if (rounds >= calmRoundsMax) {
-        if (mayLose && firstFinding.loss === 'none') return false
-        return judged.check(checkers.advice, false, `${firstFinding.message}; ${firstFinding.mend ?? 'no advice'}`)
+        this.#judgePermanentFinding(firstFinding)
+        return false
       }
 
       roundsByCause.set(firstFinding.cause, rounds + 1)
@@ -201,6 +197,24 @@ export class ClaimsRun {
     judged.add(checkers.advice, roundsByCause.size)
     await this.#checkQuiet()
     return true
+  }
+
+  #checkLapseIsProblem(problems: readonly { kind: string }[]): void {
+    const isProblem = problems.some(({ kind }) => kind === 'copies')
+    const sentence = 'status lists the end of the off-site copy as a finding, but not as a problem'
+    this.#world.judged.check(checkers.lapse, isProblem, sentence)
+  }
+
+  /**
+   * A finding that outlasts its advice fails the run. The exception is lost content, if a disk was lost or the folder
+   * is lean or partial. In such a folder, an edit destroys the previous content if it has not been replicated yet.
+   */
+  #judgePermanentFinding({ loss, message, mend }: FindingInfo): void {
+    const { use } = this.#claims.features
+    const mayLose = this.#hasLostDisk || use === 'lean' || use === 'partial'
+    if (mayLose && loss === 'none') return
+
+    this.#world.judged.check(checkers.advice, false, `${message}; ${mend ?? 'no advice'}`)
   }
 
   async #follow({ remedy }: FindingInfo): Promise<void> {

@@ -1,9 +1,10 @@
 // Checks the conversion of a plain folder to a private one. Every machine that had the folder open must use the private
 // one, no acknowledged write may be lost, and no plaintext may have leaked. The plain copies must be deleted, unless
 // they are in custody, that is, kept by a holder for the retention period after their release.
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
-import { Dags } from '../peer/dags.ts'
+import { Dags, type FileEntry } from '../peer/dags.ts'
 import { hasDirectory } from '../peer/machines.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import { bytesOn } from '../rights/disks.ts'
@@ -24,7 +25,7 @@ export async function checkConverts(workload: ConversionWorkload, judged: Judged
 }
 
 export async function checkConverted(workload: ConversionWorkload, judged: Judged): Promise<void> {
-  const { stage, machines, disks, writes } = workload
+  const { stage, machines, disks } = workload
   const members = stage.ledger.members()
   workload.observe(members)
   for (const peer of members) checkPlainFolderIsGone(workload, peer, judged)
@@ -35,20 +36,11 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
   const roots = openFolders.map((folder) => folder?.state.root)
   if (!judged.check('all go on in one private folder', isSame, `states: ${roots}`)) return
 
-  const files = await new Dags((cid) => disks.get(cid)?.bytes).filesOf(openFolders[0]!.state.state.top)
-  for (const { name, text, block, author, isOnDisk, isAcknowledged } of writes) {
-    // A write to a directory need not be kept if the user replaced it before the sync engine saw it.
-    const isOwed = isAcknowledged && (!isOnDisk || machines.get(author.name).disk.owed.has(text))
-    if (!isOwed) continue
-    const isKept = files.some(({ cid }) => cid.equals(block.cid))
-    judged.check('conversion loses no write', isKept, `${name}, written by ${author.name}, is not in the folder`)
-  }
-
-  const snapshots = await openFolders[0]!.kept.snapshots.list()
-  const labels = snapshots.map(({ snapshot }) => snapshot.label)
-  for (const label of workload.snapshots) {
-    judged.check('conversion loses no snapshot', labels.includes(label), `the snapshot ${label} is missing`)
-  }
+  const privateFolder = openFolders[0]!
+  const dags = new Dags((cid) => disks.get(cid)?.bytes)
+  const files = await dags.filesOf(privateFolder.state.state.top)
+  checkWritesAreKept(workload, files, judged)
+  checkSnapshotsAreKept(workload, await privateFolder.kept.snapshots.list(), judged)
 
   for (const [at, peer] of users.entries()) {
     const { role, disk } = machines.get(peer.name)
@@ -57,6 +49,26 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
 
     const failure = await programOf(peer).readAll(converted, files)
     judged.check('converted versions can be read', failure === undefined, `${peer.name}: ${failure}`)
+  }
+}
+
+function checkWritesAreKept({ machines, writes }: ConversionWorkload, files: FileEntry[], judged: Judged): void {
+  for (const { name, text, block, author, isOnDisk, isAcknowledged } of writes) {
+    if (!isAcknowledged) continue
+    // A write to a directory need not be kept if the user replaced it before the sync engine saw it.
+    if (isOnDisk && !machines.get(author.name).disk.owed.has(text)) continue
+
+    const isKept = files.some(({ cid }) => cid.equals(block.cid))
+    judged.check('conversion loses no write', isKept, `${name}, written by ${author.name}, is not in the folder`)
+  }
+}
+
+type SnapshotListing = Awaited<ReturnType<OpenFolder['kept']['snapshots']['list']>>
+
+function checkSnapshotsAreKept(workload: ConversionWorkload, listing: SnapshotListing, judged: Judged): void {
+  const labels = listing.map(({ snapshot }) => snapshot.label)
+  for (const label of workload.snapshots) {
+    judged.check('conversion loses no snapshot', labels.includes(label), `the snapshot ${label} is missing`)
   }
 }
 

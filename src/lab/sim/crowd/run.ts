@@ -41,32 +41,51 @@ export async function runCrowd({ seed, peers, steps, isVerbose }: RunOptions): P
 }
 
 function drawCrowd(random: Random, peers: number, steps: number): CrowdPlan {
-  // Draws uniformly on a logarithmic scale.
-  const between = (least: number, most: number): number => Math.round(least * (most / least) ** random.unit())
   const blockBytes = pick(random, [stepBytes / 8, stepBytes / 2, stepBytes])
   // The time in which the seeder can send one copy of the content.
-  const copyMs = between(8_000, 30_000)
+  const copyMs = between(random, 8_000, 30_000)
   const seederBytesPerSecond = Math.round((steps * stepBytes * 1_000) / copyMs)
   const faultShare = pick(random, [0, 0.15, 0.3])
 
-  const drawFetcher = (): FetcherPlan => {
-    const kind = random.unit() < faultShare ? pick(random, ['weak', 'lies', 'leaves', 'freezes'] as const) : undefined
-    return {
-      bytesPerSecond:
-        kind === 'weak'
-          ? between(seederBytesPerSecond / 25, seederBytesPerSecond / 2)
-          : between(seederBytesPerSecond * 2, seederBytesPerSecond * 50),
-      delayMs: between(1, 40),
-      isLimit: random.unit() < 0.5,
-      startMs: between(1, 3_000),
-      ahead: pick(random, [undefined, (8 * stepBytes) / blockBytes]),
-      fault: kind && kind !== 'weak' ? { kind, atMs: between(100, copyMs) } : undefined,
-    }
-  }
-
-  const seeder = { bytesPerSecond: seederBytesPerSecond, delayMs: between(1, 40), isLimit: random.unit() < 0.5 }
-  const fetchers = Array.from({ length: peers }, drawFetcher)
+  const delayMs = between(random, 1, 40)
+  const seeder = { bytesPerSecond: seederBytesPerSecond, delayMs, isLimit: random.unit() < 0.5 }
+  const setting = { blockBytes, copyMs, seederBytesPerSecond, faultShare }
+  const fetchers = Array.from({ length: peers }, () => drawFetcher(random, setting))
   return { blocks: (steps * stepBytes) / blockBytes, blockBytes, seeder, fetchers }
+}
+
+interface CrowdSetting {
+  blockBytes: number
+  copyMs: number
+  seederBytesPerSecond: number
+  /** The probability that a fetcher is slow or has a fault. */
+  faultShare: number
+}
+
+/** A `weak` fetcher has a slower link than the seeder. All others have a faster one. */
+function drawFetcher(random: Random, setting: CrowdSetting): FetcherPlan {
+  const { blockBytes, copyMs, seederBytesPerSecond, faultShare } = setting
+  const hasFlaw = random.unit() < faultShare
+  const kind = hasFlaw ? pick(random, ['weak', 'lies', 'leaves', 'freezes'] as const) : undefined
+
+  const bytesPerSecond =
+    kind === 'weak'
+      ? between(random, seederBytesPerSecond / 25, seederBytesPerSecond / 2)
+      : between(random, seederBytesPerSecond * 2, seederBytesPerSecond * 50)
+
+  return {
+    bytesPerSecond,
+    delayMs: between(random, 1, 40),
+    isLimit: random.unit() < 0.5,
+    startMs: between(random, 1, 3_000),
+    ahead: pick(random, [undefined, (8 * stepBytes) / blockBytes]),
+    fault: kind && kind !== 'weak' ? { kind, atMs: between(random, 100, copyMs) } : undefined,
+  }
+}
+
+/** Draws an integer uniformly on a logarithmic scale. */
+function between(random: Random, least: number, most: number): number {
+  return Math.round(least * (most / least) ** random.unit())
 }
 
 function isFaulty({ fault, bytesPerSecond }: FetcherPlan, { seeder }: CrowdPlan): boolean {

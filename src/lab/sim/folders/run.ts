@@ -6,13 +6,14 @@ import type { Random } from '../../../base/random.ts'
 import { withRoundedId } from '../../../folders/disk/moves/local/renames.ts'
 import { Origins } from '../../../folders/disk/scan/origins.ts'
 import { contentsSince } from '../../../folders/map/contents.ts'
+import type { FolderDisk } from '../../../folders/types.ts'
 import { Judged } from '../judged.ts'
 import { PeerHistory } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
 import type { RunOptions, RunResult } from '../run.ts'
 import { UserActions } from './actions.ts'
 import { differencesOf } from './ending.ts'
-import { Engines } from './engines.ts'
+import { type EngineMachine, Engines } from './engines.ts'
 import { MemoryFiles } from './memory-files.ts'
 
 /** Injectable bugs. Each stays active until the returned object is disposed. */
@@ -135,25 +136,36 @@ async function judge(engines: Engines, judged: Judged): Promise<void> {
   const textOf = (cid: CID): string => Buffer.from(engines.bytesOf(cid) ?? []).toString()
   const keptTexts = new Set(await Array.fromAsync(contentsSince(nodes, undefined, state), textOf))
 
-  for (const { peer, disk, folder } of engines.machines) {
-    const report = (checker: string, caseCount: number, faults: readonly string[]): void => {
+  for (const machine of engines.machines) {
+    const { peer, disk, folder } = machine
+    const report: Report = (checker, caseCount, faults) => {
       judged.add(checker, caseCount)
       for (const fault of faults) judged.check(checker, false, `${peer.name} ${fault}`)
     }
 
-    const { held, problems } = folder!.disk.status()
+    const status = folder!.disk.status()
     report(`${disk.personality} has all that it can store`, disk.tree.size, await differencesOf(folder!, disk))
-
-    const inventions = disk.inventions.map((what) => `reported ${what}`)
-    report('only changes of users are reported', disk.checked, inventions)
-
-    const losses = Array.from(disk.owed.difference(keptTexts), (text) => `has lost '${text}'`)
-    report('no text is lost', disk.owed.size, losses)
-
-    const holds = (held?.paths ?? []).map(({ path, reason }) => `holds ${path} as ${reason}`)
-    const unshared = problems.map(({ path, why }) => `cannot share ${path}: ${why}`)
-    report('nothing is held or unshared', 1, [...holds, ...unshared])
+    checkUserChanges(machine, keptTexts, report)
+    checkAllIsShared(status, report)
   }
+}
+
+/** Counts the cases that a checker has evaluated on one machine, and records a finding for each fault. */
+type Report = (checker: string, caseCount: number, faults: readonly string[]) => void
+
+/** `keptTexts` has the contents of all files and versions in the folder's state. */
+function checkUserChanges({ disk }: EngineMachine, keptTexts: ReadonlySet<string>, report: Report): void {
+  const inventions = disk.inventions.map((what) => `reported ${what}`)
+  report('only changes of users are reported', disk.checked, inventions)
+
+  const losses = Array.from(disk.owed.difference(keptTexts), (text) => `has lost '${text}'`)
+  report('no text is lost', disk.owed.size, losses)
+}
+
+function checkAllIsShared({ held, problems }: ReturnType<FolderDisk['status']>, report: Report): void {
+  const holds = (held?.paths ?? []).map(({ path, reason }) => `holds ${path} as ${reason}`)
+  const unshared = problems.map(({ path, why }) => `cannot share ${path}: ${why}`)
+  report('nothing is held or unshared', 1, [...holds, ...unshared])
 }
 
 /** Escapes non-ASCII characters, since Unicode forms look alike, and abbreviates long names. */

@@ -119,9 +119,12 @@ export class UserDisk {
 
   /** By CID, the paths of the user's own files that the program has never reported. */
   get unreported(): Map<string, string> {
-    const isUnreported = (text = ''): boolean => this.owed.has(text) && !this.#reportedTexts.has(text)
-    const files = [...this.tree].filter(([, cid]) => isUnreported(this.#writings.get(cid ?? '')?.text))
-    return new Map(files.map(([path, cid]) => [cid!, path]))
+    const pathsByCid = new Map<string, string>()
+    for (const [path, cid] of this.tree) {
+      const text = this.#textOf(cid)
+      if (text && this.owed.has(text) && !this.#reportedTexts.has(text)) pathsByCid.set(cid!, path)
+    }
+    return pathsByCid
   }
 
   /** A full disk fails only the program's writes, not the user's. */
@@ -159,20 +162,7 @@ export class UserDisk {
   }
 
   rename(from: string, to: string): boolean {
-    const node = this.#files.nodeAt(this.#absolute(from))
-    const target = this.#files.nodeAt(this.#absolute(to))
-    const isBelow = (path: string): boolean => this.#files.keyOf(path).startsWith(this.#files.keyOf(`${from}/`))
-    if (!node || from === to) return false
-    if (isBelow(to) || !this.#mayCreate(to)) return false
-
-    const replacesOther = target !== undefined && target !== node
-    if (replacesOther && (node.kind === 'folder' || target.kind === 'folder')) return false
-    if (this.#files.isLocked(this.#absolute(from)) || this.#files.isLocked(this.#absolute(to))) return false
-
-    // Refuse to move a file that a power cut has damaged. The rename would make the damaged content look like a file
-    // that the user created.
-    const moved = [...this.tree].filter(([path]) => isBelow(`${path}/`))
-    if (moved.some(([, cid]) => cid !== null && !this.#writings.has(cid))) return false
+    if (!this.#mayRename(from, to)) return false
 
     this.#applyUserChange(to, () => {
       this.#files.makeFoldersAbove(this.#absolute(to))
@@ -216,17 +206,23 @@ export class UserDisk {
     // Each change waits for a timer, so none completes after a crash has stopped the clock.
     const files = this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit()))
 
-    // When the program renames a directory, the user's unreported changes in it move too. Copy the user's logged
-    // actions to the new paths, so that `#checkReportedEdit` accepts reports of them there.
     const rename: typeof files.rename = (from, to) => {
-      const before = `${this.#relative(from)}/`
-      const after = `${this.#relative(to)}/`
-      const moved = [...this.#userActions].filter((action) => action.startsWith(before))
-      for (const action of moved) this.#userActions.add(after + action.slice(before.length))
+      this.#copyUserActions(from, to)
       return files.rename(from, to)
     }
 
     return await Disk.open({ ...deps, files: { ...files, rename }, home, asides: home, clock, random, log }, options)
+  }
+
+  /**
+   * When the program renames a directory, the user's unreported changes in it move too. This copies the user's logged
+   * actions to the new paths, so that `#checkReportedEdit` accepts reports of them there.
+   */
+  #copyUserActions(from: string, to: string): void {
+    const oldPrefix = `${this.#relative(from)}/`
+    const newPrefix = `${this.#relative(to)}/`
+    const moved = [...this.#userActions].filter((action) => action.startsWith(oldPrefix))
+    for (const action of moved) this.#userActions.add(newPrefix + action.slice(oldPrefix.length))
   }
 
   #checkReportedEdit({ path: stored, now: item, copyOfMs }: Edit): void {
@@ -269,15 +265,24 @@ export class UserDisk {
     }
     this.#files.sync(this.#absolute(path), 'nothing')
 
-    // Log the removals. A text that is gone before the engine has reported it need not be kept.
-    for (const [entryPath, cid] of before) {
-      if (!after.has(entryPath)) this.#userActions.add(entryPath)
+    this.#logRemovals(before, after)
+  }
 
-      const text = this.#writings.get(cid ?? '')?.text
+  /** Logs the paths that a change has removed. A text that is gone before the engine has reported it is not owed. */
+  #logRemovals(before: UserDisk['tree'], after: UserDisk['tree']): void {
+    for (const [path, cid] of before) {
+      if (!after.has(path)) this.#userActions.add(path)
+
+      const text = this.#textOf(cid)
       if (!text || this.#reportedTexts.has(text)) continue
       const isStillThere = after.values().some((other) => other === cid)
       if (!isStillThere) this.owed.delete(text)
     }
+  }
+
+  /** The text of an entry of `tree`. Undefined for a directory, and for content that no user has written. */
+  #textOf(cid: string | null): string | undefined {
+    return cid === null ? undefined : this.#writings.get(cid)?.text
   }
 
   #absolute(path: string): string {
@@ -287,6 +292,24 @@ export class UserDisk {
   /** The `normalized` path below the shared directory. */
   #relative(absolutePath: string): string {
     return this.normalized(absolutePath.slice(this.root.length + 1))
+  }
+
+  #mayRename(from: string, to: string): boolean {
+    const node = this.#files.nodeAt(this.#absolute(from))
+    const target = this.#files.nodeAt(this.#absolute(to))
+    const isBelowSource = (path: string): boolean => this.#files.keyOf(path).startsWith(this.#files.keyOf(`${from}/`))
+    if (!node || from === to) return false
+    if (isBelowSource(to) || !this.#mayCreate(to)) return false
+
+    const replacesOther = target !== undefined && target !== node
+    if (replacesOther && (node.kind === 'folder' || target.kind === 'folder')) return false
+    if (this.#files.isLocked(this.#absolute(from)) || this.#files.isLocked(this.#absolute(to))) return false
+
+    // Refuse to move a file that a power cut has damaged. The rename would make the damaged content look like a file
+    // that the user created.
+    const moved = [...this.tree].filter(([path]) => isBelowSource(`${path}/`))
+    const movesDamagedFile = moved.some(([, cid]) => cid !== null && !this.#writings.has(cid))
+    return !movesDamagedFile
   }
 
   #mayCreate(path: string): boolean {

@@ -1,7 +1,10 @@
-// The checker's own log of every version that a machine has reported, timed independently of the machines' clocks. It
-// decides which versions the folder "owes", that is, must retain: all except those whose last copy a rollback
-// destroyed, that thinning may drop, or whose retention period has passed. A dot identifies one write: it is a writer's
-// ID and that writer's count of edits.
+// The checker's own log of every version that a machine has reported, timed independently of the machines' clocks.
+// The folder "owes" a version, that is, must retain it, unless one of these applies:
+// - a rollback destroyed its last copy;
+// - its retention period has passed;
+// - thinning, which limits the number of versions of a file, may drop it.
+//
+// A dot identifies one write: it is a writer's ID and that writer's count of edits.
 import type { CID } from 'multiformats/cid'
 import { hourMs } from '../../../base/quantities.ts'
 import { times } from '../../../core/times.ts'
@@ -67,11 +70,8 @@ export class VersionRecord {
     tag: string,
     before: Vector,
   ): void {
-    const dots = Array.from(parseTag(tag).dots, (key): Dot => {
-      const at = key.lastIndexOf('.')
-      return { writer: key.slice(0, at), count: Number(key.slice(at + 1)) }
-    })
-    const dot = dots.find((dot) => machineOf(dot) === machine && !hasSeen(before, dot))
+    const dots = Array.from(parseTag(tag).dots, dotOfKey)
+    const dot = dots.find((candidate) => machineOf(candidate) === machine && !hasSeen(before, candidate))
     if (!dot) return
 
     this.all.push({ ...what, dot, untilMs: Number.POSITIVE_INFINITY, datedMs: what.atMs, wasRolledBack: false })
@@ -99,26 +99,43 @@ export class VersionRecord {
     return endedMs !== undefined && realMs - endedMs.first >= this.#keepMs
   }
 
-  /**
-   * Whether thinning may drop a version. A file keeps its most recent versions, and those that were current at a full
-   * hour. If the path's newest version does not descend from `version`, as after a lost conflict, versions that only
-   * have a later timestamp also count as more recent.
-   */
+  /** Whether thinning may drop a version. A file keeps its most recent versions, and those current at a full hour. */
   mayBeThinned(version: SharedVersion): boolean {
     const { path, endedMs, atMs, untilMs } = version
+    if (!endedMs) return false
+
     const nextFullHourMs = Math.ceil(atMs / hourMs) * hourMs
-    if (!endedMs || nextFullHourMs < untilMs) return false
+    const wasCurrentAtFullHour = nextFullHourMs < untilMs
+    if (wasCurrentAtFullHour) return false
 
-    let ancestor = this.all.findLast((other) => other.path === path)
-    while (ancestor && ancestor !== version) ancestor = ancestor.replaced
-    const isAncestorOfNewest = ancestor !== undefined
+    const restoredCount = this.#restoredCounts.get(path) ?? 0
+    return this.#countMoreRecent(version, endedMs.first) + restoredCount >= mapLimits.versionsLast
+  }
 
-    const isLater = (other: SharedVersion): boolean => {
-      if (!other.endedMs) return false
-      return other.endedMs.last >= endedMs.first || (!isAncestorOfNewest && other.datedMs >= untilMs)
+  /**
+   * Counts the replaced versions of the same path that may rank as more recent, because they may have ended later. If
+   * the path's newest version does not descend from `version`, as after a lost conflict, a later timestamp suffices.
+   */
+  #countMoreRecent(version: SharedVersion, firstEndedMs: number): number {
+    const doTimestampsCount = !this.#isAncestorOfNewest(version)
+
+    let count = 0
+    for (const other of this.all) {
+      if (other === version || other.path !== version.path || !other.endedMs) continue
+
+      const mayHaveEndedLater = other.endedMs.last >= firstEndedMs
+      const isDatedLater = other.datedMs >= version.untilMs
+      if (mayHaveEndedLater || (doTimestampsCount && isDatedLater)) count++
     }
-    const later = this.all.filter((other) => other !== version && other.path === path && isLater(other))
-    return later.length + (this.#restoredCounts.get(path) ?? 0) >= mapLimits.versionsLast
+    return count
+  }
+
+  #isAncestorOfNewest(version: SharedVersion): boolean {
+    const newest = this.all.findLast(({ path }) => path === version.path)
+    for (let ancestor = newest; ancestor; ancestor = ancestor.replaced) {
+      if (ancestor === version) return true
+    }
+    return false
   }
 
   /**
@@ -135,4 +152,10 @@ export class VersionRecord {
   isOwed(version: SharedVersion, realMs: number): boolean {
     return !version.wasRolledBack && !this.hasExpired(version, realMs) && !this.mayBeThinned(version)
   }
+}
+
+/** Parses a dot's key, which has the form `WRITER.COUNT`. */
+function dotOfKey(key: string): Dot {
+  const separator = key.lastIndexOf('.')
+  return { writer: key.slice(0, separator), count: Number(key.slice(separator + 1)) }
 }

@@ -66,13 +66,9 @@ export class Snapshots {
    * machine is also cut off for a while. `work` runs about 1 s later, unless the users have stopped working.
    */
   rollBack(peer: Peer, part: Part, faults: Faults<PeerProgram>, work: () => void): void {
-    const { stage, machines, record, name, kept } = this.#workload
+    const { stage, machines } = this.#workload
     const { cluster, random, history, users } = stage
-
-    const snapshots = this.#snapshotsByPeer.get(peer)!
-    const snapshot = pick(random, snapshots)
-    // Discard the snapshots that were taken after the chosen one.
-    snapshots.length = snapshots.indexOf(snapshot) + 1
+    const snapshot = this.#chooseSnapshot(peer)
 
     this.#workload.observe(cluster.running())
     const { disk } = machines.get(peer.name)
@@ -83,15 +79,11 @@ export class Snapshots {
 
     this.#outdatedEntries.delete(peer)
     if (part !== 'home') snapshot.restoreFiles()
-    if (part !== 'files') {
-      snapshot.restoreHome()
-      kept.set(peer.name, snapshot.kept)
-      const remains = (version: SharedVersion | string): boolean => kept.values().some((set) => set.has(version))
-      record.rolledBack(remains)
-      name.rolledBack(remains)
-    } else if (snapshot.wasInStep && !this.#rolledBack.has(peer) && this.#hasRightClock(peer)) {
-      this.#outdatedEntries.set(peer, changedEntries(treeBefore, disk.tree))
-    }
+    if (part !== 'files') this.#restoreHome(peer, snapshot)
+
+    // Check outdated entries only in the simplest case: a first rollback, of the files alone, to a synced state.
+    const isSimpleCase = snapshot.wasInStep && !this.#rolledBack.has(peer) && this.#hasRightClock(peer)
+    if (part === 'files' && isSimpleCase) this.#outdatedEntries.set(peer, changedEntries(treeBefore, disk.tree))
 
     this.#rolledBack.add(peer)
     if (random.unit() < 0.5) {
@@ -102,6 +94,25 @@ export class Snapshots {
     cluster.time.schedule(500 + 1_000 * random.unit(), () => {
       if (users.isWorking) work()
     })
+  }
+
+  /** Picks a random snapshot of a machine, and discards those that were taken after it. */
+  #chooseSnapshot(peer: Peer): Snapshot {
+    const snapshots = this.#snapshotsByPeer.get(peer)!
+    const chosen = pick(this.#workload.stage.random, snapshots)
+    snapshots.splice(snapshots.indexOf(chosen) + 1)
+    return chosen
+  }
+
+  /** Restores the home directory, and tells the checkers which versions and words no machine has any more. */
+  #restoreHome(peer: Peer, snapshot: Snapshot): void {
+    const { record, name, kept } = this.#workload
+    snapshot.restoreHome()
+    kept.set(peer.name, snapshot.kept)
+
+    const remains = (version: SharedVersion | string): boolean => kept.values().some((set) => set.has(version))
+    record.rolledBack(remains)
+    name.rolledBack(remains)
   }
 
   /** True until the program has scanned a rolled-back disk. The user makes no edits there before that. */

@@ -5,6 +5,7 @@ import { Block, codecs } from '../../../core/block.ts'
 import { hasSeen, keyOfDot } from '../../../folders/map/entries.ts'
 import { mapLimits } from '../../../folders/map/limits.ts'
 import { parseTag } from '../../../folders/map/tags.ts'
+import type { Vector } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { SharedState } from '../../../folders/state/state.ts'
 import type { Edit } from '../../../folders/types.ts'
@@ -21,6 +22,14 @@ import type { HistoryView } from './view.ts'
 
 const paths = ['a', 'b', 'c', 'd/a', 'd/b']
 const burst = { saves: mapLimits.versionsLast + 12, everyMs: 450 }
+
+/** What was known when a machine began to report edits, before its state applied them. */
+interface ReportStart {
+  moment: Moment
+  vector: Vector
+  /** Paths at which the folder had already replaced the version that was on this machine's disk. */
+  overtakenPaths: ReadonlySet<string>
+}
 
 export class HistoryWorkload implements Workload, HistoryView {
   readonly stage: Stage
@@ -155,8 +164,6 @@ export class HistoryWorkload implements Workload, HistoryView {
     const { vector } = shared.state
     const before = this.momentAt(peer)
 
-    // Paths at which the folder has already replaced the version that was on this disk. Deleting such a file does not
-    // change the folder, so the deletion is not passed to `snapshots.reported`.
     const overtakenPaths = new Set<string>()
     for (const { path, before: tag } of edits.filter(({ isSuspect }) => !isSuspect)) {
       const row = await rowOf(shared, path)
@@ -171,23 +178,27 @@ export class HistoryWorkload implements Workload, HistoryView {
       if (!isCurrent) overtakenPaths.add(path)
     }
 
-    return (tags) => {
-      const after = this.momentAt(peer)
-      // Treat the write's time as unknown if the machine's clock jumped during the write.
-      const jumpMs = after.clockMs - before.clockMs - (after.realMs - before.realMs)
-      const isTimed = Math.abs(jumpMs) < 1
+    return (tags) => this.#recordApplied(peer, edits, tags, { moment: before, vector, overtakenPaths })
+  }
 
-      for (const [at, { path, now, before: tag, isSuspect }] of edits.entries()) {
-        // Skip suspect edits, whose files are held for the user to decide. They occur here because a save looks like
-        // corruption if it coincides with the program setting the file's time.
-        if (isSuspect) continue
-        if (now || !overtakenPaths.has(path)) this.snapshots.reported(peer, edits[at]!)
+  /** Records the versions that edits have created. `tags` has the new tag of each edit's file. */
+  #recordApplied(peer: Peer, edits: readonly Edit[], tags: (string | undefined)[], start: ReportStart): void {
+    const atMs = writeTimeOf(start.moment, this.momentAt(peer))
 
-        const text = now?.type === 'file' && this.#textsByCid.get(`${now.cid}`)
-        const atMs = isTimed ? Math.ceil(after.clockMs) : Number.POSITIVE_INFINITY
-        const [replaced] = this.record.tagged(tag)
-        if (text) this.record.written({ path, cid: now.cid, text, atMs, replaced }, peer.name, tags[at]!, vector)
-      }
+    for (const [at, edit] of edits.entries()) {
+      const { path, now: item, before: oldTag } = edit
+      // Skip suspect edits, whose files are held for the user to decide. They occur here because a save looks like
+      // corruption if it coincides with the program setting the file's time.
+      if (edit.isSuspect) continue
+
+      // Deleting a file that the folder has already replaced does not change the folder.
+      const isVoidDeletion = !item && start.overtakenPaths.has(path)
+      if (!isVoidDeletion) this.snapshots.reported(peer, edit)
+
+      const [replaced] = this.record.tagged(oldTag)
+      if (item?.type !== 'file') continue
+      const text = this.#textsByCid.get(`${item.cid}`)
+      if (text) this.record.written({ path, cid: item.cid, text, atMs, replaced }, peer.name, tags[at]!, start.vector)
     }
   }
 
@@ -202,4 +213,10 @@ export class HistoryWorkload implements Workload, HistoryView {
     )
     this.#foldersBeingDecided.delete(folder)
   }
+}
+
+/** The time just after a write, by the machine's clock. Infinite if that clock jumped during the write. */
+function writeTimeOf(before: Moment, after: Moment): number {
+  const jumpMs = after.clockMs - before.clockMs - (after.realMs - before.realMs)
+  return Math.abs(jumpMs) < 1 ? Math.ceil(after.clockMs) : Number.POSITIVE_INFINITY
 }

@@ -46,12 +46,11 @@ export class Year {
       }
       if (judged.findings.length > 0) return
 
-      // Skip ahead to this day's place in the year, in several skips if necessary.
+      // Skip ahead to this day's place in the year.
       const elapsedMs = ((day + 1) / days) * 365 * dayMs
-      const behindMs = elapsedMs - this.#cluster.skippedMs
-      if (behindMs > dayMs) await this.#settleForSkip()
-      for (let leftMs = behindMs; leftMs > dayMs; leftMs -= skipMostMs)
-        await this.#skipAndRun(Math.min(leftMs, skipMostMs))
+      const skipsMs = skipsFor(elapsedMs - this.#cluster.skippedMs)
+      if (skipsMs.length > 0) await this.#settleForSkip()
+      for (const skipMs of skipsMs) await this.#skipAndRun(skipMs)
     }
     await this.#checkAll()
   }
@@ -236,4 +235,11 @@ export class Year {
   #runUntilDone<T>(work: Promise<T>): Promise<T> {
     return this.#cluster.time.until(work, limitMs)
   }
+}
+
+/** Divides a period into skips of at most `skipMostMs`. A remainder of up to a day is left out. */
+function skipsFor(periodMs: number): number[] {
+  const skipsMs: number[] = []
+  for (let leftMs = periodMs; leftMs > dayMs; leftMs -= skipMostMs) skipsMs.push(Math.min(leftMs, skipMostMs))
+  return skipsMs
 }

@@ -10,14 +10,6 @@ import type { Visitor } from '../../../peer/node/recovery.ts'
 import type { Cluster } from '../cluster.ts'
 import { simulatedEnvelopes } from '../proofs.ts'
 
-/** The messages that one end of a channel has not read yet. Undefined marks the end of the stream. */
-interface Inbox {
-  messages: (Uint8Array[] | undefined)[]
-  wakeReader: () => void
-}
-
-const newInbox = (): Inbox => ({ messages: [], wakeReader: () => {} })
-
 export class Doors {
   /** Every message between visitors and holders. */
   readonly sent: Uint8Array[] = []
@@ -52,50 +44,71 @@ export class Doors {
       const handler = this.#handlers.get(`${holder.peer} ${service}`)
       if (!handler) throw new NetError('PROTOCOL_UNSUPPORTED', `${address} has no such service`)
 
-      const [holderEnd, visitorEnd] = this.#connectedChannels(service, identity, holder.peer)
+      const { holderEnd, visitorEnd } = this.#connect(service, identity, holder.peer)
       handler(holderEnd, () => {}, identity).then(() => holderEnd.close(), holderEnd.abort)
       return visitorEnd
     }
     return { identity, envelopes: simulatedEnvelopes(identity), knock }
   }
 
-  /** The two ends of a stream. The remote peer of the first end is `first`, and that of the second is `second`. */
-  #connectedChannels(protocol: string, first: PeerId, second: PeerId): [Channel, Channel] {
-    const broken = new AbortController()
-
-    const endOf = (peer: PeerId, ownInbox: Inbox, otherInbox: Inbox): Channel => {
-      const push = (pieces: Uint8Array[] | undefined): void => {
-        broken.signal.throwIfAborted()
-        otherInbox.messages.push(pieces)
-        otherInbox.wakeReader()
-      }
-
-      return {
-        peer,
-        protocol,
-        gone: broken.signal,
-        write: async (pieces) => {
-          this.sent.push(Buffer.concat(pieces))
-          push([Buffer.concat(pieces)])
-        },
-        async read({ signal } = {}) {
-          if (ownInbox.messages.length === 0) {
-            const arrival = new Promise<void>((resolve) => {
-              ownInbox.wakeReader = resolve
-            })
-            await abortable(abortable(arrival, broken.signal), signal)
-          }
-          return ownInbox.messages.shift()
-        },
-        close: async () => {
-          if (!broken.signal.aborted) push(undefined)
-        },
-        abort: (reason) => broken.abort(reason),
-      }
+  #connect(protocol: string, visitor: PeerId, holder: PeerId): { holderEnd: Channel; visitorEnd: Channel } {
+    const stream = { protocol, broken: new AbortController(), sent: this.sent }
+    const holderInbox = newInbox()
+    const visitorInbox = newInbox()
+    return {
+      holderEnd: endOf(stream, visitor, { own: holderInbox, other: visitorInbox }),
+      visitorEnd: endOf(stream, holder, { own: visitorInbox, other: holderInbox }),
     }
+  }
+}
 
-    const firstInbox = newInbox()
-    const secondInbox = newInbox()
-    return [endOf(first, firstInbox, secondInbox), endOf(second, secondInbox, firstInbox)]
+/** What the two ends of a stream share. */
+interface Stream {
+  protocol: string
+  broken: AbortController
+  /** Receives a copy of every message. */
+  sent: Uint8Array[]
+}
+
+/** The messages that one end of a stream has not read yet. Undefined marks the end of the stream. */
+interface Inbox {
+  messages: (Uint8Array[] | undefined)[]
+  wakeReader: () => void
+}
+
+function newInbox(): Inbox {
+  return { messages: [], wakeReader: () => {} }
+}
+
+/** One end of a stream. It reads from its own inbox, and writes to the other end's. */
+function endOf(stream: Stream, remotePeer: PeerId, { own, other }: { own: Inbox; other: Inbox }): Channel {
+  const { protocol, broken, sent } = stream
+  const push = (pieces: Uint8Array[] | undefined): void => {
+    broken.signal.throwIfAborted()
+    other.messages.push(pieces)
+    other.wakeReader()
+  }
+
+  return {
+    peer: remotePeer,
+    protocol,
+    gone: broken.signal,
+    write: async (pieces) => {
+      sent.push(Buffer.concat(pieces))
+      push([Buffer.concat(pieces)])
+    },
+    async read({ signal } = {}) {
+      if (own.messages.length === 0) {
+        const arrival = new Promise<void>((resolve) => {
+          own.wakeReader = resolve
+        })
+        await abortable(abortable(arrival, broken.signal), signal)
+      }
+      return own.messages.shift()
+    },
+    close: async () => {
+      if (!broken.signal.aborted) push(undefined)
+    },
+    abort: (reason) => broken.abort(reason),
   }
 }

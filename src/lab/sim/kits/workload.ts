@@ -34,7 +34,7 @@ const cutOffChecker = 'a kit that is cut off opens nothing newer'
 
 /** Whether a ledger gives the private folder's new keys to a kit; undefined if it does not know the kit. */
 export function isServed(state: State, { id }: Pick<Paper, 'id'>): boolean | undefined {
-  const [, kit] = state.kits.entries().find(([statement]) => kitIdOf(statement) === id) ?? []
+  const kit = kitIn(state, id)
   const [folder = ''] = state.folders.keys()
   return kit && getsKeys(state, kit, folder)
 }
@@ -111,18 +111,7 @@ export class KitsWorkload implements Workload {
       keyRing.read(statements)
 
       for (const { name, author, block, known: knownIds } of writes) {
-        // Rebuild the ledger as the author knew it.
-        const graph = new Graph()
-        for (const statement of statements) {
-          if (knownIds.has(statement.id)) graph.add(statement)
-        }
-        if (isServed(graph.state, paper) !== false) continue
-
-        // Skip the write if the kit may have regained access since, by being admitted again or because its revocation
-        // was overruled. The kit then rightly gets the keys of the whole history.
-        const unknownStatements = statements.filter(({ id }) => !knownIds.has(id))
-        if (unknownStatements.some((statement) => mayAdmit(statement, paper, graph.state))) continue
-        if (this.#states.some(({ ids, state }) => knownIds.isSubsetOf(ids) && isServed(state, paper))) continue
+        if (!this.#isCutOffSince(knownIds, paper, statements)) continue
 
         for (const keyId of disks.get(block.cid)?.keyIds ?? []) {
           judged.check(
@@ -133,6 +122,24 @@ export class KitsWorkload implements Workload {
         }
       }
     }
+  }
+
+  /** True if a ledger of the statements in `knownIds` denies the kit access, and the kit has not regained it since. */
+  #isCutOffSince(knownIds: ReadonlySet<string>, paper: Paper, statements: readonly Statement[]): boolean {
+    const graph = new Graph()
+    for (const statement of statements) {
+      if (knownIds.has(statement.id)) graph.add(statement)
+    }
+    if (isServed(graph.state, paper) !== false) return false
+
+    // A kit that regains access rightly gets the keys of the whole history. That happens if it is admitted again, or if
+    // its revocation is overruled.
+    const unknownStatements = statements.filter(({ id }) => !knownIds.has(id))
+    const mayBeReadmitted = unknownStatements.some((statement) => mayAdmit(statement, paper, graph.state))
+    if (mayBeReadmitted) return false
+
+    const wasServedLater = this.#states.some(({ ids, state }) => knownIds.isSubsetOf(ids) && isServed(state, paper))
+    return !wasServedLater
   }
 
   #create(maker: Peer): Promise<boolean> {
@@ -151,11 +158,18 @@ export class KitsWorkload implements Workload {
 }
 
 /** True if the statement confirms the kit, or grants access or a role to one of the kit's sponsors. */
-function mayAdmit({ content }: Statement, { id }: Paper, { kits }: State): boolean {
+function mayAdmit({ content }: Statement, { id }: Paper, state: State): boolean {
   if (content.kind === 'confirm') return kitIdOf(content.kit) === id
 
   const isGrant = content.kind === 'access' && ['write', 'read'].includes(content.level)
   const isPromotion = content.kind === 'role' && ['admin', 'member'].includes(content.standing)
-  const [, kit] = kits.entries().find(([statement]) => kitIdOf(statement) === id)!
-  return (isGrant || isPromotion) && kit.sponsors.includes(content.peer)
+  const { sponsors } = kitIn(state, id)!
+  return (isGrant || isPromotion) && sponsors.includes(content.peer)
+}
+
+function kitIn({ kits }: State, id: string) {
+  for (const [statement, kit] of kits) {
+    if (kitIdOf(statement) === id) return kit
+  }
+  return undefined
 }

@@ -31,14 +31,16 @@ export class Chord implements Method {
   lookUp(asker: number, key: number, path?: number[]): LookupResult {
     const { size } = this.#world.population
     const firstHolder = this.#world.population.firstFrom(key) % size
-    const distance = (from: number, to: number) => (to - from + size) % size
     const result: LookupResult = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
-    if (distance(firstHolder, asker) < copies) return { ...result, isFound: true }
+    const isAskerHolder = this.#distance(firstHolder, asker) < copies
+    if (isAskerHolder) return { ...result, isFound: true }
 
     let at = asker
-    while (distance(at, firstHolder) > copies) {
-      const next = this.#step(asker, at, firstHolder, result)
+    while (this.#distance(at, firstHolder) > copies) {
+      // Hop to the farthest known node that responds, without passing the key.
+      const next = this.#askFingers(asker, at, firstHolder, result) ?? this.#askSuccessors(asker, at, result)
       if (next === undefined) return result
+      result.hops++
       at = next
       path?.push(at)
     }
@@ -58,41 +60,42 @@ export class Chord implements Method {
     return (population.firstFrom(key) - node + population.size) % population.size
   }
 
-  /**
-   * Returns the next hop: the farthest node that `at` knows, that does not pass the key, and that responds. Undefined
-   * if none responds.
-   */
-  #step(asker: number, at: number, firstHolder: number, result: LookupResult): number | undefined {
-    const { size } = this.#world.population
+  /** Asks the fingers of `at` that lie before the key, farthest first. Returns the first that responds. */
+  #askFingers(asker: number, at: number, firstHolder: number, result: LookupResult): number | undefined {
+    if (!this.#hasFingers) return undefined
 
-    if (this.#hasFingers) {
-      // Try the fingers from the farthest to the nearest, each node once. `limit` is the distance of the last one
-      // tried.
-      let limit = (firstHolder - at + size) % size
-      for (let bit = 31; bit >= 0; bit--) {
-        const finger = this.#finger(at, bit)
-        const ahead = (finger - at + size) % size
-        if (ahead <= copies) break
-        if (ahead >= limit) continue
+    // Several fingers may be the same node. Each candidate must be nearer than the last, so that none is asked twice.
+    let limit = this.#distance(at, firstHolder)
+    for (let bit = 31; bit >= 0; bit--) {
+      const finger = this.#finger(at, bit)
+      const ahead = this.#distance(at, finger)
+      const isSuccessor = ahead <= copies
+      if (isSuccessor) break
+      if (ahead >= limit) continue
 
-        limit = ahead
-        if (this.#ask(asker, finger, result)) return this.#countHop(finger, result)
-      }
-    }
-
-    // Fall back on the successors.
-    for (let ahead = copies; ahead > 0; ahead--) {
-      const follower = (at + ahead) % size
-      if (this.#ask(asker, follower, result)) return this.#countHop(follower, result)
+      limit = ahead
+      if (this.#ask(asker, finger, result)) return finger
     }
     return undefined
   }
 
-  #countHop(node: number, result: LookupResult): number {
-    result.hops++
-    return node
+  /** Asks the successors of `at`, farthest first. Returns the first that responds. */
+  #askSuccessors(asker: number, at: number, result: LookupResult): number | undefined {
+    const { size } = this.#world.population
+    for (let ahead = copies; ahead > 0; ahead--) {
+      const successor = (at + ahead) % size
+      if (this.#ask(asker, successor, result)) return successor
+    }
+    return undefined
   }
 
+  /** The number of steps from one node to another, going forward on the ring. */
+  #distance(from: number, to: number): number {
+    const { size } = this.#world.population
+    return (to - from + size) % size
+  }
+
+  /** Adds the cost of one query to `result`. Returns true if the node responds. */
   #ask(asker: number, node: number, result: LookupResult): boolean {
     const isGone = this.#world.isGone(node)
     result.asked++

@@ -5,6 +5,14 @@ import { copies, type LookupResult, type LookupWorld, type Method } from './worl
 /** The number of nodes to which a node forwards a query. */
 export const neighbours = 8
 
+/** A query on its way through the network. */
+interface Query {
+  asker: number
+  holders: ReadonlySet<number>
+  visited: NodeSet
+  result: LookupResult
+}
+
 export class Flood implements Method {
   readonly name = 'Flooding'
   readonly #world: LookupWorld
@@ -25,31 +33,36 @@ export class Flood implements Method {
     const visited = new NodeSet(population.size)
     visited.add(asker)
 
+    // Search breadth-first. The frontier has the nodes that the previous hop has reached, in chunks.
+    const query = { asker, holders, visited, result }
     let frontier: Uint32Array[] = [Uint32Array.of(asker)]
     for (let hops = 1; frontier.length > 0; hops++) {
-      const next = new ChunkedList(Math.min(population.size, 2 ** 16))
-      for (const nodes of frontier) {
-        for (const node of nodes) {
-          for (let neighbour = 0; neighbour < neighbours; neighbour++) {
-            const other = this.#pickNode(node, neighbour + copies)
-            result.messages++
-            if (visited.has(other)) continue
-
-            visited.add(other)
-            result.asked++
-            if (this.#world.isGone(other)) {
-              result.failed++
-              continue
-            }
-
-            next.add(other)
-            if (!result.isFound && holders.has(other)) this.#recordHit(result, { asker, holder: other, hops })
-          }
-        }
+      const reached = new ChunkedList(Math.min(population.size, 2 ** 16))
+      for (const chunk of frontier) {
+        for (const node of chunk) this.#forward(query, node, hops, reached)
       }
-      frontier = next.parts()
+      frontier = reached.parts()
     }
     return result
+  }
+
+  /** Sends the query from `node` to its neighbours. Adds those that are online and new to `reached`. */
+  #forward({ asker, holders, visited, result }: Query, node: number, hops: number, reached: ChunkedList): void {
+    for (let neighbour = 0; neighbour < neighbours; neighbour++) {
+      const other = this.#pickNode(node, neighbour + copies)
+      result.messages++
+      if (visited.has(other)) continue
+
+      visited.add(other)
+      result.asked++
+      if (this.#world.isGone(other)) {
+        result.failed++
+        continue
+      }
+
+      reached.add(other)
+      if (!result.isFound && holders.has(other)) this.#recordHit(result, { asker, holder: other, hops })
+    }
   }
 
   /** Records a hit. The response returns along the path of the query. */

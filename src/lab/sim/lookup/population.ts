@@ -25,11 +25,8 @@ export class Population {
     this.ids = ids
     this.#seed = seed
 
-    // Count the IDs with each prefix, and then sum the counts up, so that each entry is the index of the first such ID.
     this.#startBits = Math.min(22, Math.max(1, Math.floor(Math.log2(size))))
-    this.#starts = new Uint32Array(2 ** this.#startBits + 1)
-    for (const id of this.ids) this.#starts[(id >>> (idBits - this.#startBits)) + 1]!++
-    for (let slot = 1; slot < this.#starts.length; slot++) this.#starts[slot]! += this.#starts[slot - 1]!
+    this.#starts = startsByPrefix(ids, this.#startBits)
   }
 
   get size(): number {
@@ -53,23 +50,28 @@ export class Population {
   /** The nodes nearest to a key by XOR, nearest first. */
   nearest(key: number, count: number): number[] {
     // Shorten the shared prefix until it covers enough nodes.
-    let range = this.within(key, idBits)
-    for (let bits = idBits - 1; bits >= 0 && range[1] - range[0] < count; bits--) range = this.within(key, bits)
+    let [from, to] = this.within(key, idBits)
+    for (let bits = idBits - 1; bits >= 0 && to - from < count; bits--) [from, to] = this.within(key, bits)
 
-    const [from, to] = range
     const nodes = Array.from({ length: to - from }, (_, index) => from + index)
     return nodes.sort((a, b) => this.distance(a, key) - this.distance(b, key)).slice(0, count)
   }
 
-  /** How many nodes are nearer to a key than this one, by XOR. */
+  /**
+   * How many nodes are nearer to a key than this one, by XOR. A nearer ID agrees with the node's up to some bit at
+   * which the node differs from the key, and has the key's bit there. For the node 0110 and the key 0000, these are the
+   * IDs that begin with 00 or 010.
+   */
   countNearer(node: number, key: number): number {
     const distance = this.distance(node, key)
     let nearer = 0
-    for (let bits = 0; bits < idBits; bits++) {
-      // At each bit where the node differs from the key, count the IDs with the node's prefix and the key's bit.
-      const bit = 2 ** (idBits - 1 - bits)
-      if ((distance & bit) >>> 0 === 0) continue
-      const [from, to] = this.within((this.ids[node]! ^ bit) >>> 0, bits + 1)
+    for (let position = 0; position < idBits; position++) {
+      const bit = 2 ** (idBits - 1 - position)
+      const differsFromKey = (distance & bit) !== 0
+      if (!differsFromKey) continue
+
+      const flippedId = (this.ids[node]! ^ bit) >>> 0
+      const [from, to] = this.within(flippedId, position + 1)
       nearer += to - from
     }
     return nearer
@@ -87,6 +89,19 @@ export class Population {
     mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97)
     return ((mixed ^ (mixed >>> 15)) >>> 0) / idCount
   }
+}
+
+/** For each prefix of `prefixBits` bits, the number of IDs with a smaller one. That is the index of its first ID. */
+function startsByPrefix(ids: Uint32Array, prefixBits: number): Uint32Array {
+  const starts = new Uint32Array(2 ** prefixBits + 1)
+
+  // Count the IDs of each prefix in the entry of the next prefix, and then turn the counts into running totals.
+  for (const id of ids) {
+    const prefix = id >>> (idBits - prefixBits)
+    starts[prefix + 1]!++
+  }
+  for (let prefix = 1; prefix < starts.length; prefix++) starts[prefix]! += starts[prefix - 1]!
+  return starts
 }
 
 /** Creates `size` nodes with random IDs. */

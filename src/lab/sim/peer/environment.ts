@@ -66,18 +66,24 @@ export const noDht: Dht = {
 const diskBytes = 1e12
 const firstSecrets = secretsOf({ kind: 'member', bytes: sha256(Buffer.from('a simulated cluster')) })
 const resolveUndefined = async (): Promise<undefined> => undefined
+const noThumbnailCache = {
+  get: resolveUndefined,
+  put: resolveUndefined,
+  keepOnly: resolveUndefined,
+  settled: resolveUndefined,
+}
 
 export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOptions): Promise<Started> {
-  const { name, zone, capacity, invitedBy: bootstrap, clock, random, log } = ports
-  const { disks, ticket, doors, assemble } = options
+  const { clock, random, log } = ports
+  const { disks, ticket, doors } = options
   await using scope = new Scope()
 
   const userFile = (path: string): Uint8Array | undefined => disks.find((disk) => disk.bytesAt(path))?.bytesAt(path)
   const store = scope.use(await ports.openStore(linksOf, userFile))
 
   const missingLedgerRows = ledgerRows(ticket?.statements ?? []).filter(([key]) => !store.table('members').get(key))
-  if (missingLedgerRows.length > 0)
-    await store.table('members').write(missingLedgerRows.map(([put, value]) => ({ put, value })))
+  const ledgerWrites = missingLedgerRows.map(([put, value]) => ({ put, value }))
+  if (ledgerWrites.length > 0) await store.table('members').write(ledgerWrites)
 
   const home = new SimulatedHome(ports)
   const storedSecrets = await home.readSecret('cluster.key')
@@ -85,14 +91,44 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
   const isStorage = ticket?.secrets.current.kind === 'storage'
   const host = hostOf(isStorage ? withoutSecret(ports) : ports, secrets, doors)
 
-  const openDisk: OnlinePorts['openDisk'] = (parts, state, diskOptions) =>
-    disks.find(({ root }) => root === diskOptions.path)!.open({ ...parts, state }, diskOptions)
-  let online: Online | undefined
-  const environment: Environment = {
+  const environment = environmentOf(ports, host, options)
+  const pieces = new WrittenPieces({ clock, random, log, table: store.table('pieces'), references: store.references })
+  const deps = { home, store, pieces, environment, thumbnailCache: noThumbnailCache, linksOf, clock, random, log }
+  const config = configOf(ports, options)
+
+  // The peer takes over the store. The emptied `scope` then closes the peer if going online fails.
+  const peerScope = scope.move()
+  const peer = createLocalPeer({ ...deps, readable: store.readable, hubPort: { port: undefined } }, config, peerScope)
+  await scope.use(peer).goOnline()
+  peerScope.defer(meetInviters(ports))
+
+  // The start has succeeded, so leave the peer open.
+  scope.move()
+  return { peer, online: environment.online!, store }
+}
+
+function configOf({ name, zone, capacity, invitedBy: bootstrap }: MachinePorts, { settings }: LocalPeerOptions) {
+  const invitedDefaults = bootstrap.length > 0 ? { 'cluster.expect': expectedByInvite } : {}
+  return mergeConfig({ ...settings, name, zone, capacity, bootstrap }, invitedDefaults)
+}
+
+interface SimulatedEnvironment extends Environment {
+  /** The result of the last `openOnline`, which checkers inspect. */
+  online?: Online
+}
+
+function environmentOf(ports: MachinePorts, host: OnlineHost, options: LocalPeerOptions): SimulatedEnvironment {
+  const { disks, doors, assemble } = options
+  const openDisk: OnlinePorts['openDisk'] = (parts, state, diskOptions) => {
+    const userDisk = disks.find(({ root }) => root === diskOptions.path)!
+    return userDisk.open({ ...parts, state }, diskOptions)
+  }
+
+  const environment: SimulatedEnvironment = {
     async openOnline(deps, config) {
       await using opening = new Scope()
-      online = await assembleOnline({ ...deps, host, openDisk, assemble }, config, opening)
-      return online
+      environment.online = await assembleOnline({ ...deps, host, openDisk, assemble }, config, opening)
+      return environment.online
     },
     alerts: alertPortsOf(ports, options),
     withReserve: (work) => work(),
@@ -103,27 +139,7 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
     makeDirectory: resolveUndefined,
     visitor: (_, seed) => doors!.visitorOf(seed),
   }
-
-  const pieces = new WrittenPieces({ clock, random, log, table: store.table('pieces'), references: store.references })
-  const thumbnailCache = {
-    get: resolveUndefined,
-    put: resolveUndefined,
-    keepOnly: resolveUndefined,
-    settled: resolveUndefined,
-  }
-  const deps = { home, store, pieces, environment, thumbnailCache, linksOf, clock, random, log }
-  const invitedDefaults = bootstrap.length > 0 ? { 'cluster.expect': expectedByInvite } : {}
-  const config = mergeConfig({ ...options.settings, name, zone, capacity, bootstrap }, invitedDefaults)
-
-  // The peer takes over the store. The emptied `scope` then closes the peer if going online fails.
-  const peerScope = scope.move()
-  const peer = createLocalPeer({ ...deps, readable: store.readable, hubPort: { port: undefined } }, config, peerScope)
-  await scope.use(peer).goOnline()
-  peerScope.defer(meetInviters(ports))
-
-  // The start has succeeded, so leave the peer open.
-  scope.move()
-  return { peer, online: online!, store }
+  return environment
 }
 
 function alertPortsOf(ports: MachinePorts, { onAlert }: LocalPeerOptions): AlertPorts {

@@ -168,12 +168,20 @@ function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, p
   privateBlocks?.update()
 
   const others = cluster.peers.filter((other) => other !== peer && !faults.gone.has(other))
-  const holds = (other: Peer, cid: CID): boolean =>
-    other.disk.blocks.holds(cid) || (privateBlocks?.namesOn(other, reveal(cid)).length ?? 0) > 0
-  const mayRot = (cid: CID): boolean =>
-    shape.rotsAnything || pool?.dags.isContent(cid) || others.filter((other) => holds(other, cid)).length >= 2
+  const holds = (other: Peer, cid: CID): boolean => {
+    if (other.disk.blocks.holds(cid)) return true
+    // A block of the private folder may be stored under another CID, as plaintext or as ciphertext.
+    return privateBlocks !== undefined && privateBlocks.namesOn(other, reveal(cid)).length > 0
+  }
+  const mayRot = (cid: CID): boolean => {
+    if (shape.rotsAnything || pool?.dags.isContent(cid)) return true
+    return others.filter((other) => holds(other, cid)).length >= 2
+  }
 
-  const rotten = ledger.rot(peer, cids.filter(mayRot)).map((cid) => pool?.dags.nameOf(cid) ?? cid)
-  const what = rotten.length > 3 ? `${rotten.length} blocks` : rotten.join(', ')
-  if (rotten.length > 0) history.event(`${peer.name} has bit rot in ${what}`)
+  const rotten = ledger.rot(peer, cids.filter(mayRot))
+  if (rotten.length === 0) return
+
+  const names = rotten.map((cid) => pool?.dags.nameOf(cid) ?? cid)
+  const what = names.length > 3 ? `${names.length} blocks` : names.join(', ')
+  history.event(`${peer.name} has bit rot in ${what}`)
 }

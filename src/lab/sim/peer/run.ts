@@ -366,19 +366,20 @@ class PeerModel extends Model<PeerProgram, Operation> {
 
     const firedBefore = time.fired
     await time.run(roundRunMs)
-    const eventsPerSecond = (time.fired - firedBefore) / (roundRunMs / 1000)
-    const eventsPerSecondPerPeer = Math.round(eventsPerSecond / peers.length)
+    const busyLoops = busyLoopSentences(time.fired - firedBefore, peers.length)
 
     await this.onAll((_, { peer }) => peer.gc(), roundRunMs)
+    return [...this.#changesSince(before), ...busyLoops]
+  }
 
-    const unrestSentences: string[] = []
+  /** A sentence for each member whose state differs from its earlier one. */
+  #changesSince(earlierStates: ReadonlyMap<Peer, Set<string>>): string[] {
+    const sentences: string[] = []
     for (const peer of this.members()) {
-      const [changed] = this.#stateOf(peer).symmetricDifference(before.get(peer) ?? new Set())
-      if (changed !== undefined) unrestSentences.push(`${peer.name} has not settled; still changing: ${changed}`)
+      const [changed] = this.#stateOf(peer).symmetricDifference(earlierStates.get(peer) ?? new Set())
+      if (changed !== undefined) sentences.push(`${peer.name} has not settled; still changing: ${changed}`)
     }
-    if (eventsPerSecondPerPeer > eventsPerSecondMax)
-      unrestSentences.push(`a worker is in a busy loop: ${eventsPerSecondPerPeer} events/s per machine`)
-    return unrestSentences
+    return sentences
   }
 
   /**
@@ -400,6 +401,14 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const leaves = peer.disk.blocks.held().filter((cid) => dags.isLeaf(cid))
     return leaves.map((cid) => dags.nameOf(cid))
   }
+}
+
+/** One sentence if a round has had more simulator events than idle machines cause, and otherwise none. */
+function busyLoopSentences(eventCount: number, peerCount: number): string[] {
+  const eventsPerSecond = eventCount / (roundRunMs / 1000)
+  const eventsPerSecondPerPeer = Math.round(eventsPerSecond / peerCount)
+  if (eventsPerSecondPerPeer <= eventsPerSecondMax) return []
+  return [`a worker is in a busy loop: ${eventsPerSecondPerPeer} events/s per machine`]
 }
 
 /** Spreads `steps` evenly over the months of an absence. */

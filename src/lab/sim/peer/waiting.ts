@@ -17,32 +17,36 @@ const timeoutMs = 60_000
  * Checks that `wait` succeeds in a cluster that has all its copies, unless the user must act first, for example on held
  * files or revoked access.
  */
-export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged: Judged): Promise<void> {
+export async function checkWaitEnds(world: World, peer: Peer, judged: Judged): Promise<void> {
   const waiting = programOf(peer).peer.wait({ timeoutMs })
   const failure = await waiting.then(
     () => undefined,
     (error: UnsettledError) => error,
   )
+
   const reasonKinds = failure?.reasons?.map(({ kind }) => kind)
+  const excusedKinds = excusedKindsOf(world, peer, reasonKinds ?? [])
+  const isExcused = reasonKinds?.every((kind) => excusedKinds.has(kind)) === true
+  judged.check('wait returns in a healthy cluster', !failure || isExcused, `${peer.name}: ${failure?.message}`)
+}
+
+/** The reasons for which `wait` may fail on this machine. `givenKinds` are the reasons that it has given. */
+function excusedKindsOf({ shape, faults }: World, peer: Peer, givenKinds: readonly string[]): Set<string> {
   const folders = programOf(peer).online.folders!.all()
+  const excusedKinds = new Set(['localChanges', 'revoked'])
+  if (shape.disks || givenKinds.includes('localChanges')) excusedKinds.add('unwritten')
 
   // Accept unshareable files on a partial machine: the user may have written one before the selection excluded it.
   const isPartial = folders.some(({ options }) => options.only)
+  if (isPartial) excusedKinds.add('unshareable')
 
   // Accept held files on a machine that lost its home directory. It reopens the folder over its existing files, and any
   // that the folder has replaced or deleted meanwhile are held for the user to decide.
   const holdReasons = folders.flatMap(({ disk }) => disk.status().held?.reasons ?? [])
-  const isReopened =
-    faults.wiped.has(peer.name) && holdReasons.every(({ reason }) => ['outdated', 'deleted'].includes(reason))
+  const areAllOvertaken = holdReasons.every(({ reason }) => ['outdated', 'deleted'].includes(reason))
+  if (faults.wiped.has(peer.name) && areAllOvertaken) excusedKinds.add('held')
 
-  const isExcused = (kind: string): boolean => {
-    if (kind === 'held') return isReopened
-    if (kind === 'unshareable') return isPartial
-    if (kind === 'unwritten') return shape.disks || reasonKinds!.includes('localChanges')
-    return kind === 'localChanges' || kind === 'revoked'
-  }
-  const isAcceptable = !failure || reasonKinds?.every(isExcused) === true
-  judged.check('wait returns in a healthy cluster', isAcceptable, `${peer.name}: ${failure?.message}`)
+  return excusedKinds
 }
 
 export async function checkWait(world: World, judged: Judged): Promise<void> {
@@ -63,21 +67,30 @@ async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): 
     .peer.wait({ timeoutMs })
     .catch(() => undefined)
 
-  const folder = pool && programOf(peer).folderOf(pool.machines.folder)
-  const copiesIn = ({ folders }: Settled): number =>
-    folders.find(({ name }) => name === folder!.options.name)?.copies ?? 0
-  const claimCheck =
-    folder &&
-    pool.claims.ofCurrent(peer, folder, async () => {
-      const settled = await waiting
-      return { said: 'wait', copies: settled ? copiesIn(settled) : 0 }
-    })
+  const claimCheck = checkReportedCopies(pool, peer, waiting)
 
   const settled = await waiting
   const directoryChecks = users.workloads.map(
     ({ machines }) => settled && machines && checkDirectory(peer, machines, settled, judged),
   )
   await Promise.all([claimCheck, ...directoryChecks])
+}
+
+/** Compares the copies that `wait` reports with the disks. Does nothing unless the machine has the pool's folder. */
+function checkReportedCopies(
+  pool: World['pool'],
+  peer: Peer,
+  waiting: Promise<Settled | undefined>,
+): Promise<void> | undefined {
+  if (!pool) return undefined
+  const folder = programOf(peer).folderOf(pool.machines.folder)
+  if (!folder) return undefined
+
+  return pool.claims.ofCurrent(peer, folder, async () => {
+    const settled = await waiting
+    const reported = settled?.folders.find(({ name }) => name === folder.options.name)
+    return { said: 'wait', copies: reported?.copies ?? 0 }
+  })
 }
 
 async function checkDirectory(peer: Peer, machines: FolderMachines, settled: Settled, judged: Judged): Promise<void> {

@@ -44,8 +44,11 @@ export class PinsWatch {
   readonly #sessions: FetchSession[] = []
   /** By pin, the members that have all its blocks now, and how often a member has obtained them by replication. */
   readonly #copies = new Map<Pinned, { complete: Set<Peer>; gains: number }>()
-  readonly #awaySinceMs = new Map<Peer, number>()
+  /** Since when each absent member has been away. `counted` once its current absence is in `#absences`. */
+  readonly #awaySinceMs = new Map<Peer, number | 'counted'>()
+  /** Since when each program has been running and awake. */
   #upSinceMs = new Map<PeerProgram, number>()
+  /** By the names of their members. */
   #minorities = new Map<string, Minority>()
   /** By CID, every member that a record has listed as a holder. */
   readonly #listedHolders = new Map<string, Set<string>>()
@@ -136,27 +139,29 @@ export class PinsWatch {
   }
 
   #countArrivals(): void {
-    const { ledger } = this.#stage
-    const before = this.#stored
-    const arrived = new Map<string, number>()
+    const storedBefore = this.#stored
     this.#stored = new Set()
+    for (const peer of this.#stage.ledger.members()) this.#countArrivalsAt(peer, storedBefore)
+  }
 
-    for (const peer of ledger.members()) {
-      for (const dag of this.#pool.pinned) {
-        const isAdder = hasAdded(peer, dag)
-        for (const { cid, bytes } of dag.blocks) {
-          if (!peer.disk.blocks.holds(cid)) continue
-          const key = `${peer.name} ${cid}`
-          this.#stored.add(key)
-          if (before.has(key)) continue
+  /** Counts the bytes that have reached a member by replication, as opposed to being added by its user. */
+  #countArrivalsAt(peer: Peer, storedBefore: ReadonlySet<string>): void {
+    // Pins may share a block, which counts only once.
+    const arrivedSizes = new Map<string, number>()
+    for (const dag of this.#pool.pinned) {
+      const isAdder = hasAdded(peer, dag)
+      const heldBlocks = dag.blocks.filter(({ cid }) => peer.disk.blocks.holds(cid))
+      for (const { cid, bytes } of heldBlocks) {
+        const key = `${peer.name} ${cid}`
+        this.#stored.add(key)
+        if (storedBefore.has(key)) continue
 
-          const isReplicated = !isAdder || ledger.losersOf(cid).includes(peer)
-          if (isReplicated) arrived.set(key, bytes.byteLength)
-        }
+        const isReplicated = !isAdder || this.#stage.ledger.losersOf(cid).includes(peer)
+        if (isReplicated) arrivedSizes.set(key, bytes.byteLength)
       }
     }
 
-    for (const sizeBytes of arrived.values()) this.#arrivedBytes += sizeBytes
+    for (const sizeBytes of arrivedSizes.values()) this.#arrivedBytes += sizeBytes
   }
 
   #checkPartitions(awake: Peer[]): void {
@@ -182,12 +187,11 @@ export class PinsWatch {
     for (const peer of members) {
       const sinceMs = this.#awaySinceMs.get(peer) ?? nowMs
       // Count the absence a little early, since the other members measure from their last contact with the peer.
-      const exceedsGrace = nowMs - sinceMs >= graceMs - 5_000
+      const exceedsGrace = sinceMs !== 'counted' && nowMs - sinceMs >= graceMs - 5_000
       if (exceedsGrace) this.#absences.push(peer)
 
-      // An infinite start time ensures that each absence is counted only once.
       if (majority.includes(peer)) this.#awaySinceMs.delete(peer)
-      else this.#awaySinceMs.set(peer, exceedsGrace ? Number.POSITIVE_INFINITY : sinceMs)
+      else this.#awaySinceMs.set(peer, exceedsGrace ? 'counted' : sinceMs)
     }
   }
 
@@ -198,10 +202,7 @@ export class PinsWatch {
     const name = side.map((peer) => peer.name).join(' ')
     const upMs = nowMs - Math.max(...side.map((peer) => this.#upSinceMs.get(programOf(peer))!))
 
-    const pins = side.flatMap((peer) => [...pinsKnownTo(peer).values()])
-    const recorded = new Set(
-      pins.flatMap(({ cid, holders }) => holders.map((holder) => `${holder} as a holder of ${cid}`)),
-    )
+    const recorded = holdersRecordedBy(side)
 
     // Start over if a member of this side has only just started or woken.
     const earlierMinority = upMs === 0 ? undefined : before.get(name)
@@ -213,6 +214,16 @@ export class PinsWatch {
     const detectionMs = upMs < noticeAfterStartMs ? noticeAfterStartMs : noticeMs
     this.#minorities.set(name, { knownAtMs: earlierMinority?.knownAtMs ?? nowMs + detectionMs, recorded })
   }
+}
+
+function holdersRecordedBy(side: readonly Peer[]): Set<string> {
+  const recorded = new Set<string>()
+  for (const peer of side) {
+    for (const { cid, holders } of pinsKnownTo(peer).values()) {
+      for (const holder of holders) recorded.add(`${holder} as a holder of ${cid}`)
+    }
+  }
+  return recorded
 }
 
 /** Groups peers into connected components. A link counts if it works in either direction. */

@@ -33,6 +33,12 @@ interface Claim {
   before: Map<string, Peer[]>
 }
 
+/** The parts of one state of the folder that a claim covers. */
+interface Covered {
+  blocks: CID[]
+  files: FileEntry[]
+}
+
 const checker = 'claimed copies exist'
 const afterDamageChecker = `${checker}, after damage that had to be noticed`
 const verdictChecker = `${checker}, when status says that all is safe`
@@ -125,8 +131,7 @@ export class Claims {
     })
     const status = await ask().finally(stop)
 
-    const impliedCopies = status.state === 'safe' ? Math.min(2, status.wanted) : 0
-    const copies = Math.max(status.copies, impliedCopies)
+    const copies = claimedCopiesOf(status)
     if (!firstState || copies === 0) return status
 
     const sentence = `${peer.name} claims ${copies} copies of the folder (${status.state}) at ${seconds(history.nowMs)}`
@@ -134,24 +139,27 @@ export class Claims {
     ledger.update()
     const candidates = await Promise.all(roots.map((root) => this.#claimedIn(root, claim, status.lost?.versions ?? 0)))
     const candidateBlocks = candidates.map(({ blocks }) => blocks)
-    if (!this.#judge(claim, candidateBlocks)) return status
-
-    this.states.set(firstState.toString(), firstState)
-    this.#recordGuarantees(firstState.toString(), [firstState], claim)
-    // Record guarantees only for files of the first state that have the claimed copies. If a file lacks them, the
-    // status described a later state without that file.
-    const files = candidates[0]!.files.filter(({ cid }) => this.#countableHolders(cid, claim).size >= copies)
-    for (const file of files) this.#recordGuarantees(ownerOf(file), dags.blocksOf(file.cid), claim)
+    if (this.#judge(claim, candidateBlocks)) this.#guaranteeState(firstState, candidates[0]!.files, claim)
     return status
   }
 
+  /** Records the guarantees that follow from a correct claim, for the state that the folder had when the call began. */
+  #guaranteeState(root: CID, files: readonly FileEntry[], claim: Claim): void {
+    this.states.set(root.toString(), root)
+    this.#recordGuarantees(root.toString(), [root], claim)
+
+    // If a file lacks the claimed copies, the status described a later state without that file.
+    const guaranteedFiles = files.filter(({ cid }) => !this.#lacksCopies(cid, claim))
+    for (const file of guaranteedFiles) this.#recordGuarantees(ownerOf(file), this.#deps.dags.blocksOf(file.cid), claim)
+  }
+
   /** The blocks and files of a state that a claim covers: all but the earlier versions that it reports as lost. */
-  async #claimedIn(root: CID, claim: Claim, lostVersions: number): Promise<{ blocks: CID[]; files: FileEntry[] }> {
+  async #claimedIn(root: CID, claim: Claim, lostVersions: number): Promise<Covered> {
     const { dags } = this.#deps
     const blocks = dags.blocksOf(root)
     const files = await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])
 
-    const shortFiles = files.filter(({ cid }) => this.#countableHolders(cid, claim).size < claim.copies)
+    const shortFiles = files.filter(({ cid }) => this.#lacksCopies(cid, claim))
     if (shortFiles.length > lostVersions || shortFiles.some(({ isCurrent }) => isCurrent)) return { blocks, files }
 
     // If the status reports any lost version, guarantee only current files. The lost version cannot be identified for
@@ -175,21 +183,29 @@ export class Claims {
     return new Set([...ledger.holdersOf(cid), ...(before.get(keyOfBlock(cid)) ?? []), ...ledger.excusedFor(cid)])
   }
 
-  /** True if all blocks of one of the candidates have the claimed copies. */
+  #lacksCopies(cid: CID, claim: Claim): boolean {
+    return this.#countableHolders(cid, claim).size < claim.copies
+  }
+
+  /**
+   * Checks a claim, and returns true if it is correct. Each candidate has the blocks of one state that the claim may be
+   * about. It suffices that all blocks of one candidate have the claimed copies.
+   */
   #judge(claim: Claim, candidates: CID[][]): boolean {
-    const { ledger, dags, judged } = this.#deps
-    // For each candidate, its first block with too few copies; undefined if it has none.
-    const firstShortBlocks = candidates.map((cids) =>
-      cids.find((cid) => this.#countableHolders(cid, claim).size < claim.copies),
-    )
-    const wasDamaged = candidates[0]!.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)
+    const { ledger, judged } = this.#deps
+    const firstCandidate = candidates[0]!
+    const wasDamaged = firstCandidate.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)
     if (wasDamaged) judged.add(afterDamageChecker)
 
-    return judged.check(checker, firstShortBlocks.includes(undefined), () => {
-      const where =
-        Array.from(this.#countableHolders(firstShortBlocks[0]!, claim), ({ name }) => name).join(' ') || 'no machine'
-      return `${claim.sentence}, but ${dags.nameOf(firstShortBlocks[0]!)} is on ${where}`
-    })
+    const isCorrect = candidates.some((cids) => cids.every((cid) => !this.#lacksCopies(cid, claim)))
+    return judged.check(checker, isCorrect, () => this.#describeShortage(claim, firstCandidate))
+  }
+
+  #describeShortage(claim: Claim, cids: readonly CID[]): string {
+    const shortBlock = cids.find((cid) => this.#lacksCopies(cid, claim))!
+    const holderNames = Array.from(this.#countableHolders(shortBlock, claim), ({ name }) => name)
+    const where = holderNames.join(' ') || 'no machine'
+    return `${claim.sentence}, but ${this.#deps.dags.nameOf(shortBlock)} is on ${where}`
   }
 
   #recordGuarantees(owner: string, cids: readonly CID[], { copies, wanted, sentence: claim }: Claim): void {
@@ -208,4 +224,10 @@ export class Claims {
       if (losses > earlierLosses) guarantees.set(key, { losses, claim })
     }
   }
+}
+
+/** The state `safe` implies two copies, unless fewer are wanted. */
+function claimedCopiesOf({ state, copies, wanted }: ReportedReplication): number {
+  const impliedCopies = state === 'safe' ? Math.min(2, wanted) : 0
+  return Math.max(copies, impliedCopies)
 }

@@ -156,38 +156,39 @@ class RecordsModel extends Model<Program, Operation> {
 
   /** Faults that change owners or layouts, besides joins and leaves. A restart undoes a changed setting. */
   #reconfigurations(): Fault[] {
-    const { random, cluster } = this
-    const move = ({ name, run }: SimulatedPeer<Program>, zone: string, capacity: number): void => {
-      this.#history.event(`${name} now offers ${capacity} bytes in ${zone}`)
-      run?.program?.move?.({ zone, capacity }).catch(mayFailUnderFaults)
-    }
-
-    const changeCopies = (): void => {
-      const copies = pick(random, [3, 4, 5])
-      this.#history.event(`the members set copies to ${copies}, one after another`)
-      for (const peer of cluster.peers) {
-        cluster.time.schedule(random.unit() * 5_000, () => {
-          if (!this.#isHealed) peer.run?.program?.setCopies?.(copies)
-        })
-      }
-    }
-
-    const changePolicy = ({ name, run }: SimulatedPeer<Program>): void => {
-      const isStrict = random.unit() < 0.7
-      this.#history.event(`${name} makes the counters ${isStrict ? 'strict' : 'available'}`)
-      run?.program?.setPolicy?.('count/', isStrict).catch(mayFailUnderFaults)
-    }
-
-    const forgetLiving = (peer: SimulatedPeer<Program>): void => this.faults.forgetLiving(peer)
+    const { random } = this
+    const forgetLiving: Fault = (peer) => this.faults.forgetLiving(peer)
 
     const faults: Fault[] = [
-      (peer) => move(peer, peer.machine.zone, pick(random, [10e9, 50e9, 400e9])),
-      (peer) => move(peer, `zone-${Math.floor(random.unit() * 4)}`, peer.capacity),
-      changeCopies,
-      changePolicy,
+      (peer) => this.#move(peer, peer.machine.zone, pick(random, [10e9, 50e9, 400e9])),
+      (peer) => this.#move(peer, `zone-${Math.floor(random.unit() * 4)}`, peer.capacity),
+      () => this.#changeCopies(),
+      (peer) => this.#changePolicy(peer),
     ]
     if (this.#shape.trouble === 'all') faults.push(forgetLiving, forgetLiving)
     return faults
+  }
+
+  #move({ name, run }: SimulatedPeer<Program>, zone: string, capacity: number): void {
+    this.#history.event(`${name} now offers ${capacity} bytes in ${zone}`)
+    run?.program?.move?.({ zone, capacity }).catch(mayFailUnderFaults)
+  }
+
+  #changeCopies(): void {
+    const { random, cluster } = this
+    const copies = pick(random, [3, 4, 5])
+    this.#history.event(`the members set copies to ${copies}, one after another`)
+    for (const peer of cluster.peers) {
+      cluster.time.schedule(random.unit() * 5_000, () => {
+        if (!this.#isHealed) peer.run?.program?.setCopies?.(copies)
+      })
+    }
+  }
+
+  #changePolicy({ name, run }: SimulatedPeer<Program>): void {
+    const isStrict = this.random.unit() < 0.7
+    this.#history.event(`${name} makes the counters ${isStrict ? 'strict' : 'available'}`)
+    run?.program?.setPolicy?.('count/', isStrict).catch(mayFailUnderFaults)
   }
 
   #rotate({ name, run }: SimulatedPeer<Program>): void {

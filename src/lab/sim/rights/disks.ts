@@ -70,6 +70,7 @@ export class PrivateBlocks {
 
   /** Reads the blocks that are new since the last call. */
   update(): void {
+    // Collecting the keys is costly, so do it only if there is a new sealed block.
     let keys: FolderKey[] | undefined
     for (const peer of this.#peers) {
       const progress = this.#progressOf(peer)
@@ -85,15 +86,22 @@ export class PrivateBlocks {
         if (!isSealed(storedCid)) continue
 
         keys ??= this.keys()
-        const key = keys.find(({ id }) => id === keyIdIn(bytes))
-        const opened = key?.open(bytes)
-        if (!key || !opened) continue
-        const block = this.#note(plainCid(opened.digest), opened.plain, { peer, name: storedCid })
-        block.keyIds.add(key.id)
+        this.#noteDecrypted(bytes, keys, { peer, name: storedCid })
       }
     }
   }
 
+  /** Records the plaintext of a sealed block, if one of the keys opens it. */
+  #noteDecrypted(sealedBytes: Uint8Array, keys: readonly FolderKey[], place: { peer: Peer; name: CID }): void {
+    const key = keys.find(({ id }) => id === keyIdIn(sealedBytes))
+    const opened = key?.open(sealedBytes)
+    if (!key || !opened) return
+
+    const block = this.#note(plainCid(opened.digest), opened.plain, place)
+    block.keyIds.add(key.id)
+  }
+
+  /** Records that a machine stores the plaintext block `cid`, under the CID `name`. */
   #note(cid: CID, bytes: Uint8Array, { peer, name: storedCid }: { peer: Peer; name: CID }): PlainBlock {
     const block = this.get(cid) ?? { cid, bytes, names: new Map(), keyIds: new Set() }
     this.blocks.set(keyOfBlock(cid), block)

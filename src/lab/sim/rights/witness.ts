@@ -2,6 +2,7 @@
 // because a machine must honor a revocation only after receiving the revocation. The ledger is the signed history of
 // roles and access rights. `Needles` are byte patterns to search for.
 import { type Block, isSealed } from '../../../core/block.ts'
+import type { KeyRing } from '../../../network/rights/keys.ts'
 import type { Ledger } from '../../../network/rights/ledger.ts'
 import { levelIn } from '../../../network/rights/state.ts'
 import type { Statement } from '../../../network/rights/statement.ts'
@@ -134,24 +135,33 @@ export class Witness {
     )
     const keyRings = new Map(this.#readersEver().map((peer) => [peer, this.disks.ringOf(peer)]))
 
-    for (const { name, block, author, barred, isRejected } of this.writes) {
-      const stored = this.disks.get(block.cid)
-      const hasAsFile = (peer: Peer): boolean => trees.get(peer)!.has(block.cid.toString())
-
+    for (const write of this.writes) {
+      const hasAsFile = (peer: Peer): boolean => trees.get(peer)!.has(write.block.cid.toString())
       for (const [peer, keyRing] of keyRings) {
-        if (!barred.has(peer)) continue
-        const what = `${name}, which ${author.name} wrote after its revocation`
-        const isHere = hasAsFile(peer) || stored?.names.get(peer)?.some((cid) => !isSealed(cid))
-        this.#check('revoked', !isHere, `${peer.name} has ${what}`)
-        for (const keyId of stored?.keyIds ?? []) {
-          this.#check('keys', !keyRing.byId(keyId), `${peer.name} has the key of ${what}`)
-        }
+        if (write.barred.has(peer)) this.#checkBarred(write, peer, { keyRing, hasAsFile: hasAsFile(peer) })
       }
-
-      if (!isRejected) continue
-      const other = this.#cluster.peers.find((peer) => peer !== author && (hasAsFile(peer) || stored?.names.has(peer)))
-      this.#check('rejected', !other, `${other?.name} has ${name}, which ${author.name} wrote without write access`)
+      if (write.isRejected) this.#checkRejected(write, hasAsFile)
     }
+  }
+
+  /** A machine that is barred from a write must have neither its plaintext nor a key that it is encrypted with. */
+  #checkBarred(write: Write, peer: Peer, { keyRing, hasAsFile }: { keyRing: KeyRing; hasAsFile: boolean }): void {
+    const stored = this.disks.get(write.block.cid)
+    const what = `${write.name}, which ${write.author.name} wrote after its revocation`
+
+    const hasPlainBlock = stored?.names.get(peer)?.some((cid) => !isSealed(cid))
+    this.#check('revoked', !hasAsFile && !hasPlainBlock, `${peer.name} has ${what}`)
+    for (const keyId of stored?.keyIds ?? []) {
+      this.#check('keys', !keyRing.byId(keyId), `${peer.name} has the key of ${what}`)
+    }
+  }
+
+  /** A write without write access must not reach another machine, in any form. */
+  #checkRejected({ name, block, author }: Write, hasAsFile: (peer: Peer) => boolean): void {
+    const stored = this.disks.get(block.cid)
+    const others = this.#cluster.peers.filter((peer) => peer !== author)
+    const receiver = others.find((peer) => hasAsFile(peer) || stored?.names.has(peer))
+    this.#check('rejected', !receiver, `${receiver?.name} has ${name}, which ${author.name} wrote without write access`)
   }
 
   /** Searches for leaks in all messages sent so far, and in the current contents of the stores. */
@@ -162,6 +172,10 @@ export class Witness {
       if (this.#storage.has(to)) this.#search('storage', this.plain, `a message to ${to.name}`, bytes)
     }
 
+    this.#searchStores(privateNeedles)
+  }
+
+  #searchStores(privateNeedles: Needles<string>): void {
     const readers = this.#readersEver()
     for (const peer of this.#cluster.peers) {
       const isOutsider = !readers.includes(peer)

@@ -19,6 +19,15 @@ const commonPaths = ['a', 'b', 'd/a']
 /** Puts the marker in front of every name in a path. */
 const pathOf = (shortPath: string): string => shortPath.replace(/[^/]+/g, (name) => `${marks.private}-${name}`)
 
+/** The file that an edit changes. */
+interface Target {
+  /** The path without markers, for the history. */
+  shortPath: string
+  path: string
+  /** True if the user edits the folder's directory, and false if the user calls the peer's operations. */
+  isOnDisk: boolean
+}
+
 export class RightsWorkload implements Workload {
   readonly stage: Stage
   readonly machines: FolderMachines
@@ -96,7 +105,7 @@ export class RightsWorkload implements Workload {
 
   /** Makes one random change to the private folder, if the machine has it open. */
   edit(peer: Peer): void {
-    const { random, users } = this.stage
+    const { random } = this.stage
     const { machines, witness } = this
     const { role, disk } = machines.get(peer.name)
     if (!peer.run?.program?.folderOf(privateFolder) || peer.run.clock.asleep) return
@@ -114,22 +123,32 @@ export class RightsWorkload implements Workload {
       if (write.author === peer && `${write.block.cid}` === replacedCid) write.isReplaced = true
     }
 
-    if (roll > 0.9) {
-      void users.call(peer, `deletes ${shortPath} in the private folder`, async ({ folders }, options) =>
-        isOnDisk ? disk.remove(path) : folders.delete(privateFolder.name, path, options),
-      )
-      return
-    }
+    const target = { shortPath, path, isOnDisk }
+    if (roll > 0.9) this.#delete(peer, target)
+    else this.#write(peer, name, target)
+  }
+
+  #delete(peer: Peer, { shortPath, path, isOnDisk }: Target): void {
+    const { disk } = this.machines.get(peer.name)
+    void this.stage.users.call(peer, `deletes ${shortPath} in the private folder`, async ({ folders }, options) =>
+      isOnDisk ? disk.remove(path) : folders.delete(privateFolder.name, path, options),
+    )
+  }
+
+  #write(peer: Peer, name: string, { shortPath, path, isOnDisk }: Target): void {
+    const { random, users } = this.stage
+    const { disk } = this.machines.get(peer.name)
 
     const length = random.unit() < 0.15 ? 20_000 : 300
     const text = `${marks.private} ${name} `.padEnd(length, '.')
-    const write = witness.add(peer, { name, path, text, block: Block.of(codecs.raw, Buffer.from(text)), isOnDisk })
+    const block = Block.of(codecs.raw, Buffer.from(text))
+    const write = this.witness.add(peer, { name, path, text, block, isOnDisk })
 
     const verb = isOnDisk ? 'writes' : 'puts'
-    const what = `${verb} ${name} to ${shortPath} (access: ${peer.run.program.levelOf()})`
-    void this.stage.users.run(peer, what, async (program) => {
+    const what = `${verb} ${name} to ${shortPath} (access: ${programOf(peer).levelOf()})`
+    void users.run(peer, what, async (program) => {
       if (isOnDisk) disk.write(path, text, { isPrivate: false })
-      else await program.put(privateFolder, path, write.block.bytes)
+      else await program.put(privateFolder, path, block.bytes)
       write.isAcknowledged = true
     })
   }
@@ -199,7 +218,7 @@ export class RightsWorkload implements Workload {
 
   /** Two admins or two writers revoke each other's rights during a partition. */
   #dispute(users: readonly Peer[]): void {
-    const { random, history, cluster } = this.stage
+    const { random } = this.stage
     const isAboutRoles = random.unit() < 0.5
     const candidates = users.filter(isAboutRoles ? isAdmin : isWriter)
     if (candidates.length < 2) return
@@ -207,6 +226,20 @@ export class RightsWorkload implements Workload {
     const first = pick(random, candidates)
     const rivals = candidates.filter((peer) => peer !== first)
     const second = pick(random, rivals)
+    this.#separate(first, second)
+
+    const revoke = (peer: Peer, other: Peer): void => {
+      if (!isAboutRoles) void this.#setAccess(peer, other, pick(random, ['none', 'none', 'read'] as const))
+      else if (random.unit() < 0.2) this.#forget(peer, other, { isRepeatable: true })
+      else void this.#assign(peer, other, this.#pickRole(['member', 'member']))
+    }
+    revoke(first, second)
+    revoke(second, first)
+  }
+
+  /** Puts two machines on opposite sides of a temporary partition, and every other machine on a random side. */
+  #separate(first: Peer, second: Peer): void {
+    const { random, history, cluster } = this.stage
     const bystanders = cluster.peers.filter((peer) => peer !== first && peer !== second)
     const side = [first, ...bystanders.filter(() => random.unit() < 0.5)]
 
@@ -216,14 +249,6 @@ export class RightsWorkload implements Workload {
       history.event('the network partition ends')
       cluster.fabric.heal()
     })
-
-    const revoke = (peer: Peer, other: Peer): void => {
-      if (!isAboutRoles) void this.#setAccess(peer, other, pick(random, ['none', 'none', 'read'] as const))
-      else if (random.unit() < 0.2) this.#forget(peer, other, { isRepeatable: true })
-      else void this.#assign(peer, other, this.#pickRole(['member', 'member']))
-    }
-    revoke(first, second)
-    revoke(second, first)
   }
 
   /**
