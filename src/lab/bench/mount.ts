@@ -21,13 +21,7 @@ export async function benchMount(options: BenchOptions & { rows?: string[] | und
   const rowsByName = mountRows(options.files)
   const { rows = Object.keys(rowsByName), directory, sizeBytes, say } = options
 
-  const unknown = rows.find((row) => !Object.hasOwn(rowsByName, row))
-  if (unknown !== undefined)
-    throw new NodeError(
-      'REQUEST_INVALID',
-      `unknown scenario '${unknown}' in --rows; choose from ${Object.keys(rowsByName).join(', ')}`,
-    )
-  if (!platform.hasLinuxCalls) throw new NodeError('REQUEST_INVALID', "'bench mount' needs Linux")
+  checkRequest(rows, Object.keys(rowsByName))
 
   const rclone = await findProgram(process.env.RCLONE, 'rclone')
   if (!rclone) say('rclone is not installed; to compare with it, put rclone on the PATH, or set RCLONE')
@@ -50,6 +44,15 @@ export async function benchMount(options: BenchOptions & { rows?: string[] | und
   return { bench: 'mount', figures }
 }
 
+function checkRequest(rows: readonly string[], knownRows: readonly string[]): void {
+  const unknown = rows.find((row) => !knownRows.includes(row))
+  if (unknown !== undefined) {
+    const message = `unknown scenario '${unknown}' in --rows; choose from ${knownRows.join(', ')}`
+    throw new NodeError('REQUEST_INVALID', message)
+  }
+  if (!platform.hasLinuxCalls) throw new NodeError('REQUEST_INVALID', "'bench mount' needs Linux")
+}
+
 function measureThroughMount(mounter: Mounter, { measure }: Row): Measure {
   return async (trial) => {
     const mount = await mounter(trial.pair)
@@ -68,11 +71,26 @@ async function compare(setting: Setting, row: Row, contenders: Record<string, Me
     }
   }
 
-  // Every run returns the same measurements in the same order, so the first run supplies the names and units.
-  return columns[0]!.runs[0]!.map(({ what, unit }, at) => {
-    const [own, ...others] = columns.map(({ what, runs }) => ({ what, values: runs.map((run) => run[at]!.value) }))
-    return { what, unit, values: own!.values, others }
-  })
+  return figuresOf(columns)
+}
+
+/** A contender's name, and the measurements of each of its runs. */
+interface Column {
+  what: string
+  runs: Measured[][]
+}
+
+/** Every run has the same measurements in the same order, so the first run supplies the names and units. */
+function figuresOf(columns: readonly Column[]): Figure[] {
+  const [ownColumn, ...otherColumns] = columns as [Column, ...Column[]]
+  const valuesOf = ({ runs }: Column, at: number): number[] => runs.map((run) => run[at]!.value)
+
+  return ownColumn.runs[0]!.map(({ what, unit }, at) => ({
+    what,
+    unit,
+    values: valuesOf(ownColumn, at),
+    others: otherColumns.map((other) => ({ what: other.what, values: valuesOf(other, at) })),
+  }))
 }
 
 async function onNewPeers(setting: Setting, { content }: Row, measure: Measure): Promise<Measured[]> {

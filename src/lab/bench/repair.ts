@@ -101,10 +101,7 @@ async function measureRepair(cluster: RepairCluster, options: RepairOptions, fig
   const after = await cluster.look()
   await cluster.confirm(pins)
 
-  const changes = Array.from(after, ([name, { pins }]) => `${name} ${before.get(name)!.pins} to ${pins}`)
-  say(`pins held by each member, before and after the repair: ${changes.join(', ')}`)
-  for (const [name, { bytesReceived }] of after)
-    say(`${name} received ${formatSize(bytesReceived - before.get(name)!.bytesReceived)}`)
+  describeRepair(before, after, say)
 
   const copiedBytes = totalReceivedBytes(after) - totalReceivedBytes(before)
   const seconds = (endedMs - startedMs) / 1_000
@@ -116,6 +113,18 @@ async function measureRepair(cluster: RepairCluster, options: RepairOptions, fig
   figures.copied.ceiling.values.push(killedCounters.heldBytes / 1e6)
 }
 
+type CountersByMember = ReadonlyMap<Name, ReplicaCounters>
+
+function describeRepair(before: CountersByMember, after: CountersByMember, say: RepairOptions['say']): void {
+  const changes = Array.from(after, ([name, { pins }]) => `${name} ${before.get(name)!.pins} to ${pins}`)
+  say(`pins held by each member, before and after the repair: ${changes.join(', ')}`)
+
+  for (const [name, { bytesReceived }] of after) {
+    const newBytes = bytesReceived - before.get(name)!.bytesReceived
+    say(`${name} received ${formatSize(newBytes)}`)
+  }
+}
+
 async function measureReading(cluster: RepairCluster, options: RepairOptions, figures: Figures): Promise<void> {
   const { sizeBytes, budget, say } = options
   say(`limiting each member's repair rate to ${formatSize(budget)}/s`)
@@ -124,7 +133,7 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
   const { cids = [] } = await cluster.ask('a', { do: 'serve', files: 2 * readers.length * readCount, sizeBytes })
 
   const readAll = async () => {
-    const seconds = { b: [] as number[], d: [] as number[] }
+    const seconds: ReadTimes = { b: [], d: [] }
     for (let read = 0; read < readCount; read++) {
       for (const name of readers) {
         const cid = cids.pop()!
@@ -150,15 +159,24 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
   if (isReplicated(await cluster.look(), options.pins))
     throw new Error('the repair finished before the reads did; pin more data, or use a smaller --budget')
 
+  addSlowdowns(figures, withoutRepair, duringRepair)
+}
+
+/** The seconds that each read took, by reader. */
+type ReadTimes = Record<'b' | 'd', number[]>
+
+function addSlowdowns(figures: Figures, withoutRepair: ReadTimes, duringRepair: ReadTimes): void {
   // `b` only serves copies during this repair, while `d` takes over the pins.
   const comparisons = [
-    { name: 'b', figure: figures.serving, loss: figures.servingLoss },
-    { name: 'd', figure: figures.repairing, loss: figures.repairingLoss },
+    { name: 'b', times: figures.serving, loss: figures.servingLoss },
+    { name: 'd', times: figures.repairing, loss: figures.repairingLoss },
   ] as const
-  for (const { name, figure, loss } of comparisons) {
-    figure.values.push(...duringRepair[name])
-    figure.ceiling.values.push(...withoutRepair[name])
-    loss.values.push(100 * (1 - median(withoutRepair[name]) / median(duringRepair[name])))
+
+  for (const { name, times, loss } of comparisons) {
+    times.values.push(...duringRepair[name])
+    times.ceiling.values.push(...withoutRepair[name])
+    const relativeSpeed = median(withoutRepair[name]) / median(duringRepair[name])
+    loss.values.push(100 * (1 - relativeSpeed))
   }
 }
 

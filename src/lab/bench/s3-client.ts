@@ -30,20 +30,25 @@ export function signedHeaders(
 
   const sortedHeaders = Object.entries(headers).sort(([a], [b]) => (a < b ? -1 : 1))
   const signedNames = sortedHeaders.map(([name]) => name).join(';')
-  const [path, query = ''] = target.split('?')
-  const lines = [method, path, query, ...sortedHeaders.map((pair) => pair.join(':')), '', signedNames]
-  const canonicalRequestHash = hash(
-    'sha256',
-    Buffer.from([...lines, headers['x-amz-content-sha256']].join('\n'), 'latin1'),
-  )
+  const headerLines = sortedHeaders.map(([name, value]) => `${name}:${value}`)
 
-  let key = Buffer.from(`AWS4${secret}`)
-  for (const part of scope.split('/')) key = createHmac('sha256', key).update(part).digest()
-  const stringToSign = `AWS4-HMAC-SHA256\n${date}\n${scope}\n${canonicalRequestHash}`
-  const signature = createHmac('sha256', key).update(stringToSign).digest('hex')
+  const [path, query = ''] = target.split('?')
+  const payloadHash = headers['x-amz-content-sha256']
+  const canonicalRequest = [method, path, query, ...headerLines, '', signedNames, payloadHash].join('\n')
+  const signature = signatureOf(canonicalRequest, { secret, date, scope })
 
   const authorization = `AWS4-HMAC-SHA256 Credential=${id}/${scope},SignedHeaders=${signedNames},Signature=${signature}`
   return { ...headers, authorization }
+}
+
+function signatureOf(canonicalRequest: string, { secret, date, scope }: Record<'secret' | 'date' | 'scope', string>) {
+  // The signing key derives from the secret through each part of the scope in turn: day, region, service and suffix.
+  let key = Buffer.from(`AWS4${secret}`)
+  for (const part of scope.split('/')) key = createHmac('sha256', key).update(part).digest()
+
+  const requestHash = hash('sha256', Buffer.from(canonicalRequest, 'latin1'))
+  const stringToSign = `AWS4-HMAC-SHA256\n${date}\n${scope}\n${requestHash}`
+  return createHmac('sha256', key).update(stringToSign).digest('hex')
 }
 
 export class BenchClient implements Disposable {

@@ -36,7 +36,9 @@ export class SlowLink implements Disposable {
       sockets.add(from)
       from.on('error', () => to.destroy())
       from.on('close', () => sockets.delete(from))
-      forward(from, to, options)
+      const direction = new Direction(from, to, options)
+      from.on('data', (piece: Buffer) => direction.enqueue(piece))
+      from.on('end', () => direction.enqueue(undefined))
     }
 
     const server = createServer({ noDelay: true }, (near) => {
@@ -54,36 +56,51 @@ export class SlowLink implements Disposable {
   }
 }
 
-function forward(from: Socket, to: Socket, link: SlowLinkOptions): void {
-  // An entry without a `piece` marks the end of the stream. Only the head of the queue has a timer, because separate
-  // timers could fire out of order.
-  const queue: { dueMs: number; piece: Buffer | undefined }[] = []
-  let linkFreeAtMs = systemClock.monotonicMs() + (link.handshakeMs ?? 0)
-  let bufferedBytes = 0
+/** One direction of a connection. It queues what `from` receives, and writes each piece to `to` when it is due. */
+class Direction {
+  readonly #from: Socket
+  readonly #to: Socket
+  readonly #link: SlowLinkOptions
+  /** Only the head of the queue has a timer, because separate timers could fire out of order. */
+  readonly #queue: { dueMs: number; piece: Buffer | undefined }[] = []
+  /** The time at which the link will have sent all queued bytes. */
+  #linkFreeAtMs: number
+  #bufferedBytes = 0
 
-  const deliver = () => {
+  constructor(from: Socket, to: Socket, link: SlowLinkOptions) {
+    this.#from = from
+    this.#to = to
+    this.#link = link
+    this.#linkFreeAtMs = systemClock.monotonicMs() + (link.handshakeMs ?? 0)
+  }
+
+  /** Queues a piece of data. Undefined marks the end of the stream. */
+  enqueue(piece: Buffer | undefined): void {
+    const sizeBytes = piece?.byteLength ?? 0
+    const sendingMs = (sizeBytes / this.#link.bytesPerSecond) * 1_000
+    this.#linkFreeAtMs = Math.max(this.#linkFreeAtMs, systemClock.monotonicMs()) + sendingMs
+
+    this.#bufferedBytes += sizeBytes
+    if (this.#bufferedBytes > bufferedBytesMax) this.#from.pause()
+
+    this.#queue.push({ dueMs: this.#linkFreeAtMs + this.#link.roundTripMs / 2, piece })
+    if (this.#queue.length === 1) this.#scheduleHead(systemClock.monotonicMs())
+  }
+
+  #scheduleHead(nowMs: number): void {
+    systemClock.timer(this.#queue[0]!.dueMs - nowMs, () => this.#deliverDuePieces())
+  }
+
+  #deliverDuePieces(): void {
     const nowMs = systemClock.monotonicMs()
-    while (queue.length > 0 && queue[0]!.dueMs <= nowMs) {
-      const { piece } = queue.shift()!
-      bufferedBytes -= piece?.byteLength ?? 0
-      if (!piece) to.end()
-      else if (!to.destroyed) to.write(piece)
+    while (this.#queue.length > 0 && this.#queue[0]!.dueMs <= nowMs) {
+      const { piece } = this.#queue.shift()!
+      this.#bufferedBytes -= piece?.byteLength ?? 0
+      if (!piece) this.#to.end()
+      else if (!this.#to.destroyed) this.#to.write(piece)
     }
 
-    if (bufferedBytes <= bufferedBytesMax / 2) from.resume()
-    if (queue.length > 0) systemClock.timer(queue[0]!.dueMs - nowMs, deliver)
+    if (this.#bufferedBytes <= bufferedBytesMax / 2) this.#from.resume()
+    if (this.#queue.length > 0) this.#scheduleHead(nowMs)
   }
-
-  const enqueue = (piece?: Buffer) => {
-    const bytes = piece?.byteLength ?? 0
-    linkFreeAtMs = Math.max(linkFreeAtMs, systemClock.monotonicMs()) + (bytes / link.bytesPerSecond) * 1_000
-    bufferedBytes += bytes
-    if (bufferedBytes > bufferedBytesMax) from.pause()
-
-    queue.push({ dueMs: linkFreeAtMs + link.roundTripMs / 2, piece })
-    if (queue.length === 1) systemClock.timer(queue[0]!.dueMs - systemClock.monotonicMs(), deliver)
-  }
-
-  from.on('data', enqueue)
-  from.on('end', () => enqueue())
 }

@@ -156,16 +156,35 @@ export function simulatedPhase(nodes: number, seed: number): SimulatedPhase {
 
 /** Formats a table of lookups, a table of resource use per peer, and the reasons for failed lookups. */
 export function swarmLines(phases: readonly Phase[], simulated: readonly SimulatedPhase[] = []): string[] {
+  return [...lookupsTable([...phases, ...simulated]), '', ...costsTable(phases), ...phases.flatMap(failureLinesOf)]
+}
+
+function lookupsTable(phases: readonly (Phase | SimulatedPhase)[]): string[] {
   const names = { find: 'find providers', closest: 'find servers', announce: 'announce' }
-  const lookups: string[][] = []
-  for (const { phase, asks } of [...phases, ...simulated]) {
+  const rows = [['phase', 'lookups', 'count', 'success', 'recall', 'hops', 'p99', 'asked', 'no answer', 'ms', 'p99 ms']]
+  for (const { phase, asks } of phases) {
     for (const kind of ['find', 'closest', 'announce'] as const) {
-      const asked = asks[kind]
-      if (asked) lookups.push([phase, names[kind], ...cellsOf(asked)])
+      const statistics = asks[kind]
+      if (statistics) rows.push([phase, names[kind], ...cellsOf(statistics)])
     }
   }
+  return table(rows)
+}
 
-  const costs = phases.map(({ phase, seconds, killed, started, cost }) => [
+function costsTable(phases: readonly Phase[]): string[] {
+  const header = [
+    'phase',
+    'seconds',
+    'peers',
+    'churn',
+    'MB/peer',
+    'connections',
+    'known',
+    'files',
+    'CPU/peer',
+    'lag ms',
+  ]
+  const rows = phases.map(({ phase, seconds, killed, started, cost }) => [
     phase,
     seconds.toFixed(0),
     `${cost.peers}`,
@@ -177,25 +196,16 @@ export function swarmLines(phases: readonly Phase[], simulated: readonly Simulat
     `${(cost.corePerPeer * 100).toFixed(2)} %`,
     cost.lateMs.toFixed(0),
   ])
+  return table([header, ...rows])
+}
 
-  const failureLines = phases.flatMap(({ phase, asks }) =>
-    Object.entries(asks).flatMap(([kind, { failures }]) =>
-      Object.entries(failures).map(([sentence, times]) => `${phase}: ${kind} failed ${times} times: ${sentence}`),
-    ),
-  )
-
-  return [
-    ...table([
-      ['phase', 'lookups', 'count', 'success', 'recall', 'hops', 'p99', 'asked', 'no answer', 'ms', 'p99 ms'],
-      ...lookups,
-    ]),
-    '',
-    ...table([
-      ['phase', 'seconds', 'peers', 'churn', 'MB/peer', 'connections', 'known', 'files', 'CPU/peer', 'lag ms'],
-      ...costs,
-    ]),
-    ...failureLines,
-  ]
+function failureLinesOf({ phase, asks }: Phase): string[] {
+  const lines: string[] = []
+  for (const [kind, { failures }] of Object.entries(asks)) {
+    for (const [reason, count] of Object.entries(failures))
+      lines.push(`${phase}: ${kind} failed ${count} times: ${reason}`)
+  }
+  return lines
 }
 
 function cellsOf(asked: LookupCounts & Partial<LookupStatistics>): string[] {

@@ -111,32 +111,39 @@ async function measureEdits(name: string, cluster: Cluster, options: RowOptions)
   })
   const statusUsages = await usageDuring(machines, () => machines[0]!.folder())
 
-  // `values` gives one number per machine. The result is the median over the edits, of the sum and for each machine.
-  const measurementOf = (what: string, unit: Measurement['unit'], values: (edit: Edit) => number[]): Measurement => ({
-    what: `${name}: ${what}`,
-    unit,
-    value: median(edits.map((measured) => sum(values(measured)))),
-    machines: machines.map((_, at) => median(edits.map((measured) => values(measured)[at]!))),
-  })
-  const kilobytes = (key: keyof Usage) => (measured: Edit) => measured.usages.map((usage) => usage[key] / 1e3)
-  // Every machine stores the edited block. Subtract its size from the growth of the store, so that only metadata
-  // counts.
-  const contentBytes = Math.min(Math.max(options.fileBytes, editBytes), 1 << 20)
-
   return [
-    measurementOf('read from files', 'kB', kilobytes('readBytes')),
-    measurementOf('sent', 'kB', kilobytes('sentBytes')),
-    measurementOf('written to files', 'kB', kilobytes('writtenBytes')),
-    measurementOf('new metadata', 'kB', ({ storedBytes }) =>
-      storedBytes.map((bytes) => Math.max(0, bytes - contentBytes) / 1e3),
-    ),
-    measurementOf('CPU time', 'ms', ({ usages }) => usages.map(({ cpuMs }) => cpuMs)),
+    ...costsOf(name, edits, options),
     { what: `${name}: time until proven`, unit: 's', value: median(edits.map(({ seconds }) => seconds)) },
     { what: `${name}: status requests per edit`, unit: '', value: statusRequests / edits.length },
     { what: `${name}: CPU time of one status request`, unit: 'ms', value: sum(statusUsages.map(({ cpuMs }) => cpuMs)) },
     { what: `${name}: garbage collections`, unit: '', value: sum(allUsages.map(({ collections }) => collections)) },
     memoryMeasurement(name, machines),
   ]
+}
+
+/** The costs that are measured on each machine. */
+function costsOf(name: string, edits: readonly Edit[], { fileBytes }: RowOptions): Measurement[] {
+  const kilobytesOf = (key: keyof Usage) => edits.map(({ usages }) => usages.map((usage) => usage[key] / 1e3))
+  const cpuTimesMs = edits.map(({ usages }) => usages.map(({ cpuMs }) => cpuMs))
+
+  // Every machine stores the edited block. Subtract its size from the store's growth, so that only metadata counts.
+  const contentBytes = Math.min(Math.max(fileBytes, editBytes), 1 << 20)
+  const metadataKilobytesOf = (storedBytes: number): number => Math.max(0, storedBytes - contentBytes) / 1e3
+  const metadataKilobytes = edits.map(({ storedBytes }) => storedBytes.map(metadataKilobytesOf))
+
+  return [
+    { what: `${name}: read from files`, unit: 'kB', ...mediansOf(kilobytesOf('readBytes')) },
+    { what: `${name}: sent`, unit: 'kB', ...mediansOf(kilobytesOf('sentBytes')) },
+    { what: `${name}: written to files`, unit: 'kB', ...mediansOf(kilobytesOf('writtenBytes')) },
+    { what: `${name}: new metadata`, unit: 'kB', ...mediansOf(metadataKilobytes) },
+    { what: `${name}: CPU time`, unit: 'ms', ...mediansOf(cpuTimesMs) },
+  ]
+}
+
+/** Takes one row per edit, with one value per machine. Returns the median of the rows' sums, and of each column. */
+function mediansOf(rows: number[][]): { value: number; machines: number[] } {
+  const machines = Array.from({ length: copies }, (_, at) => median(rows.map((row) => row[at]!)))
+  return { value: median(rows.map(sum)), machines }
 }
 
 /** Waits for background work to end. Periodic rehashing and group compaction would inflate the bytes read. */

@@ -105,10 +105,12 @@ function plan({ files, sizeBytes, rows: requestedRows = Object.keys(rows), scale
   const fileBytes = Math.floor(sizeBytes / files)
   if (fileBytes < 16 || fileBytes > 1 << 30) throw refuse('--size divided by --files must be from 16 bytes to 1GiB')
 
-  const sizes = allScales
-    .filter((scale) => scales.includes(scale))
-    .map((scale) => ({ scale, files: Math.ceil((files * scale) / 100) }))
-    .map((size) => ({ ...size, bytes: size.files * fileBytes }))
+  const sizes: GrowthResult['sizes'] = []
+  for (const scale of allScales) {
+    if (!scales.includes(scale)) continue
+    const fileCount = Math.ceil((files * scale) / 100)
+    sizes.push({ scale, files: fileCount, bytes: fileCount * fileBytes })
+  }
   return { chosenRows: [...new Set(requestedRows)] as Row[], sizes, fileBytes }
 }
 
@@ -122,14 +124,21 @@ export function growthLines({ machine, sizes, figures }: GrowthResult): string[]
   for (const { what, unit, values, ratio, machines } of figures) {
     const label = unit ? `${what} (${unit})` : what
     table.push([label, ...values.map(formatValue), ratio?.toFixed(2) ?? '-'])
-    if (machines)
-      table.push(['  by machine', ...machines.map((machineValues) => machineValues.map(formatValue).join('/')), ''])
+    if (!machines) continue
+
+    const cells = machines.map((machineValues) => machineValues.map(formatValue).join('/'))
+    table.push(['  by machine', ...cells, ''])
   }
 
-  const widths = table[0]!.map((_, column) => Math.max(...table.map((cells) => cells[column]!.length)))
-  const pad = (cell: string, column: number) =>
-    column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!)
-  return [`bench growth: ${machine}`, ...table.map((cells) => cells.map(pad).join('  ').trimEnd())]
+  return [`bench growth: ${machine}`, ...aligned(table)]
+}
+
+/** Aligns the first column to the left, and the others to the right. */
+function aligned(table: string[][]): string[] {
+  const widthOf = (column: number): number => Math.max(...table.map((cells) => cells[column]!.length))
+  const pad = (cell: string, column: number): string =>
+    column === 0 ? cell.padEnd(widthOf(column)) : cell.padStart(widthOf(column))
+  return table.map((cells) => cells.map(pad).join('  ').trimEnd())
 }
 
 function formatValue(value: number): string {

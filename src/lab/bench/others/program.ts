@@ -108,7 +108,14 @@ export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
 /** The CPU time that these processes have used so far. Zero except on Linux. */
 export async function cpuSecondsOf(pids: readonly (number | undefined)[]): Promise<number> {
   const stats = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')))
-  // After the program's name in parentheses come the user and system times, in hundredths of a second.
-  const ticks = stats.flatMap((stat) => stat.slice(stat.lastIndexOf(')')).split(' ').slice(12, 14))
-  return ticks.reduce((sum, count) => sum + Number(count), 0) / 100
+  const totalTicks = stats.reduce((sum, stat) => sum + cpuTicksIn(stat), 0)
+  return totalTicks / 100
+}
+
+/** The user and system time in the text of `/proc/PID/stat`, in hundredths of a second. 0 for an empty text. */
+function cpuTicksIn(stat: string): number {
+  // Count the fields from the parenthesis that ends the program's name, since the name may contain spaces.
+  const fields = stat.slice(stat.lastIndexOf(')')).split(' ')
+  const [userTicks = 0, systemTicks = 0] = fields.slice(12, 14).map(Number)
+  return userTicks + systemTicks
 }
