@@ -3,10 +3,11 @@
 // other eviction, because only a collection knows whether a pin has come to need a cached block.
 //
 // Blocks that mounts read have a separate cache, `recent`, which survives automatic collections (recent-blocks.ts).
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { Block } from '../../core/block.ts'
-import type { BlockWriter, LeaseOptions } from '../../core/ports.ts'
+import type { Block, LentMemory } from '../../core/block.ts'
+import type { BlockReference, BlockWriter, LeaseOptions } from '../../core/ports.ts'
 import type { Catalog } from './catalog.ts'
 import { storeLimits } from './limits.ts'
 import { RecentBlocks, type RecentBlocksDeps } from './recent-blocks.ts'
@@ -34,55 +35,7 @@ export class Cache {
    */
   writer(inner: BlockWriter, { isLasting }: LeaseOptions): BlockWriter {
     const recent = isLasting ? this.recent : undefined
-    let isDiskFull = false
-    let uncommittedBytes = 0
-
-    /** Swallows STORE_FULL, and rethrows any other error. */
-    const noteFullDisk = (error: unknown): false => {
-      if (codeOf(error) !== 'STORE_FULL') throw error
-      isDiskFull = true
-      return false
-    }
-
-    const touch: BlockWriter['touch'] = (cid) => {
-      try {
-        recent?.touch(cid)
-        return inner.touch(cid)
-      } catch (error) {
-        return noteFullDisk(error)
-      }
-    }
-
-    const put = async (block: Block, options?: Abortable): Promise<void> => {
-      const isStored = touch(block.cid)
-      if (isStored || isDiskFull) return
-
-      const isAdmitted = recent ? await recent.admit(block.cid, block.bytes.byteLength) : this.#admit(block)
-      if (!isAdmitted) return
-
-      await inner.put(block, options).catch(noteFullDisk)
-      uncommittedBytes += block.bytes.byteLength
-
-      // Flush before uncommitted blocks take up much of the mounts' cache: eviction can delete only blocks that the
-      // catalog lists.
-      if (recent && uncommittedBytes >= recent.bytesMax * (1 - storeLimits.evictFromPart)) {
-        uncommittedBytes = 0
-        await inner.flush(options).catch(noteFullDisk)
-      }
-    }
-
-    const flush: BlockWriter['flush'] = async (options) => {
-      await Promise.all([recent?.save(), inner.flush(options).catch(noteFullDisk)])
-    }
-
-    return {
-      touch,
-      lend: (sizeBytes) => inner.lend?.(sizeBytes),
-      put,
-      putReference: (block, reference, options) => inner.putReference(block, reference, options),
-      flush,
-      [Symbol.asyncDispose]: () => inner[Symbol.asyncDispose](),
-    }
+    return new CachingWriter(inner, recent, (block) => this.#admit(block))
   }
 
   // Counts a block against the limit; false if it does not fit. The commit that stores the block persists the count.
@@ -92,6 +45,79 @@ export class Cache {
     if (fits) this.#counts.cachedBytes += costBytes
     else if (this.bytes > 0) this.isFull = true
     return fits
+  }
+}
+
+/** Stores a block only if its cache has room for it and the disk is not full. Otherwise `put` does nothing. */
+class CachingWriter implements BlockWriter {
+  readonly #inner: BlockWriter
+  /** The mounts' cache, if the blocks go there. Otherwise `#admitToCache` decides whether a block fits. */
+  readonly #recent: RecentBlocks | undefined
+  readonly #admitToCache: (block: Block) => boolean
+  #isDiskFull = false
+  #uncommittedBytes = 0
+
+  constructor(inner: BlockWriter, recent: RecentBlocks | undefined, admitToCache: (block: Block) => boolean) {
+    this.#inner = inner
+    this.#recent = recent
+    this.#admitToCache = admitToCache
+  }
+
+  async put(block: Block, options?: Abortable): Promise<void> {
+    const isStored = this.touch(block.cid)
+    if (isStored || this.#isDiskFull) return
+
+    const recent = this.#recent
+    const isAdmitted = recent ? await recent.admit(block.cid, block.bytes.byteLength) : this.#admitToCache(block)
+    if (!isAdmitted) return
+
+    await this.#inner.put(block, options).catch(this.#noteFullDisk)
+    this.#uncommittedBytes += block.bytes.byteLength
+
+    if (this.#needsFlush()) {
+      this.#uncommittedBytes = 0
+      await this.#inner.flush(options).catch(this.#noteFullDisk)
+    }
+  }
+
+  touch(cid: CID): boolean {
+    try {
+      this.#recent?.touch(cid)
+      return this.#inner.touch(cid)
+    } catch (error) {
+      this.#noteFullDisk(error)
+      return false
+    }
+  }
+
+  async flush(options?: Parameters<BlockWriter['flush']>[0]): Promise<void> {
+    await Promise.all([this.#recent?.save(), this.#inner.flush(options).catch(this.#noteFullDisk)])
+  }
+
+  lend(sizeBytes: number): LentMemory | undefined {
+    return this.#inner.lend?.(sizeBytes)
+  }
+
+  putReference(block: Block, reference: BlockReference, options?: Abortable): Promise<void> {
+    return this.#inner.putReference(block, reference, options)
+  }
+
+  [Symbol.asyncDispose](): PromiseLike<void> {
+    return this.#inner[Symbol.asyncDispose]()
+  }
+
+  /** Uncommitted blocks must not fill the mounts' cache, since eviction deletes only what the catalog lists. */
+  #needsFlush(): boolean {
+    if (!this.#recent) return false
+
+    const headroomBytes = this.#recent.bytesMax * (1 - storeLimits.evictFromPart)
+    return this.#uncommittedBytes >= headroomBytes
+  }
+
+  /** Swallows STORE_FULL, and rethrows any other error. */
+  readonly #noteFullDisk = (error: unknown): void => {
+    if (codeOf(error) !== 'STORE_FULL') throw error
+    this.#isDiskFull = true
   }
 }
 

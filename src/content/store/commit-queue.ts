@@ -67,27 +67,38 @@ export class CommitQueue {
     await Promise.resolve()
 
     while (this.#queued.some(isAwaited)) {
+      // The changes are taken from the queue only when the database runs the work, so that those queued while it
+      // prepares the transaction are included. If it fails before that, `included` stays undefined.
       let included: Queued[] | undefined
-      // Changes queued while the database prepares the transaction are included in it.
       const work = (): void => {
         included = this.#queued.splice(0)
         for (const queued of included) queued.work()
       }
 
       try {
-        const reads = this.#queued.some(({ reads }) => reads)
-        const batched = reads ? undefined : this.#database.batch?.(work)
-        await (batched || this.#database.transaction(work))
+        await this.#transact(work)
 
         CommitQueue.commits++
         for (const { onCommitted } of included!) onCommitted()
       } catch (error) {
-        // The deferred changes wait for the next commit, and the others fail.
-        included ??= this.#queued.splice(0)
-        this.#queued.unshift(...included.filter((change) => !isAwaited(change)))
-        for (const { onFailed } of included) onFailed?.(error)
+        this.#fail(included ?? this.#queued.splice(0), error)
       }
     }
     this.#isRunning = false
+  }
+
+  /** Runs the work as a batch if the database has batches and no queued change reads, and else as a transaction. */
+  #transact(work: () => void): Promise<unknown> {
+    const needsReads = this.#queued.some(({ reads }) => reads)
+    const batch = needsReads ? undefined : this.#database.batch?.(work)
+    return batch || this.#database.transaction(work)
+  }
+
+  /** After a failed commit, its deferred changes wait for the next one, and its other changes are rejected. */
+  #fail(changes: readonly Queued[], error: unknown): void {
+    const deferred = changes.filter((change) => !isAwaited(change))
+    this.#queued.unshift(...deferred)
+
+    for (const { onFailed } of changes) onFailed?.(error)
   }
 }

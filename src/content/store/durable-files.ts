@@ -40,33 +40,32 @@ export class DurableFiles {
    * behind if it throws.
    */
   async write(path: string, bytes: Uint8Array): Promise<void> {
-    // Wait for a turn. A write that ends hands its turn over, so the count does not change in that case.
-    if (this.#runningWriteCount >= storeLimits.fileWritesMax)
-      await new Promise<void>((resolve) => this.#waitingWrites.push(resolve))
-    else this.#runningWriteCount++
+    const turn = this.#takeTurn()
+    if (turn) await turn
 
     try {
       const isWritten = this.#triesDirectIo && (await this.#writeDirect(path, bytes))
-      if (isWritten) {
-        this.#hasWrittenDirectly = true
-        return
-      }
-
-      const flags = this.#writesThrough ? constants.O_SYNC : 0
-      await create(path, flags, async (file) => {
-        let offset = 0
-        while (offset < bytes.byteLength) {
-          const { bytesWritten } = await file.write(bytes, offset)
-          offset += bytesWritten
-        }
-        if (!this.#writesThrough) await file.datasync()
-      })
+      if (isWritten) this.#hasWrittenDirectly = true
+      else await this.#writeBuffered(path, bytes)
     } finally {
-      // Pass this write's turn on to a waiting one.
-      const next = this.#waitingWrites.shift()
-      if (next) next()
-      else this.#runningWriteCount--
+      this.#endTurn()
     }
+  }
+
+  /** Limits the writes that run at a time. Returns a promise only if the caller has to wait. */
+  #takeTurn(): Promise<void> | undefined {
+    if (this.#runningWriteCount >= storeLimits.fileWritesMax)
+      return new Promise((resolve) => this.#waitingWrites.push(resolve))
+
+    this.#runningWriteCount++
+    return undefined
+  }
+
+  /** Hands the turn to a waiting write if there is one, in which case the number of running writes stays the same. */
+  #endTurn(): void {
+    const startNext = this.#waitingWrites.shift()
+    if (startNext) startNext()
+    else this.#runningWriteCount--
   }
 
   async sync(paths: string[], calls: DiskCalls = unbounded): Promise<void> {
@@ -81,6 +80,19 @@ export class DurableFiles {
     await eachOf(paths, storeLimits.fileWritesMax, (path) => calls(() => syncFile(path)))
   }
 
+  #writeBuffered(path: string, bytes: Uint8Array): Promise<void> {
+    const flags = this.#writesThrough ? constants.O_SYNC : 0
+    return create(path, flags, async (file) => {
+      let offset = 0
+      while (offset < bytes.byteLength) {
+        const { bytesWritten } = await file.write(bytes, offset)
+        offset += bytesWritten
+      }
+
+      if (!this.#writesThrough) await file.datasync()
+    })
+  }
+
   /** Returns false if direct I/O is unavailable. */
   async #writeDirect(path: string, bytes: Uint8Array): Promise<boolean> {
     // Bytes in the pool are aligned already. Others are copied through a slot, one of the pool's buffers.
@@ -90,15 +102,8 @@ export class DurableFiles {
 
     try {
       await create(path, constants.O_DIRECT, async (file) => {
-        if (slot) {
-          for (let at = 0; at < bytes.byteLength; at += slot.byteLength) {
-            const part = bytes.subarray(at, at + slot.byteLength)
-            slot.set(part)
-            await writePadded(file, slot.subarray(0, part.byteLength), at)
-          }
-        } else {
-          await writePadded(file, bytes, 0)
-        }
+        if (slot) await writeViaSlot(file, bytes, slot)
+        else await writePadded(file, bytes, 0)
 
         if (bytes.byteLength % pageBytes !== 0) await file.truncate(bytes.byteLength)
       })
@@ -110,6 +115,15 @@ export class DurableFiles {
     } finally {
       if (slot) this.#memory.give(slot)
     }
+  }
+}
+
+/** Writes unaligned bytes by copying them into an aligned slot, one part at a time. */
+async function writeViaSlot(file: FileHandle, bytes: Uint8Array, slot: Uint8Array): Promise<void> {
+  for (let at = 0; at < bytes.byteLength; at += slot.byteLength) {
+    const part = bytes.subarray(at, at + slot.byteLength)
+    slot.set(part)
+    await writePadded(file, slot.subarray(0, part.byteLength), at)
   }
 }
 

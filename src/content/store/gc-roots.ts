@@ -9,7 +9,7 @@ import { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
 import type { Log } from '../../base/log.ts'
-import { CopyLog, releaseOf } from '../../core/copy-log.ts'
+import { type CopyEvent, CopyLog, releaseOf } from '../../core/copy-log.ts'
 import { limits } from '../../core/limits.ts'
 import { type Guard, isPermitted, NamedRoots, type Reason, type RootEdit, type RootsChange } from '../../core/roots.ts'
 import type { Catalog } from './catalog.ts'
@@ -40,6 +40,7 @@ interface ExistingRoot {
   root: CID
   /** True if the edit releases none of the root's content. */
   stays: boolean
+  /** False for a root that keeps only metadata. */
   hasData: boolean
 }
 
@@ -130,9 +131,9 @@ export class GcRoots extends NamedRoots {
 
     this.#noteLate(edits)
 
-    // Prepare the rows of the copy log, so that they are written in the same transaction as the roots.
-    const releases = releasedRoots.filter(({ hasData }) => hasData).flatMap(({ name }) => releaseOf(name, reason) ?? [])
-    const logRows = this.log.prepare(releases.map((release) => ({ ...release, subject: subject ?? release.subject })))
+    // The rows of the copy log are written in the same transaction as the roots.
+    const releases = logEventsOf(releasedRoots, reason, subject)
+    const logRows = this.log.prepare(releases)
 
     const work = (): void => {
       // Note the roots again: a collection that began while the writer was syncing files has cleared `#lateRoots`.
@@ -151,6 +152,10 @@ export class GcRoots extends NamedRoots {
       await this.#catalog.change(work)
     }
 
+    this.#countChange(releasedRoots)
+  }
+
+  #countChange(releasedRoots: readonly ExistingRoot[]): void {
     this.changes++
     for (const { name } of releasedRoots) {
       if (typeof name === 'string') this.replaced++
@@ -190,6 +195,7 @@ export class GcRoots extends NamedRoots {
     return pin !== undefined && (pin.hasBothVersions || pin.cid.version !== name.version)
   }
 
+  /** Remembers the named roots that these edits set, for a running collection to get from `takeLate`. */
   #noteLate(edits: readonly RootEdit[]): void {
     for (const { name, root, metadataOnly } of edits) {
       if (typeof name !== 'string') continue
@@ -249,6 +255,16 @@ function keepsContent({ name, root, metadataOnly }: RootEdit, before: Pin): bool
 
   const dropsData = metadataOnly && !before.metadataOnly
   return root.equals(before.cid) && !dropsData
+}
+
+/** The events for the copy log. A root that kept only metadata was no copy, so its release is not logged. */
+function logEventsOf(releasedRoots: readonly ExistingRoot[], reason: Reason, subject: string | undefined): CopyEvent[] {
+  const events: CopyEvent[] = []
+  for (const { name, hasData } of releasedRoots) {
+    const event = hasData ? releaseOf(name, reason) : undefined
+    if (event) events.push({ ...event, subject: subject ?? event.subject })
+  }
+  return events
 }
 
 function requirePermitted(releasedRoots: readonly ExistingRoot[], reason: Reason): void {

@@ -20,6 +20,13 @@ export const binaryKeys: Keys<Uint8Array> = {
   keyOf: (text) => new Uint8Array(Buffer.from(text, 'latin1')),
 }
 
+interface Range<Key> {
+  start?: Key
+  exclusiveStart?: boolean
+  end?: Key
+  limit?: number
+}
+
 export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
   readonly name: string
   readonly #keys: Keys<Key>
@@ -63,19 +70,8 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
     return this.#entries.size
   }
 
-  getRange({
-    start,
-    exclusiveStart = false,
-    end,
-    limit = Number.POSITIVE_INFINITY,
-  }: {
-    start?: Key
-    exclusiveStart?: boolean
-    end?: Key
-    limit?: number
-  }): { key: Key; value: Value }[] {
-    let first = start === undefined ? 0 : this.#indexOf(this.#keys.textOf(start))
-    if (exclusiveStart && start !== undefined && this.#sorted[first] === this.#keys.textOf(start)) first++
+  getRange({ start, exclusiveStart, end, limit = Number.POSITIVE_INFINITY }: Range<Key>): { key: Key; value: Value }[] {
+    const first = start === undefined ? 0 : this.#firstIndexFrom(start, { exclusiveStart })
     const last = end === undefined ? this.#sorted.length : this.#indexOf(this.#keys.textOf(end))
 
     const stop = Math.min(last, first + limit)
@@ -96,6 +92,13 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
       this.#entries.set(text, value)
     }
     return before
+  }
+
+  /** The index in `#sorted` at which a range from `start` begins. */
+  #firstIndexFrom(start: Key, { exclusiveStart }: { exclusiveStart: boolean | undefined }): number {
+    const text = this.#keys.textOf(start)
+    const index = this.#indexOf(text)
+    return exclusiveStart && this.#sorted[index] === text ? index + 1 : index
   }
 
   /** The index of the text in `#sorted`, or the index at which to insert it. */

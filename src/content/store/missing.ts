@@ -8,6 +8,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { counted, formatSize } from '../../core/units.ts'
+import type { Listed } from './catalog.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
@@ -68,14 +69,21 @@ export class MissingFiles implements Worker {
       this.#fullCheck = { blocks: 0, bytes: 0 }
       this.#upTo = undefined
     }
-    if (!this.#fullCheck) return this.#dueCount > 0 ? { next: 'now' } : whileActive(storeTimes.filesCheckMs)
 
-    this.#fullCheck.blocks += lost.length
-    for (const { entry } of lost) this.#fullCheck.bytes += entry.sizeBytes
+    if (this.#fullCheck) return this.#advanceFullCheck(this.#fullCheck, lost)
+    if (this.#dueCount > 0) return { next: 'now' }
+    return whileActive(storeTimes.filesCheckMs)
+  }
+
+  /** Adds a batch's losses to the totals. The full check ends with a report when no block is left to check. */
+  #advanceFullCheck(totals: { blocks: number; bytes: number }, lost: readonly Listed[]): StepResult {
+    totals.blocks += lost.length
+    for (const { entry } of lost) totals.bytes += entry.sizeBytes
+
     const isFinished = !this.#upTo && lost.length === 0
     if (!isFinished) return { next: 'now' }
 
-    this.#report(this.#fullCheck)
+    this.#report(totals)
     this.#fullCheck = undefined
     return { next: 'later', delayMs: storeTimes.filesCheckMs }
   }
@@ -89,8 +97,12 @@ export class MissingFiles implements Worker {
     const passedMs = this.#checkedAtMs === undefined ? storeTimes.filesCheckMs : nowMs - this.#checkedAtMs
     this.#checkedAtMs = nowMs
 
-    const filesPerMs = Math.min(blocks / storeTimes.filesCycleMs, storeLimits.filesCheckedMax / storeTimes.filesCheckMs)
-    const dueCount = Math.min(blocks, this.#dueCount + Math.ceil(filesPerMs * passedMs))
+    // Files become due at a steady rate. Those that do not fit into this batch stay due for the next.
+    const wantedFilesPerMs = blocks / storeTimes.filesCycleMs
+    const filesPerMsMax = storeLimits.filesCheckedMax / storeTimes.filesCheckMs
+    const newlyDueCount = Math.ceil(Math.min(wantedFilesPerMs, filesPerMsMax) * passedMs)
+    const dueCount = Math.min(blocks, this.#dueCount + newlyDueCount)
+
     const count = Math.min(storeLimits.filesCheckedMax, Math.max(storeLimits.filesCheckedMin, dueCount))
     this.#dueCount = Math.max(0, dueCount - count)
     return count

@@ -112,11 +112,17 @@ export class StoreReferences implements References {
     this.#locations.put({ key, fileId, offset, length, mtimeMs, uses: use })
     this.#missingUntilMs.delete(textOf(fileId))
 
-    // A block that was unreadable has a location again.
-    const entry = this.#catalog.counts.referencedBytes > 0 ? this.#catalog.entry(key) : undefined
-    if (entry?.kind === 'reference' && entry.broken) this.#catalog.set(key, { ...entry, broken: false })
+    this.#clearBrokenFlag(key)
 
     return old !== undefined && old.mtimeMs !== mtimeMs
+  }
+
+  /** A block of `add --reference` is flagged as broken when none of its locations can be read. It now has a new one. */
+  #clearBrokenFlag(key: Uint8Array): void {
+    if (this.#catalog.counts.referencedBytes <= 0) return
+
+    const entry = this.#catalog.entry(key)
+    if (entry?.kind === 'reference' && entry.broken) this.#catalog.set(key, { ...entry, broken: false })
   }
 
   async add(files: readonly ReferencedFile[]): Promise<void> {
@@ -192,18 +198,19 @@ export class StoreReferences implements References {
       this.#tidiedUpTo = fileIdOf(file.path)
     }
 
-    if (updated.length > 0) {
-      await this.#catalog.change(() => {
-        for (const file of updated) {
-          if (this.hasFile(file.path)) this.#locations.putFile(fileIdOf(file.path), file)
-        }
-      })
-    }
+    if (updated.length > 0) await this.#catalog.change(() => this.#updateFiles(updated))
 
     const changed = updated.filter(({ path, mtimeMs }) => mtimeMs !== files.get(path)!.mtimeMs)
     const changedPaths = changed.map(({ path }) => path)
     await this.removeOutdated(changedPaths, { signal })
     await this.forget(expired)
+  }
+
+  /** Within a transaction: stores the rows of files, except those whose last location has been removed meanwhile. */
+  #updateFiles(files: readonly FileRow[]): void {
+    for (const file of files) {
+      if (this.hasFile(file.path)) this.#locations.putFile(fileIdOf(file.path), file)
+    }
   }
 
   /** The files that follow the one checked last, by path. Continues with the first file after the last. */

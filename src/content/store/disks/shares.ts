@@ -12,24 +12,27 @@ export interface Usage {
 /** The space of each disk. Disks on the same file system divide its space, so the results can be added up. */
 export function sharesOf(disks: readonly Usage[]): Required<DiskSpace>[] {
   return disks.map((disk) => {
-    const sameVolume = disks.filter(({ volume }) => volume.device === disk.volume.device)
-    const { volume } = sameVolume[0]!
+    const siblings = disks.filter(({ volume }) => volume.device === disk.volume.device)
+    // All disks on a file system use the same measurement of it.
+    const { volume } = siblings[0]!
 
-    /**
-     * This disk's part of `bytes`. Each disk on the file system wants as much as its limit allows. If they want more
-     * than there is, all are cut in proportion.
-     */
-    const share = (bytes: number, limitOf: (disk: Usage) => number): number => {
-      const wantedByAll = sum(sameVolume.map((sibling) => Math.min(bytes, limitOf(sibling))))
-      const wantedByDisk = Math.min(bytes, limitOf(disk))
-      return wantedByAll <= bytes ? wantedByDisk : Math.floor((wantedByDisk / wantedByAll) * bytes)
-    }
-
-    const freeBytes = share(volume.freeBytes, unusedOf)
-    const totalBytes = share(volume.totalBytes, sizeLimitOf)
-    const spareBytes = share(spareOf(volume), unusedOf)
+    const freeBytes = partOf(volume.freeBytes, unusedOf(disk), siblings.map(unusedOf))
+    const totalBytes = partOf(volume.totalBytes, sizeLimitOf(disk), siblings.map(sizeLimitOf))
+    const spareBytes = partOf(spareOf(volume), unusedOf(disk), siblings.map(unusedOf))
     return { freeBytes, totalBytes, reserveBytes: Math.max(0, freeBytes - spareBytes) }
   })
+}
+
+/**
+ * One disk's part of a file system's `bytes`. Each disk on it wants as much as its limit allows. If they want more than
+ * there is, all are cut in proportion: of 100 GB, disks with limits of 50 GB and 75 GB get 40 GB and 60 GB.
+ */
+function partOf(bytes: number, ownLimit: number, allLimits: readonly number[]): number {
+  const wantedByDisk = Math.min(bytes, ownLimit)
+  const wantedByAll = sum(allLimits.map((limit) => Math.min(bytes, limit)))
+  if (wantedByAll <= bytes) return wantedByDisk
+
+  return Math.floor((wantedByDisk / wantedByAll) * bytes)
 }
 
 function sizeLimitOf({ sizeBytes }: Usage): number {
@@ -58,9 +61,7 @@ export function chooseDisk(
   owed: readonly number[],
   sizeBytes: number,
 ): { index: number; owed: number[] } | undefined {
-  const weightOf = (roomBytes: number): number => (roomBytes >= sizeBytes ? roomBytes : 0)
-  const spareWeights = shares.map((share) => weightOf(spareOf(share)))
-  const weights = sum(spareWeights) > 0 ? spareWeights : shares.map(({ freeBytes }) => weightOf(freeBytes))
+  const weights = weightsOf(shares, sizeBytes)
   const totalWeight = sum(weights)
   if (totalWeight === 0) return undefined
 
@@ -70,6 +71,16 @@ export function chooseDisk(
   const index = eligible.indexOf(Math.max(...eligible))
   owedAfter[index]! -= sizeBytes
   return { index, owed: owedAfter }
+}
+
+/** Each disk's room beyond its reserve, or all its free space if the file fits only there. 0 where it does not fit. */
+function weightsOf(shares: readonly DiskSpace[], sizeBytes: number): number[] {
+  const weightOf = (roomBytes: number): number => (roomBytes >= sizeBytes ? roomBytes : 0)
+
+  const spareWeights = shares.map((share) => weightOf(spareOf(share)))
+  if (sum(spareWeights) > 0) return spareWeights
+
+  return shares.map(({ freeBytes }) => weightOf(freeBytes))
 }
 
 function sum(numbers: readonly number[]): number {

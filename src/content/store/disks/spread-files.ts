@@ -244,8 +244,12 @@ export class SpreadFiles implements BlockFiles {
 }
 
 /**
- * Reads from an added disk; undefined if the file is missing or the disk is unreadable. After a failure it checks the
- * disk and, if that is readable, retries once: the disk may have been gone only during the read.
+ * Reads from an added disk; undefined if the file is missing or the disk is unreadable. There are two attempts, since
+ * the disk may have been gone only during the first:
+ *
+ * - If the file is not found, the disk is checked, which reveals whether it has been unmounted.
+ * - If the first attempt throws, the disk is checked with a test write.
+ * - If the second attempt throws, the error counts against the disk. It is passed on unless the disk is unreadable now.
  */
 async function readFrom<T>(
   disk: StoreDisk | undefined,
