@@ -36,23 +36,33 @@ export function noteMounts(devices: ReadonlyMap<string, string>): void {
   mountTable = { devices, lengthMax: devices.keys().reduce((most, { length }) => Math.max(most, length), 0) }
 }
 
+/** Without a mount table, disks are recognized by their paths: `/Volumes/NAME`, `\\SERVER\SHARE`, and `D:` to `Z:`. */
+const otherDiskPrefix = /^(\/Volumes\/[^/]+|\\\\[^\\]+\\[^\\]+|[D-Z]:)/
+
 /**
  * Identifies the file system of an absolute path without accessing it. Empty for the system disk, which needs no bound
  * because nothing runs if it hangs.
  */
 export function diskOf(path: string): string {
-  const { devices, lengthMax } = mountTable
-  // Without a mount table, recognize macOS volumes, Windows network shares and the drives D: to Z: by their paths.
-  if (devices.size === 0) return /^(\/Volumes\/[^/]+|\\\\[^\\]+\\[^\\]+|[D-Z]:)/.exec(path)?.[0] ?? ''
+  const { devices } = mountTable
+  if (devices.size === 0) return otherDiskPrefix.exec(path)?.[0] ?? ''
 
-  // Try ever shorter prefixes that end at a slash, to find the longest mount point above the path.
+  const device = deviceOf(path)
+  const isSystemDisk = device === undefined || device === devices.get('/')
+  return isSystemDisk ? '' : device
+}
+
+/** The device of the longest mount point above a path, other than `/`. For `/a/b` it tries `/a/b`, and then `/a`. */
+function deviceOf(path: string): string | undefined {
+  const { devices, lengthMax } = mountTable
+  // Prefixes that are longer than every mount point need not be tried.
   const head = `${path.slice(0, lengthMax + 1)}/`
+
   for (let end = head.length - 1; end > 0; end = head.lastIndexOf('/', end - 1)) {
     const device = devices.get(head.slice(0, end))
-    if (device !== undefined) return device === devices.get('/') ? '' : device
+    if (device !== undefined) return device
   }
-
-  return ''
+  return undefined
 }
 
 /** Runs a file system call within the limit of the path's disk. */

@@ -86,29 +86,32 @@ export class PeerBudget {
     signal.throwIfAborted()
     if (this.tryTake(peer, amount)) return
 
+    await this.#enqueue(peer, amount, signal)
+  }
+
+  /** Queues a request behind the peer's earlier ones. Resolves when `#admitWaiting` has taken the amount for it. */
+  #enqueue(peer: PeerId, amount: number, signal: AbortSignal): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+
+    const admit = (): void => {
+      signal.removeEventListener('abort', onAbort)
+      resolve()
+    }
+    const refuse = (reason: unknown): void => {
+      this.#dequeue(peer, request)
+      signal.removeEventListener('abort', onAbort)
+      reject(reason)
+      // The request behind this one may fit now.
+      this.#admitWaiting()
+    }
+    const onAbort = (): void => refuse(signal.reason)
+    const request: WaitingRequest = { amount, admit, refuse }
+
     const queue = this.#waiting.get(peer) ?? new Set()
     this.#waiting.set(peer, queue)
-
-    await new Promise<void>((resolve, reject) => {
-      const end = (settle: () => void) => {
-        signal.removeEventListener('abort', onAbort)
-        settle()
-      }
-      const onAbort = () => request.refuse(signal.reason)
-      const request: WaitingRequest = {
-        amount,
-        admit: () => end(resolve),
-        refuse: (reason) => {
-          this.#dequeue(peer, request)
-          end(() => reject(reason))
-          // The request behind this one may fit now.
-          this.#admitWaiting()
-        },
-      }
-
-      signal.addEventListener('abort', onAbort, { once: true })
-      queue.add(request)
-    })
+    queue.add(request)
+    signal.addEventListener('abort', onAbort, { once: true })
+    return promise
   }
 
   /** Rejects all waiting requests of an uncooperative peer with the reason. */

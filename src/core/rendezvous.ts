@@ -32,7 +32,12 @@ function isNode(text: string): boolean {
   const isNumeric = /^[\d.]+$/.test(host)
   if (isNumeric) return labels.length === 4 && labels.every(isOctet)
 
-  return labels.every((label) => /^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(label))
+  return labels.every(isHostLabel)
+}
+
+/** Letters, digits and hyphens, with no hyphen at either end. */
+function isHostLabel(label: string): boolean {
+  return /^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(label)
 }
 
 function isOctet(label: string): boolean {
@@ -45,16 +50,19 @@ function isOctet(label: string): boolean {
  */
 export function rendezvousAddress(key: string, nodes: RendezvousNodes): string {
   const fullAddress = `${prefix}${key}@${nodes.replaceAll(',', '+')}`
-  return fullAddress.length <= charactersMax
-    ? fullAddress
-    : fullAddress.slice(0, fullAddress.lastIndexOf('+', charactersMax))
+  if (fullAddress.length <= charactersMax) return fullAddress
+
+  const endOfLastFittingNode = fullAddress.lastIndexOf('+', charactersMax)
+  return fullAddress.slice(0, endOfLastFittingNode)
 }
 
 /** Undefined for any other address. `tail` is `/p2p/…` or empty. */
 export function parseRendezvous(address: string): { key: string; nodes: RendezvousNodes; tail: string } | undefined {
-  const [, key, listed = '', tail = ''] = addressPattern.exec(address) ?? []
-  const nodes = key && parseNodes(listed.replaceAll('+', ','))
-  return key && nodes ? { key, nodes, tail } : undefined
+  const [, key, nodeList = '', tail = ''] = addressPattern.exec(address) ?? []
+  if (!key) return undefined
+
+  const nodes = parseNodes(nodeList.replaceAll('+', ','))
+  return nodes ? { key, nodes, tail } : undefined
 }
 
 export function isRendezvous(address: string): boolean {

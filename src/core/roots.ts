@@ -75,29 +75,39 @@ type CustodyRule =
   /** Custody keeps the root unless the provers are too many to have conspired. */
   | { rule: 'unlessMoved'; provers: readonly PeerId[] }
 
+type Copy = 'replica' | 'own' | 'written'
+
 /**
  * Decides how the blocks of a copy are protected when its root is released. A `replica` is held for the cluster, an
  * `own` copy was pinned here, and a `written` group was made here and is not proven elsewhere yet. Other roots need no
  * protection: their content is also in one of these three, or is not promised to anybody.
  */
-export function protectionOf(copy: 'replica' | 'own' | 'written', root: CID, reason: Reason): Protection {
-  const isProven = reason.kind === 'proven' && reason.root.equals(root)
-  const isExtended = reason.kind === 'superseded' && reason.isExtension
-
-  // The locks of a written group need no roots of their own if holders have proven it, and so accepted its locks, or if
-  // a later revision keeps all its blocks here.
-  const areLocksCovered = copy === 'written' && (isProven || isExtended)
-  const locks = !areLocksCovered
+export function protectionOf(copy: Copy, root: CID, reason: Reason): Protection {
+  const locks = !areLocksCovered(copy, root, reason)
   if (reason.isVoluntary) return { locks }
 
-  // Decide what custody must keep. If a successor is named, only blocks that it lacks need protection.
-  const successor = successorIn(reason)
-  if (successor && (copy === 'written' || reason.kind === 'superseded'))
-    return { locks, custody: { rule: 'unlessContained', next: successor } }
-  if (copy === 'written') return { locks, custody: { rule: 'always' } }
+  return { locks, custody: custodyRuleOf(copy, root, reason) }
+}
 
-  const provers = copy === 'replica' && isProven ? reason.provers : []
-  return { locks, custody: { rule: 'unlessMoved', provers } }
+/**
+ * The locks of a written group need no roots of their own if holders have proven it, and so accepted its locks, or if a
+ * later revision keeps all its blocks here.
+ */
+function areLocksCovered(copy: Copy, root: CID, reason: Reason): boolean {
+  if (copy !== 'written') return false
+  if (reason.kind === 'proven') return reason.root.equals(root)
+  return reason.kind === 'superseded' && reason.isExtension === true
+}
+
+function custodyRuleOf(copy: Copy, root: CID, reason: Reason): CustodyRule {
+  // If another root takes this one's place, only the blocks that it lacks need protection.
+  const successor = successorIn(reason)
+  if (copy === 'written') return successor ? { rule: 'unlessContained', next: successor } : { rule: 'always' }
+  if (successor && reason.kind === 'superseded') return { rule: 'unlessContained', next: successor }
+
+  // Provers count only for a replica, and only if they have proven this very root.
+  const isProvenReplica = copy === 'replica' && reason.kind === 'proven' && reason.root.equals(root)
+  return { rule: 'unlessMoved', provers: isProvenReplica ? reason.provers : [] }
 }
 
 /** The root that takes the place of the released one, if the reason names it. */

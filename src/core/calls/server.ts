@@ -18,6 +18,7 @@ export class CallServer {
   #runningCount = 0
   /** Bytes of the requests that are being answered. */
   #runningBytes = 0
+  /** Resolves the promise that `#nextChange` returned last. */
   #wake = () => {}
 
   constructor(deps: { channel: Channel; log: Log }, answer: AnswerCall) {
@@ -49,15 +50,22 @@ export class CallServer {
     const cutter = new FrameCutter()
     for (let pieces = await this.#channel.read(); pieces; pieces = await this.#channel.read()) {
       cutter.push(pieces)
-      for (let frame = cutter.next(); frame; frame = cutter.next()) {
-        const { id, kind, payload } = frame
-        if (kind !== frameKinds.request) throw garbled('an answer instead of a request')
-        if (this.#runningCount < limits.callsInFlightMax) void this.#handleRequest(id, payload)
-        else this.#refuse(id, tooMany())
-      }
+      this.#startRequests(cutter)
 
+      // Read no further while running requests and unsent answers take too much memory.
       while (this.#heldBytes > limits.callAnswersBytesMax && !this.#ended.signal.aborted) await this.#nextChange()
       this.#ended.signal.throwIfAborted()
+    }
+  }
+
+  /** Starts a handler for each request that has arrived completely, or refuses it if too many are running. */
+  #startRequests(cutter: FrameCutter): void {
+    for (let frame = cutter.next(); frame; frame = cutter.next()) {
+      const { id, kind, payload } = frame
+      if (kind !== frameKinds.request) throw garbled('an answer instead of a request')
+
+      if (this.#runningCount < limits.callsInFlightMax) void this.#handleRequest(id, payload)
+      else this.#refuse(id, tooMany())
     }
   }
 

@@ -55,14 +55,18 @@ export function leavesOf(
   options: ReadOptions & { skipRaw?: boolean } = {},
 ): AsyncGenerator<Leaf> {
   const { from, to } = rangeOf(options)
+
+  // The root is always read, since no parent declares its size.
   const isSkipped = (subtree: Subtree) =>
     options.skipRaw === true && subtree.sizeBytes !== undefined && subtree.cid.code === codecs.raw
 
+  // `walk` reads the block that `cidOf` names, if any, and calls `expand` with it. It yields what that `gives`, and
+  // continues with the subtrees `below`.
   const rules = {
     cidOf: (subtree: Subtree) => (isSkipped(subtree) ? undefined : subtree.cid),
     expand: (subtree: Subtree, block: Block | undefined): Expanded<Subtree, Leaf> => {
-      if (block) return expand(subtree, verifiedFileNode(subtree, block), from, to)
-      return { gives: [{ cid: subtree.cid, offset: subtree.offset, length: subtree.sizeBytes!, bytes: undefined }] }
+      if (!block) return { gives: [unreadLeaf(subtree)] }
+      return expand(subtree, verifiedFileNode(subtree, block), from, to)
     },
   }
   return walk<Subtree, Leaf>(reader, [wholeFile(cid)], rules, options)
@@ -85,6 +89,10 @@ function rangeOf(options: ReadOptions): { from: number; to: number } {
   const from = Math.max(0, options.offset ?? 0)
   const length = Math.max(0, options.length ?? Number.POSITIVE_INFINITY)
   return { from, to: from + length }
+}
+
+function unreadLeaf({ cid, offset, sizeBytes }: Subtree): Leaf {
+  return { cid, offset, length: sizeBytes!, bytes: undefined }
 }
 
 function wholeFile(cid: CID): Subtree {

@@ -408,25 +408,36 @@ export async function readFolder(path: string): Promise<{ entries: FolderEntry[]
     call<fs.Dirent[]>('read', path, (done) => fs.readdir(path, { withFileTypes: true }, done)),
   )
 
-  // Node.js decodes invalid UTF-8 as U+FFFD, but a valid name can contain that character too. Names with it are checked
-  // below against their raw bytes.
-  const isSurelyValid = (name: string) => !name.includes('\ufffd')
   const entries: FolderEntry[] = listed.filter(({ name }) => isSurelyValid(name))
+  if (platform.listsReparsePointsAsLinks) await correctLinkTypes(path, entries)
+  if (entries.length === listed.length) return { entries, misnamed: [] }
 
-  // Windows lists other reparse points, such as cloud files, as links too. `lstat` reports their real type.
-  if (platform.listsReparsePointsAsLinks) {
-    for (const [at, entry] of entries.entries()) {
-      if (!entry.isSymbolicLink()) continue
-      // If this fails, the entry stays a link, and reading it reports the error.
-      const stats = await describe(join(path, entry.name)).catch(useFallback)
-      if (stats) entries[at] = Object.assign(stats, { name: entry.name })
-    }
+  const doubtful = await readDoubtfulEntries(path)
+  return { entries: entries.concat(doubtful.entries), misnamed: doubtful.misnamed }
+}
+
+/** Node.js decodes invalid UTF-8 as U+FFFD. A name with that character is doubtful, since it may also be valid. */
+function isSurelyValid(name: string): boolean {
+  return !name.includes('\ufffd')
+}
+
+/** Windows lists other reparse points, such as cloud files, as links too. Gives each the type that `lstat` reports. */
+async function correctLinkTypes(path: string, entries: FolderEntry[]): Promise<void> {
+  for (const [at, entry] of entries.entries()) {
+    if (!entry.isSymbolicLink()) continue
+
+    // If this fails, the entry stays a link, and reading it reports the error.
+    const stats = await describe(join(path, entry.name)).catch(useFallback)
+    if (stats) entries[at] = Object.assign(stats, { name: entry.name })
   }
+}
 
-  const misnamed: string[] = []
-  if (entries.length === listed.length) return { entries, misnamed }
-
+/** Lists a directory again with the raw bytes of its names, to tell which of the doubtful names are valid. */
+async function readDoubtfulEntries(path: string): Promise<{ entries: FolderEntry[]; misnamed: string[] }> {
   const rawNames = await call<Buffer[]>('read', path, (done) => fs.readdir(path, { encoding: 'buffer' }, done))
+
+  const entries: FolderEntry[] = []
+  const misnamed: string[] = []
   for (const bytes of rawNames) {
     const name = bytes.toString()
     const isValidUtf8 = Buffer.compare(Buffer.from(name), bytes) === 0

@@ -28,7 +28,11 @@ export function areInUse(paths: readonly string[]): boolean[] {
   return paths.map((path) => usedPaths.has(path))
 }
 
-/** Matches a shared, writable mapping in /proc/PID/maps. */
+/**
+ * Matches a shared, writable mapping in /proc/PID/maps, and captures its device numbers and inode:
+ *
+ *     7f1c2a000000-7f1c2a008000 rw-s 00000000 fd:01 1234 /home/ann/photos.db-shm
+ */
 const writableMapping = / .w.s \w+ (\w+):(\w+) (\d+) /g
 
 function usedByProc(candidates: Candidate[]): Set<string> {
@@ -66,7 +70,9 @@ function identityOf(mounts: ReadonlyMap<string, string>, path: string, { ino }: 
 
 /**
  * Matches SQLite's exclusive lock, which it holds for every write to a database file: a write lock that ends at the
- * last byte of SQLite's shared-lock range.
+ * last byte of SQLite's shared-lock range. A line of /proc/locks ends with device, inode, first byte and last byte:
+ *
+ *     3: POSIX  ADVISORY  WRITE 5678 fd:01:1234 1073741824 1073742335
  */
 const sqliteWriteLock = /^\d+: (?:POSIX|OFDLCK) +\w+ +WRITE .* (\w+):(\w+):(\d+) \d+ 1073742335$/gm
 

@@ -64,26 +64,36 @@ export async function inheritAttributes(from: string, to: string): Promise<Local
   const lost = new Set<LocalAttribute>()
 
   if (names.length > 0) {
-    const xattr = (await library())!
-
     // Make the file writable, which setting an attribute requires. Its mode is restored afterwards, which also undoes
     // any change of the mode by an ACL.
     await chmod(to, 0o600).catch(ignoreUnsupported)
-
-    const inherited = names.filter((name) => !boundToContent.test(name))
-    // In this order `user.*` precedes the ACL (`system.*`), which may take the write permission away.
-    for (const name of inherited.sort().reverse()) {
-      await xattr
-        .getAttribute(from, name)
-        .then((value) => xattr.setAttribute(to, name, value ?? ''))
-        .catch(() => lost.add('extended attributes'))
-    }
-
+    const isComplete = await copyExtendedAttributes(from, to, names)
+    if (!isComplete) lost.add('extended attributes')
     await chmod(to, newStats.mode & 0o777).catch(ignoreUnsupported)
   }
 
+  // An ID of -1 leaves the owner or the group unchanged.
   if (oldStats.gid !== newStats.gid) await lchown(to, -1, oldStats.gid).catch(() => lost.add('group'))
   if (oldStats.uid !== newStats.uid) await lchown(to, oldStats.uid, -1).catch(() => lost.add('owner'))
 
   return [...lost]
+}
+
+/** Copies the attributes that can be inherited. Returns false if any of them could not be copied. */
+async function copyExtendedAttributes(from: string, to: string, names: string[]): Promise<boolean> {
+  // The library is available, since it has listed the names.
+  const xattr = (await library())!
+  const inherited = names.filter((name) => !boundToContent.test(name))
+
+  let isComplete = true
+  // In this order `user.*` precedes the ACL (`system.*`), which may take the write permission away.
+  for (const name of inherited.sort().reverse()) {
+    try {
+      const value = await xattr.getAttribute(from, name)
+      await xattr.setAttribute(to, name, value ?? '')
+    } catch {
+      isComplete = false
+    }
+  }
+  return isComplete
 }

@@ -28,9 +28,10 @@ export function hashOf({ shardBits }: Profile, name: string): string {
   const hash = nameHash(name)
   const slots: number[] = []
   for (let bit = 0; bit + shardBits <= hashBits; bit += shardBits) {
-    // The bits of a slot can span two bytes.
-    const twoBytes = (hash[bit >> 3]! << 8) | (hash[(bit >> 3) + 1] ?? 0)
-    const unusedLowBits = 16 - shardBits - (bit & 7)
+    // The bits of a slot can span two bytes. Take both, and cut off the bits after the slot and before it.
+    const byteIndex = Math.floor(bit / 8)
+    const twoBytes = (hash[byteIndex]! << 8) | (hash[byteIndex + 1] ?? 0)
+    const unusedLowBits = 16 - shardBits - (bit % 8)
     slots.push((twoBytes >> unusedLowBits) & (2 ** shardBits - 1))
   }
   return String.fromCharCode(...slots)
@@ -63,11 +64,10 @@ function* sortedLevelBlocks(
   const links: Link[] = []
   let from = 0
   while (from < entries.length) {
-    // The entries from `from` up to `to` share a slot.
     const slot = entries[from]!.hash.charCodeAt(depth)
-    let to = from + 1
-    while (to < entries.length && entries[to]!.hash.charCodeAt(depth) === slot) to++
+    const to = endOfSlot(entries, from, depth)
 
+    // An entry that is alone in its slot is linked directly. Several entries form the next level.
     const prefix = slotName(slot, profile.shardBits)
     if (to - from === 1) {
       const { name, cid, tsize } = unpacked(entries[from]!.entry)
@@ -84,13 +84,22 @@ function* sortedLevelBlocks(
   return partOf(block, 0, links)
 }
 
+/** The index after the last of the sorted entries that have the same slot at `depth` as the one at `from`. */
+function endOfSlot(entries: Hashed[], from: number, depth: number): number {
+  const slot = entries[from]!.hash.charCodeAt(depth)
+  let to = from + 1
+  while (to < entries.length && entries[to]!.hash.charCodeAt(depth) === slot) to++
+  return to
+}
+
 /** The block of a level with these links, which are in the order of their slots. */
 export function levelBlock(profile: Profile, links: Link[], attributes?: Uint8Array): Block {
   // A big-endian bit field of the slots in use, without its leading zero bytes.
   const usedSlots = new Uint8Array(2 ** profile.shardBits / 8)
   for (const { name } of links) {
     const slot = slotIn(name)
-    usedSlots[usedSlots.length - 1 - (slot >> 3)]! |= 1 << (slot & 7)
+    const byteIndex = usedSlots.length - 1 - (slot >> 3)
+    usedSlots[byteIndex]! |= 1 << (slot & 7)
   }
 
   const firstUsed = usedSlots.findIndex((byte) => byte !== 0)

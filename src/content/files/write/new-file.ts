@@ -75,12 +75,10 @@ export class NewFile {
     let runStart = 0
 
     if (sizeBytes !== undefined && !this.isBegun) {
-      for (let at = 0; at + zeros.byteLength <= bytes.byteLength; at += zeros.byteLength) {
-        const isHole = bytes[at] === 0 && zeros.equals(bytes.subarray(at, at + zeros.byteLength))
-        if (!isHole) continue
-
+      for (let at = nextHole(bytes, 0); at !== undefined; at = nextHole(bytes, runStart)) {
         if (at > runStart) await this.#writeRun(offset + runStart, bytes.subarray(runStart, at), mayBeDirect)
         runStart = at + zeros.byteLength
+
         this.#extension ??= setLength(this.#descriptor, this.#path, sizeBytes)
         await this.#extension
       }
@@ -99,4 +97,13 @@ export class NewFile {
     await writeAt(directDescriptor, this.#path, offset, bytes.subarray(0, wholePagesBytes))
     await writeAt(this.#descriptor, this.#path, offset + wholePagesBytes, bytes.subarray(wholePagesBytes))
   }
+}
+
+/** The offset of the next piece of `bytes` that equals `zeros`, looking at consecutive pieces from `from` on. */
+function nextHole(bytes: Uint8Array, from: number): number | undefined {
+  for (let at = from; at + zeros.byteLength <= bytes.byteLength; at += zeros.byteLength) {
+    // The first byte rules out nearly all pieces, at less cost than a full comparison.
+    if (bytes[at] === 0 && zeros.equals(bytes.subarray(at, at + zeros.byteLength))) return at
+  }
+  return undefined
 }
