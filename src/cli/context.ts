@@ -121,8 +121,14 @@ export class Context {
    * was given explicitly, or if root's home directory exists or has a service installed.
    */
   async #homeOfSudoUser(): Promise<Home | undefined> {
-    const user = !this.#isHomeChosen && sudoUser()
-    if (!user || !(await this.home.isMissing()) || (await this.autostart.installed())) return undefined
+    if (this.#isHomeChosen) return undefined
+
+    const user = sudoUser()
+    if (!user) return undefined
+
+    const hasRootHome = !(await this.home.isMissing())
+    if (hasRootHome || (await this.autostart.installed())) return undefined
+
     return new Home(join(user.userHome, '.potluck'))
   }
 
@@ -139,7 +145,9 @@ export class Context {
 
     const home = (await this.#homeOfSudoUser()) ?? this.home
     const autostart = new Autostart({ home, random: systemRandom })
-    const owner = (await autostart.installed()) && (await autostart.otherOwner())
+    if (!(await autostart.installed())) return
+
+    const owner = await autostart.otherOwner()
     if (owner)
       throw new NodeError(
         'REQUEST_INVALID',
@@ -192,7 +200,9 @@ export class Context {
   }
 
   async #runningVersion(): Promise<string | undefined> {
-    const api = (await isTaken(this.home)) && (await this.home.readApi())
+    if (!(await isTaken(this.home))) return undefined
+
+    const api = await this.home.readApi()
     if (!api) return undefined
 
     const answer = remotePeer(api).version({ signal: this.signal })

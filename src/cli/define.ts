@@ -72,8 +72,10 @@ async function addAdvice(error: unknown, context: Context): Promise<void> {
     if (error.code === 'NO_PEER') error.message = await context.adaptAdvice(error.message)
   }
 
-  const restart = codeOf(error) === 'PEER_OUTDATED' && (await context.serviceCommand('restart'))
-  if (restart) (error as Error).message += ` ('${restart}')`
+  if (codeOf(error) === 'PEER_OUTDATED') {
+    const restart = await context.serviceCommand('restart')
+    if (restart) (error as Error).message += ` ('${restart}')`
+  }
 }
 
 /** `.`, `./`, `..` or a path below `..`. */
@@ -84,17 +86,29 @@ const relativeDirectory = /^(\.\/?|\.\.(\/.*)?)$/
  * has another working directory.
  */
 function readArguments(command: Command): string[] {
-  const isFolderCommand = command.parent?.name() === 'folder'
-  // In the other folder commands, `path` and `file` are paths within the folder.
-  const hasLocalPaths = !isFolderCommand || ['share', 'open', 'recover'].includes(command.name())
-
   return command.registeredArguments.flatMap((argument, index) => {
-    const values = [command.processedArgs[index]].flat().filter((value): value is string => typeof value === 'string')
-    if (hasLocalPaths && ['path', 'file'].includes(argument.name())) return values.map(expandPath)
+    // Commander gives a string, a list for a variadic argument, or undefined for an omitted one.
+    const given: unknown[] = [command.processedArgs[index]].flat()
+    const values = given.filter((value) => typeof value === 'string')
 
-    if (argument.name() !== 'name' || !isFolderCommand) return values
-    return values.map((value) => (relativeDirectory.test(value) ? resolve(value) : value))
+    if (isLocalPath(command, argument.name())) return values.map(expandPath)
+    if (isFolderCommand(command) && argument.name() === 'name') return values.map(folderNameOrDirectory)
+    return values
   })
+}
+
+function isFolderCommand(command: Command): boolean {
+  return command.parent?.name() === 'folder'
+}
+
+function isLocalPath(command: Command, argumentName: string): boolean {
+  if (argumentName !== 'path' && argumentName !== 'file') return false
+  // In the other folder commands, these arguments are paths within the folder.
+  return !isFolderCommand(command) || ['share', 'open', 'recover'].includes(command.name())
+}
+
+function folderNameOrDirectory(value: string): string {
+  return relativeDirectory.test(value) ? resolve(value) : value
 }
 
 /** Expands the values of the flags that take a local path. */

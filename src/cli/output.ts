@@ -89,22 +89,30 @@ export class Output {
     if (this.#quiet || this.#json) return
 
     const nowMs = systemClock.monotonicMs()
-    const hasTotal = progress.total !== undefined
+    this.#notePhase(progress, nowMs)
+
+    if (process.stderr.isTTY) this.#draw(progress, nowMs)
+    else this.#printIfDue(progress, nowMs)
+  }
+
+  /** Removes a bar that no longer fits: when the total appears or disappears, and when a new phase begins. */
+  #notePhase({ phase, done, total }: Progress, nowMs: number): void {
+    const hasTotal = total !== undefined
     if (hasTotal !== this.#hadTotal) this.clear()
     this.#hadTotal = hasTotal
 
-    if (progress.phase !== this.#phase) {
-      this.clear()
-      this.#phase = progress.phase
-      this.#phaseStartedMs = nowMs
-      this.#phaseStartDone = progress.done
-    }
+    if (phase === this.#phase) return
+    this.clear()
+    this.#phase = phase
+    this.#phaseStartedMs = nowMs
+    this.#phaseStartDone = done
+  }
 
-    if (process.stderr.isTTY) this.#draw(progress, nowMs)
-    else if (nowMs - this.#plainAtMs >= plainEveryMs) {
-      this.#plainAtMs = nowMs
-      process.stderr.write(`${this.#forTerminal(this.#line(progress, nowMs))}\n`)
-    }
+  #printIfDue(progress: Progress, nowMs: number): void {
+    if (nowMs - this.#plainAtMs < plainEveryMs) return
+
+    this.#plainAtMs = nowMs
+    process.stderr.write(`${this.#forTerminal(this.#line(progress, nowMs))}\n`)
   }
 
   /** The latest progress as a line without rates, also if it was not shown. */

@@ -8,6 +8,7 @@ import { silentLog } from '../../base/log.ts'
 import { type ConfigKey, configKeys, showSetting } from '../../peer/home/config.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
 import { askZoneWarning } from '../../peer/home/zone-warnings.ts'
+import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
 
 export const registerConfig: Register = (parent) =>
@@ -21,39 +22,56 @@ export const registerConfig: Register = (parent) =>
       'potluck config listen /ip4/0.0.0.0/tcp/5000',
       'potluck config mdns false',
     ],
-    async action(context, [key, value]) {
-      const { output } = context
-      // If no peer is running, only the log reports a clash with the zones of the stored members.
-      const log = key === 'zone' ? { ...silentLog, warn: (text: string) => output.say(`warning: ${text}`) } : undefined
-      const opening = value === undefined ? context.readingPeer('config') : context.anyPeer('config', { log })
-      await using peer = await opening
-
-      const settings = await peer.config(key, value)
-      const lines = Object.entries(settings).map(([name, current]) => {
-        const shown = showSetting(name as ConfigKey, current)
-        return `${name.padEnd(10)} ${shown}\n${' '.repeat(11)}${configKeys[name as ConfigKey].explain}`
-      })
-      await output.result(settings, lines.join('\n'))
-
-      const overrides = await overridesOf(peer, Object.keys(settings))
-      for (const sentence of overrides) output.say(sentence)
-      if (value === undefined) return
-
-      const warning = key === 'zone' ? await askZoneWarning(peer, value) : settingWarning(String(key), value)
-      if (warning) output.say(`warning: ${warning}`)
-      if (overrides.length > 0) return
-
-      if (configKeys[key as ConfigKey].atOnce) {
-        const condition =
-          key === 'presence' ? `, if every member runs 0.3.0 or later; '${commands.doctor()}' checks that` : ''
-        output.say(`the setting applies from now on${condition}`)
-      } else {
-        const advice = `the setting applies after the next '${commands.start()}'; a running peer keeps the old value`
-        output.say(await context.adaptAdvice(advice, 'restart'))
-      }
-      if (key === 'copies') output.say(contentAdvice.changeExistingPins)
-    },
+    action: showOrChange,
   })
+
+/** Shows all settings, or the one named `key`. With a value, changes that setting first. */
+async function showOrChange(context: Context, [key, value]: string[]): Promise<void> {
+  const { output } = context
+  await using peer = await peerFor(context, key, value)
+
+  const settings = await peer.config(key, value)
+  const lines = Object.entries(settings).map(([name, current]) => settingText(name as ConfigKey, current))
+  await output.result(settings, lines.join('\n'))
+
+  const overrides = await overridesOf(peer, Object.keys(settings))
+  for (const sentence of overrides) output.say(sentence)
+  if (value === undefined) return
+
+  const warning = key === 'zone' ? await askZoneWarning(peer, value) : settingWarning(String(key), value)
+  if (warning) output.say(`warning: ${warning}`)
+  if (overrides.length === 0) await sayWhenItApplies(context, key as ConfigKey)
+}
+
+function peerFor(context: Context, key: string | undefined, value: string | undefined): Promise<Peer> {
+  if (value === undefined) return context.readingPeer('config')
+  if (key !== 'zone') return context.anyPeer('config')
+
+  // If no peer is running, only the log reports a clash with the zones of the stored members.
+  const log = { ...silentLog, warn: (text: string) => context.output.say(`warning: ${text}`) }
+  return context.anyPeer('config', { log })
+}
+
+/** A setting's name and value, with its explanation below the value. */
+function settingText(name: ConfigKey, value: Parameters<typeof showSetting>[1]): string {
+  const shown = showSetting(name, value)
+  return `${name.padEnd(10)} ${shown}\n${' '.repeat(11)}${configKeys[name].explain}`
+}
+
+async function sayWhenItApplies(context: Context, key: ConfigKey): Promise<void> {
+  const { output } = context
+
+  if (configKeys[key].atOnce) {
+    const condition =
+      key === 'presence' ? `, if every member runs 0.3.0 or later; '${commands.doctor()}' checks that` : ''
+    output.say(`the setting applies from now on${condition}`)
+  } else {
+    const advice = `the setting applies after the next '${commands.start()}'; a running peer keeps the old value`
+    output.say(await context.adaptAdvice(advice, 'restart'))
+  }
+
+  if (key === 'copies') output.say(contentAdvice.changeExistingPins)
+}
 
 /** A sentence for each of these settings that the environment of the running peer overrides. */
 async function overridesOf(peer: Peer, keys: readonly string[]): Promise<string[]> {

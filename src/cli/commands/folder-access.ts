@@ -4,12 +4,13 @@
 import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import type { FolderInfo } from '../../api/folders.ts'
+import type { PeerFolders } from '../../api/operations.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { leftOutTexts, lossReasons } from '../../peer/operations/folders/recovered-text.ts'
 import { define, onPeer, type Register } from '../define.ts'
-import { oneLine } from '../output.ts'
+import { type Output, oneLine } from '../output.ts'
 import { pastFlag } from '../typed-flags.ts'
 
 export const keyAdvice = (name: string): string =>
@@ -112,19 +113,26 @@ const registerRecover: Register = (folder) =>
       )
       for (const text of leftOutTexts(recovered)) output.say(oneLine(text))
 
-      // Files that are only not written yet are reported apart from those that are lost.
-      const unwritten = `not all files are in ${recovered.path} yet: ${recovered.unwritten}. The peer has them and keeps trying; see '${commands.folderStatus()}'`
-      const lost = lossReasons({ ...recovered, unwritten: undefined })
-      if (recovered.unwritten !== undefined) {
-        if (lost.length === 0) throw new FilesError('DISK_FAILED', unwritten)
-        output.say(`warning: ${unwritten}`)
-      }
-      if (lost.length === 0) return
-
-      const altered = recovered.altered > 0 ? ` (${counted(recovered.altered, 'block')} arrived altered)` : ''
-      throw new NodeError(
-        'FILE_MISSING',
-        `${lost.join(' and ')} from this holder${altered}; '${commands.folderStatus()}' names lost files. To try another holder, recover again into the same directory`,
-      )
+      requireComplete(output, recovered)
     }),
   })
+
+/**
+ * Fails unless all files were recovered and written. Lost files give FILE_MISSING. Files that the peer has but could
+ * not write yet give DISK_FAILED, or only a warning if others are lost too.
+ */
+function requireComplete(output: Output, recovered: Awaited<ReturnType<PeerFolders['recover']>>): void {
+  const unwritten = `not all files are in ${recovered.path} yet: ${recovered.unwritten}. The peer has them and keeps trying; see '${commands.folderStatus()}'`
+  const lost = lossReasons({ ...recovered, unwritten: undefined })
+  if (recovered.unwritten !== undefined) {
+    if (lost.length === 0) throw new FilesError('DISK_FAILED', unwritten)
+    output.say(`warning: ${unwritten}`)
+  }
+  if (lost.length === 0) return
+
+  const altered = recovered.altered > 0 ? ` (${counted(recovered.altered, 'block')} arrived altered)` : ''
+  throw new NodeError(
+    'FILE_MISSING',
+    `${lost.join(' and ')} from this holder${altered}; '${commands.folderStatus()}' names lost files. To try another holder, recover again into the same directory`,
+  )
+}

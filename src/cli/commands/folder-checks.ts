@@ -103,11 +103,10 @@ function heldLines(held: FolderInfo['held']): string[] {
 }
 
 function limitLine({ path, probed, modes, symlinks, foldsCase }: NonNullable<Checks['fileSystems']>[number]): string[] {
-  const lacks = [
-    !modes && 'permissions',
-    !symlinks && 'symbolic links',
-    foldsCase && 'names that differ only in case',
-  ].filter(Boolean)
+  const lacks: string[] = []
+  if (!modes) lacks.push('permissions')
+  if (!symlinks) lacks.push('symbolic links')
+  if (foldsCase) lacks.push('names that differ only in case')
   if (!probed || lacks.length === 0) return []
 
   const disk = path === '' ? 'this disk' : `the disk at ${path}`

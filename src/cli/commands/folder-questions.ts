@@ -89,15 +89,7 @@ export async function offerGranted({ peer, output, signal }: OnPeer): Promise<Se
     const isOpenHere = folder.files !== null
     if (!folder.private || isOpenHere) continue
 
-    const path = join(homedir(), basename(folder.name))
-    // Never offer a dot directory: another machine chose the name, and programs execute files from such directories.
-    const mayOffer = isInteractive() && !basename(path).startsWith('.') && (await isUnused(path))
-    const isWanted =
-      mayOffer && (await agrees(oneLine(`Put the folder ${folder.name} in ${path}?`), signal, { byDefault: true }))
-    const opened =
-      isWanted &&
-      (await peer.folders.open(folder.id!, path, { signal }).catch((error) => output.warn(sentenceOf(error))))
-
+    const opened = await offerToOpen({ peer, output, signal }, folder)
     if (opened) {
       changes.push({ what: 'open', value: opened.path })
     } else {
@@ -108,6 +100,24 @@ export async function offerGranted({ peer, output, signal }: OnPeer): Promise<Se
 
   await sayHidden({ peer, output, signal })
   return changes
+}
+
+/** Opens a folder at ~/NAME if the user agrees. Undefined if it was not offered, was declined, or failed to open. */
+async function offerToOpen({ peer, output, signal }: OnPeer, folder: ListedFolder) {
+  const path = join(homedir(), basename(folder.name))
+  // Never offer a dot directory: another machine chose the name, and programs execute files from such directories.
+  const mayOffer = isInteractive() && !basename(path).startsWith('.') && (await isUnused(path))
+  if (!mayOffer) return undefined
+
+  const isWanted = await agrees(oneLine(`Put the folder ${folder.name} in ${path}?`), signal, { byDefault: true })
+  if (!isWanted) return undefined
+
+  try {
+    return await peer.folders.open(folder.id!, path, { signal })
+  } catch (error) {
+    output.warn(sentenceOf(error))
+    return undefined
+  }
 }
 
 export async function sayHidden({ peer, output, signal }: OnPeer): Promise<void> {

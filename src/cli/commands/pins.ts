@@ -9,7 +9,7 @@ import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { agrees, hasTerminal } from '../agree.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
-import { oneLine } from '../output.ts'
+import { type Output, oneLine } from '../output.ts'
 import { partialFlag, partialOf } from '../partial.ts'
 import {
   copiesText,
@@ -75,20 +75,22 @@ export const registerPins: Register = (parent) => {
         // Content that is also pinned under its other CID version is not released.
         if (!unpinned.alsoAs) released.push(unpinned)
       }
-      if (released.length === 0) return
 
-      if (skipsTrash || released.every(({ final }) => final))
-        output.say(
-          `each machine frees the space at its next garbage collection, which '${commands.gc()}' starts at once`,
-        )
-      else output.say(`the space is freed after 7 days; '${commands.pinRmNow()}' skips the trash`)
-      output.say('data that another pin, a folder, a version, a link or a lock also needs stays stored')
+      const isFreedSoon = skipsTrash || released.every(({ final }) => final)
+      if (released.length > 0) sayWhenSpaceIsFreed(output, { isFreedSoon })
     }),
   })
 
   registerSet(pin)
   registerRestoreAndList(pin)
   registerOrphans(pin)
+}
+
+function sayWhenSpaceIsFreed(output: Output, { isFreedSoon }: { isFreedSoon: boolean }): void {
+  if (isFreedSoon)
+    output.say(`each machine frees the space at its next garbage collection, which '${commands.gc()}' starts at once`)
+  else output.say(`the space is freed after 7 days; '${commands.pinRmNow()}' skips the trash`)
+  output.say('data that another pin, a folder, a version, a link or a lock also needs stays stored')
 }
 
 const registerSet: Register = (pin) =>

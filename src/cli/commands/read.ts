@@ -6,6 +6,7 @@ import { hasTicket, isForGuest } from '../../core/input/pasted-message.ts'
 import { lastName } from '../../core/ref.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
+import type { Context } from '../context.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { maxSizeFlag, maxSizeOf } from '../pin-text.ts'
@@ -45,49 +46,51 @@ const registerGet: Register = (parent) =>
       'potluck get /ipns/k51…/2024',
       'potluck get potluckticket1-…                                 what another person has sent',
     ],
-    async action(context, words, flags) {
-      const ref = refIn(words)
-      if (isForGuest(ref, flags)) {
-        const { getTicket } = await import('./get-ticket.ts')
-        return await getTicket(context, ref, flags)
-      }
-
-      const { output, signal } = context
-      const path = (flags.output as string | undefined) ?? resolve(lastName(ref))
-      const target = await targetAt(path)
-      const limit = maxSizeOf(flags)
-      // The target `place` is an ordinary file or directory. The others are streams, such as stdout.
-      if (target !== 'place' && limit.maxSize !== undefined)
-        throw new NodeError(
-          'REQUEST_INVALID',
-          "--max-size needs a file or directory as output; 'cat --length' limits a stream",
-        )
-
-      await using peer = await context.readingPeer('get')
-      if (target !== 'place') {
-        const content = peer.cat(ref, { signal, onProgress: output.progress })
-        const size = await writeToStream(output, { path, target }, content)
-        output.say(`${path}  ${formatSize(size)}`)
-        return
-      }
-
-      const options = {
-        output: resolve(path),
-        overwrite: flags.overwrite === true,
-        ...(flags.delete === true && { delete: true }),
-        preserveMode: flags.preserveMode === true,
-        preserveMtime: flags.preserveMtime === true,
-        ...limit,
-        signal,
-        onProgress: output.progress,
-      }
-      const got = await peer.get(ref, options).finally(() => {
-        if (signal.aborted && process.stderr.isTTY)
-          output.say('the data fetched so far is kept; run the same command to resume')
-      })
-      await reportGot(output, got)
-    },
+    action: get,
   })
+
+async function get(context: Context, words: string[], flags: Record<string, unknown>): Promise<void> {
+  const ref = refIn(words)
+  if (isForGuest(ref, flags)) {
+    const { getTicket } = await import('./get-ticket.ts')
+    return await getTicket(context, ref, flags)
+  }
+
+  const { output, signal } = context
+  const path = (flags.output as string | undefined) ?? resolve(lastName(ref))
+  const target = await targetAt(path)
+  const limit = maxSizeOf(flags)
+  // The target `place` is an ordinary file or directory. The others are streams, such as stdout.
+  if (target !== 'place' && limit.maxSize !== undefined)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      "--max-size needs a file or directory as output; 'cat --length' limits a stream",
+    )
+
+  await using peer = await context.readingPeer('get')
+  if (target !== 'place') {
+    const content = peer.cat(ref, { signal, onProgress: output.progress })
+    const size = await writeToStream(output, { path, target }, content)
+    output.say(`${path}  ${formatSize(size)}`)
+    return
+  }
+
+  const options = { output: resolve(path), ...writeOptionsOf(flags), ...limit, signal, onProgress: output.progress }
+  const got = await peer.get(ref, options).finally(() => {
+    if (signal.aborted && process.stderr.isTTY)
+      output.say('the data fetched so far is kept; run the same command to resume')
+  })
+  await reportGot(output, got)
+}
+
+function writeOptionsOf(flags: Record<string, unknown>) {
+  return {
+    overwrite: flags.overwrite === true,
+    ...(flags.delete === true && { delete: true }),
+    preserveMode: flags.preserveMode === true,
+    preserveMtime: flags.preserveMtime === true,
+  }
+}
 
 const registerCat: Register = (parent) =>
   define(parent, {

@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline'
 import type { SetupOptions } from '../../api/setup.ts'
 import { abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import type { Presence } from '../../core/member.ts'
 import { hasBattery } from '../../peer/health/presence/battery.ts'
 import { mergeConfig, readSettings } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -21,62 +22,87 @@ export async function askForAnswers(
 ): Promise<SetupOptions> {
   const config = mergeConfig({}, await readSettings(context.home))
   using input = createInterface({ input: process.stdin, terminal: false })
-  const lines = input[Symbol.asyncIterator]()
-  let answers = flags
+  const interview = new Interview(context, input[Symbol.asyncIterator](), { answers: flags, isNew })
+
+  if (flags.invite === undefined) {
+    const otherwise = isNew ? 'if this is your first machine' : 'to stay in this cluster'
+    await interview.ask(`Paste an invite, or press Enter ${otherwise}:`, (invite) => ({ invite }))
+  }
+
+  if (flags.name === undefined) await interview.ask(`Name of this machine [${config.name}]:`, (name) => ({ name }))
+  if (flags.presence === undefined) await askForPresence(interview, config.presence || undefined)
+
+  const isStorage = isStorageTicket(interview.answers.invite)
+  if (flags.share === undefined && !isStorage) await askForFolders(interview)
+
+  const mayStoreCopies = isStorage || interview.answers.presence !== 'sometimes'
+  if (flags.disk === undefined && mayStoreCopies) {
+    const question = 'A data disk for the copies, such as /mnt/data (Enter: add none):'
+    await interview.ask(question, (text) => ({ disk: pathOf(text) }))
+  }
+
+  if (flags.alerts === undefined) {
+    const onEnter = config['alerts.url'] ? 'keep it' : 'none'
+    const question = `A URL for alerts, such as https://ntfy.sh/TOPIC (Enter: ${onEnter}):`
+    await interview.ask(question, (alerts) => ({ alerts }))
+  }
+
+  return interview.answers
+}
+
+/** The default is the present setting. Without one, a machine with a battery is taken not to be always on. */
+async function askForPresence(interview: Interview, setting: Presence | undefined): Promise<void> {
+  let defaultPresence = setting
+  if (!defaultPresence && (await hasBattery())) defaultPresence = 'sometimes'
+
+  const choices = defaultPresence ? { always: 'Y/n', sometimes: 'y/N' }[defaultPresence] : 'y/n'
+  const isAnswered = await interview.ask(`Is this machine always on, like a NAS? [${choices}]`, readPresence)
+  if (!isAnswered) interview.answers = { ...interview.answers, presence: defaultPresence }
+}
+
+/** Asks for one folder after another, until the answer is empty. */
+async function askForFolders(interview: Interview): Promise<void> {
+  const addFolder = (text: string): SetupOptions => ({ share: [...(interview.answers.share ?? []), pathOf(text)] })
+
+  let isAnswered = true
+  while (isAnswered) {
+    const article = interview.answers.share ? 'Another' : 'A'
+    isAnswered = await interview.ask(`${article} folder to share, such as ~/photos (Enter: none):`, addFolder)
+  }
+}
+
+/** Asks questions on stderr, and collects the answers from the lines of input. */
+class Interview {
+  answers: SetupOptions
+  readonly #context: Context
+  readonly #lines: AsyncIterator<string>
+  readonly #isNew: boolean
+
+  constructor(context: Context, lines: AsyncIterator<string>, start: { answers: SetupOptions; isNew: boolean }) {
+    this.answers = start.answers
+    this.#context = context
+    this.#lines = lines
+    this.#isNew = start.isNew
+  }
 
   /** Repeats a question until the answer is valid, and adds that to `answers`. Returns false for an empty answer. */
-  const ask = async (question: string, read: (text: string) => SetupOptions): Promise<boolean> => {
+  async ask(question: string, read: (text: string) => SetupOptions): Promise<boolean> {
     for (;;) {
       process.stderr.write(`${question} `)
-      const { done, value } = await abortable(lines.next(), context.signal)
+      const { done, value } = await abortable(this.#lines.next(), this.#context.signal)
       if (done) throw new Interrupted('the end of input')
       if (value.trim() === '') return false
 
       try {
-        const next = { ...answers, ...read(value.trim()) }
-        await checkAnswers(next, { mayReceive: !isNew || next.invite !== undefined })
-        answers = next
+        const next = { ...this.answers, ...read(value.trim()) }
+        await checkAnswers(next, { mayReceive: !this.#isNew || next.invite !== undefined })
+        this.answers = next
         return true
       } catch (error) {
-        context.output.warn(sentenceOf(error))
+        this.#context.output.warn(sentenceOf(error))
       }
     }
   }
-
-  if (flags.invite === undefined) {
-    const otherwise = isNew ? 'if this is your first machine' : 'to stay in this cluster'
-    await ask(`Paste an invite, or press Enter ${otherwise}:`, (invite) => ({ invite }))
-  }
-
-  if (flags.name === undefined) await ask(`Name of this machine [${config.name}]:`, (name) => ({ name }))
-
-  if (flags.presence === undefined) {
-    let defaultPresence = config.presence || undefined
-    if (!defaultPresence && (await hasBattery())) defaultPresence = 'sometimes'
-
-    const choices = defaultPresence ? { always: 'Y/n', sometimes: 'y/N' }[defaultPresence] : 'y/n'
-    const isAnswered = await ask(`Is this machine always on, like a NAS? [${choices}]`, readPresence)
-    if (!isAnswered) answers = { ...answers, presence: defaultPresence }
-  }
-
-  const isStorage = isStorageTicket(answers.invite)
-  const addFolder = (text: string): SetupOptions => ({ share: [...(answers.share ?? []), pathOf(text)] })
-  let asksForFolder = flags.share === undefined && !isStorage
-  while (asksForFolder) {
-    const article = answers.share ? 'Another' : 'A'
-    asksForFolder = await ask(`${article} folder to share, such as ~/photos (Enter: none):`, addFolder)
-  }
-
-  const mayStoreCopies = isStorage || answers.presence !== 'sometimes'
-  if (flags.disk === undefined && mayStoreCopies)
-    await ask('A data disk for the copies, such as /mnt/data (Enter: add none):', (text) => ({ disk: pathOf(text) }))
-
-  if (flags.alerts === undefined) {
-    const onEnter = config['alerts.url'] ? 'keep it' : 'none'
-    await ask(`A URL for alerts, such as https://ntfy.sh/TOPIC (Enter: ${onEnter}):`, (alerts) => ({ alerts }))
-  }
-
-  return answers
 }
 
 /**

@@ -42,12 +42,7 @@ export const registerStatus: Register = (parent) =>
       if (preview !== undefined) {
         if (ref !== undefined)
           throw new NodeError('REQUEST_INVALID', '--preview covers all pins, and cannot be used with a REF')
-
-        await using peer = await context.runningPeer()
-        const previewed = await peer.status({ preview: String(preview), signal })
-        if (previewed.warning) output.say(`warning: ${previewed.warning}`)
-        if (previewed.unpinned) output.say(unpinnedWarning(previewed.unpinned))
-        return await output.result(previewed, previewText(previewed))
+        return await showPreview(context, String(preview))
       }
 
       await using peer = await context.readingPeer('status')
@@ -62,6 +57,16 @@ export const registerStatus: Register = (parent) =>
       await output.result(pin, pinPage(pin, systemClock.nowMs()))
     },
   })
+
+async function showPreview(context: Context, change: string): Promise<void> {
+  const { output, signal } = context
+  await using peer = await context.runningPeer()
+  const previewed = await peer.status({ preview: change, signal })
+
+  if (previewed.warning) output.say(`warning: ${previewed.warning}`)
+  if (previewed.unpinned) output.say(unpinnedWarning(previewed.unpinned))
+  await output.result(previewed, previewText(previewed))
+}
 
 export async function showStatus(context: Context, status: Status): Promise<void> {
   const text = context.output.isVerbose ? longText(status) : shortText(status)
@@ -153,8 +158,13 @@ function awayText({ membersAway: away = [] }: Status): string {
 /** The advice to print a recovery kit, unless the verdict or a problem gives it already. */
 function kitLines({ problems = [], findings = [] }: Status): string[] {
   const kit = findings.find(({ remedy }) => remedy?.action === 'printKit')
-  const isReportedAlready = kit === findings[0] || problems.some(({ mend }) => mend === kit?.mend)
-  return kit && !isReportedAlready ? [oneLine(`${kit.message}; ${kit.mend}`)] : []
+  if (!kit) return []
+
+  const isVerdict = kit === findings[0]
+  const isAmongProblems = problems.some(({ mend }) => mend === kit.mend)
+  if (isVerdict || isAmongProblems) return []
+
+  return [oneLine(`${kit.message}; ${kit.mend}`)]
 }
 
 /** The lines about missing off-site copies, except one that the verdict has reported already. */
