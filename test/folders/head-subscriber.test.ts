@@ -5,7 +5,7 @@ import { HeadSubscriber } from '../../src/folders/heads/subscriber.ts'
 
 test('a step that reads heads and then fails does not wake its own worker', async () => {
   const deps = {
-    records: { heads: async () => [{ peer: 'B' }] },
+    records: { heads: async () => [{ peer: 'B', root: 'state of B' }] },
     membership: { self: 'A' },
     clock: { monotonicMs: () => 0 },
   }

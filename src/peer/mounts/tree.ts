@@ -36,7 +36,7 @@ export async function lookUp(tree: Tree, path: string): ReturnType<PeerCalls['lo
   const isVirtual = mayBeUnlisted(path) && !(await nodes.shownAt(state.top, [path]))
   if (isVirtual) {
     const isRoot = path === ''
-    const entry = directoryEntry(state.top?.latestMs, isRoot ? isFrozen : true)
+    const entry = directoryEntry(state.top?.latestMs, isFrozen || !isRoot)
     return { entries: [[path, entry]], isAll: false }
   }
 
