@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { build } from 'esbuild'
 import type { CreatePeerOptions } from '../../../../src/index.ts'
-import { common, head, root } from '../../../../tools/bundle-options.js'
+import { common, root } from '../../../../tools/bundle-options.js'
 import type { Place } from './lab.ts'
 import type { LabCalls } from './peer.ts'
 
@@ -21,6 +21,12 @@ export interface Actor {
   kill(): Promise<void>
 }
 
+/** What the bundled CommonJS packages expect to be defined. */
+const commonJsNames = `import { createRequire as requireOfBundle } from 'node:module'
+import { fileURLToPath as pathOfBundle } from 'node:url'
+const require = requireOfBundle(import.meta.url)
+const [__filename, __dirname] = [import.meta.url, new URL('.', import.meta.url)].map((url) => pathOfBundle(url))`
+
 let bundled: Promise<string> | undefined
 
 /** From the source, each peer would spend more time on loading modules than on its test. */
@@ -29,7 +35,7 @@ async function bundlePeer(): Promise<string> {
   // Peers of another test file may be reading it.
   const outfile = `${path}.${process.pid}`
   const entryPoints = [join(import.meta.dirname, 'peer.ts')]
-  await build({ ...common, entryPoints, outfile, format: 'esm', banner: { js: head } })
+  await build({ ...common, entryPoints, outfile, format: 'esm', banner: { js: commonJsNames } })
   await rename(outfile, path)
   return path
 }
