@@ -1,4 +1,6 @@
-// Decides whether the members that did not answer a read could have a record that all the others lack.
+// Decides whether the members that did not answer a read (the *silent* ones) could have a record that all the others
+// lack. If so, "not found" would be a guess, and the read fails instead. Keys are divided into *partitions*, and the
+// *owners* of a partition are the members that should store its records.
 
 import * as quorumAdvice from '../../advice/quorum.ts'
 import type { Log } from '../../base/log.ts'
@@ -32,24 +34,32 @@ interface Circumstances {
 }
 
 /**
- * True if a record of these owners may be on silent members only. A write goes to `copies` members, with stand-ins for
- * absent owners, so fewer silent members cannot hide it. Neither can a minority of its owners. Pure.
+ * True if a record of these owners may be on silent members only. That takes two things:
+ * 1. Enough members are silent to have every copy. A write goes to `copies` members, with stand-ins for absent owners,
+ *    so with three copies, two silent members cannot hide it.
+ * 2. No majority of the owners can testify that the record does not exist. If two of three owners answer, and both
+ *    have their records, one of them would have it.
+ *
+ * Pure.
  */
 export function mayHide(
   owners: readonly PeerId[],
   { copies, silent, asleep, empty, mayLackCopy }: Circumstances,
 ): boolean {
-  const answering = owners.filter((peer) => !silent.has(peer))
-  if (answering.length === 0) return owners.length > 0
+  const answeringOwners = owners.filter((peer) => !silent.has(peer))
+  if (answeringOwners.length === 0) return owners.length > 0
 
   // If a copy may be lost, count on one fewer, but only with more than two copies. A new member looks like one that has
   // lost its disk, and replacing a single dead machine must not stop all listings.
   const certainCopies = mayLackCopy && copies > 2 ? copies - 1 : copies
-  if (silent.size - asleep.size < certainCopies) return false
+  // `asleep` is a subset of `silent`. Its members count in neither test, because writes do not rely on them.
+  const silentAwakeCount = silent.size - asleep.size
+  if (silentAwakeCount < certainCopies) return false
 
-  const expected = owners.filter((peer) => !asleep.has(peer))
-  const witnesses = answering.filter((peer) => !empty.has(peer))
-  return witnesses.length < majorityOf(expected.length)
+  // An empty member has answered, but would lack the record in any case, so its answer proves nothing.
+  const awakeOwners = owners.filter((peer) => !asleep.has(peer))
+  const witnesses = answeringOwners.filter((peer) => !empty.has(peer))
+  return witnesses.length < majorityOf(awakeOwners.length)
 }
 
 interface Question {

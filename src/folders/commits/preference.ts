@@ -1,7 +1,10 @@
-// Chooses the member that should commit the writes to a bucket. With each further writer, all others have one more
-// state to merge and more groups to prove. Members therefore forward small writes to the *preferred* member, which the
-// register (the record that orders commits) names. That is only a hint: any member may commit at any time, and names
-// itself if the preferred one has failed it. A *ticket* is the random ID of a forwarded write.
+// Chooses the member that should commit the writes to a bucket. Every member that commits adds a state that all others
+// must merge, so it is cheaper if only one does. Members therefore forward small writes to the *preferred* member,
+// which is named in the *register* (the record that orders commits). That is only a hint: any member may commit at any
+// time, and names itself if the preferred one has failed it.
+//
+// For example, A forwards a write to the preferred member B, with a random ID called a *ticket*. B commits the write
+// and lists the ticket in the register. If B's answer is lost, A looks for its ticket there to learn the outcome.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { sleepersOf } from '../../core/member.ts'
@@ -23,18 +26,19 @@ export class Preference {
   forwarding = 0
   readonly #deps: PreferenceDeps
   readonly #avoidedUntilMs = new Map<PeerId, number>()
-  /** The member through which the latest writes came, and their number. */
+  /** The member through which the latest write came, and how many writes in a row came through it. */
   #streak: { peer?: PeerId; writes: number } = { writes: 0 }
 
   constructor(deps: PreferenceDeps) {
     this.#deps = deps
   }
 
+  /** Whether the cluster has enough members to forward writes. A smaller one has no preferred member. */
   get isUsed(): boolean {
     return this.#deps.membership.view().members.length >= commitLimits.forwardingMembersMin
   }
 
-  /** The preferred member, or this one if it should take that place. */
+  /** The preferred member. Returns this member instead if that one is missing, not alive, avoided or often asleep. */
   choose(register = this.register): PeerId {
     const { membership, clock } = this.#deps
     const member = register?.preferred && membership.member(register.preferred.peer)
@@ -44,28 +48,30 @@ export class Preference {
     return isAvoided || sleepersOf(membership.view()).has(member.peer) ? membership.self : member.peer
   }
 
-  /** Makes this member's next commit take the place of `peer`. */
+  /** Makes `choose` pass over `peer` for a while, so that this member's next commit names itself as preferred. */
   avoid(peer: PeerId): void {
     this.#avoidedUntilMs.set(peer, this.#deps.clock.monotonicMs() + commitTimes.slowMs)
   }
 
-  /** Counts a write that came through `peer`. True if that member is the only one in use, and so should take over. */
+  /** Counts a write that came through `peer`. True if so many in a row did that `peer` should become preferred. */
   countWrite(peer: PeerId): boolean {
-    const before = this.#streak.peer === peer ? this.#streak.writes : 0
-    this.#streak = { peer, writes: before + 1 }
-    return before >= commitLimits.handOverWrites
+    const earlierWriteCount = this.#streak.peer === peer ? this.#streak.writes : 0
+    this.#streak = { peer, writes: earlierWriteCount + 1 }
+    return earlierWriteCount >= commitLimits.handOverWrites
   }
 
   newTicket(): Uint8Array {
     return this.#deps.random.bytes(commitLimits.ticketBytes)
   }
 
-  /** The register's field `preferred` after a commit with these forwarded writes. */
+  /** The next value of `register.preferred`, for a commit that includes the forwarded writes with these `tickets`. */
   next(register: Register, tickets: readonly Uint8Array[]): Register['preferred'] {
     if (!this.isUsed) return undefined
 
-    // The list is never empty, so that `outcomeOf` can always tell whether it is complete.
-    const earlier = register.preferred?.tickets ?? [this.newTicket()]
-    return { peer: this.choose(register), tickets: [...earlier, ...tickets].slice(-commitLimits.ticketsMax) }
+    // Only the newest tickets are kept, so a missing ticket may have been committed and then pushed out. A sender rules
+    // that out by finding an older ticket still listed (`outcomeOf`). A new list starts with a dummy for that purpose.
+    const earlierTickets = register.preferred?.tickets ?? [this.newTicket()]
+    const newestTickets = [...earlierTickets, ...tickets].slice(-commitLimits.ticketsMax)
+    return { peer: this.choose(register), tickets: newestTickets }
   }
 }

@@ -36,6 +36,7 @@ function faultOf(line: string): string | undefined {
 
   // Drop a trailing comment and blank out escaped characters, so that only real brackets are left.
   const unescaped = line.replace(/\s#.*/, '').replace(/\\./g, '\0')
+  // Matches a `[` with no `]` after it, as in `photo[12`.
   const hasUnclosedSet = /\[[^\]]*$/.test(unescaped)
   if (hasUnclosedSet) return "has a '[' without a ']'; write '\\[' for the character itself"
 
@@ -61,10 +62,16 @@ function readingsOf({ text, isGuessed }: TextLine): string[] {
 
 /** Corrects what a shell or another program would accept, but git takes literally. */
 function withoutMistakes(pattern: string): string {
+  // `*.log # notes` becomes `*.log`. An escaped space, as in `a\ #1`, starts no comment.
   const trailingComment = /(?<!\\)\s#.*/
+  // Spaces at the start or the end are dropped, except for trailing ones that follow a backslash.
   const outerSpaces = /^\s+|(?<![\\\s])\s+$/g
+  // `"My Files"` becomes `My Files`. `"!a"` stays, because it would turn into a negation.
   const quoted = /^(["'])([^!].*)\1$/
+  // A backslash becomes a slash before a letter or digit (`a\b`) and at the end (`a\`). It also does before `.` or `*`
+  // (`a\*.log`), unless it starts the pattern (`\*.log`). Other escapes, such as `\#` and `\[`, stay.
   const windowsSeparator = /\\(?=[\p{L}\d]|$)|(?<=.)\\(?=[.*])/gu
+  // `./build` becomes `/build`.
   const leadingDot = /^\.\//
 
   return pattern
@@ -77,6 +84,7 @@ function withoutMistakes(pattern: string): string {
 
 /** One pattern for each choice of the first `{a,b}`; none if there is no such list. */
 function braceExpansionsOf(pattern: string): string[] {
+  // Splits `*.{jpg,png}.bak` into `*.`, `jpg,png` and `.bak`. The list must have a comma, and no `!` or inner braces.
   const match = /^([^{]*)\{([^{}!,]*,[^{}!]*)\}(.*)$/.exec(pattern)
   if (!match) return []
 

@@ -2,6 +2,10 @@
 // and any that follow without a long pause. Later losses are ordinary work, or another mass change. All times come from
 // the writers' clocks, so every machine reaches the same result. A `Version` is a past entry of a file, which the write
 // `by` ended at `untilMs`; a `Dot` identifies one write.
+//
+// The order in time is: the snapshot (`snapshot.atMs`), the moment when the mass change was noticed, its last loss
+// (`endMs`). A *restore* is a write made by a command such as restoring a snapshot, as opposed to an edit. An *undo* is
+// a restore that gives a file content that it had before, as in A, B, A.
 import { isSameContent } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { successorOf } from '../map/renames.ts'
@@ -51,7 +55,10 @@ export function extended({ endMs, pauseMs }: Extent, lostAtMs: readonly number[]
  * for a version that has expired or was purged. Pure.
  */
 export function belongsTo(extent: Extent, version: Version | undefined): boolean {
-  return version === undefined || (version.untilMs <= extent.endMs && !isUndo(extent, version.by, version.untilMs))
+  if (version === undefined) return true
+
+  const hasEndedWithinExtent = version.untilMs <= extent.endMs
+  return hasEndedWithinExtent && !isUndo(extent, version.by, version.untilMs)
 }
 
 /** The current extent of a mass change. It comes from the history, so restoring some files does not change it. */
@@ -98,32 +105,38 @@ class LaterChanges {
   #collectLosses(row: Row): void {
     for (const version of row.past) {
       const wasInSnapshot = version.atMs < this.#snapshotMs
-      const hasEndedLater = version.untilMs > this.#noticedMs
-      if (!wasInSnapshot || !hasEndedLater) continue
+      const hasEndedAfterNotice = version.untilMs > this.#noticedMs
+      if (!wasInSnapshot || !hasEndedAfterNotice) continue
 
       // Replacing a file with its own earlier content is no loss.
-      if (!isReturn(row, successorOf(row, version))) this.losses.push(version)
+      if (!repeatsEarlierContent(row, successorOf(row, version))) this.losses.push(version)
     }
   }
 
   #collectUndos(row: Row): void {
     for (const entry of [...row.live, ...row.past]) {
-      const isLaterUndo = entry.atMs > this.#noticedMs && isRestore(entry.dot) && isReturn(row, entry)
-      if (isLaterUndo) this.undos.add(keyOfWrite(entry.dot, entry.atMs))
+      const isRestoreAfterNotice = entry.atMs > this.#noticedMs && isRestore(entry.dot)
+      if (isRestoreAfterNotice && repeatsEarlierContent(row, entry)) this.undos.add(keyOfWrite(entry.dot, entry.atMs))
     }
   }
 }
 
 /** True if the entry brings back content that the file had before. */
-function isReturn({ past }: Row, entry: Entry | undefined): boolean {
-  return !!entry && past.some(({ item, untilMs }) => untilMs < entry.atMs && isSameContent(item, entry.item))
+function repeatsEarlierContent({ past }: Row, entry: Entry | undefined): boolean {
+  if (!entry) return false
+
+  const endedBeforeEntry = (version: Version): boolean => version.untilMs < entry.atMs
+  return past.some((version) => endedBeforeEntry(version) && isSameContent(version.item, entry.item))
 }
 
 /**
- * True if, after the mass change, the file was restored to content older than the snapshot, as happens when an earlier
- * mass change is undone. Pure.
+ * True if, after the mass change, the file got content that is older than the snapshot, as happens when an earlier mass
+ * change is undone. For example, it was A, then B in the snapshot, then C by the mass change, and is A again. Pure.
  */
 export function isRolledBack(snapshot: MassSnapshot, { endMs }: Extent, row: Row | undefined): boolean {
-  const earlier = row?.past.filter(({ untilMs }) => untilMs < snapshot.atMs) ?? []
-  return !!row?.live.some(({ item, atMs }) => atMs > endMs && earlier.some((old) => isSameContent(old.item, item)))
+  if (!row) return false
+
+  const endedBeforeSnapshot = row.past.filter(({ untilMs }) => untilMs < snapshot.atMs)
+  const writtenAfterMassChange = row.live.filter(({ atMs }) => atMs > endMs)
+  return writtenAfterMassChange.some(({ item }) => endedBeforeSnapshot.some((old) => isSameContent(old.item, item)))
 }

@@ -6,7 +6,12 @@ import type { Attributes } from './protocol.ts'
 
 export const journalVersion = 1
 
-/** The complete state of a path. It supersedes earlier records for that path. */
+/**
+ * The complete state of a path. It supersedes earlier records for that path.
+ * - `before` identifies the folder's version on which the changes are based.
+ * - `sent` is the CID of the content in an unconfirmed commit. After a crash, it shows whether that commit succeeded.
+ * - `isPinned` marks an SQLite database that is not shared until its own journals are merged or removed.
+ */
 export interface PathRecord extends Pick<Place, 'path' | 'before' | 'sent' | 'isPinned'> {
   /** Set if `now` was written only in part. `whole` is the last complete content, if that is not yet committed. */
   fragment?: { whole?: Content | undefined } | undefined
@@ -29,12 +34,17 @@ export function recordsOf(places: Iterable<Place>): PathRecord[] {
   return [...places].map(recordOf)
 }
 
-function recordOf({ path, before, sent, isPinned, inode, changes }: Place): PathRecord {
+function recordOf({ path, before, sent, isPinned, inode, changes: uncommittedChangeCount }: Place): PathRecord {
   // `saved` is the content at the last flush, and `closed` is the last complete content.
   if (!inode?.saved) return { path, before, sent }
 
-  const isFragment = inode.saved !== inode.closed && !isPinned && (inode.failed || isUnfinished(inode))
-  const whole = changes > 0 ? inode.closed : undefined
+  // A fragment is a partly written file, such as a copy that was flushed halfway. A pinned database never is one.
+  const isFlushedSinceClose = inode.saved !== inode.closed
+  const mayBeFragment = isFlushedSinceClose && !isPinned
+  const isFragment = mayBeFragment && (inode.failed || isUnfinished(inode))
+
+  // The last complete content needs recording only if the folder does not have it yet.
+  const whole = uncommittedChangeCount > 0 ? inode.closed : undefined
   const fragment = isFragment ? { whole } : undefined
 
   const { type, mode, mtimeMs, origin, copyOfMs, saved: content } = inode

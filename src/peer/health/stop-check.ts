@@ -19,24 +19,26 @@ type Reason = StopCheck['reasons'][number]
 type RecordsAndPins = Pick<Components, 'records' | 'pins'>
 type Cluster = { components: Components; names: MachineNames; uploads: Uploads; clock: Clock }
 type Waiting = { patience: Patience; signal: AbortSignal }
-type Risk = (options: Waiting) => Promise<RiskReport>
+type AssessRisk = (options: Waiting) => Promise<RiskReport>
 
-export async function checkStop(cluster: Cluster, risk: Risk, signal: AbortSignal): Promise<StopCheck> {
+export async function checkStop(cluster: Cluster, assessRisk: AssessRisk, signal: AbortSignal): Promise<StopCheck> {
   const { components } = cluster
   const { members } = components
   const instances = instancesOf(components)
 
-  // `patience` repeats a test for a limited time. Waiting for copies is pointless if no other member is online.
-  const patience = hasLivePeers(components) ? newPatience(cluster.clock, signal) : noPatience
-  const unchecked = (error: unknown): Reason[] => {
+  // `waitUntil` repeats a test for a limited time. If no other member is online, waiting is pointless: it tests once.
+  const waitUntil = hasLivePeers(components) ? newPatience(cluster.clock, signal) : noPatience
+  const reasonsForFailedCheck = (error: unknown): Reason[] => {
     signal.throwIfAborted()
     return [{ kind: 'unchecked', message: `the check is incomplete: ${sentenceOf(error)}`, peers: [] }]
   }
 
-  const ofUploads = await uploadReasons(cluster.uploads, patience)
-  const ofContent = await contentReasons(instances, risk, { patience, signal }).catch(unchecked)
+  const ofUploads = await uploadReasons(cluster.uploads, waitUntil)
+  const ofContent = await contentReasons(instances, assessRisk, { patience: waitUntil, signal }).catch(
+    reasonsForFailedCheck,
+  )
   // The content may take minutes, so the quorums come last.
-  const ofRecords = await recordReasons(cluster, instances, signal).catch(unchecked)
+  const ofRecords = await recordReasons(cluster, instances, signal).catch(reasonsForFailedCheck)
 
   const reasons = [...ofRecords, ...ofContent, ...ofUploads]
   if (members.member(members.self)?.state === 'leaving') {
@@ -76,7 +78,7 @@ export function requireMayStop({ ok, reasons }: StopCheck): void {
 }
 
 /** An unfinished upload is stored on one member. Only the active ones count: an abandoned one stays for a day. */
-async function uploadReasons(uploads: Uploads, patience: Patience): Promise<Reason[]> {
+async function uploadReasons(uploads: Uploads, waitUntil: Patience): Promise<Reason[]> {
   const activeIds = (): string[] =>
     uploads
       .multipart()
@@ -85,13 +87,13 @@ async function uploadReasons(uploads: Uploads, patience: Patience): Promise<Reas
   const idsAtStart = new Set(activeIds())
   const remaining = (): number => activeIds().filter((id) => idsAtStart.has(id)).length
 
-  if (await patience(async () => remaining() === 0)) return []
+  if (await waitUntil(async () => remaining() === 0)) return []
 
   const message = `clients could not continue ${counted(remaining(), 'active S3 upload')} until this member is back`
   return [{ kind: 'uploads', message, peers: [] }]
 }
 
-const effects: Record<RecordsObstacle['kind'], string> = {
+const messagesByObstacle: Record<RecordsObstacle['kind'], string> = {
   quorum: 'some records would have no quorum',
   majority: 'strict operations and S3 writes would have no majority',
   transition: 'the votes of strict operations are still moving after a change of members',
@@ -116,13 +118,13 @@ async function recordReasons(
     if (causes.length === 0 && (kind === 'quorum' || kind === 'majority'))
       causes.push('that takes at least three members with space, and three copies')
 
-    const message = causes.length > 0 ? `${effects[kind]} (${causes.join(', ')})` : effects[kind]
+    const message = causes.length > 0 ? `${messagesByObstacle[kind]} (${causes.join(', ')})` : messagesByObstacle[kind]
     return { kind, message, peers: [...silent, ...behind] }
   })
 }
 
 /** The other kinds of risk concern rights, or local files that no other member can read now either. */
-const atRisk: Partial<Record<RiskFinding['kind'], string>> = {
+const nounsByRiskKind: Partial<Record<RiskFinding['kind'], string>> = {
   files: 'files',
   versions: 'earlier versions',
   changes: 'the latest changes',
@@ -133,8 +135,12 @@ const atRisk: Partial<Record<RiskFinding['kind'], string>> = {
   blockstore: 'unpinned blocks',
 }
 
-async function contentReasons(instances: readonly RecordsAndPins[], risk: Risk, waiting: Waiting): Promise<Reason[]> {
-  const { findings } = await risk(waiting)
+async function contentReasons(
+  instances: readonly RecordsAndPins[],
+  assessRisk: AssessRisk,
+  waiting: Waiting,
+): Promise<Reason[]> {
+  const { findings } = await assessRisk(waiting)
   const reasons = findings.flatMap((finding) => reasonOf(finding) ?? [])
   if (reasons.length > 0) return reasons
 
@@ -148,19 +154,28 @@ async function contentReasons(instances: readonly RecordsAndPins[], risk: Risk, 
 
 function reasonOf({ kind, severity, count, folder, obstacles, why, unreadable }: RiskFinding): Reason | undefined {
   const peers = [...new Set(obstacles.flatMap(({ peerId }) => peerId ?? []))]
-  const place = folder === undefined ? '' : ` of the folder ${folder}`
+  const ofFolder = folder === undefined ? '' : ` of the folder ${folder}`
 
-  if (kind === 'unchecked')
-    return { kind, message: `the check${place} is incomplete: ${why ?? 'too few members answered'}`, peers }
-  if (kind === 'soleReader') {
-    const lack =
-      severity === 'unknown' ? 'is online' : `exists; '${commands.folderGrant(folder ?? 'NAME', 'MACHINE')}' adds one`
-    return { kind: 'content', message: `no other reader${place || ' of a private folder'} ${lack}`, peers }
+  if (kind === 'unchecked') {
+    const cause = why ?? 'too few members answered'
+    return { kind, message: `the check${ofFolder} is incomplete: ${cause}`, peers }
   }
-  if (!atRisk[kind] || unreadable) return undefined
+  if (kind === 'soleReader') return { kind: 'content', message: soleReaderMessage(folder, severity), peers }
 
-  const amount = count > 0 ? `${count}, ` : ''
-  const details = `${amount}see '${commands.risk()}'`
-  const message = `${atRisk[kind]}${place} have no proven copy on another member that answers (${details})`
+  const noun = nounsByRiskKind[kind]
+  if (!noun || unreadable) return undefined
+
+  // For example: "files of the folder photos have no proven copy on another member that answers (3, see '…')".
+  const advice = `see '${commands.risk()}'`
+  const details = count > 0 ? `${count}, ${advice}` : advice
+  const message = `${noun}${ofFolder} have no proven copy on another member that answers (${details})`
   return { kind: 'content', message, peers }
+}
+
+function soleReaderMessage(folder: string | undefined, severity: RiskFinding['severity']): string {
+  const subject = folder === undefined ? 'a private folder' : `the folder ${folder}`
+  if (severity === 'unknown') return `no other reader of ${subject} is online`
+
+  const grantCommand = commands.folderGrant(folder ?? 'NAME', 'MACHINE')
+  return `no other reader of ${subject} exists; '${grantCommand}' adds one`
 }

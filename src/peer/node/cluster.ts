@@ -11,7 +11,7 @@ import { openRecords, type Records } from '../../content/records/records.ts'
 import { type Rules, realRules } from '../../content/records/rules.ts'
 import type { Permits } from '../../content/records/types.ts'
 import { CoreError } from '../../core/block.ts'
-import { openCalls } from '../../core/calls/calls.ts'
+import { openCalls as openCallsOverNetwork } from '../../core/calls/calls.ts'
 import { membersOnly, restricted } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Admission, AnswerCall, Calls, Network, Table } from '../../core/ports.ts'
@@ -49,7 +49,7 @@ export interface ClusterComponents extends AsyncDisposable {
   readonly records: Records
   readonly loops: readonly WorkerLoop[]
   /** Registers a request protocol that only members may use. */
-  readonly openCalls: ReturnType<typeof callsOf>
+  readonly openCalls: ReturnType<typeof callOpenerOver>
 }
 
 /** Opens the members and the records, and starts their background work. */
@@ -62,13 +62,13 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
   const { members, ledger, circles } = membershipParts
 
   const rules = ports.rules?.(realRules) ?? realRules
-  const openCalls = callsAmong(ports, circles.readable)
+  const openReadableCircleCalls = callsAmong(ports, circles.readable)
   const recordsDeps = {
     table: tables.records,
     clusterTable: tables.members,
     membership: circles.readable.membership,
     broadcast,
-    openCalls,
+    openCalls: openReadableCircleCalls,
     signer,
     rules,
     facts: pinFacts,
@@ -83,7 +83,15 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
 
   const loops = [...membershipParts.loops, ...runWorkers(scope, { clock, log, activity }, records.workers)]
   const closing = scope.move()
-  return { members, ledger, circles, records, loops, openCalls, [Symbol.asyncDispose]: () => closing.close() }
+  return {
+    members,
+    ledger,
+    circles,
+    records,
+    loops,
+    openCalls: openReadableCircleCalls,
+    [Symbol.asyncDispose]: () => closing.close(),
+  }
 }
 
 /** Opens only the members and their rights, without the records. */
@@ -97,11 +105,15 @@ export async function openMembership(
 
   const ledger = new Ledger({ table, signer, clock, log })
   const admission = admissionByRole(ports.admission, ledger)
-  const openCalls = callsOf({ network, clock, log })
+  const openUnrestrictedCalls = callOpenerOver({ network, clock, log })
 
-  // The ledger's sync and the members need each other. The sync is built first, and gets `calls` and `members` through
-  // these variables once they are set below.
-  let calls: Calls | undefined
+  // The ledger's sync is built first, but needs three things that are built from it or after it:
+  // - `ledgerCalls`, whose requests the sync answers. It stays undefined if this peer has no proof of admission, and
+  //   the sync's worker is then not started.
+  // - `members`. Until it is set, the sync treats every peer as unknown.
+  // - `circles`, which is declared further down.
+  // The sync therefore gets callbacks, which read these variables when they are called.
+  let ledgerCalls: Calls | undefined
   let members: Members | undefined
   const sync = new LedgerSync({
     network,
@@ -111,7 +123,7 @@ export async function openMembership(
       proven: (peer: PeerId) => members?.proven(peer) === true,
       member: (peer: PeerId) => members?.member(peer),
     },
-    calls: () => calls!,
+    calls: () => ledgerCalls!,
     onOutdated: (): void => circles.vault.refresh(),
     clock,
     log,
@@ -120,7 +132,9 @@ export async function openMembership(
   // Register the ledger protocol before opening the members: others assume that an authenticated member without this
   // protocol runs an older release.
   if (admission.proof()) {
-    calls = scope.use(await openCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }))
+    ledgerCalls = scope.use(
+      await openUnrestrictedCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }),
+    )
   }
 
   // Record writes do not count as activity here, so they do not make members probe each other more often. That is not
@@ -132,7 +146,7 @@ export async function openMembership(
     signer,
     admission,
     admissions: ledger,
-    openCalls,
+    openCalls: openUnrestrictedCalls,
     table,
     activities,
     activity,
@@ -147,7 +161,7 @@ export async function openMembership(
   followChanges(ports, { members, ledger, sync }, scope)
   if (activities) restUnderOverload(activities, members)
 
-  const workers = calls ? [...members.workers, sync] : members.workers
+  const workers = ledgerCalls ? [...members.workers, sync] : members.workers
   const loops = runWorkers(scope, { clock, log, activity }, workers)
   const closing = scope.move()
   return { members, ledger, circles, loops, [Symbol.asyncDispose]: () => closing.close() }
@@ -211,13 +225,13 @@ function linksOf(members: Members, sync: LedgerSync): LedgerLinks {
   return { roster, syncWith: (peer, options) => sync.syncWith(peer, options), push: () => sync.push() }
 }
 
-/** Opens the calls of a protocol that only the members of a circle speak. */
+/** Returns a function that registers a request protocol which only the members of a circle may use. */
 export function callsAmong(
   ports: Pick<ClusterPorts, 'network' | 'admission' | 'clock' | 'log'>,
   circle: Circle,
-): ReturnType<typeof callsOf> {
+): ReturnType<typeof callOpenerOver> {
   const { includes, noteUnanswered, load } = circle
-  const openCircleCalls = callsOf({ network: networkAmong(ports, circle), clock: ports.clock, log: ports.log })
+  const openCircleCalls = callOpenerOver({ network: networkAmong(ports, circle), clock: ports.clock, log: ports.log })
 
   // Check on every call, because a stream stays open across a change of roles.
   const requireIncluded = (peer: PeerId): void => {
@@ -271,7 +285,7 @@ function networkAmong(
   return { ...network, open }
 }
 
-/** Opens the calls of a protocol over the network. */
-function callsOf({ network, clock, log }: Pick<ClusterPorts, 'network' | 'clock' | 'log'>) {
-  return (options: { protocol: string; answer: AnswerCall }) => openCalls({ network, clock, log }, options)
+/** Returns a function that registers a request protocol on this network. It adds no check of who is calling. */
+function callOpenerOver({ network, clock, log }: Pick<ClusterPorts, 'network' | 'clock' | 'log'>) {
+  return (options: { protocol: string; answer: AnswerCall }) => openCallsOverNetwork({ network, clock, log }, options)
 }

@@ -2,6 +2,15 @@
 // other pins need no extra space, and are not read again if they were verified for another replica since the last
 // damage (src/content/store/whole-dags.ts). For a group, only the blocks that were added since the last verified
 // revision are fetched or read. If the store has lost blocks, the group's older blocks are also checked for presence.
+//
+// "Held" has three meanings in the interfaces used here:
+// - On a replica, `isHeld` means that it is complete now, and `wasHeld` that it was complete once, so that fetching it
+//   is a repair. The holder updates the replica during a fetch, for example when a block turns out to be missing.
+// - On a lease, `isHeld` makes its blocks count against the space that this machine gives to the cluster.
+// - On `store.whole`, the cache of complete DAGs, `isHeld` selects the DAGs that were also verified and count as held.
+//
+// A *group* is a set of blocks that a manifest lists. `replica.verified` is the CID of the last manifest whose blocks
+// were all verified here, and is undefined if there is none.
 
 import type { CID } from 'multiformats/cid'
 import { linkedController } from '../../../base/abort.ts'
@@ -37,8 +46,8 @@ export interface Attempt {
   /** Called when a block of the replica is found missing here. */
   onIncomplete(): Promise<void>
   onDiskFull(needBytes: number): void
-  /** Called when the fetched root is complete and stored. `wasRead`: every byte below it was read or received. */
-  onComplete(wasRead: boolean): void
+  /** Called when the fetched root is complete and stored. `wasReadInFull`: every byte below it was read or received. */
+  onComplete(wasReadInFull: boolean): void
 }
 
 export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
@@ -69,18 +78,22 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
 
   await using session = fetcher.session(cid, lease, { hints: attempt.sources(), background: true, signal, onProgress })
   const options = { signal: controller.signal }
-  // A replica that is not complete has its local blocks reread. `shortcuts` skips DAGs that were verified recently.
-  const rereads = !replica.isHeld
-  using shortcuts = store.whole?.shortcuts({ isHeld: rereads })
+  // The local blocks of an incomplete replica may be corrupt, so they are reread and verified. `shortcuts` lets the
+  // fetch skip DAGs that were recently found complete. If it rereads, it may skip only those that were also verified.
+  const wasIncompleteAtStart = !replica.isHeld
+  using shortcuts = store.whole?.shortcuts({ isHeld: wasIncompleteAtStart })
 
   try {
     // Check one random block: that reveals widespread corruption, and reading every replica in full would take too
     // long.
     if (replica.isHeld) await randomDescent(deps, cid, (block) => session.get(block, options))
-    // Received blocks are verified on arrival. Reread the blocks that were already here, which may be corrupt.
-    await session.fetchDag(cid, { ...options, rereads, shortcuts })
-    // If the replica has stopped being held during the fetch, a block was missing, and others may be corrupt.
-    if (!rereads && !replica.isHeld) await session.fetchDag(cid, { ...options, rereads: true })
+
+    // Received blocks are verified on arrival. `rereads` also verifies the blocks that were already here.
+    await session.fetchDag(cid, { ...options, rereads: wasIncompleteAtStart, shortcuts })
+
+    // If a block of a complete replica turned out to be missing, others may be corrupt, so verify them all.
+    const hasBecomeIncomplete = !wasIncompleteAtStart && !replica.isHeld
+    if (hasBecomeIncomplete) await session.fetchDag(cid, { ...options, rereads: true })
     controller.signal.throwIfAborted()
   } catch (error) {
     if (!controller.signal.aborted && !replica.wasHeld) {
@@ -89,10 +102,15 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
     throw error
   }
 
-  const wasRead = !replica.isHeld && !(rereads && shortcuts?.wereTaken)
+  // The replica counts as incomplete until `holdings.complete`. If it does, one of the two fetches above has reread it.
+  // Only the first of them may have skipped parts.
+  const wasReread = !replica.isHeld
+  const hasRereadSkippedParts = wasIncompleteAtStart && shortcuts?.wereTaken
+  const wasReadInFull = wasReread && !hasRereadSkippedParts
+
   await holdings.complete(replica)
   if (replica.isHeld) reservation.keep()
-  attempt.onComplete(wasRead)
+  attempt.onComplete(wasReadInFull)
 }
 
 /**
@@ -228,7 +246,8 @@ async function completeGroup(
     return
   }
 
-  const wasRead = !replica.verified
+  // Without an earlier verified manifest, every block counted as added, and so was fetched or reread.
+  const wasReadInFull = !replica.verified
   await holdings.complete(replica, pin)
   reservation.keep()
 
@@ -237,7 +256,7 @@ async function completeGroup(
     room.collect()
   }
 
-  attempt.onComplete(wasRead)
+  attempt.onComplete(wasReadInFull)
 }
 
 /** The part of a group's fetch that follows its manifest. */
@@ -303,7 +322,9 @@ async function workFor(
   { replica, signal, ...attempt }: Attempt,
   { session, root, isHere }: { session: FetchSession; root: CID; isHere: (cid: CID) => boolean },
 ): Promise<Work> {
+  // Blocks may be missing if the store has lost some, or if an earlier fetch was left unfinished.
   const isDoubted = attempt.isDoubted || holdings.hasPartial(replica)
+  // The old manifest may be among them. If it cannot be read, forget it, so that every block counts as added.
   if (isDoubted && replica.verified && !replica.verified.equals(root))
     await readManifest(store, replica.verified, { signal }).catch(() => holdings.unverify(replica))
 

@@ -41,7 +41,18 @@ interface Attempts {
   nextMs: number
 }
 
+/** In a hole punch both sides dial, so they agree beforehand which one acts as the client in the handshake. */
 type Role = 'client' | 'server'
+
+/**
+ * A dial that may serve several attempts in turn. For example, one attempt starts it as the client and times out. The
+ * next attempt, as the server, finds it still running and overwrites `role`. The dial reads `role` again before each
+ * retry and when its socket connects, so it then shakes hands as the server.
+ */
+interface RunningDial {
+  role: Role
+  done: Promise<void>
+}
 
 interface Dialing {
   localPort: number
@@ -70,7 +81,7 @@ export class Puncher {
   readonly #starting = new Map<PeerId, AbortController>()
   readonly #answering = new Map<PeerId, AbortController>()
   /** The pending dials, by local port and remote address. */
-  readonly #dials = new Map<string, { role: Role; done: Promise<void> }>()
+  readonly #dials = new Map<string, RunningDial>()
   readonly #relayedBeingClosed = new Set<Connection>()
   #cancelTimer = () => {}
   #hasReportedFallback = false
@@ -323,8 +334,9 @@ export class Puncher {
     const tooLong = new NetError('DIAL_FAILED', 'no answer in time')
     const cancel = this.#clock.timer(networkTimes.punchHoldMs, () => controller.abort(tooLong))
 
-    // `done` is set afterwards, because the dial reads `role` from this object as soon as it starts.
-    const dial = { role: dialing.role, done: Promise.resolve() }
+    // `done` starts as a placeholder, because the dial calls `roleNow`, which needs this object, as soon as it starts.
+    const dial: RunningDial = { role: dialing.role, done: Promise.resolve() }
+    // This is a function because `#startOrReuseDial` may overwrite the role while the dial runs.
     const roleNow = () => dial.role
     dial.done = this.#dialUntilConnected(peer, to, { ...dialing, roleNow, signal: controller.signal }).finally(() => {
       cancel()

@@ -1,5 +1,8 @@
 // Computes how long a member has been absent, counting only time when this machine could have noticed it. Pure.
 // That time is summed over sleeps and restarts, and is measured on the monotonic clock.
+//
+// The second half compares IP networks: which ones this machine shares with another member, and whether it is still in
+// its usual ones. A laptop that has left home, for example, cannot tell whether the machines there are running.
 import { BlockList, isIPv6 } from 'node:net'
 import type { Presence } from '../../../core/member.ts'
 import type { Config } from '../../home/config.ts'
@@ -48,13 +51,19 @@ const sameMomentMs = 60_000
 export function mergeAbsence(own: Absence, reported: ReportedAbsence, nowMs: number): Absence {
   const ownAgoMs = seenAgoMs(own, nowMs) ?? Number.MAX_SAFE_INTEGER
   const reportedAgoMs = reported.seenAgoMs ?? Number.MAX_SAFE_INTEGER
-  if (reportedAgoMs > ownAgoMs + sameMomentMs) return own
 
+  // The two sightings count as the same departure unless they are more than `sameMomentMs` apart.
+  const isOwnSightingClearlyLater = reportedAgoMs > ownAgoMs + sameMomentMs
+  const isReportedSightingClearlyLater = reportedAgoMs < ownAgoMs - sameMomentMs
+  if (isOwnSightingClearlyLater) return own
+
+  const watchedMs = isReportedSightingClearlyLater ? reported.watchedMs : Math.max(own.watchedMs, reported.watchedMs)
+  // A member that either observer saw 5 minutes ago cannot have been absent for more than 5 minutes.
+  const possibleWatchedMs = Math.min(watchedMs, ownAgoMs, reportedAgoMs)
+
+  // The timestamp is that of the later sighting, however small the difference. It is never negative.
   const seenAtMs = reportedAgoMs < ownAgoMs ? Math.max(0, nowMs - reportedAgoMs) : own.seenAtMs
-  const wasSeenLater = reportedAgoMs < ownAgoMs - sameMomentMs
-  const watchedMs = wasSeenLater ? reported.watchedMs : Math.max(own.watchedMs, reported.watchedMs)
-
-  return { seenAtMs, watchedMs: Math.min(watchedMs, ownAgoMs, reportedAgoMs) }
+  return { seenAtMs, watchedMs: possibleWatchedMs }
 }
 
 /** Whether an IP address is in a network. */

@@ -98,7 +98,7 @@ export class Reception {
       signal.addEventListener('abort', () => channel.abort(signal.reason))
 
       if (offer.receive) await receiveFiles(dialog, offer.receive, signal)
-      else await this.#show({ dialog, offer, request, signal })
+      else await this.#serveDownload({ dialog, offer, request, signal })
     })
   }
 
@@ -115,10 +115,14 @@ export class Reception {
     return undefined
   }
 
-  async #show(visit: Admitted): Promise<void> {
+  /**
+   * Tells the guest which root it gets, and then serves the blocks or file attributes below it. The guest expects one
+   * answer, 'shown' or 'refused'. An error before that answer becomes a refusal, and a later one is thrown.
+   */
+  async #serveDownload(visit: Admitted): Promise<void> {
     const { dialog, offer, request, signal } = visit
     const { secret, name, isFolder, hasAttributes } = offer
-    let hasAnswered = false
+    let hasAcceptedRequest = false
 
     try {
       // A guest that continues an earlier visit names its version, which may no longer be the current one.
@@ -128,30 +132,32 @@ export class Reception {
 
       using version = this.#versions.visit(secret, root, { isCurrent: root.equals(current) })
       await offer.withBlocks(root, { signal }, async (reader, store) => {
-        hasAnswered = true
+        hasAcceptedRequest = true
         await dialog.say(guestAnswers, { kind: 'shown', root, name, isFolder, hasAttributes })
 
         if (request.wants === 'blocks') await this.#serveBlocks(visit, version.blocks, { reader, store })
         else await offer.withAttributes({ signal }, (attributesAt) => serveAttributes(dialog, attributesAt))
       })
     } catch (error) {
-      if (hasAnswered) throw error
+      if (hasAcceptedRequest) throw error
       await refuse(dialog, refusalsByCode[codeOf(error) ?? ''] ?? 'unavailable')
     }
   }
 
   #serveBlocks(
     { dialog, signal }: Admitted,
-    shown: ShownBlocks,
+    sharedBlocks: ShownBlocks,
     { reader, store }: { reader: BlockReader; store: ServedStore },
   ): Promise<void> {
     const { clock, throttles } = this.#deps
 
     const prepare = async (cids: readonly CID[]): Promise<void> => {
-      await shown.decide(reader, cids, { signal })
+      // A guest may get only blocks below the shared root. `decide` walks the DAG to find out which of `cids` are, and
+      // `has` gives the result afterwards.
+      await sharedBlocks.decide(reader, cids, { signal })
 
       // A machine with part of a folder gets the rest from its members.
-      const missingCids = cids.filter((cid) => shown.has(cid) && !store.has(cid))
+      const missingCids = cids.filter((cid) => sharedBlocks.has(cid) && !store.has(cid))
       if (missingCids.length > 0)
         await reader.fetchAll?.(missingCids, { linksOf: () => [], signal }).catch(missingBlock)
     }
@@ -159,7 +165,7 @@ export class Reception {
     return serveBlocks(dialog.channel, {
       store,
       prepare,
-      mayGet: shown.has,
+      mayGet: sharedBlocks.has,
       clock,
       held: this.#memoryBudgets,
       upload: throttles.upload,
@@ -203,6 +209,8 @@ function withIdleLimit(channel: Channel, clock: Clock): Channel & Disposable {
     else channel.abort(new NodeError('LINK_UNAVAILABLE', 'the guest has been idle for too long'))
   }
   let cancel = clock.timer(guestTimes.idleMs, check)
+
+  // Turn off the channel's own deadline: from now on, a write waits for as long as the guest takes to read it.
   channel.followReader?.()
 
   return {

@@ -1,5 +1,9 @@
-// Detects a directory that took another's path after a batch was listed, as in `rm -r b; mv a b`. The batch then has
-// only the new paths of the move. Reporting them would share the move as edits, followed by an unrelated deletion.
+// Detects a directory that took another's path in the middle of a scan. The race is:
+// 1. The user runs `rm -r b`. The watcher reports `b` and `b/x`, and the scan takes those paths as its batch.
+// 2. The user runs `mv a b`. The watcher queues `a` for the next pass.
+// 3. The scan inspects `b/x`, and finds the file that was `a/x`.
+// The batch has only the new paths of the move. Reporting them would share the move as edits in `b`, followed by an
+// unrelated deletion of `a`. So they wait for the next pass, which sees both ends of the move.
 import { withAncestors } from '../../../map/moved-directories.ts'
 import { type Inspected, isInaccessible } from '../../fs/inspector.ts'
 import type { FileStat } from '../../fs/user-files.ts'
@@ -8,7 +12,7 @@ import type { DiskParts } from '../../parts.ts'
 import { hasOtherInode } from '../../scan/walk.ts'
 
 /** True if a directory's fingerprint (its inode and birth time) reliably differs from that in its index entry. */
-function isOtherDirectory(entry: IndexEntry | undefined, diskStat: FileStat | undefined): boolean {
+function hasNewDirectoryFingerprint(entry: IndexEntry | undefined, diskStat: FileStat | undefined): boolean {
   if (entry?.stat.kind !== 'folder' || diskStat?.kind !== 'folder') return false
   return !diskStat.isFingerprintWeak && entry.stat.fingerprint !== diskStat.fingerprint
 }
@@ -18,14 +22,14 @@ function isOtherDirectory(entry: IndexEntry | undefined, diskStat: FileStat | un
  * may have come between the stat of the parent and that of the file.
  */
 export function hasReplacement(index: FileIndex, changed: readonly Inspected[]): boolean {
-  const isOtherFile = ({ entry, diskStat }: Inspected): boolean =>
+  const hasNewFileInode = ({ entry, diskStat }: Inspected): boolean =>
     Boolean(entry && diskStat && hasOtherInode(entry.stat, diskStat))
-  const isOtherObject = (inspected: Inspected): boolean =>
-    isOtherDirectory(inspected.entry, inspected.diskStat) || isOtherFile(inspected)
-  if (changed.some(isOtherObject)) return true
+  const isReplaced = (inspected: Inspected): boolean =>
+    hasNewDirectoryFingerprint(inspected.entry, inspected.diskStat) || hasNewFileInode(inspected)
+  if (changed.some(isReplaced)) return true
 
   const parents = new Map(changed.map(({ path, parent }) => [parentOf(path), parent]))
-  return parents.entries().some(([path, stat]) => path !== '' && isOtherDirectory(index.get(path), stat))
+  return parents.entries().some(([path, stat]) => path !== '' && hasNewDirectoryFingerprint(index.get(path), stat))
 }
 
 /** The changed paths that must wait for the next pass, because the watcher has queued their directory's old path. */
@@ -51,10 +55,13 @@ export async function movedMidScan(
 
   const movedDirectories = new Set<string>()
   for (const directory of await inspector.at([...directories])) {
-    if (isInaccessible(directory) || !isOtherDirectory(directory.entry, directory.diskStat)) continue
+    if (isInaccessible(directory) || !hasNewDirectoryFingerprint(directory.entry, directory.diskStat)) continue
     if (sourceFingerprints.has(directory.diskStat!.fingerprint)) movedDirectories.add(directory.path)
   }
 
-  const isInMovedDirectory = (path: string): boolean => !withAncestors([path]).isDisjointFrom(movedDirectories)
+  const isInMovedDirectory = (path: string): boolean =>
+    withAncestors([path])
+      .values()
+      .some((directory) => movedDirectories.has(directory))
   return new Set(paths.values().filter(isInMovedDirectory))
 }
