@@ -8,6 +8,7 @@ import { QuorumCoordinator } from '../../../src/content/records/coordinator.ts'
 import { RecordsClient } from '../../../src/content/records/peers.ts'
 import { withVote } from '../../../src/content/records/strict/salvage.ts'
 import { emptySet, issue, merge, versionOf } from '../../../src/content/records/version.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 import { Committer } from '../../../src/folders/commits/committer.ts'
 import { Staging } from '../../../src/folders/commits/staging.ts'
 import { HeadPublisher } from '../../../src/folders/heads/publisher.ts'
@@ -130,7 +131,11 @@ for (const answers of [true, false])
     await assert.rejects(world.call(losing), { code: answers ? 'EXISTS' : 'QUORUM_UNAVAILABLE' })
     t.mock.restoreAll()
     await recoverAlone(world, voter)
-    if (answers) assert.notEqual(await world.call(bucketAt(voter).text('lock')), 'loser')
+    if (!answers) return
+
+    // Only the two lost machines staged the winner's write. The voter may list it without having its content.
+    const lock = await world.call(bucketAt(voter).head('lock'))
+    if (lock) assert.equal(String(lock.cid), String(Block.of(codecs.raw, Buffer.from('winner')).cid))
   })
 
 test('a race has a definite loser while a voter is off', async (t) => {
