@@ -71,7 +71,7 @@ export class DavCall {
     const folder = await this.services.served.open(this.grant, folderOf(path), use, { signal: this.signal })
     if (folder.isPrivate) this.response.setHeader('cache-control', 'no-store')
 
-    // A write must not touch the ignore rules. A read must wait until the folder lists everything at this path.
+    // A write must not touch the ignore rules. A read needs a file at this path, or else the folder's whole list.
     if (use === 'write') requireOutsideRules(path.slice(1))
     else await folder.completeness.require(this.signal, path.slice(1))
 
@@ -79,8 +79,8 @@ export class DavCall {
   }
 
   /**
-   * Locates what a request deletes or moves. It also requires the path to be completely listed: during the folder's
-   * first scan, the request would otherwise miss a part of a directory.
+   * Locates what a request deletes or moves. Unless that is a file, the folder's list must be whole: during a first
+   * scan, the request would otherwise miss a part of a directory.
    */
   async locateToRemove(): Promise<Resource> {
     const { folder, names } = await this.locate('write')

@@ -1,4 +1,4 @@
-// Decides which headers a *hub*, the reachable peer that serves others' links, passes between a visitor and a link's
+// Decides which headers a *hub*, a reachable peer through which others connect, passes between a visitor and a link's
 // owner. All owners share the hub's origin, so none may get credentials that are meant for another, or send a header
 // that has an effect beyond its own path. Pure.
 import type { IncomingHttpHeaders } from 'node:http'

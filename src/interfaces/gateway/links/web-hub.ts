@@ -1,6 +1,6 @@
-// The hub's end of a web link. A *hub* is a reachable peer that serves the links of others, their *owners*. It passes a
-// request for `/at/PEER/link/…` to that peer if it is connected, and streams the reply back. Nothing is stored or
-// logged, because the URL is the link's secret.
+// The hub's end of a web link. A *hub* is a reachable peer through which others connect. It passes a request for
+// `/at/PEER/link/…` to that peer, the link's *owner*, if it is connected, and streams the reply back. Nothing is stored
+// or logged, because the URL is the link's secret.
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { BaseError } from '../../../base/errors.ts'
 import { Scope } from '../../../base/scope.ts'

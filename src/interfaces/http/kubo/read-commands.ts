@@ -146,7 +146,7 @@ async function* ls(call: Call): AsyncGenerator<object> {
 }
 
 function linkOf({ name, cid, type = 'node', sizeBytes = 0, target = '', mode = 0, mtimeMs }: Listed): object {
-  // Go accepts only the years 1 to 9999. A missing time gives NaN, which is outside that range too.
+  // Go parses only years of four digits, and its zero time is in the year 1. A missing time gives NaN, and so `noTime`.
   const time = new Date(mtimeMs ?? Number.NaN)
   const year = time.getUTCFullYear()
   return {

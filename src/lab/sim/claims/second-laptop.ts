@@ -1,5 +1,5 @@
-// Adds a second laptop to a household that is in use. It redeems a real ticket at the first laptop's door (the listener
-// for peers that lack the cluster secret), and gets a private folder only through that ticket.
+// Adds a second laptop to a household that is in use. It redeems a real invite at the first laptop's door (the listener
+// for peers that lack the cluster secret), and gets a private folder only through that invite.
 import { sentenceOf } from '../../../base/errors.ts'
 import { decodeInvite, type Ticket } from '../../../network/p2p/secrets/invite.ts'
 import { type Redeemed, redeemOver } from '../../../peer/node/access/redeem.ts'

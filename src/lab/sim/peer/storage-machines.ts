@@ -1,5 +1,5 @@
 // Admits storage machines to a simulated cluster, which turns roles on. Each machine gets what it would get by
-// redeeming a ticket, but does not connect to the admin's door (the listener for peers that lack the cluster secret).
+// redeeming an invite, but does not connect to the admin's door (the listener for peers that lack the cluster secret).
 import { keysOf, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
 import { type Peer, programOf } from './program.ts'
 import type { Stage } from './stage.ts'
