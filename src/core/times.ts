@@ -60,7 +60,10 @@ export const times = {
   welcomeMs: 5_000,
   /** How often a leaving peer checks whether all its data has been handed off. */
   drainPollMs: 200,
-  /** How long a machine that is often off may be offline before its copies are rebuilt elsewhere: a long holiday. */
+  /**
+   * How long a machine that is often off may be offline by default before its copies are rebuilt elsewhere: a long
+   * holiday.
+   */
   sleepGraceMs: 14 * 24 * 3_600_000,
   /** The removal of a record is remembered for at least this long, and until every owner has confirmed the removal. */
   removalsKeptMs: 30 * 24 * 3_600_000,

@@ -10,7 +10,7 @@ export const routingLimits = {
   serversKnownMax: 10_000,
   /** Members that store each provider record of a cluster. Hubs store all of them. */
   clusterReplicas: 3,
-  /** A member with more roots than this announces them only to hubs. Each root would cost the members six records. */
+  /** A member with more roots announces them only to hubs. Each root would cost the members six provider records. */
   clusterRootsMax: 1_024,
   /** New roots queued to be announced individually, with one lookup each. People share only a few things at a time. */
   newRootsMax: 8,

@@ -33,8 +33,8 @@ export function limitRoutingTable(deps: RoutingTableDeps, { routingTable }: Pick
 }
 
 /**
- * Accepts a contact if its bucket has room and there is a connection to it. kad-dht's own check would also ping after
- * the handshake, which proves nothing more and fails on a busy machine.
+ * Accepts a contact if its bucket has room and it is connected or can be dialed. kad-dht's own check would also ping
+ * after the handshake, which proves nothing more and fails on a busy machine.
  */
 class ContactVerifier {
   readonly #deps: RoutingTableDeps

@@ -2,8 +2,8 @@
 // connections on to this peer. The worker renews each before it expires, and replaces relays that disconnect or refuse,
 // each relay with a backoff of its own. The addresses and times that a relay claims are accepted within limits.
 //
-// Public relays limit the data and duration of a connection. A "content relay" is one that the user has chosen and that
-// has no such limits.
+// Strangers' relays limit the data and duration of a connection. A "content relay" is one that the user has chosen and
+// that has no such limits.
 
 import type { Connection } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'

@@ -1,7 +1,8 @@
 // Decides which peers may create, receive and adopt a rotation, the signed replacement of the cluster secret. Pure.
 // Without roles, the rotation's own list of members decides. With roles the ledger (the signed history of roles) does,
 // so that a machine admitted during a rotation is not left out. A "storage" machine never gets the secret, only the
-// network key derived from it. A "ticket" is an invite to a cluster with roles.
+// network key derived from it. A "ticket" is here an invite to a cluster with roles (invite.ts), not the text with
+// which a guest uses a link.
 import type { PeerId } from '../../../core/peer.ts'
 import { may, type Rights } from '../../../core/rights.ts'
 import type { Rotation } from './secrets.ts'
