@@ -1,7 +1,7 @@
 // Sends requests to other members. A request is encoded once for all its recipients. If a member has a different ring,
 // the two exchange claims first. If that changes this peer's ring, or the rings still differ, RING_CHANGED is thrown
-// and the caller must plan again. Likewise, if the two have different layouts, the one that is behind adopts the
-// other's.
+// and the caller must plan again. If the member has a later layout, this peer adopts it. A member that is behind is
+// sent this peer's layout only for a request that names a stamp.
 //
 // The *ring* assigns keys to members, and a *claim* is a member's signed description of itself. The *layout* is the
 // agreed list of voters for strict operations; a later one has a higher *stamp*.

@@ -34,7 +34,8 @@ interface Circumstances {
 }
 
 /**
- * True if a record of these owners may be on silent members only. That takes two things:
+ * True if a record of these owners may be on silent members only. That is so if no owner answers. Otherwise it takes
+ * two things:
  * 1. Enough members are silent to have every copy. A write goes to `copies` members, with stand-ins for absent owners,
  *    so with three copies, two silent members cannot hide it.
  * 2. No majority of the owners can testify that the record does not exist. If two of three owners answer, and both

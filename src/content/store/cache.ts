@@ -1,6 +1,7 @@
 // Bounds the space taken by content that is only read. Such blocks are stored until the cache is full, and pass through
-// without being stored after that. The next garbage collection empties the cache, even during a long read. There is no
-// other eviction, because only a collection knows whether a pin has come to need a cached block.
+// without being stored after that. The next garbage collection empties the cache: no lease protects these blocks, so
+// even a long read does not keep them. There is no other eviction, because only a collection knows whether a root has
+// come to need a cached block.
 //
 // Blocks that mounts read have a separate cache, `recent`, which survives automatic collections (recent-blocks.ts).
 import type { CID } from 'multiformats/cid'

@@ -185,8 +185,8 @@ export class Catalog implements AsyncDisposable {
     this.generation = this.#meta.get('generation') ?? 1
     this.counts = countsOf((name) => this.#meta.get(name) ?? 0)
 
-    // `heldOf` is the number of blocks when `heldBytes` was last stored. If it differs, an older potluck has written
-    // since, so all held flags are invalidated.
+    // `heldOf` is the number of blocks when `heldBytes` was last stored, or -1 if that was not known. Any other
+    // difference means that an older potluck has written since. In both cases all held flags are invalidated.
     this.#heldSince = this.#meta.get('heldSince') ?? 0
     const { blocks } = this.counts
     this.knowsHeld = blocks === 0 || this.#meta.get('heldOf') === blocks

@@ -157,7 +157,7 @@ export class RecentBlocks {
 
   /**
    * True for a block that was only ever cached, which generation 0 shows, but has survived the collection. Some root
-   * keeps it, such as that of a copy which is not complete yet. It must still count against the cache's size, or
+   * keeps it, such as that of a group whose copy is not proven yet. It must still count against the cache's size, or
    * reading could add such blocks without limit.
    */
   #isStillOnlyCached(row: string): boolean {

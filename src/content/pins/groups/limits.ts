@@ -49,7 +49,7 @@ export const groupLimits = {
   writesAtOnce: 16,
   /** An add that keeps no local copy has about three groups on disk at a time, each at most 1/N of the free space. */
   partsOfFreeSpace: 8,
-  /** A garbage collection is started once this many bytes of local copies have been released. */
+  /** Releasing a local copy starts a garbage collection once this many bytes have been grouped since the last one. */
   collectBytes: 32 * MiB,
   /**
    * How many newly grouped blocks are checked after each edit of a lean folder. Such a folder has its blocks only in

@@ -1,6 +1,6 @@
 // A holder's decisions about locks: when one has run out, when a release ends it, and which manifests are merged.
 // Pure. A *notice* asks a holder to keep a manifest (a list of blocks) both for a period and until a date. Holders add
-// a small margin, the *slack*, and cut the total to their own `lock.max` (`maxMs`).
+// a small margin, the *slack*, and cut the total to their own `lock.max` (`maxMs`) plus its slack.
 import { wholeMs } from '../custody/formats.ts'
 import { isReleasableMode, type Now } from '../retention.ts'
 import type { Kept, LockedGroup, LockRelease, Seen } from './formats.ts'
