@@ -1,4 +1,4 @@
-// Folders as buckets of objects. Each write is a *commit*: a change that a majority of the members has stored. It is
+// Folders as buckets of objects. Each write is a *commit*: a change that has a majority of its wanted copies. It is
 // checked against the state that it is committed on. *Annotations* are an object's tags, retention and legal hold.
 
 import { sameBytes } from '../../base/bytes.ts'

@@ -1,6 +1,6 @@
 // Adds mounts to a peer's status, problems and risk report. *Staged* changes are written but not yet shared, so they
 // have no copy. A mount whose number of staged changes is unknown is assumed to have some. *Stranded* files are
-// incomplete or unshared ones that stay on this machine.
+// those that stay on this machine although no ignore rule excludes them, such as incomplete ones.
 import * as commands from '../../advice/commands.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { MountInfo } from '../../api/mounts.ts'

@@ -338,8 +338,8 @@ export async function rotateSecret(
   { clock, signal }: Abortable & { clock: Clock },
 ): Promise<Rotated> {
   if (!rotations) throw new NodeError('CONFIG_INVALID', 'an open network has no secret that could be replaced')
-  // Throw if this machine has yet to meet some members, since they would not get the new secret. With roles that cannot
-  // happen, because the ledger names them.
+  // Throw if this machine has yet to meet some members, since they would not get the new secret. With roles they do
+  // get it, because the ledger names them.
   if (!components.ledger.hasRoles) components.records.formation.require()
 
   const excluded = exclude.map((given) => excludable(components, machines.names, given))

@@ -1,6 +1,6 @@
 // Wires the rotation of the cluster secret, role changes and tickets. A new secret is written to `cluster.key` before
-// it takes effect, so that a crash leaves either the old secret or the new one. A hub is a relaying peer that is not a
-// member, and has a key of its own that must be renewed after a rotation.
+// it takes effect, so that a crash leaves either the old secret or the new one. A hub is a reachable peer through which
+// others connect. One that is not a member has only a hub's key, which must be renewed after a rotation.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'

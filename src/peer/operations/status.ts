@@ -124,7 +124,7 @@ async function onlineStatus(
 }
 
 /**
- * The verdict says whether the content is safe. There is one only if this machine has replicas or was excluded. The
+ * The verdict says whether the content is safe. There is one only if this machine is a member or was excluded. The
  * `troubles` are the problems except for the one that the verdict already states.
  */
 function verdictOf(online: Online, safety: Safety, problems: Awaited<ReturnType<Monitor['list']>>) {

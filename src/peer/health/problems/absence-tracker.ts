@@ -2,8 +2,8 @@
 // neither the clock nor the network.
 //
 // An absence counts only while this machine is a witness: it has been awake for a while, and is in a place from which
-// it could reach the member. Otherwise a travelling laptop would report everybody else as absent. Time without any
-// member in reach counts as isolation instead. A sleeper is a machine whose presence is `sometimes`.
+// it could reach the member. Otherwise a travelling laptop would report everybody else as absent. Time spent
+// elsewhere with no member in reach counts as isolation instead. A sleeper is a machine whose presence is `sometimes`.
 import { gapBetween } from '../../../base/sleep.ts'
 import type { Member } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -245,7 +245,8 @@ export class AbsenceTracker {
    */
   #noteNetworks({ networks, others }: Observation, here: Observation['others']): void {
     const hasNonSleeper = others.some(({ presence }) => presence !== 'sometimes')
-    // An anchor is a connected member that shows where home is. Sleepers may travel too, so they serve only if all do.
+    // An anchor is a connected member that shows where home is. Sleepers may travel too, so they are anchors only if
+    // all other members are sleepers.
     const anchors = here.filter(({ presence, isProven }) => isProven && (!hasNonSleeper || presence !== 'sometimes'))
     const shared = sharedNetworks(networks, anchors[0]?.addresses ?? [])
     const hasNewAnchor = anchors.some(({ peer }) => this.#sights.get(peer) !== 'here')

@@ -1,5 +1,5 @@
 // Determines which machines keep the off-site copies (the keepers), and which have stopped without an admin's request.
-// A site is a zone, such as one house. These are pure functions.
+// A site is a zone that can be trusted to be a separate location; see `siteOf`. These are pure functions.
 
 import { type RingMember, siteOf, sitesOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'

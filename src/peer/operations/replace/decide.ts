@@ -1,5 +1,5 @@
 // Decides when and how a pin ends that was replaced by a newer one, its successor. `copies` is the wanted number of
-// copies, and `held` the number that exist. These are pure functions.
+// copies, and `held` the number that are proven. These are pure functions.
 import type { PinInfo } from '../../../api/pins.ts'
 
 type Kept = Pick<PinInfo, 'copies' | 'held' | 'expires'>

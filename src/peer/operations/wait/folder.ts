@@ -72,6 +72,7 @@ export class FolderWork {
   ): Promise<WaitReason[]> {
     const { folder } = this
     const { isView } = folder.options
+    // Read the state before the first `await`: the proof and the result must both be about this state.
     const { root } = folder.state
     const { top } = folder.state.state
 
