@@ -28,7 +28,7 @@ export const commitLimits = {
   recentMax: 4,
   /** The size of a key's hash in that list. A collision only causes a retry. */
   keyBytes: 4,
-  /** Writes are forwarded only among this many members. Of two, one alone could not withdraw a write from the other. */
+  /** Forwarding needs at least this many members. Of two, one alone could not withdraw a write from the other. */
   forwardingMembersMin: 3,
   /** How many writes a member forwards at a time. It commits further ones itself, as one batch, which costs less. */
   forwardedMax: 32,

@@ -1,7 +1,7 @@
 // Stages commits: provisionally stores their blocks, for this machine and for others. Groups take about a second to
 // prove a change, so a commit is acknowledged once a majority has staged it. A manifest and its blocks are kept until
 // the folder's register (register.ts) stops listing the manifest, or the folder is removed. Manifests that were never
-// committed, and abandoned ones of private folders, expire. (A *manifest* is the list of a commit's blocks.)
+// committed, and abandoned ones of private folders, expire. (A commit's *manifests* list its blocks.)
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'

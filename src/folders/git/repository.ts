@@ -12,7 +12,7 @@ import { tagOf } from '../map/tags.ts'
 import type { Directory, Row } from '../map/types.ts'
 import type { Item } from '../types.ts'
 
-/** An object ID at the start of a loose ref. */
+/** The whole content of a loose ref: an object ID. */
 const looseRef = /^([0-9a-f]{40,64})\s*$/
 /** A line of `packed-refs`: an object ID and a ref name. */
 const packedRefLine = /^([0-9a-f]{40,64}) (refs\/.+)$/gm

@@ -50,7 +50,7 @@ export const mapLimits = {
    */
   snapshotEntriesMax: 2_000,
 
-  /** A file that changes often keeps only some of its versions (thinning.ts), but always this many of the latest. */
+  /** This many of a file's latest versions are exempt from thinning (thinning.ts) during the retention period. */
   versionsLast: 100,
   /**
    * The most versions that are kept in addition to `versionsLast`, such as one for each hour of 30 days. This keeps the

@@ -2,8 +2,8 @@
 // restore replaces becomes a version, as with any other edit.
 //
 // The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A "holder" is
-// a member that keeps a copy of the folder, and its states are evidence against a falsified history. A second tree,
-// the bucket tree, has the versions that S3 clients keep.
+// a member that keeps some of the folder's groups, and its states are evidence against a falsified history. A second
+// tree, the bucket tree, has the versions that S3 clients keep.
 
 import type { Abortable } from '../../base/abort.ts'
 import { bucketLimits } from '../bucket/limits.ts'

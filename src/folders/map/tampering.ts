@@ -1,8 +1,8 @@
 // Checks the history of one name (its row in the map) against the state that a holder saw at the time. Any writer can
 // purge versions, forge their times or claim to have seen them, but cannot change a state that a holder keeps. Pure.
 //
-// A holder is a member that keeps a copy of the folder. A dot identifies one write, and a state's version vector says
-// which dots it has seen.
+// A holder is a member that keeps some of the folder's groups. A dot identifies one write, and a state's version vector
+// says which dots it has seen.
 import { contentKey, entriesAt, hasSeen, isSameDot } from './entries.ts'
 import type { Entry, Row, State, Vector } from './types.ts'
 

@@ -132,7 +132,7 @@ export class ClosedFolders extends WakeableWorker {
     const removal = endedFolders.find(({ ids }) => ids.includes(id))
     const isOlderThan = (sinceMs: number, periodMs: number): boolean => sinceMs <= pins.passed.expiredBeforeMs(periodMs)
 
-    // A removal can grant a grace period (`sparedMs`), during which all copies stay.
+    // A removal can spare the folder for a while (`sparedMs`), during which all copies stay.
     if (removal?.sparedMs && !isOlderThan(removal.atMs, removal.sparedMs)) return
     if (hasEnded) await this.#removeMembersCopies(id, options)
     else await this.#whileClosed(id, () => pins.pool.resign(id, options))

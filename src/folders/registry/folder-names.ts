@@ -325,7 +325,10 @@ export class FolderNames implements Worker {
     await this.#folders.close(name, { hasEnded: found.isEnded && folder.isKnown === true })
   }
 
-  /** Makes one folder of two on all machines. It can be repeated. Throws FOLDER_UNKNOWN and FOLDER_PAUSED. */
+  /**
+   * Makes one folder of two on all machines. It can be repeated after an interruption. Throws FOLDER_UNKNOWN and
+   * FOLDER_PAUSED.
+   */
   merge(name: string, into: string, options: Abortable): Promise<void> {
     const { records } = this.#deps
     return this.#turns.run(async () => {

@@ -318,7 +318,10 @@ export class Folders implements AsyncDisposable {
     return definition
   }
 
-  /** Changes the retention period on all machines, open here or not. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
+  /**
+   * Changes the retention period on all machines; the folder need not be open here. Throws FOLDER_UNKNOWN and
+   * ROLE_REFUSED.
+   */
   async setRetention(name: string, change: RetentionChange, options: Abortable = {}): Promise<RetentionSetting> {
     const definition = await this.#definition(name, options)
     const open = this.get(name)
@@ -340,7 +343,7 @@ export class Folders implements AsyncDisposable {
       // The folder is defined in the cluster.
       ids = definition.ids
     } else if (!wasWithdrawn) {
-      // The folder may be removed already. Removing it again ends its grace period.
+      // The folder may be removed already. Removing it again ends the time for which its copies are spared.
       ids = await this.ended.stopSparing(name, { signal })
     }
     if (ids.length === 0 && !this.get(name) && !wasWithdrawn) throw unknownFolder(name)

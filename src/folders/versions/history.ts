@@ -69,7 +69,7 @@ export class FolderHistory {
     using handle = await this.#folders.read(name, signal, { isKnown: async ({ options }) => options.isPaused === true })
     const { nodes, state } = handle.folder.state
     const { now } = pins.pool.locks
-    // Releasing all locks would also end those of a mode that can be lifted, so do it only if the state has none.
+    // `releaseAllLocks` ends every lock except compliance locks, so call it only if the state has no other kind.
     let mayRelease = true
     for await (const lock of stateLocksSince(nodes, undefined, state)) {
       if (isReleasableMode(lock)) mayRelease = false

@@ -71,8 +71,8 @@ export class MountJournal {
       const isSynced = this.#fd !== undefined && this.#syncedLineCount === lineCountBefore
       if (isSynced) return
 
-      // Sync the staged bytes, and append a marker that says how many lines they cover. If the file has never been
-      // synced, or an append has failed, rewrite it instead.
+      // Sync the staged bytes, and append a marker that says how many lines they cover. If the file has no synced
+      // records, or an append has failed, rewrite it instead.
       if (this.#mayHaveSyncedRecords) {
         await this.#deps.staging.sync(this.#savedSources())
         this.#append({ synced: lineCountBefore })

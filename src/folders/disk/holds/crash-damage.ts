@@ -183,7 +183,7 @@ export class CrashDamage {
     return zeros?.all === true
   }
 
-  /** True if a received file differs from its index entry because of a crash. Its size, time and content must agree. */
+  /** True if a received file differs from its index entry because of a crash, judging by its size, time and content. */
   async #isDamage(
     { path, diskStat, volume }: Inspected,
     entry: IndexEntry,
