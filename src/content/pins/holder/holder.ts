@@ -1,20 +1,22 @@
-// The holder fetches the replicas that coordinators request, a few at a time, and reports its progress. It owns the
-// state of those fetches and executes decide.ts. By itself it releases only what it cannot complete, and trash whose
-// space it needs; every other replica is released by the reconciler.
-// A *replica* is this machine's copy of a pin or group. It is *dormant* while it is not in memory. To *withdraw* one is
-// to mark and report it as incomplete.
+// The holder fetches the replicas that coordinators request, a few at a time, and reports its progress. A *replica* is
+// this machine's copy of a pin or group. `isHeld` means that it is complete now, and `wasHeld` that it once was.
+//
+// 1. `hold` accepts or refuses a coordinator's request, and creates the replica.
+// 2. `step` starts fetches for incomplete replicas, and for those that rechecks.ts has queued.
+// 3. A fetch (fetch.ts) calls back through `#attemptOf` to reserve space and to report. If it fails, `#onFailure`
+//    schedules a retry or gives up.
+//
+// decide.ts makes the decisions and describes `FetchState`. The holder itself releases only replicas that it cannot
+// complete, and trash whose space it needs. The reconciler releases all others.
 
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
 import type { Lease } from '../../../core/ports.ts'
 import type { Reason } from '../../../core/roots.ts'
-import { times } from '../../../core/times.ts'
 import { counted, formatSize } from '../../../core/units.ts'
-import { BacklogGate } from '../backlog-gate.ts'
 import type { Context } from '../context.ts'
 import { DiskWatch } from '../disk-watch.ts'
 import { PinsError } from '../errors.ts'
@@ -43,6 +45,8 @@ import { type Attempt, fetchGroup, fetchPin } from './fetch.ts'
 import { fetchBatch } from './fetch-batch.ts'
 import { type Gate, HoldObstacles } from './obstacles.ts'
 import { FetchQueue } from './queue.ts'
+import { Rechecks } from './rechecks.ts'
+import { sourcesOf } from './sources.ts'
 
 interface HolderDeps extends Context {
   /** Sends progress to the coordinators of these pins. It never rejects. */
@@ -55,6 +59,9 @@ interface Refusal {
   why: string
 }
 
+/** Tells `DiskWatch` that a write has failed, so that it is not known how many bytes are needed. */
+const unknownNeed = 0
+
 export class Holder extends WakeableWorker {
   readonly name = 'holding copies'
   readonly losses: LossCheck
@@ -65,8 +72,7 @@ export class Holder extends WakeableWorker {
   readonly #fetching = new Map<Replica, Pick<AbortController, 'abort'>>()
   /** The running fetches and batches. Each takes one of the queue's slots. */
   readonly #running = new Set<Promise<void>>()
-  /** Replicas that may lack a block, since the store has lost one. */
-  readonly #toRecheck = new Set<Replica>()
+  readonly #rechecks: Rechecks
   /** The latest refusal of each key. */
   readonly #refused = new Lru<string, Refusal>(pinLimits.holdRefusalsMax)
   /** By folder, the monotonic time of the first request for one of its groups. */
@@ -76,17 +82,10 @@ export class Holder extends WakeableWorker {
   })
   /** The keys of the hold requests that are being answered. */
   readonly #accepting = new Set<string>()
-  /** The running check of the dormant replicas, which follows that of the others. */
-  #dormantCheck: AsyncGenerator<string[]> | undefined
-  readonly #backlogGate: BacklogGate
   #trimmedAtMs = Number.NEGATIVE_INFINITY
   #queuedAtMs = Number.NEGATIVE_INFINITY
-  /** Resolves when all withdrawals so far have been reported to the coordinators. */
-  #withdrawals = Promise.resolve()
-  /** Set while the timer of `recheckAllSoon` runs. */
-  #cancelRecheck: (() => void) | undefined
-  /** The last value that `#storeRecheck` has written. */
-  #isRecheckStored = false
+  /** Resolves when all reports of `#setIncomplete` so far have been sent. */
+  #incompleteReports = Promise.resolve()
   #isClosed = false
 
   constructor(deps: HolderDeps, { concurrency }: { concurrency: number }) {
@@ -95,9 +94,9 @@ export class Holder extends WakeableWorker {
 
     const seesPeer = (peer: PeerId): boolean => (deps.membership.member(peer)?.liveness ?? 'dead') !== 'dead'
     this.queue = new FetchQueue({ seesPeer, stateOf: (replica) => this.stateOf(replica) }, concurrency)
-    this.losses = new LossCheck(deps, (broken) => this.#withdraw(broken))
+    this.losses = new LossCheck(deps, (broken) => this.#onBlocksLost(broken))
     this.diskWatch = new DiskWatch(deps.room, (keys) => this.#retry(keys))
-    this.#backlogGate = new BacklogGate(deps.clock)
+    this.#rechecks = new Rechecks(deps, this.losses, () => this.wake())
 
     deps.holdings.residency.onCrowded = () => this.wake()
     deps.holdings.residency.keepWhile((key) => this.#isInUse(key))
@@ -133,7 +132,7 @@ export class Holder extends WakeableWorker {
       return await this.#accept(request)
     } catch (error) {
       const isFull = codeOf(error) === 'STORE_FULL'
-      if (isFull) this.diskWatch.add(request.key, 0)
+      if (isFull) this.diskWatch.add(request.key, unknownNeed)
       return { state: isFull ? 'full' : 'failing', doneBytes: 0, why: sentenceOf(error), root: undefined }
     } finally {
       this.#accepting.delete(request.key)
@@ -161,22 +160,12 @@ export class Holder extends WakeableWorker {
 
   /** Checks every replica for missing blocks, and fetches them. */
   recheckAll(): void {
-    this.#storeRecheck(true)
-    this.#deps.store.whole?.forget()
-    for (const replica of this.#deps.holdings.all()) this.#recheck(replica)
-    if (!this.#deps.holdings.hasDormant) return
-
-    this.#dormantCheck = this.losses.unsoundDormant()
-    this.wake()
+    this.#rechecks.addAll()
   }
 
   /** Runs `recheckAll` after a delay, so that a series of lost blocks causes only one check. */
   recheckAllSoon(): void {
-    this.#storeRecheck(true)
-    this.#cancelRecheck ??= this.#deps.clock.timer(times.recheckAfterMs, () => {
-      this.#cancelRecheck = undefined
-      this.recheckAll()
-    })
+    this.#rechecks.addAllSoon()
   }
 
   /** Call when this machine has failed an audit of the key. Marks its replica incomplete, so that it is repaired. */
@@ -189,7 +178,7 @@ export class Holder extends WakeableWorker {
   }
 
   async release(replica: Replica, reason: Reason): Promise<void> {
-    this.#toRecheck.delete(replica)
+    this.#rechecks.queued.delete(replica)
     if (this.isFailing(replica) && !this.stateOf(replica).isFull) this.#obstacles.noteHindered(replica.key)
     this.#abort(replica, 'the copy is not needed here any more')
 
@@ -198,62 +187,49 @@ export class Holder extends WakeableWorker {
   }
 
   async step(): Promise<StepResult> {
-    const hasChecked = this.#dormantCheck !== undefined && (await this.#checkDormant(this.#dormantCheck))
+    const hasExaminedSlice = this.#rechecks.isExaminingDormant && (await this.#rechecks.examineDormantSlice())
     const nowMs = this.#deps.clock.monotonicMs()
     this.#trim(nowMs)
+    if (!this.#hasFreeSlot) return { next: 'later', delayMs: pinTimes.holdPollMs }
 
-    if (this.#running.size >= this.queue.slots) return { next: 'later', delayMs: pinTimes.holdPollMs }
-    if (this.queue.isEmpty || nowMs - this.#queuedAtMs >= pinTimes.holdQueueMs) this.#fillQueue(nowMs)
+    const needsRefill = this.queue.isEmpty || nowMs - this.#queuedAtMs >= pinTimes.holdQueueMs
+    if (needsRefill) this.#fillQueue(nowMs)
     this.#startQueued()
+    if (this.#fetching.size === 0) this.#rechecks.noteNoFetches()
 
-    const isChecking = this.#toRecheck.size > 0 || this.#cancelRecheck || this.#dormantCheck
-    if (!isChecking && this.#fetching.size === 0) this.#storeRecheck(false)
-
-    if (this.#dormantCheck) {
-      const delayMs = hasChecked ? pinTimes.slicePauseMs : pinTimes.holdQueueMs
+    if (this.#rechecks.isExaminingDormant) {
+      const delayMs = hasExaminedSlice ? pinTimes.slicePauseMs : pinTimes.holdQueueMs
       return { next: 'later', delayMs }
     }
 
-    const isBusy = this.#running.size >= this.queue.slots
-    return { next: 'later', delayMs: isBusy ? pinTimes.holdPollMs : this.#untilNextMs(nowMs) }
+    return { next: 'later', delayMs: this.#hasFreeSlot ? this.#untilNextMs(nowMs) : pinTimes.holdPollMs }
   }
 
   /** Stops every fetch. The blocks that have arrived stay. */
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#cancelRecheck?.()
+    this.#rechecks.close()
     for (const replica of this.#fetching.keys()) this.#abort(replica, 'this peer is stopping')
     await Promise.all([...this.#running, this.losses[Symbol.asyncDispose]()])
   }
 
+  get #hasFreeSlot(): boolean {
+    return this.#running.size < this.queue.slots
+  }
+
   /** Starts fetches until the slots are taken or the queue is empty. */
   #startQueued(): void {
-    while (this.#running.size < this.queue.slots && !this.#isClosed) {
+    while (this.#hasFreeSlot && !this.#isClosed) {
       const next = this.queue.next(this.#fetching.keys())
       if (next.length === 0) break
 
-      const due = next.filter((replica) => this.#isWaiting(replica) || this.#toRecheck.has(replica))
+      const due = next.filter((replica) => this.#isWaiting(replica) || this.#rechecks.queued.has(replica))
       if (due.length > 1) this.#startBatch(due)
       else if (due[0]) this.#start(due[0])
     }
   }
 
-  /** Checks one slice, unless the earlier ones have left too much to do. Returns true if it has. */
-  async #checkDormant(check: AsyncGenerator<string[]>): Promise<boolean> {
-    const { holdings } = this.#deps
-    if (this.losses.isRunning || !this.#backlogGate.admits(this.#toRecheck.size + holdings.openCount)) return false
-
-    const slice = await check.next()
-    if (slice.done) {
-      if (this.#dormantCheck === check) this.#dormantCheck = undefined
-      return true
-    }
-
-    const replicas = slice.value.flatMap((key) => holdings.get(key) ?? [])
-    for (const replica of replicas) this.#recheck(replica)
-    return true
-  }
-
+  /** Drops unused replicas from memory: regularly, and at once if there are too many. */
   #trim(nowMs: number): void {
     const { holdings } = this.#deps
     if (!holdings.residency.isCrowded && nowMs - this.#trimmedAtMs < pinTimes.holdQueueMs) return
@@ -264,7 +240,7 @@ export class Holder extends WakeableWorker {
 
   #isInUse(key: string): boolean {
     const { replica } = this.#deps.holdings.peek(key)
-    const isBusy = replica !== undefined && (this.#fetching.has(replica) || this.#toRecheck.has(replica))
+    const isBusy = replica !== undefined && (this.#fetching.has(replica) || this.#rechecks.queued.has(replica))
     return isBusy || this.#accepting.has(key)
   }
 
@@ -276,7 +252,8 @@ export class Holder extends WakeableWorker {
 
     const existing = holdings.get(key)
     const lastRefusal = this.#refused.get(key)
-    const refusal = lastRefusal?.changes === room.changes ? lastRefusal.why : undefined
+    const isStillRefused = lastRefusal?.changes === room.changes
+    const refusal = isStillRefused ? lastRefusal.why : undefined
     const admission = admit({ pin, others }, existing, { self: membership.self, space: room, refusal })
     if (admission.action === 'refuse') {
       if (existing && admission.releases) await this.release(existing, { kind: 'unfinished' })
@@ -287,6 +264,7 @@ export class Holder extends WakeableWorker {
     const becomesPreferred = existing && admission.isPreferred && !existing.isPreferred
     if (becomesPreferred) this.#update(existing, { retryAtMs: 0 })
 
+    // Note the count of rewrites before this request updates the replica.
     const rewritesBefore = existing?.pin.group?.rewrites ?? 0
     const replica = await holdings.take(key, pin)
     if (isAddedAgain(replica, this.stateOf(replica), pin))
@@ -332,7 +310,7 @@ export class Holder extends WakeableWorker {
       await this.#setIncomplete([replica])
       holdings.unverify(replica)
     } else if (again && pin.group) {
-      this.#recheck(replica)
+      this.#rechecks.add(replica)
     }
 
     // The running fetch may be waiting for a block that the rewritten group no longer needs.
@@ -374,6 +352,7 @@ export class Holder extends WakeableWorker {
   /** Retries fetches whose obstacle is gone, and notifies their coordinators, which would not ask for minutes. */
   async #retry(keys: readonly string[]): Promise<void> {
     const { holdings, room, sendProgress } = this.#deps
+    // This makes the refusals in `#refused` obsolete.
     room.changes++
 
     const incompleteKeys = keys.filter((key) => !holdings.get(key)?.isHeld)
@@ -387,36 +366,13 @@ export class Holder extends WakeableWorker {
   }
 
   /**
-   * Persists whether a check of all replicas is unfinished. The catalog no longer lists a lost block, so only this flag
-   * leads to its repair after a crash.
-   */
-  #storeRecheck(isRechecking: boolean): void {
-    if (isRechecking === this.#isRecheckStored) return
-
-    this.#isRecheckStored = isRechecking
-    const { holdings, log, room } = this.#deps
-    room.isRepairing = isRechecking
-
-    holdings
-      .noteRecheck(isRechecking)
-      .catch((error: unknown) =>
-        log.debug(`could not save whether a check of all replicas is pending: ${sentenceOf(error)}`),
-      )
-  }
-
-  #recheck(replica: Replica): void {
-    if (replica.isHeld || replica.verified) this.#toRecheck.add(replica)
-    this.wake()
-  }
-
-  /**
    * Marks replicas as incomplete and reports that. Resolves when this report and all earlier ones have been sent to the
    * coordinators. The report does not wait for the disk, which may be failing.
    */
   async #setIncomplete(replicas: readonly Replica[]): Promise<void> {
     const { holdings, log } = this.#deps
     const heldReplicas = replicas.filter(({ isHeld }) => isHeld)
-    if (heldReplicas.length === 0) return await this.#withdrawals
+    if (heldReplicas.length === 0) return await this.#incompleteReports
 
     this.#deps.store.whole?.forget()
     for (const replica of heldReplicas) this.#update(replica, { doneBytes: 0 })
@@ -424,13 +380,14 @@ export class Holder extends WakeableWorker {
       log.debug(`could not mark damaged copies as incomplete on disk: ${sentenceOf(error)}`),
     )
 
-    this.#withdrawals = Promise.all([this.#withdrawals, this.#report(heldReplicas)]).then(() => {})
-    await Promise.all([storing.then(() => this.wake()), this.#withdrawals])
+    this.#incompleteReports = Promise.all([this.#incompleteReports, this.#report(heldReplicas)]).then(() => {})
+    await Promise.all([storing.then(() => this.wake()), this.#incompleteReports])
   }
 
-  #withdraw(broken: readonly Replica[]): Promise<void> {
+  /** Called with the replicas that have lost a block. */
+  #onBlocksLost(broken: readonly Replica[]): Promise<void> {
     for (const replica of broken) {
-      this.#recheck(replica)
+      this.#rechecks.add(replica)
       // Abort a group's running fetch. It began before the loss, so it would count the lost block as present.
       if (replica.pin.group) this.#abort(replica, 'a block was lost')
     }
@@ -441,7 +398,7 @@ export class Holder extends WakeableWorker {
     const isDue = (replica: Replica): boolean =>
       this.stateOf(replica).retryAtMs <= nowMs && !this.#fetching.has(replica)
     const missing = [...this.#deps.holdings.open()].filter((replica) => this.#isWaiting(replica) && isDue(replica))
-    const toRecheck = [...this.#toRecheck].filter((replica) => replica.isHeld && isDue(replica))
+    const toRecheck = [...this.#rechecks.queued].filter((replica) => replica.isHeld && isDue(replica))
 
     this.queue.fill({ missing, toRecheck })
     this.#queuedAtMs = nowMs
@@ -468,11 +425,14 @@ export class Holder extends WakeableWorker {
   #start(replica: Replica): void {
     const stop = new AbortController()
     this.#fetching.set(replica, stop)
-    const isDoubted = this.#toRecheck.delete(replica)
+    // The fetch also serves as the replica's recheck, if one is queued.
+    const isDoubted = this.#rechecks.queued.delete(replica)
 
     const running = this.#fetch(this.#attemptOf(replica, { isDoubted, signal: stop.signal }))
       .catch((error: unknown) => {
-        if (isDoubted && replica.verified && this.#deps.holdings.has(replica)) this.#toRecheck.add(replica)
+        // A group's next fetch would skip its verified blocks, so an unfinished recheck must be queued again.
+        const needsRecheck = isDoubted && replica.verified && this.#deps.holdings.has(replica)
+        if (needsRecheck) this.#rechecks.queued.add(replica)
         return stop.signal.aborted ? undefined : this.#onFailure(replica, error)
       })
       .finally(() => {
@@ -535,7 +495,9 @@ export class Holder extends WakeableWorker {
     const { replica, signal } = attempt
     if (!replica.pin.group) return await fetchPin(this.#deps, attempt)
 
-    const { retryAtMs } = this.#update(replica, { retryAtMs: this.#firstFetchAtMs(replica) })
+    // If it is too early for this group, end the attempt. The group is queued again at `retryAtMs`.
+    const retryAtMs = this.#firstFetchAtMs(replica)
+    this.#update(replica, { retryAtMs })
     if (retryAtMs > this.#deps.clock.monotonicMs()) return
 
     await this.#obstacles.pass(replica, signal)
@@ -580,30 +542,11 @@ export class Holder extends WakeableWorker {
     return firstAskedAtMs + groupTimes.openingMs
   }
 
-  /**
-   * Members to fetch from, lowest latency first. After a failure all other members follow in rotation, since they may
-   * have the block for another pin.
-   */
   #sourcesOf(replica: Replica): PeerInfo[] {
-    const { membership } = this.#deps
-    const { pin } = replica
-    const { auditor, from, failures } = this.stateOf(replica)
-
-    const likely = [...from, ...pin.holders, ...pin.pinRequests.map(({ by }) => by)]
-    if (auditor) likely.unshift(auditor)
-    const peers = new Set(likely)
-    const likelyMembers = [...peers].flatMap((peer) => membership.member(peer) ?? [])
-    likelyMembers.sort((a, b) => (a.latencyMs ?? Number.POSITIVE_INFINITY) - (b.latencyMs ?? Number.POSITIVE_INFINITY))
-
-    const others = failures > 0 ? membership.members().filter(({ peer }) => !peers.has(peer)) : []
-    const offset = (failures * limits.fetchPeersMax) % Math.max(1, others.length)
-    const rotated = [...others.slice(offset), ...others.slice(0, offset)]
-
-    return [...likelyMembers, ...rotated]
-      .filter(({ peer, liveness, state }) => peer !== membership.self && liveness !== 'dead' && state !== 'left')
-      .map(({ peer, addresses }) => ({ peer, addresses }))
+    return sourcesOf(this.#deps.membership, replica.pin, this.stateOf(replica))
   }
 
+  /** Reserves space for a fetch. Returns undefined if the fetch must wait for space. Throws NO_ROOM. */
   async #reserve(
     replica: Replica,
     { needBytes, lease, signal }: { needBytes: number; lease: Lease; signal: AbortSignal },
@@ -669,7 +612,7 @@ export class Holder extends WakeableWorker {
     this.#update(replica, { ...state, isUndecided: false })
 
     log.debug(`could not fetch a complete copy of ${replica.cid}: ${why}`)
-    if (code === 'STORE_FULL') this.diskWatch.add(replica.key, 0)
+    if (code === 'STORE_FULL') this.diskWatch.add(replica.key, unknownNeed)
     // Run garbage collection. Otherwise each attempt at a pin that is larger than stated would leave more blocks
     // behind.
     if (action === 'giveUp' || code === 'PIN_INVALID') room.collect()
