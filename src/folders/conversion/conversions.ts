@@ -1,7 +1,12 @@
 // Makes plain folders private. An admin starts and announces a conversion; every machine that has a state of the folder
-// then does its own part when it learns of the conversion, however late. jobs.ts lists the stages, and
-// docs/internals/architecture.md explains why they are safe. The new private folder is the plain one's *successor*. An
-// *obstacle* is what a conversion waits for before it can go on.
+// then does its own part when it learns of the conversion, however late.
+// The new private folder is the plain one's *successor*. An *obstacle* is what a conversion waits for.
+//
+// Each machine stores a job that goes through these stages (docs/internals/architecture.md says why they are safe):
+// 1. `preparing`, only on the admin's machine: fill the private folder and announce it.
+// 2. `moving`: move this machine's state and directory to the private folder.
+// 3. `proving`: wait until the encrypted copies are proven, and then release the plain state.
+// 4. `releasing`: do the same for the plain groups. The job is then `done`.
 import type { Abortable } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -36,6 +41,8 @@ interface Conversion {
 }
 
 const isMoved = ({ stage }: Job): boolean => stage !== 'preparing' && stage !== 'moving'
+
+const isObstacle = (outcome: Job['stage'] | Obstacle): outcome is Obstacle => typeof outcome === 'object'
 
 function unsubscribe({ stops }: Conversion): void {
   for (const stop of stops.splice(0)) stop()
@@ -231,8 +238,8 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
 
   /** Finds a conversion by the ID of its private or plain folder, preferring an unfinished one. */
   #find(id: string): Conversion | undefined {
-    const all = [...this.#all.values()]
-    return this.#all.get(id) ?? [...this.#unfinished, ...all].find(({ job }) => job.ids.includes(id))
+    const hasPlainId = ({ job }: Conversion): boolean => job.ids.includes(id)
+    return this.#all.get(id) ?? this.#unfinished.find(hasPlainId) ?? this.#all.values().find(hasPlainId)
   }
 
   #hurry(): void {
@@ -256,14 +263,26 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   #addJobsFor({ name, converted }: Definition, requestedId = ''): void {
     for (const { ids, to } of converted) {
       const isOpen = openPlain(this.#deps, { ids }) !== undefined
-      const isKept = !isOpen && ids.some((id) => keptState(this.#deps.store.pins, id))
-      const isAsked = to === requestedId || ids.includes(requestedId)
-      if (!isAsked && !isOpen && !isKept) continue
-      if (ids.some((id) => this.#find(id))) continue
+      const hasClosedState = !isOpen && ids.some((id) => keptState(this.#deps.store.pins, id))
+      const isRequested = to === requestedId || ids.includes(requestedId)
+      if (!isRequested && !isOpen && !hasClosedState) continue
 
-      const wasClosed = isKept && !this.#deps.private.all().some(({ id, folders }) => id === to && folders.get(name))
+      const hasJob = ids.some((id) => this.#find(id))
+      if (hasJob) continue
+
+      // The folder does not count as closed if the user has opened its successor meanwhile.
+      const wasClosed = hasClosedState && !this.#isPrivateOpen(to, name)
       this.#add({ name, ids, to, stage: 'moving', wasClosed }, { isStored: false })
     }
+  }
+
+  #isPrivateOpen(privateId: string, name: string): boolean {
+    return this.#deps.private.all().some(({ id, folders }) => id === privateId && folders.get(name))
+  }
+
+  /** True once `#prepare` has given the conversion up. */
+  #isAbandoned(conversion: Conversion): boolean {
+    return this.#all.get(conversion.job.to) !== conversion
   }
 
   /** Runs stage after stage until `isEnough` holds or a stage meets an obstacle, which is then recorded. */
@@ -271,10 +290,10 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return conversion.turns.run(async () => {
       try {
         if (!conversion.isStored) await this.#store(conversion, conversion.job.stage)
-        while (!isEnough(conversion.job) && this.#all.get(conversion.job.to) === conversion) {
+        while (!isEnough(conversion.job) && !this.#isAbandoned(conversion)) {
           signal.throwIfAborted()
           const next = await this.#attempt(conversion, signal)
-          if (typeof next === 'object') {
+          if (isObstacle(next)) {
             conversion.obstacle = next
             return
           }
@@ -327,6 +346,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
       return obstacle ?? 'releasing'
     }
 
+    // The stage is `releasing`.
     const obstacle = await copies.releaseGroups(successor, signal)
     return obstacle ?? (await this.#cleanUp(job, successor))
   }
@@ -384,6 +404,8 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     unsubscribe(conversion)
     this.#all.delete(job.to)
     if (definition) this.#addJobsFor(definition)
+
+    // Return an obstacle, so that `#advance` stops without storing the deleted job again.
     return { waitingFor: 'move' }
   }
 
@@ -393,8 +415,9 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   async #end(job: Job, successor: Successor): Promise<'done'> {
     const { plain, table, clock } = this.#deps
     const open = openPlain(this.#deps, job)
-    if (open) await plain.close(open.options.name, { hasEnded: true })
-    await table.write(job.ids.map((id) => putClosedRow(clock, { id, name: job.name }, true)))
+    const hasEnded = true
+    if (open) await plain.close(open.options.name, { hasEnded })
+    await table.write(job.ids.map((id) => putClosedRow(clock, { id, name: job.name }, hasEnded)))
     await successor.dropRoots()
     return 'done'
   }

@@ -1,5 +1,8 @@
 // The admin's part of making a folder private: it creates the private folder, fills it, grants it to the members and
 // announces it in the plain folder's record. Until that record is written, the plain folder works as before everywhere.
+//
+// The new folder appears in three forms: `target` has its keys, store and records, `privateFolder` is the open folder
+// with its files, and `successor` opens it and copies plain states into it.
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Reporting } from '../../core/progress.ts'
@@ -17,10 +20,12 @@ import type { ConversionDeps, Job, Obstacle } from './jobs.ts'
 import type { Successor } from './successor.ts'
 
 /** The machines that may read plain folders now. */
-export function futureReaders({ membership, private: { deps } }: ConversionDeps): PeerId[] {
-  return membership
+export function futureReaders(deps: ConversionDeps): PeerId[] {
+  const privateDeps = deps.private.deps
+
+  return deps.membership
     .members()
-    .filter(({ peer, state }) => state !== 'left' && may(deps.ledger, peer, 'writeRecords'))
+    .filter(({ peer, state }) => state !== 'left' && may(privateDeps.ledger, peer, 'writeRecords'))
     .map(({ peer }) => peer)
 }
 
@@ -38,10 +43,12 @@ export async function copyFirst(
   let target = await unusedFolder(deps, name, options)
   if (!target) {
     // Check for room first: the ledger keeps a folder forever, so none is created for an attempt that cannot succeed.
-    const room = await claimRoom(deps, folder.state.state.top?.bytes ?? 0)
+    const folderBytes = folder.state.state.top?.bytes ?? 0
+    const room = await claimRoom(deps, folderBytes)
     room?.[Symbol.dispose]()
 
-    const id = await deps.private.deps.keys.create(name)
+    const { keys } = deps.private.deps
+    const id = await keys.create(name)
     const current = await deps.private.current()
     target = current.find((created) => created.id === id)!
   }
@@ -51,7 +58,10 @@ export async function copyFirst(
   await commit(target)
 }
 
-/** Finds an empty private folder that an interrupted attempt has left behind. */
+/**
+ * Finds a private folder that an interrupted attempt has left behind. It has this name, is granted to no other machine,
+ * and has neither a state nor a definition.
+ */
 async function unusedFolder(
   deps: ConversionDeps,
   name: string,
@@ -59,8 +69,8 @@ async function unusedFolder(
 ): Promise<PrivateFolder | undefined> {
   const { state } = deps.private.deps.ledger
   for (const folder of await deps.private.current()) {
-    const isOwn = folder.name === name && folder.access === 'write' && readersIn(state, folder.id).length === 1
-    if (!isOwn || keptState(folder.store.pins, folder.id)) continue
+    const isOnlyOurs = folder.name === name && folder.access === 'write' && readersIn(state, folder.id).length === 1
+    if (!isOnlyOurs || keptState(folder.store.pins, folder.id)) continue
 
     const definition = await folder.records.get(name, options)
     if (!definition) return folder
@@ -75,15 +85,23 @@ async function unusedFolder(
 export async function announce(
   deps: ConversionDeps,
   successor: Successor,
-  { job, known, signal }: { job: Job; known: Definition; signal: AbortSignal },
+  { job, known: plainDefinition, signal }: { job: Job; known: Definition; signal: AbortSignal },
 ): Promise<Obstacle | undefined> {
   const { name } = job
   const { target } = successor
   const plain = await deps.plain.attach(name, signal)
 
-  const definition = await target.records.get(name, { signal })
-  if (!definition)
-    await target.folders.share({ name, id: target.id, path: undefined, mode: 'both', keepMs: known.keepMs, signal })
+  // Define the private folder, unless an earlier attempt has.
+  const privateDefinition = await target.records.get(name, { signal })
+  if (!privateDefinition)
+    await target.folders.share({
+      name,
+      id: target.id,
+      path: undefined,
+      mode: 'both',
+      keepMs: plainDefinition.keepMs,
+      signal,
+    })
   await copySettings(plain, await successor.open(), target, signal)
 
   // Merge the plain state only once, or a busy folder might never finish. Later edits follow when the directory moves.
@@ -106,7 +124,12 @@ export async function announce(
 
   await grantToReaders(deps, target, signal)
   const converted = { ids: job.ids, to: target.id }
-  await deps.records.set(name, { id: job.ids[0]!, keepMs: known.keepMs, converted }, known.version, { signal })
+  await deps.records.set(
+    name,
+    { id: job.ids[0]!, keepMs: plainDefinition.keepMs, converted },
+    plainDefinition.version,
+    { signal },
+  )
   return undefined
 }
 
@@ -114,10 +137,10 @@ export async function announce(
 async function grantToReaders(deps: ConversionDeps, target: PrivateFolder, signal: AbortSignal): Promise<void> {
   deps.plain.guard.requireRight('makePrivate')
 
-  const rights = deps.private.deps
+  const privateDeps = deps.private.deps
   for (const peer of futureReaders(deps)) {
-    const isListed = rights.ledger.state.folders.get(target.id)?.readers.has(peer)
-    if (!isListed) await setAccess(rights, target, { peer, level: 'write', signal })
+    const isListed = privateDeps.ledger.state.folders.get(target.id)?.readers.has(peer)
+    if (!isListed) await setAccess(privateDeps, target, { peer, level: 'write', signal })
   }
 }
 

@@ -1,5 +1,10 @@
-// Finds the present paths of moved directories, so that files that exist on only one machine can move with them. A
-// directory has departed if its old path is vacant, and was replaced if another directory has taken that path.
+// Finds the present paths of moved directories, so that files that exist on only one machine can move with them.
+// Suppose that `a` was renamed to `b`. Which function finds `b` depends on what the caller knows:
+// - `locateDirectories`: only the path `a`, where no directory is now. It also finds `b/sub` for `a/sub`.
+// - `locateDeparted`: the path and the tag of the directory that was there.
+// - `locateReplaced`: the path and the tag, and a new directory has taken the name `a`.
+// - `traceDirectories`: only the path, and it wants every directory that has ever left it.
+// Each first collects departures from the rows of the old paths, and then follows them.
 //
 // The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A dot
 // identifies one write, and a tag lists the dots of one version. A `Departure` is the write that took a version from
@@ -13,8 +18,9 @@ import { parseTag } from './tags.ts'
 import type { Directory, Entry, Row } from './types.ts'
 
 /**
- * The present paths of directories, after their own renames and those of their ancestors. A directory that no longer
- * exists is left out, unless it or an ancestor was moved. Of several that have left one path, it follows the last.
+ * The present paths of directories, by the given paths. A path that still has a directory maps to itself. Any other
+ * follows its own move or that of its nearest moved ancestor, and is left out if there is none. If several directories
+ * have left the same path, the last one is followed.
  */
 export async function locateDirectories(
   nodes: Nodes,
@@ -55,7 +61,7 @@ export async function locateDeparted(
     if (!row) continue
 
     const version = row.past.find(({ dot }) => parseTag(tag).dots.has(keyOfDot(dot)))
-    const departure = version && departureOf(row, lastOf(row, version))
+    const departure = version && eventualDeparture(row, version)
     if (departure) departures.push({ path, ...departure })
   }
 
@@ -100,8 +106,8 @@ export async function directoryDestinations(
 ): Promise<Map<string, string>> {
   const moves = new Map<string, string>()
 
-  for (const [from, to] of await destinationsOf(nodes, top, departures)) {
-    if (isFolderEntry(to.found)) moves.set(from.path, to.path)
+  for (const [from, { path, found: movedEntry }] of await destinationsOf(nodes, top, departures)) {
+    if (isFolderEntry(movedEntry)) moves.set(from.path, path)
   }
   return moves
 }
@@ -116,7 +122,7 @@ export function departureOfReplaced(
   if (!row?.live.some(isFolderEntry) || row.live.some(isThatDirectory)) return undefined
 
   const version = row.past.find(isThatDirectory)
-  const departure = version && departureOf(row, lastOf(row, version))
+  const departure = version && eventualDeparture(row, version)
   return departure && { path, ...departure }
 }
 
@@ -141,9 +147,9 @@ export async function targetsOfReplaced<T extends Departure>(
 ): Promise<Map<T, string>> {
   const targets = new Map<T, string>()
 
-  for (const [from, to] of await destinationsOf(nodes, top, departures)) {
-    const hasMoved = isFolderEntry(to.found) && to.path !== from.path
-    if (hasMoved && !isDiscarded(from.path, to.path)) targets.set(from, to.path)
+  for (const [from, { path, found: movedEntry }] of await destinationsOf(nodes, top, departures)) {
+    const hasMoved = isFolderEntry(movedEntry) && path !== from.path
+    if (hasMoved && !isDiscarded(from.path, path)) targets.set(from, path)
   }
   return targets
 }
@@ -169,6 +175,12 @@ export function withAncestors(paths: Iterable<string>): Set<string> {
     }
   }
   return all
+}
+
+/** The departure of a version that may have been edited in place before it left, as the version of an old tag may. */
+function eventualDeparture(row: Row, version: Entry): Omit<Departure, 'path'> | undefined {
+  const lastEdit = lastOf(row, version)
+  return departureOf(row, lastEdit)
 }
 
 function isFolderEntry({ item }: Entry): boolean {

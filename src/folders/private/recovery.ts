@@ -1,6 +1,13 @@
 // Recovers a private folder from the streams of holders. Its blocks are decrypted into a private folder of this
 // machine's own cluster, with new keys, and the newest states that arrived completely are merged. Holders are not
 // trusted: the recovery key or kit identifies the folder, and the folder's keys authenticate everything else.
+//
+// - A *state* is one version of the whole folder. Its *map* is the tree of names, and its `vector` counts the writes
+//   of each writer that it includes.
+// - A *head* is a record in which a machine announces its latest state.
+// - Holders store blocks in *groups*. An *ungrouped* state is one that a holder has but that no head names.
+// - A *locked state* is protected from deletion, and can be recovered by its time (`atMs`). In contrast, `isLocked`,
+//   `lockedText` and the `hasLocked…` flags of the records mean that this recovery lacks the key to some data.
 import type { CID } from 'multiformats/cid'
 import * as recoveryAdvice from '../../advice/recovery.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -170,8 +177,11 @@ async function createFolder(
   const options = { signal: request.signal }
   const { keepMs, historyMaxBytes, readsAvailable } = records.settings
 
-  const kept = { next: undefined, written: undefined, isOwn: false }
-  if (root) await new StateRoots(target.store.pins, { id, writer: '' }).keepState(root, kept)
+  // Store `root` as the folder's state before the folder is opened. It has no writer yet, and nothing is on its disk.
+  if (root) {
+    const stateRoots = new StateRoots(target.store.pins, { id, writer: '' })
+    await stateRoots.keepState(root, { next: undefined, written: undefined, isOwn: false })
+  }
   await privateTable(table, id).write([{ put: sourceRow, value: Buffer.from(sourceId) }])
 
   const atMs = Math.max(0, Math.round(clock.nowMs()))
@@ -226,7 +236,7 @@ class Download {
    */
   async run(lease: Lease): Promise<Downloaded> {
     const { holders, signal } = this.#source
-    let result: Delivered | undefined
+    let delivered: Delivered | undefined
     let failure: unknown
 
     for (const holder of holders) {
@@ -239,21 +249,23 @@ class Download {
         continue
       }
 
+      // A recovery by time ends with the first holder that has a locked state of that time.
       if (this.#source.atMs !== undefined) {
         const locked = await this.#statesAt(this.#source.atMs)
         const roots = locked.map(({ root }) => root)
         if (roots.length > 0) return { roots, ungrouped: [], behind: [], altered: this.#alteredCount, isLocked: false }
-        failure = this.#nothingLocked()
+        failure = this.#noLockedStateError()
         continue
       }
 
-      result = await this.#delivered()
-      const lacksNothing = result.behind.length === 0 && this.#absentCount === 0 && this.#alteredCount === alteredBefore
-      if (result.found.length > 0 && lacksNothing) break
+      // Otherwise the blocks of all holders add up, until nothing is missing.
+      delivered = await this.#delivered()
+      const wasHolderIntact = this.#absentCount === 0 && this.#alteredCount === alteredBefore
+      if (delivered.found.length > 0 && delivered.behind.length === 0 && wasHolderIntact) break
     }
 
-    if (!result) throw failure
-    return this.#conclude(result)
+    if (!delivered) throw failure
+    return this.#conclude(delivered)
   }
 
   async #delivered(): Promise<Delivered> {
@@ -268,10 +280,11 @@ class Download {
   /** Throws if no state has arrived, unless the folder is known to be empty. */
   #conclude(result: Delivered): Downloaded {
     const { records } = this.#source
-    if (result.found.length === 0 && this.#lockedStates.length > 0) throw this.#nothingLocked()
+    const hasNoState = result.found.length === 0
+    if (hasNoState && this.#lockedStates.length > 0) throw this.#noLockedStateError()
 
     // Heads are republished even without changes, so an undecryptable head alone does not prove that data is missing.
-    const isLocked =
+    const lacksKey =
       this.#undecryptableCount > 0 ||
       records.ungrouped.some(({ root }) => !root) ||
       records.hasLockedSettings ||
@@ -279,14 +292,13 @@ class Download {
     const hasNoBlocks = this.#doneBytes === 0 && this.#absentCount === 0 && this.#alteredCount === 0
     const isEmpty = records.isDefined && !records.hasFiles && hasNoBlocks
 
-    if (result.found.length === 0 && isLocked)
-      throw new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${lockedText}`)
-    if (result.found.length === 0 && !isEmpty)
+    if (hasNoState && lacksKey) throw new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${lockedText}`)
+    if (hasNoState && !isEmpty)
       throw invalid('no complete list of files; try the address of another machine that stores the folder')
 
     const ungrouped = result.ungrouped.map(({ root }) => root)
     const roots = result.found.map(({ root }) => root).filter((root) => !ungrouped.includes(root))
-    return { roots, ungrouped, behind: result.behind, altered: this.#alteredCount, isLocked }
+    return { roots, ungrouped, behind: result.behind, altered: this.#alteredCount, isLocked: lacksKey }
   }
 
   /** Stores the blocks of one holder's stream, and notes its keys and records. */
@@ -349,10 +361,10 @@ class Download {
     // A writer's last published state may not have reached this holder. In that case, also look for earlier states
     // among the last blocks of the groups.
     const isWhole = published.length > 0 && published.length === states.length && !hasLockedHead
-    if (isWhole) return this.#withoutSuperseded(published)
+    if (isWhole) return withoutSuperseded(published)
 
     const earlier = await this.#withCompleteMaps(this.#lastBlocks.values())
-    return this.#withoutSuperseded([...published, ...earlier])
+    return withoutSuperseded([...published, ...earlier])
   }
 
   /** Like `#states`, for the locked states that the holder had received by `atMs`. */
@@ -364,10 +376,10 @@ class Download {
       if (!state || found.some((later) => includes(later.state, state))) continue
       found.push(...(await this.#withCompleteMaps([root])))
     }
-    return this.#withoutSuperseded(found)
+    return withoutSuperseded(found)
   }
 
-  #nothingLocked(): FoldersError {
+  #noLockedStateError(): FoldersError {
     const all = this.#lockedStates.map(({ seenMs }) => Math.min(seenMs, lastDateMs)).sort((a, b) => a - b)
     const [first, last] = [all[0], all.at(-1)].map((ms) => new Date(ms ?? 0).toISOString())
     const why =
@@ -377,15 +389,7 @@ class Download {
     return new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${why}`)
   }
 
-  #withoutSuperseded(all: Found[]): Found[] {
-    const writes = ({ vector }: State): number => vector.values().reduce((sum, count) => sum + count, 0)
-    all.sort((a, b) => writes(b.state) - writes(a.state))
-
-    const isNew = ({ state }: Found, at: number): boolean =>
-      !all.slice(0, at).some((other) => includes(other.state, state) && !includes(state, other.state))
-    return all.filter(isNew)
-  }
-
+  /** The states at those `roots` whose whole map is in the store. File contents and snapshots are not checked. */
   async #withCompleteMaps(roots: Iterable<CID>): Promise<Found[]> {
     const { signal } = this.#source
     const { linksOf, ...deps } = this.#deps
@@ -400,8 +404,8 @@ class Download {
       const visit = (_cid: CID, kind: string): undefined => {
         isComplete &&= kind !== 'unreadable'
       }
-      const parts = { ...deps, readable: this.#store, linksOf: currentLinksOf(root, mapLinksOf) }
-      await walkBlocks(parts, root, visit, { signal })
+      const linksWithoutSnapshots = currentLinksOf(root, mapLinksOf)
+      await walkBlocks({ ...deps, readable: this.#store, linksOf: linksWithoutSnapshots }, root, visit, { signal })
       if (isComplete) found.push({ root, state })
     }
     return found
@@ -442,4 +446,23 @@ class Download {
       return undefined
     })
   }
+}
+
+/** Sorts `all` so that the state with the most writes is first, and omits each state that another one supersedes. */
+function withoutSuperseded(all: Found[]): Found[] {
+  all.sort((a, b) => writeCountOf(b.state) - writeCountOf(a.state))
+
+  return all.filter(({ state }, index) => {
+    const candidates = all.slice(0, index)
+    return !candidates.some((candidate) => supersedes(candidate.state, state))
+  })
+}
+
+function writeCountOf({ vector }: State): number {
+  return vector.values().reduce((sum, count) => sum + count, 0)
+}
+
+/** True if `newer` has all writes of `older`, and more. */
+function supersedes(newer: State, older: State): boolean {
+  return includes(newer, older) && !includes(older, newer)
 }

@@ -6,7 +6,7 @@ import type { FolderHooks } from '../../content/pins/folder-set.ts'
 import { mayHaveLocks, stateLocksSince } from '../locks/state-locks.ts'
 import { contentsSince } from '../map/contents.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
-import { includes } from '../map/join.ts'
+import { includes as includesState } from '../map/join.ts'
 import { Nodes } from '../map/nodes.ts'
 import { idOf, withEntries, withoutEntries } from '../map/snapshots.ts'
 import { withBucket } from '../map/trees.ts'
@@ -34,30 +34,40 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
         stateLocksSince(new Nodes({ reader: store, writer: discardingWriter }, options), before, now),
     },
     copies,
-    // A group's basis is the state that it was made for, without trees and snapshots.
-    basisOf: (state: State) => encodeState({ ...withBucket(withEntries(state, []), undefined), top: undefined }),
+    basisOf,
     includes(state: State, basis) {
       try {
-        // A basis is a state without its trees (see `basisOf`). It is empty if the group's manifest was lost.
-        return basis.length === 0 || includes(state, decodeState(basis))
+        // The basis is empty if the group's manifest was lost.
+        return basis.length === 0 || includesState(state, decodeState(basis))
       } catch {
         return false
       }
     },
     async hasDropped(state: State, before, options) {
       const earlier = await readState(store, before, options)
-      const dropped = withoutEntries(earlier, new Set(state.snapshots?.map(idOf)))
-      if (dropped.snapshots) return true
+      const keptSnapshotIds = new Set(state.snapshots?.map(idOf))
+      const droppedSnapshots = withoutEntries(earlier, keptSnapshotIds).snapshots
+      if (droppedSnapshots) return true
 
       // With the states in this order, the walk yields the contents that only `earlier` has. One is enough.
       for await (const _ of contentsSince(folder.state.nodes, state, earlier)) return true
       return false
     },
     async restore(options) {
+      // `lacksId` is true if the folder has ended, and undefined if too few members answered to tell.
       const lacksId = await records.lacksId(folder.options.name, id, options)
-      if (lacksId !== false) return
-      for (const id of folder.ids) await pins.pool.restore(id, options)
+      const isKnownToExist = lacksId === false
+      if (!isKnownToExist) return
+
+      for (const folderId of folder.ids) await pins.pool.restore(folderId, options)
     },
     lostFiles: (losses, options) => searchLostFiles({ state: folder.state, clock }, losses, options),
   }
+}
+
+/** A group's *basis* identifies the state that the group was made for. It is that state without snapshots and trees. */
+function basisOf(state: State): Uint8Array {
+  const withoutSnapshots = withEntries(state, [])
+  const withoutBucketTree = withBucket(withoutSnapshots, undefined)
+  return encodeState({ ...withoutBucketTree, top: undefined })
 }

@@ -3,6 +3,7 @@
 //
 // The rename arrives in the index's queue as removals at the old paths and writes at the new ones. `follow` matches
 // sample files of the two, checks that a rename is safe, records its intent, renames, and updates the index.
+// A queued change is a `Wanted`: the item that a path should have. One without an `item` is a removal.
 
 import { Breaks } from '../../../../base/breaks.ts'
 import { logged } from '../../../../base/failures.ts'
@@ -58,7 +59,7 @@ export class DirectoryMoves {
     this.#deps = deps
 
     deps.index.onWrite((change) => {
-      if ('wanted' in change) this.#hasNewRemovals ||= !change.wanted.item
+      if ('wanted' in change && isRemoval(change.wanted)) this.#hasNewRemovals = true
     })
   }
 
@@ -123,6 +124,7 @@ export class DirectoryMoves {
   async #matchWithWrites(samples: Samples, breaks: Breaks): Promise<DirectoryMove[]> {
     const { index } = this.#deps
     const sources = new Set(samples.values().flatMap((alike) => alike.map(({ from }) => from)))
+    // Both map a source directory to its target. `newTargets` has the values of the first, so that none is used twice.
     const toNewTarget = new Map<string, string>()
     const toIndexedTarget = new Map<string, string>()
     const newTargets = new Set<string>()
@@ -144,7 +146,8 @@ export class DirectoryMoves {
       }
     }
 
-    const targets = new Map([...toIndexedTarget, ...toNewTarget])
+    const targets = new Map(toIndexedTarget)
+    for (const [from, to] of toNewTarget) targets.set(from, to)
     return Array.from(targets, ([from, to]) => ({ from, to }))
   }
 
@@ -178,13 +181,14 @@ export class DirectoryMoves {
 
   /**
    * True if the subdirectories must be moved separately: the target is indexed, as after the first part of a large
-   * rename, or there are too many entries for one index write.
+   * rename, or there are too many entries for one index write (`diskLimits.originsKept`).
    */
   async #mustDivide({ from, to }: DirectoryMove): Promise<boolean> {
     const { index, clock } = this.#deps
     if (index.get(to)) return true
     // Each entry of a moved directory is queued for removal, so a short queue rules out a large directory.
-    if (index.missing.others <= diskLimits.originsKept) return false
+    const queuedRemovalsAndDirectories = index.missing.others
+    if (queuedRemovalsAndDirectories <= diskLimits.originsKept) return false
 
     const breaks = new Breaks(clock)
     let count = 0
@@ -293,14 +297,18 @@ export class DirectoryMoves {
     requirePath(move.to, platform.name)
     if (!this.#areOrdinaryPaths(move)) return false
 
-    const [source, target] = await inspector.at([move.from, move.to])
-    if (isInaccessible(source!) || isInaccessible(target!)) return false
+    const inspected = await inspector.at([move.from, move.to])
+    const source = inspected[0]!
+    const target = inspected[1]!
+    if (isInaccessible(source) || isInaccessible(target)) return false
 
-    const isTargetFree = !target!.diskStat && !target!.entry && !target!.isTaken
-    if (!isTargetFree || !target!.parent) return false
+    // `isTaken`: the disk has another name that it treats as equal, such as one in different case.
+    const isTargetFree = !target.diskStat && !target.entry && !target.isTaken
+    const hasParentDirectory = target.parent !== undefined
+    if (!isTargetFree || !hasParentDirectory) return false
 
     // Require a reliable fingerprint, because `finish` uses it to determine whether the move happened.
-    const { entry, diskStat, volume, isMount } = source!
+    const { entry, diskStat, volume, isMount } = source
     const isRecognizable =
       entry !== undefined && diskStat?.fingerprint === entry.stat.fingerprint && !diskStat.isFingerprintWeak
     if (!isRecognizable || isMount || volume.remote) return false
@@ -319,8 +327,8 @@ export class DirectoryMoves {
   }
 
   /**
-   * True if both directories are wholly selected and have nothing held or unlocked, and the target is outside the
-   * source.
+   * True if both directories are wholly selected, and the target is outside the source. Neither may contain a file that
+   * is held for the user's decision, or a read-only directory that potluck has made writable for the moment.
    */
   #areOrdinaryPaths({ from, to }: DirectoryMove): boolean {
     const { held, readOnly, exclusions } = this.#deps
@@ -369,9 +377,13 @@ export class DirectoryMoves {
   }
 }
 
+function isRemoval({ item }: Wanted): boolean {
+  return !item
+}
+
 function isQueuedForRemoval(index: FileIndex, path: string): boolean {
   const wanted = path === '' ? undefined : index.wanted(path)
-  return wanted !== undefined && !wanted.item
+  return wanted !== undefined && isRemoval(wanted)
 }
 
 function keepsName({ from, to }: DirectoryMove): boolean {
@@ -390,7 +402,9 @@ function movesTo({ path, item }: Wanted, samples: Samples): DirectoryMove[] {
 
 /** True if the folder no longer has an entry at its old path, and nothing ties the entry to that path. */
 function mayLeave({ entry, newPath, atSource }: MovedEntry, isBusy: IsBusy): boolean {
-  const isRemoved = atSource ? !atSource.item : entry.tag === undefined
+  // An entry without a tag is a directory that exists only on this disk, so no removal is queued for it.
+  const isRemoved = atSource ? isRemoval(atSource) : entry.tag === undefined
+  // A mount point cannot move. `journal` marks a database's journal that is indexed but was never written to the disk.
   const isTied = entry.isMount || entry.losses?.includes('journal')
 
   return isRemoved && !isTied && !isBusy(entry.path) && !isBusy(newPath)
@@ -412,7 +426,13 @@ function departureChanges({ entry: { path }, atSource }: MovedEntry): IndexChang
 function arrivalChanges({ entry: before, newPath: path, atTarget }: MovedEntry): IndexChange[] {
   const entry = { ...before, path }
 
+  // The folder has nothing at the new path: queue the entry's removal.
   if (!atTarget?.item) return [{ entry }, { wanted: { path, item: undefined, tag: undefined } }]
+
+  // The folder has something else there: that write stays queued.
   if (!isSameItem(entry.item, atTarget.item)) return [{ entry }]
-  return [{ entry: { ...entry, tag: atTarget.tag, item: atTarget.item } }, { done: path, was: atTarget }]
+
+  // The move has done the queued write: take its version, and remove it from the queue.
+  const upToDate = { ...entry, tag: atTarget.tag, item: atTarget.item }
+  return [{ entry: upToDate }, { done: path, was: atTarget }]
 }
