@@ -108,9 +108,11 @@ export class Rings {
     if (view.epoch === this.#present.epoch) return false
 
     const earlier = [...this.#earlier, this.#present].filter(({ epoch }) => epoch !== view.epoch)
-    // Drop surplus rings from the middle. The oldest have the records from before a burst of joins.
+    // If there are too many, drop rings from the middle of the list. The oldest rings must stay, because their owners
+    // have the records from before a burst of joins.
     const surplusCount = Math.max(0, earlier.length - recordLimits.ringsMax)
-    this.#earlier = earlier.toSpliced(recordLimits.ringsMax / 2, surplusCount)
+    const middle = recordLimits.ringsMax / 2
+    this.#earlier = earlier.toSpliced(middle, surplusCount)
     this.#present = view
     await this.#save()
     return true
@@ -167,19 +169,26 @@ export class Rings {
   /** Partitions that this peer and another both own by the lower of their `copies` settings, ascending. */
   sharedWith(peer: PeerId, theirCopies = this.#copies): readonly number[] {
     const copies = Math.min(theirCopies, this.#copies)
-    const { self } = this.#deps.membership
     if (this.#shared.epoch !== this.epoch) this.#shared = { epoch: this.epoch, byPeer: new Map() }
 
     const cacheKey = `${copies} ${peer}`
     const cached = this.#shared.byPeer.get(cacheKey)
     if (cached) return cached
 
-    const shared: number[] = []
+    const shared = this.#findShared(peer, copies)
     this.#shared.byPeer.set(cacheKey, shared)
+    return shared
+  }
 
-    // Only the list of this peer's own partitions needs a pass over the whole ring.
+  #findShared(peer: PeerId, copies: number): number[] {
+    const { self } = this.#deps.membership
+
+    // `sharedWith(self)` lists this peer's own partitions, which takes a pass over the whole ring. For any other peer,
+    // it is enough to go through that cached list.
     const candidates = peer === self ? Array(partitionCount).keys() : this.sharedWith(self, copies)
     const ownersOf = recordOwnersIn(this.#present, copies)
+
+    const shared: number[] = []
     for (const partition of candidates) {
       if (ownersOf(partition).includes(peer)) shared.push(partition)
     }
@@ -220,12 +229,14 @@ export class Rings {
       const former = ownersThen(partition)
       const formerCount = countIn(former, stillMembers)
       const finishedCount = countIn(former, knownAndDone)
-      if (formerCount === 0 || finishedCount >= majorityOf(formerCount)) continue
+      const hasQuorumFinished = formerCount === 0 || finishedCount >= majorityOf(formerCount)
+      if (hasQuorumFinished) continue
 
-      // Where the owners are the same, nothing has to move.
+      // An unfinished hand-off matters only if the partition's owners have changed.
       const present = ownersNow(partition)
       const hasLostOwner = former.some((owner) => stillMembers.has(owner) && !present.includes(owner))
-      if (hasLostOwner || formerCount !== present.length) return false
+      const haveOwnersChanged = hasLostOwner || formerCount !== present.length
+      if (haveOwnersChanged) return false
     }
     return true
   }

@@ -34,18 +34,28 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       requireKnownHash(cid)
       if (walk.isKnownComplete(cid)) continue
 
-      const step = walk.stepFor(cid)
-      let isLocal = step === 'nothing'
-      if (step === 'derive or read') isLocal = (await store.canDerive?.(cid)) === true
-      if (!isLocal && step !== 'request') isLocal = await walk.readLocal(cid)
+      let isLocal: boolean
+      switch (walk.stepFor(cid)) {
+        case 'nothing':
+          isLocal = true
+          break
+        case 'read':
+          isLocal = await walk.readLocal(cid)
+          break
+        case 'derive or read':
+          isLocal = (await store.canDerive?.(cid)) === true || (await walk.readLocal(cid))
+          break
+        case 'request':
+          isLocal = false
+      }
 
       if (isLocal) tally.foundLocally(store.sizeOf(cid) ?? 0)
       else walk.request(cid)
     }
 
     if (walk.isIdle) break
-    await deps.until(walk.moved.promise)
-    walk.moved = Promise.withResolvers<void>()
+    await deps.until(walk.canContinue)
+    walk.resetWait()
   }
 
   if (isKept) await writer.flush({ signal })
@@ -65,8 +75,7 @@ const refillAt = limits.fetchFrontierMax / 2
 /** The state of one `fetchDags`: the links that are known, and the blocks that are requested. */
 class FetchWalk {
   readonly frontier: Frontier
-  /** Resolves when the walk can go on. The walk then replaces it. */
-  moved = Promise.withResolvers<void>()
+  #wakeUp = Promise.withResolvers<void>()
   readonly #deps: DagsDeps
   readonly #roots: readonly CID[]
   readonly #options: DagOptions
@@ -82,7 +91,8 @@ class FetchWalk {
     this.#roots = roots
     this.#options = options
     this.#isKept = options.isKept ?? true
-    this.#rawRoots = new Set(options.shortcuts && roots.filter(({ code }) => code === codecs.raw))
+    const rawRoots = options.shortcuts ? roots.filter(({ code }) => code === codecs.raw) : []
+    this.#rawRoots = new Set(rawRoots)
     this.frontier = new Frontier(roots, { linksOf: options.linksOf ?? deps.linksOf })
   }
 
@@ -92,6 +102,16 @@ class FetchWalk {
 
   get isIdle(): boolean {
     return this.#openCount === 0
+  }
+
+  /** Resolves when all requests have ended, new links may be known, or there is room for many more requests. */
+  get canContinue(): Promise<void> {
+    return this.#wakeUp.promise
+  }
+
+  /** Makes `canContinue` wait for the next such event. */
+  resetWait(): void {
+    this.#wakeUp = Promise.withResolvers<void>()
   }
 
   /** `shortcuts` remembers DAGs that are complete. A root that is a single raw block is not worth looking up there. */
@@ -105,6 +125,7 @@ class FetchWalk {
     const { store, writer } = this.#deps
     const { rereads, onLeaf } = this.#options
 
+    // `touch` returns whether the block is stored, and if so adds it to the writer's lease.
     const isStoredAndLeased = this.#isKept && !this.isCopied(cid) && writer.touch(cid)
     if (!isStoredAndLeased) return store.has(cid) ? 'read' : 'request'
 
@@ -122,6 +143,7 @@ class FetchWalk {
 
   /** Reads a block from the store and visits it; false if it cannot be read. */
   async readLocal(cid: CID): Promise<boolean> {
+    // With `isPassing` the store may lend its buffer, which is released below.
     const how = { isPassing: true, isKept: this.#isKept, isCopied: this.isCopied(cid) }
     const block = await readLocalBlock(this.#deps, cid, this.#options.signal, how)
     if (!block) return false
@@ -145,7 +167,7 @@ class FetchWalk {
 
       if (block) this.#visit(cid, block)
       const mayHaveLinks = cid.code !== codecs.raw
-      if (this.isIdle || mayHaveLinks || this.#activeCount === refillAt) this.moved.resolve()
+      if (this.isIdle || mayHaveLinks || this.#activeCount === refillAt) this.#wakeUp.resolve()
     }
 
     // Keep waiting for an unavailable block, but stop counting it as active, so that the rest of the DAG can be
@@ -156,7 +178,7 @@ class FetchWalk {
 
       state = 'unavailable'
       this.#activeCount--
-      if (this.#activeCount === refillAt) this.moved.resolve()
+      if (this.#activeCount === refillAt) this.#wakeUp.resolve()
     }
 
     this.#openCount++

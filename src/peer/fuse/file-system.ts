@@ -46,12 +46,17 @@ export interface FileSystem extends OpenFilesDeps {
 
 export async function openFileSystem(deps: FileSystemDeps, directory: string): Promise<FileSystem> {
   const { peer, clock, boot } = deps
+
+  // Where entries and bytes come from: the folder, through the peer, and files on this machine.
   const entries = new EntryCache({ peer, clock })
   const staging = new StagedFiles(directory)
   const reader = new RemoteReader({ peer, clock })
   const contents = new ContentReader({ staging, reader })
   const local = new LocalFiles({ staging, contents })
   const removed = new RemovedPaths(directory)
+
+  // The tree that programs see, and the journal of its unshared changes. `files` is created below, before `inodes` is
+  // first called.
   const layers = new Layers({ entries, local, removed, staging })
   const overlay = new Overlay(layers)
   const journal = new MountJournal({
@@ -61,10 +66,11 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
     inodes: () => [...files.inodes(), ...overlay.inodes()],
   })
 
+  // What decides which changes are shared, and shares them.
   const databases = new MountDatabases({ clock, entries, overlay, journal, staging, local, contents })
   const rules = new Rules({ peer, overlay, entries, local, removed, contents, databases }, directory)
-  const due = new DueMoves({ peer, entries, local, rules }, directory)
-  const moves = new LocalMoves({ clock, due, journal, local, overlay, rules })
+  const dueMoves = new DueMoves({ peer, entries, local, rules }, directory)
+  const moves = new LocalMoves({ clock, due: dueMoves, journal, local, overlay, rules })
   const committer = new MountCommitter({
     peer,
     clock,
@@ -79,6 +85,7 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
   })
   const room = new StagingRoom({ peer, clock, staging, committer })
 
+  // The operations on open files.
   const parts = { peer, clock, overlay, journal, staging, committer, reader, contents, databases, room }
   const files: OpenFiles = new OpenFiles(parts)
   const replaced = new ReplacedFiles({ ...parts, layers }, files)
@@ -117,29 +124,36 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
   return { ...parts, files, replaced, local, names: new PathOperations(parts, files, rules), changed, takeIn }
 }
 
-/** Recreates the place that a journal record describes. `entry` is the folder's entry, needed only if `sent` is set. */
+/**
+ * Puts a path with its unshared change back into the overlay. `entry` is what the folder has at that path now. It is
+ * needed only if the record names content that was sent in an unconfirmed commit.
+ */
 function restore(overlay: Overlay, record: PathRecord, entry: Entry | undefined): void {
-  const { path, before, sent, now, isPinned } = record
+  const { path, before: baseTag, sent: sentCid, now: file, isPinned } = record
 
   // The earlier process may have ended before its commit was confirmed. If the folder has the content that was sent,
   // base the path on that version, so that a later write does not conflict with it.
-  const wasCommitted = entry !== undefined && entry.stored?.cid === sent
+  const wasCommitted = entry !== undefined && entry.stored?.cid === sentCid
   const inode = restoredInode(record)
-  const place = overlay.add(path, wasCommitted ? entry.tag : before, inode)
+  const place = overlay.add(path, wasCommitted ? entry.tag : baseTag, inode)
   place.isPinned = isPinned
 
-  // Count each record as a change, unless it only says that an unmodified SQLite database is pinned.
-  const isOnlyPinned = isPinned && now?.content.stored && now.origin?.path === path
-  if (!isOnlyPinned) place.changes++
+  // An SQLite database is recorded while it has a journal (`isPinned`), even if it is unchanged. Every other record
+  // is a change that has yet to be shared.
+  const isUnchangedDatabase = isPinned && file?.content.stored && file.origin?.path === path
+  if (!isUnchangedDatabase) place.changes++
   overlay.settle(place)
 }
 
 /** Undefined for a deletion. */
-function restoredInode({ now, fragment }: PathRecord): Inode | undefined {
-  if (!now) return undefined
-  const inode: Inode = Object.assign(newInode(now, now.content), now)
+function restoredInode({ now: file, fragment }: PathRecord): Inode | undefined {
+  if (!file) return undefined
 
-  // A file that was only partly written is marked as incomplete, so that it replaces nothing (fragments.ts).
+  // `newInode` does not take `origin` and `copyOfMs`, so copy all recorded fields over it.
+  const inode: Inode = Object.assign(newInode(file, file.content), file)
+
+  // A file that was only partly written must not replace a complete one (fragments.ts). Only its last complete content,
+  // if there is any, may be committed.
   if (fragment) {
     inode.closed = fragment.whole
     inode.failed = cutOff()

@@ -1,6 +1,11 @@
 // Adds and removes the disks of an open store. A removal is recorded in the registry, moves the blocks in batches, and
 // drops the disk only when the catalog lists nothing on it. It can therefore be interrupted at any point, and a running
 // peer resumes it. The *registry* is the stored list of added disks, in which a one-character *tag* identifies each.
+//
+// The home directory counts as a disk too. It takes new blocks only while there is no added disk. Removing it moves its
+// blocks to the added disks, but does not erase it.
+//
+// There are two locks: `#inTurn` orders additions and removals, and `alone` keeps garbage collection out.
 import * as diskAdvice from '../../../advice/disks.ts'
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
@@ -63,6 +68,7 @@ export class DiskChanges {
   /** Adds a disk. For a known disk, updates its size limit or path, and cancels its removal. Throws DISK_REFUSED. */
   async add(path: string, sizeBytes?: number): Promise<{ path: string; arrival: Arrival }> {
     const { disk, arrival } = await this.#inTurn(() => addDisk(this.#deps, path, sizeBytes))
+    // A disk that was removed earlier may still have block files.
     if (arrival === 'former') await this.adoptFiles(disk)
     return { path: disk.place.path, arrival }
   }
@@ -160,13 +166,15 @@ export class DiskChanges {
    * and no other disk is left.
    */
   #isStaying(disk: StoreDisk): boolean {
-    return this.#deps.disks.assigned(disk.place.tag).includes(disk)
+    const disksAfterRemoval = this.#deps.disks.assigned(disk.place.tag)
+    return disksAfterRemoval.includes(disk)
   }
 
   #requireRoom(disk: StoreDisk): void {
     const { disks } = this.#deps
-    const remaining = disks.writable(disk.place.tag)
-    const spareBytes = spareOf(totalOf(disks.shares(remaining)))
+    const writableAfterRemoval = disks.writable(disk.place.tag)
+    const remainingSpace = totalOf(disks.shares(writableAfterRemoval))
+    const spareBytes = spareOf(remainingSpace)
     const needBytes = disks.usedBytes(disk)
     if (needBytes <= spareBytes || this.#isStaying(disk)) return
 
@@ -176,9 +184,11 @@ export class DiskChanges {
     )
   }
 
+  /** The registry after a disk's removal, with the space that the other disks offer computed again. */
   #registryWithout({ place: { tag } }: StoreDisk, registry: Registry): Registry {
     const disks = registry.disks.filter((record) => record.tag !== tag)
-    return withOffers(this.#deps.disks, withoutRemoval({ ...registry, disks }, tag))
+    const remaining = withoutRemoval({ ...registry, disks }, tag)
+    return withOffers(this.#deps.disks, remaining)
   }
 
   /** Removes an unreadable disk and records its blocks as lost. Its files stay, so it can be added again with them. */
@@ -268,6 +278,7 @@ export class DiskChanges {
   /** Moves blocks to other disks, deletes their old files, and adds their sizes to `removed`. */
   async #moveBatch(batch: readonly Listed[], removed: Removed): Promise<void> {
     const { catalog, files } = this.#deps
+    // `has` is false for a block on an absent disk. `listed` still finds such a block, but not one that was lost.
     const present = batch.filter(({ key }) => catalog.has(key))
     const moved = await move(this.#deps, present)
     await files.remove(ownFilesOf(moved))

@@ -50,15 +50,19 @@ export class Lapses {
   observe({ components: { members, ledger, circles }, machines }: Online): boolean {
     if (members.standing !== 'member' || ledger.roleOf(members.self) === 'storage') return false
 
+    // The vault stores the private folders. Unlike `members`, its member list includes storage machines.
     const vaultMembers = circles.vault.membership.view().members.map((member) => ({
       ...member,
       name: machines.names.get(member.peer) ?? member.peer,
       incarnation: members.member(member.peer)?.incarnation ?? 0,
     }))
-    // Only a machine that is not an admin counts as a keeper: an admin that stops does so on purpose.
+    // Only guests count as keepers: other machines that are no admins, and that no admin has removed. If an admin stops
+    // keeping copies or removes a keeper, that is on purpose and needs no alert.
     const isGuest = (peer: PeerId): boolean => {
       if (peer === members.self || members.isForgotten(peer)) return false
-      return ['member', 'storage', 'left'].includes(ledger.standingOf(peer) ?? '')
+
+      const standing = ledger.standingOf(peer)
+      return standing === 'member' || standing === 'storage' || standing === 'left'
     }
     const hasPrivateFolders = ledger.state.folders.size > 0
     const { keepers, hasEnded } = keepersAfter(this.#keepers, { members: vaultMembers, isGuest, hasPrivateFolders })
@@ -109,7 +113,9 @@ export class Lapses {
         `only an alert about a lost off-site copy can be dismissed, and there is none with this ID; '${commands.status()}' says how to fix each problem`,
       )
 
-    const incarnation = Math.max(formerKeeper.incarnation + 1, members.member(formerKeeper.peer)?.incarnation ?? 0)
+    // A dismissal covers only offers of space with a lower incarnation, so it must exceed that of the last offer.
+    const currentIncarnation = members.member(formerKeeper.peer)?.incarnation ?? 0
+    const incarnation = Math.max(formerKeeper.incarnation + 1, currentIncarnation)
     await records.put(dismissalKey(formerKeeper.peer), incarnationCodec.encode(incarnation), options)
     await this.#forget(formerKeeper.peer)
   }
@@ -125,6 +131,7 @@ export class Lapses {
   }
 }
 
+/** True if an admin has dismissed the alert since the keeper last offered space. False if the record cannot be read. */
 async function isDismissed(
   { components }: Online,
   { peer, incarnation }: Keeper,
@@ -136,6 +143,7 @@ async function isDismissed(
   for (const { author, atMs, value } of siblings) {
     if (!components.ledger.wasAdmin(author, atMs) || !value) continue
 
+    // `decoded` returns an empty list for a malformed value.
     const [dismissedIncarnation] = decoded(incarnationCodec, value)
     if (dismissedIncarnation !== undefined && dismissedIncarnation > incarnation) return true
   }

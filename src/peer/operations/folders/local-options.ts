@@ -29,8 +29,13 @@ export function localOptions({
 }
 
 /**
- * Stores `only` as the folder's selection; without `only`, reports the stored one. A folder with no stored selection
- * keeps all its files here if it has a directory, and none otherwise.
+ * Stores `only` as the folder's selection; without `only`, reports the stored one. In the result, `only` is null for
+ * the whole folder and empty for no files. What is stored depends on whether the folder has a directory here:
+ *
+ *                  with a directory   without one
+ *   whole folder   undefined          [wholeFolder]
+ *   some paths     the paths          the paths
+ *   no files       (not allowed)      undefined
  */
 async function select(
   { needFolders }: Pick<FolderFilesDeps, 'needFolders'>,
@@ -39,21 +44,22 @@ async function select(
 ): ReturnType<PeerFolders['select']> {
   const folder = needFolders().need(name)
   const hasDirectory = folder.options.path !== undefined
-  const chosenPaths = only === undefined ? folder.options.only : only
+  const isChanging = only !== undefined
+  const paths = isChanging ? only : folder.options.only
 
-  const isNothingSelected = chosenPaths === undefined || (Array.isArray(chosenPaths) && chosenPaths.length === 0)
-  if (!hasDirectory && isNothingSelected) {
-    if (only) await needFolders().configure(name, { only: undefined }, { signal })
+  const hasNoPaths = paths === undefined || (Array.isArray(paths) && paths.length === 0)
+  if (!hasDirectory && hasNoPaths) {
+    if (isChanging) await needFolders().configure(name, { only: undefined }, { signal })
     return { name: folder.options.name, only: [], missing: [] }
   }
 
-  const typed = chosenPaths === undefined ? undefined : readSelection(chosenPaths)
-  const selection = await selectionIn(folder, typed)
+  // From here on, undefined stands for the whole folder.
+  const parsedPaths = paths === undefined ? undefined : readSelection(paths)
+  const selection = await selectionIn(folder, parsedPaths)
 
-  if (only !== undefined) {
-    // Without a directory, a selection of the whole folder has to be stored explicitly.
-    const everything = hasDirectory ? undefined : [wholeFolder]
-    await needFolders().configure(name, { only: selection.only ?? everything }, { signal })
+  if (isChanging) {
+    const storedForWholeFolder = hasDirectory ? undefined : [wholeFolder]
+    await needFolders().configure(name, { only: selection.only ?? storedForWholeFolder }, { signal })
   }
 
   return { name: folder.options.name, only: selection.only ?? null, missing: selection.missing }
@@ -61,6 +67,7 @@ async function select(
 
 /** Parses a list of selected paths, written with `/` or this system's separator. Throws SELECTION_INVALID. */
 export function readSelection(only: readonly string[]): string[] | undefined {
+  // A library caller may pass anything. Values of the wrong type are left for `parseSelection` to reject.
   const withSlashes = (path: string): string => (typeof path === 'string' ? path.replaceAll(sep, '/') : path)
   return parseSelection(Array.isArray(only) ? only.map(withSlashes) : only)
 }
