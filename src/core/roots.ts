@@ -1,51 +1,53 @@
 // The rules for when a machine may stop keeping blocks. Garbage collection keeps every block that is reachable from a
-// root, so the decision to delete is the release or replacement of a root. Every such change has a `Reason` and goes
-// through `GcRoots.change`, which refuses a reason that the root does not permit, lets locks and custody take over the
-// blocks first, and logs the release of every copy (copy-log.ts).
+// root, so blocks are deleted only after a root is released or replaced. Every such change has a `Reason` and goes
+// through `GcRoots.change`, which takes three steps:
+// 1. It refuses a reason that the root does not permit (`isPermitted`).
+// 2. It lets locks and custody take over the blocks (`protectionOf`). A *lock* keeps content until a date. *Custody*
+//    keeps released content for a retention period, in case the release was not legitimate.
+// 3. It logs the release (copy-log.ts).
 //
 // A *group* is a list of blocks that is replicated as a unit, and changes by *revisions*. A *holder* keeps a copy, and
-// *proves* it in an audit. A *lock* keeps content until a date. *Custody* keeps released content for a retention
-// period, in case the release was not legitimate.
+// *proves* it in an audit.
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from './peer.ts'
 import type { BlockWriter, Deferrable, PreparedRows } from './ports.ts'
 
-export type Reason =
+export type Reason = Cause & {
+  /** This machine's user has asked for the release, so it does not depend on a record that could be forged. */
+  isVoluntary?: boolean
+}
+
+type Cause =
   /**
    * `provers` have just proven their copies of `root`. For a group that was written here they may include this machine.
    * `isExcluded`: this machine is not allowed to be a holder.
    */
-  (
-    | { kind: 'proven'; root: CID; provers: readonly PeerId[]; isExcluded?: boolean }
-    /** The root's blocks are now in groups, which either have proven copies or are kept here until they do. */
-    | { kind: 'grouped'; provers?: readonly PeerId[] }
-    /**
-     * The records show that the pin or folder was removed, and its time in the trash is over or its space is needed.
-     */
-    | { kind: 'ended' }
-    /** The period for which the root was kept has passed, by a measure that a jump of the clock cannot advance. */
-    | { kind: 'expired' }
-    /** An admin has released the content. */
-    | { kind: 'released' }
-    /** A link, an upload or a request that was made on this machine has ended or failed. */
-    | { kind: 'withdrawn' }
-    /** A later revision replaces the root. `isExtension`: that revision includes all its blocks and keeps them here. */
-    | { kind: 'superseded'; by?: CID; isExtension?: boolean }
-    /** A replica that was never complete cannot be completed here. */
-    | { kind: 'unfinished' }
-    /** The content can be rebuilt or fetched again. */
-    | { kind: 'cache' }
-    /** The root block cannot be read, so it protects nothing. */
-    | { kind: 'damaged' }
-    /**
-     * The component that set the root has no table entry for it: this machine has left its cluster, or potluck before
-     * 0.4.0 crashed between writing the root and the entry.
-     */
-    | { kind: 'leftover' }
-  ) & {
-    /** This machine's user has asked for the release, so it does not depend on a record that could be forged. */
-    isVoluntary?: boolean
-  }
+  | { kind: 'proven'; root: CID; provers: readonly PeerId[]; isExcluded?: boolean }
+  /** The root's blocks are now in groups, which either have proven copies or are kept here until they do. */
+  | { kind: 'grouped'; provers?: readonly PeerId[] }
+  /**
+   * The records show that the pin or folder was removed, and its time in the trash is over or its space is needed.
+   */
+  | { kind: 'ended' }
+  /** The period for which the root was kept has passed, by a measure that a jump of the clock cannot advance. */
+  | { kind: 'expired' }
+  /** An admin has released the content. */
+  | { kind: 'released' }
+  /** A link, an upload or a request that was made on this machine has ended or failed. */
+  | { kind: 'withdrawn' }
+  /** A later revision replaces the root. `isExtension`: that revision includes all its blocks and keeps them here. */
+  | { kind: 'superseded'; by?: CID; isExtension?: boolean }
+  /** A replica that was never complete cannot be completed here. */
+  | { kind: 'unfinished' }
+  /** The content can be rebuilt or fetched again. */
+  | { kind: 'cache' }
+  /** The root block cannot be read, so it protects nothing. */
+  | { kind: 'damaged' }
+  /**
+   * The component that set the root has no table entry for it: this machine has left its cluster, or potluck before
+   * 0.4.0 crashed between writing the root and the entry.
+   */
+  | { kind: 'leftover' }
 
 /** The only reasons for which a root may be released, by the prefix of its name. */
 const permittedReasons: Record<string, readonly Reason['kind'][]> = {
@@ -72,7 +74,10 @@ type CustodyRule =
   | { rule: 'always' }
   /** Custody keeps the root if `next` lacks any of its blocks. */
   | { rule: 'unlessContained'; next: CID }
-  /** Custody keeps the root unless the provers are too many to have conspired. */
+  /**
+   * Custody keeps the root unless enough machines have proven copies (`isSafeMove`). Too few could be compromised, and
+   * delete theirs once this one is gone.
+   */
   | { rule: 'unlessMoved'; provers: readonly PeerId[] }
 
 type Copy = 'replica' | 'own' | 'written'
@@ -83,31 +88,40 @@ type Copy = 'replica' | 'own' | 'written'
  * protection: their content is also in one of these three, or is not promised to anybody.
  */
 export function protectionOf(copy: Copy, root: CID, reason: Reason): Protection {
-  const locks = !areLocksCovered(copy, root, reason)
+  const locks = needsLockRoots(copy, root, reason)
   if (reason.isVoluntary) return { locks }
 
   return { locks, custody: custodyRuleOf(copy, root, reason) }
 }
 
 /**
- * The locks of a written group need no roots of their own if holders have proven it, and so accepted its locks, or if a
- * later revision keeps all its blocks here.
+ * Locks get roots of their own, with two exceptions for a written group: holders have proven it, and so accepted its
+ * locks, or a later revision keeps all its blocks here.
  */
-function areLocksCovered(copy: Copy, root: CID, reason: Reason): boolean {
-  if (copy !== 'written') return false
-  if (reason.kind === 'proven') return reason.root.equals(root)
-  return reason.kind === 'superseded' && reason.isExtension === true
+function needsLockRoots(copy: Copy, root: CID, reason: Reason): boolean {
+  if (copy !== 'written') return true
+
+  const isExtended = reason.kind === 'superseded' && reason.isExtension === true
+  return !isExtended && !isProofOf(root, reason)
 }
 
 function custodyRuleOf(copy: Copy, root: CID, reason: Reason): CustodyRule {
-  // If another root takes this one's place, only the blocks that it lacks need protection.
   const successor = successorIn(reason)
+
+  // A written group may exist nowhere else, so custody keeps it unless a successor has all its blocks.
   if (copy === 'written') return successor ? { rule: 'unlessContained', next: successor } : { rule: 'always' }
+
+  // A replica or an own copy is either replaced by a later revision, or dropped.
   if (successor && reason.kind === 'superseded') return { rule: 'unlessContained', next: successor }
 
-  // Provers count only for a replica, and only if they have proven this very root.
-  const isProvenReplica = copy === 'replica' && reason.kind === 'proven' && reason.root.equals(root)
-  return { rule: 'unlessMoved', provers: isProvenReplica ? reason.provers : [] }
+  // Provers count only for a dropped replica.
+  const provers = copy === 'replica' && isProofOf(root, reason) ? reason.provers : []
+  return { rule: 'unlessMoved', provers }
+}
+
+/** True if the reason says that machines have proven this very root, and not another revision. */
+function isProofOf(root: CID, reason: Reason): reason is Extract<Reason, { kind: 'proven' }> {
+  return reason.kind === 'proven' && reason.root.equals(root)
 }
 
 /** The root that takes the place of the released one, if the reason names it. */

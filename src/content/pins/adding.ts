@@ -2,7 +2,7 @@
 // is released. Content that is larger than a group (a bounded list of blocks that is replicated as a unit) is divided
 // into groups first; together they are the pin's *set*. A *series* is a line of pins that extend one another and so
 // share their holders (series.ts).
-// With the option `streamed`, the caller has built the groups and remains responsible for them.
+// The option `streamed` has groups that the caller built while it added the content. It remains responsible for them.
 
 import type { CID } from 'multiformats/cid'
 import { toString as bytesToString } from 'uint8arrays/to-string'
@@ -82,7 +82,7 @@ class PinAttempt {
   }
 
   async run({ startOver }: { startOver: () => Promise<Pin> }): Promise<Pin> {
-    const { streamed, writer } = this.#options
+    const { writer } = this.#options
 
     // Store the request locally first, so that after a crash the next process can check whether the record was written.
     if (this.#localRequest) {
@@ -104,12 +104,17 @@ class PinAttempt {
       await this.#noteWritten(pin)
 
       // The groups may have expired during the writes above.
-      if (this.#newGroups === streamed) streamed?.requireUnexpired()
+      if (this.#usesCallersGroups) this.#newGroups?.requireUnexpired()
       return pin
     } catch (error) {
       await this.#undo()
       throw error
     }
+  }
+
+  /** True if the new groups, if there are any, are the ones that the caller has passed as `streamed`. */
+  get #usesCallersGroups(): boolean {
+    return this.#newGroups === this.#options.streamed
   }
 
   async #buildGroupsAndReadRecord(): Promise<PinRecord> {
@@ -157,7 +162,7 @@ class PinAttempt {
   /** After a failure, abandons the groups that were built here and withdraws the local request. */
   async #undo(): Promise<void> {
     const { holdings, log } = this.#parts
-    if (this.#newGroups !== this.#options.streamed) await this.#newGroups?.abandon()
+    if (!this.#usesCallersGroups) await this.#newGroups?.abandon()
     if (!this.#localRequest) return
 
     // A request that was reported as failed must not take effect later, perhaps after the content has been unpinned.
@@ -188,6 +193,7 @@ function newRequest(
   const { copies, offload, tag, expiresMs } = options
   const by = membership.self
 
+  // A tag lets the caller end this request alone. It is stored in the ID, as `TAG~RANDOM`.
   const unique = bytesToString(random.bytes(requestIdBytes), 'base64url')
   const tagged = tag === undefined ? unique : `${tag}~${unique.slice(0, 8)}`
   const id = withCidVersion(tagged, cid)
@@ -201,13 +207,15 @@ function newRequest(
   }
 }
 
-/** Completes `next`, which is `currentPin` with the new request, by the pin's groups and kind of placement. */
+/** Adds the pin's groups and its kind of placement to `next`, which is `currentPin` plus the new request. */
 function withGroupsAndPlacement(
   { membership, upgrades, time }: Parts,
   next: Pin,
   facts: { currentPin: Pin | undefined; newGroups: SetBuilder | undefined; hasSeries: boolean },
 ): Pin {
   const { currentPin, newGroups, hasSeries } = facts
+
+  // The stamp is the version number of the set, so new groups get a higher one than those that they replace.
   const nextStamp = currentPin?.set ? currentPin.set.stamp + 1 : 0
   const set = newGroups ? { ...newGroups.set, stamp: nextStamp } : currentPin?.set
 
@@ -216,12 +224,19 @@ function withGroupsAndPlacement(
   const mayBalance = !currentPin && !hasSeries && upgrades.pending().length === 0
   const isBalanced = mayBalance && isUneven(membership.view())
 
-  // If the pin has groups, mark the requests that the new one replaces as ended. Requests are merged into the groups'
-  // records, so a request that was only left out would remain there.
-  const isReplaced = ({ id }: PinRequest): boolean => !next.pinRequests.some((kept) => kept.id === id)
-  const { ended } = currentPin?.set ? withoutRequests(currentPin, isReplaced, time.nowMs()) : next
-
+  const ended = endedRequestsOf(next, currentPin, time)
   return { ...next, ended, set, ...(isBalanced && { isBalanced }) }
+}
+
+/**
+ * If the pin has groups, the requests that `next` has dropped are marked as ended. Requests are merged into the groups'
+ * records, so a request that was only left out would remain there.
+ */
+function endedRequestsOf(next: Pin, currentPin: Pin | undefined, time: Parts['time']): Pin['ended'] {
+  if (!currentPin?.set) return next.ended
+
+  const isDropped = ({ id }: PinRequest): boolean => !next.pinRequests.some((kept) => kept.id === id)
+  return withoutRequests(currentPin, isDropped, time.nowMs()).ended
 }
 
 /**
@@ -244,12 +259,14 @@ async function groupsFor(
 ): Promise<SetBuilder | undefined> {
   const { sizeBytes, copies, offload, series, streamed, signal } = options
 
+  // Prefer the groups that the pin already has, and then those that the caller has built.
   if (currentPin?.set && !options.regroups && (await pinSets.isUsable(currentPin.set, { signal }))) {
     await streamed?.abandon()
     return undefined
   }
-
   if (streamed) return streamed
+
+  // A pin that had groups always gets new ones. Any other stays whole if it is in a series, or needs no groups.
   if (!currentPin?.set) {
     if (series) return undefined
     if (!(await pinSets.isGrouped(options, { signal }))) return undefined

@@ -1,6 +1,10 @@
 // The messages between coordinators, holders and other members: DAG-CBOR lists whose first item is the kind. One
 // message can cover many pins. Incoming messages are validated field by field; an invalid one throws PIN_INVALID and
 // has no effect.
+//
+// A *holder* keeps a copy of a pin, and the pin's *coordinator* tracks the holders. A large pin or a folder is a *set*
+// of *groups*, each a list of blocks (its *manifest*) that is replicated as a unit. *Custody* keeps released content
+// for a retention period.
 
 import { CID } from 'multiformats/cid'
 import { limits, partitionCount } from '../../core/limits.ts'
@@ -56,15 +60,15 @@ const rounded = (what: string): Shape<number> => ({
 })
 
 /**
- * Omits the null fields at the end of a row, beyond the first `knownLength`. The earliest versions of potluck (commit
- * 8c92cc0) refuse a nested row with more fields than they know.
+ * Omits the null fields at the end of a row, but always sends the first `originalFields`. The earliest versions of
+ * potluck (commit 8c92cc0) know only those, and refuse a nested row that has more.
  */
-function trimmed<T>(shape: Shape<T>, knownLength: number): Shape<T> {
+function trimmed<T>(shape: Shape<T>, { originalFields }: { originalFields: number }): Shape<T> {
   return {
     read: shape.read,
     pack(value) {
       const packed = shape.pack(value) as unknown[]
-      while (packed.length > knownLength && packed.at(-1) === null) packed.pop()
+      while (packed.length > originalFields && packed.at(-1) === null) packed.pop()
       return packed
     },
   }
@@ -78,7 +82,8 @@ const progress = {
   /** For a group: the manifest to which the progress refers. */
   root: maybe(text('CID', limits.cidCharactersMax)),
 }
-const progressOfPin = trimmed(row('progress', progress), 3)
+const progressOfPin = trimmed(row('progress', progress), { originalFields: 3 })
+const keyedProgress = trimmed(row('report', { key, ...progress }), { originalFields: 4 })
 export type HolderProgress = TypeOf<typeof progressOfPin>
 export type KeyedProgress = HolderProgress & { key: string }
 
@@ -137,6 +142,7 @@ const coordinatorReport = row('status', {
 /** What a coordinator knows of a pin. */
 export type CoordinatorReport = TypeOf<typeof coordinatorReport>
 
+/** A copy for which the cluster has no record after its holder's long absence. */
 export const orphan = row('orphan', {
   id: key,
   cid: maybe(text('CID', limits.cidCharactersMax)),
@@ -144,20 +150,29 @@ export const orphan = row('orphan', {
   sizeBytes: size,
 })
 
+/** An admin's decision on one orphan. */
 export const ruled = row('ruling', { id: key, action: word('action', ['restore', 'release']) })
 
+/** An answer has the same kind as its request, unless the request's comment names another. */
 const request = rows('request', 'kind', {
-  /** Answered with progress. */
+  /** Answered with `progress`. */
   hold: { pins: list('list of pins', holdRequest, pinLimits.perMessage) },
-  /** These pins have enough other holders, or have ended. The receiver verifies that before it drops its copies. */
+  /**
+   * These pins have enough other holders, or have ended. The receiver verifies that before it drops its copies.
+   * Answered with `noted`.
+   */
   release: { keys },
-  /** A holder sends its progress to the coordinator. The answer is only an acknowledgment. */
-  report: { progress: list('list of pins', trimmed(row('report', { key, ...progress }), 4), pinLimits.perMessage) },
-  /** Answered with the receiver's report on each of these pins that it coordinates. */
-  tell: { keys, /** The sender can read the later fields of a report. */ isDetailed: flag },
-  /** Answered with SHA-256 of nonce and bytes of each block. */
+  /** A holder sends its progress to the coordinator. Answered with `noted`. */
+  report: { progress: list('list of pins', keyedProgress, pinLimits.perMessage) },
+  /** Answered with `told`: the receiver's report on each of these pins that it coordinates. */
+  tell: {
+    keys,
+    /** The sender can read the later fields of a report. */
+    isDetailed: flag,
+  },
+  /** Answered with `hashes`: for each block, the SHA-256 of the nonce and the block's bytes. */
   audit: { blocks: list('list of blocks', cid, pinLimits.audited), nonce: bytes('nonce', 64) },
-  /** Answered with the bytes that the receiver holds or has reserved. */
+  /** Answered with `noted`, which has the bytes that the receiver holds or has reserved. */
   used: {},
   /**
    * Answered with the receiver's coordinated pins that lack copies and cannot get more now. Older members refuse it.
@@ -183,11 +198,9 @@ const request = rows('request', 'kind', {
   orphans: { ruling: maybe(ruled) },
   /** Answered with the last revision of a group that the receiver has completed. Refused before 0.5.0. */
   revision: { key },
-  /**
-   * Answered with digests of the receiver's `replicas`, or of what its `records` say that the sender has. Refused
-   * before 0.6.0.
-   */
+  /** Answered with digests of a list of pins, which the sender compares with its own. Refused before 0.6.0. */
   digests: {
+    /** `replicas`: the pins that the receiver holds. `records`: those that the sender has, according to the records. */
     of: word('subject', ['replicas', 'records']),
     /** One bit for each partition. */
     partitions: exactBytes('set of partitions', partitionCount / 8),
@@ -215,6 +228,7 @@ const reason = row('reason', {
 })
 export type Reason = TypeOf<typeof reason>
 
+/** Content whose copies are all at one of the cluster's two sites. */
 export const onOneSite = row('content', {
   cause: word('cause', siteCauses),
   isFolder: flag,
@@ -240,7 +254,7 @@ export type HeldRevision = TypeOf<typeof heldRevision>
 const answer = rows('answer', 'kind', {
   progress: { ...head, progress: perPin(progressOfPin) },
   /** A report is undefined if the answering member does not coordinate that pin. */
-  told: { ...head, reports: perPin(maybe(trimmed(coordinatorReport, 5))) },
+  told: { ...head, reports: perPin(maybe(trimmed(coordinatorReport, { originalFields: 5 }))) },
   /** Undefined for a block that cannot be read. */
   hashes: { ...head, hashes: perPin(maybe(bytes('hash', 32))) },
   /** Pins that have too few copies and get no more now, and how many wait for each of the most serious reasons. */

@@ -19,27 +19,29 @@ export function infoOf(
   const zoneOf = zonesIn(membership)
 
   const asked = (peer: PeerId): ReportedHolder => ({ peer, state: 'asked', doneBytes: 0, why: undefined })
-  const members = report?.holders ?? pin.holders.map(asked)
-  const places = members.map(({ peer, state, doneBytes: bytes, why }) => {
+  const reported = report?.holders ?? pin.holders.map(asked)
+  // `places` lists every member that has a copy or is meant to get one. `holders` lists those with a complete copy.
+  const places = reported.map(({ peer, state, doneBytes: bytes, why }) => {
     return { peerId: peer, zone: zoneOf(peer), state, bytes, ...(why !== undefined && { why }) }
   })
-
   const holders = holdersOf({ report })
+
   const fetching = places.filter(({ state }) => state === 'fetching')
   const fetchedBytes = fetching.reduce((sum, { bytes }) => sum + bytes, 0)
   const lackingBytes = Math.max(0, copies - holders.length) * pin.sizeBytes
 
   const unfinishedState = !report || isMoving({ report }) ? 'copying' : 'waiting'
   const why = report ? report.why : 'the machine that keeps track of the copies does not answer'
-  const endMs = endOf(pin)
+  // The losses of machines that the pin would survive. `toleratedBy` takes a list of parts, and this pin is one part.
+  const tolerance = toleratedBy([{ report }], zoneOf)
 
   return {
     ...cidsOf(pin),
     copies,
     held: holders.length,
     holders,
-    ...toleratedBy([{ report }], zoneOf),
-    ...(pin.series && isFolderState(pin) && { open: pin.series.others.length }),
+    ...tolerance,
+    ...openCountOf(pin),
     state: holders.length >= copies ? 'held' : unfinishedState,
     ...(why !== undefined && { why }),
     ...(report?.cause && { cause: report.cause }),
@@ -47,10 +49,23 @@ export function infoOf(
     places,
     bytesToGo: Math.max(0, lackingBytes - fetchedBytes),
     bytesPerSecond: report?.bytesPerSecond ?? 0,
-    ...(endMs !== undefined && { expires: timeOf(endMs) }),
-    ...(pin.label?.name !== undefined && { label: pin.label.name }),
-    ...(pin.label && { by: pin.label.by, since: timeOf(pin.label.atMs) }),
+    ...expiryAndLabelOf(pin),
   }
+}
+
+/** For the pin of a folder: how many machines have the folder open without being holders. */
+function openCountOf(pin: Pin): Pick<PinInfo, 'open'> {
+  if (!pin.series || !isFolderState(pin)) return {}
+  return { open: pin.series.others.length }
+}
+
+function expiryAndLabelOf(pin: Pin): Pick<PinInfo, 'expires' | 'label' | 'by' | 'since'> {
+  const endMs = endOf(pin)
+  const expiry = endMs === undefined ? {} : { expires: timeOf(endMs) }
+  if (!pin.label) return expiry
+
+  const { name, by, atMs } = pin.label
+  return { ...expiry, ...(name !== undefined && { label: name }), by, since: timeOf(atMs) }
 }
 
 /** The parts of a request that have no effect, because the most copies and the latest expiry of all requests apply. */

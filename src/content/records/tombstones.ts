@@ -1,7 +1,10 @@
 // Reclaims the space of removed keys. A tombstone, the marker that a removal leaves, is deleted once it is 30 days old
 // and every owner has confirmed that it has exactly this version. The primary owner collects the confirmations and then
 // asks all owners to delete it. An unreachable owner blocks the deletion, so that its older value cannot be
-// resurrected. Tombstones of keys that were written strictly are kept.
+// resurrected.
+//
+// A *strict* write is one that a majority of voters agrees on. Each voter keeps the value in a *register*, apart from
+// its ordinary records. A register may still hold a removed value, so the tombstones of such keys are never deleted.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -48,8 +51,10 @@ export class TombstoneCollector implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { rings } = this.#deps
     const later: StepResult = whileActive(recordTimes.removalsEveryMs)
-    // Delete nothing during a hand-off: a former owner may still have an older value, which would come back.
-    if (rings.earlier.length > 0) return later
+
+    // While records move to new owners, a former owner may still have an older value, which would come back.
+    const isHandingOff = rings.earlier.length > 0
+    if (isHandingOff) return later
 
     for (const [partition, records] of this.#expiredByPartition()) {
       if (signal.aborted) break
@@ -71,7 +76,6 @@ export class TombstoneCollector implements Worker {
 
     for (const { partition, key, bytes } of replica.removedBefore(beforeMs)) {
       if (!this.#isPrimary(partition)) continue
-      // Keep the tombstones of strictly written keys: a register may still hold the removed value.
       if (this.#wasWrittenStrictly(key, bytes)) continue
 
       const records = byPartition.get(partition) ?? []
@@ -85,21 +89,27 @@ export class TombstoneCollector implements Worker {
   }
 
   #wasWrittenStrictly(key: string, bytes: Uint8Array): boolean {
-    return this.#deps.registers.hasValue(key) || decodeSet(key, bytes).seen.keys().some(isStrictStore)
+    if (this.#deps.registers.hasValue(key)) return true
+
+    // The record's version vector names the store that issued each write. Strict writes have store names of their own.
+    const issuers = decodeSet(key, bytes).seen.keys()
+    return issuers.some(isStrictStore)
   }
 
   async #delete(owners: readonly PeerId[], records: readonly Carried[], signal: AbortSignal): Promise<void> {
     const { peers, membership } = this.#deps
     const others = owners.filter((owner) => owner !== membership.self)
 
-    // An owner confirms a tombstone by storing it and having nothing to add.
+    // Send the tombstones to each owner, which stores them even if it lacks the key (`known: false`). With `tells`, it
+    // returns its merged record wherever that differs from ours. A tombstone is confirmed if no owner's record differs.
     const put: Request = { type: 'put', records, missing: [], tells: true, known: false }
     const confirmed = new Set(records.map(([key]) => key))
     for (const owner of others) {
       const answer = expect(await peers.ask(owner, put, { signal }), 'kept')
       if (!answer.isOwner) return
       for (const [index, [key]] of records.entries()) {
-        if (answer.news[index] !== null) confirmed.delete(key)
+        const differs = answer.news[index] !== null
+        if (differs) confirmed.delete(key)
       }
     }
 

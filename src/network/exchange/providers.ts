@@ -38,9 +38,12 @@ export class Providers {
   readonly #waiting = new Map<PeerId, PeerInfo>()
   /** The start time of each dial in progress. */
   readonly #dialing = new Map<PeerId, number>()
-  /** The providers that have failed, each with the reason. */
+  /** The providers that must not be queued, each with the reason: a dial has failed, or the fetch has refused them. */
   readonly #failed = new Map<PeerId, string>()
-  /** The providers that have not been reached so far, each with the reason. `clearFailures` does not affect it. */
+  /**
+   * The providers that were dialed and have not connected, each with the reason. Unlike `#failed`, this blocks nothing,
+   * and `clearFailures` does not affect it.
+   */
   readonly #unreached = new Map<PeerId, string>()
   /** The addresses that were named for each provider, the latest first. */
   readonly #addresses = new Lru<PeerId, string[]>(limits.membersMax)
@@ -61,8 +64,9 @@ export class Providers {
 
   /** How many suppliers must be dropped before the waiting providers can be dialed. */
   get excess(): number {
-    const dialCount = Math.min(this.#waiting.size, limits.fetchPeersMax)
-    const placesNeeded = this.#deps.suppliers().length + this.#dialing.size + dialCount
+    const placesInUse = this.#deps.suppliers().length + this.#dialing.size
+    const nextDials = Math.min(this.#waiting.size, limits.fetchPeersMax)
+    const placesNeeded = placesInUse + nextDials
     return Math.max(0, placesNeeded - exchangeLimits.suppliersMax)
   }
 
@@ -82,7 +86,8 @@ export class Providers {
   /** A provider that could not be reached is dialed again as soon as another address is named for it. */
   found({ peer, addresses: namedAddresses }: PeerInfo): void {
     const { addresses, hasNew } = this.#addAddresses(peer, namedAddresses)
-    if (hasNew && this.#unreached.has(peer)) this.#failed.delete(peer)
+    const mayNowBeReached = hasNew && this.#unreached.has(peer)
+    if (mayNowBeReached) this.#failed.delete(peer)
 
     if (this.#dialing.has(peer) || this.#failed.has(peer)) return
     if (this.#waiting.size < limits.membersMax) this.#waiting.set(peer, { peer, addresses })
@@ -128,8 +133,13 @@ export class Providers {
 
   /** Three limits apply, each to its kind of supplier together with the dials that may add to them. */
   #hasEnough({ all, withoutMisses, useful }: SupplierCounts): boolean {
+    // More suppliers that deliver would add no speed.
     if (useful + this.#recentDialCount() >= limits.fetchPeersMax) return true
+
+    // Silent suppliers and slow dials are replaced by further dials, but only up to this limit.
     if (withoutMisses + this.#dialing.size >= exchangeLimits.fetchPeersTriedMax) return true
+
+    // Suppliers that have only part of the content count only toward the overall limit.
     return all + this.#dialing.size >= exchangeLimits.suppliersMax
   }
 

@@ -32,6 +32,8 @@ const resendMs = 600_000
 const sleepMostMs = 3_600_000
 /** The pause between two steps of a pass. */
 const stepPauseMs = 1
+/** The empty prefix, which every position has. */
+const wholeKeyspace: Prefix = ''
 
 export interface Following {
   servers: ServerWatch
@@ -49,7 +51,14 @@ interface Pass {
   servers: Set<PeerId>
 }
 
-type FollowerDeps = ExploreDeps & SendDeps & Following & { dht: Pick<Dht, 'listsSelf'>; roots: Roots; phase: number }
+type FollowerDeps = ExploreDeps &
+  SendDeps &
+  Following & {
+    dht: Pick<Dht, 'listsSelf'>
+    roots: Roots
+    /** This peer's offset in the cycle in which announcements are renewed (see `nextSlotMs`). */
+    phase: number
+  }
 
 export class Follower extends WakeableWorker {
   readonly name = 'following the servers of the DHT'
@@ -60,6 +69,7 @@ export class Follower extends WakeableWorker {
    */
   readonly #checkedRegions = new Lru<Prefix, string>(routingLimits.serversKnownMax)
   readonly #resentAtMs = new Lru<Prefix, number>(routingLimits.serversKnownMax)
+  /** The pass in progress; undefined between passes. */
   #pass: Pass | undefined
   /** Monotonic time of the next pass, if one is needed. */
   #dueMs: number | undefined
@@ -79,9 +89,11 @@ export class Follower extends WakeableWorker {
     return `sent ${counted(this.#sentRecordCount, 'provider record')} to DHT servers that lacked them`
   }
 
+  /** Waits until a pass is due, and then advances it by one region or batch on each call until it ends. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, dht, followName } = this.#deps
 
+    // Between passes: sleep until the next one is due. It counts as quiet unless it sends a record.
     if (!this.#pass) {
       const waitMs = (this.#dueMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs()
       if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, sleepMostMs) }
@@ -94,7 +106,8 @@ export class Follower extends WakeableWorker {
       if (dht.size() > 0) {
         this.#pass ??= { servers: new Set(await followName(signal)) }
         const delayMs = await this.#advance(this.#pass, signal)
-        if (delayMs !== undefined) return { next: 'later', delayMs }
+        const hasMoreRoots = delayMs !== undefined
+        if (hasMoreRoots) return { next: 'later', delayMs }
       }
     } catch (error) {
       this.#schedule()
@@ -127,7 +140,7 @@ export class Follower extends WakeableWorker {
 
   /** Checks the next roots. Returns the time until it can go on, or undefined after the last root. */
   async #advance(pass: Pass, signal: AbortSignal): Promise<number | undefined> {
-    const [first, second] = this.#deps.roots.after(pass.after, '', 2)
+    const [first, second] = this.#deps.roots.after(pass.after, wholeKeyspace, 2)
     if (!first) return undefined
 
     if (pass.region && isWithin(first.position, pass.region.prefix)) {
@@ -149,6 +162,7 @@ export class Follower extends WakeableWorker {
    * check, and otherwise checks its first batch. `second` is the root after `first`.
    */
   async #enterRegion(pass: Pass, first: Root, second: Root | undefined, signal: AbortSignal): Promise<void> {
+    // `explore` asks whether a prefix has no further root to announce. Roots are sorted, so only `second` matters.
     const isAlone = (prefix: string): boolean => !second || !isWithin(second.position, prefix)
     const region = await explore(this.#deps, first.key, isAlone, { signal })
     pass.region = region
@@ -214,9 +228,10 @@ export class Follower extends WakeableWorker {
   async #announceMissing(batch: Root[], region: Region, signal: AbortSignal): Promise<void> {
     const { roots, phase, clock } = this.#deps
     const servers = [...region.servers.values()]
-    // Leave roots that were never announced (`attempt` is 1) and due roots to announcer.ts. Include roots whose
-    // announcement failed, because announcer.ts might not retry them for an hour.
-    const isOurs = ({ attempt, dueMs }: Root): boolean => attempt !== 1 && dueMs > clock.nowMs()
+
+    // announcer.ts takes care of new roots and of those that are due. Roots whose announcement has failed are handled
+    // here too, because announcer.ts might not retry them for an hour.
+    const isOurs = (root: Root): boolean => !isNew(root) && root.dueMs > clock.nowMs()
     const lacking = batch.filter((root) => isOurs(root) && lacksHolders(root.holders, nearest(servers, root.position)))
     if (lacking.length === 0) return
 
@@ -232,4 +247,9 @@ export class Follower extends WakeableWorker {
     this.#checkedRegions.delete(region.prefix)
     this.#schedule()
   }
+}
+
+/** True if the root still waits for its first announcement. */
+function isNew({ attempt }: Root): boolean {
+  return attempt === 1
 }

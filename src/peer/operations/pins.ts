@@ -37,6 +37,7 @@ import { clusterTables } from '../home/tables.ts'
 import type { Components } from '../node/assemble.ts'
 import { requireMember } from '../node/membership.ts'
 import { rootsOf } from '../node/roots.ts'
+import { fewMembersNote, overruledNote } from './pin-notes.ts'
 import { requireWithin, type SizeLimit } from './size-limit.ts'
 
 export interface PinningDeps {
@@ -135,12 +136,14 @@ export async function pinContent(
 
   // `initialStatus` predicts obstacles to copying. Skip it if the caller waits for copies, since the wait reports them.
   const predictedStatus = isWaiting(request) ? undefined : await pins.initialStatus(cid, { signal })
-  return withNotes(pinning, request, predictedStatus ?? pinned, pinned)
+  return withNotes(pinning, request, { status: predictedStatus ?? pinned, pinned })
 }
 
 function clusterPinOptions(request: PinRequestOptions, { dagBytes: sizeBytes, base }: DagEstimate) {
   const { copies, expiresMs, offload } = request
   const label = request.label === undefined ? undefined : labelOf(request.label)
+
+  // A large pin may take over the holders of the pin that it replaces, which may have many of its blocks already.
   const isLarge = sizeBytes > limits.smallPinBytesMax
   const replaced = isLarge ? parseCid(request.replaces?.trim()) : undefined
 
@@ -168,15 +171,17 @@ async function estimateOf(
 }
 
 /**
- * Adds a root to the local store. Later, when this peer runs as a member, it turns such roots into cluster pins.
- * It skips a root that is already kept for a cluster pin, so that root would end with that pin. To prevent this, a note
- * marks it as pinned again.
+ * Adds a root to the local store. When this peer next runs as a member, it turns its local roots into cluster pins.
+ * It would skip a root that it already keeps for a cluster pin, and the content would then be released when that pin
+ * ends. So such a root gets a `repinned` row in the table.
  */
 async function pinLocally(pinning: PinningDeps, cid: CID, writer: PinOptions['writer']): Promise<void> {
   const table = pinning.store.table(clusterTables.pins)
-  const notes = isClusterPin(table, cid) ? [{ put: repinnedPrefix + cid.toString(), value: cid.bytes }] : []
-  const rows = table.prepare([{ delete: registeredRow }, ...notes])
+  const repinned = isClusterPin(table, cid) ? [{ put: repinnedPrefix + cid.toString(), value: cid.bytes }] : []
+  // `registeredRow` says that every local root has a record in the cluster, which is no longer certain.
+  const rows = table.prepare([{ delete: registeredRow }, ...repinned])
 
+  // The rows are written in the same transaction as the root. No other root changes, so `edits` is empty.
   await rootsIn(pinning).add(cid, { edits: [], reason: superseded, rows, writer, keepsOtherVersion: true })
 }
 
@@ -250,7 +255,7 @@ export async function waitForCopies(
     ? await handOver(pinning, pins, { ...options, cid, count })
     : await pins.wait(cid, count, options)
 
-  return withNotes(pinning, request, status, pinned)
+  return withNotes(pinning, request, { status, pinned })
 }
 
 function copiesToAwait(pinning: PinningDeps, { wait = 0, offload, copies }: PinRequestOptions): number {
@@ -336,13 +341,14 @@ export async function unpinContent(
 }
 
 /**
- * Removes a root from the local store, and returns whether it was there. If the root was kept for a cluster pin, a note
+ * Removes a root from the local store, and returns whether it was there. If the root was kept for a cluster pin, a row
  * tells src/content/pins that it was unpinned here.
  */
 function removeLocalRoot(pinning: PinningDeps, cid: CID): Promise<boolean> {
   const table = pinning.store.table(clusterTables.pins)
-  const notes = isClusterPin(table, cid) ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : []
-  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true }, rows: table.prepare(notes) } as const
+  const unpinned = isClusterPin(table, cid) ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : []
+  const rows = table.prepare(unpinned)
+  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true }, rows } as const
 
   return rootsIn(pinning).remove(cid, change)
 }
@@ -414,6 +420,7 @@ export async function* listPins(
     return
   }
 
+  // Remember only a 64-bit hash of each CID, to save memory in a long listing.
   const listedCids = new FingerprintSet(seededHash(0))
   const begunMs = pinning.clock.nowMs()
   for await (const status of clusterPins(pinning)?.list(options) ?? []) {
@@ -501,35 +508,18 @@ function progressNote(cid: CID, { note }: Progress): string {
 }
 
 /**
- * Adds notes to `status`: which options the existing pin overruled when `pinned` was made, and why copies are missing.
+ * Adds a note for the user to `status`, the pin's latest state. The note says which options an existing pin has
+ * overruled, and why copies are missing. `pinned` is the result of pinning, which alone lists the overruled options.
  */
 function withNotes(
   pinning: PinningDeps,
   request: PinRequestOptions,
-  status: PinInfo,
-  pinned: PinInfo | undefined,
+  { status, pinned }: { status: PinInfo; pinned: PinInfo | undefined },
 ): PinInfo {
   const notes = [pinned && overruledNote(request, pinned), missingCopiesNote(pinning, request, status)]
   const note = notes.filter((text) => text !== undefined).join('; ')
 
   return { ...status, ...(pinned?.overruled && { overruled: pinned.overruled }), ...(note && { note }) }
-}
-
-function overruledNote({ copies }: PinRequestOptions, status: PinInfo): string | undefined {
-  const keepsCopies = status.overruled?.includes('copies')
-  const keepsExpiry = status.overruled?.includes('expiry')
-  if (!keepsCopies && !keepsExpiry) return undefined
-
-  const keptCopies = `keeps ${status.copies} copies instead of ${copies}`
-  if (!keepsExpiry)
-    return `it was already pinned, and ${keptCopies}; to lower that, run '${commands.pinSet(status.cid, `${copies}`)}'`
-
-  const keptExpiry = status.expires === undefined ? 'does not expire' : `does not expire until ${status.expires}`
-  const kept = keepsCopies ? `${keptCopies} and ${keptExpiry}` : keptExpiry
-  const cids = status.alsoAs ? [status.cid, status.alsoAs] : [status.cid]
-  const removals = cids.map((cid) => `'${commands.pinRm(cid)}'`).join(' and ')
-
-  return `it was already pinned, and ${kept}; to lower that, run ${removals} and pin it again`
 }
 
 // Explains why a pin lacks copies. Too few members are mentioned only if the caller asked for a number of copies,
@@ -567,16 +557,6 @@ function tooLargeNote(pinning: PinningDeps, sizeBytes: number, roomBytes: number
     pendingUpgrades.length > 0 ? upgradeText('spreading it', pendingUpgrades) : "raise 'capacity' on some machines"
 
   return `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(roomBytes)}; ${advice}`
-}
-
-const ordinals = ['first', 'second', 'third']
-
-function fewMembersNote(possibleHolders: number, { offload }: Pick<PinRequestOptions, 'offload'>): string {
-  const other = offload ? ' other' : ''
-  const members = possibleHolders === 1 ? `there is 1${other} member` : `there are ${possibleHolders}${other} members`
-  const next = ordinals[possibleHolders] ?? `${possibleHolders + 1}th`
-
-  return `${members} that can hold it; it gets a ${next} copy when another joins`
 }
 
 function notPinned(cid: CID): NodeError {

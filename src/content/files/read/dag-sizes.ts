@@ -41,6 +41,12 @@ interface KnownBlock {
   family: Family
 }
 
+/** A family, and an upper limit on the bytes that a DAG shares with it. */
+interface Share {
+  family: Family
+  sharedBytes: number
+}
+
 /** Looks up a block that an earlier estimate has remembered. */
 type KnownOf = (key: string) => KnownBlock | undefined
 
@@ -53,7 +59,7 @@ interface Survey {
   bounds: Map<string, number>
   /** For each family, an upper limit on the bytes that the DAG shares with it. */
   shares: Map<Family, number>
-  /** A link of the root with most of the bytes below it. */
+  /** A link of the root whose bound is at least half of `dagBytes`. */
   mainLink: CID | undefined
 }
 
@@ -73,26 +79,31 @@ export class DagSizes {
     // The survey gave up, or it met no known block and is therefore exact already.
     if (!partialSurvey || !largest) return await this.#beginFamily(reader, root, partialSurvey, options)
 
-    const { family, sharedBytes } = largest
-    const { dagBytes, newBytes, shares, bounds } = partialSurvey
-    const isMostlyShared = 2 * sharedBytes >= dagBytes
-    const base = isMostlyShared ? family.latestRoot : partialSurvey.mainLink
+    const { family } = largest
+    const { dagBytes } = partialSurvey
+    const base = baseOf(partialSurvey, largest)
 
     const hasStrayed = dagBytes > 1.25 * family.exactBytes || dagBytes < family.exactBytes / 2
-    if (hasStrayed) {
-      const full = await survey(reader, root, nothingKnown, options)
-      const exact = await this.#beginFamily(reader, root, full, options)
-      // A DAG that has shrunk to less than half no longer counts as an extension of the earlier one.
-      const keepsBase = 2 * exact.dagBytes >= family.exactBytes
-      return { ...exact, base: keepsBase ? base : exact.base }
+    if (!hasStrayed) {
+      this.#joinFamily(root, partialSurvey, largest)
+      return { dagBytes, base }
     }
 
-    // The family gains the new blocks, and those that were known from other families.
+    const full = await survey(reader, root, nothingKnown, options)
+    const exact = await this.#beginFamily(reader, root, full, options)
+    // A DAG that has shrunk to less than half no longer counts as an extension of the earlier one.
+    const keepsBase = 2 * exact.dagBytes >= family.exactBytes
+    return { ...exact, base: keepsBase ? base : exact.base }
+  }
+
+  /** Adds a DAG to a family, which grows by all the bytes that it did not have yet. */
+  #joinFamily(root: CID, { newBytes, shares, bounds }: Survey, { family, sharedBytes }: Share): void {
     const knownBytes = shares.values().reduce((sum, bytes) => sum + bytes, 0)
-    family.totalBytes += newBytes + knownBytes - sharedBytes
+    const bytesFromOtherFamilies = knownBytes - sharedBytes
+
+    family.totalBytes += newBytes + bytesFromOtherFamilies
     family.latestRoot = root
     this.#remember(bounds, family)
-    return { dagBytes, base }
   }
 
   /** Begins a family. `full` is a survey that has met no known block, or undefined if the DAG is too large for one. */
@@ -115,6 +126,7 @@ export class DagSizes {
     const { leaves = [], nodes = [] } = Object.groupBy(bounds, ([key]) =>
       key.startsWith(rawPrefix) ? 'leaves' : 'nodes',
     )
+    // Leaves and nodes together fill at most half of the cache, so that one DAG does not evict all others.
     const perKindMax = limits.blocksRememberedMax / 4
 
     const kept = [...leaves.slice(-perKindMax), ...nodes.slice(-perKindMax)]
@@ -123,12 +135,21 @@ export class DagSizes {
 }
 
 /** The family with which a surveyed DAG shares the most bytes; undefined if the survey has met no known block. */
-function largestShare({ shares }: Survey): { family: Family; sharedBytes: number } | undefined {
-  let largest: { family: Family; sharedBytes: number } | undefined
+function largestShare({ shares }: Survey): Share | undefined {
+  let largest: Share | undefined
   for (const [family, sharedBytes] of shares) {
     if (!largest || sharedBytes > largest.sharedBytes) largest = { family, sharedBytes }
   }
   return largest
+}
+
+/**
+ * The earlier root that a DAG extends. If the family has at least half of the DAG's bytes, that is the family's latest
+ * root. Otherwise the DAG may be a new directory around an earlier root, which is then its main link.
+ */
+function baseOf({ dagBytes, mainLink }: Survey, { family, sharedBytes }: Share): CID | undefined {
+  const isMostlyShared = 2 * sharedBytes >= dagBytes
+  return isMostlyShared ? family.latestRoot : mainLink
 }
 
 function distinctLinksOf(block: Block): CID[] {
@@ -245,8 +266,10 @@ class SurveyWalk {
     const { key, ownBytes, belowBytes } = this.#path.pop()!
     this.#newBytes += ownBytes
 
-    // All blocks below it have been counted, so the total so far is a bound for it too.
-    const bound = Math.min(ownBytes + belowBytes, this.#newBytes + this.#knownBytes)
+    // The sum over the links counts shared blocks repeatedly. But the block cannot have more bytes below it than the
+    // whole walk has met so far, so that total caps the sum.
+    const walkedBytes = this.#newBytes + this.#knownBytes
+    const bound = Math.min(ownBytes + belowBytes, walkedBytes)
     this.#bounds.set(key, bound)
     this.addBelow(bound)
   }

@@ -1,8 +1,9 @@
-// The order in which a holder fetches: the fewest other copies first, then the smallest, and last the replicas to be
-// checked again. Finding out that no member has some content takes half a minute, as when a laptop pinned a lot and was
-// closed. So replicas that have failed, or whose sources are all offline, wait in a second queue, which gets at most
-// half of the fetch slots while the first has work. Small pins are fetched in batches. New small pins have a third
-// queue that alternates with the first, so a flood of them cannot starve repairs.
+// The order in which a holder fetches its replicas. Small pins are fetched in batches. There are three queues:
+// - `likely`: the fewest other copies first, then the smallest, and last the replicas to be checked again.
+// - `fresh`: new small pins. It alternates with `likely`, so that a flood of them cannot starve repairs.
+// - `unlikely`: replicas that have failed, or whose sources are all offline, as when a laptop pinned a lot and was
+//   closed. Finding out that no member has the content takes half a minute, so these get at most half of the fetch
+//   slots while there is other work.
 
 import { isPrivateBlock } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -42,12 +43,16 @@ export class FetchQueue {
     const { stateOf } = this.#deps
     const { likely = [], unlikely = [], fresh = [] } = Object.groupBy(missing, (replica) => this.#queueOf(replica))
 
-    const byKey = (a: Replica, b: Replica): number => (a.key < b.key ? 1 : -1)
-    likely.sort((a, b) => stateOf(b).others - stateOf(a).others || b.sizeBytes - a.sizeBytes || byKey(a, b))
+    // These comparators put the replica to fetch first at the front.
+    const byKey = (a: Replica, b: Replica): number => (b.key < a.key ? 1 : -1)
+    const byUrgency = (a: Replica, b: Replica): number =>
+      stateOf(a).others - stateOf(b).others || a.sizeBytes - b.sizeBytes || byKey(a, b)
+    const byRetryTime = (a: Replica, b: Replica): number => stateOf(a).retryAtMs - stateOf(b).retryAtMs || byKey(a, b)
 
+    // Each queue is taken from its end, so it is stored in reverse.
     this.#fresh = fresh.reverse()
-    this.#likely = [...toRecheck, ...likely]
-    this.#unlikely = unlikely.sort((a, b) => stateOf(b).retryAtMs - stateOf(a).retryAtMs || byKey(a, b))
+    this.#likely = [...toRecheck, ...likely.sort((a, b) => byUrgency(b, a))]
+    this.#unlikely = unlikely.sort((a, b) => byRetryTime(b, a))
   }
 
   /** Dequeues the replica or batch for one free slot. `fetching`: the replicas that are being fetched now. */
@@ -87,13 +92,14 @@ export class FetchQueue {
   }
 
   #isBatched(replica: Replica): boolean {
-    const { isAlone, why } = this.#deps.stateOf(replica)
+    const { isAlone: hasFailedInBatch, why: lastFailure } = this.#deps.stateOf(replica)
 
     // Do not batch private pins: a batch asks the same peers for all its roots, and private blocks come from other
     // peers than plain ones.
     if (!isSmall(replica.pin) || isPrivateBlock(replica.cid)) return false
 
-    return !replica.wasHeld && !isAlone && why === undefined
+    // A replica that was complete once, or that has failed, is fetched on its own.
+    return !replica.wasHeld && !hasFailedInBatch && lastFailure === undefined
   }
 
   #isLikely(replica: Replica): boolean {
