@@ -8,29 +8,18 @@
 import { MiB } from '../../base/quantities.ts'
 
 export const diskLimits = {
+  // Scans and the watcher
+
+  /** The shortest pause between scans of a directory that cannot be watched. */
+  scanMs: 2_000,
   /**
-   * In a folder with up to this many files, a change that has no watcher event is normally found within about a minute.
-   * The scans for that may use more CPU time than `scanPauseFactor` would allow.
+   * The shortest pause between scans of a watched directory. It is still scanned, because the watcher may lose events.
    */
-  promptFilesMax: 10_000,
+  scanWatchedMs: 30_000,
   /**
-   * A folder above `promptFilesMax` is checked for writes that have no events in slices of this many files. The slices
-   * are small, because each thousand files in a slice would cost an idle peer 0.1 % of a core.
+   * The least pause between scans of a quiet folder outside Linux. It bounds the delay of a change without an event.
    */
-  sliceFiles: 500,
-  /** This many recently changed files are checked with every slice, since they are the most likely to change again. */
-  likelyFilesMax: 100,
-  /**
-   * The checks for writes that have no events stop until the next scan once this many of them have read from the
-   * device, so that the disk can sleep. Several are allowed, since other reads of this process can be mistaken for
-   * theirs.
-   */
-  coldRoundsMax: 3,
-  /**
-   * The count for `coldRoundsMax` is reset after this many checks without a device read. They take half an hour, in
-   * which a disk can spin down.
-   */
-  warmRoundsLeast: 36,
+  scanQuietMs: 600_000,
   /**
    * The pause after a scan, in multiples of its duration. It keeps scans below 2 % of a core, including the CPU time of
    * worker threads.
@@ -46,34 +35,84 @@ export const diskLimits = {
   /** How often a scan checks whether all directories are watched yet. */
   watcherPollMs: 10,
   /**
+   * The delay before watching is retried after the operating system has refused it. A failed probe of a disk's
+   * capabilities is repeated after the same delay.
+   */
+  watchAgainMs: 600_000,
+  /**
    * A first scan that has reported more changes than this blocks the puller, which would otherwise compare the whole
    * folder repeatedly.
    */
   earlyEditsMax: 4_000,
+  /** A batch of edits with no more content than this counts as small, and the next batch may have twice as many. */
+  editsBytes: 128 * MiB,
+  /** A directory that has only directories and ignored files is searched to this depth for something to share. */
+  leftoverLevelsMax: 16,
+  /** The pause before an ignore file is read again, in case a program is in the middle of saving it. */
+  ignoreRereadMs: 50,
+  /** How many of the entries that cannot be shared are listed with their reasons. */
+  problemsShown: 1_000,
+
+  // Rounds of checks between scans, for writes that cause no watcher event
+
   /**
-   * The index lists up to this many recently written directories, so that a start checks only those for lost writes.
+   * In a folder with up to this many files, a change that has no watcher event is normally found within about a minute.
+   * The scans for that may use more CPU time than `scanPauseFactor` would allow.
    */
-  recentDirectoriesMax: 100,
-  /** The change times of this many directories are recorded. One is enough to detect that a disk was rolled back. */
-  directoryTimesKept: 8,
-  /** Two times on one disk must be further apart than this to count as different, since the clock may be corrected. */
-  timesApartMs: 250,
-  /** The largest selection that is recorded in an extended attribute, which must fit into one block of ext4. */
-  noteBytesMax: 3_000,
-  /** Files that are read into the store at the same time after lean mode was turned off. */
-  repairsAtOnce: 16,
+  promptFilesMax: 10_000,
   /**
-   * The pause after a slice of rehashing, in multiples of its duration. This allows one slice per `times.batchEveryMs`,
-   * so a terabyte at 200 MB/s is read once in 17 days.
+   * A folder above `promptFilesMax` is checked for writes that have no events in slices of this many files. The slices
+   * are small, because each thousand files in a slice would cost an idle peer 0.1 % of a core.
    */
-  rehashPauseFactor: 250,
+  sliceFiles: 500,
+  /** This many recently changed files are checked with every slice, since they are the most likely to change again. */
+  likelyFilesMax: 100,
   /**
-   * The pause after checking whether deselected files may be deleted, in multiples of the check's duration. It is short
-   * because a user is waiting for their space.
+   * A round of checks is "cold" if it had to read from the device. After this many, the rounds stop until the next
+   * scan, so that the disk can sleep. One is not enough, since device reads are counted for the whole process.
    */
-  deselectedPauseFactor: 10,
+  coldRoundsMax: 3,
+  /**
+   * The count of cold rounds is reset after this many other ("warm") rounds in a row. They take half an hour, in which
+   * a disk can spin down.
+   */
+  warmRoundsLeast: 36,
+
+  // Files that programs are still writing
+
+  /**
+   * A small file that grows twice within this time counts as being written, since people do not save that fast. It is
+   * read once it has been unchanged for this long.
+   */
+  restMs: 500,
+  /**
+   * The counterpart of `restMs` for a large file: it counts as being written if it changes again within this time, even
+   * without growing. The time covers the pauses of a download.
+   */
+  restlessMs: 3_000,
+  /** The longest that a growing file waits before it is read anyway. */
+  growingMs: 60_000,
+  /** A file that is read this soon after a change may still be memory-mapped by a program that potluck cannot see. */
+  justChangedMs: 1_000,
+  /**
+   * A second write within one tick of the disk's clock leaves a file's time unchanged. So a file that was inspected
+   * within one tick plus this margin of its last write is read again (`isRacy`). That is not needed if the tick is
+   * shorter than the margin, because the scanner always waits for the margin before it reads a file.
+   */
+  racyMarginMs: 50,
+  /** The longest wait before checking again whether a file is still in use. Each check reads all of /proc. */
+  inUseMs: 10_000,
+  /** A database that changes all the time is read so rarely that its reads average about this rate. */
+  databaseBytesPerMs: 5_000,
+  /** A database that is locked this long after its last write is reported, and left to the next change or scan. */
+  databaseLockWaitMs: 10_000,
+
+  // Renames and moves
+
   /** This many vanished files are remembered to recognize renames. A rename of this many paths is still one change. */
   originsKept: 100_000,
+  /** How long a vanished file is remembered as the possible origin of a new one. */
+  originsMs: 60_000,
   /**
    * A rename of more than `originsKept` paths is shared in parts of this size, since each path takes some kilobytes of
    * memory during its change.
@@ -86,31 +125,13 @@ export const diskLimits = {
    * used, since some may have been edited too.
    */
   moveSamples: 8,
-  /** A file that is read this soon after a change may still be memory-mapped by a program that potluck cannot see. */
-  justChangedMs: 1_000,
-  /** A disk that answers no call for this long is reported. One that has to spin up takes up to 30 s. */
-  silentMs: 45_000,
-  /** A folder whose disk takes longer to answer is opened later, so that the others need not wait. */
-  openMs: 3_000,
   /**
-   * A large file that changes again within this time counts as being written. The time covers the pauses of a download.
+   * When a directory has left its path, remote changes inside it wait until a scan has found out where it went. After
+   * the first scan, they wait at most this long.
    */
-  restlessMs: 3_000,
-  /** A database that changes all the time is read so rarely that its reads average about this rate. */
-  databaseBytesPerMs: 5_000,
-  /** A database that is locked this long after its last write is reported, and left to the next change or scan. */
-  databaseLockWaitMs: 10_000,
+  departedMs: 10_000,
   /** Databases whose old or new path is remembered, so that their stored journals can follow a rename. */
   databaseMovesKept: 10_000,
-  /** A directory that has only directories and ignored files is searched to this depth for something to share. */
-  leftoverLevelsMax: 16,
-  /** Down to this depth, every parent directory of a path is checked on each access. */
-  levelsAlwaysChecked: 16,
-  /**
-   * Below `levelsAlwaysChecked`, a directory's check is cached for this long, if its path still leads to the same
-   * directory.
-   */
-  deepCheckedMs: 1_000,
   /**
    * When a folder's path changes, files that this machine deleted within this time and that are at the new path count
    * as moved.
@@ -120,16 +141,9 @@ export const diskLimits = {
    * The most passes over a folder that is being copied to another disk. If each finds a change, it counts as in use.
    */
   copyPassesMax: 4,
-  /** How many of the entries that cannot be shared are listed with their reasons. */
-  problemsShown: 1_000,
-  /** A batch of edits with no more content than this counts as small, and the next batch may have twice as many. */
-  editsBytes: 128 * MiB,
-  /** Small files that are fetched and written as one batch. */
-  smallTogether: 500,
-  /** The size at which a batch of small files is full. It may be exceeded slightly. */
-  smallTogetherBytes: 4 * MiB,
-  /** The size of the cache for hashes of paths and directory names. It is enough for all files in progress at once. */
-  hashesKept: 16_000,
+
+  // Writing remote changes
+
   /** Incoming files in progress, including those that wait to be synced and moved into place as a batch. */
   filesUnderWay: 2_000,
   /** Incoming files that are fetched and written concurrently. */
@@ -138,54 +152,20 @@ export const diskLimits = {
   largeFileBytes: 16 * MiB,
   /** Large files that are fetched concurrently. Fewer than `filesAtOnce`, so that small changes always get a slot. */
   largeFilesAtOnce: 4,
-  /** The shortest pause between scans of a directory that cannot be watched. */
-  scanMs: 2_000,
-  /**
-   * When a directory has left its path, remote changes inside it wait until a scan has found out where it went. After
-   * the first scan, they wait at most this long.
-   */
-  departedMs: 10_000,
-  /**
-   * The shortest pause between scans of a watched directory. It is still scanned, because the watcher may lose events.
-   */
-  scanWatchedMs: 30_000,
-  /**
-   * The least pause between scans of a quiet folder outside Linux. It bounds the delay of a change without an event.
-   */
-  scanQuietMs: 600_000,
-  /** The shortest pause between two slices of rehashing. */
-  rehashMs: 600_000,
-  /** A slice of rehashing ends with the first file that is finished after this time. */
-  rehashSliceMs: 72_000,
-  /** How long a vanished file is remembered as the possible origin of a new one. */
-  originsMs: 60_000,
-  /** The longest wait before checking again whether a file is still in use. Each check reads all of /proc. */
-  inUseMs: 10_000,
-  /**
-   * The delay before watching is retried after the operating system has refused it. A failed probe of a disk's
-   * capabilities is repeated after the same delay.
-   */
-  watchAgainMs: 600_000,
-  /**
-   * A write within one tick of the disk's clock, plus this margin, may leave a file's time unchanged (`isRacy`). A disk
-   * whose tick is shorter than the margin is exempt, since the scanner waits longer than that before it reads a file.
-   */
-  racyMarginMs: 50,
-  /** How long a directory that was prepared for incoming files is used without being inspected again. */
-  parentReadyMs: 50,
-  /** The pause before an ignore file is read again, in case a program is in the middle of saving it. */
-  ignoreRereadMs: 50,
+  /** Small files that are fetched and written as one batch. */
+  smallTogether: 500,
+  /** The size at which a batch of small files is full. It may be exceeded slightly. */
+  smallTogetherBytes: 4 * MiB,
   /** While downloads are running, finished files wait this long, so that they are moved into place as a batch. */
   gatherMs: 20,
+  /** How long a directory that was prepared for incoming files is used without being inspected again. */
+  parentReadyMs: 50,
+  /** The size of the cache for hashes of paths and directory names. It is enough for all files in progress at once. */
+  hashesKept: 16_000,
   /**
-   * A file that grows again within this time counts as being written, until it has not grown for as long. People do not
-   * save that fast.
+   * The first delay before a failed write is retried. It doubles with each failure, up to `folderLimits.retryMostMs`.
    */
-  restMs: 500,
-  /** The longest that a growing file waits before it is read anyway. */
-  growingMs: 60_000,
-  /** Within this time, the operating system is assumed to have written a file's cached data to the disk. */
-  writtenBackMs: 600_000,
+  retryFirstMs: 2_000,
   /**
    * A file that a remote change has replaced is kept aside for at least this long, because a program that has it open
    * may still write to it. It can go earlier if its space is needed.
@@ -196,8 +176,58 @@ export const diskLimits = {
    * a version. This does not apply to a lean folder.
    */
   replacedMs: 7 * 24 * 3_600_000,
+
+  // Rehashing
+
+  /** A slice of rehashing ends with the first file that is finished after this time. */
+  rehashSliceMs: 72_000,
+  /** The shortest pause between two slices of rehashing. */
+  rehashMs: 600_000,
   /**
-   * The first delay before a failed write is retried. It doubles with each failure, up to `folderLimits.retryMostMs`.
+   * The pause after a slice of rehashing, in multiples of its duration. This allows one slice per `times.batchEveryMs`,
+   * so a terabyte at 200 MB/s is read once in 17 days.
    */
-  retryFirstMs: 2_000,
+  rehashPauseFactor: 250,
+
+  // Slow disks, and disks that have lost writes
+
+  /** A disk that answers no call for this long is reported. One that has to spin up takes up to 30 s. */
+  silentMs: 45_000,
+  /** A folder whose disk takes longer to answer is opened later, so that the others need not wait. */
+  openMs: 3_000,
+  /** Within this time, the operating system is assumed to have written a file's cached data to the disk. */
+  writtenBackMs: 600_000,
+  /**
+   * The index lists up to this many recently written directories, so that a start checks only those for lost writes.
+   */
+  recentDirectoriesMax: 100,
+  /** The change times of this many directories are recorded. One is enough to detect that a disk was rolled back. */
+  directoryTimesKept: 8,
+  /** Two times on one disk must be further apart than this to count as different, since the clock may be corrected. */
+  timesApartMs: 250,
+
+  // Checking the parent directories of a path
+
+  /** Down to this depth, every parent directory of a path is checked on each access. */
+  levelsAlwaysChecked: 16,
+  /**
+   * Below `levelsAlwaysChecked`, a directory's check is cached for this long, if its path still leads to the same
+   * directory.
+   */
+  deepCheckedMs: 1_000,
+
+  // Changing what this machine keeps of a folder
+
+  /**
+   * The list of paths that this machine keeps is recorded in an extended attribute of the folder's directory, up to
+   * this size. The attribute must fit into one block of ext4.
+   */
+  noteBytesMax: 3_000,
+  /**
+   * The pause after checking whether deselected files may be deleted, in multiples of the check's duration. It is short
+   * because a user is waiting for their space.
+   */
+  deselectedPauseFactor: 10,
+  /** Files that are read into the store at the same time after lean mode was turned off. */
+  repairsAtOnce: 16,
 } as const

@@ -16,7 +16,10 @@ export interface SyncthingRule {
   /** A regular expression for paths, which also matches everything below a match. */
   source: string
   foldsCase: boolean
-  /** Set for a `!` pattern: the text with which all its matches begin. */
+  /**
+   * Undefined for a pattern that ignores its matches. For a `!` pattern, which keeps them, the text with which they all
+   * begin: `docs/` for `!/docs/*.pdf`, and empty for `!*.pdf`.
+   */
   keepsBelow?: string | undefined
 }
 
@@ -103,6 +106,7 @@ function ruleOf(line: string, syntax: Syntax): SyncthingRule {
 
   const isAnchored = glob.startsWith('/')
   const isNegated = prefixes.includes('!')
+  // A guessed letter matches more paths. That is safe for ignoring, but a `!` pattern could then share too much.
   const isGuessed = syntax.isGuessed === true && !isNegated
 
   const start = isAnchored ? '^' : '(^|/)'
@@ -128,8 +132,14 @@ function requireValid(source: string): void {
 
 /** Translates a glob into a regular expression. */
 function sourceOf(glob: string, { escape: escaping, isGuessed }: Syntax): string {
-  // A token is an escaped character, `/**/`, a run of stars, a set, or any other character.
-  const tokens = new RegExp(`${RegExp.escape(escaping || '\\')}(.)|/\\*\\*/|\\*+|\\[(!?)([^\\]]+)\\]|.`, 'gsu')
+  const tokenPatterns = [
+    `${RegExp.escape(escaping || '\\')}(.)`, // an escaped character, which is captured
+    /\/\*\*\//.source, // `/**/`
+    /\*+/.source, // a run of stars
+    /\[(!?)([^\]]+)\]/.source, // a set such as `[!a-z]`; captures the `!` and the members
+    '.', // any other character
+  ]
+  const tokens = new RegExp(tokenPatterns.join('|'), 'gsu')
   let openBraces = 0
 
   return glob.replace(tokens, (token, escaped?: string, negation?: string, set?: string) => {
@@ -169,8 +179,9 @@ export function syncthingMatcher(rules: readonly SyncthingRule[]): (path: string
     const path = rawPath.normalize('NFC')
 
     for (const { pattern, keepsBelow } of compiled) {
-      if (pattern.test(path)) return keepsBelow === undefined
-      if (!isFolder || keepsBelow === undefined) continue
+      const isNegated = keepsBelow !== undefined
+      if (pattern.test(path)) return !isNegated
+      if (!isFolder || !isNegated) continue
 
       const directory = `${path}/`.toLowerCase()
       const start = keepsBelow.toLowerCase()
@@ -181,23 +192,28 @@ export function syncthingMatcher(rules: readonly SyncthingRule[]): (path: string
   }
 }
 
-/** A path that a rule matches, unless it has nested alternatives. It reverses what `ruleOf` and `sourceOf` build. */
+/**
+ * A path that a rule matches, unless it has nested alternatives. It reverses what `ruleOf` and `sourceOf` build: the
+ * rule for `*.{jpg,png}` gives `~.jpg`.
+ */
 export function exampleOf({ source }: SyncthingRule): string {
-  // Remove the anchors at both ends.
-  const body = source.replace(/^(\^|\(\^\|\/\))|\(\/\|\$\)$/g, '')
+  const startAnchor = /^(\^|\(\^\|\/\))/ // `^` or `(^|/)`
+  const endAnchor = /\(\/\|\$\)$/ // `(/|$)`
+  const body = source.replace(startAnchor, '').replace(endAnchor, '')
 
-  // Decode the escapes last, so that no literal character is taken for syntax.
+  // Write escaped punctuation in hex (`\.` becomes `\x2e`), so that the next step cannot take it for syntax.
   const encoded = body.replace(/\\([^\w])/g, (_, character: string) => `\\x${character.charCodeAt(0).toString(16)}`)
 
   // Choose one match for each wildcard, set and list of alternatives.
-  const wildcard = /\.\*|\[\^[^\]]*\]\*?/g
-  const set = /\[(\\x..|.)[^\]]*\]/gu
-  const alternatives = /\(\?:([^|)]*)[^)]*\)/g
+  const wildcard = /\.\*|\[\^[^\]]*\]\*?/g // `.*`, `[^/]` or `[^/]*` becomes `~`
+  const set = /\[(\\x..|.)[^\]]*\]/gu // `[abc]` becomes `a`
+  const alternatives = /\(\?:([^|)]*)[^)]*\)/g // `(?:jpg|png)` becomes `jpg`
   const chosen = encoded
     .replaceAll('/(.*/)?', '/')
     .replace(wildcard, '~')
     .replace(set, '$1')
     .replace(alternatives, '$1')
 
+  // Decode the escapes `\xHH` and `\uHHHH`.
   return chosen.replace(/\\(x..|u....)/g, (_, code: string) => String.fromCharCode(Number.parseInt(code.slice(1), 16)))
 }

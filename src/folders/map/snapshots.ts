@@ -39,8 +39,10 @@ export function joinSnapshots(one: State, other: State): Pick<State, 'snapshots'
 }
 
 /**
- * Adds a snapshot or schedule and counts that as a write in the version vector. A state that lacks the entry has then
- * not seen all writes of this one, and so cannot drop the snapshot's blocks in a compaction.
+ * Adds a snapshot or schedule. `make` gets the *dot* that identifies this write: its writer and that writer's count.
+ *
+ * The write is counted in the version vector, like an edit of a file. Otherwise a state without the entry could seem to
+ * include this one, and a compaction that keeps only that state would drop the snapshot's blocks.
  */
 export function addSnapshotEntry(state: State, { writer }: Author, make: (dot: Dot) => SnapshotEntry): State {
   const count = (state.vector.get(writer) ?? 0) + 1
@@ -59,16 +61,22 @@ export function currentLinksOf(root: CID, linksOf: (block: Block) => CID[]): (bl
   return (block) => {
     if (!block.cid.equals(root)) return linksOf(block)
 
+    // Follow only the state's current trees. A tree's `names` is the CID of its root node.
     const state = decodeState(block.bytes)
     return trees.flatMap((tree) => state[tree]?.names ?? [])
   }
 }
 
-/** Strips all versions from a tree. Nodes without versions are not read, and stay shared with the folder. */
+/**
+ * Strips the earlier versions of all files from a tree. A directory has one *row* for each name, with its earlier
+ * versions (`past`) and its subdirectory (`below`). Nodes without versions are not read, and stay shared with the
+ * folder.
+ */
 export async function withoutVersions(
   deps: UpdateDeps,
   directory: Directory | undefined,
 ): Promise<Directory | undefined> {
+  // `oldestMs` is when the oldest version in a subtree ended, so it is undefined if there is none.
   const hasVersions = ({ oldestMs }: Summary): boolean => oldestMs !== undefined
   if (!directory || !hasVersions(directory)) return directory
 

@@ -30,11 +30,14 @@ export class SnapshotParts implements AsyncDisposable {
   /** Returns another machine's state without the snapshots that have been removed. */
   admit(other: State): State {
     const { state } = this.#folder.state
-    const snapshotsOnlyHere = withoutEntries(state, new Set(other.snapshots?.map(idOf))).snapshots
+    const idsInOther = new Set(other.snapshots?.map(idOf))
+    const hasSnapshotsOnlyHere = withoutEntries(state, idsInOther).snapshots !== undefined
 
-    // The other state has all our writes but lacks a snapshot. This machine may have missed the notification of a
-    // removal, so have the removals read again.
-    if (snapshotsOnlyHere && includes(other, state)) this.upkeep.wake()
+    // If the other machine has seen all our writes and still lacks one of our snapshots, that one was probably removed.
+    // This machine may have missed the notification, so it reads the removals again.
+    const mayHaveMissedRemoval = hasSnapshotsOnlyHere && includes(other, state)
+    if (mayHaveMissedRemoval) this.upkeep.wake()
+
     return this.snapshots.withoutRemoved(other)
   }
 

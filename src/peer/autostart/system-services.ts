@@ -46,9 +46,9 @@ export interface Service {
   /** Commands that start or restart the enabled service now. */
   start: string[][]
   stop: string[][]
-  /** Keeps the service running after logout (systemd's lingering). Undefined where that does not apply. */
+  /** The command that enables systemd's "lingering", so that a user's service keeps running after logout. */
   linger?: string[]
-  /** Prints `Linger=no` while lingering is disabled. */
+  /** The command that asks whether lingering is enabled. It prints `Linger=yes` or `Linger=no`. */
   lingers?: string[]
   /** Commands that unregister the service and leave its process running. */
   disable: string[][]
@@ -69,15 +69,16 @@ export function serviceFor(machine: Machine, options: ServiceOptions): Service |
   const homeName = basename(options.home).replace(/[^\w]/g, '') || 'peer'
   const suffix = options.isDefaultHome ? '' : `-${homeName}`
 
-  if (machine.platform === 'win32') {
-    const name = `potluck${suffix}`
-    const { install, ...item } = windowsLoginItem({ ...machine, ...options, name })
-    return { name, needsLogin: true, ...item, enable: install, start: [], stop: [], disable: item.remove }
-  }
-
+  if (machine.platform === 'win32') return windows(machine, options, `potluck${suffix}`)
   if (machine.platform === 'darwin') return launchd(machine, options, `org.potluck${suffix}`)
   if (machine.platform === 'linux' && machine.hasSystemd) return systemd(machine, options, `potluck${suffix}`)
   return undefined
+}
+
+/** A login item has no service manager, so there is nothing to start or stop, and disabling it is removing it. */
+function windows({ userHome }: Machine, { home, command, installId }: ServiceOptions, name: string): Service {
+  const { install, ...item } = windowsLoginItem({ name, userHome, home, command, installId })
+  return { name, needsLogin: true, ...item, enable: install, start: [], stop: [], disable: item.remove }
 }
 
 const systemdLowPriority =
@@ -144,9 +145,14 @@ WantedBy=${target}.target
 `
 }
 
-/** Reads the home directory from the quoted path in the `ExecStartPre` line that `unitText` writes. */
+/** One character between the quotes that `quoted` writes: a plain one, or an escape such as `\"` or `\n`. */
+const quotedCharacter = /[^"\\\p{Cc}]|\\["\\nrt]/u
+/** Matches `ExecStartPre=/usr/bin/test -f "HOME/config.json"`, and captures the path with its quotes. */
+const configTestLine = new RegExp(`^ExecStartPre=\\S+ -f ("(?:${quotedCharacter.source})*/config\\.json")$`, 'mu')
+
+/** Reads the home directory from the text that `unitText` writes. */
 function homeInUnit(text: string): string | undefined {
-  const [, literal] = /^ExecStartPre=\S+ -f ("(?:[^"\\\p{Cc}]|\\["\\nrt])*\/config\.json")$/mu.exec(text) ?? []
+  const [, literal] = configTestLine.exec(text) ?? []
   if (!literal) return undefined
 
   const escapedHome = (JSON.parse(literal) as string).slice(0, -'/config.json'.length)
@@ -166,11 +172,7 @@ function launchd({ uid, userHome }: Machine, options: ServiceOptions, name: stri
   const logHome = forSystem ? (options.owner?.userHome ?? '') : userHome
   const launchLog = `${logHome}/Library/Logs/${name}.log`
 
-  const isLoaded = `launchctl print ${domain}/${name} >/dev/null 2>&1`
-  // `bootout` returns before the job is gone, and until then `bootstrap` fails. launchd kills a job after 20 seconds.
-  const unload = `launchctl bootout ${domain}/${name}; for _ in $(seq 30); do ${isLoaded} || break; sleep 1; done`
-  // Ignore a failure of `bootout`: a job that was enabled but never started is not loaded until the next login.
-  const stop = [['/bin/sh', '-c', `${unload}; ! ${isLoaded}`]]
+  const { start, stop } = launchdCommands({ domain, name, file })
 
   return {
     name,
@@ -185,8 +187,7 @@ function launchd({ uid, userHome }: Machine, options: ServiceOptions, name: stri
       output: new RegExp(`"${RegExp.escape(name)}" => (disabled|true)`),
     },
     disable: [],
-    // Unload first, because an earlier version of the job may still be loaded.
-    start: [['/bin/sh', '-c', `${unload}; exec launchctl bootstrap ${domain} "$1"`, name, file]],
+    start,
     stop,
     remove: stop,
     ...(forSystem && { runsAsRoot: (text) => !text.includes('<key>UserName<') }),
@@ -195,6 +196,22 @@ function launchd({ uid, userHome }: Machine, options: ServiceOptions, name: stri
     needsLogin: !forSystem,
     log,
   }
+}
+
+/** The commands that load and unload a job. Each is a small shell script, because it has to wait for launchd. */
+function launchdCommands({ domain, name, file }: Record<'domain' | 'name' | 'file', string>) {
+  const isLoaded = `launchctl print ${domain}/${name} >/dev/null 2>&1`
+  // `bootout` returns before the job is gone, and until then `bootstrap` fails. launchd kills a job after 20 seconds.
+  const waitUntilGone = `for _ in $(seq 30); do ${isLoaded} || break; sleep 1; done`
+  const unload = `launchctl bootout ${domain}/${name}; ${waitUntilGone}`
+
+  // Unload first, because an earlier version of the job may still be loaded. The script gets `name` as `$0` and `file`
+  // as `$1`, so the path needs no escaping.
+  const startScript = `${unload}; exec launchctl bootstrap ${domain} "$1"`
+  // Succeed if the job is gone, even if `bootout` fails, as it does for a job that was enabled but never loaded.
+  const stopScript = `${unload}; ! ${isLoaded}`
+
+  return { start: [['/bin/sh', '-c', startScript, name, file]], stop: [['/bin/sh', '-c', stopScript]] }
 }
 
 function plistText(

@@ -10,7 +10,7 @@ import type { LifecycleRule } from '../../folders/bucket/formats.ts'
 import { firstOf, type KeyVersion, KeyVersions } from '../../folders/bucket/key-versions.ts'
 import { expiryOf, uploadExpiryOf } from '../../folders/bucket/lifecycle.ts'
 import { bucketLimits } from '../../folders/bucket/limits.ts'
-import { type LockContext, protectionOf, unannotated } from '../../folders/bucket/lock-rules.ts'
+import { type LockContext, protectionOf, type Span, unannotated } from '../../folders/bucket/lock-rules.ts'
 import type { Change } from '../../folders/commits/changes.ts'
 import { commitLimits } from '../../folders/commits/limits.ts'
 import { isRulesPath } from '../../folders/ignore/protection.ts'
@@ -86,6 +86,7 @@ export class Lifecycle implements Worker {
       if (lastPass.day === day || isNothingDue) return
     }
 
+    // Catch up with the commits of other machines before deciding what has expired.
     await objects.committerOf(folder).view.sync(signal)
     const nextMs = await this.#expireAll(objects, folder, signal)
     this.#passes.set(folder, { rules, state, day, nextMs })
@@ -152,6 +153,7 @@ class KeyExpirer {
     const { due, laterMs } = await dueIn(versions, await rulesOf(this.#nodes, state), lockContext)
     this.nextMs = Math.min(this.nextMs, laterMs)
 
+    // `current` is the latest version, unless that is a delete marker.
     const isCurrentDue = due[0] && due[0].id === versions.current?.id
     // Adding no content deletes the key, as a DELETE request without a version does.
     if (isCurrentDue) return await versions.add(undefined, unannotated, lockContext.nowMs)
@@ -170,9 +172,16 @@ async function dueIn(
 ): Promise<{ due: KeyVersion[]; laterMs: number }> {
   const found = { due: [] as KeyVersion[], laterMs: Number.POSITIVE_INFINITY }
   const { latest, place, key } = versions
-  if (!latest || isRulesPath(place.names) || Buffer.byteLength(key) > bucketLimits.keyBytesMax) return found
+  if (!latest) return found
 
-  const isOnlyVersion = !(await firstOf(versions.all(latest.id)))
+  const isIgnoreFile = isRulesPath(place.names)
+  const isTooLongForS3 = Buffer.byteLength(key) > bucketLimits.keyBytesMax
+  if (isIgnoreFile || isTooLongForS3) return found
+
+  const olderVersions = versions.all(latest.id)
+  const isOnlyVersion = !(await firstOf(olderVersions))
+
+  // A version's rank is the number of newer ones.
   let rank = 0
   for await (const version of versions.all()) {
     const isNewest = rank === 0
@@ -180,10 +189,7 @@ async function dueIn(
     rank++
     if (!expiry) continue
 
-    // Locks are checked only for older versions. Expiring the current one just adds a delete marker, which a lock
-    // allows.
-    const mustWait = !lockContext.hasPassed(expiry) || (version.id !== latest.id && protectionOf(version, lockContext))
-    if (mustWait) {
+    if (!mayExpire(version, { expiry, latest }, lockContext)) {
       const retainedUntilMs = isNewest ? 0 : (version.retention?.untilMs ?? 0)
       const dueMs = Math.max(expiry.untilMs, retainedUntilMs)
       found.laterMs = Math.min(found.laterMs, dueMs)
@@ -195,4 +201,16 @@ async function dueIn(
   }
 
   return found
+}
+
+function mayExpire(
+  version: KeyVersion,
+  { expiry, latest }: { expiry: Span; latest: KeyVersion },
+  lockContext: LockContext,
+): boolean {
+  if (!lockContext.hasPassed(expiry)) return false
+
+  // Locks protect only the older versions. Expiring the latest one just adds a delete marker, which a lock allows.
+  if (version.id === latest.id) return true
+  return protectionOf(version, lockContext) === undefined
 }

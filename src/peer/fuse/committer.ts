@@ -5,6 +5,9 @@
 // A `Place` is a path that is open or changed here. Its bytes are "staged": saved in the peer's home directory until
 // they are in the folder. "Local files" stay on this machine. Each round (`#run`) takes a batch of places, sets aside
 // what is ignored, has the peer store the rest, and commits it.
+//
+// A `BatchEntry` (batch.ts) is a copy of a place's state: `before` is the tag (the ID) of the folder's version that it
+// replaces, and `now` has its new attributes, or is undefined for a deletion. A round fills in its other fields.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -62,7 +65,6 @@ export class MountCommitter {
 
   get pending(): Pending {
     const places = [...this.#deps.overlay.changed]
-    const isOpen = ({ inode, isPinned }: Place) => (isPinned ? inode?.writers : isBeingWritten(inode))
     const openCount = places.filter(isOpen).length
     const local = this.#deps.rules.report
 
@@ -170,32 +172,40 @@ export class MountCommitter {
   /** Shares one batch. Returns the reason if some changes could not be shared. */
   async #share(): Promise<string | undefined> {
     const { overlay, databases, rules, local, moves } = this.#deps
-    // First deal with incomplete files and with the journals of SQLite databases.
+
+    // Rename incomplete files ("fragments"), so that they replace nothing. Delete the earlier fragments that a complete
+    // file has made redundant. `rules.stranded` lists the local files that no rule ignores, fragments among them.
     await setFragmentsAside(this.#deps, this.#recordChanges)
     await dropRepeated(this.#deps, rules.stranded, this.#recordChanges)
+
+    // Merge the journals of SQLite databases that are no longer in use.
     const databaseFailure = await databases.settle(this.#recordChanges).catch(sentenceOf)
 
     // Take the batch before reading the rules, so that no file is checked against rules older than itself.
     let batch = [...overlay.changed].filter((place) => isReady(place) && !databases.isHeldBack(place)).map(take)
     const rulesFailure = await rules.read()
+    // If the ignore rules cannot be read, share only changes to the rules themselves, which may repair them.
     if (rulesFailure) batch = batch.filter(({ path }) => isRulesPath(path.split('/')))
     else await this.#releaseLocalFiles()
 
-    // Decide which entries stay on this machine.
+    // Mark the entries that are due to be written as local files. An entry that was a local file until now has hidden
+    // whatever the folder has at its path, so it must go beside that instead of replacing it.
     for (const entry of batch) {
       if (await rules.isLocal(entry)) entry.local = 'due'
       else if (entry.now && local.entryAt(entry.path)?.local) entry.isBeside = true
     }
     await moves.noteBatch(batch)
 
+    // Save each entry's content: in a local file, or in the peer's store.
     const localFailure = await this.#keepLocal(batch.filter((entry) => entry.local))
     const storeFailure = await this.#store(batch.filter((entry) => !entry.local && lacksContent(entry)))
 
+    // Commit the entries whose content was saved. Deleting an ignored path only hides it in this mount.
     batch = committable(batch)
     await rules.keepDeletions(batch)
     await this.#commit(batch)
 
-    // Record the tags of directories with new local files, and move the files that were waiting for this commit.
+    // Local files follow their directory when it moves. Track the new ones, and make the moves that had to wait.
     if (!rulesFailure && batch.length > 0) await moves.follow()
 
     return rulesFailure ?? storeFailure ?? localFailure ?? databaseFailure
@@ -228,12 +238,7 @@ export class MountCommitter {
         await local.write(path, entry.now!, entry.content!)
         entry.local = 'written'
 
-        // Report the local files that have unshared data although they are not ignored.
-        const hasCommits =
-          isLogWithPages(path, entry.content!) &&
-          !rules.ignores(path, false) &&
-          !rules.ignores(databaseOf(path)!, false)
-        if (isFragment(path) || hasCommits) rules.stranded.add(path)
+        if (isStranded(entry, rules)) rules.stranded.add(path)
       } catch (error) {
         why ??= `'${path}': ${sentenceOf(error)}`
       }
@@ -275,7 +280,7 @@ export class MountCommitter {
 
   async #commit(batch: readonly BatchEntry[]): Promise<void> {
     const { peer, overlay, journal, clock } = this.#deps
-    const shared = batch.filter(({ before, now, local }) => !local && (before !== null || now))
+    const shared = batch.filter(changesFolder)
 
     if (shared.length > 0) {
       // Record what is being sent, so that the next process can tell whether the commit succeeded.
@@ -284,16 +289,20 @@ export class MountCommitter {
       // Commit even if this sync fails. At worst, a power cut then loses `sent` and causes a needless conflict copy.
       await journal.sync({ ifDurable: true }).catch(loggedByPeer(peer, 'write the journal of a mount'))
 
+      // Until the commit ends, the overlay must take the folder's changes for this mount's own, not another machine's.
       overlay.ownUntilMs = Number.POSITIVE_INFINITY
       const tags = await peer.commit(changesOf(shared)).finally(() => {
         overlay.ownUntilMs = Math.ceil(clock.nowMs())
       })
 
+      // Discard the cached lookups, which predate the commit.
       overlay.noteCommit()
       for (const [at, entry] of shared.entries()) adopt(entry, tags[at] ?? null)
     }
 
     await this.#removeLocal(batch)
+
+    // A local file has no version in the folder. Entries that were not shared make cached lookups outdated too.
     for (const { inode } of batch.filter(({ local }) => local)) inode!.origin = undefined
     if (shared.length < batch.length) overlay.noteCommit()
 
@@ -312,6 +321,28 @@ export class MountCommitter {
   }
 }
 
+/** True if a program has yet to close the file. A database with journals (`isPinned`) is open while it has a writer. */
+function isOpen({ inode, isPinned }: Place): boolean {
+  return isPinned ? Boolean(inode?.writers) : isBeingWritten(inode)
+}
+
+/** False for a local file, and for the deletion of a path that the folder never had. */
+function changesFolder({ before, now, local }: BatchEntry): boolean {
+  if (local) return false
+  return before !== null || now !== undefined
+}
+
+/**
+ * True for a local file that the user would expect to be shared, and so must be told about: an incomplete file, or an
+ * SQLite write-ahead log that may have transactions of a shared database.
+ */
+function isStranded({ path, content }: BatchEntry, rules: Rules): boolean {
+  const isUnmergedLog = isLogWithPages(path, content!)
+  if (isUnmergedLog && !rules.ignores(path, false) && !rules.ignores(databaseOf(path)!, false)) return true
+
+  return isFragment(path)
+}
+
 /** After a commit, makes the committed version the base of the entry's `Place` and inode. */
 function adopt({ place, path, inode, content, stored }: BatchEntry, tag: string | null): void {
   place.before = tag
@@ -320,10 +351,14 @@ function adopt({ place, path, inode, content, stored }: BatchEntry, tag: string 
   if (!inode || tag === null) return
   inode.origin = { path, tag, cid: stored?.cid }
 
-  // From now on, read the committed bytes from the folder instead of the staged files.
   if (!content || !stored) return
+
+  // From now on, read the committed bytes from the folder instead of the staged files. A program may have written since
+  // the batch was taken, so the inode can have up to three different contents that use those bytes.
   const sources = sourcesOf([content])
-  for (const version of new Set([inode.content, inode.saved!, inode.closed!]))
-    version.extents = rebased(version.extents, sources, stored.cid)
+  const inodeContents = new Set([inode.content, inode.saved!, inode.closed!])
+  for (const version of inodeContents) version.extents = rebased(version.extents, sources, stored.cid)
+
+  // Update the committed content in place, since the inode may still refer to this object.
   Object.assign(content, { stored, extents: contentOf(stored).extents })
 }

@@ -67,22 +67,27 @@ export async function isAlive(home: Home, holder: Holder): Promise<boolean> {
   const own = await thisProcess()
 
   const isSameBoot = own.boot !== undefined && holder.boot === own.boot
-  // Containers on one machine have separate process IDs, but can connect to each other's liveness socket.
-  if (isSameBoot && holder.namespace !== own.namespace) return await answersOnSocket(home, holder)
-
   const hasStartTimes = holder.started !== '' && own.started !== ''
   const hasSocket = holder.pulse !== undefined
 
+  // Containers on one machine have separate process IDs, but can connect to each other's liveness socket.
+  const isInOtherContainer = isSameBoot && holder.namespace !== own.namespace
+  if (isInOtherContainer) return await answersOnSocket(home, holder)
+
   // Another host name may mean another machine, whose processes cannot be checked, or this machine under a new name.
-  if (!isSameBoot && holder.host !== own.host) {
+  const mayBeElsewhere = !isSameBoot && holder.host !== own.host
+  if (mayBeElsewhere) {
     const isSameMachine = holder.site !== undefined && holder.site === (await siteOf(home))
     if (!isSameMachine) return true
 
     // Some containers have their own boot ID, so the holder may be running here with a PID that we cannot see.
     if (hasSocket) return await answersOnSocket(home, holder)
+
+    // A process ID alone is too little evidence here, so the holder counts as alive unless start times can be compared.
     if (!hasStartTimes) return true
   }
 
+  // The holder ran on this machine, so its process ID can be checked.
   if (hasStartTimes) return await isSameProcess(home, holder)
 
   // Without start times, a reused process ID cannot be told from the holder's, so the socket is better evidence.
@@ -125,13 +130,16 @@ async function readProc(path: string): Promise<string | undefined> {
   return await fs.readFile(`/proc/${path}`, 'utf8').catch(() => undefined)
 }
 
-/** A process's start time. Undefined if the system does not report it; empty for a zombie. */
+/** The start time of a zombie, a process that has ended. It differs from that of every running process. */
+const zombieStart = ''
+
+/** A process's start time. Undefined if the system does not report it; `zombieStart` for a zombie. */
 export async function startOf(pid: number): Promise<string | undefined> {
   if (platform.name === 'darwin') {
     const line = await programOutput('/bin/ps', ['-o', 'state=', '-o', 'lstart=', '-p', String(pid)])
     const [state, ...time] = line?.trim().split(/\s+/) ?? []
     if (!state) return undefined
-    return state.startsWith('Z') ? '' : time.join(' ')
+    return state.startsWith('Z') ? zombieStart : time.join(' ')
   }
 
   const [stat, boot] = await Promise.all([readProc(`${pid}/stat`), bootId()])
@@ -145,5 +153,5 @@ export async function startOf(pid: number): Promise<string | undefined> {
   const started = fields[19]
 
   // A zombie counts as ended only once its other threads are gone, since they may still be writing.
-  return state === 'Z' && threads <= 1 ? '' : `${started}@${boot}`
+  return state === 'Z' && threads <= 1 ? zombieStart : `${started}@${boot}`
 }

@@ -1,6 +1,7 @@
 // Applies the changes of a mount to a folder. A change replaces only the version that the mount has seen, so a
 // concurrent edit from elsewhere results in a conflict copy instead of being lost.
-// A change has the *tag* of that version as `before`, and the new state of the path as `now`.
+// A change has the *tag* (the ID) of that version as `before`, and the new state of the path as `now`. Its fields
+// `from`, `isDistinct` and `copyOfMs` describe renames and conflict copies, and are passed on to the folder's `Put`.
 import { CID } from 'multiformats/cid'
 import { conflictName } from '../../folders/map/conflict-names.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
@@ -19,10 +20,11 @@ export async function commitChanges(
   signal: AbortSignal,
   nowMs = 0,
 ): Promise<(string | null)[]> {
-  // A change with `isBeside` must not replace what the folder has at its path, so look that up first.
+  // A change has `isBeside` if its file was kept only on this machine until now. The mount has then never shown what
+  // the folder has at that path, so look that up in order not to replace it.
   const besidePaths = changes.filter(({ isBeside }) => isBeside).map(({ path }) => path)
-  const existingItems = await state.nodes.shownAtAll(state.state.top, besidePaths)
-  const puts = changes.map((change) => putOf(change, existingItems.get(change.path)?.item, { options, nowMs }))
+  const unseenItems = await state.nodes.shownAtAll(state.state.top, besidePaths)
+  const puts = changes.map((change) => putOf(change, unseenItems.get(change.path)?.item, { options, nowMs }))
 
   // Delete a removed directory's S3 marker (the object `dir/`) too. A mount does not show the marker, and leaving it
   // would keep the directory in the folder.
@@ -31,6 +33,7 @@ export async function commitChanges(
     if (isMarker(path, item)) puts.push({ names: path.split('/'), item: undefined })
   }
 
+  // With `isExact`, each put replaces only the version in its `before`, even if this machine has written a later one.
   const tags = await state.put(puts, { signal, isExact: true })
 
   // The first entries of `puts` and `tags` correspond to `changes`. Those for markers follow them.
@@ -41,13 +44,13 @@ export async function commitChanges(
   })
 }
 
-/** Where the markers would be below the paths that had an entry, and are no directory after the change. */
+/** A path that is deleted, or is now a file or link, may have been a directory. Returns the marker path for each. */
 function possibleMarkerPaths(changes: readonly Change[]): string[] {
   const removals = changes.filter(({ before, now }) => before !== null && now?.type !== 'folder')
   return removals.map(({ path }) => `${path}/${markerName}`)
 }
 
-/** `unseen` is an item at the same path that the mount has not seen. The change must not replace it. */
+/** `unseen` is the folder's item at the same path. It is looked up only for a change with `isBeside`. */
 function putOf(
   { path, before, now, from, isDistinct, isBeside }: Change,
   unseen: Item | undefined,

@@ -70,20 +70,23 @@ function requireOtherAdmin({ members, ledger }: Pick<Cluster, 'members' | 'ledge
 }
 
 /**
- * Counts the private folders that only `peer` reads. Removed folders count too, unless this machine has their keys and
- * so can see the removal.
+ * Counts the private folders that only `peer` reads. A removed folder is left out only if this machine has its keys,
+ * because the record of the removal is encrypted.
  */
 export async function countSoleReads({ ledger, folders }: Readers, peer: PeerId, options: Abortable): Promise<number> {
   const soleReadIds = new Set(ledger.soleReaderOf(peer))
-  const openFolders = (await folders?.private.current()) ?? []
+  const foldersWithKeys = (await folders?.private.current()) ?? []
 
-  for (const folder of openFolders) {
+  for (const folder of foldersWithKeys) {
     if (!soleReadIds.has(folder.id)) continue
 
     const definition = await folder.records.find(folder.name, options)
-    // Do not count a folder that was never created. An interrupted recovery can leave keys for such a folder.
+    if (definition === 'unreached') continue
+
+    // An interrupted recovery can leave this machine with keys for a folder that was never created: the folder has no
+    // definition, and nothing is open under those keys.
     const isAbandoned = definition === undefined && peer === folder.self && folder.folders.all().length === 0
-    const isRemoved = definition !== 'unreached' && definition?.isEnded
+    const isRemoved = definition?.isEnded
     if (isAbandoned || isRemoved) soleReadIds.delete(folder.id)
   }
 
@@ -120,6 +123,7 @@ async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: numbe
   for (const prefix of [pinPrefix, groupPrefix]) {
     for await (const listing of pagesBelow(records, prefix, options)) {
       const { entries, unreached } = acceptPartial(listing)
+      // Each record has `otherOwnerCount + 1` owners. If that many members are silent, they may be all its owners.
       const mayLackRecords = listing instanceof Inconclusive || unreached.length > otherOwnerCount
       if (mayLackRecords)
         throw refused(`cannot check what only ${peer} holds without an answer from ${unreached.join(', ')}`)

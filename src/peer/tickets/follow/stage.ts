@@ -1,6 +1,9 @@
 // *Stages* an update of a followed directory: downloads all that it adds into one separate directory, before anything
 // else changes. The files that it will replace or delete supply their blocks, so a rename or an append transfers only
 // what is new.
+//
+// A `Change` has a path (`names`), the owner's new entry there (`after`, undefined for a deletion), and the CIDs that
+// the path had in earlier updates (`before`). `Versions.top` is the followed directory on this disk.
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import { missingBlock } from '../../../base/failures.ts'
@@ -49,11 +52,16 @@ export async function stageChanges(deps: StageDeps, versions: Versions, changes:
   const { cid } = await putDirectory({ profile: defaultProfile, writer }, links)
   await writer.flush({ signal })
 
-  // Tell the store which blocks it can read from the existing files. Then fetch the structure; `writeTo` gets the rest.
+  // Tell the store which blocks it can read from the existing files.
   await store.references.add(await Array.fromAsync(earlierFiles(versions, changes)))
+
+  // Fetch the tree except for the data of large files. `writeTo` fetches that straight into the files, and records its
+  // progress in `pieces`, so that it can resume.
   await content.fetchDag(cid, { signal, linksOf: linksBesidesPieces })
 
-  const attributesAt = download.shown.hasAttributes ? await stagedAttributes(download, changesByStagedName) : undefined
+  // Write the tree with the owner's modes and times. `harmless` corrects unsafe modes, such as writable for all users.
+  const { hasAttributes } = download.shown
+  const attributesAt = hasAttributes ? await stagedAttributes(download, changesByStagedName) : undefined
   const options = {
     preserveMode: true,
     preserveMtime: true,
@@ -67,6 +75,10 @@ export async function stageChanges(deps: StageDeps, versions: Versions, changes:
   return written.sizeBytes
 }
 
+/**
+ * Returns a lookup of the owner's mode and time by staged path. If the change of `photos/2024` is staged as `3fa9…`,
+ * then `3fa9…/a.jpg` gets the attributes of `photos/2024/a.jpg`.
+ */
 async function stagedAttributes(
   download: GuestDownload,
   changesByStagedName: ReadonlyMap<string, Change>,
@@ -75,8 +87,8 @@ async function stagedAttributes(
     Array.from(changesByStagedName.values(), ({ names }) => names.join('/')),
   )
 
-  return async ([name = '', ...below]): Promise<Attributes> => {
-    const names = changesByStagedName.get(name)?.names
+  return async ([stagedName = '', ...below]): Promise<Attributes> => {
+    const names = changesByStagedName.get(stagedName)?.names
     if (!names) return {}
 
     if (below.length > 0) return await download.attributesAt([...names, ...below])
@@ -84,7 +96,10 @@ async function stagedAttributes(
   }
 }
 
-/** The store verifies a block when it reads it, so a file that the follower has edited does no harm. */
+/**
+ * Yields the files that the changes replace or delete, each with the positions of its blocks. The store verifies a
+ * block when it reads it, so a file that was edited on this machine does no harm.
+ */
 async function* earlierFiles(versions: Versions, changes: readonly Change[]): AsyncGenerator<ReferencedFile> {
   for (const { names, before } of changes) {
     const path = join(versions.top, ...names)

@@ -1,6 +1,6 @@
-// Divides a rename that is too large for one change into parts. Each part has both the old and the new paths of its
-// files, so that the files never appear deleted in between. Of the remaining parts, only the paths are kept in memory.
-// Pure.
+// Matches old paths with new ones, for a rename that is too large for one change. The caller first adds all new paths.
+// It then passes the vanished paths to `take`, one part at a time, and shares each part together with the new paths
+// that it gets back. So no file appears deleted in between. Pure.
 import { pathIn } from '../../fs/inspector.ts'
 import type { FileStat } from '../../fs/user-files.ts'
 import { nameOf, parentOf } from '../../index/file-index.ts'
@@ -47,25 +47,30 @@ export class RenameParts {
     const newPaths: string[] = []
     const withoutMatch: string[] = []
 
-    for (const { path, stat } of gone) {
-      const target = this.#directories.get(path) ?? (stat && this.#match(path, stat))
-      if (target !== undefined) this.#directories.set(parentOf(path), parentOf(target))
-
-      if (target !== undefined && this.unmatched.has(target)) {
-        this.unmatched.delete(target)
-        newPaths.push(target)
-      } else {
-        withoutMatch.push(path)
-      }
+    // First match by stat. A directory's contents come before it, and show where it has moved.
+    for (const gonePath of gone) {
+      const target = this.#takeByStat(gonePath)
+      if (target === undefined) withoutMatch.push(gonePath.path)
+      else newPaths.push(target)
     }
 
-    // The reverse order puts a directory before its contents, which need its new path.
+    // Then match the rest by name. That needs the parent's new path, so the order is reversed to put directories first.
     for (const path of withoutMatch.reverse()) {
       const target = this.#takeByName(path)
       if (target !== undefined) newPaths.push(target)
     }
 
     return newPaths
+  }
+
+  /** Matches a file by its stat, and a directory by where its contents went. Also learns where the parent has moved. */
+  #takeByStat({ path, stat }: GonePath): string | undefined {
+    const target = this.#directories.get(path) ?? (stat && this.#match(path, stat))
+    if (target === undefined) return undefined
+
+    this.#directories.set(parentOf(path), parentOf(target))
+    const wasUnmatched = this.unmatched.delete(target)
+    return wasUnmatched ? target : undefined
   }
 
   /** Edited files and empty directories match no key, so this looks for their names in their parent's new directory. */
