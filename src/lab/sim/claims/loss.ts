@@ -17,8 +17,6 @@ export type ClaimKind = (typeof claimKinds)[number]
 
 export const checkerOf = (kind: ClaimKind): string => `the restore works if '${kind}' said so`
 
-const { name } = folder
-
 /**
  * Whether the command `kind` on `peer` reports that the data would survive the loss of that machine (`risk`, `status`)
  * or of its house (`risk home`, `kit check`). For `kit check`, the claim covers only the changes that were made on
@@ -29,11 +27,12 @@ export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: Cl
     if (kind === 'risk' || kind === 'risk home') {
       const zone = kind === 'risk' ? undefined : peer.machine.zone
       const { verdict } = await local.overview.risk(undefined, { ...options, zone })
+      // The verdict says what would be lost. `access` means only rights, and no data.
       return verdict === 'nothing' || verdict === 'access'
     }
 
     if (kind === 'status') {
-      await local.folders.scan(name, options).catch(mayFailUnderFaults)
+      await local.folders.scan(folder.name, options).catch(mayFailUnderFaults)
       return (await local.status(options)).findings!.length === 0
     }
 
@@ -53,11 +52,12 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
   const lostPeers = kind === 'risk home' || kind === 'kit check' ? claims.house : [claimant]
   const files = claims.expected(kind === 'kit check' ? [claimant] : claims.house)
   const destroyed = destroyedTexts(claims, claimant)
-  // A surviving machine of the house that can read the folder. Without one, a new machine restores from a printed key.
+  // A surviving machine of the house that can read the folder, if there is one.
   const reader = claims.house.find((peer) => !lostPeers.includes(peer) && canRead(claims, claimant, peer))
   const lostNames = lostPeers.map((peer) => peer.name).join(' and ')
   history.event(`'${kind}' on ${claimant.name} reports that losing ${lostNames} is safe`)
 
+  // With the trash feature, a restore from a printed kit must also find a folder that was removed before the loss.
   const triesTrash = claims.features.trash !== undefined && !reader && kind === 'risk home'
   const isInTrash = triesTrash && (await moveToTrash(world, claims, claimant))
 
@@ -65,23 +65,42 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
 
   // Wait less if the folder is in the trash, because the simulator's trash keeps it for only a minute.
   await cluster.time.run(isInTrash ? 30_000 : 60_000)
-  // A file whose possible texts include undefined may be absent.
-  const hasFiles = files.values().some((texts) => !texts.has(undefined))
-  if (reader && claims.features.trash && hasFiles) await trashAndRestore(world, claims, reader)
 
-  const survivor = reader ?? (await newMachine(world))
-  const restoring = reader ? reopen(reader) : restore(claims, survivor, isInTrash)
-  const failure = await runUntilDone(restoring.then(() => undefined, sentenceOf))
-  await cluster.time.run(reader ? 30_000 : 0)
+  // The reader opens the folder. Without a reader, a new machine restores it from a printed key.
+  let survivor: Peer
+  let restoring: Promise<void>
+  if (reader) {
+    if (claims.features.trash && hasRequiredFile(files)) await trashAndRestore(world, claims, reader)
+    survivor = reader
+    restoring = reopen(survivor)
+  } else {
+    survivor = await newMachine(world)
+    restoring = restore(claims, survivor, { isInTrash })
+  }
 
-  // A restore may fail if it lacks only content that earlier faults have destroyed.
-  const hasFailed = failure !== undefined && !(await runUntilDone(lacksOnlyDestroyed(survivor, failure, destroyed)))
+  const failure = await runUntilDone(failureOf(restoring))
+  const settleMs = reader ? 30_000 : 0
+  await cluster.time.run(settleMs)
+
+  // A failure is excused if the restore lacks only content that earlier faults have destroyed.
+  const isAcceptable = failure === undefined || (await runUntilDone(lacksOnlyDestroyed(survivor, failure, destroyed)))
   const hasSnapshots = kind !== 'kit check'
-  let defect = failure
-  if (!hasFailed) defect = await runUntilDone(lackingOn(claims, survivor, files, hasSnapshots).catch(sentenceOf))
-
+  const findDefect = () => lackingOn(claims, survivor, files, { hasSnapshots }).catch(sentenceOf)
+  const defect = isAcceptable ? await runUntilDone(findDefect()) : failure
   judged.check(checkerOf(kind), !defect, `on ${survivor.name}: ${defect}`)
+
+  // Count each pair of features that this run has tested together.
   for (const pair of pairsOf(claims.used)) judged.add(pair)
+}
+
+/** The message of the error with which `work` fails; undefined if it succeeds. */
+export function failureOf(work: Promise<void>): Promise<string | undefined> {
+  return work.then(() => undefined, sentenceOf)
+}
+
+/** True if some file must exist. A file whose possible texts include undefined may be absent. */
+function hasRequiredFile(files: Expected): boolean {
+  return files.values().some((texts) => !texts.has(undefined))
 }
 
 /** Destroys these machines for good, and ends all other faults. */
@@ -96,9 +115,12 @@ function destroy({ cluster, faults, users }: World, peers: readonly Peer[]): voi
   faults.heal()
 }
 
+/** Whether `peer` may read the folder, as far as `claimant` knows. */
 export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer): boolean {
   const program = programOf(claimant)
   if (program.folderOf(folder)?.isPrivate) return program.levelOf(peer.peer) !== 'none'
+
+  // The claimant has the folder as a plain one, or does not have it open. Go by how the folder was created.
   return features.secrecy !== 'private'
 }
 
@@ -109,7 +131,9 @@ export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer
 async function moveToTrash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<boolean> {
   if (claims.papers.at(-1)?.kind !== 'kit') return false
 
-  const removing = users.call(peer, 'removes the folder', ({ folders }, options) => folders.remove(name, options))
+  const removing = users.call(peer, 'removes the folder', ({ folders }, options) =>
+    folders.remove(folder.name, options),
+  )
   const isRemoved = await cluster.time.until(removing, 600_000)
 
   await cluster.time.run(3_000)
@@ -120,8 +144,8 @@ async function moveToTrash({ cluster, users }: World, claims: ClaimsWorkload, pe
 async function trashAndRestore({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<void> {
   const roundTrip = users.run(peer, 'removes the folder and restores it from the trash', async ({ peer: local }) => {
     claims.used.add('trash')
-    await local.folders.remove(name)
-    await local.pinRestore(name)
+    await local.folders.remove(folder.name)
+    await local.pinRestore(folder.name)
   })
   await cluster.time.until(roundTrip, 600_000)
 }
@@ -142,8 +166,7 @@ export async function reopen(peer: Peer): Promise<void> {
 export async function restore(
   { papers, friend }: ClaimsWorkload,
   fresh: Peer,
-  isInTrash: boolean,
-  holder?: Peer,
+  { isInTrash = false, holder }: { isInTrash?: boolean; holder?: Peer },
 ): Promise<void> {
   const paper = papers.at(-1)
   const { kits, folders } = programOf(fresh).peer
@@ -156,7 +179,7 @@ export async function restore(
   }
 
   const { trash = [] } = await kits.restore(paper.key, restoredInto, { from: holder?.machine.address })
-  if (isInTrash && trash.includes(name)) await kits.restore(paper.key, restoredInto, { trash: true })
+  if (isInTrash && trash.includes(folder.name)) await kits.restore(paper.key, restoredInto, { trash: true })
 }
 
 /** Describes the first file on `peer` that is missing or wrong; undefined if there is none. */
@@ -164,7 +187,7 @@ export async function lackingOn(
   claims: ClaimsWorkload,
   peer: Peer,
   files: Expected,
-  hasSnapshots: boolean,
+  { hasSnapshots }: { hasSnapshots: boolean },
 ): Promise<string | undefined> {
   const openFolder = programOf(peer).folderOf(folder)
   if (!openFolder) return 'the folder is not open after the restore'

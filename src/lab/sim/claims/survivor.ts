@@ -8,7 +8,7 @@ import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'
 import { pick } from '../random.ts'
 import { pairsOf } from './features.ts'
-import { canRead, lackingOn, newMachine, reopen, restore } from './loss.ts'
+import { canRead, failureOf, lackingOn, newMachine, reopen, restore } from './loss.ts'
 import { type ClaimsWorkload, folder, saveInBucket, upload } from './workload.ts'
 
 export const survivorChecker = 'a single survivor gives back every acknowledged write'
@@ -44,13 +44,25 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   await cluster.startAll([survivor])
   await cluster.time.run(60_000)
 
-  const reader = way === 'paper' ? await newMachine(world) : survivor
-  const recovering = way === 'paper' ? restore(claims, reader, false, survivor) : recover(claims, survivor)
-  const failure = await runUntilDone(recovering.then(() => undefined, sentenceOf))
-  await cluster.time.run(way === 'paper' ? 0 : 30_000)
+  let reader = survivor
+  let recovering: Promise<void>
+  if (way === 'paper') {
+    reader = await newMachine(world)
+    recovering = restore(claims, reader, { holder: survivor })
+  } else {
+    recovering = recover(claims, survivor)
+  }
 
-  const defect = failure ?? (await runUntilDone(lackingOn(claims, reader, files, true).catch(sentenceOf)))
+  const failure = await runUntilDone(failureOf(recovering))
+  const settleMs = way === 'paper' ? 0 : 30_000
+  await cluster.time.run(settleMs)
+
+  // `defect` says what is wrong, and is undefined if all is well.
+  const findDefect = () => lackingOn(claims, reader, files, { hasSnapshots: true }).catch(sentenceOf)
+  const defect = failure ?? (await runUntilDone(findDefect()))
   judged.check(survivorChecker, !defect, `on ${reader.name} (recovery method: ${way}): ${defect}`)
+
+  // Count each pair of features that this run has tested together.
   claims.used.add('single survivor')
   for (const pair of pairsOf(claims.used)) judged.add(pair)
   return true
@@ -94,6 +106,7 @@ async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, sur
     await cluster.time.run(20_000)
   }
 
+  // The survivor votes only on bucket commits, so `isCommit` limits the edits to those that go through one.
   const edits = pick(random, [1, 2, 4])
   for (let count = 0; count < edits; count++) {
     await cluster.time.until(claims.edit(laptop, { isCommit: isSurvivorVoting }), 600_000)

@@ -15,18 +15,19 @@ import { mayFailUnderFaults } from '../expected-failure.ts'
 import { overriding } from '../overriding.ts'
 
 /** Replaces dependencies of the pins component. */
-type Spoil = NonNullable<Ports['spoil']>
-type Deps = ReturnType<Spoil>
+type PinsBug = NonNullable<Ports['spoil']>
+type Deps = ReturnType<PinsBug>
 /** Modifies or wraps a peer's components. */
-type Tamper = (real: Components) => Components
+type ComponentsBug = (real: Components) => Components
 
 export interface Bug {
-  pins: Spoil | undefined
-  components: Tamper | undefined
+  pins: PinsBug | undefined
+  components: ComponentsBug | undefined
   folder: ((open: OpenFolder) => void) | undefined
 }
 
-const ofPins = {
+/** Bugs for the pool, which replicates content in groups of blocks. */
+const ofPool = {
   // A holder leaves out one of several blocks that it fetches for a group, and an audit may miss that.
   'skips-a-block': (real) =>
     withSessions(real, (session) => ({
@@ -39,9 +40,10 @@ const ofPins = {
   'never-releases': (real) => withEdits(real, (edit) => (edit.root ? { ...edit, metadataOnly: false } : [])),
   // A holder does not count its existing copies against its capacity.
   'ignores-capacity': (real) => ({ ...real, store: overriding(real.store, { heldBytes: 0 }) }),
-} satisfies Record<string, Spoil>
+} satisfies Record<string, PinsBug>
 
-const ofWholePins = {
+/** Bugs for pins that are replicated whole. */
+const ofPins = {
   // A holder reports a pin as held when only its root has arrived.
   'held-too-soon': (real) =>
     withSessions(real, (session) => ({
@@ -70,7 +72,7 @@ const ofWholePins = {
       membership: overriding(membership, { members, member: (id) => members().find(({ peer }) => peer === id) }),
     }
   },
-} satisfies Record<string, Spoil>
+} satisfies Record<string, PinsBug>
 
 const ofRights = {
   // A folder keeps encrypting with its first key, even after a reader is revoked.
@@ -106,7 +108,7 @@ const ofRights = {
     }
     return real
   },
-} satisfies Record<string, Tamper>
+} satisfies Record<string, ComponentsBug>
 
 const ofCommits = {
   // A member confirms that it has staged a commit, and stores nothing.
@@ -127,10 +129,11 @@ const ofCommits = {
     }
     return { ...real, records: overriding(real.records, { put }) }
   },
-} satisfies Record<string, Tamper>
+} satisfies Record<string, ComponentsBug>
 
-const ofFolders = {
-  // A restarted peer always reuses its writer ID, and merges trust the counters.
+const ofHistory = {
+  // A restarted peer always reuses its writer ID, so two writes can get the same counter. A merge detects that from the
+  // retained versions, so the retention period is also set to nothing.
   'reuses-counters': ({ writers, state }) => {
     Object.defineProperty(writers, 'isConfirmed', { value: true })
     Object.defineProperty(state.policy, 'keepMs', { value: () => Number.NEGATIVE_INFINITY })
@@ -139,7 +142,8 @@ const ofFolders = {
 
 /** Bugs that make a peer report falsely that data can be recovered. */
 const ofClaims = {
-  // A key counts as a means of recovery although it was never shown to the user.
+  // A key counts as a means of recovery although it was never shown to the user. The record that says whether it was
+  // shown is written where nobody reads it.
   'counts-unprinted-keys': {
     components(real) {
       const put: Components['records']['put'] = (key, value, options) =>
@@ -159,6 +163,7 @@ const ofClaims = {
       ...real,
       vault() {
         const pool = real.vault()?.pins.pool
+        // Replace the method only once. The replacement is an own property, whereas the original is inherited.
         if (pool && !Object.hasOwn(pool, 'survey')) {
           const survey = pool.survey.bind(pool)
           pool.survey = async (...given) => ({ ...(await survey(...given)), hasTrash: false })
@@ -172,21 +177,22 @@ const ofClaims = {
 export const claimBugs = Object.keys(ofClaims) as BugName[]
 export type BugName =
   | keyof typeof ofClaims
-  | keyof typeof ofFolders
+  | keyof typeof ofHistory
+  | keyof typeof ofPool
   | keyof typeof ofPins
-  | keyof typeof ofWholePins
   | keyof typeof ofRights
   | keyof typeof ofCommits
-export const pinBugs = Object.keys(ofWholePins) as BugName[]
-export const poolBugs = Object.keys(ofPins) as BugName[]
+export const pinBugs = Object.keys(ofPins) as BugName[]
+export const poolBugs = Object.keys(ofPool) as BugName[]
 export const rightsBugs = Object.keys(ofRights) as BugName[]
-export const historyBugs = Object.keys(ofFolders) as BugName[]
+export const historyBugs = Object.keys(ofHistory) as BugName[]
+/** All bugs except `claimBugs` and `pinBugs`. */
 export const bugNames = [...poolBugs, ...rightsBugs, ...historyBugs, ...Object.keys(ofCommits)] as BugName[]
 
 export function bugNamed(name: BugName): Bug {
-  const pins: Record<string, Spoil> = { ...ofPins, ...ofWholePins }
-  const components: Record<string, Tamper> = { ...ofRights, ...ofCommits }
-  const folders: Record<string, Bug['folder']> = ofFolders
+  const pins: Record<string, PinsBug> = { ...ofPool, ...ofPins }
+  const components: Record<string, ComponentsBug> = { ...ofRights, ...ofCommits }
+  const folders: Record<string, Bug['folder']> = ofHistory
   const claims: Record<string, Partial<Bug>> = ofClaims
   return { pins: pins[name], components: components[name], folder: folders[name], ...claims[name] }
 }
