@@ -4,6 +4,7 @@
 // A *group* is a bounded list of blocks that is replicated as a unit, and its *manifest* is that list. A folder's state
 // is *covered* once all its blocks are listed in groups. To make a commit durable before that, other machines *stage*
 // it: they temporarily hold manifests that list its new blocks. A copy is *proven* once its holder has passed an audit.
+// A *sealed* block is the encrypted form of a private folder's block. A *lock* forbids deleting content until a date.
 import type { CID } from 'multiformats/cid'
 import type { LostFiles, Replication } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -20,7 +21,7 @@ import type { GroupState } from './verdict.ts'
 export interface StoredSet extends Disposable {
   /** The last state whose blocks were all found in groups. */
   readonly covered: CID | undefined
-  /** Reads all records again, since a notification can be lost. */
+  /** Reads the groups' records again, since a notification can be lost. False if too few members answered. */
   refresh(options: Abortable): Promise<boolean>
   /** Asks the coordinators for the copies of each group. */
   states(options: Abortable): Promise<GroupState[]>
@@ -45,7 +46,7 @@ export interface FolderSet extends StoredSet {
    * holder of the folder's ungrouped pins is offline.
    */
   readonly isActive: boolean
-  /** True if the known records of its groups announce a lock. */
+  /** True if the record of some group, as far as it is known here, lists a lock that is in force. */
   readonly hasNotices: boolean
   /** True for a private folder. */
   readonly isSealed: boolean
@@ -72,7 +73,10 @@ export interface FolderSet extends StoredSet {
   survey(options: Abortable): Promise<{ states: GroupState[]; isComplete: boolean; isIntact: boolean }>
   /** The latest states whose blocks a writer has put into groups, as far as this machine has heard. */
   groupedStates(options: Abortable): Promise<CID[]>
-  /** Reads the groups' manifests, and gives each block the lowest risk level of any group that lists it. */
+  /**
+   * Reads the groups' manifests, and gives each block the lowest `level` of the groups that list it. The caller rates
+   * the groups: 0 is safe, and higher levels mean a greater risk of loss.
+   */
   levels(groups: readonly (GroupState & { level: number })[], options: Abortable): Promise<BlockLevels>
   /** Returns the blocks of groups that no holder has proven, and keeps them locally until they are proven. */
   keepUnproven(options: Abortable): Promise<{ cid: CID; sizeBytes: number }[]>
@@ -108,8 +112,8 @@ export interface FolderSet extends StoredSet {
   /** The members that hold some of the folder. */
   holders(): Set<PeerId>
   /**
-   * Which parts of the covered state at least `count` machines have proven. Undefined while the groups are changing.
-   * With `voters`, a group replaces a staged manifest only if a voter has proven it, or it has all its wanted copies.
+   * Finds the groups of the covered state that at least `count` machines have proven, and so the staged manifests that
+   * are no longer needed. Undefined while the groups are changing.
    */
   provenBy(count: number, covered: OpaqueState, options: ProvenOptions): Promise<Proven | undefined>
 }
@@ -150,6 +154,7 @@ export interface Listed {
 }
 
 export interface ProvenOptions extends Abortable {
+  /** If given, a group counts as proven only if one of these machines has proven it, or it has all wanted copies. */
   voters?: ReadonlySet<PeerId> | undefined
 }
 
@@ -161,8 +166,8 @@ export interface Proven {
 }
 
 /**
- * What a machine stores of a folder. `all`: every version, in its store. `files`: a lean or partial directory.
- * `nothing`: it has no directory.
+ * What a machine stores of a folder. `all`: every version, in its store. `files`: a directory that has only part of the
+ * folder, or whose files have no second copy in the store (lean mode). `nothing`: it has no directory.
  */
 export type Keeps = 'all' | 'files' | 'nothing'
 
@@ -173,39 +178,54 @@ export interface OpaqueState {
   readonly bucket?: { readonly bytes: number }
 }
 
-/** The part of an open folder that replication uses. Its properties and methods are documented in src/folders. */
+/** The part of an open folder that replication uses. `OpenFolder` in src/folders implements it. */
 export interface ReplicatedFolder {
   readonly activity?: Activity | undefined
   readonly options: { id: string; name: string; isView?: boolean | undefined; isPaused?: boolean | undefined }
+  /** All IDs under which the folder has been shared. */
   readonly ids: readonly string[]
   /** True if the latest edits were sent directly to the holders, so that adding them to groups can wait. */
   readonly delaysGroups: boolean
+  /** Whether the cluster has the folder's definition. Undefined until that is checked. */
   readonly isKnown: boolean | undefined
   readonly access: 'write' | 'read' | 'none'
+  /** What the other machines last published about the folder. */
   readonly others: readonly {
     peer: PeerId
+    /** The machine stores all content of its state, including every version. */
     isWhole: boolean
     keeps?: Keeps | undefined
+    /** Why the machine's directory may differ from its state. */
     trouble?: string | undefined
+    /** Only for a private folder: the machine's last state that is completely in groups, or null if none is. */
     grouped?: CID | null | undefined
   }[]
   readonly state: {
     readonly cid: CID | undefined
     readonly state: OpaqueState
+    /** The number of states that were created here rather than received. */
     readonly authored: number
+    /** True if a majority of machines has the last change already. */
     readonly isCommitted: boolean
+    /** What keeps the folder's blocks from garbage collection. */
     readonly roots: {
       keeps: Keeps
+      /** The last state whose content was all here. */
       whole: CID | undefined
+      /** The roots that keep this machine's own writes, by name. */
       written(): ReadonlyMap<string, CID>
       releaseWritten(names: string[]): Promise<void>
     }
     onChange(listener: () => void): void
+    /** Upgrades the format of a large map, and adapts `roots` to the folder's current options. */
     adapt(options: Abortable): Promise<void>
+    /** Runs `work` between two changes of the state. */
     between<T>(work: () => Promise<T>): Promise<T>
     fetchAll(blocks: readonly CID[], options: DagOptions): Promise<void>
+    /** Merges another machine's state. */
     join(root: CID, options: Abortable): Promise<void>
   }
+  /** Reads `others` again. False if too few members answered. */
   refresh(signal: AbortSignal): Promise<boolean>
 }
 

@@ -3,6 +3,7 @@
 // zones fill as evenly as possible, a shorter owner list is a prefix of a longer one, and a join moves partitions only
 // to the new member. Members are plain indices here; peer IDs and epochs play no part.
 //
+// The ring is the range of 64-bit numbers, divided into equal partitions. A member's *tokens* are its positions on it.
 // Walking backwards makes this cheap: each token moves its member and its zone to the front of a list, so the lists are
 // always in clockwise order. Two passes over the tokens yield all partitions, however uneven capacities and zones are.
 import { partitionCount } from '../../core/limits.ts'
@@ -21,34 +22,58 @@ const partitionBits = BigInt(Math.log2(partitionCount))
 
 /** Sorts the members' tokens by ring position. Ties are broken by member index. */
 export function orderTokens(zones: Uint16Array, tokens: readonly BigUint64Array[]): TokenOrder {
-  const partition = (token: bigint) => Number(token >> (64n - partitionBits))
+  const starts = partitionStarts(tokens)
 
-  // A counting sort by partition: count the tokens of each, and add up the counts.
-  const starts = new Uint32Array(partitionCount + 1)
-  for (const list of tokens) {
-    for (const token of list) starts[partition(token) + 1]!++
-  }
-  for (let index = 1; index <= partitionCount; index++) starts[index]! += starts[index - 1]!
-
-  // The tokens of a partition share their leading bits. The sort key shifts those out and appends the member's index.
+  // Put each token's sort key into the next free place of its partition.
   const keys = new BigUint64Array(starts[partitionCount]!)
-  const ends = starts.slice()
+  const nextFree = starts.slice()
   for (const [member, list] of tokens.entries()) {
     for (const token of list) {
-      const index = partition(token)
-      keys[ends[index]!] = (token << partitionBits) | BigInt(member)
-      ends[index]!++
+      const partition = partitionOfToken(token)
+      keys[nextFree[partition]!] = sortKeyOf(token, member)
+      nextFree[partition]!++
     }
   }
 
-  for (let index = 0; index < partitionCount; index++) {
-    const start = starts[index]!
-    const end = starts[index + 1]!
+  for (let partition = 0; partition < partitionCount; partition++) {
+    const start = starts[partition]!
+    const end = starts[partition + 1]!
     if (end - start > 1) keys.subarray(start, end).sort()
   }
 
-  const ring = Uint16Array.from(keys, (key) => Number(BigInt.asUintN(Number(partitionBits), key)))
+  const ring = Uint16Array.from(keys, memberOfKey)
   return { zones, zoneCount: new Set(zones).size, ring, starts }
+}
+
+/** For each partition, the number of tokens before it. For example, 2, 0 and 3 tokens give [0, 2, 2, 5]. */
+function partitionStarts(tokens: readonly BigUint64Array[]): Uint32Array {
+  const counts = new Uint32Array(partitionCount)
+  for (const list of tokens) {
+    for (const token of list) counts[partitionOfToken(token)]!++
+  }
+
+  const starts = new Uint32Array(partitionCount + 1)
+  for (let partition = 0; partition < partitionCount; partition++) {
+    starts[partition + 1] = starts[partition]! + counts[partition]!
+  }
+  return starts
+}
+
+/** A token's leading bits are its partition. */
+function partitionOfToken(token: bigint): number {
+  return Number(token >> (64n - partitionBits))
+}
+
+/**
+ * Turns the token `[partition | position]` into `[position | member]`, once it is stored in 64 bits. Within a partition,
+ * such keys sort by position and then by member.
+ */
+function sortKeyOf(token: bigint, member: number): bigint {
+  return (token << partitionBits) | BigInt(member)
+}
+
+function memberOfKey(key: bigint): number {
+  return Number(BigInt.asUintN(Number(partitionBits), key))
 }
 
 /**
@@ -72,8 +97,10 @@ class BackwardWalk {
   readonly rows: Uint16Array
   readonly #order: TokenOrder
   readonly #width: number
-  /** One list of all zones, nearest first. Its head is the extra item `zoneCount`. */
+  /** One list of all zones, nearest first. */
   readonly #zoneOrder: MoveToFrontLists
+  /** The head of that list: an extra item, numbered after the zones. */
+  readonly #zonesHead: number
   /** For each zone, a list of its members, nearest first. The heads are extra items, numbered after the members. */
   readonly #memberOrder: MoveToFrontLists
   /** The step at which each member was last passed. A higher step means nearer to the current position. */
@@ -88,6 +115,7 @@ class BackwardWalk {
     this.#order = order
     this.#width = width
     this.#zoneOrder = new MoveToFrontLists(order.zoneCount + 1)
+    this.#zonesHead = order.zoneCount
     this.#memberOrder = new MoveToFrontLists(memberCount + order.zoneCount)
     this.#passedAt = new Uint32Array(memberCount)
     this.#round = new Uint16Array(order.zoneCount)
@@ -95,12 +123,12 @@ class BackwardWalk {
 
   /** Walks from the end of a partition to its start. */
   passTokensOf(partition: number): void {
-    const { zones, zoneCount, ring, starts } = this.#order
+    const { zones, ring, starts } = this.#order
 
     for (let at = starts[partition + 1]! - 1; at >= starts[partition]!; at--) {
       const member = ring[at]!
       const zone = zones[member]!
-      this.#zoneOrder.toFront(zone, zoneCount)
+      this.#zoneOrder.toFront(zone, this.#zonesHead)
       this.#memberOrder.toFront(member, this.#headOf(zone))
       this.#stepCount++
       this.#passedAt[member] = this.#stepCount
@@ -124,7 +152,7 @@ class BackwardWalk {
 
   /** Fills `#round` with the nearest member of each zone, and returns their number. */
   #firstRound(): number {
-    const head = this.#order.zoneCount
+    const head = this.#zonesHead
 
     let size = 0
     let zone = this.#zoneOrder.next[head]!
@@ -144,6 +172,7 @@ class BackwardWalk {
     let size = 0
     for (let index = start; index < end; index++) {
       const member = this.#memberOrder.next[this.rows[index]!]!
+      // After a zone's last member comes the head of its list, which is no member.
       const isZoneUsedUp = member >= this.#order.zones.length
       if (isZoneUsedUp) continue
 
@@ -177,10 +206,11 @@ class BackwardWalk {
 /**
  * Makes `member` the first in a partition's list of owners. If it was not listed, it displaces the last owner of its
  * zone, or else the last of the list. So zones stay as even as before, and a shorter row is still a prefix of a longer
- * one.
+ * one. For example, with letters for zones, putting a3 first turns [b1, a1, c1, a2] into [a3, b1, c1, a1].
  */
 export function putFirst(row: Uint16Array, member: number, zones: Uint16Array): void {
   // Shift the owners of the member's zone back by one of that zone's places, with `member` taking the first of them.
+  // In the example, this gives [b1, a3, c1, a1].
   let displaced = member
   for (let at = 0; at < row.length; at++) {
     const owner = row[at]!
@@ -197,7 +227,10 @@ export function putFirst(row: Uint16Array, member: number, zones: Uint16Array): 
   row[0] = member
 }
 
-// Circular move-to-front lists of small integers. Each item is a list of its own until `toFront` puts it after `head`.
+/**
+ * Circular, doubly linked lists of small integers. A list begins and ends at its *head*, an item that stands for no
+ * value, so `next[head]` is its first value. Each item is a list of its own until `toFront` puts it after a head.
+ */
 class MoveToFrontLists {
   readonly next: Uint16Array
   readonly #previous: Uint16Array

@@ -5,7 +5,8 @@
 //
 // A *dot* identifies one write, and *siblings* are concurrent values. A *stand-in* accepts a write for an offline
 // owner, and keeps a *hint* to deliver it. A *strict* operation is linearizable. A plan's `groups` are the lists of
-// owners that must each give enough answers; the first has the current owners.
+// owners that must each give enough answers; the first has the current owners. A request's `level` is the number of
+// answers that it requires. Without one it is *best effort*: it aims at a quorum, but accepts fewer answers.
 
 import { abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -65,9 +66,19 @@ interface Issued {
   readonly set: Uint8Array
   /** Resolves once the issuer has stored the write durably; rejects if it cannot. */
   readonly answer: Promise<Answer>
+  /** True if this peer issued it as an owner. It must then gossip the write, which other issuers do themselves. */
+  readonly isByOwnReplica: boolean
   /** The issuer's answer, if it has already arrived. */
-  readonly known: Map<PeerId, Answer>
+  readonly knownAnswers: Map<PeerId, Answer>
 }
+
+/** What failed for lack of answers. `isStored`: some members may have stored the value nevertheless. */
+interface Attempt {
+  readonly what: 'read' | 'write'
+  readonly isStored: boolean
+}
+
+const partialWrite: Attempt = { what: 'write', isStored: true }
 
 /** A read that has fewer answers than it wanted. */
 interface ShortRead {
@@ -126,7 +137,7 @@ export class QuorumCoordinator {
       const outcome = await this.read(key, asked, 'write')
       if (!outcome.isEnough) {
         const plan = planOf(this.#deps, key, asked, { asksAll: false })
-        throw this.#unavailable(plan, outcome, asked, 'write', 'none')
+        throw this.#unavailable(plan, outcome, asked, { what: 'write', isStored: false })
       }
       return outcome.set
     }
@@ -191,7 +202,7 @@ export class QuorumCoordinator {
     if (wantsSecondCopy) await call.untilAnswers(2, strictTimes.secondCopyMs)
 
     const outcome = { ...this.#outcome(key, plan, call, isEnough), set }
-    if (!isEnough) throw this.#unavailable(plan, outcome, asked, 'write')
+    if (!isEnough) throw this.#unavailable(plan, outcome, asked, partialWrite)
     return { ...outcome, holders: call.drained().then(() => [...call.answers.keys()]) }
   }
 
@@ -202,40 +213,39 @@ export class QuorumCoordinator {
   #replicationPlan(key: string, asked: Asked): { plan: Plan; isAmongVoters: boolean } {
     const fullPlan = planOf(this.#deps, key, asked, { asksAll: true })
     const isAmongVoters = asked.among === 'voters' && hasNonVoters(this.#deps.rings.view)
+
+    // The first group has the current owners. The second has the voters if the plan is narrowed to them.
     const groupCount = isAmongVoters ? 2 : 1
 
     return { plan: { ...fullPlan, groups: fullPlan.groups.slice(0, groupCount) }, isAmongVoters }
   }
 
   async #readOnce(key: string, asked: Asked, what: 'read' | 'write'): Promise<Outcome> {
-    const { membership, peers, readiness, replica, rules, log } = this.#deps
+    const { membership, peers, log } = this.#deps
     const { self } = membership
     const plan = planOf(this.#deps, key, asked, { asksAll: false })
     const request: Request = { type: 'get', key, strict: asked.isStrict, isSearch: false }
 
-    const known = new Map<PeerId, Answer>()
+    // Ask this peer first, and then as many others as the quorum needs.
+    const knownAnswers = new Map<PeerId, Answer>()
     if (this.#isInQuorumGroup(self, plan))
-      await peers.ask(self, request).then((answer) => known.set(self, answer), noAnswer)
+      await peers.ask(self, request).then((answer) => knownAnswers.set(self, answer), noAnswer)
 
     const ask = async (peer: PeerId) => this.#verified(key, await peers.ask(peer, request))
-    const call = this.#newCall(plan, asked, known, ask)
+    const call = this.#newCall(plan, asked, knownAnswers, ask)
     const isEnough = await call.run()
     const outcome = this.#outcome(key, plan, call, isEnough)
+    if (!knownAnswers.has(self)) outcome.set = this.#withLocalCopy(key, outcome.set, call)
 
-    // Merge in a local copy that is held for other owners, although it does not count toward the quorum. After a long
-    // absence, use it only if no member has answered.
-    const isHidden = known.has(self) || (readiness.wasAway && call.answers.size > 0)
-    const own = isHidden ? undefined : replica.read(key)
-    if (own) outcome.set = rules.merge(outcome.set, own.set)
+    if (mustReadFail(asked, call, isEnough)) throw this.#unavailable(plan, outcome, asked, { what, isStored: false })
 
-    const isRefused = asked.isStrict ? call.answers.size === 0 : !isEnough && asked.level !== undefined
-    if (isRefused) throw this.#unavailable(plan, outcome, asked, what, 'none')
-
-    // Too few answers, or owners that have yet to receive the partition, leave open whether other members have a value.
-    const isPlainWrite = what === 'write' && asked.level === undefined && !asked.isStrict
-    const isSettled = isPlainWrite || (isEnough && isConclusive(plan.groups[0]!, call.answers))
+    // A best-effort write may overlook a value, which then stays beside the new one as a sibling.
+    const isForBestEffortWrite = what === 'write' && isBestEffort(asked)
+    // Other members may have a value if too few owners answered, or if those have yet to receive the key's partition.
+    const isSettled = isForBestEffortWrite || (isEnough && isConclusive(plan.groups[0]!, call.answers))
     if (!isSettled) {
-      const searched = isEnough ? await this.#search(key, plan, asked, outcome) : new Map()
+      // Both steps add the values that they find to `outcome`. A search that stays in doubt clears `outcome.isEnough`.
+      const searched = isEnough ? await this.#searchInto(outcome, key, plan, asked) : new Map()
       if (!outcome.isEnough) outcome.doubt = await this.#doubtOfAbsence(key, { plan, asked, call, searched }, outcome)
     }
 
@@ -246,19 +256,32 @@ export class QuorumCoordinator {
   }
 
   /**
-   * Merges other members' copies into `outcome`, for a read in which too few of the answering owners have received the
-   * partition. Skipped if the read found a value, unless it is strict or its explicit level is more than one.
-   * Returns the answers.
+   * Merges in a copy that this peer holds for other owners, although it does not count toward the quorum. After a long
+   * absence the copy may have a value that was removed since, so it is then used only if no member has answered.
    */
-  async #search(
+  #withLocalCopy(key: string, set: SiblingSet, call: QuorumCall): SiblingSet {
+    const { readiness, replica, rules } = this.#deps
+    if (readiness.wasAway && call.answers.size > 0) return set
+
+    const local = replica.read(key)
+    return local ? rules.merge(set, local.set) : set
+  }
+
+  /**
+   * Asks members beyond the owners, because too few of the answering owners have received the key's partition. Merges
+   * their copies into `outcome.set`, and returns their answers. If no value is found but one may exist, it sets
+   * `outcome.isEnough` to false.
+   */
+  async #searchInto(
+    outcome: Outcome,
     key: string,
     plan: Plan,
     { level, isStrict, signal }: Asked,
-    outcome: Outcome,
   ): Promise<ReadonlyMap<PeerId, Answer>> {
     const { peers, rules, rings } = this.#deps
     const needsQuorum = needsSeveral(level)
-    if (!needsQuorum && !isStrict && !isRemoved(outcome.set)) return new Map()
+    const acceptsAnyValue = !needsQuorum && !isStrict
+    if (acceptsAnyValue && !isRemoved(outcome.set)) return new Map()
 
     const options = { signal, timeoutMs: needsQuorum ? recordTimes.issueMs : recordTimes.settleMs }
     const ask = async (peer: PeerId) =>
@@ -315,6 +338,7 @@ export class QuorumCoordinator {
 
     const record: Carried = [key, issued.set]
     const owners = currentOwners(plan)
+    // A stand-in keeps hints for the `missing` owners. With `tells`, it answers with its merged set if that differs.
     const toStandIn: Request = { type: 'put', records: [record], missing: owners, tells: true, known: false }
     const ask = async (peer: PeerId) => {
       if (peer === issued.peer) return await issued.answer
@@ -323,11 +347,11 @@ export class QuorumCoordinator {
       return this.#verified(key, await putting)
     }
 
-    const call = this.#newCall(plan, asked, issued.known, ask)
+    const call = this.#newCall(plan, asked, issued.knownAnswers, ask)
     let isEnough = false
     try {
       const running = call.run()
-      const mustAnnounce = issued.known.size === 0 && !asked.isQuiet
+      const mustAnnounce = issued.isByOwnReplica && !asked.isQuiet
       if (mustAnnounce) issued.answer.then(() => this.#announce(key, owners, call)).catch(noAnswer)
       isEnough = await running
       // The write fails if its issuer cannot store it, however many other owners have.
@@ -337,8 +361,7 @@ export class QuorumCoordinator {
     }
 
     const outcome = this.#outcome(key, plan, call, isEnough)
-    const requiresQuorum = asked.level !== undefined || asked.isStrict
-    if (requiresQuorum && !isEnough) throw this.#unavailable(plan, outcome, asked, 'write')
+    if (!isEnough && !isBestEffort(asked)) throw this.#unavailable(plan, outcome, asked, partialWrite)
     return outcome
   }
 
@@ -369,14 +392,17 @@ export class QuorumCoordinator {
         const options = { signal: asked.signal, timeoutMs: recordTimes.issueMs }
         const answer = this.#verified(write.key, await peers.ask(peer, request, options))
         const [set] = setsOf(answer)
-        if (set) return { peer, set, answer: Promise.resolve(answer), known: new Map([[peer, answer]]) }
+        if (!set) continue
+
+        const knownAnswers = new Map([[peer, answer]])
+        return { peer, set, answer: Promise.resolve(answer), isByOwnReplica: false, knownAnswers }
       } catch (error) {
         const code = codeOf(error)
         if (peer === membership.self || code === 'RING_CHANGED' || code === 'TOO_MANY_SIBLINGS') throw error
         log.debug(`${peer} did not accept the write of record '${write.key}': ${sentenceOf(error)}`)
       }
     }
-    throw this.#unavailable(plan, undefined, asked, 'write')
+    throw this.#unavailable(plan, undefined, asked, partialWrite)
   }
 
   // Returns before the write is durable here, so that this peer and the other owners commit it in parallel.
@@ -385,7 +411,13 @@ export class QuorumCoordinator {
     const answer = this.#deps.issueHere(write, decided.resolve)
     // `onDecided` is not called for a write that is already stored or is rejected, so fall back to the answer.
     answer.then((given) => decided.resolve(setsOf(given)[0]!), decided.reject)
-    return { peer: this.#deps.membership.self, set: await decided.promise, answer, known: new Map() }
+    return {
+      peer: this.#deps.membership.self,
+      set: await decided.promise,
+      answer,
+      isByOwnReplica: true,
+      knownAnswers: new Map(),
+    }
   }
 
   #issuers(plan: Plan): PeerId[] {
@@ -396,6 +428,9 @@ export class QuorumCoordinator {
 
     const ownersThatAre = (liveness: string) => owners.filter((owner) => plan.livenessOf(owner) === liveness)
     const issuers = [...ownersThatAre('alive'), ...ownersThatAre('suspect'), ...plan.standIns]
+
+    // The last resorts are this peer as a stand-in, unless it is leaving the cluster, and owners that seem dead, unless
+    // the write is best effort.
     if (plan.standIns.length > 0 && rings.stays) issuers.push(self)
     if (plan.isPatient) issuers.push(...ownersThatAre('dead'))
     return [...new Set(issuers)]
@@ -407,6 +442,9 @@ export class QuorumCoordinator {
 
   #newCall(plan: Plan, asked: Asked, known: Map<PeerId, Answer>, ask: (peer: PeerId) => Promise<Answer>): QuorumCall {
     const { clock, ticker } = this.#deps
+
+    // After `settleForMs`, a call ends with the answers that it has, if any. Strict writes and requests with a level
+    // wait for the full time limit. Strict reads and best-effort requests settle sooner.
     const waitsLong = asked.isStrict ? plan.asksAll : asked.level !== undefined
     const settleForMs = waitsLong ? recordTimes.recordMs : recordTimes.settleMs
     return new QuorumCall(
@@ -444,8 +482,9 @@ export class QuorumCoordinator {
     if (set.siblings.length === 0 || this.#runningRepairs >= recordLimits.repairsMax) return
 
     const bytes = encodeSet(set)
-    const known = this.#deps.readiness.wasAway
-    const request: Request = { type: 'put', records: [[key, bytes]], missing: [], tells: false, known }
+    // After a long absence, update only keys that the owner still has, so that a removed key does not come back.
+    const onlyKnownKeys = this.#deps.readiness.wasAway
+    const request: Request = { type: 'put', records: [[key, bytes]], missing: [], tells: false, known: onlyKnownKeys }
 
     for (const [peer, answer] of call.answers) {
       if (answer.type !== 'record' || !currentOwners(plan).includes(peer)) continue
@@ -488,13 +527,7 @@ export class QuorumCoordinator {
     }
   }
 
-  #unavailable(
-    plan: Plan,
-    outcome: Outcome | undefined,
-    asked: Asked,
-    what: 'read' | 'write',
-    stored: 'some' | 'none' = 'some',
-  ): RecordsError {
+  #unavailable(plan: Plan, outcome: Outcome | undefined, asked: Asked, { what, isStored }: Attempt): RecordsError {
     const group = this.#reportedGroup(plan, asked)
     const silent = group.owners.filter((peer) => !outcome?.from.owners.includes(peer))
     const answered = group === plan.groups[0] ? (outcome?.acks ?? 0) : group.owners.length - silent.length
@@ -505,7 +538,7 @@ export class QuorumCoordinator {
 
     const members = this.#deps.membership.members().filter(({ state }) => state === 'joined').length
     const advice = this.#adviceOn(silent, asked, what)
-    const maySpread = what === 'write' && answered > 0 && stored === 'some'
+    const maySpread = what === 'write' && answered > 0 && isStored
     const warning = maySpread ? '. The write was not undone, and may still reach the other owners' : ''
 
     const sentence = `this ${what} ${shortfall} (the cluster has ${counted(members, 'member')}); ${advice}${warning}`
@@ -526,6 +559,16 @@ export class QuorumCoordinator {
     const flag = what === 'read' ? '-r' : '-w'
     return level === undefined ? wait : `${wait}, or ask for fewer with ${flag}`
   }
+}
+
+function isBestEffort({ level, isStrict }: Asked): boolean {
+  return level === undefined && !isStrict
+}
+
+/** True if a read has too few answers to return anything. A strict read returns if any member answered. */
+function mustReadFail({ level, isStrict }: Asked, call: QuorumCall, isEnough: boolean): boolean {
+  if (isStrict) return call.answers.size === 0
+  return level !== undefined && !isEnough
 }
 
 /** The key's owners on the current ring. */

@@ -45,14 +45,18 @@ export interface Stored {
   readonly bytes: Uint8Array
 }
 
+/** A key's encoded sets in the table. It can have both: a copy as an owner, and one as a stand-in. */
 interface Rows {
   owned: Uint8Array | undefined
   stoodIn: Uint8Array | undefined
 }
 
 interface ChangeOptions {
+  /** Receives the new set once its commit has begun. */
   onDecided?: (bytes: Uint8Array) => void
+  /** Called if the commit fails. */
   onLost?: () => void
+  /** A vote in a strict operation, which is stored in the same transaction. */
   vote?: TableOperation
 }
 
@@ -73,8 +77,11 @@ export class Replica {
   readonly #deps: ReplicaDeps
   readonly #turns = new TurnsByKey<string>()
   readonly #stoodInKeys = new Set<string>()
-  /** Called when a write or merge has changed a record, once the change is durable. `owned` is what it was. */
-  onChange: (key: string, set: SiblingSet, owned: SiblingSet | undefined) => void = () => {}
+  /**
+   * Called when a write or merge has changed a record, once the change is durable. `before` is the previous set, or
+   * undefined if this peer had no copy as an owner.
+   */
+  onChange: (key: string, set: SiblingSet, before: SiblingSet | undefined) => void = () => {}
   /** Called when the last local copy of a key is deleted because its owners have it. */
   onGone: (key: string) => void = () => {}
 
@@ -85,6 +92,7 @@ export class Replica {
     for (const [row] of rowsOf(deps.table, kinds.stoodIn)) this.#stoodInKeys.add(partsOfRow(row).key)
   }
 
+  /** The number of keys that this peer stores as a stand-in. */
   get stoodIn(): number {
     return this.#stoodInKeys.size
   }
@@ -160,7 +168,8 @@ export class Replica {
    * verified already, and not empty.
    */
   mergeChosen(key: string, chosen: SiblingSet, vote: TableOperation): Promise<Stored> {
-    return this.#change(key, [], (set) => this.#deps.rules.merge(set, chosen), { vote })
+    const missingOwners: PeerId[] = []
+    return this.#change(key, missingOwners, (set) => this.#deps.rules.merge(set, chosen), { vote })
   }
 
   /**
@@ -193,12 +202,13 @@ export class Replica {
     if (!sameBytes(this.digests.of(partition), hash)) return false
 
     const records = [...rowsOf(this.#deps.table, kinds.owned, partition)]
-    const promises = [...rowsOf(this.#deps.table, kinds.promise, partition)].map(([row]) => ({ delete: row }))
+    const compareAndSetRows = [...rowsOf(this.#deps.table, kinds.promise, partition)]
+    const deletions = compareAndSetRows.map(([row]) => ({ delete: row }))
 
-    // Advance the generation before deleting the records. Then, even after a crash, this store issues no more dots in
-    // this partition under the ID that the deleted ones had.
+    // The generation is part of this store's ID in the partition's dots. Advance it before deleting the records, so
+    // that even after a crash no new dot has the ID of the deleted ones.
     const generation = this.#deps.dots.nextGeneration(partition)
-    await this.#deps.table.write([generation.row, ...promises])
+    await this.#deps.table.write([generation.row, ...deletions])
     generation.apply()
 
     const released = await Promise.all(
@@ -288,7 +298,6 @@ export class Replica {
 
   /**
    * Replaces a record by the result of `decide`, and stores hints for the `missing` owners, in one transaction.
-   * `onDecided` runs once the commit has begun, and `onLost` if it fails.
    */
   #change(
     key: string,
@@ -342,7 +351,7 @@ export class Replica {
     this.nameTargets.replace(key, before, set)
     if (isOwner) this.#stoodInKeys.delete(key)
     else this.#stoodInKeys.add(key)
-    if (isChanged) this.onChange(key, set, rows.owned && before)
+    if (isChanged) this.onChange(key, set, rows.owned ? before : undefined)
     return { set, bytes }
   }
 
@@ -402,8 +411,10 @@ export class Replica {
     )
   }
 
-  // True if the stand-in's copy can be deleted. It must stay while a current sibling was issued here: otherwise this
-  // store's next dot would cover that sibling and silently drop it.
+  /**
+   * True if the stand-in's copy can be deleted. It must stay while one of its siblings was issued here. A dot claims to
+   * have seen all earlier dots of its store, so the next write issued here would make merges drop that sibling.
+   */
   #mayDropStandIn(key: string): boolean {
     if (!this.#stoodInKeys.has(key)) return false
     const set = this.read(key)?.set ?? emptySet
@@ -423,8 +434,10 @@ function storesAsOwner(rows: Rows, { wasOwner, hasHints }: { wasOwner: boolean; 
   // This peer was an owner when the change was queued. That counts even if the ring has changed since.
   if (wasOwner) return true
 
-  // A new stand-in's copy without a hint would stay here forever, whereas hand-off moves an owner's copy.
-  return !hasHints && !rows.stoodIn
+  if (hasHints || rows.stoodIn) return false
+
+  // As a stand-in's copy without a hint, the record would stay here forever. Hand-off moves an owner's copy on.
+  return true
 }
 
 /** Deletes an owner's copy with its auxiliary rows. */

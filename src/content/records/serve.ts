@@ -2,7 +2,8 @@
 // served. If a request depends on the ring and its sender has a different one, the answer is this peer's claims, from
 // which the sender can update its ring. Likewise, a sender with an earlier layout gets this peer's.
 // The *ring* assigns keys to members, and *claims* are the members' signed descriptions of themselves. The *layout* is
-// the agreed list of voters for strict operations, and its *stamp* identifies it.
+// the agreed list of voters for strict operations, and its *stamp* identifies it. A voter keeps its consensus state
+// for a key in a *register*.
 
 import { sameBytes } from '../../base/bytes.ts'
 import { CodedError } from '../../base/errors.ts'
@@ -76,8 +77,8 @@ async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Pro
     )
 
   const { epoch, claims, request, stamp, copies } = requests.decode(bytes)
-  // Only versions of potluck without layouts send no stamp.
-  layouts.noteRelease(from, stamp === undefined)
+  const runsVersionWithoutLayouts = stamp === undefined
+  layouts.noteRelease(from, runsVersionWithoutLayouts)
 
   if (epoch !== rings.epoch && ringMatters(request)) {
     if (claims.length > 0) membership.learn([...claims])
@@ -85,18 +86,25 @@ async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Pro
     if (epoch !== rings.epoch) return { type: 'epoch', claims: membership.claims() }
   }
 
-  const hasOtherLayout = (): boolean => {
-    if ('stamp' in request) return request.stamp !== layouts.stamp
-    return stamp !== undefined && stamp < layouts.stamp
-  }
+  const layoutAnswer = (): Answer => ({ type: 'layout', layout: layouts.current ?? null })
+  if (isLayoutMismatch(layouts, request, stamp)) return layoutAnswer()
 
-  // The layout may also change while the request is served, which makes a layout request fail.
   try {
-    if (!hasOtherLayout()) return await act(deps, request, from, copies)
+    return await act(deps, request, from, copies)
   } catch (error) {
-    if (!isLayoutRequest(request) || !hasOtherLayout()) throw error
+    // A layout request fails if the layout changes while it is served.
+    if (isLayoutRequest(request) && isLayoutMismatch(layouts, request, stamp)) return layoutAnswer()
+    throw error
   }
-  return { type: 'layout', layout: layouts.current ?? null }
+}
+
+/**
+ * A request with a stamp of its own is valid only under exactly that layout. Any other request is served unless its
+ * sender's layout is older than this peer's.
+ */
+function isLayoutMismatch(layouts: LayoutStore, request: Request, senderStamp: string | undefined): boolean {
+  if ('stamp' in request) return request.stamp !== layouts.stamp
+  return senderStamp !== undefined && senderStamp < layouts.stamp
 }
 
 const ringIndependent = new Set<Request['type']>(['list', 'past', 'watch', 'await'])
@@ -192,11 +200,15 @@ function getHere(deps: ServeDeps, { key, strict, isSearch }: Request & { type: '
   const isOwner = rings.isOwner(partition)
   // If this peer is not an owner, its copy could bring back a removed key. Hide the copy if this peer has been away
   // for long, or if this is a search and the copy was kept as a stand-in and has already been delivered.
-  const isLeftover = isSearch && !replica.ownedBytesOf(key) && !replica.hints.ownersOf(key)
+  const isLeftover = isSearch && !isOwnedOrUndelivered(replica, key)
   const isHidden = !isOwner && (readiness.wasAway || isLeftover)
 
   const set = isHidden ? null : (replica.bytesOf(key) ?? null)
   return { type: 'record', set, isOwner, isPartial: !coverage.has(partition), isNew: coverage.isNew }
+}
+
+function isOwnedOrUndelivered(replica: Replica, key: string): boolean {
+  return replica.ownedBytesOf(key) !== undefined || replica.hints.ownersOf(key) !== undefined
 }
 
 // Throws if this peer is leaving, which may have begun after it was chosen as a stand-in.
@@ -229,28 +241,32 @@ export async function issueHere(
 // the partition. It is sent the request only to make sure that it knows that the ring has changed.
 async function putHere(
   deps: ServeDeps,
-  { records, missing, tells, known }: Request & { type: 'put' },
+  { records, missing, tells: reportsMerged, known: onlyKnownKeys }: Request & { type: 'put' },
   copies: number,
 ): Promise<Answer> {
   const { replica, rings } = deps
 
-  let isOwner = true
+  let ownsAll = true
+  // Resolves to the merged set if the sender wants it and it differs from the one sent, and otherwise to null.
   const keep = async ([key, set]: Carried): Promise<Uint8Array | null> => {
     // Also act as an owner if the sender's `copies` setting makes this peer one, because the sender then counts this
     // answer as a stored copy.
     const isOwned = rings.isOwner(partitionOf(key)) || rings.isOwnerWith(partitionOf(key), copies)
-    isOwner &&= isOwned
+    if (!isOwned) {
+      ownsAll = false
 
-    if (!isOwned && missing.length === 0) return null
-    if (!isOwned) requireStay(deps)
-    if (known && !replica.bytesOf(key)) return null
+      const isAskedAsStandIn = missing.length > 0
+      if (!isAskedAsStandIn) return null
+      requireStay(deps)
+    }
+    if (onlyKnownKeys && !replica.bytesOf(key)) return null
 
     const { bytes } = await replica.merge(key, set, missing)
-    return tells && !sameBytes(bytes, set) ? bytes : null
+    return reportsMerged && !sameBytes(bytes, set) ? bytes : null
   }
 
   const news = await Promise.all(records.map(keep))
-  return { type: 'kept', news, isOwner }
+  return { type: 'kept', news, isOwner: ownsAll }
 }
 
 async function dropHere({ replica, registers }: ServeDeps, keys: readonly KeyHash[]): Promise<Answer> {

@@ -34,7 +34,7 @@ export async function openStorage(opening: Scope, deps: RecordsDeps, options: Re
   const { copies, isInvited, expected = 0 } = options
   const { membership, signer, clock, random, log, rules = realRules, clusterTable = deps.table } = deps
 
-  // The local records.
+  // The local records: their table, their owners (`rings`), the counter that numbers writes (`dots`), and the replica.
   const summarized = await SummarizedTable.open(deps, { ...summaryRules(deps.facts), storedFrom: options.rowsInMemory })
   const table = new GroupCommitTable(summarized)
   const rings = await Rings.open({ membership, table, rules }, { copies })
@@ -44,6 +44,7 @@ export async function openStorage(opening: Scope, deps: RecordsDeps, options: Re
   opening.defer(() => dots.close().catch(warnOfUnsavedDots))
 
   const verifier = new Verifier(signer, deps.permits)
+  // The records that the caller has summarized, which share a prefix, keep no earlier values.
   const withoutHistory = deps.facts?.prefix
   const replica = new Replica({ table, tally: summarized.tally, withoutHistory, dots, rings, rules, verifier, clock })
   const acceptor = new Acceptor({ table, replica, verifier })
@@ -54,20 +55,27 @@ export async function openStorage(opening: Scope, deps: RecordsDeps, options: Re
   saveFormation()
   opening.defer(membership.onChange(saveFormation))
 
+  // Whether this store can be trusted yet (`readiness`), and who votes in strict operations (`layouts`).
   const readiness = new Readiness({ ...deps, table, formation }, { isInvited })
   const layouts = await LayoutStore.open(
     { membership, clusterTable, formation, random, log },
     { store: dots.store, isInvited, isComplete: !readiness.isIncomplete },
   )
   opening.defer(() => layouts.close())
+
+  // A new store must compare its records with every other owner. If there is none, this marks it as complete.
   await readiness.compared(undefined)
 
+  // Which partitions this store has received. A store from a version without layouts has not tracked that, and counts
+  // as having them all unless records are still moving from an earlier ring.
   const coverage = new PartitionCoverage({ membership, clusterTable, rings, layouts, formation })
   if (layouts.isUpgrade && rings.earlier.length === 0) await coverage.markCurrent()
+
   const registers = new Registers({ membership, table, layouts, replica, rings, coverage, verifier })
 
   // Listeners to the replica.
   const watchers = new Watchers({ log, rules })
+  // If a policy makes a key strict, watchers see only versions that include a strict write.
   watchers.isHidden = (key, set) => layouts.policyOf(key) !== undefined && !hasStrictWrite(set)
   const followers = new Followers({ replica, log })
   replica.onChange = (key, set, before) => {

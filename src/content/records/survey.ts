@@ -1,6 +1,7 @@
 // Asks every member that stores records for a page of them, so that no record is missed while members join and leave.
 // A hand-off can move a record between two answers: the new owner answers before it has the record, and the former one
 // after deleting it. So members that are still receiving records are asked again once the others have answered.
+// The *ring* assigns records to their owners, and its *epoch* identifies it. A *hand-off* follows a change of the ring.
 
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -53,18 +54,24 @@ export async function surveyHolders<T extends SurveyAnswer>(
 
   let isSteady = false
   for (let attempt = 0; attempt < recordLimits.plansMax && !isSteady; attempt++) {
-    const { epoch } = membership.view()
-    // A peer that owns every partition already has all records that could be in transit.
-    const ownedEverything = coverage.hasAll && !coverage.isNew
+    // Discard the answers of the previous attempt, during which the ring changed.
     answers.length = 0
+
+    const { epoch } = membership.view()
+    // If this peer owns every partition and has received them all, no hand-off can hide a record from it.
+    const hadAllRecords = coverage.hasAll && !coverage.isNew
     await Promise.all(listedMembers(membership).map(askOne))
 
-    const receivers = ownedEverything ? [] : answers.filter(({ isReceiving }) => isReceiving)
+    const receivers = hadAllRecords ? [] : answers.filter(({ isReceiving }) => isReceiving)
     await Promise.all(receivers.map(({ peer }) => askOne(peer)))
 
     await learnOtherRings(deps, answers)
-    isSteady = membership.view().epoch === epoch || (ownedEverything && coverage.hasAll)
+
+    // A change of the ring is harmless if this peer had all records before it, and still owns them all.
+    const isSameRing = membership.view().epoch === epoch
+    isSteady = isSameRing || (hadAllRecords && coverage.hasAll)
   }
+
   return { answers, unreached: [...unreached].sort(), isSteady }
 }
 
@@ -73,7 +80,10 @@ function listedMembers(membership: Membership): PeerId[] {
   return [...new Set([membership.self, ...holders.map(({ peer }) => peer)])]
 }
 
-/** Exchanges claims with one member for each other ring, which may include members that this peer does not know. */
+/**
+ * An answer with another epoch may come from a member that knows members which this peer does not. For each such epoch,
+ * this exchanges member lists with one member.
+ */
 async function learnOtherRings(
   { membership, peers, log }: SurveyDeps,
   answers: readonly SurveyAnswer[],
@@ -83,7 +93,8 @@ async function learnOtherRings(
 
   for (const [epoch, peer] of memberByEpoch) {
     if (epoch === membership.view().epoch) continue
-    // Any request that depends on the ring causes the exchange.
+
+    // The answer does not matter: peers exchange their lists before they serve any request that depends on the ring.
     await peers
       .ask(peer, { type: 'settled' }, { timeoutMs: recordTimes.issueMs })
       .catch((error) => log.debug(`${peer} listed its records under another ring: ${sentenceOf(error)}`))

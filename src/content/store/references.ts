@@ -23,6 +23,11 @@ import type { UserFiles } from './user-files.ts'
 
 type Place = Omit<BlockReference, 'mtimeMs'>
 
+/** The `missingSinceMs` of a file that was there at the last check. */
+const notMissing = 0
+/** Setting a location's `uses`, the reasons for keeping it, to this value deletes the location. */
+const noUses = 0
+
 export class StoreReferences implements References {
   readonly #catalog: Catalog
   readonly #locations: FileLocations
@@ -49,6 +54,7 @@ export class StoreReferences implements References {
     const key = cid.multihash.bytes
     let location = this.#locations.next(key)
     for (let tried = 0; location && tried < storeLimits.locationsTriedMax; tried++) {
+      // Skip all locations in a missing file, and a single location that is being removed.
       if (this.#isMissing(location.fileId)) location = this.#locations.nextFile(location)
       else if (this.#removing.has(nameOf(location))) location = this.#locations.next(key, location)
       else return location.length
@@ -101,14 +107,16 @@ export class StoreReferences implements References {
   }
 
   /**
-   * Within a transaction: records a location. `use` is one or more of the bits of `uses`. Returns true if the file has
-   * changed since its other locations were recorded.
+   * Within a transaction: records a location. Returns true if the file has changed since its other locations were
+   * recorded. `use` says how long the location is kept: while the file matches (`uses.lasting`), while the catalog
+   * lists the block (`uses.listed`), or both bits together.
    */
   record(key: Uint8Array, { path, offset, length, mtimeMs }: BlockReference, use: number): boolean {
     const fileId = fileIdOf(path)
     const old = this.#locations.file(fileId)
-    if (old?.mtimeMs !== mtimeMs || old.missingSinceMs !== 0)
-      this.#locations.putFile(fileId, { path, mtimeMs, missingSinceMs: 0 })
+    const isFileRowCurrent = old?.mtimeMs === mtimeMs && old.missingSinceMs === notMissing
+    if (!isFileRowCurrent) this.#locations.putFile(fileId, { path, mtimeMs, missingSinceMs: notMissing })
+
     this.#locations.put({ key, fileId, offset, length, mtimeMs, uses: use })
     this.#missingUntilMs.delete(textOf(fileId))
 
@@ -119,6 +127,7 @@ export class StoreReferences implements References {
 
   /** A block of `add --reference` is flagged as broken when none of its locations can be read. It now has a new one. */
   #clearBrokenFlag(key: Uint8Array): void {
+    // Save the lookup in a store that has no such blocks.
     if (this.#catalog.counts.referencedBytes <= 0) return
 
     const entry = this.#catalog.entry(key)
@@ -151,7 +160,7 @@ export class StoreReferences implements References {
     await this.forget([to])
     await this.#changeLocationsIn(from, (row) => {
       this.record(row.key, { ...row, path: to }, row.uses)
-      this.#locations.setUses(row, 0)
+      this.#locations.setUses(row, noUses)
     })
   }
 
@@ -262,8 +271,8 @@ export class StoreReferences implements References {
     const row = this.#locations.row(location)
     if (!row) return
 
-    const remainingUses = this.#catalog.has(row.key) ? row.uses & uses.listed : 0
-    this.#locations.setUses(row, remainingUses)
+    const isStillNeeded = this.#catalog.has(row.key) && (row.uses & uses.listed) !== 0
+    this.#locations.setUses(row, isStillNeeded ? uses.listed : noUses)
   }
 
   // Removes a location without waiting for the commit, since refetching a changed directory calls this once per file.
@@ -305,14 +314,14 @@ export class StoreReferences implements References {
  */
 function nextFileRow(file: FileRow, mtimeMs: number | undefined, nowMs: number): FileRow | 'expired' {
   if (mtimeMs === undefined) {
-    if (file.missingSinceMs === 0) return { ...file, missingSinceMs: nowMs }
+    if (file.missingSinceMs === notMissing) return { ...file, missingSinceMs: nowMs }
     return nowMs - file.missingSinceMs >= storeTimes.missingFileExpiryMs ? 'expired' : file
   }
 
   // Without two timestamps to compare, a change is detected only when a block is read from the file.
   const isChanged = file.mtimeMs > 0 && mtimeMs > 0 && mtimeMs !== file.mtimeMs
-  if (!isChanged && file.missingSinceMs === 0) return file
-  return { path: file.path, mtimeMs: isChanged ? mtimeMs : file.mtimeMs, missingSinceMs: 0 }
+  if (!isChanged && file.missingSinceMs === notMissing) return file
+  return { path: file.path, mtimeMs: isChanged ? mtimeMs : file.mtimeMs, missingSinceMs: notMissing }
 }
 
 function nameOf({ key, fileId, offset }: Location): string {

@@ -17,13 +17,21 @@ export interface DagSize {
   dagBytes: number
 }
 
+/** A block that a walk has found a link to. */
+interface Item {
+  cid: CID
+  depth: number
+  /** The size of a leaf, if it is known without reading the block. `onceEach` fills it in. */
+  leafBytes?: number | undefined
+}
+
 /**
  * Yields every block at and below the roots, depth-first with parents first. Duplicates are skipped, up to the limit on
  * remembered leaves (see `Seen`). Throws CODEC_UNSUPPORTED, DAG_INVALID, DAG_TOO_LARGE, and what the reader throws.
  */
 export function walkDag(reader: BlockReader, roots: CID[], options: Abortable = {}): AsyncGenerator<Block, void> {
   const items = roots.map((cid) => ({ cid, depth: 0 }))
-  const rules = onceEach({ leafBytes: () => undefined, give: (block) => block as Block })
+  const rules = onceEach({ knownSizeOf: () => undefined, resultOf: (block) => block as Block })
   return walk(reader, items, rules, options)
 }
 
@@ -38,7 +46,7 @@ export function walkDagWithRepeats(
 ): AsyncGenerator<Block, void> {
   const rules: WalkRules<Item, Block> = {
     cidOf: ({ cid }) => cid,
-    expand: ({ depth }, block) => ({ gives: [block!], below: below(block!, depth) }),
+    expand: ({ depth }, block) => ({ gives: [block!], below: childrenOf(block!, depth) }),
   }
   return walk(reader, [{ cid: root, depth: 0 }], rules, options)
 }
@@ -48,8 +56,8 @@ type SizingReader = BlockReader & Partial<Pick<BlockStore, 'sizeOf'>>
 /** Counts a DAG's blocks and bytes, without reading leaves whose sizes the reader knows. Throws as `walkDag` does. */
 export async function measureDag(reader: SizingReader, root: CID, options: Abortable = {}): Promise<DagSize> {
   const rules = onceEach({
-    leafBytes: (cid) => reader.sizeOf?.(cid),
-    give: (block, leafBytes) => block?.bytes.byteLength ?? leafBytes ?? 0,
+    knownSizeOf: (cid) => reader.sizeOf?.(cid),
+    resultOf: (block, leafBytes) => block?.bytes.byteLength ?? leafBytes ?? 0,
   })
 
   const size = { blocks: 0, dagBytes: 0 }
@@ -189,45 +197,45 @@ function tooLarge(): FilesError {
   return new FilesError('DAG_TOO_LARGE', `the DAG has more than ${limits.walkNodesMax} nodes with links`)
 }
 
-interface Item {
-  cid: CID
-  depth: number
-  /** The size of a leaf, if it is known without reading the block. */
-  leafBytes?: number | undefined
-}
-
-interface Visitor<Given> {
+interface Visitor<Result> {
   /** The size of a raw leaf, if it need not be read. */
-  leafBytes(cid: CID): number | undefined
+  knownSizeOf(leaf: CID): number | undefined
   /** What the walk yields for a block, or for a leaf that was not read. */
-  give(block: Block | undefined, leafBytes: number | undefined): Given
+  resultOf(block: Block | undefined, leafBytes: number | undefined): Result
 }
 
-/** Rules for a walk that visits each block once. */
-function onceEach<Given>({ leafBytes, give }: Visitor<Given>): WalkRules<Item, Given> {
+/**
+ * Rules for a walk that visits each block once. For each item, the walk first asks `cidOf` which block to read, if any.
+ * Later it passes that block to `expand`, which returns the results to yield (`gives`) and the next items (`below`).
+ */
+function onceEach<Result>({ knownSizeOf, resultOf }: Visitor<Result>): WalkRules<Item, Result> {
   const seen = new Seen()
+
   return {
     cidOf(item) {
       const { cid } = item
-      // Read no block that was visited already, and no leaf whose size is known. `expand` finds that size in the item.
       if (seen.has(cid)) return undefined
-      if (cid.code === codecs.raw) item.leafBytes = leafBytes(cid)
+      if (cid.code !== codecs.raw) return cid
+
+      // A leaf is read only if its size is unknown. The size is kept in the item for `expand`.
+      item.leafBytes = knownSizeOf(cid)
       return item.leafBytes === undefined ? cid : undefined
     },
     expand({ cid, depth, leafBytes }, block) {
-      const wasSkipped = !block && leafBytes === undefined
-      if (wasSkipped || seen.has(cid)) return {}
+      // `cidOf` leaves a duplicate without block and size. The block may also have been visited since that call.
+      const wasDuplicate = !block && leafBytes === undefined
+      if (wasDuplicate || seen.has(cid)) return {}
 
       if (cid.code !== codecs.raw && seen.isFull) throw tooLarge()
       seen.add(cid)
 
-      const items = block ? below(block, depth) : []
-      return { gives: [give(block, leafBytes)], below: items.filter((item) => !seen.has(item.cid)) }
+      const children = block ? childrenOf(block, depth) : []
+      return { gives: [resultOf(block, leafBytes)], below: children.filter((child) => !seen.has(child.cid)) }
     },
   }
 }
 
-function below(block: Block, depth: number): Item[] {
+function childrenOf(block: Block, depth: number): Item[] {
   // Only dag-pb links count towards the depth limit, because a chain of linked values can be of any length.
   if (block.cid.code !== codecs.dagPb) return linksOf(block).map((cid) => ({ cid, depth }))
 

@@ -1,7 +1,7 @@
 // Finds the *dormant* pins (those not in memory, see dormant-pins.ts) that need work, one slice at a time. They are
 // read by partition, which is a range of key hashes. A partition is read if:
-// - a member's claim to have all its copies there has failed (claims.ts),
-// - its summary shows missing copies,
+// - a member's copies there differ from the records, or it has failed audits (claims.ts lists these in `toAsk`),
+// - the totals of its pin records show missing copies,
 // - one of its pins was *displaced*: it would have other holders if all members were online and had room, or
 // - the members have changed.
 // Expired pins are found differently, in an index that is sorted by due time.
@@ -27,6 +27,8 @@ import { isDisplaced, planFor } from './situation.ts'
 import { isWorthAsking, noteDecision, type TrackedPin } from './tracked-pin.ts'
 
 const placedRow = 'placed'
+/** Where the expiries begin in the index of due times. The entries before that only mark pins to load at startup. */
+const firstExpiryMs = atStartMs + 1
 
 export class DormantReview {
   readonly #deps: DormantDeps & { table: Table }
@@ -44,10 +46,8 @@ export class DormantReview {
   #retryAtMs = Number.POSITIVE_INFINITY
   /** The monotonic time at which reading the index last began from its head. */
   #expiriesReadAtMs = Number.NEGATIVE_INFINITY
-  /**
-   * The cluster time of the first entry in the index that has not been handled. Entries at `atStartMs` never expire.
-   */
-  #nextDueMs = atStartMs + 1
+  /** The cluster time of the first entry in the index that has not been handled. */
+  #nextDueMs = firstExpiryMs
   /** The position in the index, while due entries are being read. */
   #expiries: Iterator<{ key: string; dueMs: number }> | undefined
 
@@ -79,30 +79,45 @@ export class DormantReview {
     if (isProven && isDisplaced(this.#deps, tracked)) this.#setDisplaced(partition, true)
   }
 
-  /** Queues the partitions that are due. `isChanged`: members have come or gone, or their claims are known now. */
+  /**
+   * Decides what `take` reads next. `isChanged`: members have come or gone, or it has become known which copies they
+   * have. An idle peer skips the periodic work.
+   */
   async notice({ isChanged }: { isChanged: boolean }): Promise<void> {
     const { clock, activity } = this.#deps
     const nowMs = clock.monotonicMs()
     const isActive = !activity?.isIdle
 
     const placement = this.#currentPlacement()
-    const isOverdue = isActive && Math.abs(clock.nowMs() - this.#reviewedMs) >= pinTimes.reviewEveryMs
-    const reviewsAll = placement !== this.#placement || isOverdue
+    const reviewsAll = this.#needsFullReview(placement, { isActive })
     if (reviewsAll) this.#beginFullReview(placement)
 
     if (!this.#dormant.hasAny) return
 
-    const isRetry = nowMs >= this.#retryAtMs && (isActive || this.#dormant.claims.hasRefusals)
-    if (reviewsAll || isChanged || isRetry) this.#fillQueue(nowMs)
+    // Even an idle peer retries while a member has refused a pin for lack of space.
+    const isRetryDue = nowMs >= this.#retryAtMs && (isActive || this.#dormant.claims.hasRefusals)
+    if (reviewsAll || isChanged || isRetryDue) this.#fillQueue(nowMs)
 
-    // Entries that were due but blocked, or in another coordinator's partition, are still at the head of the index.
-    if (isChanged || (isActive && nowMs - this.#expiriesReadAtMs >= times.pinsConfirmedMs)) {
-      this.#expiriesReadAtMs = nowMs
-      this.#nextDueMs = atStartMs + 1
-      this.#expiries = undefined
-    }
+    const isRewindDue = isActive && nowMs - this.#expiriesReadAtMs >= times.pinsConfirmedMs
+    if (isChanged || isRewindDue) this.#rewindExpiries(nowMs)
 
     if (!this.#isStored && this.#queue.size === 0) await this.#store()
+  }
+
+  /** All partitions are read when the members have changed, and periodically on an active peer. */
+  #needsFullReview(placement: string, { isActive }: { isActive: boolean }): boolean {
+    const isOverdue = isActive && Math.abs(this.#deps.clock.nowMs() - this.#reviewedMs) >= pinTimes.reviewEveryMs
+    return placement !== this.#placement || isOverdue
+  }
+
+  /**
+   * Reads the index from its head again. Entries stay there if they could not be handled when they were due, or were in
+   * another coordinator's partition.
+   */
+  #rewindExpiries(nowMs: number): void {
+    this.#expiriesReadAtMs = nowMs
+    this.#nextDueMs = firstExpiryMs
+    this.#expiries = undefined
   }
 
   /** Treats every partition with dormant pins as displaced until it has been read. */
@@ -148,12 +163,15 @@ export class DormantReview {
       return []
     }
 
-    const asked = claims.toAsk.get(partition)
-    const isAsked = ({ pin }: TrackedPin): boolean => isWanted(pin) && pin.holders.some((peer) => asked?.has(peer))
-    for (const tracked of pins.filter(isAsked)) noteDecision(tracked, { settledAtMs: undefined }, [])
-    if (asked) claims.noteAsked(partition)
+    // These members must be asked about each pin that they hold. Clearing `settledAtMs` makes the coordinator ask a
+    // pin's holders again even if it has all its copies.
+    const doubtedHolders = claims.toAsk.get(partition)
+    const hasDoubtedHolder = ({ pin }: TrackedPin): boolean =>
+      isWanted(pin) && pin.holders.some((peer) => doubtedHolders?.has(peer))
+    for (const tracked of pins.filter(hasDoubtedHolder)) noteDecision(tracked, { settledAtMs: undefined }, [])
+    if (doubtedHolders) claims.noteAsked(partition)
 
-    return pins.filter((tracked) => isAsked(tracked) || needsWork(tracked, input))
+    return pins.filter((tracked) => hasDoubtedHolder(tracked) || needsWork(tracked, input))
   }
 
   /** Looks at the pins of the partition that are in memory too, since they may become dormant. */
@@ -216,15 +234,18 @@ export class DormantReview {
     this.#retryAtMs = this.#queue.size > 0 ? nowMs + delayMs : Number.POSITIVE_INFINITY
   }
 
-  /** True if pins of this kind lack a copy that could be made, or have a holder that must be released. */
+  /**
+   * True if pins of this kind lack a copy that could be made, or have a holder that must be released. Pins are of one
+   * *kind* if they agree in these fields. `offloaders` are the members that asked to keep no copy themselves.
+   */
   #isUnfinished({ state, copies, holders, proven, offloaders }: PinKind): boolean {
     if (state !== 'wanted') return state === 'ending'
 
     const { membership, presence } = this.#deps
     const able = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !presence.isGone(peer))
     const possibleCount = able.filter(({ peer }) => !offloaders.includes(peer)).length
-    const soundCount = proven.filter((holder) => able.some(({ peer }) => peer === holder)).length
-    return soundCount < holders.length || soundCount < Math.min(copies, possibleCount)
+    const provenCount = proven.filter((holder) => able.some(({ peer }) => peer === holder)).length
+    return provenCount < holders.length || provenCount < Math.min(copies, possibleCount)
   }
 
   #currentPlacement(): string {
@@ -255,21 +276,24 @@ export class DormantReview {
   }
 }
 
-/** True if the coordinator could do something for a dormant pin now. Holders whose claims are unknown do not count. */
+/** True if the coordinator could do something for a dormant pin now. */
 function needsWork(tracked: TrackedPin, input: DecisionInput): boolean {
-  const { pin, answers, isSplit } = tracked
+  const { pin, answers, isSplit: hasConcurrentValues } = tracked
+  // `nowMs` is monotonic, whereas `deadline` has the cluster time, by which pins expire.
   const { presence, deadline, nowMs } = input
-  if (isSplit) return true
+  if (hasConcurrentValues) return true
   if (hasExpiredRequest(input, pin, deadline)) return input.mayExpire
   if (isTrash(pin)) return false
 
+  // An ended pin has its holders released once none is merely offline. After that its record can be removed.
   if (pin.pinRequests.length === 0) {
     if (pin.holders.length === 0) return mayBeRemoved(input, pin, deadline.nowMs)
     return pin.holders.every((peer) => presence.seesPeer(peer) || presence.isGone(peer))
   }
 
-  const isOptimistic = answers.values().some((answer) => isWorthAsking(answer, nowMs))
-  const { toAdd, toRemove } = planFor(input, tracked, { nowMs, isOptimistic })
+  // A wanted pin needs work if a holder must go, or if an online member can take or prove a copy.
+  const retriesFailedMembers = answers.values().some((answer) => isWorthAsking(answer, nowMs))
+  const { toAdd, toRemove } = planFor(input, tracked, { nowMs, isOptimistic: retriesFailedMembers })
   const unproven = pin.holders.filter((peer) => !pin.proven?.includes(peer))
   return toRemove.length > 0 || [...toAdd, ...unproven].some((peer) => presence.seesPeer(peer))
 }

@@ -13,7 +13,10 @@ import type { PinRecord } from '../ports.ts'
 import { lowestRank, type Observed, type Period, type Rank, type Release } from './formats.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
 
-/** The ID that stands for all pin requests beyond `requestsMax`. No release lists this ID. */
+/**
+ * A holder remembers at most `requestsMax` pin requests by their IDs. All further ones share one entry with this ID,
+ * which has the time at which one of them was last seen. No release lists this ID.
+ */
 const overflowId = ''
 
 export function rankOf({ group }: Pin): Rank {
@@ -35,7 +38,7 @@ export function observe(before: Observed | undefined, key: string, pin: Pin, now
   return {
     copies: Math.max(before?.copies ?? 0, copiesOf(pin)),
     pinRequests,
-    pin: before?.pin ?? parentKey(key, pin),
+    pin: before?.pin ?? pinKeyOf(key, pin),
     label: before?.label ?? pin.label?.name,
     rank: before?.rank ?? lowestRank,
     sinceMs: before?.sinceMs ?? nowMs,
@@ -45,14 +48,15 @@ export function observe(before: Observed | undefined, key: string, pin: Pin, now
 function withRequest(requests: Observed['pinRequests'], id: string, nowMs: number): Observed['pinRequests'] {
   if (requests.some((request) => request.id === id)) return requests
 
-  const listed = requests.filter((request) => request.id !== overflowId)
-  const hasOwnEntry = listed.length < custodyLimits.requestsMax && id !== overflowId
-  if (hasOwnEntry) return [...requests, { id, seenMs: nowMs }]
-  return [...listed, { id: overflowId, seenMs: nowMs }]
+  const ownEntries = requests.filter((request) => request.id !== overflowId)
+  const overflows = ownEntries.length >= custodyLimits.requestsMax || id === overflowId
+  if (overflows) return [...ownEntries, { id: overflowId, seenMs: nowMs }]
+
+  return [...requests, { id, seenMs: nowMs }]
 }
 
 /** The key of the pin that a record belongs to. Undefined for the groups of a folder or of an unfinished add. */
-function parentKey(key: string, { group }: Pin): string | undefined {
+function pinKeyOf(key: string, { group }: Pin): string | undefined {
   if (!group) return key
   if (!isOfPin(key) || !group.set) return undefined
 
@@ -68,9 +72,8 @@ export function isSafeMove(rights: Pick<Rights, 'roleOf'>, copies: number, prove
 }
 
 /**
- * True if a release covers a root in custody or a state in the journal. A release that lists pin requests does not
- * apply if some request was first seen more than `skewMs` after the release. A release by rank does not apply if the
- * record was first seen that late.
+ * True if a release covers a root in custody or a state in the journal. A release names either pin requests or a rank.
+ * It never covers what was pinned after it. "After" means by `skewMs` or more, since the two clocks may differ.
  */
 export function isReleased(
   release: Release,
@@ -78,23 +81,28 @@ export function isReleased(
   observed: Pick<Observed, 'pinRequests' | 'pin' | 'sinceMs'>,
   nowMs: number,
 ): boolean {
-  if (nowMs < release.notBeforeMs || release.pin !== observed.pin) return false
+  if (nowMs < release.notBeforeMs) return false
 
-  const earliestMs = release.atMs - custodyTimes.skewMs
-  const latestMs = release.atMs + custodyTimes.skewMs
+  const isForSamePin = release.pin === observed.pin
+  if (!isForSamePin) return false
 
-  const listed = release.pinRequests
-  if (listed) {
-    // A listed request is covered unless it was first seen well after the release. An unlisted one is covered only if
-    // it was seen well before: it has then been replaced, and so was no longer in the record.
-    return observed.pinRequests.every(({ id, seenMs }) => {
-      const cutoffMs = listed.includes(id) ? latestMs : earliestMs
-      return seenMs < cutoffMs
-    })
-  }
+  if (release.pinRequests) return coversRequests(release.pinRequests, release.atMs, observed.pinRequests)
 
   const isSuperseded = compareRanks(kept.rank, release.rank) < 0 && kept.root !== release.root
-  return isSuperseded && observed.sinceMs < latestMs
+  return isSuperseded && observed.sinceMs < release.atMs + custodyTimes.skewMs
+}
+
+/** True if a release that lists `releasedIds` covers every pin request that the holder has seen. */
+function coversRequests(releasedIds: readonly string[], releasedMs: number, seen: Observed['pinRequests']): boolean {
+  const clearlyBeforeMs = releasedMs - custodyTimes.skewMs
+  const clearlyAfterMs = releasedMs + custodyTimes.skewMs
+
+  return seen.every(({ id, seenMs }) => {
+    if (releasedIds.includes(id)) return seenMs < clearlyAfterMs
+
+    // An old request is unlisted because a newer one had replaced it. A recent one may be unknown to the admin.
+    return seenMs < clearlyBeforeMs
+  })
 }
 
 export function folderPeriodMs({ statedMs, longestMs }: Period): number {

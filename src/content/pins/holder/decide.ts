@@ -49,6 +49,7 @@ export function currentState({ cid, sizeBytes }: Replica, last: FetchState | und
   if (last?.cid === cid) return last
 
   if (last) {
+    // A new revision is tried at once. Of the earlier failures, only a lack of space still applies to it.
     const why = last.isFull ? last.why : undefined
     return { ...last, ...retryNow, cid, why, doneBytes: Math.min(last.doneBytes, sizeBytes) }
   }
@@ -86,11 +87,12 @@ export function admit(
 ): Admission {
   if (!replica && isTrash(pin)) return { action: 'refuse', why: 'the content has been removed' }
 
-  // An excluded member refuses, unless there is a confirmed copy to take over (as when the last holder leaves), or it
-  // has held the group before.
+  // A folder's placement can exclude members. Such a member still accepts a group that it has held before, or whose
+  // confirmed copy it can take over, as when the last holder leaves.
   const placement = pin.group?.placement
   const isExcluded = placement?.excluded.includes(self)
-  if (isExcluded && others === 0 && !replica?.wasHeld) {
+  const acceptsAnyway = others !== 0 || replica?.wasHeld
+  if (isExcluded && !acceptsAnyway) {
     const why = 'the machine keeps only part of the folder, or keeps it only as ordinary files (lean)'
     return { action: 'refuse', why, releases: true }
   }
@@ -164,10 +166,15 @@ export function afterFailure(
 
 export function progressOf({ isHeld, sizeBytes, pin, cid }: Replica, state: FetchState): HolderProgress {
   const { doneBytes, why, isFull } = state
-  const root = pin.group && cid.toString()
+  // Only a group reports its root, which changes with each revision.
+  const root = pin.group ? cid.toString() : undefined
 
   if (isHeld) return { state: 'held', doneBytes: sizeBytes, why: undefined, root }
+
+  // `full` without a reason means that the replica may still fit. The coordinator then asks another member, but a user
+  // who waits for the copy keeps waiting.
   if (isFull && state.isUndecided) return { state: 'full', doneBytes, why: undefined, root }
+
   if (why === undefined) return { state: 'fetching', doneBytes, why, root }
   return { state: isFull ? 'full' : 'failing', doneBytes, why, root }
 }

@@ -23,9 +23,9 @@ export class AcceptRounds {
   }
 
   /**
-   * Asks the voters to accept `proposal`. Set `isFinal` if the caller will not wait for the replicas: this member then
-   * votes in parallel with the others, since voting first would only add latency. `onRejected` is called for every
-   * rejection, even one that arrives after the round has ended.
+   * Asks the voters to accept `proposal`. `isFinal` means that the operation ends with this round, without waiting for
+   * the replicas. This member then votes in parallel with the others, since voting first would only add latency.
+   * `onRejected` is called for every rejection, even one that arrives after the round has ended.
    */
   async run(
     quorum: Quorum,
@@ -34,30 +34,35 @@ export class AcceptRounds {
   ): Promise<Vote<'done'> & { early: EarlyCopies }> {
     const { membership, peers, rings } = this.#deps
     const { epoch } = rings
+
     // `decidesIn` tells a voter that its vote completes the majority. If one vote is a majority, every vote does.
     const decidingProposal: Proposal = { ...proposal, decidesIn: epoch }
-    const firstProposal = quorum.need === 1 ? decidingProposal : proposal
+    const isOneVoteEnough = quorum.need === 1
 
-    // If this member votes first, each other vote completes the majority.
-    const ownVote = quorum.owners.includes(membership.self) ? this.#voteHere(firstProposal) : undefined
+    const isVoter = quorum.owners.includes(membership.self)
+    const ownVote = isVoter ? this.#voteHere(isOneVoteEnough ? decidingProposal : proposal) : undefined
+
+    // If two votes are a majority and this member votes first, each other vote completes the majority.
     const votesFirst = ownVote && !isFinal && quorum.need === 2 && this.#isDiskFast()
-    const hasVoted = votesFirst ? ownVote.then(({ type }) => type === 'done').catch(() => false) : undefined
+    const ownAcceptance = votesFirst ? ownVote.then(({ type }) => type === 'done').catch(() => false) : undefined
 
     // For each voter that got the deciding proposal, a function that says whether its replica now has the value.
     const stored = new Map<PeerId, () => Promise<boolean>>()
-    const send = (peer: PeerId, isDeciding: boolean, options: { timeoutMs: number }): Promise<Answer> => {
-      const request = isDeciding ? decidingProposal : firstProposal
-      const answering = ownVote && peer === membership.self ? ownVote : peers.ask(peer, request, options)
-      if (request === decidingProposal) stored.set(peer, () => isStored(answering))
-      return answering
-    }
 
     const ask: AskVoter = async (peer, options) => {
+      const isSelf = peer === membership.self
       let followsOwnVote = false
-      if (hasVoted && peer !== membership.self) followsOwnVote = await hasVoted
+      if (ownAcceptance && !isSelf) followsOwnVote = await ownAcceptance
 
-      const answer = await send(peer, followsOwnVote, options)
+      const isDeciding = isOneVoteEnough || followsOwnVote
+      const request = isDeciding ? decidingProposal : proposal
+      const answering = ownVote && isSelf ? ownVote : peers.ask(peer, request, options)
+      if (isDeciding) stored.set(peer, () => isStored(answering))
+
+      const answer = await answering
       if (answer.type === 'rejected') onRejected()
+
+      // `done` is an acceptance. `chosen` is one too, from a voter that has also stored the value in its replica.
       return answer.type === 'chosen' ? { type: 'done', isDone: true } : answer
     }
 
