@@ -91,7 +91,7 @@ export class OpenFolder implements AsyncDisposable {
   readonly replication: FolderReplication
   /** Lets the workers fall behind while this machine forwards its writes to another. */
   readonly lag: Lag
-  /** Snapshots and mass changes. */
+  /** Keeps the folder's snapshots, and watches for mass changes. */
   readonly kept: SnapshotParts
   /**
    * Whether the cluster has this folder's definition. Undefined until checked. It is false if, for example, this
@@ -160,37 +160,52 @@ export class OpenFolder implements AsyncDisposable {
     // Open the state.
     const writers = before?.writers.reopened(options) ?? new Writers(deps, options)
     if (isNew) writers.confirm()
-    const id = options.isView ? viewStateId(options.id) : options.id
+    const stateId = options.isView ? viewStateId(options.id) : options.id
     const mode = (deps.access ?? 'write') === 'write' ? options.mode : 'receive'
     const policy = policyOf(() => folder, { ...options, mode })
     const state = await SharedState.open(
       { ...deps, sources, isSafe },
-      { ...options, id, writers, policy, keeps: keepsOf(options) },
+      { ...options, id: stateId, writers, policy, keeps: keepsOf(options) },
     )
     scope.defer(() => state.close())
 
+    // The disk consults the other machines' state, and its first scan may have to wait for that state to arrive.
     const arrival = new Arrival(deps.clock, isNew || mayScanAtOnce(state, options, before))
-    const shared = new StateLookup(state, options.id, arrival, async (how) =>
+    const stateLookup = new StateLookup(state, options.id, arrival, async (how) =>
       isNew ? undefined : untilListed(deps, folder!, how),
     )
 
-    // Open the disk.
+    // Open the disk: a directory at `path`, or else offline copies of the paths in `only`, or else nothing.
     const { path, only, isPaused } = options
     const room = deps.headroom?.roomOf(options.id)
     const keeper = selectionKeeper(deps, state, options)
     const activity = deps.activities && scope.use(deps.activities.disks.dependent())
+    const hasOfflineFiles = path === undefined && only
+
     let disk = noDisk
     if (path !== undefined) {
-      const diskParts = { shared, keeper, room, activity, passed: deps.pins.passed }
-      disk = scope.use(await deps.openDisk(state, { ...options, ...diskParts, mode, path, id: options.writer }))
-    } else if (only) {
+      const diskOptions: DiskOptions = {
+        ...options,
+        shared: stateLookup,
+        keeper,
+        room,
+        activity,
+        passed: deps.pins.passed,
+        mode,
+        path,
+        // The directory's index is identified by the writer ID.
+        id: options.writer,
+      }
+      disk = scope.use(await deps.openDisk(state, diskOptions))
+    } else if (hasOfflineFiles) {
       disk = scope.use(new OfflineFiles({ ...deps, state, sources, room, keeper }, options))
     }
-    if (path !== undefined || !only) await dropOfflineRoots(deps.store.pins, id)
+    if (!hasOfflineFiles) await dropOfflineRoots(deps.store.pins, stateId)
 
     if (deps.access === 'none') disk = pausedDisk(disk, revokedText)
     else if (isPaused) disk = pausedDisk(disk)
 
+    // Assemble the folder and start it.
     const parts = { state, disk, heads, arrival, writers, scope: scope.move() }
     folder = new OpenFolder(deps, options, parts)
     folder.isKnown = before?.isKnown
@@ -215,16 +230,21 @@ export class OpenFolder implements AsyncDisposable {
    * expires versions only while the times in other machines' heads confirm its clock.
    */
   get needsDailyHead(): boolean {
-    return this.#subscriber.isOwnHeadWrong || this.#deps.pins.pool.upgrades.mayLackForm3
+    if (this.#subscriber.isOwnHeadWrong) return true
+
+    // Form 3 is the revision of the folder format that potluck 0.2.0 lacks.
+    return this.#deps.pins.pool.upgrades.mayLackForm3
   }
 
   get delaysGroups(): boolean {
     return this.replication.pushes.delaysGroups
   }
 
-  /** False if something shows each change at once: a directory, offline files, or a mount, which uses `onClose`. */
+  /** True if nothing here must show each change at once: no directory, no offline files, and no mount. */
   get mayLag(): boolean {
-    return this.disk === noDisk && this.#closeListeners.size === 0
+    // A mount registers with `onClose` for as long as it shows the folder.
+    const isMounted = this.#closeListeners.size > 0
+    return this.disk === noDisk && !isMounted
   }
 
   get self(): PeerId {
@@ -329,8 +349,9 @@ export class OpenFolder implements AsyncDisposable {
   }
 
   /**
-   * Merges the other machines' states and publishes the result; used for private folders. Returns false if the folder
-   * has a state, but none of its states is in the groups yet.
+   * For a private folder: merges the other machines' states, waits for a limited time until the result is encrypted and
+   * listed in the groups from which others fetch it, and publishes the head. Returns false if the folder has a state,
+   * but no state is in those groups yet.
    */
   async takeOver(signal: AbortSignal): Promise<boolean> {
     await this.mergeHeads(signal)
@@ -436,8 +457,8 @@ export class OpenFolder implements AsyncDisposable {
 
 /** False if the first scan has to wait for the other machines' state. `before` is the folder's previous instance. */
 function mayScanAtOnce(state: SharedState, options: OpenFolderOptions, before: OpenFolder | undefined): boolean {
-  const hasScanned =
-    state.done !== undefined || state.state.vector.keys().some((writer) => isDiskWriter(options, writer))
+  const hasAppliedState = state.done !== undefined
+  const hasScanned = hasAppliedState || state.state.vector.keys().some((writer) => isDiskWriter(options, writer))
   const hasArrived = before !== undefined && before.options.path !== undefined && before.arrival.isComplete
   return hasScanned || hasArrived
 }

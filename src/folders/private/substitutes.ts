@@ -10,7 +10,7 @@ import { incompleteFiles } from '../../content/files/read/incomplete.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
-import { count, list, message, row, type TypeOf, text } from '../../core/shapes.ts'
+import { count, list, message, row as rowShape, type TypeOf, text } from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
 import { versionsIn } from '../map/contents.ts'
 import { addEntry, contentKey, endEntries, hasSeen, isSameDot } from '../map/entries.ts'
@@ -19,16 +19,21 @@ import { successorOf } from '../map/renames.ts'
 import type { Dot, Entry, Row, State } from '../map/types.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
 
-const dot = row('dot', { writer: text('writer', limits.folderWriterCharactersMax), count: count('count') })
-const substitute = row('substitute', {
+const dotShape = rowShape('dot', { writer: text('writer', limits.folderWriterCharactersMax), count: count('count') })
+const substituteShape = rowShape('substitute', {
   path: text('path', Number.POSITIVE_INFINITY),
-  /** The writes that added the substitutes. They stand in for the writes in `replaced`, whose content was missing. */
-  own: list('dots', dot, Number.POSITIVE_INFINITY),
-  replaced: list('dots', dot, Number.POSITIVE_INFINITY),
+  /** The writes with which the recovery put earlier versions at this path. */
+  own: list('dots', dotShape, Number.POSITIVE_INFINITY),
+  /** The writes of the newest versions, whose content was missing. */
+  replaced: list('dots', dotShape, Number.POSITIVE_INFINITY),
 })
-type Substitute = TypeOf<typeof substitute>
-const substitutes = message(substitute, { refuse: invalid })
-const rowOf = (path: string): string => `substitute/${Buffer.from(sha256(Buffer.from(path))).toString('base64url')}`
+type Substitute = TypeOf<typeof substituteShape>
+const substituteFormat = message(substituteShape, { refuse: invalid })
+
+const tableKeyOf = (path: string): string =>
+  `substitute/${Buffer.from(sha256(Buffer.from(path))).toString('base64url')}`
+/** The range of all those keys: '0' is the character after '/'. */
+const allTableKeys = { from: 'substitute/', to: 'substitute0' }
 
 export interface SubstitutesDeps extends Abortable {
   folder: OpenFolder
@@ -48,8 +53,8 @@ export function predecessorsIn(row: Row): Entry[] {
 /** `source`: the merge of the states that the holders sent. Returns the paths at which an earlier version stands in. */
 export async function substituteEarlier(deps: SubstitutesDeps, source: State): Promise<string[]> {
   const { folder, table, signal } = deps
-  const tableRows = table.range({ from: 'substitute/', to: 'substitute0' })
-  const stored = Array.from(tableRows, ([, value]) => substitutes.decode(value))
+  const tableRows = table.range(allTableKeys)
+  const stored = Array.from(tableRows, ([, value]) => substituteFormat.decode(value))
   const substitutesByPath = new Map(stored.map((substitute) => [substitute.path, substitute]))
   const paths = new Set([...substitutesByPath.keys(), ...(await lackingPaths(deps))])
   if (paths.size === 0) return []
@@ -66,7 +71,7 @@ export async function substituteEarlier(deps: SubstitutesDeps, source: State): P
         const newest = sourceRows.get(path)?.live ?? []
         const outcome = substituteIn(row, {
           path,
-          earlierSubstitute: substitutesByPath.get(path),
+          recorded: substitutesByPath.get(path),
           source,
           newest,
           best: bestEntries.get(path)!,
@@ -92,34 +97,38 @@ export async function substituteEarlier(deps: SubstitutesDeps, source: State): P
 /** What is known about one path. */
 interface Situation {
   path: string
-  /** What an earlier recovery has put there, if anything. */
-  earlierSubstitute: Substitute | undefined
+  /** The substitute that a previous recovery has recorded for the path, if any. */
+  recorded: Substitute | undefined
+  /** The merge of the states that the holders sent. */
   source: State
-  /** The path's live entries in `source`, and the newest entries whose content has arrived. They may be the same. */
+  /** The path's live entries in `source`. */
   newest: readonly Entry[]
+  /** What the path should have: `newest`, or an earlier version if their content has not arrived. */
   best: readonly Entry[]
   writing: { next: () => Dot; nowMs: number }
 }
 
 /** Gives a row the best content that has arrived. Returns the new row, and its substitute if it has one afterwards. */
 function substituteIn(row: Row, situation: Situation): { row: Row; substitute: Substitute | undefined } {
-  const { path, earlierSubstitute, source, newest, best, writing } = situation
-  const { own = [], replaced = [] } = earlierSubstitute ?? {}
-  const isOwn = (entry: Entry): boolean => own.some((dot) => isSameDot(dot, entry.dot))
+  const { path, recorded, source, newest, best, writing } = situation
+  const { own: substituteDots = [], replaced: replacedDots = [] } = recorded ?? {}
+  const isSubstitute = (entry: Entry): boolean => substituteDots.some((dot) => isSameDot(dot, entry.dot))
 
-  // The substitute is no longer current, so the user has changed or deleted the file. Leave it alone.
-  if (own.length > 0 && !row.live.some(isOwn)) return { row, substitute: undefined }
+  const hasUserChangedIt = substituteDots.length > 0 && !row.live.some(isSubstitute)
+  if (hasUserChangedIt) return { row, substitute: undefined }
 
   // Also leave a file alone that has writes which the holders' states lack.
-  const otherDots = dotsOf(row.live.filter((entry) => !isOwn(entry)))
-  const isKnown = [...replaced, ...otherDots].every((dot) => hasSeen(source.vector, dot))
-  if (!isKnown) return { row, substitute: earlierSubstitute }
+  const otherDots = dotsOf(row.live.filter((entry) => !isSubstitute(entry)))
+  const isKnownToSource = [...replacedDots, ...otherDots].every((dot) => hasSeen(source.vector, dot))
+  if (!isKnownToSource) return { row, substitute: recorded }
 
-  const changed = withContents(row, best, writing)
-  const earlier = best.filter((entry) => !newest.includes(entry))
-  const standIns = changed.live.filter((entry) => earlier.some((old) => isAlike(old, entry)))
-  if (standIns.length === 0) return { row: changed, substitute: undefined }
-  return { row: changed, substitute: { path, own: dotsOf(standIns), replaced: dotsOf(newest) } }
+  const newRow = withContents(row, best, writing)
+
+  // Record a substitute if the row now has the content of an earlier version.
+  const earlierVersions = best.filter((entry) => !newest.includes(entry))
+  const standIns = newRow.live.filter((entry) => earlierVersions.some((version) => isAlike(version, entry)))
+  if (standIns.length === 0) return { row: newRow, substitute: undefined }
+  return { row: newRow, substitute: { path, own: dotsOf(standIns), replaced: dotsOf(newest) } }
 }
 
 const dotsOf = (entries: readonly Entry[]): Dot[] => entries.map(({ dot }) => dot)
@@ -141,6 +150,7 @@ async function lackingPaths(deps: SubstitutesDeps): Promise<string[]> {
 
   const paths: string[] = []
   for await (const { path } of incomplete(deps, current())) {
+    // Undefined if the disk does not offer `has`. The path is then left out too.
     const isOnDisk = await folder.disk.has?.(path)
     if (isOnDisk === false) paths.push(path)
   }
@@ -203,8 +213,10 @@ async function storeSubstitutes(
 ): Promise<void> {
   const ended = before.filter(({ path }) => !now.has(path))
   const writes: TableOperation[] = [
-    ...ended.map(({ path }) => ({ delete: rowOf(path) })),
-    ...now.values().map((substitute) => ({ put: rowOf(substitute.path), value: substitutes.encode(substitute) })),
+    ...ended.map(({ path }) => ({ delete: tableKeyOf(path) })),
+    ...now
+      .values()
+      .map((substitute) => ({ put: tableKeyOf(substitute.path), value: substituteFormat.encode(substitute) })),
   ]
   for (const batch of chunksOf(writes, limits.tableBatchMax)) await table.write(batch)
 }

@@ -17,6 +17,7 @@ import type { SupplierWindow } from './supplier-window.ts'
 import type { Want } from './wants.ts'
 
 export interface SuppliersDeps extends SearchContext {
+  /** How long the fetch as a whole has received nothing. */
   silence: StallTracker
   /** Dials a peer and passes the result to `add`. */
   connect: (provider: PeerInfo) => Promise<void>
@@ -37,13 +38,15 @@ export class Suppliers {
   #lastLoss: string | undefined
   /** Some supplier has lacked a block, so the content may be spread over several peers. */
   #hasMissed = false
+  /** True once the first search for the root has begun. */
+  #hasSearchBegun = false
   /**
-   * True once the first search for the root has ended, or a `tick` has found it still running. Until then, the search
-   * is not widened to other blocks and members.
+   * True once the search may be widened to other blocks and members: the first search has ended, or was still running
+   * at a `tick`.
    */
-  #hasSearched = false
-  #isSearching = false
+  #mayWiden = false
   readonly #dialedPeers = new Set<PeerId>()
+  /** Set while a `#review` is scheduled. */
   #cancelReview: (() => void) | undefined
 
   constructor(deps: SuppliersDeps, options: FetchOptions) {
@@ -66,11 +69,11 @@ export class Suppliers {
         if (!this.#windows.has(provider.peer)) this.#providers.found(provider)
       },
       onSearch: () => {
-        this.#isSearching = true
+        this.#hasSearchBegun = true
         options.onProgress?.({ phase: 'looking up', done: this.size, unit: 'peers' })
       },
       onSearched: () => {
-        this.#hasSearched = true
+        this.#mayWiden = true
         this.#reviewSoon()
       },
       needsMore: () => this.#needsMore(),
@@ -82,7 +85,7 @@ export class Suppliers {
     return this.#windows.size
   }
 
-  /** The windows of all current suppliers. */
+  /** The request windows of all current suppliers. */
   get lines(): SupplierWindow[] {
     return [...this.#windows.values()]
   }
@@ -97,6 +100,7 @@ export class Suppliers {
     return this.#windows.get(window.supplier.peer) === window
   }
 
+  /** True if this supplier owes answers and has sent none for a while. */
   isSilent(window: SupplierWindow): boolean {
     return window.isSilent(this.#deps.wants.owedBy(window.supplier.peer), this.#deps.clock.monotonicMs())
   }
@@ -134,7 +138,8 @@ export class Suppliers {
       this.#reviewSoon()
     }
 
-    if (!this.#cancelReview && this.#deps.wants.isLacked(cid)) this.#reviewSoon()
+    const isReviewScheduled = this.#cancelReview !== undefined
+    if (!isReviewScheduled && this.#deps.wants.isLacked(cid)) this.#reviewSoon()
   }
 
   drop(window: SupplierWindow, reason: string): void {
@@ -155,7 +160,7 @@ export class Suppliers {
   /** Called once a second. Drops stalled suppliers, and looks for other sources of the blocks that silent ones owe. */
   tick(): void {
     const { wants, clock } = this.#deps
-    this.#hasSearched ||= this.#isSearching
+    if (this.#hasSearchBegun) this.#mayWiden = true
 
     for (const window of this.lines) {
       const silentMs = clock.monotonicMs() - window.lastAnswerMs
@@ -178,7 +183,8 @@ export class Suppliers {
     // Name a block that all suppliers lack, or else one that all providers among them lack, or else the root.
     const want = wants.lackedBy(this.#windows.keys())[0] ?? wants.lackedBy(providers)[0] ?? wants.get(root)
     const cid = want?.cid ?? root
-    const lackers = want ? providers.filter(wants.lacksAll([want])) : []
+    const lacksBlock = want && wants.lacksAll([want])
+    const lackers = lacksBlock ? providers.filter(lacksBlock) : []
 
     const { failed, unreached } = this.#providerFailures()
     return noProvidersError({ cid, want, lines: providers, lackers, failed, unreached, lost: this.#lastLoss, report })
@@ -210,7 +216,8 @@ export class Suppliers {
     // The open network names providers that have left. Restart the fetch's timeout for each new provider, so that
     // their dials do not use up the time for the others.
     const isFreshAttempt = !this.#dialedPeers.has(peer) && this.#dialedPeers.size < exchangeLimits.providersTriedMax
-    if (isFreshAttempt && this.size === 0 && this.#deps.findAddresses) this.#deps.silence.reset()
+    const isOpenNetwork = this.#deps.findAddresses !== undefined
+    if (isFreshAttempt && this.size === 0 && isOpenNetwork) this.#deps.silence.reset()
 
     this.#dialedPeers.add(peer)
     if (this.#discovery.isProvider(peer))
@@ -245,6 +252,7 @@ export class Suppliers {
     if (wants.size === 0) return
 
     const responsiveWindows = this.lines.filter((window) => !this.isSilent(window))
+    // Where no responsive supplier has a whole run of wanted blocks, ask for the blocks of that run one by one.
     wants.relyOn(peersOf(responsiveWindows))
     const lackedWants = this.#wantsLackedBy(responsiveWindows)
 
@@ -264,8 +272,8 @@ export class Suppliers {
 
     // A busy supplier answers queries only after it has sent the requested blocks. If it is known to have only part of
     // the content, widen the search without waiting for its answers.
-    const isWorthWaitingFor = (window: SupplierWindow) => !window.lacks || wants.outWith(window.supplier.peer) === 0
-    const awaitedWindows = windows.filter(isWorthWaitingFor)
+    const isSendingBlocks = ({ supplier }: SupplierWindow) => wants.outWith(supplier.peer) > 0
+    const awaitedWindows = windows.filter((window) => !window.lacks || !isSendingBlocks(window))
 
     const isHeldBySome = wants.heldBy(peersOf(windows))
     return wants.lackedBy(peersOf(awaitedWindows)).filter((want) => !isHeldBySome(want))
@@ -280,7 +288,7 @@ export class Suppliers {
   #searchFurther(lackedWants: readonly Want[]): void {
     const { wants, onUnavailable } = this.#deps
     if (lackedWants.length > 0) this.#discovery.hurry()
-    if (!this.#hasSearched) return
+    if (!this.#mayWiden) return
 
     // Widening may start new dials. If it does not, nobody is left to ask.
     this.#discovery.widen(lackedWants)
@@ -324,6 +332,6 @@ export class Suppliers {
   }
 }
 
-function peersOf(lines: SupplierWindow[]): PeerId[] {
-  return lines.map(({ supplier }) => supplier.peer)
+function peersOf(windows: SupplierWindow[]): PeerId[] {
+  return windows.map(({ supplier }) => supplier.peer)
 }

@@ -10,60 +10,64 @@ import { memberTimes } from './limits.ts'
  * The kinds of ticks:
  * - `punctual`: the timer fired on time.
  * - `slept`: the timer was so late, or the wall clock jumped so far, that the machine must have slept.
- * - `behind`: the timer was late. No deadline may expire at this tick, because answers may have arrived during the
- *   delay and must be read first. Another tick follows shortly.
- * - `late`: the timer was late right after a `behind` tick. Deadlines do expire now, or a peer that is always busy
- *   would never detect a failure.
+ * - `behind`: the timer was late for the first time. No deadline may expire at this tick, because answers may have
+ *   arrived during the delay and must be read first. Another tick follows shortly.
+ * - `late`: the timer was late again, right after a `behind` tick. Deadlines do expire now, or a peer that is always
+ *   busy would never detect a failure.
  */
 export type Punctuality = 'punctual' | 'late' | 'behind' | 'slept'
 
 export class AwakeTime {
   /** How late the timers of this process fire, by the monotonic clock. */
   readonly lag = new LagEstimate(memberTimes.timerLateMs)
-  #nowMs: number
+  #awakeMs: number
   /** The total time in which the process was paused: the monotonic clock minus awake time. */
   #pausedMs = 0
-  #dueMs: number
+  #dueClockMs: number
+  /** True if the last tick was `behind`. */
   #isBehind = false
   #lastReading: Reading | undefined
 
-  /** Throughout this class `clockMs` is a monotonic clock reading, and `nowMs` is awake time. */
+  /** Throughout this class, `clockMs` is a reading of the monotonic clock. */
   constructor(clockMs: number) {
-    this.#nowMs = clockMs
-    this.#dueMs = clockMs
+    this.#awakeMs = clockMs
+    this.#dueClockMs = clockMs
   }
 
+  /** The current awake time. */
   get nowMs(): number {
-    return this.#nowMs
+    return this.#awakeMs
   }
 
   /** When the next tick is due, on the monotonic clock. */
   get dueMs(): number {
-    return this.#dueMs
+    return this.#dueClockMs
   }
 
+  /** Brings awake time up to date. Call this before handling any event, including a tick. */
   advance(clockMs: number): void {
-    this.#nowMs = Math.max(this.#nowMs, clockMs - this.#pausedMs)
+    this.#awakeMs = Math.max(this.#awakeMs, clockMs - this.#pausedMs)
   }
 
   /** Classifies a tick, and deducts a pause from awake time. Call this when the timer fires, even before `dueMs`. */
   tick(clockMs: number, wallMs: number): Punctuality {
-    const now = { nowMs: wallMs, monotonicMs: clockMs }
+    const reading: Reading = { nowMs: wallMs, monotonicMs: clockMs }
     // `lateMs` is how late the timer fired. `jumpMs` is how far the wall clock has jumped since the last tick.
-    const { jumpMs, lateMs } = gapBetween(this.#lastReading, now, this.#dueMs)
-    this.#lastReading = now
+    const { jumpMs, lateMs } = gapBetween(this.#lastReading, reading, this.#dueClockMs)
+    this.#lastReading = reading
 
     const punctuality = this.#punctualityOf(lateMs, jumpMs)
     this.#isBehind = punctuality === 'behind'
 
-    // The delay of a `late` tick stays in the awake time, so that deadlines come closer even under constant load.
+    // `advance` has counted the delay as awake time, so take it out again. The delay of a `late` tick stays in, so that
+    // deadlines come closer even under constant load.
     const wasPaused = lateMs > memberTimes.timerLateMs && punctuality !== 'late'
     if (wasPaused) {
       this.#pausedMs += lateMs
-      this.#nowMs -= lateMs
+      this.#awakeMs -= lateMs
     }
 
-    if (punctuality === 'behind') this.#dueMs = clockMs + memberTimes.timerLateMs
+    if (punctuality === 'behind') this.#dueClockMs = clockMs + memberTimes.timerLateMs
     if (punctuality !== 'slept') this.lag.note(lateMs, clockMs)
     return punctuality
   }
@@ -77,11 +81,15 @@ export class AwakeTime {
   }
 
   /** Sets the time of the next tick, given in awake time. Does nothing after a `behind` tick, which sets it itself. */
-  schedule(dueMs: number): void {
+  schedule(dueAwakeMs: number): void {
     if (this.#isBehind) return
 
-    // The caller may have shortened a deadline so that it lies in the past. That must not look like a late timer.
-    const earliestMs = Math.min(this.#dueMs, this.#nowMs + this.#pausedMs)
-    this.#dueMs = Math.max(dueMs + this.#pausedMs, earliestMs)
+    const wantedClockMs = dueAwakeMs + this.#pausedMs
+    const clockMs = this.#awakeMs + this.#pausedMs
+
+    // The caller may have shortened a deadline so that it lies in the past. That must not look like a late timer, so
+    // the tick is due now at the earliest. A tick that is overdue already may keep its time.
+    const earliestClockMs = Math.min(this.#dueClockMs, clockMs)
+    this.#dueClockMs = Math.max(wantedClockMs, earliestClockMs)
   }
 }

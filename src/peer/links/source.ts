@@ -1,6 +1,9 @@
 // Resolves a link's REF (the text that says what it shows) only through its *source*: the folder or name that the link
-// was made for. The same text may later mean another folder, a name or a pin, which the link's visitors must not see.
-// A link from before potluck 0.6.0 has no stored source, so its source is inferred.
+// was made for. For example, if the folder `photos` is removed and another one gets that name, visitors of a link to
+// `photos/2024` must not see the new folder. Folders are therefore compared by their IDs.
+//
+// There are three cases. A link that is being created takes whatever its REF means now as its source. A stored link has
+// its source. A *legacy* link, from before potluck 0.6.0, has none, so its source is inferred.
 import type { Abortable } from '../../base/abort.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { idsMeantAt } from '../../folders/registry/definitions.ts'
@@ -9,7 +12,7 @@ import { folderIdOf, isPrivateId } from '../../network/rights/statement.ts'
 import type { NameResolvers } from '../operations/refs.ts'
 import type { Link, Source } from './link-table.ts'
 
-/** A link that is stored. */
+/** `shown` is the CID that the REF last resolved to. A `source` without `folderIds` is a name, not a folder. */
 interface StoredLink extends Pick<Link, 'source' | 'shown' | 'madeMs'> {
   /** The CID under which the store keeps `shown`. The two differ for the encrypted content of a private folder. */
   kept: Link['shown']
@@ -54,53 +57,68 @@ export class SourceLookup {
     const source = this.#link?.source
     if (source && source.name !== name) return undefined
 
-    // For a stored link, a folder that cannot be read yet counts as existing, so that its identity is checked below.
-    // If it is another folder, nothing is found. If it is the right one, the second read throws the error again.
-    const assumeExisting = (error: unknown): true => {
-      if (!this.#link) throw error
-      return true
+    if (!source) {
+      // For a legacy link, go on to check the identity of a folder that cannot be read: its error must surface only if
+      // it is the right folder, and then the read below throws it again.
+      const assumeExisting = (error: unknown): true => {
+        if (!this.#link) throw error
+        return true
+      }
+      const exists = await rootOf(name, options).catch(assumeExisting)
+      if (!exists) return undefined
     }
-    const exists = source !== undefined || (await rootOf(name, options).catch(assumeExisting))
-    if (!exists) return undefined
 
+    // Find the folder that the link was made for, which may have new IDs by now.
     const linkedIds = source ? source.folderIds : await this.#inferFolderIds(name, options)
-    const current = linkedIds && (await this.#currentIdentity(name, linkedIds, options))
+    if (!linkedIds) return undefined
+
+    const current = await this.#currentIdentity(name, linkedIds, options)
     if (!current) return undefined
 
     const root = await rootOf(current.route, options)
+    if (!root) return undefined
 
-    // The folder may have been replaced while it was read.
-    if (!root || !(await this.#currentIdentity(name, current.ids, options))) return undefined
+    // Check again, because another folder may have taken the name during the read.
+    const afterRead = await this.#currentIdentity(name, current.ids, options)
+    if (!afterRead) return undefined
 
     this.found = { name, folderIds: current.ids }
     return root
   }
 
-  /** For a link without a source: the IDs of the folder that has this name now. Empty if it was made for another. */
+  /**
+   * For a new or legacy link: the IDs of the folder that has this name now. Empty if a legacy link was made for another
+   * folder.
+   */
   async #inferFolderIds(name: string, options: Abortable): Promise<readonly string[]> {
     const folders = this.#folders()
-    const link = this.#link
+    const legacyLink = this.#link
 
     const privateFolder = await folders.privateOf(name, options)
     if (privateFolder) {
-      // `hide` gives the encrypted CID. If that is the stored one, the link's content came from this folder.
-      if (!link || privateFolder.store.hide(link.shown!).equals(link.kept)) return [privateFolder.id]
+      if (!legacyLink) return [privateFolder.id]
 
-      // Otherwise the link may have been made for a plain folder that was later converted into this private one.
-      const isConverted =
-        this.#hasStatementSince(privateFolder.id, link.madeMs) &&
-        (await folders.convertedNames(options)).has(privateFolder.id)
-      return isConverted ? [privateFolder.id] : []
+      // `hide` encrypts a CID for this folder. If that gives the stored CID, the link's content came from here.
+      const isFromThisFolder = privateFolder.store.hide(legacyLink.shown!).equals(legacyLink.kept)
+      if (isFromThisFolder) return [privateFolder.id]
+
+      // Otherwise the link may have been made for a plain folder that was later converted into this private one. A
+      // conversion after the link was made has left a statement in the ledger of rights since then.
+      if (!this.#hasStatementSince(privateFolder.id, legacyLink.madeMs)) return []
+
+      const convertedFolders = await folders.convertedNames(options)
+      return convertedFolders.has(privateFolder.id) ? [privateFolder.id] : []
     }
 
     const openFolder = folders.get(name)
-    if (openFolder && !link) return openFolder.ids
+    if (openFolder && !legacyLink) return openFolder.ids
 
     const record = await folders.plainRecord(await this.#plainName(name, options), options)
-    if (!link) return record?.ids ?? []
+    if (!legacyLink) return record?.ids ?? []
 
-    const wasPrivate = link.kept !== undefined && !link.kept.equals(link.shown)
-    return wasPrivate ? [] : idsMeantAt(link.madeMs, record)
+    // This plain folder is not the link's if the link's content is encrypted, or if the folder is newer than the link.
+    const isEncrypted = legacyLink.kept !== undefined && !legacyLink.kept.equals(legacyLink.shown)
+    return isEncrypted ? [] : idsMeantAt(legacyLink.madeMs, record)
   }
 
   /** Whether the ledger of rights has a statement about a private folder from this time or later. */
@@ -141,8 +159,9 @@ export class SourceLookup {
     const id = record?.ids.find(isMeant)
     if (id === undefined) return undefined
 
-    const isOtherOpen = openFolder !== undefined && !record?.ids.includes(openFolder.options.id)
-    return isOtherOpen ? undefined : plainIdentity(id)
+    // If an unrelated folder is open here under this name, reading by the name would give that folder's files.
+    const isNameTaken = openFolder !== undefined && !record?.ids.includes(openFolder.options.id)
+    return isNameTaken ? undefined : plainIdentity(id)
   }
 
   #privateIdentity(privateId: string): FolderIdentity | undefined {
@@ -151,6 +170,7 @@ export class SourceLookup {
     return mayRead ? { route: privateId, ids: [privateId] } : undefined
   }
 
+  /** Converts a plain folder's ID, which users type as `plain-ID`, to its name. Any other text stays as it is. */
   async #plainName(typed: string, options: Abortable): Promise<string> {
     if (plainIdIn(typed) === undefined) return typed
 
@@ -164,7 +184,8 @@ export class SourceLookup {
   ): Promise<{ value: string | null }> {
     const name = typed.normalize('NFC')
     const source = this.#link?.source
-    if (source && (source.folderIds || source.name !== name)) return { value: null }
+    const isForThisName = source?.name === name && !source.folderIds
+    if (source && !isForThisName) return { value: null }
 
     const read = await names.get(typed, options)
     if (read.value === null) return read
@@ -174,10 +195,13 @@ export class SourceLookup {
     return read
   }
 
-  /** True for a link from before potluck 0.6.0 that may have been made for a folder of this name. */
+  /** True for a legacy link that may have been made for a folder of this name. */
   async #mayHaveMeantFolder(name: string, value: string, options: Abortable): Promise<boolean> {
     const link = this.#link
-    if (!link || link.source || value.trim() === String(link.shown)) return false
+    if (!link || link.source) return false
+
+    // The name points to exactly what the link last showed, so nothing new is disclosed.
+    if (value.trim() === String(link.shown)) return false
 
     const folders = this.#folders()
     if (folders.private.all().some((folder) => folder.name === name)) return true

@@ -63,7 +63,8 @@ export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<St
   }
 }
 
-type Safety = Awaited<ReturnType<Monitor['safety']>>
+/** The facts from which the verdict is derived: copies, shortages, lost content and so on. */
+type SafetyFacts = Awaited<ReturnType<Monitor['safety']>>
 
 async function onlineStatus(
   online: Online,
@@ -127,14 +128,16 @@ async function onlineStatus(
  * The verdict says whether the content is safe. There is one only if this machine is a member or was excluded. The
  * `troubles` are the problems except for the one that the verdict already states.
  */
-function verdictOf(online: Online, safety: Safety, problems: Awaited<ReturnType<Monitor['list']>>) {
+function verdictOf(online: Online, safety: SafetyFacts, problems: Awaited<ReturnType<Monitor['list']>>) {
   const exclusion = exclusionOf(online)
   const evidence = { ...safety, exclusion }
-  const verdict = (exclusion ?? safety.replicas) && safetyOf(evidence)
-  const problemInVerdict = verdict && problemOfVerdict(evidence, problems)
+  const hasVerdict = exclusion ?? safety.replicas
+  if (!hasVerdict) return { verdictFields: { safety: undefined }, troubles: problems }
 
+  const verdict = safetyOf(evidence)
+  const problemInVerdict = problemOfVerdict(evidence, problems)
   return {
-    verdictFields: { safety: verdict, ...(verdict && { findings: findingInfos(evidence) }) },
+    verdictFields: { safety: verdict, findings: findingInfos(evidence) },
     troubles: problems.filter((problem) => problem !== problemInVerdict),
   }
 }
@@ -150,28 +153,25 @@ function networkOf({ host }: Online, connected: readonly { relayed: boolean }[])
   }
 }
 
-function offSiteOf({ offSite }: Safety): Pick<Status, 'offSite'> {
+function offSiteOf({ offSite }: SafetyFacts): Pick<Status, 'offSite'> {
   if (!offSite) return {}
 
   const missing = offSite.missing.map(({ isPrivate: _, ...shown }) => shown)
   return { offSite: { ...offSite, missing } }
 }
 
-function replicasOf({ replicas, waiting }: Safety, pins: Pins): Pick<Status, 'replicas' | 'waiting'> {
+function replicasOf({ replicas, waiting }: SafetyFacts, pins: Pins): Pick<Status, 'replicas' | 'waiting'> {
   if (!replicas) return {}
 
-  const shortage: Partial<Shortage> & NonNullable<Status['waiting']> = waiting ?? {
-    pins: 0,
-    reasons: [],
-    unreached: [],
-  }
-  // These fields are internal, and are not part of the status.
-  const { isCopying: _isCopying, doubt: _doubt, backlogs: _backlogs, ...shown } = shortage
-
+  const shown = waiting ? withoutInternals(waiting) : { pins: 0, reasons: [], unreached: [] }
   return { replicas: { ...replicas, bytesToHandOver: pins.bytesToHandOver() }, waiting: shown }
 }
 
-function lostContent(safety: Safety): NonNullable<Status['lost']> {
+function withoutInternals({ isCopying: _isCopying, doubt: _doubt, backlogs: _backlogs, ...shown }: Shortage) {
+  return shown
+}
+
+function lostContent(safety: SafetyFacts): NonNullable<Status['lost']> {
   const ofFolders: NonNullable<Status['lost']> = []
   for (const { name, lost } of safety.folders) {
     if (lost) ofFolders.push({ name, ...lost })
@@ -190,8 +190,9 @@ function backlogOf({ backlogs = [], unreached, isPartial }: Shortage): Pick<Stat
   // A set is the groups of blocks of one folder or one large pin.
   const sets = [...new Set(backlogs.flatMap(({ shortSets }) => shortSets))]
   const largePins = sets.filter((set) => set.startsWith(pinSetPrefix)).length
+  const otherPins = backlogs.reduce((sum, { shortPins }) => sum + shortPins, 0)
   const short = {
-    pins: backlogs.reduce((sum, { shortPins }) => sum + shortPins, largePins),
+    pins: largePins + otherPins,
     folders: sets.length - largePins,
     isPartial: isPartial === true || unreached.length > 0,
   }
@@ -265,6 +266,7 @@ function rendezvousFacts({
     .members()
     .filter(({ peer, state }) => peer !== members.self && state !== 'left' && !connected.has(peer))
     .map(({ peer, addresses, liveness, zone }) => {
+      // A member in this zone that nobody reaches may just be a laptop that is asleep in the same house.
       const isElsewhere = liveness === 'alive' || zone !== ownZone
       return { peer, name: machines.names.get(peer) ?? peer, addresses, isElsewhere }
     })
@@ -279,6 +281,8 @@ function rendezvousFacts({
 
 async function factsOf(online: Online, monitor: Monitor, options: Abortable): Promise<OnlineFacts> {
   const { host, components, hubs } = online
+
+  // Just after startup, wait for the first dials before reporting a hub as absent.
   if (online.knownHubs.unconnected().length > 0) await host.dht.joining?.(options)
 
   const { unreached, refusing, clocksAheadMs, connections } = host.status()

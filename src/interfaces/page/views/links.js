@@ -20,9 +20,10 @@ import { PublishedList } from './published.js'
 import { Ticket } from './ticket.js'
 
 export function Links() {
-  const [links, receiver] = useNewest()
+  // Answers can arrive out of order. Each request gets its own setter, which ignores an outdated answer.
+  const [links, newLinksSetter] = useNewest()
   const [shownLink, show] = useState()
-  const reload = () => ask('link/ls').then(receiver(), sayWrong)
+  const reload = () => ask('link/ls').then(newLinksSetter(), sayWrong)
   useEffect(() => void reload(), [])
 
   if (!links) return html`<p class="quiet" role="status">Looking for links …</p>`
@@ -36,7 +37,7 @@ export function Links() {
 
   const onLinkChanged = (link) => {
     // Update the dialog, unless it has been closed meanwhile.
-    show((open) => open && link)
+    show((current) => (current ? link : undefined))
     reload()
   }
 
@@ -63,7 +64,7 @@ const linkRow = (link, show) => html`
 /** By a link's `opens`, which says from where its URL can be opened. */
 const whoText = { everybody: 'Everybody', home: 'Local network', machine: 'This machine' }
 
-/** Such a link has a URL too if a gateway runs, and `opens` then describes that URL. */
+/** True if the link is presented as a ticket. It may have a direct URL too, which `opens` then describes. */
 const isMainlyTicket = ({ ticket, web }) => ticket !== undefined && !web
 
 function Badge({ link }) {
@@ -99,15 +100,15 @@ function LinkDialog({ link, onChange, onClose, onEnd }) {
   const view = showsUrl && viewAddressOf(link)
   const address = html`<${Address} link=${link} onChange=${onChange} />`
 
+  // If no gateway serves a ticket's link to browsers, its `url` only repeats the ticket.
+  const isTicketWithUrl = !showsUrl && link.url !== link.ticket
+  const foldedAddress = html`<details class="extras"><summary>It also opens in a browser</summary><div class="form">${address}</div></details>`
+
   return html`
     <${Dialog} title=${link.name || 'Link'} onClose=${onClose}>
       ${showsUrl && address}
       ${link.ticket && html`<${Ticket} link=${link} />`}
-      ${
-        !showsUrl &&
-        link.url !== link.ticket &&
-        html`<details class="extras"><summary>It also opens in a browser</summary><div class="form">${address}</div></details>`
-      }
+      ${isTicketWithUrl && foldedAddress}
       <div class="buttons">
         ${view && html`<a class="button" href=${view} target="_blank" rel="noreferrer">View</a>`}
         <${Act} class="danger" run=${onEnd}>Revoke this ${showsUrl ? 'link' : 'ticket'}<//>
@@ -120,15 +121,25 @@ function LinkDialog({ link, onChange, onClose, onEnd }) {
 function Address({ link, onChange }) {
   const { url, opens, web, upload } = link
   const isLocal = opens === 'machine'
+  const isDirect = !web
+
   return html`
     <p role="status"><strong>${reachText[opens]}</strong>${upload && ' It receives files, and shows nothing.'}</p>
-    ${web && html`<p class="banner care">${hubNotice}${url.startsWith('http:') && ' Without HTTPS, so does every network on the way to a visitor.'}</p>`}
-    ${!web && isLocal && html`<${OpenToHome} link=${link} onChange=${onChange} />`}
+    ${web && hubBanner(url)}
+    ${isDirect && isLocal && html`<${OpenToHome} link=${link} onChange=${onChange} />`}
     <${Copy} text=${url} what="Link" />
     ${!isLocal && html`<${QrCode} text=${url} label="QR code of the link" />`}
-    ${!web && opens === 'home' && html`<p class="quiet">To share it over the internet, create a web link, or put a web server in front of potluck and enter its address as links.url in <a href=${to('settings')}>Settings</a>.</p>`}
+    ${isDirect && opens === 'home' && internetHint()}
   `
 }
+
+function hubBanner(url) {
+  const httpNotice = url.startsWith('http:') && ' Without HTTPS, so does every network on the way to a visitor.'
+  return html`<p class="banner care">${hubNotice}${httpNotice}</p>`
+}
+
+const internetHint = () =>
+  html`<p class="quiet">To share it over the internet, create a web link, or put a web server in front of potluck and enter its address as links.url in <a href=${to('settings')}>Settings</a>.</p>`
 
 const hubNotice = 'The hub sees the content and any password.'
 

@@ -4,7 +4,7 @@
 
 import type { CID } from 'multiformats/cid'
 import { missingBlock } from '../../../base/failures.ts'
-import { dayMs } from '../../../base/quantities.ts'
+import { dayMs, hourMs } from '../../../base/quantities.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { buildManifest, noContents } from '../../../content/pins/groups/manifest.ts'
 import { withNotices } from '../../../content/pins/groups/record.ts'
@@ -26,25 +26,33 @@ import { lockedFolders, lockedHere } from '../../../peer/operations/folders/lock
 import type { Judged } from '../judged.ts'
 import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
 import { pick } from '../random.ts'
-import { type LocksWorkload, lockMs, name } from './workload.ts'
+import { name as folderName, type LocksWorkload, lockMs } from './workload.ts'
 
 const settleMs = 3_000
+/** The probability that each of the attacks is tried. */
+const attackChance = 0.6
 
 export async function checkAttack(workload: LocksWorkload, judged: Judged): Promise<void> {
   const { cluster } = workload.stage
   const [thief, ...holders] = cluster.peers as [Peer, ...Peer[]]
-  const skipRunAndCollect = async (skipMs: number, runMs = settleMs): Promise<void> => {
+
+  // Moves all clocks forward by `skipMs`, lets the machines run for `runMs`, and then collects their garbage.
+  const passTime = async ({ skipMs = 0, runMs = settleMs } = {}): Promise<void> => {
     cluster.skip(skipMs)
     await new Promise<void>((resolve) => cluster.time.schedule(runMs, resolve))
     for (const peer of cluster.running()) await programOf(peer).peer.gc()
   }
 
   await workload.lock(thief)
-  await skipRunAndCollect(0, 3 * settleMs)
-  await attack(workload, thief, () => skipRunAndCollect(0))
+  await passTime({ runMs: 3 * settleMs })
+  await attack(workload, thief, () => passTime())
+
+  // These times are measured by `skippedMs`, the total by which the clocks have been moved forward.
   const firstLockedMs = Math.min(cluster.skippedMs, ...workload.locked.map(({ skippedMs }) => skippedMs))
-  const endMs = firstLockedMs + lockMs
-  await skipRunAndCollect(8 * dayMs)
+  const firstExpiryMs = firstLockedMs + lockMs
+
+  // Let more than a week pass, so that whatever the attack has put into the trash expires.
+  await passTime({ skipMs: 8 * dayMs })
 
   cluster.crash(thief, { power: true })
   for (const peer of holders) {
@@ -53,22 +61,25 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
   }
 
   // Read an hour before the first lock expires.
-  await skipRunAndCollect(Math.max(0, endMs - cluster.skippedMs - dayMs / 24))
+  await passTime({ skipMs: Math.max(0, firstExpiryMs - cluster.skippedMs - hourMs) })
   for (const peer of holders) {
     const { components, store } = programOf(peer)
-    const readableKeys = await readableIn(lockedFolders(components, store, name, {}))
+    const readableKeys = await readableIn(lockedFolders(components, store, folderName, {}))
     checkReadable(peer, workload, readableKeys, judged)
   }
 
   // Skip past `lock.max`. A wrong clock may have set an expiry far in the future, and only that limit ends such a lock.
-  await skipRunAndCollect(programOf(holders[0]!).peer.settings['lock.max'] + 2 * dayMs)
+  const lockMaxMs = programOf(holders[0]!).peer.settings['lock.max']
+  await passTime({ skipMs: lockMaxMs + 2 * dayMs })
 
-  // If locks remain, reconnect the machines and allow more time. A folder that survived the attack copies its locks
-  // into new groups, which can delay their end.
+  // If locks remain, reconnect the machines and allow up to three periods of twenty years. A folder that survived the
+  // attack copies its locks into new groups, which can delay their end.
   const hasLocks = (peer: Peer): boolean => lockedHere(programOf(peer).components).length > 0
   if (holders.some(hasLocks)) cluster.fabric.heal()
+  const twentyYearsMs = times.lockForeverMs / 5
   for (let count = 0; count < 3 && holders.some(hasLocks); count++)
-    await skipRunAndCollect(times.lockForeverMs / 5, 10 * settleMs)
+    await passTime({ skipMs: twentyYearsMs, runMs: 10 * settleMs })
+
   for (const peer of holders) judged.check('locks end', !hasLocks(peer), `${peer.name} still has locks`)
 }
 
@@ -117,7 +128,7 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
 
   const attacks = attacksOf(forge, empty.root, cluster)
   for (const [what, attempt] of Object.entries(attacks)) {
-    if (random.unit() < 0.6) await users.run(thief, what, attempt).then(pause)
+    if (random.unit() < attackChance) await users.run(thief, what, attempt).then(pause)
   }
 }
 
@@ -127,25 +138,28 @@ function attacksOf(
   emptyRoot: CID,
   cluster: LocksWorkload['stage']['cluster'],
 ): Record<string, (program: PeerProgram) => Promise<unknown>> {
+  const everyRequest = (): boolean => true
+  const endedAtMs = 0
+
   // A forged stamp or revision is so high that it wins over the genuine one.
   return {
     'purges everything': (program) =>
       program.call(async ({ folders }, options) => {
-        for await (const { label } of folders.snapshots(name, options)) {
-          await folders.removeSnapshot(name, label, options)
+        for await (const { label } of folders.snapshots(folderName, options)) {
+          await folders.removeSnapshot(folderName, label, options)
         }
-        await folders.set(name, { ...options, keepMs: 0 })
-        await folders.purge(name, '', options)
+        await folders.set(folderName, { ...options, keepMs: 0 })
+        await folders.purge(folderName, '', options)
       }),
     'asks for one copy': () =>
       forge((pin) => ({
         ...pin,
         group: { ...pin.group, placement: { ...pin.group.placement, stamp: 1e6, copies: 1 } },
       })),
-    'removes the folder': (program) => program.call(({ folders }, options) => folders.remove(name, options)),
+    'removes the folder': (program) => program.call(({ folders }, options) => folders.remove(folderName, options)),
     'empties the groups': () =>
       forge((pin) => ({ ...pin, cid: `${emptyRoot}`, group: { ...pin.group, revision: 1e6, blocks: 0 } })),
-    'unpins the groups': () => forge((pin) => withoutRequests(pin, () => true, 0)),
+    'unpins the groups': () => forge((pin) => withoutRequests(pin, everyRequest, endedAtMs)),
     'forgets a holder': (program) => program.forget(cluster.peers.at(-1)!.peer),
   }
 }
