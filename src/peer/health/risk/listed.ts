@@ -10,19 +10,24 @@ interface Loss {
   /** The machines that are assumed to be lost. */
   targets: ReadonlySet<PeerId>
   isSelfLost: boolean
-  /** True if another machine of the zone requested this report. That machine detects unreadable files itself. */
+  /**
+   * True if this report is only this machine's part of a report on a whole zone. The machine that assembles that report
+   * detects unreadable files itself.
+   */
   isOwnPart: boolean
 }
 
+/** Returns the risk report's `fileResults`, followed by the risks that `status` lists and they do not cover. */
 export function withListed(
   fileResults: readonly RiskFinding[],
   statusFindings: readonly Finding[],
   loss: Loss,
 ): RiskFinding[] {
+  // A surviving machine without space is one more reason why files and versions have no other copy.
   const withoutSpace = survivorsWithoutSpace(statusFindings, loss)
-  const merged = fileResults.map((finding) => {
-    if (finding.kind !== 'files' && finding.kind !== 'versions') return finding
-    return { ...finding, obstacles: distinct([...finding.obstacles, ...withoutSpace]) }
+  const merged = fileResults.map((result) => {
+    if (result.kind !== 'files' && result.kind !== 'versions') return result
+    return { ...result, obstacles: distinct([...result.obstacles, ...withoutSpace]) }
   })
 
   const isCovered = (risk: RiskFinding): boolean => {
@@ -48,11 +53,16 @@ function survivorsWithoutSpace(statusFindings: readonly Finding[], { targets }: 
   return obstacles
 }
 
-/** Whether a per-file finding already includes the unreadable files, as is usual if only an absent machine has them. */
-function covers({ kind, folder, items, severity }: RiskFinding, unreadable: RiskFinding): boolean {
-  if (severity !== 'loss' && unreadable.severity === 'loss') return false
-  if (kind === 'pins') return items.some((item) => item.startsWith(unreadable.folder!))
-  return kind === 'files' && folder === unreadable.folder && unreadable.items.every((path) => items.includes(path))
+/** Whether a per-file result already includes the unreadable files, as is usual if only an absent machine has them. */
+function covers(result: RiskFinding, unreadable: RiskFinding): boolean {
+  const isMilder = result.severity !== 'loss' && unreadable.severity === 'loss'
+  if (isMilder) return false
+
+  // For the unreadable files of a pin, `folder` has the pin's name, which a result on pins has among its items.
+  if (result.kind === 'pins') return result.items.some((item) => item.startsWith(unreadable.folder!))
+
+  const isSameFolder = result.kind === 'files' && result.folder === unreadable.folder
+  return isSameFolder && unreadable.items.every((path) => result.items.includes(path))
 }
 
 function isSameScanFinding(a: RiskFinding, b: RiskFinding): boolean {
