@@ -1,5 +1,6 @@
 // Unpins content and restores it from the trash. Both need answers from the record's owners: a member that only stands
 // in for an offline owner may not know the pin, and a request that the removal did not see would remain in force.
+// A pin consists of *requests* to keep the content. A removed request first moves to the trash, and later ends.
 // Holders may keep removed content in *custody* for a while, unless an admin releases it.
 
 import type { CID } from 'multiformats/cid'
@@ -40,35 +41,47 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   const releasesCustody = history.mayRelease && !isAutomatic
   const trashMs = isFinal ? 0 : deps.trashMs
   const key = pinKey(cid)
-  const { record, pin } = await recordOf(deps, cid, { signal })
-  const own = holdings.ownPin(key)
-  const currentPin = withOwnRequests(pin, own)
 
-  if (expected && !hasOnlyRequests(currentPin, expected)) return false
-  const hasEnded = !currentPin || (currentPin.pinRequests.length === 0 && !own)
-  // An admin's final removal still has an effect on an ended pin: it releases what the holders have in custody.
-  if (hasEnded) return releasesCustody && isFinal && (await history.releaseEndedPin(cid, currentPin, { signal }))
-  if (trashMs > 0 && isTrash(currentPin)) return false
+  // Read the pin: its replicated record, and this machine's own version if the content was pinned here.
+  const { record, pin: recordedPin } = await recordOf(deps, cid, { signal })
+  const ownPin = holdings.ownPin(key)
+  const before = withOwnRequests(recordedPin, ownPin)
+  if (expected && !hasOnlyRequests(before, expected)) return false
 
-  const after = withRemoval(currentPin, { cid, tag, nowMs: time.nowMs(), trashMs })
-  if (after === currentPin) return false
-  if (hasPublicationRequest(currentPin) && !hasPublicationRequest(after))
-    await requireUnpublished(deps, cid, { signal })
+  const hasEnded = !before || (before.pinRequests.length === 0 && !ownPin)
+  if (hasEnded) {
+    // Only an admin's final removal still has an effect: it releases what the holders have in custody.
+    if (!releasesCustody || !isFinal) return false
+    return await history.releaseEndedPin(cid, before, { signal })
+  }
 
-  // Release custody first, so that the command can be repeated if this fails.
-  if (releasesCustody && !isWanted(after)) await history.releasePin(cid, currentPin, trashMs, { signal })
+  // Work out the removal. Content that is in the trash already is not moved there again.
+  if (trashMs > 0 && isTrash(before)) return false
+  const after = withRemoval(before, { cid, tag, nowMs: time.nowMs(), trashMs })
+  if (after === before) return false
 
-  if (currentPin.pinRequests.length > 0) {
+  const endsPublication = hasPublicationRequest(before) && !hasPublicationRequest(after)
+  if (endsPublication) await requireUnpublished(deps, cid, { signal })
+
+  // Release custody before writing the record, so that the command can be repeated if this fails.
+  if (releasesCustody && !isWanted(after)) await history.releasePin(cid, before, trashMs, { signal })
+
+  if (before.pinRequests.length > 0) {
     const { siblings = [] } = await records.put(key, encodePin(after), { context: record.context, signal })
-    const mustRepeat = wasRevived(currentPin, after, pinOf({ key, siblings }))
-    if (mustRepeat && (await unpin(deps, cid, options))) return true
+
+    // A concurrent write may have kept a removed request alive. If so, start over to remove that one too.
+    const merged = pinOf({ key, siblings })
+    if (wasRevived(before, after, merged)) {
+      const isRemovedNow = await unpin(deps, cid, options)
+      if (isRemovedNow) return true
+    }
 
     await alignGroups(deps, after, signal)
   }
 
-  // If the content was pinned here again meanwhile, that request has not ended, and the copy stays.
+  // Drop this machine's own copy, unless the content was pinned here again meanwhile, in which case `isOwn` is false.
   const isGone = trashMs === 0 && after.pinRequests.length === 0
-  if (isGone && holdings.isOwn(key, own)) await holdings.removeOwn(key, { kind: 'ended' })
+  if (isGone && holdings.isOwn(key, ownPin)) await holdings.removeOwn(key, { kind: 'ended' })
   reconciler.release([key])
 
   if (isWanted(after)) onStillPinned?.(cidsOf(after).cid)
@@ -130,7 +143,7 @@ function wasRevived(before: Pin, after: Pin, merged: Pin | undefined): boolean {
   const removed = before.pinRequests.filter((request) => !after.pinRequests.some(({ id }) => id === request.id))
   const active = merged?.pinRequests.filter((request) => !isRemoved(request)) ?? []
 
-  // A change of copies replaces a request by one whose ID has the same stem.
+  // A change of copies replaces a request by one whose ID has the same stem: `abc` becomes `abc.2`, for example.
   const isChangeOf = (request: PinRequest, original: PinRequest): boolean =>
     turnsOf(original.id).stem === turnsOf(request.id).stem && original.copies !== request.copies
 
@@ -142,12 +155,14 @@ export async function restore(deps: Parts, cid: CID, { signal }: Abortable): Pro
   const { record, pin } = await recordOf(deps, cid, { signal })
   if (!pin) return false
 
-  const hasVersion = trashOf(pin).pinRequests.some((pinRequest) => cidVersionOf(pin, pinRequest) === cid.version)
-  if (!hasVersion && !isTrash(pin)) return false
+  // A pin has separate requests for the v0 and v1 forms of its CID. Restore those for the given form if they are in the
+  // trash. Otherwise restore all requests, but only if the whole pin is in the trash.
+  const isVersionInTrash = trashOf(pin).pinRequests.some((request) => cidVersionOf(pin, request) === cid.version)
+  if (!isVersionInTrash && !isTrash(pin)) return false
 
   if (deps.history.mayRelease) await deps.history.retainPin(cid, pin, { signal })
 
-  const version = hasVersion ? cid.version : undefined
+  const version = isVersionInTrash ? cid.version : undefined
   const after = restored(pin, deps.time.nowMs(), version)
   await deps.records.put(record.key, encodePin(after), { context: record.context, signal })
   await alignGroups(deps, after, signal)

@@ -40,9 +40,12 @@ export class HandOffWorker extends WakeableWorker {
   readonly #deps: HandOffDeps
   /** The other members that have finished their hand-off for a ring, and need not be asked again. */
   #finished: { view: View; copies: number; peers: Set<PeerId> } | undefined
+  /** True if a request to another member has failed during the current step. */
   #hasRequestFailed = false
+  /** The number of steps in a row in which a request has failed. Each makes the next delay longer. */
   #failedSteps = 0
-  #isBusy = false
+  /** True if the last step left work to do. The next one then follows after a short delay, without being woken. */
+  #isRetrying = false
 
   constructor(deps: HandOffDeps) {
     super()
@@ -69,7 +72,7 @@ export class HandOffWorker extends WakeableWorker {
    */
   confirmDrained(): boolean {
     const isDrained = this.toHandOver().length === 0
-    if (!isDrained && !this.#isBusy) this.wake()
+    if (!isDrained && !this.#isRetrying) this.wake()
 
     return isDrained
   }
@@ -77,9 +80,11 @@ export class HandOffWorker extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { rings, readiness, membership } = this.#deps
     await rings.update()
-    // After a long absence (`wasAway`), a new owner would skip the records whose keys it lacks, in case they were
-    // removed. The last owner has nobody to compare with, so end that state now, before another owner joins.
-    if (readiness.isLastOwner) await readiness.met(true)
+
+    // A peer that was away for long hands over only keys that the receiver has already (see `#handOver`). If it is the
+    // last owner, an owner that joins later would get nothing from it. So in that case, end the absence now.
+    const isHandOffDone = true
+    if (readiness.isLastOwner) await readiness.met(isHandOffDone)
 
     const { epoch } = rings
     this.#hasRequestFailed = false
@@ -91,11 +96,11 @@ export class HandOffWorker extends WakeableWorker {
 
     // Poll often while leaving: the leave waits for the hand-off, and this peer may still get new records.
     const isLeaving = membership.member(membership.self)?.state === 'leaving'
-    this.#isBusy = failedCount > 0 || rings.earlier.length > 0 || isLeaving
+    this.#isRetrying = failedCount > 0 || rings.earlier.length > 0 || isLeaving
 
     this.#failedSteps = this.#hasRequestFailed ? this.#failedSteps + 1 : 0
     const retryMs = backOffMs(this.#failedSteps, { firstMs: recordTimes.handOffRetryMs, mostMs: retryMostMs })
-    return { next: 'later', delayMs: this.#isBusy ? retryMs : recordTimes.handOffPollMs }
+    return { next: 'later', delayMs: this.#isRetrying ? retryMs : recordTimes.handOffPollMs }
   }
 
   /**
@@ -123,11 +128,16 @@ export class HandOffWorker extends WakeableWorker {
     const owners = rings.owners(partition)
     if (owners.length === 0) return false
 
-    const awaited = rings.stays ? owners : owners.filter((peer) => !isAsleep(membership, peer))
+    const isLeaving = !rings.stays
+    const receivers = isLeaving ? owners.filter((peer) => !isAsleep(membership, peer)) : owners
     const hash = replica.digests.of(partition)
-    for (const owner of rules.confirmers(awaited)) {
+
+    // The standard rules require a confirmation from every receiver.
+    for (const owner of rules.confirmers(receivers)) {
       if (membership.member(owner)?.liveness === 'dead') return false
       try {
+        // After a long absence, this peer may have keys that were removed meanwhile. With `known`, the owner accepts
+        // only the keys that it has already.
         await sendPartition(this.#deps, owner, partition, { known: readiness.wasAway, signal })
       } catch (error) {
         this.#hasRequestFailed = true

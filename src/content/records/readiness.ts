@@ -1,8 +1,11 @@
-// Tracks whether this peer's records can be trusted. A new or wiped store must first compare with every member that may
-// hold records that it lacks. A peer may also have been away so long that others have deleted tombstones that it never
-// received. Keys that it still owns are safe, because deleting a tombstone needs every owner's confirmation, but its
-// copies of other keys could resurrect removed values. Absence is measured in wall time; a wrong clock makes the peer
-// cautious, but does not make it forget records.
+// Tracks two conditions in which this peer's records cannot be trusted.
+//
+// `isIncomplete`: the store is new or was wiped. It must first compare its records with every member that stores any.
+//
+// `wasAway`: the peer was away so long that the others may have deleted tombstones (the markers of removed values) that
+// it never received. Keys that it still owns are safe, because deleting a tombstone needs every owner's confirmation.
+// But its copies of other keys could bring removed values back. Absence is measured in wall time, so a wrong clock can
+// make the peer cautious, but never makes it forget records.
 
 import type { Clock } from '../../base/clock.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
@@ -28,6 +31,7 @@ export class Readiness {
   readonly #isInvited: boolean
   /** The wall time of the last contact with another owner. */
   #lastContactMs: number | undefined
+  /** Set when `wasAway` first notices a long absence, and cleared only by `met`. */
   #wasAway = false
   /** Members that a new store has compared with; undefined once it has compared with all. */
   #comparedWith: Set<PeerId> | undefined
@@ -46,7 +50,8 @@ export class Readiness {
    * the peer has compared records with another owner and has handed off the partitions that it no longer owns.
    */
   get wasAway(): boolean {
-    if (this.#wasAway || this.#lastContactMs === undefined) return this.#wasAway
+    if (this.#wasAway) return true
+    if (this.#lastContactMs === undefined) return false
 
     const sinceContactMs = this.#deps.clock.nowMs() - this.#lastContactMs
     this.#wasAway = sinceContactMs > times.absenceMs
@@ -57,13 +62,19 @@ export class Readiness {
   get isLastOwner(): boolean {
     const { membership } = this.#deps
     const others = membership.members().filter(({ peer, state }) => peer !== membership.self && state !== 'left')
-    if (this.#lastContactMs === undefined || others.some(({ capacity }) => capacity > 0)) return false
+    const hasOtherOwner = others.some(({ capacity }) => capacity > 0)
+    const hasHadContact = this.#lastContactMs !== undefined
+    if (hasOtherOwner || !hasHadContact) return false
+
     return others.length === 0 || others.some(({ peer }) => membership.proven(peer))
   }
 
   /** True for an invited peer that knows no other member yet. If it left now, no member would learn of it. */
   get hasMetNobody(): boolean {
-    return this.#isInvited && this.isIncomplete && this.#deps.membership.claims().length < 2
+    if (!this.#isInvited || !this.isIncomplete) return false
+
+    // Each known member has a signed claim, including this peer.
+    return this.#deps.membership.claims().length < 2
   }
 
   /** True while a new store has not compared with all others that hold partitions. */
@@ -75,28 +86,33 @@ export class Readiness {
   async compared(peer: PeerId | undefined): Promise<void> {
     const { membership, table } = this.#deps
     if (!this.#comparedWith) return
-    // Stay incomplete while an invited peer knows no other member. There must be some: it has not learned of them yet,
-    // or has lost them in a crash.
+
+    // Stay incomplete while this peer knows too little of its cluster. An invited peer must have other members, even if
+    // it has not learned of them yet or has lost them in a crash. `formation` waits for enough of the planned members.
     if (this.hasMetNobody || this.#deps.formation.isWaiting) return
 
     if (peer) this.#comparedWith.add(peer)
+
+    const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
     const isPending = (other: PeerId) => other !== membership.self && !this.#comparedWith?.has(other)
-    if (membership.view().members.some((member) => member.capacity > 0 && isPending(member.peer))) return
+    if (owners.some((owner) => isPending(owner.peer))) return
 
     await table.write([{ put: completeRow, value: new Uint8Array(0) }])
     this.#comparedWith = undefined
   }
 
   /**
-   * Records contact with other owners, which ends `wasAway`. After a long absence it does nothing until `isHandOffDone`
-   * is true, which means that no partition is left to hand off.
+   * Records contact with other owners. That ends `wasAway`, but only if `isHandOffDone`: this peer has handed off all
+   * partitions that it no longer owns.
    */
   async met(isHandOffDone: boolean): Promise<void> {
     if (this.wasAway && !isHandOffDone) return
     this.#wasAway = false
 
+    // Save the time of the contact, but not while the peer is idle, and at most once per `presenceEveryMs`.
     const { clock, table, activity } = this.#deps
     if (activity?.isIdle) return
+
     const nowMs = Math.max(0, Math.round(clock.nowMs()))
     const isRecorded =
       this.#lastContactMs !== undefined && Math.abs(nowMs - this.#lastContactMs) < times.presenceEveryMs

@@ -1,5 +1,8 @@
 // The mark phase of garbage collection: walks the DAGs of all roots and records in memory which blocks they reach.
 //
+// There are two kinds of roots. A *pin* was complete when it was made. A *named root* may lack blocks that were never
+// fetched, and still counts as complete.
+//
 // A node (a block that links to others) can be absent for two reasons. If it was never fetched, it has no children to
 // keep. If it was lost, its children may be the only copies and cannot be identified. Every block that the store had at
 // the time of the loss is then protected, until the node is back or no root needs it. The catalog records each loss
@@ -31,7 +34,7 @@ export interface MarkingDeps {
  */
 const walkFlags = { metadata: 1, full: 2, heldMetadata: 4, heldFull: 8 }
 
-function flagsOf(isFull: boolean, isHeld: boolean): number {
+function flagsOf({ isFull, isHeld }: { isFull: boolean; isHeld: boolean }): number {
   let flags = walkFlags.metadata
   if (isFull) flags |= walkFlags.full
   if (isHeld) flags |= walkFlags.heldMetadata
@@ -75,15 +78,21 @@ export class Marking {
   keepsWhole(key: Uint8Array, { isLeaf }: { isLeaf: boolean }): 'held' | 'kept' | undefined {
     if (!this.isMarked(key)) return undefined
 
-    // Setting no flags only reads those of the node.
-    const flags = isLeaf ? flagsOf(true, this.isHeld(key)) : this.#walkedNodes.set(key, 0)
+    if (isLeaf) return this.isHeld(key) ? 'held' : 'kept'
+
+    const flags = this.#walkFlagsOf(key)
     if (flags & walkFlags.heldFull) return 'held'
     return flags & walkFlags.full ? 'kept' : undefined
   }
 
+  #walkFlagsOf(key: Uint8Array): number {
+    // `set` adds flags and returns the earlier ones, so adding none reads them.
+    return this.#walkedNodes.set(key, 0)
+  }
+
   /** Marks what a root keeps. Returns false if a pin lacks a block, or a named root has lost a node. */
   async mark(root: Root, isHeld: boolean): Promise<boolean> {
-    const flags = flagsOf(!root.metadataOnly, isHeld)
+    const flags = flagsOf({ isFull: !root.metadataOnly, isHeld })
     let isComplete = true
     const toVisit = [root.cid]
 
@@ -149,7 +158,8 @@ export class Marking {
     const { signal } = this.#options
     const key = cid.multihash.bytes
 
-    // A node on a missing disk is still listed, so it is not treated as absent; reading it fails below.
+    // A node on a disconnected disk is not available, but the catalog still lists it. It is not treated as absent, and
+    // reading it fails below.
     const isKnown = this.#isAvailable(cid) || catalog.listed(key)
     if (!isKnown) return this.#noteAbsent(key, root)
 
@@ -158,7 +168,10 @@ export class Marking {
       block = await reader.get(cid, { signal })
     } catch (error) {
       signal?.throwIfAborted()
-      if (codeOf(error) === 'CORRUPT' && !catalog.listed(key)) return this.#noteAbsent(key, root)
+
+      // The read found the node corrupt, and the store has dropped it.
+      const wasDropped = codeOf(error) === 'CORRUPT' && !catalog.listed(key)
+      if (wasDropped) return this.#noteAbsent(key, root)
 
       // The node's children are unknown, and the error may be temporary (such as too many open files). Protect all
       // blocks, so that this collection deletes nothing.
@@ -170,7 +183,8 @@ export class Marking {
       this.#queueLinks(cid, block, root, toVisit)
       return true
     } catch {
-      // The block cannot be decoded, so no children were ever fetched through it, and none need protection.
+      // The block cannot be decoded, so no children were ever fetched through it, and none need protection. Blocks that
+      // were never fetched make a pin incomplete, but not a named root.
       return root.isNamed
     }
   }
@@ -191,7 +205,8 @@ export class Marking {
   #noteAbsent(key: Uint8Array, root: Root): boolean {
     const { catalog } = this.#deps
     const lostIn = catalog.lostIn(key)
-    if (lostIn === undefined && root.isNamed) return true
+    const wasNeverFetched = lostIn === undefined && root.isNamed
+    if (wasNeverFetched) return true
 
     // A pin was complete when it was made, so its node was lost even if there is no record of that: an older potluck
     // recorded no losses. Have the loss recorded now.

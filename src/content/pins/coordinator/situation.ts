@@ -1,6 +1,8 @@
 // Turns what a coordinator knows about members and one pin into the input of the pure planner (plan.ts).
-// Ungrouped pins get their placement order (*walk*) from `walkOfPin`, and groups from groups/placement.ts.
-// *Offloaders* are machines that added the pin and asked to keep no copy.
+//
+// A pin's *walk* is the members in the order in which they are chosen as its holders. It comes from `walkOfPin` for an
+// ungrouped pin, and from groups/placement.ts for a group. The *named* members are the holders that the pin's record
+// lists. *Offloaders* are machines that added the pin and asked to keep no copy.
 import type { RingMember, View } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership } from '../../../core/ports.ts'
@@ -32,8 +34,8 @@ export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Pl
   const offloaders = offloadersOf(pin)
 
   const standing = (peer: PeerId): Standing => standingOf(deps, tracked, peer, when)
-  const { seesMajority: sees, mayAdd } = presence
-  const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees, mayAdd }
+  const { seesMajority, mayAdd } = presence
+  const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees: seesMajority, mayAdd }
 
   if (pin.group) return planForGroup(deps, view, { key, group: pin.group, offloaders }, situation)
 
@@ -52,16 +54,19 @@ function planForGroup(
   const walkWithout = (except: ReadonlySet<PeerId>) => walkOfGroup(view, { key, group, copies, except })
 
   // Only a folder's groups get an always-on holder, through which its machines exchange changes.
-  const staysOn = isOfPin(key) ? undefined : (peer: PeerId): boolean => membership.member(peer)?.presence === 'always'
+  const isAlwaysOn = (peer: PeerId): boolean => membership.member(peer)?.presence === 'always'
+  const staysOn = isOfPin(key) ? undefined : isAlwaysOn
   const plan = planPin({ ...situation, staysOn, ...walkWithout(offloaders.union(outdated)) })
 
-  const hasNoTarget = plan.target.length === 0 && named.some((peer) => standing(peer).holds)
-  if (!hasNoTarget) return plan
+  const hasNowhereToGo = plan.target.length === 0 && named.some((peer) => standing(peer).holds)
+  if (!hasNowhereToGo) return plan
 
-  // Only excluded members are left. One of them takes the group; otherwise the last holder could never leave.
+  // A member holds the group, but none is eligible to keep it. Without a target, that holder could never leave. So plan
+  // one copy with the offloaders allowed, and prefer the members that have a copy already.
   const { walk } = walkWithout(outdated)
   const holding = walk.filter(({ peer }) => standing(peer).holds)
-  return planPin({ ...situation, copies: 1, walk: holding.length > 0 ? holding : walk })
+  const candidates = holding.length > 0 ? holding : walk
+  return planPin({ ...situation, copies: 1, walk: candidates })
 }
 
 /** True if an ungrouped pin would get other holders once all members are online, have room and answer. */
@@ -132,10 +137,13 @@ export function provenHolders(
     if (presence.hasLeft(peer)) return false
     if (isConfirmed(tracked, peer, nowMs)) return true
 
+    const isProvenInRecord = tracked.pin.proven?.includes(peer) === true
     const answer = tracked.answers.get(peer)
-    const isUncontradicted =
-      !answer || (!presence.seesPeer(peer) && answer.state === 'held' && answer.failedAudits === 0)
-    return isUncontradicted && tracked.pin.proven?.includes(peer) === true
+    if (!answer) return isProvenInRecord
+
+    // A member that is online has to confirm its copy. For one that is offline, a good last answer is enough.
+    if (presence.seesPeer(peer)) return false
+    return isProvenInRecord && answer.state === 'held' && answer.failedAudits === 0
   })
 }
 
@@ -146,32 +154,51 @@ export function standingOf(
   peer: PeerId,
   { nowMs, isOptimistic = false }: When,
 ): Standing {
-  const { holders, group, proven } = tracked.pin
+  const { holders, group } = tracked.pin
   const answer = tracked.answers.get(peer)
   const isHeldByOther = holders.some((other) => other !== peer && isConfirmed(tracked, other, nowMs))
-  const isNamed = holders.includes(peer)
 
-  // For a group, being in the record is not enough, because a holder lacks whatever was appended after it went offline.
-  // Its copy must also be proven.
-  const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(tracked, peer, nowMs))
-  // If no member has a complete copy of a group, even a full holder may have a needed part, so it is not removed.
-  const mayHavePart = group !== undefined && !isHeldByOther && !group.placement.excluded.includes(peer)
+  // If no other member has a complete copy of a group, this one may have a needed part. It then does not count as full,
+  // which would remove it as a holder.
+  const mayHaveNeededPart = group !== undefined && !isHeldByOther && !group.placement.excluded.includes(peer)
+  const isFull = answer?.state === 'full' && !isOptimistic && !mayHaveNeededPart
 
-  // A member that has long been offline and has no current copy is not chosen, unless it is a sleeper that will catch
-  // up. An offline member that may have a copy is waited for.
-  const isBehind = !mayHaveCopy && presence.isAwayForLong(peer)
-  const isMeantToHold = isNamed || group?.placement.preferred.includes(peer) === true
-  const lags = isBehind && presence.sleeps(peer) && isMeantToHold
-  const isWrittenOff = isBehind && !lags
-
+  const absence = absenceOf(presence, tracked, peer, nowMs)
   const isUnfitByAnswer = answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others: isHeldByOther })
+  const hasCopy = holders.includes(peer)
 
   return {
-    lags,
+    lags: absence === 'will catch up',
     holds: isConfirmed(tracked, peer, nowMs) && presence.seesPeer(peer),
     gone: presence.isGone(peer),
     left: presence.hasLeft(peer),
-    full: answer?.state === 'full' && !isOptimistic && !mayHavePart,
-    unfit: isUnfitByAnswer || presence.isUnresponsive(peer, { hasCopy: isNamed }) || isWrittenOff,
+    full: isFull,
+    unfit: isUnfitByAnswer || presence.isUnresponsive(peer, { hasCopy }) || absence === 'written off',
   }
+}
+
+/**
+ * Judges a member that has long been offline and has no current copy. It is written off, and so not chosen, unless it
+ * is a sleeper (a machine that is often off) that is meant to hold the pin. Undefined for any other member.
+ */
+function absenceOf(
+  presence: Presence,
+  tracked: TrackedPin,
+  peer: PeerId,
+  nowMs: number,
+): 'will catch up' | 'written off' | undefined {
+  if (mayHaveCopy(tracked, peer, nowMs) || !presence.isAwayForLong(peer)) return undefined
+
+  const { holders, group } = tracked.pin
+  const isMeantToHold = holders.includes(peer) || group?.placement.preferred.includes(peer)
+  return presence.sleeps(peer) && isMeantToHold ? 'will catch up' : 'written off'
+}
+
+function mayHaveCopy(tracked: TrackedPin, peer: PeerId, nowMs: number): boolean {
+  const { holders, group, proven } = tracked.pin
+  if (!holders.includes(peer)) return false
+  if (!group) return true
+
+  // A holder of a group lacks whatever was appended after it went offline, so its copy must also be proven.
+  return proven?.includes(peer) || isConfirmed(tracked, peer, nowMs)
 }

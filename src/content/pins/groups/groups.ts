@@ -34,7 +34,9 @@ import { compareRevisions, type Placement } from './record.ts'
 
 export type GroupsContext = Context & { groups: Groups }
 
-type HeldContents = Contents & { basis: Uint8Array } & HeldRevision
+/** The blocks that a manifest lists. `basis` identifies the state of the folder for which blocks were last appended. */
+type ManifestContents = Contents & { basis: Uint8Array }
+type HeldContents = ManifestContents & HeldRevision
 
 interface GroupsDeps extends Context {
   coordinator: Coordinator
@@ -168,13 +170,13 @@ export class Groups {
    * copy counts only if its member answers and reports no damage; each member is asked once.
    */
   async justified<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
-    const { presence, peers, clock } = this.#deps
+    const { presence, clock } = this.#deps
     const onlineProvers = new Set(cases.flatMap(({ provers }) => provers).filter((peer) => presence.seesPeer(peer)))
     const possibleCases = cases.filter((planned) => isJustified(planned, onlineProvers))
 
     const answering = new Set<PeerId>()
     const askOne = async (peer: PeerId): Promise<void> => {
-      const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
+      const ask = (signal: AbortSignal) => this.#askForStorageStatus(peer, signal)
       const asking = withDeadline(clock, groupTimes.probeMs, `asking ${peer} before a deletion`, ask, { signal })
       const answer = await asking.catch(logged(this.#deps.log, 'confirm a copy before a deletion', signal))
       if (answer?.isDamaged === false) answering.add(peer)
@@ -185,6 +187,12 @@ export class Groups {
     signal?.throwIfAborted()
 
     return possibleCases.filter((planned) => isJustified(planned, answering))
+  }
+
+  /** Asks a member how much space it has used and free, and whether it has found damage. */
+  #askForStorageStatus(peer: PeerId, signal: AbortSignal) {
+    // `used` is the kind of the request, and `noted` the kind of answer that is expected.
+    return this.#deps.peers.ask(peer, { kind: 'used' }, 'noted', { signal })
   }
 
   /** True if `cases` is not empty and `justified` accepts all of them. */
@@ -198,9 +206,11 @@ export class Groups {
 
   /** True if a member passes an audit of random blocks below a root now. For content that no group lists. */
   async proves(peer: PeerId, root: CID, { signal }: Abortable): Promise<boolean> {
-    const drawing = Array.from({ length: pinLimits.audited }, () => randomSamples(this.#deps, root, [peer], signal))
-    const leaves = (await Promise.all(drawing)).map(([last]) => last!)
-    return (await askForProof(this.#deps, peer, leaves, signal)) === 'proven'
+    // Each draw follows random links down from the root. Its first sample is the block at which it has ended.
+    const draws = Array.from({ length: pinLimits.audited }, () => randomSamples(this.#deps, root, [peer], signal))
+    const blocks = (await Promise.all(draws)).map((samples) => samples[0]!)
+
+    return (await askForProof(this.#deps, peer, blocks, signal)) === 'proven'
   }
 
   /** Asks this peer, then the members in `first`, then all other online members, until each block is found. */
@@ -213,11 +223,9 @@ export class Groups {
     const plain = elsewhere.filter((cid) => !isSealed(cid))
     const namesOfPlain = await sealing.namesOf(plain, options)
 
-    // `namesOfPlain` has one list for each plaintext block, in the order of `elsewhere`.
-    const sought = elsewhere.map((cid) => {
-      const names = isSealed(cid) ? [cid] : namesOfPlain.shift()!
-      return { cid, names }
-    })
+    // A block that is sealed already is its own only name.
+    const namesByPlain = new Map(plain.map((cid, at) => [cid, namesOfPlain[at]!]))
+    const sought = elsewhere.map((cid) => ({ cid, names: namesByPlain.get(cid) ?? [cid] }))
     const allNames = sought.flatMap(({ names }) => names)
 
     const probed = await this.#probe(allNames, options)
@@ -298,7 +306,7 @@ export class Groups {
   async contents(
     pin: Pick<GroupPin, 'cid' | 'holders'>,
     options: Abortable = {},
-  ): Promise<(Contents & { basis: Uint8Array }) | 'lost' | undefined> {
+  ): Promise<ManifestContents | 'lost' | undefined> {
     const root = CID.parse(pin.cid)
     await using session = this.#deps.fetcher.session(root, undefined, {
       ...options,
@@ -357,10 +365,12 @@ export class Groups {
 
     const held: HeldContents[] = []
     for (const [at, contents] of read.entries()) {
-      if (typeof contents === 'object') held.push({ ...contents, ...revisions[at]! })
+      if (contents !== undefined && contents !== 'lost') held.push({ ...contents, ...revisions[at]! })
     }
 
-    return { held, isComplete: isComplete && !read.includes(undefined) }
+    // A lost manifest is a definite answer, but one that could not be read is not.
+    const hasFailedRead = read.includes(undefined)
+    return { held, isComplete: isComplete && !hasFailedRead }
   }
 
   /** Asks the members for their free space, and chooses where new content goes. `except`: members to leave out. */
@@ -368,11 +378,11 @@ export class Groups {
     { except, ...content }: Parameters<typeof initialPlaces>[1] & { except: readonly PeerId[] },
     { signal }: Abortable = {},
   ): Promise<Pick<Placement, 'first' | 'crowded'>> {
-    const { membership, presence, peers, clock } = this.#deps
+    const { membership, presence, clock } = this.#deps
 
     const withRoom = async (member: RingMember) => {
       const { peer } = member
-      const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
+      const ask = (signal: AbortSignal) => this.#askForStorageStatus(peer, signal)
       const asking = presence.seesPeer(peer)
         ? withDeadline(clock, groupTimes.roomMs, `asking ${peer} for its room`, ask, { signal })
         : undefined

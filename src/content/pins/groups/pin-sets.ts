@@ -1,8 +1,12 @@
-// Pins that are held as groups. Users still add, remove and restore the pin's own record. The machine that changes its
-// requests copies them to the groups, and the coordinator repeats that in case it was interrupted. Large pins that are
-// still ungrouped are converted in place, and their ungrouped copies are released once the groups are proven.
-// A *group* is a bounded list of blocks that is replicated as a unit. The groups of one pin are its *set*, and the pin
-// is their *parent*.
+// Large pins are held as *groups*: bounded lists of blocks that are replicated as units. The groups of one pin are its
+// *set*, and the pin is their *parent*. Each group has a record of its own in the form of a pin, a `GroupPin`. Its
+// `group` field names the set and the parent's CID (`subject`).
+//
+// Users add, remove and restore only the parent. The machine that changes the parent's requests *aligns* the groups: it
+// copies the requests to them. The parent's coordinator repeats that, in case it was interrupted.
+//
+// A periodic *sweep* checks all pins. It also converts large pins that are still ungrouped, whose ungrouped copies are
+// released once the groups are proven.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -45,6 +49,11 @@ import { SetBuilder, type SetOptions } from './set-builder.ts'
 
 type PinSetsDeps = Context & { coordinator: Coordinator; groups: Groups; local: LocalGroups }
 
+/** A sweep is due `alignMs` after the last one. Pretending that the last one ran at this time makes it due sooner. */
+function backdatedSweepMs(nowMs: number, { dueInMs }: { dueInMs: number }): number {
+  return nowMs - groupTimes.alignMs + dueInMs
+}
+
 export class PinSets extends WakeableWorker {
   readonly name = 'pins that are held as groups'
   readonly #deps: PinSetsDeps
@@ -54,18 +63,17 @@ export class PinSets extends WakeableWorker {
   #announcedRoots = new Set<string>()
   /** Keys of coordinated pins with a group that no coordinator reported on when it was last asked. */
   readonly untracked = new Set<string>()
-  /** The monotonic time of the last check of all pins. It is backdated to bring the next one forward. */
+  /** The monotonic time of the last sweep, or an earlier time to bring the next one forward. */
   #sweptAtMs: number
   /** When the `untracked` pins were last made due. */
   #retriedAtMs = 0
-  /** True if a check of all pins was requested. It then runs even while the cluster is idle. */
+  /** True if a sweep was requested. It then runs even while the cluster is idle. */
   #isSweepWanted = false
 
   constructor(deps: PinSetsDeps) {
     super()
     this.#deps = deps
-    // The first check of all pins is due in `maintainMs`.
-    this.#sweptAtMs = deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs
+    this.#sweptAtMs = backdatedSweepMs(deps.clock.monotonicMs(), { dueInMs: groupTimes.maintainMs })
   }
 
   status(): string {
@@ -79,12 +87,12 @@ export class PinSets extends WakeableWorker {
     this.wake()
   }
 
-  /** Schedules a check of all pins, after a change of members or a failure. */
+  /** Brings the next sweep forward, after a change of members or a failure. */
   sweepSoon(): void {
     this.#isSweepWanted = true
 
-    const soonSweptAtMs = this.#deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs
-    this.#sweptAtMs = Math.min(this.#sweptAtMs, soonSweptAtMs)
+    const backdatedMs = backdatedSweepMs(this.#deps.clock.monotonicMs(), { dueInMs: groupTimes.maintainMs })
+    this.#sweptAtMs = Math.min(this.#sweptAtMs, backdatedMs)
   }
 
   /**
@@ -154,10 +162,11 @@ export class PinSets extends WakeableWorker {
 
   /** True if every group has a pin request, and either has a proven copy or was written here and is still kept. */
   async isUsable(set: GroupSet, options: Abortable): Promise<boolean> {
-    const isAlive = (state: GroupState): boolean =>
-      Boolean(state.pin?.pinRequests.length) &&
-      (holdersOf(state).length > 0 || this.#deps.local.get(state.key) !== undefined)
-    return (await this.states(set, options)).every(isAlive)
+    const isKept = (state: GroupState): boolean =>
+      holdersOf(state).length > 0 || this.#deps.local.get(state.key) !== undefined
+
+    const states = await this.states(set, options)
+    return states.every((state) => hasRequests(state) && isKept(state))
   }
 
   /** Copies a pin's pin requests to the groups of a set. */
@@ -225,14 +234,17 @@ export class PinSets extends WakeableWorker {
     return whileActive(groupTimes.provideMs, { unless: isUnfinished })
   }
 
-  /** The check of all pins: compares sets with their pins, rebuilds broken sets, and converts large ungrouped pins. */
+  /** Compares sets with their parents, rebuilds broken sets, and converts large ungrouped pins. */
   async #sweep(signal: AbortSignal): Promise<void> {
     this.#isSweepWanted = false
     this.#sweptAtMs = this.#deps.clock.monotonicMs()
 
-    for (const [id, group] of this.#scanCoordinated()) {
+    const { parentKeys, groupBySet } = this.#coordinatedHere()
+    for (const key of parentKeys) this.#due.add(key)
+
+    for (const [id, groupPin] of groupBySet) {
       const failure = `could not compare the set ${id} with its pin's record`
-      await this.#checkParent(group, signal).catch(this.#sweepAgain(failure, signal))
+      await this.#checkParent(groupPin, signal).catch(this.#sweepAgain(failure, signal))
     }
 
     for (const key of this.#deps.holdings.ownKeys()) {
@@ -246,7 +258,7 @@ export class PinSets extends WakeableWorker {
     }
   }
 
-  /** An error handler that logs `failure` and schedules another check of all pins. */
+  /** An error handler that logs `failure` and schedules another sweep. */
   #sweepAgain(failure: string, signal: AbortSignal): (error: unknown) => void {
     return (error) => {
       signal.throwIfAborted()
@@ -255,16 +267,20 @@ export class PinSets extends WakeableWorker {
     }
   }
 
-  /** Makes the coordinated pins with groups due. Returns, by set, a coordinated group that has pin requests. */
-  #scanCoordinated(): Map<string, GroupPin> {
-    const sets = new Map<string, GroupPin>()
+  /** What this peer coordinates: the parents, and for each set one group that has pin requests. */
+  #coordinatedHere(): { parentKeys: string[]; groupBySet: Map<string, GroupPin> } {
+    const parentKeys: string[] = []
+    const groupBySet = new Map<string, GroupPin>()
+
     for (const { key, pin } of this.#deps.coordinator.coordinated()) {
-      if (pin.set) this.#due.add(key)
-      else if (isGroup(pin) && pin.group.set && pin.pinRequests.length > 0) sets.set(setOfKey(key), pin)
+      if (pin.set) parentKeys.push(key)
+      else if (isGroup(pin) && pin.group.set && pin.pinRequests.length > 0) groupBySet.set(setOfKey(key), pin)
     }
-    return sets
+
+    return { parentKeys, groupBySet }
   }
 
+  /** Aligns the groups of a parent that this peer coordinates, and finishes its conversion. */
   async #reconcileGroups(key: string, signal: AbortSignal): Promise<void> {
     const { coordinator } = this.#deps
     this.#due.delete(key)
@@ -280,9 +296,8 @@ export class PinSets extends WakeableWorker {
     if (isWanted(pin) && states.some(isUntracked)) this.untracked.add(key)
     else this.untracked.delete(key)
 
-    const isAligned = ({ pin: group }: GroupState): boolean =>
-      group?.group.set !== undefined && hasRequestsOf(group, pin)
-    if (!states.every(isAligned)) await this.align(pin, pin.set!, { signal })
+    const areAligned = states.every((state) => isAligned(state.pin, pin))
+    if (!areAligned) await this.align(pin, pin.set!, { signal })
 
     const hasUngroupedCopies = pin.holders.length > 0
     if (hasUngroupedCopies && isWanted(pin)) await this.#releaseUngrouped(tracked, states, signal)
@@ -306,43 +321,51 @@ export class PinSets extends WakeableWorker {
   }
 
   /**
-   * Reconciles a set with its pin's record, which may be lost or deleted, may have been rewritten by an older potluck,
-   * or may name a newer set.
+   * Compares the set of `groupPin` with its parent's record. That record may be lost or deleted, may have been
+   * rewritten by an older potluck that knows no sets, or may name a newer set.
    */
-  async #checkParent(group: GroupPin, signal: AbortSignal): Promise<void> {
-    const { records, groups, time, presence } = this.#deps
-    const set = group.group.set!
-    const endSet = (): Promise<void> =>
-      groups.updateAll(keysOfSet(set), (stored) => withoutRequests(stored, () => true, time.nowMs()), { signal })
+  async #checkParent(groupPin: GroupPin, signal: AbortSignal): Promise<void> {
+    const { records, groups, presence } = this.#deps
+    const set = groupPin.group.set!
+    const parentKey = pinKey(CID.parse(groupPin.group.subject!))
 
-    const key = pinKey(CID.parse(group.group.subject!))
-    const record = await records.get(key, { ownersOnly: true, signal })
+    // Act only on a reliable read. The parent counts as missing only if all the owners that were wanted have answered.
+    const record = await records.get(parentKey, { ownersOnly: true, signal })
     if (record instanceof Inconclusive) return
-
-    const pin = pinOf(record)
-    const mayBeOutOfReach = !pin && record.acks < record.wanted
+    const parent = pinOf(record)
+    const mayBeOutOfReach = !parent && record.acks < record.wanted
     if (record.stale || mayBeOutOfReach) return
 
-    if (!pin && record.siblings.length > 0) {
-      // If the pin's record was deleted, a holder has restored this group after the pin ended, so end the set. First
-      // wait until the requesting machines have delivered their writes, which may include a new add of the pin.
+    // The record has no trace of the parent, not even of a deletion. It was lost, so restore it from the group.
+    if (!parent && record.siblings.length === 0) {
+      await groups.update(parentKey, (stored) => stored ?? parentOf(groupPin), { signal })
+      return
+    }
+
+    // If the record was deleted, a holder has restored this group after the parent ended, so end the set. But first
+    // wait until the requesting machines have delivered their writes, which may include a new add of the pin.
+    if (!parent) {
       const isDeleted = record.siblings.every(({ value }) => !value)
-      if (isDeleted && group.pinRequests.every(({ by }) => presence.isCaughtUp(by))) await endSet()
+      if (isDeleted && groupPin.pinRequests.every(({ by }) => presence.isCaughtUp(by))) await this.#endSet(set, signal)
       return
     }
 
-    // The pin's record was lost, so restore it from the group.
-    if (!pin) {
-      await groups.update(key, (stored) => stored ?? parentOf(group), { signal })
-      return
-    }
-    if (pin.set?.id === set.id) return
+    if (parent.set?.id === set.id) return
 
-    // The record names another set, or none. This set stays until the other one is proven.
-    const newer = pin.set ? await this.states(pin.set, { signal }) : []
-    const isReplaced = await groups.areJustified(newer.map(byHolders), { signal })
-    if (isReplaced) await endSet()
-    else await this.align(pin, set, { signal })
+    // The parent names another set, or none. This set is needed until another one has proven copies of all its groups.
+    // `areJustified` is false for an empty list, so without another set, this one stays.
+    const otherGroups = parent.set ? await this.states(parent.set, { signal }) : []
+    const isReplaced = await groups.areJustified(otherGroups.map(byHolders), { signal })
+    if (isReplaced) await this.#endSet(set, signal)
+    else await this.align(parent, set, { signal })
+  }
+
+  /** Ends all pin requests of a set's groups. */
+  #endSet(set: GroupSet, signal: AbortSignal): Promise<void> {
+    const { groups, time } = this.#deps
+    const endAllRequests = (groupPin: GroupPin): Pin => withoutRequests(groupPin, () => true, time.nowMs())
+
+    return groups.updateAll(keysOfSet(set), endAllRequests, { signal })
   }
 
   /** Large ungrouped pins that this peer may convert: it is their first online holder, or added them. */
@@ -353,26 +376,40 @@ export class PinSets extends WakeableWorker {
       if (pin.group || pin.set || pin.series) return false
       return isWanted(pin) && pin.sizeBytes > groups.bytesMax
     }
-    const isFirst = ({ holders }: Pin): boolean => (holders.find((peer) => presence.seesPeer(peer)) ?? self) === self
+    const isFirst = ({ holders }: Pin): boolean => {
+      const firstOnline = holders.find((peer) => presence.seesPeer(peer))
+      return firstOnline === undefined || firstOnline === self
+    }
 
     const held = [...holdings.all()].filter(({ pin, isHeld }) => isHeld && isLarge(pin) && isFirst(pin))
     const ownKeys = holdings.ownKeys().filter((key) => isLarge(holdings.ownPin(key)))
     return [...new Set([...held.map(({ key }) => key), ...ownKeys])]
   }
 
+  /** Divides a large ungrouped pin into groups, unless that has to wait or another machine should do it. */
   async #convert(key: string, signal: AbortSignal): Promise<void> {
     const { records, groups, holdings } = this.#deps
     const pin = pinOf(acceptPartial(await records.get(key, { signal })))
-    if (pin?.set) await holdings.notePlacement(key, pin)
-    if (!pin || pin.set || !isWanted(pin)) return
-    if (!(await this.isGrouped(pin, { signal }))) return
+    if (!pin) return
+
+    // The pin has been converted already, and this machine only has to note its set.
+    if (pin.set) {
+      await holdings.notePlacement(key, pin)
+      return
+    }
+
+    const needsGroups = isWanted(pin) && (await this.isGrouped(pin, { signal }))
+    if (!needsGroups) return
 
     // Wait until the record lists its proven holders, because only their copies count during the conversion.
     if (pin.holders.length > 0 && !pin.proven) return this.sweepSoon()
+
     // Wait for an offline holder. It could not prove the groups, so another member would fetch them in its place.
     if (pin.holders.some((peer) => groups.isAwaited(peer))) return
-    // Leave the conversion to an online holder if this machine only added the pin.
-    if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return
+
+    // If this machine only added the pin, leave the conversion to a holder that is online.
+    const isHolder = holdings.get(key)?.isHeld
+    if (!isHolder && pin.proven?.some((peer) => !groups.isAway(peer))) return
 
     await this.#buildNewSet(key, pin, pin.holders, signal)
   }
@@ -387,7 +424,8 @@ export class PinSets extends WakeableWorker {
     if (!own?.set) return
 
     const states = await this.states(own.set, { signal })
-    if (states.every((state) => !isStuck(state) && state.pin?.pinRequests.length)) return
+    const isHealthy = states.every((state) => !isStuck(state) && hasRequests(state))
+    if (isHealthy) return
 
     const pin = pinOf(acceptPartial(await records.get(key, { signal })))
     if (pin) await holdings.notePlacement(key, pin)
@@ -395,12 +433,18 @@ export class PinSets extends WakeableWorker {
     // A group without a record or pin request counts as lost only if all members are online. Otherwise its record may
     // just be out of reach.
     const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
-    let isBroken = !isAnyAway && states.some((state) => !state.pin?.pinRequests.length)
-    // A stuck group needs a new set only if its manifest is lost. For other blocks, holders ask this machine anyway.
-    for (const state of states.filter(isStuck)) isBroken ||= await groups.isManifestLost(state.pin!, { signal })
+    let isBroken = !isAnyAway && !states.every(hasRequests)
 
-    if (pin?.set?.id === own.set.id && isWanted(pin) && isBroken)
-      await this.#buildNewSet(key, pin, states.flatMap(holdersOf), signal)
+    // A group is stuck if its holders fail to fetch it. It needs a new set only if its manifest is lost, because the
+    // holders can get any other block from this machine.
+    for (const state of states.filter(isStuck)) {
+      if (isBroken) break
+      isBroken = await groups.isManifestLost(state.pin!, { signal })
+    }
+    if (!isBroken) return
+
+    const isSetInUse = pin?.set?.id === own.set.id && isWanted(pin)
+    if (isSetInUse) await this.#buildNewSet(key, pin, states.flatMap(holdersOf), signal)
   }
 
   async #buildNewSet(key: string, pin: Pin, holders: readonly PeerId[], signal: AbortSignal): Promise<void> {
@@ -418,10 +462,13 @@ export class PinSets extends WakeableWorker {
       signal,
     }
     const builder = await this.build(CID.parse(pin.cid), how)
+
+    // Of two sets, a merge keeps the one with the higher stamp. So the new set replaces the old, but not a later one.
     const stamp = pin.set ? pin.set.stamp + 1 : 0
     const set = { ...builder.set, stamp }
+    const withNewSet = (stored: Pin | undefined) => stored && mergeInto(stored, { set })
 
-    const updated = await groups.update(key, (stored) => stored && mergePins(stored, { ...stored, set }), { signal })
+    const updated = await groups.update(key, withNewSet, { signal })
     if (!updated) return
 
     await holdings.notePlacement(key, updated)
@@ -448,18 +495,38 @@ export class PinSets extends WakeableWorker {
   }
 }
 
+/**
+ * Merges fields into a pin as if another machine had written them. Unlike overwriting them, this keeps the pin's other
+ * requests, and does not revive those that have ended.
+ */
+function mergeInto(pin: Pin, fields: Partial<Pin>): Pin {
+  return mergePins(pin, { ...pin, ...fields })
+}
+
 /** Copies a pin's requests to one of its groups, and ends the temporary request that kept it during the add. Pure. */
-export function withRequestsOf(group: GroupPin, { cid, pinRequests, ended, label, set }: Pin, nowMs: number): Pin {
-  const merged = mergePins(group, { ...group, pinRequests, ended, label, group: { ...group.group, subject: cid, set } })
+export function withRequestsOf(groupPin: GroupPin, parent: Pin, nowMs: number): Pin {
+  const { cid, pinRequests, ended, label, set } = parent
+  const group = { ...groupPin.group, subject: cid, set }
+
+  const merged = mergeInto(groupPin, { pinRequests, ended, label, group })
   return withoutRequests(merged, ({ id }) => id.startsWith(stagedRequestId), nowMs)
 }
 
-function hasRequestsOf(group: Pin, pin: Pin): boolean {
+/** True if a group names its set, and copying the parent's requests to it would not change its own. */
+function isAligned(groupPin: GroupPin | undefined, parent: Pin): boolean {
+  if (groupPin?.group.set === undefined) return false
+
   const idsOf = ({ pinRequests }: Pin): string => pinRequests.map(({ id }) => id).join()
-  const merged = mergePins(group, { ...group, pinRequests: pin.pinRequests, ended: pin.ended })
-  return idsOf(merged) === idsOf(group)
+  const merged = mergeInto(groupPin, { pinRequests: parent.pinRequests, ended: parent.ended })
+  return idsOf(merged) === idsOf(groupPin)
 }
 
+/** True if the group has a record with at least one pin request. */
+function hasRequests({ pin }: GroupState): boolean {
+  return Boolean(pin?.pinRequests.length)
+}
+
+/** Reconstructs a parent's record from one of its groups. */
 function parentOf({ pinRequests, ended, label, group }: GroupPin): Pin {
   const sizeBytes = group.placement.setBytes
   return {
