@@ -1,8 +1,10 @@
 // Runs background tasks. A `Worker` does one step at a time and has a status that people can read. Each has its own
 // `WorkerLoop`, which schedules the steps and backs off when one fails. Stopping aborts the current step and awaits it.
 //
-// A loop may have an `Activity`, which is idle when nothing has happened for a while. Periodic steps can then be
-// postponed. Independently of that, a worker can *rest*: keep a least pause between steps, even if it is woken.
+// Between two steps, the loop does two things:
+// 1. It waits for the delay that the step has asked for, unless the worker is woken. A loop may have an `Activity`,
+//    which is idle when nothing has happened for a while. The delay can then be extended (see `idleMs`).
+// 2. It *rests* until a minimum time has passed since the step (see `restMs`). Waking the worker does not end a rest.
 
 import type { Activity } from './activity.ts'
 import { backOffMs } from './backoff.ts'
@@ -30,7 +32,8 @@ interface Later {
  * postponing off.
  */
 export function whileActive(delayMs: number, { unless = false }: { unless?: boolean } = {}): StepResult {
-  return unless ? { next: 'later', delayMs } : { next: 'later', delayMs, idleMs: Number.POSITIVE_INFINITY }
+  if (unless) return { next: 'later', delayMs }
+  return { next: 'later', delayMs, idleMs: Number.POSITIVE_INFINITY }
 }
 
 /** Returns a step function that runs `work` after `firstMs` and then every `everyMs`, but not while idle. */
@@ -92,7 +95,7 @@ export interface WorkerStatus {
 }
 
 const afterFailure = { firstMs: 1_000, mostMs: 60_000 }
-/** How often a resting worker checks whether the reason has ended. */
+/** How often the loop checks whether a rest has been shortened. */
 const restCheckMs = 4_000
 
 /** Runs a worker until stopped. `wake` ends a wait early. */
@@ -102,7 +105,8 @@ export class WorkerLoop {
   readonly #log: Log
   readonly #stop = new AbortController()
   readonly #activity: Activity | undefined
-  #endPause: (() => void) | undefined
+  /** Ends the current `#sleepUnlessWoken`. */
+  #endSleep: (() => void) | undefined
   #woken = false
   #errors = 0
   #failuresInARow = 0
@@ -124,12 +128,12 @@ export class WorkerLoop {
   /** Starts the next step now, or as soon as the running step ends, even if the worker asks for a delay. */
   wake(): void {
     this.#woken = true
-    this.#endPause?.()
+    this.#endSleep?.()
   }
 
   async stop(): Promise<void> {
     this.#stop.abort(new Error(`${this.#worker.name} stops`))
-    this.#endPause?.()
+    this.#endSleep?.()
     await this.#running
   }
 
@@ -155,7 +159,7 @@ export class WorkerLoop {
       if (result.next === 'never') return
 
       const endedMs = this.#clock.monotonicMs()
-      if (result.next === 'later') await this.#wait(result)
+      if (result.next === 'later') await this.#waitUntilDue(result)
 
       // Check the rest in short intervals, because the worker or the activity may shorten it.
       while (!stop.aborted && this.#restLeftMs(endedMs) > 0) {
@@ -179,35 +183,38 @@ export class WorkerLoop {
 
   #restLeftMs(stepEndedMs: number): number {
     const restMs = Math.max(this.#worker.restMs?.() ?? 0, this.#activity?.restMs() ?? 0)
-    const restEndMs = stepEndedMs + restMs
-    return Math.min(restMs, restEndMs - this.#clock.monotonicMs())
+    const leftMs = stepEndedMs + restMs - this.#clock.monotonicMs()
+
+    // Never more than a whole rest is left, whatever the clock says.
+    return Math.min(restMs, leftMs)
   }
 
-  async #wait({ delayMs, idleMs }: Later): Promise<void> {
+  async #waitUntilDue({ delayMs, idleMs }: Later): Promise<void> {
     const clock = this.#clock
     const activity = this.#activity
-    if (idleMs === undefined || !activity) return await this.#pause(delayMs)
+    if (idleMs === undefined || !activity) return await this.#sleepUnlessWoken(delayMs)
 
-    const dueMs = clock.monotonicMs() + delayMs
-    const idleDueMs = Number.isFinite(idleMs) ? Math.ceil(dueMs / idleMs) * idleMs : idleMs
+    const dueIfActiveMs = clock.monotonicMs() + delayMs
+    const dueIfIdleMs = roundUp(dueIfActiveMs, idleMs)
 
-    // Wait for the time that fits the activity's state. If that state has changed meanwhile, wait for the other time.
-    let wasIdle: boolean
-    do {
-      wasIdle = activity.isIdle
-      if (wasIdle) await this.#pause(idleDueMs - clock.monotonicMs(), activity)
-      else await this.#pause(dueMs - clock.monotonicMs())
-    } while (activity.isIdle !== wasIdle)
+    // If the activity has become idle or active during the sleep, the other time applies, so sleep again.
+    for (;;) {
+      const wasIdle = activity.isIdle
+      if (wasIdle) await this.#sleepUnlessWoken(dueIfIdleMs - clock.monotonicMs(), activity)
+      else await this.#sleepUnlessWoken(dueIfActiveMs - clock.monotonicMs())
+
+      if (activity.isIdle === wasIdle) return
+    }
   }
 
   /**
    * Waits for `delayMs`. Returns early if the worker is woken or stopped, or if `idleActivity` becomes active again.
    */
-  async #pause(delayMs: number, idleActivity?: Activity): Promise<void> {
+  async #sleepUnlessWoken(delayMs: number, idleActivity?: Activity): Promise<void> {
     if (this.#woken || this.#stop.signal.aborted) return
 
     const { promise, resolve } = Promise.withResolvers<void>()
-    this.#endPause = resolve
+    this.#endSleep = resolve
     const cancel = delayMs === Number.POSITIVE_INFINITY ? undefined : this.#clock.timer(delayMs, resolve)
     const stopListening = idleActivity?.onResume(resolve)
 
@@ -215,6 +222,12 @@ export class WorkerLoop {
     cancel?.()
     stopListening?.()
   }
+}
+
+/** Rounds a time up to a multiple of `unitMs`. An infinite unit gives an infinite time. */
+function roundUp(timeMs: number, unitMs: number): number {
+  if (!Number.isFinite(unitMs)) return unitMs
+  return Math.ceil(timeMs / unitMs) * unitMs
 }
 
 /**

@@ -1,8 +1,10 @@
-// The records of one private folder. They are kept in the vault with encrypted values, under keys that do not reveal
-// the folder's name, and count only if an authorized machine has signed them. The newest head of each machine is
-// remembered, so that a holder cannot roll a reader back by offering an older one.
-// A *head* announces a machine's state. Its `sequence` grows with each publication, and `grouped` is the state to
-// merge.
+// The records of one private folder. They are kept in the vault, the cluster's store for private folders, with
+// encrypted values and under keys that do not reveal the folder's name. They count only if an authorized machine has
+// signed them.
+//
+// A *head* is the record in which a machine announces its state of the folder. Its `grouped` is the state that others
+// merge, and its `sequence` grows with each publication. This machine remembers the newest head of each machine, so
+// that a holder cannot *roll it back* by offering an older one. An *author* is a machine whose writes are accepted.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -54,24 +56,25 @@ export class PrivateRecords extends FolderRecords {
       this.#newest.set(peer as PeerId, decodeHead(peer as PeerId, bytes))
   }
 
+  /** Returns the newest known head of each machine. The heads that the vault lists only update what is known. */
   override async heads(id: string, options: HeadsOptions = {}): Promise<Concluded<Head[]>> {
     const { self } = this.#deps
     // Copy the known heads first. Otherwise a newer head that arrives while the list is read would make the listed one
     // look like a rollback.
-    const newestBefore = new Map(this.#newest)
+    const knownBefore = new Map(this.#newest)
     const read = await super.heads(id, options)
     const listed = new Map(acceptPartial(read).map((head) => [head.peer, head]))
     for (const head of listed.values()) await this.#remember(head)
 
     // A machine's head is rolled back if the list lacks it, or has an older one than this machine has seen before.
-    const isRolledBack = (peer: PeerId): boolean => sequenceOf(listed.get(peer)) < sequenceOf(newestBefore.get(peer))
+    const isRolledBack = (peer: PeerId): boolean => sequenceOf(listed.get(peer)) < sequenceOf(knownBefore.get(peer))
 
     // This machine repairs the rollback of its own head, and reports those of the others.
     const ownHead = this.#newest.get(self)
     if (ownHead && isRolledBack(self) && this.#isReaderOrAuthor(self)) await this.publishHead(id, ownHead, options)
 
     const heads = [...this.#newest.values()].filter(({ peer }) => this.#isReaderOrAuthor(peer))
-    // A head that is out of reach is no evidence of a rollback.
+    // If too few members answered, a head may be missing from the list without a rollback, so none is reported.
     if (read instanceof Inconclusive) return mapRead(read, () => heads.map((head) => this.#authorized(head)))
 
     return heads.map((head) => {
@@ -129,14 +132,15 @@ export class PrivateRecords extends FolderRecords {
     await this.publishHead(id, { ...last, keeps: 'nothing', trouble: closedText, isClosed: true }, options)
   }
 
+  /** Private heads are never removed (see `removeHead`), so one counts as gone only if its machine has no access. */
   override async hasClosed(_id: string, peer: PeerId): Promise<boolean> {
     return !this.#isReaderOrAuthor(peer)
   }
 
   /**
-   * Returns the grouped state that this machine's own head names, if this machine's writes are accepted. A writer that
-   * has lost its local state may find no other. The states named by groups are left out, since any member can write a
-   * group's record.
+   * The states from which this machine can recover the folder if it has lost its local state. That is only the state in
+   * its own head, and only if it is an author. Unlike in a plain folder, the states that replication groups name are
+   * left out, since any member can write a group's record.
    */
   override async kept(): Promise<CID[]> {
     const ownHead = this.#newest.get(this.#deps.self)
@@ -160,11 +164,11 @@ export class PrivateRecords extends FolderRecords {
     return levelIn(state, this.#id, peer) !== 'none' || isAuthorIn(state, this.#id, peer)
   }
 
-  /** Sets `grouped` to null unless the head's machine may write, so that nobody merges its state. */
+  /** The head as callers get it. Its `grouped` is null if there is nothing to merge, or its machine is no author. */
   #authorized(head: Head): Head {
     const isAuthor = isAuthorIn(this.#deps.ledger.state, this.#id, head.peer)
-    if (!isAuthor) return { ...head, grouped: null }
-    return { ...head, grouped: head.grouped ?? null }
+    if (!isAuthor || !head.grouped) return { ...head, grouped: null }
+    return { ...head }
   }
 
   async #remember(head: Head): Promise<void> {
@@ -214,7 +218,10 @@ function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; nam
     async get(key, options) {
       const isOtherFolder = key.startsWith('folder/') && key !== keyByName
       const read = await records.get(keyOf(key), options)
-      return mapRead(read, (found) => (isOtherFolder ? { ...decrypt(found), key, siblings: [] } : decrypt(found)))
+
+      // The definition of any other folder reads as empty.
+      if (isOtherFolder) return mapRead(read, (found) => ({ ...decrypt(found), key, siblings: [] }))
+      return mapRead(read, decrypt)
     },
     async put(key, value, options) {
       const folderKey = await keys.current(id)
@@ -222,10 +229,14 @@ function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; nam
     },
     remove: (key, options) => records.remove(keyOf(key), options),
     async list(prefix, options) {
-      const read = await records.list(prefixOf(prefix), options)
-      // The list of this folder's definition or removal has one record at most.
-      const isWhole = prefixOf(prefix) !== prefix && acceptPartial(read).entries.length > 0
-      const concluded = isWhole ? acceptPartial(read) : read
+      const vaultPrefix = prefixOf(prefix)
+      const read = await records.list(vaultPrefix, options)
+
+      // A prefix that was narrowed to this folder matches one record at most. Once that is found, the list is complete
+      // even if some members did not answer.
+      const wasNarrowed = vaultPrefix !== prefix
+      const isComplete = wasNarrowed && acceptPartial(read).entries.length > 0
+      const concluded = isComplete ? acceptPartial(read) : read
       return mapRead(concluded, (page) => ({ ...page, entries: page.entries.map(decrypt) }))
     },
     isOwner: (key) => records.isOwner(keyOf(key)),

@@ -115,15 +115,15 @@ export class Ledger implements Rights {
     return [...(this.state.machines?.keys() ?? [])].filter((peer) => this.roleOf(peer))
   }
 
-  /** The IDs of the private folders that only the given machines read. */
+  /** The IDs of the private folders that would have no reader left without the given machines. */
   soleReaderOf(...peers: PeerId[]): string[] {
     const present = this.hasRoles ? this.admitted() : (this.links?.roster().present ?? [])
-    const isOtherPresent = (reader: PeerId): boolean => !peers.includes(reader) && present.includes(reader)
+    const remaining = present.filter((peer) => !peers.includes(peer))
 
-    return [...this.state.folders.keys()].filter((id) => {
-      const isReadByPeers = peers.some((peer) => levelIn(this.state, id, peer) !== 'none')
-      return isReadByPeers && !readersIn(this.state, id).some(isOtherPresent)
-    })
+    const isReadByPeers = (id: string) => peers.some((peer) => levelIn(this.state, id, peer) !== 'none')
+    const keepsReader = (id: string) => readersIn(this.state, id).some((reader) => remaining.includes(reader))
+
+    return [...this.state.folders.keys()].filter((id) => isReadByPeers(id) && !keepsReader(id))
   }
 
   /** The IDs of the newest statements: those on which no other one builds. */
@@ -140,7 +140,7 @@ export class Ledger implements Rights {
     return this.all().map(({ bytes }) => bytes)
   }
 
-  /** Makes all present members admins, unless roles are in use already. */
+  /** Starts the use of roles with a founding statement, which makes all present members admins. Does so only once. */
   async found(): Promise<void> {
     const { self } = this.#deps.signer
 
@@ -178,10 +178,9 @@ export class Ledger implements Rights {
       const atMs = Math.max(0, Math.round(clock.nowMs()))
       const signed = signStatement(signer, { parents: this.heads(), atMs, content })
 
-      // Work on a copy, so that the statement takes effect only once it is stored. `add` returns a refusal or
-      // undefined.
+      // Work on a copy, so that the statement takes effect only once it is stored.
       const graph = this.#graph.copy()
-      const refusal = this.#limitRefusal(graph, signer.self) ?? graph.add(signed)
+      const refusal = this.#tryAdd(graph, signed, signer.self)
       if (refusal) throw new CoreError('ROLE_REFUSED', refusals[refusal])
 
       await this.#commit(graph, [signed])
@@ -224,9 +223,7 @@ export class Ledger implements Rights {
       if (graph.has(statement.id)) return { kind: 'known' }
       if (!isSigned(this.#deps.signer, statement)) return { kind: 'refused', reason: 'its author has not signed it' }
 
-      // The limit per member applies only if the author itself delivers the statement.
-      const limitedAuthor = statement.author === from ? from : undefined
-      const refusal = this.#limitRefusal(graph, limitedAuthor) ?? graph.add(statement)
+      const refusal = this.#tryAdd(graph, statement, from)
       if (refusal) return { kind: 'refused', reason: refusals[refusal] }
 
       return { kind: 'added', statement }
@@ -235,15 +232,25 @@ export class Ledger implements Rights {
     }
   }
 
-  /** Refuses a further statement if the ledger is full, or if `author` is no admin and has reached its own limit. */
-  #limitRefusal(graph: Graph, author: PeerId | undefined): 'too many' | undefined {
-    const { statementsMax, statementsPerMemberMax } = ledgerLimits
-    if (graph.size >= statementsMax) return 'too many'
-    if (graph.size < statementsPerMemberMax) return undefined
-    if (!author || this.roleOf(author) === 'admin') return undefined
+  /** Adds a statement that `sender` has delivered to `graph`, or returns why it is refused. */
+  #tryAdd(graph: Graph, statement: Statement, sender: PeerId | undefined): keyof typeof refusals | undefined {
+    if (graph.size >= ledgerLimits.statementsMax) return 'too many'
 
-    const authorsStatements = graph.statements().filter((statement) => statement.author === author)
-    return authorsStatements.length >= statementsPerMemberMax ? 'too many' : undefined
+    // An author's quota limits only what it delivers itself, and not what another machine has accepted and passes on.
+    const isFromAuthor = statement.author === sender
+    if (isFromAuthor && this.#hasUsedQuota(graph, statement.author)) return 'too many'
+
+    return graph.add(statement)
+  }
+
+  /** Each machine that is not an admin has a quota of statements, so that it cannot fill the ledger alone. */
+  #hasUsedQuota(graph: Graph, author: PeerId): boolean {
+    const quota = ledgerLimits.statementsPerMemberMax
+    // There is no need to count while the whole ledger is smaller than one quota.
+    if (graph.size < quota) return false
+    if (this.roleOf(author) === 'admin') return false
+
+    return graph.statements().filter((statement) => statement.author === author).length >= quota
   }
 
   /** Stores statements before they take effect, so that a restart cannot restore a revoked right. */

@@ -16,15 +16,24 @@ import { versionsIn } from '../../folders/objects/rows.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { Bucket, BucketOptions, ObjectInfo, ObjectVersion, Page } from './objects.ts'
 
+/** The cache's size is counted in rules. One is added for each list, so that empty lists count too. */
+const weightOf = (rules: readonly LifecycleRule[]): number => rules.length + 1
 /** Caches lifecycle rules by the CID of the directory that stores them. Every GET and PUT needs them. */
-const rulesCache = new Lru<string, readonly LifecycleRule[]>(10 * bucketLimits.rulesMax, ({ length }) => length + 1)
+const rulesCache = new Lru<string, readonly LifecycleRule[]>(10 * bucketLimits.rulesMax, weightOf)
 
 export async function rulesOf(nodes: Nodes, state: State): Promise<readonly LifecycleRule[]> {
-  const id = (await nodes.row(state.bucket?.names, 'lifecycle'))?.below?.names.toString()
-  if (id === undefined) return []
+  const row = await nodes.row(state.bucket?.names, 'lifecycle')
+  const directory = row?.below
+  if (!directory) return []
 
-  const rules = rulesCache.get(id) ?? decoded(lifecycleRules, await documentOf(nodes, state, 'lifecycle')) ?? []
-  rulesCache.set(id, rules)
+  const cacheKey = directory.names.toString()
+  let rules = rulesCache.get(cacheKey)
+  if (!rules) {
+    const document = await documentOf(nodes, state, 'lifecycle')
+    rules = decoded(lifecycleRules, document) ?? []
+  }
+
+  rulesCache.set(cacheKey, rules)
   return rules
 }
 
@@ -53,8 +62,10 @@ export class BucketReads {
 
     const versions = await KeyVersions.of(this.nodes, this.folder.state.state, key)
     const found = await versions.find(versionId)
-    if (found || versions.settings.versioning) return found && infoOf(found)
+    if (found) return infoOf(found)
+    if (versions.settings.versioning) return undefined
 
+    // A bucket that has never had versioning offers the folder's own file versions instead.
     return versionsIn(key, versions.place.row).find((version) => version.versionId === versionId)
   }
 
@@ -82,6 +93,9 @@ export class BucketReads {
     await this.#updateIndex()
     const { state } = this.folder.state
     const { versioning } = await settingsOf(this.nodes, state)
+
+    // Deleted keys have versions too. The index lists keys with S3 versions as `versioned`, and keys with the folder's
+    // own file versions as `past`.
     const olderVersionsIndex = versioning ? 'versioned' : 'past'
     const seek = (first: Buffer): Iterable<Indexed> =>
       mergeKeys(this.#index.from('live', first), this.#index.from(olderVersionsIndex, first))
@@ -125,6 +139,7 @@ export class BucketReads {
     return this.isSynced ? this.folder.state.state : await this.#sync()
   }
 
+  /** Applies the committed writes. That needs a majority, unless the caller and the folder's read policy allow less. */
   async #sync(): Promise<State> {
     if (this.#onMinorityRead) {
       const consistency = await this.committer.reads.sync(this.signal)

@@ -1,6 +1,9 @@
 // Records the changed paths of a mount, so that the next mount process can share them after a crash. Appended records
 // survive the end of this process, and synced records survive a power cut. The bytes of changed files are in separate
 // "staged" files, which must be durable before the records that refer to them.
+//
+// The file has a header line, lines with records, and markers. The marker `{ synced: n }` says that the staged bytes of
+// the first n lines are durable.
 import { appendFileSync, closeSync, cpSync, existsSync, fsyncSync, openSync, readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { Turns } from '../../base/turns.ts'
@@ -32,7 +35,10 @@ export class MountJournal {
   #syncedLineCount = 0
   /** The bytes that were appended since the file was last rewritten. */
   #grownBytes = 0
-  /** If true, a rewritten file must be synced before it replaces the present one. */
+  /**
+   * True if the file may have synced records, as one left by an earlier process may. A rewritten file must then be
+   * synced before it replaces this one.
+   */
   #mayHaveSyncedRecords = true
 
   constructor(deps: JournalDeps) {
@@ -66,22 +72,23 @@ export class MountJournal {
    */
   sync({ ifDurable = false } = {}): Promise<void> {
     return this.#turns.run(async () => {
-      const lineCountBefore = this.#lineCount
       if (ifDurable && !this.#mayHaveSyncedRecords) return
+
+      const lineCountBefore = this.#lineCount
       const isSynced = this.#fd !== undefined && this.#syncedLineCount === lineCountBefore
       if (isSynced) return
 
-      // Sync the staged bytes, and append a marker that says how many lines they cover. If the file has no synced
-      // records, or an append has failed, rewrite it instead.
+      // A file with synced records only needs a new marker. It is rewritten if it has none, or if an append has failed.
+      let hasMarker = false
       if (this.#mayHaveSyncedRecords) {
         await this.#deps.staging.sync(this.#savedSources())
-        this.#append({ synced: lineCountBefore })
+        hasMarker = this.#append({ synced: lineCountBefore })
       }
-      if (!this.#mayHaveSyncedRecords || this.#fd === undefined) return await this.#rewrite(true)
+      if (!hasMarker) return await this.#rewrite({ isDurable: true })
 
-      // Lines that were appended during the wait are not covered by the marker.
-      const hasOnlyMarkerAdded = this.#lineCount === lineCountBefore + 1
-      const syncedLineCount = hasOnlyMarkerAdded ? this.#lineCount : lineCountBefore
+      // Count the marker's own line as synced too, unless records were appended before it, which it does not cover.
+      const lineCountWithMarker = lineCountBefore + 1
+      const syncedLineCount = this.#lineCount === lineCountWithMarker ? lineCountWithMarker : lineCountBefore
       await syncPath(this.#path)
       this.#syncedLineCount = syncedLineCount
     })
@@ -89,19 +96,22 @@ export class MountJournal {
 
   /** Drops the records and staged files that are no longer needed. */
   compact(): Promise<void> {
-    return this.#turns.run(() => this.#rewrite(this.#mayHaveSyncedRecords))
+    return this.#turns.run(() => this.#rewrite({ isDurable: this.#mayHaveSyncedRecords }))
   }
 
-  async #rewrite(isDurable: boolean): Promise<void> {
+  async #rewrite({ isDurable }: { isDurable: boolean }): Promise<void> {
     const { staging, changed, inodes } = this.#deps
+    // Sync most staged bytes without blocking. `#replace` syncs those that are written in the meantime.
     if (isDurable) await staging.sync(this.#savedSources())
-    this.#replace(recordsOf(changed), isDurable)
+    this.#replace(recordsOf(changed), { isDurable })
 
+    // An inode needs the staged files of its current content, and of its content at the last flush and the last close.
     const contents = [...inodes()].flatMap(({ content, saved, closed }) => [content, saved, closed])
     await staging.removeExcept(sourcesOf(contents))
   }
 
-  #replace(records: PathRecord[], isDurable: boolean): void {
+  /** Replaces the journal file. It is synchronous, so that nothing can change in between. */
+  #replace(records: PathRecord[], { isDurable }: { isDurable: boolean }): void {
     const { staging, boot } = this.#deps
     const lines: Line[] = [{ version: journalVersion, boot }, ...records.map((record) => ({ records: [record] }))]
     if (isDurable) lines.push({ synced: lines.length })
@@ -126,16 +136,19 @@ export class MountJournal {
     this.#mayHaveSyncedRecords = isDurable && records.length > 0
   }
 
-  #append(line: Line): void {
-    if (this.#fd === undefined) return
+  /** Returns false if the line was not written. */
+  #append(line: Line): boolean {
+    if (this.#fd === undefined) return false
 
     const text = encodeLine(line)
     try {
       appendFileSync(this.#fd, text)
       this.#lineCount++
       this.#grownBytes += text.length
+      return true
     } catch {
       this.#close()
+      return false
     }
   }
 
@@ -144,11 +157,13 @@ export class MountJournal {
     this.#fd = undefined
   }
 
+  /** The sources that the journal's records refer to: those of each changed file at its last flush and last close. */
   #savedSources(): Set<string> {
     return sourcesOf([...this.#deps.changed].flatMap(({ inode }) => [inode?.saved, inode?.closed]))
   }
 }
 
+/** Content is a list of extents (byte ranges), and each names the *source* of its bytes, such as a staged file. */
 export function sourcesOf(contents: readonly (Content | undefined)[]): Set<string> {
   return new Set(contents.flatMap((content) => content?.extents.map(([, , source]) => source) ?? []))
 }

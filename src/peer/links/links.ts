@@ -67,6 +67,16 @@ export interface LinksDeps extends ReceivingDeps {
 
 type LinkOptions = NonNullable<Parameters<PeerLinks['create']>[1]>
 
+/** What a link's REF resolves to now. */
+interface FetchedContent {
+  shown: CID
+  isFolder: boolean
+  /** The REF names a pin. */
+  isPinned: boolean
+  /** The content is in a private folder. */
+  isPrivate: boolean
+}
+
 export class Links extends WakeableWorker implements PeerLinks {
   readonly name = 'links'
   readonly passwords: PasswordGate
@@ -93,14 +103,15 @@ export class Links extends WakeableWorker implements PeerLinks {
       const { opening } = this.#deps
       const draft = await this.#draft(ref, options)
 
-      // These throw before a link is created that nobody could open.
-      const web = options.web ? await webBase(this.#deps, { signal }) : undefined
-      const needsGateway = !web && (!options.ticket || opening.hasGateway)
-      const base = needsGateway ? await opening.base({ signal }) : web
+      // Find the start of the link's URL first. That throws if nobody could open the link. A `web` link is reached
+      // through a hub, and any other through this machine's gateway, which a link with a ticket can do without.
+      const hubBase = options.web ? await webBase(this.#deps, { signal }) : undefined
+      const usesGateway = !hubBase && (!options.ticket || opening.hasGateway)
+      const base = usesGateway ? await opening.base({ signal }) : hubBase
 
       try {
-        const located = { ...draft, web: web && { url: web.url, opens: web.opens } }
-        const link = await this.#store(located, { ...options, signal })
+        const web = hubBase && { url: hubBase.url, opens: hubBase.opens }
+        const link = await this.#store({ ...draft, web }, { ...options, signal })
         const info = options.ticket ? await this.#addTicket(link, base, { signal }) : infoOf(link, base)
         this.wake()
         return info
@@ -120,8 +131,9 @@ export class Links extends WakeableWorker implements PeerLinks {
     const defaultExpiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined
     const { expiresMs = defaultExpiresMs } = options
 
-    const hasForeignOption = upload ? asItIsNow : maxSize !== undefined
-    if (hasForeignOption)
+    const isFixedUpload = upload && asItIsNow
+    const isLimitedDownload = !upload && maxSize !== undefined
+    if (isFixedUpload || isLimitedDownload)
       throw new NodeError(
         'REQUEST_INVALID',
         'only an upload link has a size limit, and only a download link can be fixed to the current content',
@@ -190,14 +202,15 @@ export class Links extends WakeableWorker implements PeerLinks {
   }
 
   list: PeerLinks['list'] = (options = {}) => {
+    // A generator function has its own `this`, so take what it needs from this object beforehand.
     const { operations, opening } = this.#deps
-    const links = () => this.#active()
+    const activeLinks = () => this.#active()
     const receiving = this.#receiving
     const isTargetGone = this.#isTargetGone.bind(this)
     const needsLookup = (link: Link): boolean => this.#needsFolderLookup(link)
 
     return operations.stream(options, async function* (signal) {
-      const all = links()
+      const all = activeLinks()
       if (all.length === 0) return
 
       const base = await gatewayBase(opening, all, { signal })
@@ -205,7 +218,7 @@ export class Links extends WakeableWorker implements PeerLinks {
 
       for (const link of all) {
         const { upload, ...info } = infoOf(link, link.web ?? base)
-        const isClosed = link.inbox && existingFolderIds?.has(link.inbox.folderId) === false
+        const isClosed = hasLostInbox(link, existingFolderIds)
         const gone = await isTargetGone(link, existingFolderIds, { signal })
 
         yield {
@@ -392,14 +405,18 @@ export class Links extends WakeableWorker implements PeerLinks {
   }
 
   /**
-   * The time by which to judge whether a link may be deleted. Expiry by the local clock, which may be wrong, only
-   * disables a link. Its content may be stored nowhere else, so it is deleted only once it has expired by proven time:
-   * elapsed time that a jump of the clock cannot advance. While the peer is offline, no time is proven.
+   * A time that has certainly passed, even if the clock has jumped forward. Expiry by the local clock only disables a
+   * link. Its content may be stored nowhere else, so the link is deleted only once it has expired by this time too.
    */
   #provenNowMs({ madeMs, expiresMs = madeMs }: Link): number {
+    // While the peer is offline, no time is proven.
+    const provenTime = this.#deps.peer.online?.components.pins.passed
+    if (!provenTime) return -Infinity
+
+    // Whatever was made before the cutoff is at least `lifetimeMs` old by now.
     const lifetimeMs = expiresMs - madeMs
-    const expiredBeforeMs = this.#deps.peer.online?.components.pins.passed.expiredBeforeMs(lifetimeMs) ?? -Infinity
-    return expiredBeforeMs + lifetimeMs
+    const cutoffMs = provenTime.expiredBeforeMs(lifetimeMs)
+    return cutoffMs + lifetimeMs
   }
 
   /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */
@@ -419,19 +436,22 @@ export class Links extends WakeableWorker implements PeerLinks {
     await following.catch(noteIfGone).catch(loggedUnlessAborted(this.#deps.log, 'update the content of a link', signal))
   }
 
-  /** Fetches the REF's current content, and stores its root together with the link that `linkFor` returns. */
-  #fetch(
-    before: Pick<Link, 'secret' | 'ref'> & Partial<Pick<Link, 'shown'>>,
-    options: LongOptions,
-    linkFor: (found: { shown: CID; isFolder: boolean; isPinned: boolean; isPrivate: boolean }) => Promise<Link>,
-  ): Promise<Link> {
+  /**
+   * Fetches the current content of a new or existing link. `linkFor` builds the link that shows this content. That link
+   * and the root that protects the content are then stored together.
+   */
+  #fetch(before: Link, options: LongOptions, linkFor: (found: FetchedContent) => Promise<Link>): Promise<Link> {
     const { reading, store } = this.#deps
     const { secret, ref, shown } = before
-    const lookup = this.#lookupFor(shown && this.#table.get(secret))
+    const isNew = !shown
+
+    // An existing link may resolve only to the folder or name that it was made for. A new one takes what is found.
+    const stored = isNew ? undefined : this.#table.get(secret)
+    const lookup = this.#lookupFor(stored)
+
     return reading.run(ref, 'link', { ...options, restrict: lookup.restrict }, async (content, resolved, signal) => {
-      // Fail if the lookup is in doubt: members that did not answer may have the folder or name that the link was made
-      // for. A new link (no `shown` yet) takes what was found.
-      if (shown && resolved.doubt) throw resolved.doubt
+      // `doubt` is set if members that did not answer may have that folder or name.
+      if (!isNew && resolved.doubt) throw resolved.doubt
       await this.#storeFindings(before, { source: lookup.found })
 
       const { cid, type } = await resolvePath(content, resolved, { signal })
@@ -441,6 +461,7 @@ export class Links extends WakeableWorker implements PeerLinks {
           `'${ref}' is neither a file nor a directory, so it cannot be shared with a link`,
         )
 
+      // A private folder has a store of its own.
       const { pins } = resolved.space?.store ?? store
       const isAlreadyKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
       if (!isAlreadyKept) await content.fetchDag(cid, { signal })
@@ -449,19 +470,20 @@ export class Links extends WakeableWorker implements PeerLinks {
       const isPrivate = resolved.space !== undefined
       const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
 
-      // A link that was removed meanwhile must not come back.
-      const isNew = !shown
+      // Store new content, except that a link that was removed meanwhile must not come back.
       if (!isAlreadyKept && (isNew || this.find(secret))) {
         const rows = this.#table.storing({ ...link, source: lookup.found, wasGone: undefined })
         await pins.keep(rootNameOf(link), cid, { rows })
       }
+
+      // The target exists, even if an earlier lookup found it gone and its content is the same as before.
       await this.#storeFindings(before, { wasGone: undefined })
 
       return link
     })
   }
 
-  /** Keeps a lookup of the link's REF to the folder or name that the link was made for. */
+  /** Restricts a lookup of the link's REF to the folder or name that the link was made for. */
   restrictionOf(link: Link): SourceLookup['restrict'] {
     return this.#lookupFor(link).restrict
   }
@@ -518,6 +540,12 @@ export class Links extends WakeableWorker implements PeerLinks {
 /** The name of the store root that protects a link's content from garbage collection. */
 function rootNameOf({ secret }: Pick<Link, 'secret'>): string {
   return `link/${keyOf(secret)}`
+}
+
+/** True for an upload link whose folder is known not to exist any more. */
+function hasLostInbox({ inbox }: Link, existingFolderIds: ReadonlySet<string> | undefined): boolean {
+  if (!inbox || !existingFolderIds) return false
+  return !existingFolderIds.has(inbox.folderId)
 }
 
 /** True if the lookup established that the target does not exist, as opposed to failing. */

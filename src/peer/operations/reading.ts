@@ -1,5 +1,6 @@
-// Reads content by REF. Each read is one operation of the peer: it resolves the REF, takes a lease against garbage
-// collection, and fetches missing blocks. It is aborted by the caller's signal, or when the peer stops.
+// Reads content by REF, the text that names it, such as a CID or a folder's name with a path. Each read is one
+// operation of the peer: it resolves the REF, takes a lease against garbage collection, and fetches missing blocks. It
+// is aborted by the caller's signal, or when the peer stops.
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -52,7 +53,7 @@ export interface KeyOptions {
 }
 
 export interface ReadOptions extends LongOptions, KeyOptions, Pick<FetchOptions, 'patienceMs'> {
-  /** The caller is not authenticated, so a CID is not looked up in private folders. */
+  /** A CID is not looked up in private folders. Set for callers that are not authenticated. */
   isAnonymous?: boolean | undefined
   /** No other machine is asked. */
   offline?: boolean | undefined
@@ -84,10 +85,11 @@ function resolveOptionsFor(reason: string, options: ReadOptions): ResolveOptions
   const revealsCid = revealingOperations.has(reason)
   const isLasting = revealsCid || reason === 'link'
 
-  // For operations on an existing pin, do not look the CID up in private folders. It means the pin, even if a private
-  // folder has the same file.
+  // In an operation on an existing pin, a CID means that pin, even if a private folder has the same file.
   const isAboutPin = revealsCid && reason !== 'pin add'
-  return { signal, offline, isLasting, isByKey, restrict, isAnonymous: isAnonymous || isAboutPin }
+  const skipsPrivateFolders = isAnonymous || isAboutPin
+
+  return { signal, offline, isLasting, isByKey, restrict, isAnonymous: skipsPrivateFolders }
 }
 
 export class Reading {
@@ -125,13 +127,15 @@ export class Reading {
     let resolvers = online && lookup.resolvers(online, { offline })
     if (resolvers && restrict) resolvers = restrict(resolvers)
 
-    // A local root is accepted even if members that do not answer may have a better match for the REF. A folder's root
-    // always counts as local, and any other stored root only if the result is not lasting.
-    const isHere = (root: CID): boolean => lookup.found?.root === root || (!isLasting && this.#store.has(root))
+    // `resolveRef` accepts a root that `isHere`, even if a member that does not answer may have a better match.
+    const isHere = (root: CID): boolean => {
+      if (lookup.hasFound(root)) return true
+      return !isLasting && this.#store.has(root)
+    }
     const resolved = await resolveRef(ref, resolvers && { ...resolvers, isHere }, { signal, dnslinks: this.dnslinks })
     if (isByKey) refusePrivateBlock(resolved.root)
 
-    if (lookup.found?.root === resolved.root) return { ...resolved, space: lookup.found.space }
+    if (lookup.hasFound(resolved.root)) return { ...resolved, space: lookup.space }
     if (isAnonymous || this.#store.has(resolved.root)) return resolved
 
     // Check private folders before the network: a search would reveal a private CID to other machines.
@@ -215,8 +219,10 @@ export class Reading {
     const components = this.#online()?.components
     if (components?.members.standing !== 'member' || components.records.ownsAll()) return undefined
 
-    // A private CID must not reach other members. For one, list any pin instead, only to learn who does not answer.
-    const key = space || isPrivateBlock(root) ? undefined : pinKey(root)
+    // Ask for the content's pin. A private CID must not reach other members, so in that case ask for an arbitrary pin
+    // instead. The answer then shows only which members are silent.
+    const isPrivate = space !== undefined || isPrivateBlock(root)
+    const key = isPrivate ? undefined : pinKey(root)
     const listing = await components.records.list(key ?? pinPrefix, { limit: 1, signal })
     const { entries, unreached } = acceptPartial(listing)
 
@@ -263,33 +269,47 @@ export class Reading {
   }
 }
 
-/** Looks up folders by name for one REF, and remembers the one that it found, which may be private. */
+/**
+ * Resolves folder names for one REF. A resolver returns only a root CID, so this class remembers which folder the root
+ * came from, for the caller to ask afterwards.
+ */
 class FolderLookup {
-  found: Resolved | undefined
-  readonly #folders: Online['folders']
+  #found: Resolved | undefined
+  /** All folders, including the private ones. Undefined for a caller that may not see private folders. */
+  readonly #allFolders: Online['folders']
 
-  /** Without `folders`, only the plain folders are found, and only if other machines may be asked. */
-  constructor(folders: Online['folders']) {
-    this.#folders = folders
+  constructor(allFolders: Online['folders']) {
+    this.#allFolders = allFolders
   }
 
-  resolvers({ components, folders }: Online, { offline }: Pick<ReadOptions, 'offline'>): NameResolvers {
-    if (offline) return localResolvers(components, this.#localUnixfsRoot)
+  /** True if `root` is the root of the folder that was found by its name. */
+  hasFound(root: CID): boolean {
+    return this.#found?.root === root
+  }
 
-    const byName = this.#folders ? { unixfsRoot: this.#unixfsRoot } : folders?.plain
-    return resolversOf(components, byName)
+  /** Set if the folder that was found is private. */
+  get space(): Space | undefined {
+    return this.#found?.space
+  }
+
+  resolvers(online: Online, { offline }: Pick<ReadOptions, 'offline'>): NameResolvers {
+    const { components } = online
+    if (offline) return localResolvers(components, this.#localUnixfsRoot)
+    if (this.#allFolders) return resolversOf(components, { unixfsRoot: this.#unixfsRoot })
+
+    return resolversOf(components, online.folders?.plain)
   }
 
   readonly #unixfsRoot = async (name: string, options: Abortable = {}): Promise<CID | undefined> => {
-    const root = await this.#folders?.unixfsRoot(name, options)
-    if (root) this.found = { root, path: [], space: await this.#folders?.privateOf(name, options) }
+    const root = await this.#allFolders?.unixfsRoot(name, options)
+    if (root) this.#found = { root, path: [], space: await this.#allFolders?.privateOf(name, options) }
 
     return root
   }
 
   readonly #localUnixfsRoot = async (name: string): Promise<CID | undefined> => {
-    const local = this.#folders?.localUnixfsRoot(name)
-    if (local) this.found = { ...local, path: [] }
+    const local = this.#allFolders?.localUnixfsRoot(name)
+    if (local) this.#found = { ...local, path: [] }
 
     return local?.root
   }

@@ -1,6 +1,8 @@
 // Flow control for gossip. gossipsub queues whatever it is given, and resets a peer's only stream when the queue
-// overflows. Here an application waits for its subscribers instead, and a message that finds a queue full is dropped.
-// Applications may fill only a part of each queue, which leaves room for potluck's own messages.
+// overflows. To prevent that, each peer's queue has three thresholds in `networkLimits`, from the lowest:
+// - `topicQueueBytesPaced`: the queue counts as full, and an application that publishes waits for it to drain.
+// - `topicQueueBytesMax`: applications' messages to this peer are dropped, which leaves room for potluck's own.
+// - `gossipQueueBytesMax`: potluck's own messages are dropped too.
 import type { Stream } from '@libp2p/interface'
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -59,14 +61,17 @@ export class SendQueues {
   #queuesOf(topic: string): { full: Stream[]; isAnyReady: boolean } {
     const { streamsOutbound } = this.#gossip
     const streams = this.#gossip.getSubscribers(topic).flatMap((id) => streamsOutbound.get(`${id}`)?.rawStream ?? [])
-
-    for (const stream of streams) {
-      if (stream.writeBufferLength === 0) this.#lagging.delete(stream)
-    }
+    this.#clearLaggingIfEmpty(streams)
 
     const notLagging = streams.filter((stream) => !this.#lagging.has(stream))
     const full = notLagging.filter((stream) => stream.writeBufferLength > networkLimits.topicQueueBytesPaced)
     return { full, isAnyReady: full.length < notLagging.length }
+  }
+
+  #clearLaggingIfEmpty(streams: readonly Stream[]): void {
+    for (const stream of streams) {
+      if (stream.writeBufferLength === 0) this.#lagging.delete(stream)
+    }
   }
 
   /**
@@ -81,7 +86,7 @@ export class SendQueues {
     // The stream writes in a listener of its own, which may run after this one.
     const onDrain = (): void => queueMicrotask(check)
     const giveUp = (): void => resolve(false)
-    const stopWatching = this.#whenWaitIsOver(topic, giveUp)
+    const stopWatching = this.#limitWait(topic, giveUp)
     stream.addEventListener('drain', onDrain)
     stream.addEventListener('close', giveUp)
 
@@ -94,18 +99,22 @@ export class SendQueues {
   }
 
   /**
-   * Calls `giveUp` after `times.stallMs`, or earlier if another subscriber has room and is kept waiting. That shows
-   * only after a while, because a burst fills all queues at once. Returns a function that cancels the checks.
+   * Checks periodically whether to stop waiting for a full queue. Calls `giveUp` after `times.stallMs`, or as soon as
+   * another subscriber has room and so is kept waiting. Returns a function that cancels the checks.
    */
-  #whenWaitIsOver(topic: string, giveUp: () => void): () => void {
+  #limitWait(topic: string, giveUp: () => void): () => void {
+    const intervalMs = networkTimes.slowSubscriberMs
     let waitedMs = 0
-    const review = (): void => {
-      waitedMs += networkTimes.slowSubscriberMs
+    let cancelTimer: () => void
+
+    const check = (): void => {
+      waitedMs += intervalMs
       if (waitedMs >= times.stallMs || this.#queuesOf(topic).isAnyReady) giveUp()
-      else cancel = this.#clock.timer(networkTimes.slowSubscriberMs, review)
+      else cancelTimer = this.#clock.timer(intervalMs, check)
     }
 
-    let cancel = this.#clock.timer(networkTimes.slowSubscriberMs, review)
-    return () => cancel()
+    // The first check is delayed too: a burst fills all queues at once, so a slow subscriber shows only after a while.
+    cancelTimer = this.#clock.timer(intervalMs, check)
+    return () => cancelTimer()
   }
 }

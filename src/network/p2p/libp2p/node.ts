@@ -113,7 +113,7 @@ export async function createNode(deps: NodeDeps, options: NodeOptions): Promise<
   keyring?.apply()
   skipRepeatedMerges(node, clock)
 
-  // libp2p has now created the transports, and has handed its components to them.
+  // libp2p has now created the relay transport, which has captured libp2p's internal components for us.
   const { circuit, components } = transports.made()
   ownCopy.attach(components.transportManager, () => node.getMultiaddrs())
   node.addEventListener('self:peer:update', () => ownCopy.moved())
@@ -155,6 +155,10 @@ type Services = Record<string, Kad> & { gossip: Gossip; identify: Identify }
 /** The parts of potluck that are plugged into libp2p. */
 interface Modules extends Pick<Node, 'door' | 'tcp' | 'webSocket' | 'rendezvous' | 'ownCopy' | 'neighborhood'> {
   kads: KadInit[]
+  /**
+   * The relay transport's factory, the filter for announced addresses, and `made`, which returns libp2p's components
+   * once libp2p has called that factory.
+   */
   transports: ReturnType<typeof createTransports>
   order: DialOrder
 }
@@ -166,6 +170,8 @@ function createModules(deps: NodeDeps, options: NodeOptions): Modules {
 
   const { door, tcp, webSocket, rendezvous } = directTransports(deps, options)
   const ownCopy = new OwnCopy(deps, identity)
+
+  // These two need each other. The dial order calls `isConnected` only later, when `transports` exists.
   const order: DialOrder = new DialOrder({ clock, isConnected: (peer) => transports.isConnected(peer) })
   const transports = createTransports(
     { order, rendezvous, clock, log },
@@ -180,6 +186,7 @@ function configureLibp2p(deps: NodeDeps, options: NodeOptions, modules: Modules)
   const { datastore } = deps
   const { identity, listen, keyring, upnp = false, version = 'unreleased' } = options
   const { kads, tcp, webSocket, rendezvous, transports, order, ownCopy, neighborhood } = modules
+  const { transport: createRelayTransport, announced: addressesToAnnounce } = transports
 
   const withDialRules = (transport: Transport): Transport => {
     const checked = keyring ? transport : withCheckedNames(neighborhood, transport)
@@ -190,14 +197,15 @@ function configureLibp2p(deps: NodeDeps, options: NodeOptions, modules: Modules)
     start: false,
     privateKey: privateKeyOf(identity),
     nodeInfo: { name: 'potluck', version, userAgent: `potluck/${version}` },
-    addresses: { listen, announceFilter: transports.announced },
+    addresses: { listen, announceFilter: addressesToAnnounce },
     datastore,
     transports: [
       (components) => withDialRules(tcp.attach(components)),
       () => withDialRules(webSocket),
-      transports.transport,
+      createRelayTransport,
       (components) => rendezvous.attach(components),
     ],
+    // `ownCopy` observes the handshakes, to notice another machine with this peer's identity.
     connectionEncrypters: [
       keyring ? (components) => keyring.attach(components, ownCopy) : leanNoise({ onlooker: ownCopy }),
     ],
@@ -228,12 +236,15 @@ const noExpiry = { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.P
 /** Keeps the private addresses of a connected stranger out of the peer store, from which they would be dialed later. */
 function peerStoreAddressFilter(
   neighborhood: Neighborhood,
-  { made }: ReturnType<typeof createTransports>,
+  transports: Modules['transports'],
 ): (peer: Connection['remotePeer'], address: Multiaddr) => boolean {
   return (peer, address) => {
-    const connections = made().components.connectionManager.getConnections(peer)
-    const sources = connections.map(({ remoteAddr }) => remoteAddr)
-    return sources.length === 0 || neighborhood.believes(address, sources)
+    const connections = transports.made().components.connectionManager.getConnections(peer)
+    if (connections.length === 0) return true
+
+    // Whether an address may be dialed depends on where the peer that named it connects from.
+    const connectsFrom = connections.map(({ remoteAddr }) => remoteAddr)
+    return neighborhood.believes(address, connectsFrom)
   }
 }
 
@@ -262,11 +273,7 @@ async function noCertificate(): Promise<never> {
   throw new NetError('LISTEN_FAILED', 'there is no certificate for TLS')
 }
 
-function servicesOf(
-  kads: KadInit[],
-  deps: Parameters<typeof withIpns>[1] & { clock: Clock; log: Log },
-  { upnp }: { upnp: boolean },
-) {
+function servicesOf(kads: KadInit[], deps: NodeDeps, { upnp }: { upnp: boolean }) {
   return {
     identify: identify({ timeout: networkTimes.identifyMs }),
     identifyPush: identifyPush({ timeout: networkTimes.identifyMs }),
@@ -310,7 +317,7 @@ const pingOptions = {
 
 type KadInit = KadDHTInit & { protocol: string; datastorePrefix: string }
 
-function withIpns(init: KadInit, deps: Parameters<typeof ipnsValidator>[0]): KadInit {
+function withIpns(init: KadInit, deps: NodeDeps): KadInit {
   return { ...init, validators: { ipns: ipnsValidator(deps, init.datastorePrefix) } }
 }
 

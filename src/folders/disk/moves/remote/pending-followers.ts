@@ -1,10 +1,14 @@
-// When another machine moves a directory, its ignored entries on this disk "follow" it to the new path. This module
-// records the entries that have not yet followed a directory whose old path another one has taken (reused-paths.ts).
-// Once the directories have their new versions, nothing else shows where these entries belong.
+// When another machine moves a directory, the ignored entries in it on this disk must move too. They are its
+// *followers*. Suppose that `a` was moved to `b`, and another directory then took the path `a` (reused-paths.ts). Once
+// the index has the new versions of both, nothing shows that the ignored `a/cache` belongs in `b`. So this module
+// records each follower in the index beforehand. A recorded follower is in one of two states:
 //
-// An entry is recorded as staying (`note`), then as due while it is moved (`move`), and is then dropped or stays.
-// After a crash, an entry moves only if its inode proves that it has not moved yet, because a second exchange of two
-// entries would undo the first. Otherwise it is reported.
+// - *Staying*: it is at its old path, and is reported as left behind. `note` records it so, and it returns to this
+//   state if it cannot be moved.
+// - *Due*: `move` has begun to move it. Its row is dropped once it has moved.
+//
+// After a crash, a due follower is moved only if its inode proves that it has not moved yet, because a second exchange
+// of two entries would undo the first.
 import { useFallback } from '../../../../base/failures.ts'
 import { withAncestors } from '../../../map/moved-directories.ts'
 import type { Warning } from '../../../types.ts'
@@ -26,8 +30,8 @@ interface PendingFollowersDeps {
 
 export class PendingFollowers {
   readonly #deps: PendingFollowersDeps
-  /** The entries whose attempt to move has begun and not ended, by path. */
-  readonly #inProgress = new Map<string, PendingFollower>()
+  /** The followers that are due, by path. */
+  readonly #due = new Map<string, PendingFollower>()
   /** The entries that stay at their old paths and are reported as warnings, by path. */
   readonly #staying = new Map<string, PendingFollower>()
 
@@ -44,7 +48,7 @@ export class PendingFollowers {
 
   /** True if a crash or an error has interrupted `move`. */
   get isInterrupted(): boolean {
-    return this.#inProgress.size > 0
+    return this.#due.size > 0
   }
 
   get hasStaying(): boolean {
@@ -56,7 +60,10 @@ export class PendingFollowers {
     return this.#save(entries, { isDue: false })
   }
 
-  /** Moves the entries. All their directories must have their new versions, or the moves would be found once more. */
+  /**
+   * Moves the entries. Call it only after all their directories have their new versions in the index. Otherwise the
+   * same directory moves would be detected again, and the entries moved twice.
+   */
   async move(found: FoundFollowers, makeDirectory: MakeDirectory): Promise<void> {
     const { files, root, followers } = this.#deps
     await this.#save(found.entries, { isDue: true })
@@ -65,7 +72,8 @@ export class PendingFollowers {
     const staying = found.entries.filter(({ path }) => stayingPaths.has(path))
     const moved = found.entries.filter(({ path }) => !stayingPaths.has(path))
 
-    // A power cut must not undo a move whose row is gone. A directory that the moves have emptied is missing by now.
+    // Make the moves durable before their rows are dropped. A directory that they have emptied is gone, so syncing it
+    // may fail.
     const directories = new Set(moved.flatMap(({ path, target }) => [parentOf(path), parentOf(target)]))
     for (const directory of directories) await files.sync(root.at(directory)).catch(useFallback)
 
@@ -76,13 +84,13 @@ export class PendingFollowers {
   /** Completes an interrupted `move`. Call it before any later move of a directory is applied. */
   async resume(makeDirectory: MakeDirectory): Promise<void> {
     const { inspector } = this.#deps
-    const paths = [...this.#inProgress.keys()]
+    const paths = [...this.#due.keys()]
 
     const unmoved: FoundFollowers['entries'] = []
     const settled: PendingFollower[] = []
     const unproven: PendingFollower[] = []
     for (const inspected of await inspector.at(paths)) {
-      const follower = this.#inProgress.get(inspected.path)!
+      const follower = this.#due.get(inspected.path)!
       const isUnmoved = !isInaccessible(inspected) && isSameEntry(follower, inspected.diskStat)
 
       if (isUnmoved) unmoved.push({ ...follower, kind: inspected.diskStat!.kind, isMount: inspected.isMount })
@@ -114,18 +122,22 @@ export class PendingFollowers {
     await this.#drop(settled)
   }
 
-  /** True if the entry is shared, gone or at its target, or if the entry that belongs at its path has arrived. */
+  /** True if there is nothing left to move or to report for this follower. */
   async #isSettled(follower: PendingFollower): Promise<boolean> {
     const { files, index, root } = this.#deps
-    if (index.get(follower.path)?.tag !== undefined) return true
+    // Only a path that is in the folder's shared state has a tag.
+    const isSharedNow = index.get(follower.path)?.tag !== undefined
+    if (isSharedNow) return true
 
     const [atPath] = await files.statAll([root.at(follower.path)])
     if (!atPath) return true
     if (atPath instanceof Error || isSameEntry(follower, atPath)) return false
 
+    // A different entry is at the old path. That is fine if the follower has reached its target.
     const atTarget = await files.stat(root.at(follower.target)).catch(useFallback)
     if (isSameEntry(follower, atTarget)) return true
 
+    // It is also fine if that entry is another follower, which was meant to move to this path.
     return this.#staying.values().some((other) => other.target === follower.path && isSameEntry(other, atPath))
   }
 
@@ -152,12 +164,12 @@ export class PendingFollowers {
   #remember(follower: PendingFollower): void {
     this.#forget(follower.path)
 
-    if (follower.isDue) this.#inProgress.set(follower.path, follower)
+    if (follower.isDue) this.#due.set(follower.path, follower)
     else this.#staying.set(follower.path, follower)
   }
 
   #forget(path: string): void {
-    this.#inProgress.delete(path)
+    this.#due.delete(path)
     this.#staying.delete(path)
   }
 }
