@@ -12,21 +12,28 @@ const major = Number(process.versions.node.split('.')[0])
 const isWindows = process.platform === 'win32'
 const startsPeer = hasStartCommand(process.argv)
 
-// V8 reads this flag only at startup (see src/peer/node/heap.ts), and BusyBox's `env` cannot pass it in a shebang line.
-// So the launcher passes it when it restarts Node.js.
+// Node.js reads two settings only at startup, so the launcher may have to start it a second time to apply them.
+//
+// The first is this V8 flag (see src/peer/node/heap.ts). BusyBox's `env` cannot pass it in a shebang line.
 const heapFlag = '--max-semi-space-size=4'
 const hasHeapFlag = /--max[-_]semi[-_]space[-_]size/.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)
-const nodeArgs = [...(hasHeapFlag ? [] : [heapFlag]), ...process.execArgv]
-const restartArgs = [...nodeArgs, fileURLToPath(import.meta.url), ...process.argv.slice(2)]
-// Node.js also reads the size of its thread pool only at startup. A peer needs a larger pool because a hanging disk
-// blocks some of the threads (see src/base/disk-calls.ts).
+
+// The second is the size of the thread pool. A peer needs a larger pool because a hanging disk blocks some of the
+// threads (see src/base/disk-calls.ts). Services and the single executable pass the heap flag, but may not set this.
+// A size that is set already wins, so the two environments differ only if a peer starts without one.
 const restartEnv = startsPeer ? { UV_THREADPOOL_SIZE: '16', ...process.env } : process.env
-// Services and the single executable pass the heap flag themselves, but may not set the size of the thread pool.
 const lacksThreads = restartEnv.UV_THREADPOOL_SIZE !== process.env.UV_THREADPOOL_SIZE
+
+// The arguments of the second start.
+const nodeArgs = hasHeapFlag ? process.execArgv : [heapFlag, ...process.execArgv]
+const restartArgs = [...nodeArgs, fileURLToPath(import.meta.url), ...process.argv.slice(2)]
+
+// `process.channel` is the IPC channel to a parent process, such as a launcher that has called `runChild`.
+const hasParentChannel = Boolean(process.channel)
 
 if (major < 24) {
   await runOnOwnRuntime()
-} else if (isWindows && lacksThreads && !process.channel) {
+} else if (isWindows && lacksThreads && !hasParentChannel) {
   // Windows has no `execve`, so the program runs as a child process there.
   await runChild(process.execPath)
 } else {
@@ -35,7 +42,7 @@ if (major < 24) {
 
 async function runInThisProcess() {
   if (needsRestart()) process.execve(process.execPath, [process.execPath, ...restartArgs], restartEnv)
-  if (process.env.POTLUCK_LAUNCHED && process.channel) endWithParent()
+  if (process.env.POTLUCK_LAUNCHED && hasParentChannel) endWithParent()
 
   const { createRequire, enableCompileCache } = await import('node:module')
   const cacheDirectory = compileCacheDirectory()
@@ -46,9 +53,9 @@ async function runInThisProcess() {
   process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED ??= 'true'
   diagnoseLmdbFailure(createRequire)
 
-  const { main, keepCompiled } = await load(cacheDirectory).catch((error) =>
-    fail(({ loadFailure }) => loadFailure(error)),
-  )
+  // Only the bundle has `keepCompiled`, which saves the code compiled so far for the next start.
+  const cannotLoad = (error) => fail((diagnosis) => diagnosis.loadFailure(error))
+  const { main, keepCompiled } = await load(cacheDirectory).catch(cannotLoad)
   await main(keepCompiled)
 }
 
@@ -94,7 +101,7 @@ async function runOnOwnRuntime() {
     .find((path) => existsSync(path))
 
   if (ownRuntime) await runChild(ownRuntime)
-  else await fail(({ oldNode }) => oldNode())
+  else await fail((diagnosis) => diagnosis.oldNode())
 }
 
 /** Runs the program as a child process with the Node.js executable `runtime`, and exits when the child does. */
@@ -113,7 +120,7 @@ async function runChild(runtime) {
     })
   }
 
-  const cannotStart = () => fail(({ runtimeFailure }) => runtimeFailure(runtime))
+  const cannotStart = () => fail((diagnosis) => diagnosis.runtimeFailure(runtime))
   child.on('error', cannotStart)
   child.on('exit', (code, signal) => {
     // Exit code 127 means that the dynamic loader could not start Node.js. The program itself never uses it.
@@ -122,9 +129,10 @@ async function runChild(runtime) {
   })
 }
 
-/** Loads diagnosis.js, passes it to `explain`, prints the returned message and exits. */
-async function fail(explain) {
-  exitWith(explain(await import('./diagnosis.js')))
+/** Prints a message and exits. `messageFrom` picks the message from diagnosis.js, which is loaded only on a failure. */
+async function fail(messageFrom) {
+  const diagnosis = await import('./diagnosis.js')
+  exitWith(messageFrom(diagnosis))
 }
 
 function exitWith(sentence) {
@@ -151,7 +159,7 @@ function needsRestart() {
   if (isConfigured || isWindows || !process.execve) return false
 
   // `execve` keeps only the standard streams open, so an IPC channel or `<(command)` would be lost.
-  if (process.channel || process.argv.some((arg) => /\/fd\/\d+/.test(arg))) return false
+  if (hasParentChannel || process.argv.some((arg) => /\/fd\/\d+/.test(arg))) return false
 
   return startsPeer || process.argv.includes('bench')
 }

@@ -4,6 +4,7 @@ import { formatTime } from '../../core/units.ts'
 import { pairPrefix } from '../../lab/sim/claims/features.ts'
 import type { Preset, PresetName } from '../../lab/sim/peer/presets.ts'
 import type { PeerResult } from '../../lab/sim/peer/run.ts'
+import type { RecordBug } from '../../lab/sim/records/injected-bugs.ts'
 import type { RunOptions } from '../../lab/sim/run.ts'
 import type { Outcome as SeedOutcome, SeedsOptions, SeedsReport } from '../../lab/sim/seeds.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -16,12 +17,46 @@ import { networkFlags, simNetwork } from './sim-network.ts'
 import { scaleFlags, simScale } from './sim-scale.ts'
 import { simSweep, sweepFlags } from './sim-sweep.ts'
 
+const summary =
+  "run a simulation: 'peer', 'claims', 'records', 'reads', 'overload', 'crowd', 'pins', 'feeds', 'folders', " +
+  "'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' " +
+  '(fault simulations, which check guarantees under injected faults), ' +
+  "'members' (traffic by cluster size), " +
+  "'network' (lookups, latency and memory of hundreds of real peers with churn), " +
+  "'lookup' (routing among ten million nodes), " +
+  "'sweep' (announcing a million CIDs), " +
+  "'scale' (cost per member in clusters of up to 1,000) or " +
+  "'groups' (cost of 100 TB on 50 members)"
+
+const stepsDefaults = [
+  'default 200',
+  'pool, disks, feeds: 60',
+  'filesystems, rights: 40',
+  'claims: 24',
+  'kits: 16',
+  'locks: 12',
+  'overload: 8',
+  'peer, reads, history, conversion: 30',
+  'household: 6, the number of days simulated in its year',
+  'crowd: 64, the size of the content in units of 128 KiB',
+].join('; ')
+
+const bugsBySimulation = [
+  'records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes',
+  'pins: held-too-soon, trims-too-soon or names-blindly',
+  'pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity',
+  'rights, kits: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid',
+  'filesystems: rounds-file-ids',
+  'history: reuses-counters',
+  'claims: counts-unprinted-keys, snapshots-no-content or hides-the-trash',
+  'peer: those of pool, rights, history and claims, stages-nothing or overwrites-the-register',
+].join('; ')
+
 export const registerSim: Register = (parent) =>
   define(parent, {
     name: 'sim',
     args: '<name>',
-    summary:
-      "run a simulation: 'peer', 'claims', 'records', 'reads', 'overload', 'crowd', 'pins', 'feeds', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (fault simulations, which check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (lookups, latency and memory of hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
+    summary,
     flags: [
       [
         '--seeds <count>',
@@ -35,18 +70,12 @@ export const registerSim: Register = (parent) =>
         '--peers <count>',
         'fault simulations: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; crowd: 8; claims, filesystems, disks, locks, overload: 3)',
       ],
-      [
-        '--steps <count>',
-        'fault simulations: client operations per run (default 200; pool, disks, feeds: 60; filesystems, rights: 40; claims: 24; kits: 16; locks: 12; overload: 8; peer, reads, history, conversion: 30; household: 6, the number of days simulated in its year; crowd: 64, the size of the content in units of 128 KiB)',
-      ],
+      ['--steps <count>', `fault simulations: client operations per run (${stepsDefaults})`],
       [
         '--members <counts>',
         'members, scale, groups: cluster sizes (default 5,20,50,100,200,500; for scale 10,100,1000; for groups one size, 50)',
       ],
-      [
-        '--bug <name>',
-        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity; rights, kits: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid; filesystems: rounds-file-ids; history: reuses-counters; claims: counts-unprinted-keys, snapshots-no-content or hides-the-trash; peer: those of pool, rights, history and claims, stages-nothing or overwrites-the-register',
-      ],
+      ['--bug <name>', `inject a bug that must be found; ${bugsBySimulation}`],
       ['--plant <name>', 'the same as --bug'],
       ...networkFlags,
       ...lookupFlags,
@@ -99,33 +128,43 @@ interface Seeded<Bug extends string, Result extends SeedOutcome>
   run(options: RunOptions & { bug: Bug | undefined }): Promise<Result>
 }
 
+const defaultSize = { peers: 5, steps: 200, peersMin: 1 }
+
 async function simRecords(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
   const { startPeer } = await import('../../lab/sim/records/peer.ts')
-  const { recordBugs: bugs } = await import('../../lab/sim/records/injected-bugs.ts')
-  const { runRecords, recordsStoryOf: storyOf } = await import('../../lab/sim/records/run.ts')
-  const run = ({ bug, ...options }: RunOptions & { bug: (typeof bugs)[number] | undefined }) =>
-    runRecords((ports) => startPeer(ports, { copies: 3, bug }), { ...options, disksLie: bug === 'ack-before-fsync' })
+  const { recordBugs } = await import('../../lab/sim/records/injected-bugs.ts')
+  const { runRecords, recordsStoryOf } = await import('../../lab/sim/records/run.ts')
 
-  await printReport(output, await runSeeded({ name: 'records', bugs, run, storyOf }, output, signal, flags))
+  const run = ({ bug, ...options }: RunOptions & { bug: RecordBug | undefined }) => {
+    const disksLie = bug === 'ack-before-fsync'
+    return runRecords((ports) => startPeer(ports, { copies: 3, bug }), { ...options, disksLie })
+  }
+
+  const simulation = { name: 'records', bugs: recordBugs, run, storyOf: recordsStoryOf }
+  await printReport(output, await runSeeded(simulation, output, signal, flags))
 }
 
 async function simFileSystems(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
-  const { fileSystemBugs: bugs, runFileSystems: run } = await import('../../lab/sim/folders/run.ts')
-  const { peerStoryOf: storyOf } = await import('../../lab/sim/peer/run.ts')
+  const { fileSystemBugs, runFileSystems } = await import('../../lab/sim/folders/run.ts')
+  const { peerStoryOf } = await import('../../lab/sim/peer/run.ts')
+
   const size = { peers: 3, steps: 40, peersMin: 1 }
-  await printReport(output, await runSeeded({ name: 'filesystems', size, bugs, run, storyOf }, output, signal, flags))
+  const simulation = { name: 'filesystems', size, bugs: fileSystemBugs, run: runFileSystems, storyOf: peerStoryOf }
+  await printReport(output, await runSeeded(simulation, output, signal, flags))
 }
 
 async function simCrowd(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
-  const { runCrowd: run } = await import('../../lab/sim/crowd/run.ts')
+  const { runCrowd } = await import('../../lab/sim/crowd/run.ts')
+
   const size = { peers: 8, steps: 64, peersMin: 1 }
-  const storyOf = ({ story }: Awaited<ReturnType<typeof run>>): string[] => story
-  await printReport(output, await runSeeded({ name: 'crowd', size, bugs: [], run, storyOf }, output, signal, flags))
+  const storyOf = ({ story }: Awaited<ReturnType<typeof runCrowd>>): string[] => story
+  const simulation = { name: 'crowd', size, bugs: [], run: runCrowd, storyOf }
+  await printReport(output, await runSeeded(simulation, output, signal, flags))
 }
 
 async function simPeers(name: PresetName, output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
   const preset: Preset = (await import('../../lab/sim/peer/presets.ts')).presets[name]
-  const { peerStoryOf: storyOf, runSeed } = await import('../../lab/sim/peer/run.ts')
+  const { peerStoryOf, runSeed } = await import('../../lab/sim/peer/run.ts')
   const run = (options: Parameters<typeof runSeed>[1]) => runSeed(name, options)
 
   // The bytes that the runs moved, the minimum that was needed, and the highest ratio of the two in a single run.
@@ -137,12 +176,8 @@ async function simPeers(name: PresetName, output: Output, signal: AbortSignal, f
     if (needed > 0) moved.most = Math.max(moved.most, bytes / needed)
   }
 
-  const report = await runSeeded(
-    { name, size: preset, bugs: preset.bugs, run, storyOf, onResult },
-    output,
-    signal,
-    flags,
-  )
+  const simulation = { name, size: preset, bugs: preset.bugs, run, storyOf: peerStoryOf, onResult }
+  const report = await runSeeded(simulation, output, signal, flags)
   if (name !== 'pins') return await printReport(output, report)
 
   const factor = moved.needed > 0 ? moved.bytes / moved.needed : 0
@@ -151,11 +186,12 @@ async function simPeers(name: PresetName, output: Output, signal: AbortSignal, f
 }
 
 async function runSeeded<Bug extends string, Result extends SeedOutcome>(
-  { name, size = { peers: 5, steps: 200, peersMin: 1 }, bugs, run, ...simulation }: Seeded<Bug, Result>,
+  simulation: Seeded<Bug, Result>,
   output: Output,
   signal: AbortSignal,
   flags: Flags,
 ): Promise<SeedsReport> {
+  const { name, size = defaultSize, bugs, run, ...reporting } = simulation
   const { runSeeds } = await import('../../lab/sim/seeds.ts')
   const bug = bugs.length > 0 ? bugOf(flags, bugs) : undefined
 
@@ -167,7 +203,7 @@ async function runSeeded<Bug extends string, Result extends SeedOutcome>(
 
   const bugFlag = bug ? ` --bug ${bug}` : ''
   return await runSeeds({
-    ...simulation,
+    ...reporting,
     signal,
     seed: countFlag('seed', 1),
     seeds: countFlag('seeds', flags.seed === undefined ? 100 : 1),
@@ -177,10 +213,10 @@ async function runSeeded<Bug extends string, Result extends SeedOutcome>(
   })
 }
 
-function bugOf<P extends string>(flags: Record<string, unknown>, bugs: readonly P[]): P | undefined {
+function bugOf<Bug extends string>(flags: Flags, bugs: readonly Bug[]): Bug | undefined {
   const wanted = flags.bug ?? flags.plant
-  if (flags.plant !== undefined && flags.plant !== wanted)
-    throw new NodeError('REQUEST_INVALID', '--plant is another name for --bug: give only one of them')
+  const flagsDisagree = flags.plant !== undefined && flags.plant !== wanted
+  if (flagsDisagree) throw new NodeError('REQUEST_INVALID', '--plant is another name for --bug: give only one of them')
 
   const bug = bugs.find((name) => name === wanted)
   if (wanted !== undefined && !bug)
@@ -219,7 +255,7 @@ function sayCoverage(output: Output, { judged }: SeedsReport): void {
   }
 }
 
-async function simMembers(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
+async function simMembers(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
   const { startMember } = await import('../../lab/sim/records/peer.ts')
   const { simulateMembers } = await import('../../lab/sim/traffic.ts')
 

@@ -9,7 +9,10 @@ import { counted } from './words.js'
 /** @typedef {import('../../api/alerts.ts').ProblemInfo} Problem */
 /** @typedef {import('../../api/findings.ts').FindingInfo} Finding */
 /** @typedef {import('./remedies.js').Viewer} Viewer */
-/** @typedef {[title: string, advice?: string | undefined, command?: string]} Words */
+/**
+ * Without advice, the page shows the peer's own advice instead. Advice that is '' shows none.
+ * @typedef {[title: string, advice?: string | undefined, command?: string]} Words
+ */
 /**
  * @typedef {object} Headline
  * @property {string} title
@@ -24,6 +27,8 @@ const printKit =
   'Without a working kit, the encrypted copies cannot be opened after a loss. Keep it outside your house.'
 const oneDisk = 'If one disk fails, these files can be lost.'
 const whenOnline = 'New files are copied when another machine is online.'
+const seeReasons = 'The folder lists them, with the reasons.'
+const acceptOrRevert = 'They are not synchronized until you accept or revert them.'
 
 /**
  * @param {string} folder
@@ -49,8 +54,8 @@ const findingWords = (folder) => ({
   keyUnprinted: ['You need a recovery kit', printKit],
   kitOutdated: ['Your recovery kit is out of date', printKit],
   lock: ['Some locked data is missing', 'Start your other machines, or plug in a missing disk.'],
-  held: [`Files in ${folder} need your decision`, 'They are not synchronized until you accept or revert them.'],
-  unshareable: [`Some files in ${folder} cannot be shared`, 'The folder lists them, with the reasons.'],
+  held: [`Files in ${folder} need your decision`, acceptOrRevert],
+  unshareable: [`Some files in ${folder} cannot be shared`, seeReasons],
   localChanges: [`Local changes in ${folder} have no copies`, 'A receive-only folder never sends changes.'],
   stranded: [`Some files in a mount of ${folder} have no copies`],
   hidden: ['Some copies cannot be checked', 'Too many machines are offline.'],
@@ -127,12 +132,12 @@ function specialWords({ id, kind, peerId, folder }) {
   // Another machine's problems have its peer ID as a prefix.
   const ownId = id.replace(`${peerId}/`, '')
 
+  // These IDs go on to name a machine or a folder, as in `off-site/PEER`, `stranded/FOLDER` and `rot/FOLDER`. The ID
+  // `rot` alone is about damaged blocks in the store.
   const where = folder ?? 'a folder'
-  const [, unshareableAdvice] = words.unshareable
-  const [, heldAdvice] = words.held
   if (ownId.startsWith('off-site/')) return words.offSiteEnded
-  if (ownId.startsWith('stranded/')) return [`Some files in ${where} have no copies`, unshareableAdvice]
-  if (kind === 'rot' && ownId !== 'rot') return [`Some files in ${where} may be damaged`, heldAdvice]
+  if (ownId.startsWith('stranded/')) return [`Some files in ${where} have no copies`, seeReasons]
+  if (kind === 'rot' && ownId !== 'rot') return [`Some files in ${where} may be damaged`, acceptOrRevert]
 
   /** @type {Record<string, Words>} */
   const wordsById = {
@@ -205,8 +210,10 @@ function stepFor({ remedy }, { nameOf }) {
  */
 function findingHeadline(alike, viewer) {
   const first = /** @type {Finding} */ (alike[0])
-  const isPlainNamesake = first.remedy?.action === 'makePrivate' && viewer.isPrivate(first.folder)
-  if (isPlainNamesake)
+
+  // If the folder to be made private seems to be private already, the finding is about another one with the same name.
+  const isSecondFolder = first.remedy?.action === 'makePrivate' && viewer.isPrivate(first.folder)
+  if (isSecondFolder)
     return {
       title: `A second folder named ${first.folder} is not private`,
       advice: 'It gets no copy on storage machines. If it was added by mistake, remove it.',
@@ -236,22 +243,22 @@ function foldersText(findings) {
 }
 
 /**
- * Leaves out pending and unknown findings, unless they have the cause of the first finding that is not a note.
+ * The main finding is the first one that is not a note. Findings of the levels `pending` and `unknown` are shown only
+ * if they have the same cause as the main finding. All other findings are always shown.
  * @param {readonly Finding[]} findings
  */
 function findingsToShow(findings) {
-  const decidingFinding = findings.find(({ level }) => level !== 'note')
+  const mainFinding = findings.find(({ level }) => level !== 'note')
 
   return findings.filter(({ level, cause }) => {
-    const isUndecided = level === 'pending' || level === 'unknown'
-    return !isUndecided || cause === decidingFinding?.cause
+    if (level === 'pending' || level === 'unknown') return cause === mainFinding?.cause
+    return true
   })
 }
 
 /**
- * Builds the headlines for a status. `urgent` has the problems, the findings that need action, and the first finding
- * that is not a note. `notes` has the findings of level `note`, which qualify a "safe" status. A finding is merged into
- * an urgent headline that has the same title.
+ * Builds the headlines for a status. `notes` has the findings of level `note`, which qualify a "safe" status. `urgent`
+ * has the problems and the other findings. A finding is merged into an urgent headline that has the same title.
  * @param {Pick<import('../../api/peer.ts').Status, 'problems' | 'findings'>} status
  * @param {Viewer} viewer
  */

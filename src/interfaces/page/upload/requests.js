@@ -13,21 +13,39 @@ import { patienceMs, pauseMs, reactionTo, uploadLimits } from './policy.js'
  * @property {string} path
  * @property {File} file
  * @property {boolean} [isMedia]
- * @property {boolean} anyName
+ * @property {boolean} anyName Skip the file if its directory has the same content under any name.
  * @property {number} offset How many bytes of the file the peer has, including those in transit.
- * @property {number} restarts
+ * @property {number} restarts How often the upload was started over, because the peer lacked or rejected its content.
  * @property {string | undefined} [cid]
- * @property {boolean} [wasSent]
+ * @property {boolean} [wasSent] True once this page has begun to send the file's content.
  */
 /** @typedef {{ signal: AbortSignal, onConnection: (isUp: boolean) => void }} Context */
 /** @typedef {Context & { onProgress: (offset: number, isSent: boolean) => void }} TransferContext */
-/** @typedef {{ name: string, file: string, cid: string, size: number }} FileDescription `name` is the folder's. */
-/** @typedef {{ stalls: number, failures: number }} Attempts */
+/**
+ * A file as the peer's API names it.
+ * @typedef {object} FileDescription
+ * @property {string} name The name of the folder.
+ * @property {string} file The path in the folder.
+ * @property {string} cid
+ * @property {number} size
+ */
+/**
+ * The counters that all attempts at one task share. `withRetries` creates them.
+ * @typedef {object} Attempts
+ * @property {number} stalls The requests that `post` has aborted as stalled. Each makes the next timeout longer.
+ * @property {number} failures The failed attempts since the last progress. Each makes the next pause longer.
+ */
+
+/** The status of a request that got no HTTP response. A failure with this status and without a `code` is retried. */
+const noResponse = 0
+
+/** `finish` starts with the timeout that other requests get after this many stalls. */
+const finishStallsMin = 2
 
 /** @returns {never} */
 function throwUnreadable() {
   const message = 'the file cannot be read; it may have been changed or removed, so choose it again'
-  throw { status: 0, code: 'UNREADABLE', message }
+  throw { status: noResponse, code: 'UNREADABLE', message }
 }
 
 /** The size of one request. It is shared by all uploads, and stays reduced once a proxy has refused a large body. */
@@ -40,11 +58,11 @@ let requestBytes = uploadLimits.requestBytes
  * @param {TransferContext} context
  */
 export async function transfer(upload, context) {
-  const { folder: name, path, file } = upload
+  const { folder, path, file } = upload
   const cid = upload.cid ?? (await fileCid(file, { signal: context.signal }).catch(throwUnreadable))
   upload.cid = cid
 
-  const sender = new FileSender(upload, { name, file: path, cid, size: file.size }, context)
+  const sender = new FileSender(upload, { name: folder, file: path, cid, size: file.size }, context)
   await withRetries(context, (attempts) => sender.sendRest(attempts))
 }
 
@@ -98,6 +116,8 @@ class FileSender {
     }
 
     if (this.#writesWithoutProgress >= uploadLimits.vainWritesMax) requestBytes = uploadLimits.requestBytesMin
+
+    // Count the coming write in advance. If it makes progress, the next call resets the count.
     this.#writesWithoutProgress++
   }
 
@@ -118,7 +138,7 @@ class FileSender {
     const answer = await writing.catch((failure) => explain(failure, body))
 
     // The offsets differ if another request is writing the same content. The retry asks for the current offset.
-    if (answer.offset !== offset + body.size) throw { status: 0, message: 'the upload makes no progress' }
+    if (answer.offset !== offset + body.size) throw { status: noResponse, message: 'the upload makes no progress' }
     return answer.offset
   }
 }
@@ -132,13 +152,13 @@ class FileSender {
  */
 async function explain(failure, body) {
   // A browser reports an unreadable file as a network error. Read one byte to tell the two apart.
-  if (failure.status === 0) await body.slice(0, 1).arrayBuffer().catch(throwUnreadable)
+  if (failure.status === noResponse) await body.slice(0, 1).arrayBuffer().catch(throwUnreadable)
 
   const maySendLess = failure.status === 413 && body.size > uploadLimits.requestBytesMin
   if (!maySendLess) throw failure
 
   requestBytes = uploadLimits.requestBytesMin
-  throw { ...failure, status: 0, code: undefined }
+  throw { ...failure, status: noResponse, code: undefined }
 }
 
 /**
@@ -156,7 +176,7 @@ export function finish(name, uploads, context) {
 
   return withRetries(context, async (attempts) => {
     // Start with a longer timeout, because the peer writes the whole batch to disk before it responds.
-    attempts.stalls = Math.max(attempts.stalls, 2)
+    attempts.stalls = Math.max(attempts.stalls, finishStallsMin)
     const { results } = await post('finish', JSON.stringify({ name, files, replace }), { signal, attempts })
     context.onConnection(true)
     return { results, wasRepeated: attempts.failures > 0 }
@@ -164,12 +184,15 @@ export function finish(name, uploads, context) {
 }
 
 /**
+ * Repeats `work` after temporary failures, with growing pauses.
  * @template T
  * @param {Context} context
  * @param {(attempts: Attempts) => Promise<T>} work
  */
 async function withRetries({ signal, onConnection }, work) {
-  for (const attempts = { stalls: 0, failures: 0 }; ; attempts.failures++) {
+  const attempts = { stalls: 0, failures: 0 }
+
+  while (true) {
     try {
       return await work(attempts)
     } catch (failure) {
@@ -178,6 +201,7 @@ async function withRetries({ signal, onConnection }, work) {
 
       onConnection(false)
       await new Promise((resolve) => after(pauseMs(attempts.failures), resolve))
+      attempts.failures++
     }
   }
 }
@@ -218,7 +242,8 @@ function post(operation, body, { signal, attempts, onSent }) {
 
       const { status, response } = request
       if (status === 200 && response) return resolve(response)
-      if (status === 0 || status === 200) return reject({ status: 0, message: 'potluck cannot be reached' })
+      if (status === noResponse || status === 200)
+        return reject({ status: noResponse, message: 'potluck cannot be reached' })
       reject({ message: `the server answered with status ${status}`, ...response?.error, status })
     }
 

@@ -1,7 +1,9 @@
 // Compares a folder with the checker's own log of its versions (record.ts). Every version that must be retained is
 // listed and readable, a version that was never replaced is current, and restoring to a version's time brings it back.
-// A dot identifies one write, a vector lists the writes that a state has seen, and a row holds the versions of one
-// path.
+//
+// A *dot* identifies one write, a *vector* lists the writes that a state has seen, and a *row* holds the versions of
+// one path. A version is *owed* if the folder must still have it: it has not expired, was not destroyed by a rollback,
+// and cannot have been thinned out.
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
 import { times } from '../../../core/times.ts'
@@ -47,9 +49,10 @@ function usersOf({ stage, machines }: HistoryView): Peer[] {
 export async function checkVersions(view: HistoryView, judged: Judged): Promise<void> {
   const { record, machines, realMs } = view
   const users = usersOf(view)
-  const timelyPeers = users.filter(
-    (peer) => view.momentAt(peer).clockMs > startWallMs + realMs - times.folderClockSlackMs,
-  )
+
+  // `realMs` is the simulated time since the start, which no machine's clock affects.
+  const trueWallMs = startWallMs + realMs
+  const timelyPeers = users.filter((peer) => view.momentAt(peer).clockMs > trueWallMs - times.folderClockSlackMs)
   if (!checkSameState(view, { users, timelyPeers }, judged)) return
 
   const isStored = (cid: CID): boolean => users.some((peer) => view.folderAt(peer)!.store.has(cid))
@@ -69,6 +72,7 @@ export async function checkVersions(view: HistoryView, judged: Judged): Promise<
     checkVersion(version, { row, onDisk, isStored }, judged)
   }
 
+  // The workload also writes a replicated name (name.ts). Check that no write to it was lost.
   await view.name.check(users[0]!, judged)
 }
 
@@ -101,11 +105,12 @@ function checkSameState(
   { users, timelyPeers }: { users: Peer[]; timelyPeers: Peer[] },
   judged: Judged,
 ): boolean {
-  const unixfsRoots = new Set(users.map((peer) => `${view.folderAt(peer)?.state.state.top?.unixfsRoot}`))
+  const unixfsRoots = new Set(users.map((peer) => view.folderAt(peer)?.state.state.top?.unixfsRoot?.toString()))
   const roots = new Set(timelyPeers.map((peer) => view.folderAt(peer)?.state.root))
   const count = Math.max(unixfsRoots.size, roots.size)
 
-  const isSame = count === 1 && !unixfsRoots.has('undefined')
+  const isAnyMissing = unixfsRoots.has(undefined)
+  const isSame = count === 1 && !isAnyMissing
   return judged.check('all have the same', isSame, `the members have ${count} distinct folder states`)
 }
 
@@ -137,37 +142,42 @@ export async function restoreAndCheck(
     const rowBefore = await rowOf(folder.state, path)
     const { vector: vectorBefore } = folder.state.state
     const wasOwed = record.isOwed(version, view.realMs)
-    record.changing(path, (other) => isCurrentIn(rowBefore, other), view.momentAt(peer))
-    const changeCount = record.changes.get(path)
-    const startMoment = view.momentAt(peer)
 
-    const restoring = folders.restore(folder.options.name, restoreTimeOf(version, rowBefore), {
-      ...options,
-      file: path,
-    })
+    // Tell the log that the restore may replace the versions that are current now.
+    const wasCurrent = (other: SharedVersion): boolean => isCurrentIn(rowBefore, other)
+    record.changing(path, wasCurrent, view.momentAt(peer))
+    const changesAtStart = record.changes.get(path)
+    const clockAtStartMs = view.momentAt(peer).clockMs
+
+    const atMs = restoreTimeOf(version, rowBefore)
+    const restoring = folders.restore(folder.options.name, atMs, { ...options, file: path })
     const failure = await restoring.then(() => undefined, sentenceOf)
 
     // The result is checked only if no other change of the path and no other machine's write came during the restore.
     const hasOthersWrites = hasNewWritesOfOthers(peer, vectorBefore, folder.state.state.vector)
-    const isUndisturbed = changeCount === record.changes.get(path) && !hasOthersWrites
+    const isUndisturbed = changesAtStart === record.changes.get(path) && !hasOthersWrites
 
-    // Log the change again, because the restore may also have replaced versions that arrived while it ran.
+    // Log the change again, because the restore may also have replaced versions that arrived while it ran. By the
+    // machine's clock, it may have replaced them as early as its start.
     const hasArrived = ({ dot }: SharedVersion): boolean =>
       !hasSeen(vectorBefore, dot) && hasSeen(folder.state.state.vector, dot)
-    const moment = { ...view.momentAt(peer), clockMs: startMoment.clockMs }
-    record.changing(path, (other) => hasArrived(other) || isCurrentIn(rowBefore, other), moment)
+    const moment = { ...view.momentAt(peer), clockMs: clockAtStartMs }
+    record.changing(path, (other) => hasArrived(other) || wasCurrent(other), moment)
 
     const rowAfter = await rowOf(folder.state, path)
     const live = rowAfter?.live ?? []
     record.restored(path, live.length)
-    if (!isUndisturbed || (failure && !isHealed)) return
+
+    const isExcused = failure && !isHealed
+    if (!isUndisturbed || isExcused) return
 
     const outcome = failure ?? `${live.length} other versions are current`
     const sentence = `${peer.name} restored ${describe(version)}: ${outcome}`
     if (wasOwed) {
       judged.check('a restore brings a version back', isCurrentIn(rowAfter, version), sentence)
     } else {
-      // The version may be gone from the history. Even so, the restore must not delete a file that existed.
+      // The version may be gone from the history. The restore must not conclude from that gap that the file did not
+      // exist at the time, and delete it.
       const wasDeleted = live.length === 0 && Boolean(rowBefore?.live.length)
       judged.check('a restore takes no gap for a deletion', !wasDeleted, sentence)
     }

@@ -2,6 +2,9 @@
 // files and pins would survive the loss of any one machine, or have the single copy that was requested. It must be
 // "safe" if all content has its copies, including one in a second zone. ../rights/ending.ts checks its private folder
 // likewise.
+//
+// The `World` has the run's parameters (`shape`), the checker's view of members and their disks (`ledger`), and one
+// field for each workload, such as `pool`, `versions` or `conversion`. A workload that the run lacks is undefined.
 import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../../base/breaks.ts'
 import { keptIn } from '../../../folders/map/contents.ts'
@@ -30,6 +33,12 @@ const zoneCountOf = (peers: readonly Peer[]): number => new Set(peers.map(({ mac
 const currentCids = (files: readonly FileEntry[]): CID[] =>
   files.filter(({ isCurrent }) => isCurrent).map(({ cid }) => cid)
 
+/** The number of copies of the least-replicated block below `roots`. */
+function fewestCopies(dags: Dags, roots: readonly CID[], copiesOfBlock: (cid: CID) => number): number {
+  const blocks = roots.flatMap((root) => dags.blocksOf(root))
+  return Math.min(...blocks.map(copiesOfBlock))
+}
+
 export async function checkVerdicts(world: World, judged: Judged): Promise<void> {
   const { ledger, shape } = world
   // Skip runs that expel members. An expelled member's folders have stopped, and its verdict is about its role instead
@@ -39,6 +48,7 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
   const contents = await Promise.all(ledger.members().map((peer) => contentsOf(world, peer)))
   const isReplicated = contents.flat().every(({ all, wanted, isInOneZone }) => all >= wanted && !isInOneZone)
 
+  // In a tight run, most members have little room, so a safe verdict is not required.
   const mustBeSafe = isReplicated && !lacksZone(world) && !shape.isTight
 
   const check = async (peer: Peer, at: number): Promise<void> => {
@@ -63,7 +73,7 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
  */
 function lacksZone({ ledger, rights, storage }: World): boolean {
   const members = ledger.members()
-  const storingMembers = members.filter(({ name }) => !rights || !isLean(rights.machines.get(name).role))
+  const storingMembers = rights ? members.filter(({ name }) => !isLean(rights.machines.get(name).role)) : members
   const neededZoneCount = Math.min(2, zoneCountOf(members))
   return zoneCountOf([...storingMembers, ...storage.keys()]) < neededZoneCount
 }
@@ -97,14 +107,11 @@ async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Pr
   const { disks, machines } = conversion
   disks.update()
   const dags = new Dags((cid) => disks.get(cid)?.bytes)
-  const all = [...ledger.members(), ...conversion.stage.storage.keys()]
-  const storingPeers = all.filter(({ name }) => !isLean(machines.get(name).role))
+  const membersAndStorage = [...ledger.members(), ...conversion.stage.storage.keys()]
+  const storingPeers = membersAndStorage.filter(({ name }) => !isLean(machines.get(name).role))
   const copiesOfBlock = (cid: CID): number =>
     storingPeers.filter((holder) => disks.namesOn(holder, cid).length > 0).length
-  const copiesOf = (roots: readonly CID[]): number => {
-    const blocks = roots.flatMap((root) => dags.blocksOf(root))
-    return Math.min(...blocks.map(copiesOfBlock))
-  }
+  const copiesOf = (roots: readonly CID[]): number => fewestCopies(dags, roots, copiesOfBlock)
 
   const current = currentCids(await dags.filesOf(folder.state.state.top))
   const wanted = programOf(peer).peer.settings.copies
@@ -115,36 +122,42 @@ async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Pr
 async function contentsOf(world: World, peer: Peer): Promise<ContentCopies[]> {
   const { ledger, cluster, pool } = world
   const dags = pool?.dags ?? Dags.onDisks(cluster.peers)
-  const copiesOf = (roots: readonly CID[]): number => {
-    const blocks = roots.flatMap((root) => dags.blocksOf(root))
-    return Math.min(...blocks.map((cid) => ledger.holdersOf(cid).length))
-  }
+  const copiesOf = (roots: readonly CID[]): number => fewestCopies(dags, roots, (cid) => ledger.holdersOf(cid).length)
 
   const hasZones = zoneCountOf(ledger.members().filter(({ capacity }) => capacity > 0)) > 1
-  const isInOneZone = (root: CID, wanted: number): boolean =>
-    hasZones && wanted > 1 && dags.blocksOf(root).some((cid) => zoneCountOf(ledger.holdersOf(cid)) < 2)
+  const isInOneZone = (root: CID, wanted: number): boolean => {
+    if (!hasZones || wanted <= 1) return false
+    return dags.blocksOf(root).some((cid) => zoneCountOf(ledger.holdersOf(cid)) < 2)
+  }
 
-  const { online, peer: local } = programOf(peer)
-  const folders = online.folders!.plain.all().map(async ({ options: { name }, state }): Promise<ContentCopies> => {
-    const current = currentCids(await dags.filesOf(state.state.top))
+  const program = programOf(peer)
+  const folders = program.online.folders!.plain.all().map(async (folder): Promise<ContentCopies> => {
+    const { name } = folder.options
+    const shared = folder.state
+    const files = await dags.filesOf(shared.state.top)
+    const wanted = program.peer.settings.copies
+
+    // The root of the shared state links to the earlier versions too.
+    const root = shared.cid
     return {
       name,
-      wanted: local.settings.copies,
-      current: copiesOf(current),
-      all: copiesOf(state.cid ? [state.cid] : []),
-      isInOneZone: state.cid !== undefined && isInOneZone(state.cid, local.settings.copies),
+      wanted,
+      current: copiesOf(currentCids(files)),
+      all: copiesOf(root ? [root] : []),
+      isInOneZone: root !== undefined && isInOneZone(root, wanted),
     }
   })
 
-  const pins = (pool?.kept ?? []).map(({ dag: { name, root, offloaders }, wanted }) => ({
-    name,
-    wanted,
-    current: copiesOf([root]),
-    // Cap the count at the number of members that have not offloaded this pin. A copy left by an unfinished offload is
-    // never audited, so `status` does not count it.
-    all: Math.min(copiesOf([root]), ledger.members().filter((member) => !offloaders.has(member.name)).length),
-    isInOneZone: isInOneZone(root, wanted),
-  }))
+  const pins = (pool?.kept ?? []).map(({ dag, wanted }): ContentCopies => {
+    const { name, root, offloaders } = dag
+    const current = copiesOf([root])
+
+    // A copy left by an unfinished offload is never audited, so `status` does not count it.
+    const possibleHolders = ledger.members().filter((member) => !offloaders.has(member.name))
+    const all = Math.min(current, possibleHolders.length)
+
+    return { name, wanted, current, all, isInOneZone: isInOneZone(root, wanted) }
+  })
 
   return [
     ...(await Promise.all(folders)),

@@ -1,5 +1,8 @@
 // Finds the private folder's blocks on the simulated disks, and decrypts them with the keys of all machines. Blocks are
 // remembered once seen, so garbage collection cannot hide a leak.
+//
+// No machine stores a private block under its real CID. A reader stores the plaintext under a *hidden* CID, and the
+// ciphertext, or *sealed* block, has a CID of its own. These two kinds of CIDs are the block's *names*.
 import type { CID } from 'multiformats/cid'
 import { isSealed, keyOfBlock } from '../../../core/block.ts'
 import { type FolderKey, keyIdIn, plainCid, reveal, secretIn } from '../../../core/sealed.ts'
@@ -11,21 +14,33 @@ import { simulatedEnvelopes } from '../proofs.ts'
 export interface PlainBlock {
   readonly cid: CID
   readonly bytes: Uint8Array
-  /**
-   * For each machine, the CIDs under which it has stored the block, as plaintext or as ciphertext. Neither form is
-   * stored under `cid` itself.
-   */
+  /** For each machine, the names under which it has stored the block. */
   readonly names: Map<Peer, CID[]>
   /** The IDs of the keys with which the block has been encrypted on any disk. */
   readonly keyIds: Set<string>
+}
+
+/** How far one machine's disk has been read. */
+interface Progress {
+  /** The disk's change count at the last `update`; -1 before the first. */
+  changes: number
+  /** The multihashes of the blocks read so far, as text. */
+  readHashes: Set<string>
+  /** The machine's folder keys. */
+  ring: KeyRing
+}
+
+/** Where a block was found. */
+interface Place {
+  peer: Peer
+  name: CID
 }
 
 export class PrivateBlocks {
   /** All blocks seen so far, by the multihash of their plaintext. */
   readonly blocks = new Map<string, PlainBlock>()
   readonly #peers: readonly Peer[]
-  /** For each machine: its disk's change count at the last `update`, the blocks read so far, and its folder keys. */
-  readonly #progressByPeer = new Map<Peer, { changes: number; names: Set<string>; ring: KeyRing }>()
+  readonly #progressByPeer = new Map<Peer, Progress>()
   readonly #statements = new Map<string, Statement>()
 
   constructor(peers: readonly Peer[]) {
@@ -74,25 +89,29 @@ export class PrivateBlocks {
     let keys: FolderKey[] | undefined
     for (const peer of this.#peers) {
       const progress = this.#progressOf(peer)
-      const { blocks } = peer.disk
-      if (progress.changes === blocks.memory.changes) continue
-      progress.changes = blocks.memory.changes
+      const store = peer.disk.blocks
+      if (progress.changes === store.memory.changes) continue
+      progress.changes = store.memory.changes
 
-      for (const storedCid of blocks.held(progress.names)) {
-        progress.names.add(keyOfBlock(storedCid))
-        const bytes = blocks.read(storedCid)!
-        // A reader stores plaintext under a CID that hides the real one. A sealed block is ciphertext.
-        if (secretIn(storedCid)) this.#note(reveal(storedCid), bytes, { peer, name: storedCid })
-        if (!isSealed(storedCid)) continue
+      // `held` leaves out the blocks that it is given.
+      const unread = store.held(progress.readHashes)
+      for (const name of unread) {
+        progress.readHashes.add(keyOfBlock(name))
+        const bytes = store.read(name)!
 
-        keys ??= this.keys()
-        this.#noteDecrypted(bytes, keys, { peer, name: storedCid })
+        const isHidden = secretIn(name) !== undefined
+        if (isHidden) this.#note(reveal(name), bytes, { peer, name })
+
+        if (isSealed(name)) {
+          keys ??= this.keys()
+          this.#noteDecrypted(bytes, keys, { peer, name })
+        }
       }
     }
   }
 
   /** Records the plaintext of a sealed block, if one of the keys opens it. */
-  #noteDecrypted(sealedBytes: Uint8Array, keys: readonly FolderKey[], place: { peer: Peer; name: CID }): void {
+  #noteDecrypted(sealedBytes: Uint8Array, keys: readonly FolderKey[], place: Place): void {
     const key = keys.find(({ id }) => id === keyIdIn(sealedBytes))
     const opened = key?.open(sealedBytes)
     if (!key || !opened) return
@@ -102,17 +121,17 @@ export class PrivateBlocks {
   }
 
   /** Records that a machine stores the plaintext block `cid`, under the CID `name`. */
-  #note(cid: CID, bytes: Uint8Array, { peer, name: storedCid }: { peer: Peer; name: CID }): PlainBlock {
+  #note(cid: CID, bytes: Uint8Array, { peer, name }: Place): PlainBlock {
     const block = this.get(cid) ?? { cid, bytes, names: new Map(), keyIds: new Set() }
     this.blocks.set(keyOfBlock(cid), block)
-    block.names.set(peer, [...(block.names.get(peer) ?? []), storedCid])
+    block.names.set(peer, [...(block.names.get(peer) ?? []), name])
     return block
   }
 
-  #progressOf(peer: Peer): { changes: number; names: Set<string>; ring: KeyRing } {
+  #progressOf(peer: Peer): Progress {
     if (!this.#progressByPeer.has(peer)) {
       const ring = new KeyRing(peer.peer, simulatedEnvelopes(peer.peer))
-      this.#progressByPeer.set(peer, { changes: -1, names: new Set(), ring })
+      this.#progressByPeer.set(peer, { changes: -1, readHashes: new Set(), ring })
     }
     return this.#progressByPeer.get(peer)!
   }
