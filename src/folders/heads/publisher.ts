@@ -1,9 +1,9 @@
-// Publishes this machine's head for a folder: which state it has, and what its disk lacks. A head that would only
-// repeat a state that other machines have is withheld until somebody lists the heads, the members change, the folder
-// stops changing, or `checkpointMs` has passed.
+// Publishes this machine's *head* for a folder: the record that says which state it has, and what its disk lacks.
+// A head that would only repeat a state that other machines have is *withheld* until somebody lists the heads, the
+// members change, the folder stops changing, or `checkpointMs` has passed.
 //
-// A head's *facts* are its fields apart from its states. In a private folder, a head also names the `grouped` state:
-// the last one that was added to the folder's replicated groups, and so the last one that other machines can fetch.
+// In a private folder, a head names a second state, `grouped`: the last one that was added to the folder's replicated
+// groups, and so the last one that other machines can fetch. A head's *facts* are its fields apart from these states.
 
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
@@ -59,11 +59,24 @@ interface Reading {
   disk: Pick<Head, 'files' | 'bytes' | 'why' | 'trouble'>
   /** The fields that describe this machine's copy. */
   replica: Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes' | 'isScanning' | 'isFirstScan'>
+  /** The facts as a text, for comparison. */
   facts: string
   /** The states and the facts. A head is due when this changes. */
   fingerprint: string
   isDiskQuiet: boolean
 }
+
+/** A head that this process has published. */
+interface PublishedHead extends Pick<Reading, 'facts' | 'fingerprint'> {
+  grouped: Head['grouped']
+  /** How many states this machine had created itself by then (`state.authored`). */
+  authored: number
+  /** The monotonic time of the publication. */
+  atMs: number
+}
+
+/** As the start of a delay, this makes the delay expire at once. */
+const longAgoMs = Number.NEGATIVE_INFINITY
 
 export class HeadPublisher extends WakeableWorker {
   readonly name: string
@@ -71,25 +84,17 @@ export class HeadPublisher extends WakeableWorker {
   readonly #folder: Folder
   readonly #turns = new Turns()
   #isClosed = false
-  /** The fingerprint (state and facts) of the last published head; empty before the first. */
-  #publishedFingerprint = ''
-  /** The fingerprint at the last step, and the monotonic time at which it changed. */
-  #notedFingerprint = ''
-  #notedAtMs = 0
-  /** The day number that is part of the facts. */
-  #day = 0
+  #lastHead: PublishedHead | undefined
   /** The latest of this machine's states that is known to be published, by this machine or another. */
   #publishedRoot: CID | undefined
-  #publishedGrouped: Head['grouped']
-  #publishedAtMs = Number.NEGATIVE_INFINITY
-  /** When a change that is not urgent began to wait. */
-  #waitingSinceMs: number | undefined
-  /** When a head that only repeats a published state began to be withheld. */
+  /** The fingerprint at the last step, and the monotonic time at which it changed. Undefined before the first step. */
+  #lastChange: { fingerprint: string; atMs: number } | undefined
+  /** The day number that is part of the facts. */
+  #day = 0
+  /** Since when the next head has been waiting for further changes to join it. */
+  #coalescingSinceMs: number | undefined
+  /** Since when the next head has been withheld. */
   #withheldSinceMs: number | undefined
-  /** The fields of the last head, apart from its states. */
-  #publishedFacts = ''
-  /** The value of `state.authored` at the last head. */
-  #publishedAuthored = 0
   readonly #stops: (() => void)[]
 
   constructor(deps: Deps, folder: Folder) {
@@ -109,9 +114,7 @@ export class HeadPublisher extends WakeableWorker {
   }
 
   status(): string {
-    return this.#publishedFingerprint === ''
-      ? 'no state has been published yet'
-      : 'publishes changes to the other machines'
+    return this.#lastHead ? 'publishes changes to the other machines' : 'no state has been published yet'
   }
 
   step(signal: AbortSignal, { isUrgent = false } = {}): Promise<StepResult> {
@@ -147,11 +150,14 @@ export class HeadPublisher extends WakeableWorker {
     if (this.#hasGroupedNews) await this.#publishWithheld()
   }
 
+  /** True if a private folder has another `grouped` state than the last head named. */
   get #hasGroupedNews(): boolean {
-    return (
-      this.#publishedFingerprint !== '' &&
-      this.#folder.replication.head().grouped?.equals(this.#publishedGrouped) === false
-    )
+    if (!this.#lastHead) return false
+
+    const { grouped } = this.#folder.replication.head()
+    if (!grouped) return false
+
+    return !grouped.equals(this.#lastHead.grouped)
   }
 
   /** Publishes a withheld head now. Never throws; after a failure, the worker retries. */
@@ -159,14 +165,14 @@ export class HeadPublisher extends WakeableWorker {
     const { replication, state, isKnown } = this.#folder
 
     // Treat this run's first head as withheld, since the previous process may have exited while withholding it. A view
-    // (a folder opened only for reading) has no head: it never runs this worker, so it has noted no fingerprint.
-    const isFirst =
-      this.#notedFingerprint !== '' && this.#publishedFingerprint === '' && state.cid !== undefined && isKnown === true
+    // (a folder opened only for reading) has no head: it never runs a step of this worker.
+    const hasRunStep = this.#lastChange !== undefined
+    const isFirst = hasRunStep && !this.#lastHead && state.cid !== undefined && isKnown === true
     const isWithheld = this.#withheldSinceMs !== undefined || replication.pushes.delaysHead
     if (!isFirst && !isWithheld && !this.#hasGroupedNews) return
 
     // Make the head overdue, so that any further step publishes it too.
-    this.#withheldSinceMs = Number.NEGATIVE_INFINITY
+    this.#withheldSinceMs = longAgoMs
     const publish = (signal: AbortSignal): Promise<StepResult> =>
       abortable(this.step(signal, { isUrgent: true }), signal)
     await withDeadline(this.#deps.clock, folderLimits.publishMs, 'publishing a head', publish).catch(
@@ -184,20 +190,24 @@ export class HeadPublisher extends WakeableWorker {
 
     // Poll more often while the disk is busy. Each step of the disk's workers wakes this worker, but writes and scans
     // also make progress between steps.
-    const pollMs = reading.isDiskQuiet && !this.#folder.needsDailyHead ? folderLimits.rootMs : folderLimits.echoMs
+    const { rootMs: slowPollMs, echoMs: fastPollMs } = folderLimits
+    const mayPollSlowly = reading.isDiskQuiet && !this.#folder.needsDailyHead
+    const pollMs = mayPollSlowly ? slowPollMs : fastPollMs
 
     // Reveal nothing to a cluster that does not know the folder.
-    if (root && fingerprint !== this.#publishedFingerprint && this.#folder.isKnown) {
-      const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root, facts === this.#publishedFacts)
+    if (root && fingerprint !== this.#lastHead?.fingerprint && this.#folder.isKnown) {
+      const hasSameFacts = facts === this.#lastHead?.facts
+      const waitMs = isUrgent ? 0 : this.#scheduleHead(replica.grouped ?? root, hasSameFacts)
       if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, pollMs) }
       await this.#writeHead(root, reading, signal)
     }
 
-    this.#waitingSinceMs = undefined
+    this.#coalescingSinceMs = undefined
     this.#withheldSinceMs = undefined
 
-    const isUnpublished = fingerprint !== this.#publishedFingerprint && root !== undefined
-    return whileActive(isUnpublished ? folderLimits.echoMs : pollMs, { unless: isUnpublished })
+    // While a state is unpublished, keep polling even if the peer is idle.
+    const isUnpublished = fingerprint !== this.#lastHead?.fingerprint && root !== undefined
+    return isUnpublished ? { next: 'later', delayMs: fastPollMs } : whileActive(pollMs)
   }
 
   #read(): Reading {
@@ -211,13 +221,15 @@ export class HeadPublisher extends WakeableWorker {
     if (this.#folder.completeness.isFirstScan) replica.isFirstScan = true
 
     // The day is part of the facts, so that a head that must be published daily counts as changed.
-    if (this.#publishedFingerprint === '' || this.#folder.needsDailyHead)
+    if (!this.#lastHead || this.#folder.needsDailyHead)
       this.#day = Math.floor(this.#deps.clock.nowMs() / times.folderForgetEveryMs)
-    // The grouped state itself is no fact, only whether there is one.
-    const replicaFacts = { ...replica, grouped: !replica.grouped }
+
+    // The facts say only whether there is a grouped state, and not which one it is.
+    const { grouped, ...otherFields } = replica
+    const replicaFacts = { ...otherFields, hasGrouped: Boolean(grouped) }
     const facts = JSON.stringify([files, bytes, why, trouble, replicaFacts, this.#day])
 
-    const fingerprint = `${root} ${replica.grouped} ${facts}`
+    const fingerprint = `${root} ${grouped} ${facts}`
     const isDiskQuiet = diskStatus.state === 'watching' && !diskStatus.isWriting
     return { root, disk: { files, bytes, why, trouble }, replica, facts, fingerprint, isDiskQuiet }
   }
@@ -230,70 +242,80 @@ export class HeadPublisher extends WakeableWorker {
     const atMs = Math.max(0, Math.round(clock.nowMs()))
     const head = { root, machine, atMs, ...disk, edits: editsIn(state.state.vector), ...replica }
     const { authored } = state
-    const isQuiet = facts === this.#publishedFacts && this.#isEcho(head)
+    const isQuiet = facts === this.#lastHead?.facts && this.#needsNoNotification(head)
     await records.publishHead(options.id, { peer: membership.self, ...head }, { signal, isQuiet })
 
-    this.#publishedAuthored = authored
-    this.#publishedFingerprint = fingerprint
-    this.#publishedFacts = facts
-    this.#publishedGrouped = replica.grouped
-    this.#publishedAtMs = clock.monotonicMs()
+    this.#lastHead = { fingerprint, facts, grouped: replica.grouped, authored, atMs: clock.monotonicMs() }
     this.#publishedRoot = replica.grouped ?? root
   }
 
   /** Reports a change of the state or the facts to those who follow the folder's activity. */
   #note(fingerprint: string): void {
-    if (fingerprint !== this.#notedFingerprint) {
-      this.#notedAtMs = this.#deps.clock.monotonicMs()
-      this.#folder.activity?.note()
-      this.#deps.onNews?.()
-    }
-    this.#notedFingerprint = fingerprint
+    if (fingerprint === this.#lastChange?.fingerprint) return
+
+    const atMs = this.#deps.clock.monotonicMs()
+    this.#folder.activity?.note()
+    this.#deps.onNews?.()
+    this.#lastChange = { fingerprint, atMs }
   }
 
   /**
    * True if no watcher needs the head: its state came from machines that are still there to announce it, and nobody
    * waits for this machine's copy. The readers of a private folder do wait for each other's `grouped`.
    */
-  #isEcho({ keeps, grouped }: Pick<Head, 'keeps' | 'grouped'>): boolean {
+  #needsNoNotification({ keeps, grouped }: Pick<Head, 'keeps' | 'grouped'>): boolean {
     const { others, state } = this.#folder
     if (!isCrowd(others.length) || keeps !== 'nothing' || grouped !== undefined) return false
-    if (state.authored !== this.#publishedAuthored) return false
+    if (state.authored !== this.#lastHead?.authored) return false
 
     const isAnnounced = others.some(({ root }) => root.equals(state.cid))
     return isAnnounced || others.every(({ peer }) => this.#deps.membership.member(peer)?.liveness === 'alive')
   }
 
-  /**
-   * How long to delay the head. There are three cases:
-   * - Other machines do not have the state. It is published at once, unless it is part of a series of commits.
-   * - They have it, from another head or a direct push (replication/pushes.ts), and the facts are unchanged. The head
-   *   is withheld, if all of them run a release that allows that.
-   * - Otherwise the head waits briefly, so that further changes can join it.
-   */
-  #waitMs(root: CID, hasSameFacts: boolean): number {
-    const { others, options, replication } = this.#folder
-    const mayWithhold =
-      others.every(({ acceptsPushes }) => acceptsPushes !== undefined) &&
-      this.#deps.records.listsOwnHead(options.id, this.#deps.membership.self)
+  /** Decides how to delay the next head, starts that delay if it is not running yet, and returns the time left. */
+  #scheduleHead(root: CID, hasSameFacts: boolean): number {
+    const { others, replication } = this.#folder
+    const mayWithhold = this.#mayWithhold()
 
+    // Other machines may have the state from another head, or from a direct push (replication/pushes.ts).
     if (others.some((head) => head.root.equals(root))) this.#publishedRoot = root
-    const isPublishedAlready = root.equals(this.#publishedRoot) || (mayWithhold && replication.pushes.delaysHead)
+    const isKnownToOthers = root.equals(this.#publishedRoot) || (mayWithhold && replication.pushes.delaysHead)
+
     const nowMs = this.#deps.clock.monotonicMs()
-    if (!isPublishedAlready) {
-      if (!this.#folder.state.isCommitted) return 0
-      return this.#publishedAtMs + committedHeadIntervalMs(others.length) - nowMs
-    }
+    if (!isKnownToOthers) return this.#delayOfNewStateMs(nowMs)
+    return mayWithhold && hasSameFacts ? this.#withhold(nowMs) : this.#coalesce(nowMs)
+  }
 
-    if (mayWithhold && hasSameFacts) {
-      this.#waitingSinceMs = undefined
-      this.#withheldSinceMs ??= nowMs
-      const checkpointDueMs = this.#withheldSinceMs + folderLimits.checkpointMs
-      const quietDueMs = this.#notedAtMs + folderLimits.headQuietMs
-      return Math.min(checkpointDueMs, quietDueMs) - nowMs
-    }
+  /** True if no other machine is too old for withheld heads, and every listing of the heads asks this machine. */
+  #mayWithhold(): boolean {
+    const { others, options } = this.#folder
+    // The heads of potluck before 0.4.0 lack `acceptsPushes`.
+    if (others.some(({ acceptsPushes }) => acceptsPushes === undefined)) return false
 
-    this.#waitingSinceMs ??= nowMs
-    return this.#waitingSinceMs + folderLimits.echoMs - nowMs
+    return this.#deps.records.listsOwnHead(options.id, this.#deps.membership.self)
+  }
+
+  /** A new state is published at once. A committed one is on a majority already, so its heads are spaced out. */
+  #delayOfNewStateMs(nowMs: number): number {
+    const { state, others } = this.#folder
+    if (!state.isCommitted || !this.#lastHead) return 0
+
+    return this.#lastHead.atMs + committedHeadIntervalMs(others.length) - nowMs
+  }
+
+  /** Withholds the head until the next checkpoint, or until the folder stops changing. Returns the time left. */
+  #withhold(nowMs: number): number {
+    this.#coalescingSinceMs = undefined
+    this.#withheldSinceMs ??= nowMs
+
+    const checkpointDueMs = this.#withheldSinceMs + folderLimits.checkpointMs
+    const quietDueMs = this.#lastChange!.atMs + folderLimits.headQuietMs
+    return Math.min(checkpointDueMs, quietDueMs) - nowMs
+  }
+
+  /** Delays the head briefly, so that further changes can join it. Returns the time left. */
+  #coalesce(nowMs: number): number {
+    this.#coalescingSinceMs ??= nowMs
+    return this.#coalescingSinceMs + folderLimits.echoMs - nowMs
   }
 }

@@ -8,6 +8,9 @@ import { decoded } from '../registry/definitions.ts'
 import { type Ignores, ignoring, isNeverShared } from './left-out.ts'
 import { matcherOf } from './patterns.ts'
 
+/** In the text of the rules, this separates potluck's own rules from Syncthing's, which follow it. */
+const syncthingSeparator = '\0'
+
 const unlimited = Number.POSITIVE_INFINITY
 const movedPath = row('ignored path', {
   path: text('path', unlimited),
@@ -15,8 +18,10 @@ const movedPath = row('ignored path', {
   isFolder: flag,
 })
 /**
- * A `path` that stays ignored because a rule matches `origin`: its path before a local move, or the target to which it
- * has not followed a move yet (see also moved-rules.ts). A path may be listed with several origins.
+ * A `path` that stays ignored because a rule matches `origin`, another path of the same file. With the rule
+ * `/old/key`, moving `old` to `new` gives the path `new/key` with the origin `old/key`. Conversely, if the rule already
+ * says `/new/key` and the file has not been moved yet, the path `old/key` has the origin `new/key` (moved-rules.ts).
+ * A path may be listed with several origins.
  */
 export type MovedPath = TypeOf<typeof movedPath>
 const movedPaths = message(list('list of ignored paths', movedPath, unlimited), { refuse: invalid })
@@ -37,7 +42,7 @@ export class MovedPaths {
   constructor(saved: Uint8Array | undefined, save: (bytes: Uint8Array) => Promise<void>) {
     this.#save = save
 
-    const [savedPaths] = saved ? decoded(movedPaths, saved) : [[]]
+    const savedPaths = saved ? decoded(movedPaths, saved).at(0) : []
     this.wasDamaged = savedPaths === undefined
     this.#byPath = byPath(savedPaths ?? [])
   }
@@ -69,15 +74,17 @@ export class MovedPaths {
     this.#ignores = ignoring(rules)
     this.#negates = negating(rules)
 
-    // A rule names a directory if something follows a slash. A NUL character precedes the rules of Syncthing.
+    // A rule names a directory if something follows a slash.
     const namesDirectory = /\/./.test(rules)
-    const hasSyncthingRules = rules.includes('\0')
+    const hasSyncthingRules = rules.includes(syncthingSeparator)
     this.mayApply = namesDirectory || hasSyncthingRules
 
-    await this.update([], ({ path, isFolder }) => this.#ignores(path, isFolder) || this.#originOf(path) !== undefined)
+    const isStillIgnored = ({ path, isFolder }: MovedPath): boolean =>
+      this.#ignores(path, isFolder) || this.#originOf(path) !== undefined
+    await this.update([], isStillIgnored)
   }
 
-  /** The entry to add for a path that has moved with its directory; undefined if the rules suffice. */
+  /** The entry to add after a move of a directory has turned `from` into `path`; undefined if none is needed. */
   after(from: string, path: string, isFolder: boolean): MovedPath | undefined {
     const moved = { path, origin: this.#originOf(from) ?? from, isFolder }
     return this.#isNeeded(moved) ? moved : undefined
@@ -97,6 +104,7 @@ export class MovedPaths {
     })
   }
 
+  /** True if exactly this path is listed with this origin. */
   includes({ path, origin }: MovedPath): boolean {
     return this.#byPath.get(path)?.some((entry) => entry.origin === origin) === true
   }
@@ -106,6 +114,7 @@ export class MovedPaths {
     return this.#byPath.get(path)?.find((entry) => this.#isNeeded(entry))?.origin
   }
 
+  /** True if the path would be shared without this entry, and the user has not asked for that. */
   #isNeeded({ path, origin, isFolder }: MovedPath): boolean {
     const hasEscapedRule = this.#ignores(origin, isFolder) && !this.#ignores(path, isFolder)
     if (!hasEscapedRule || isNeverShared(origin)) return false
@@ -125,7 +134,8 @@ function withoutDuplicates(all: readonly MovedPath[]): MovedPath[] {
 
 /** Matches what the `!` patterns of potluck's own ignore files name, except `!*`, which is meant for system files. */
 function negating(rules: string): Ignores {
-  const lines = rules.split('\0')[0]!.split('\n')
+  const [ownRules = ''] = rules.split(syncthingSeparator)
+  const lines = ownRules.split('\n')
   const negations = lines.filter((line) => line.startsWith('!') && line !== '!*')
   const matches = matcherOf([negations.map((line) => line.slice(1)).join('\n')])
 

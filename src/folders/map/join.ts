@@ -1,8 +1,10 @@
 // Joins (merges) two states of a folder, reading only the nodes that differ. The result depends neither on the machine
 // that joins nor on the order in which states are joined.
 //
-// A state has a tree with one row for each name, and a version vector that says which writes it has seen. entries.ts
-// joins single rows. Versions that ended before a state's `forgottenMs` have expired.
+// A state has a tree with one *row* for each name, and a version vector that says which writes it has seen. A write is
+// identified by a *dot*. A row has the name's current entries, its `past` versions, and the directory `below` it.
+// entries.ts joins single rows. Versions that ended before a state's `forgottenMs` have expired. Besides the tree of
+// files (`top`), a state may have a second one for S3 (`bucket`). Its `form` is the revision of its format.
 
 import { Seen } from '../../content/files/read/dag.ts'
 import { invalid } from '../errors.ts'
@@ -11,10 +13,13 @@ import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './direct
 import { emptyRow, forget, hasSeen, joinRows, joinVectors, keyOfDot } from './entries.ts'
 import { isSameRow } from './same.ts'
 import { joinSnapshots } from './snapshots.ts'
-import { oldestEndMs, type trees, withBucket } from './trees.ts'
+import { oldestEndMs, withBucket } from './trees.ts'
 import type { Directory, Dot, Form, Row, State, Summary, Vector, Version } from './types.ts'
 
 export const emptyState: State = { form: 1, vector: new Map(), forgottenMs: 0, top: undefined }
+
+/** Whether a version that is old enough may expire, given the write that replaced or deleted it. */
+type MayExpire = (endedBy: Dot) => boolean
 
 interface JoinDeps extends DirectoriesDeps {
   /**
@@ -28,21 +33,27 @@ interface JoinDeps extends DirectoriesDeps {
 export async function joinStates(deps: JoinDeps, local: State, other: State): Promise<State> {
   const forgottenMs = Math.max(local.forgottenMs, other.forgottenMs)
   const form = Math.max(local.form, other.form) as Form
-  const isKnown = (by: Dot): boolean => !deps.onArrival || (hasSeen(local.vector, by) && hasSeen(other.vector, by))
+
+  // Normally a version expires by its date alone. A caller that tracks arrivals grants new versions a full retention
+  // period, so then it expires only if both states have seen the write that ended it.
+  const mayExpire = (endedBy: Dot): boolean => {
+    if (!deps.onArrival) return true
+    return hasSeen(local.vector, endedBy) && hasSeen(other.vector, endedBy)
+  }
 
   // Only `local` needs upgrading. The join takes only rows from `other`, so its form does not affect the result.
   const upgraded = await upgradeState(deps, local, form)
-  const prepared = await forgetVersions(deps, upgraded, forgottenMs, isKnown)
+  const prepared = await forgetVersions(deps, upgraded, forgottenMs, mayExpire)
 
-  const isAhead = includes(local, other) && !includes(other, local) && oldestEndMs(prepared) >= forgottenMs
-  const joining = { ...deps, form, isAhead, forgottenMs, isKnown, seen: new Seen() }
-  const join = (tree: (typeof trees)[number]): Promise<Directory | undefined> =>
-    joinDirectories(
-      { ...joining, isBucketTree: tree === 'bucket' },
-      { ...local, directory: prepared[tree] },
-      { ...other, directory: other[tree] },
-      0,
-    )
+  const hasSeenMore = includes(local, other) && !includes(other, local)
+  const isAhead = hasSeenMore && oldestEndMs(prepared) >= forgottenMs
+  const joining: Joining = { ...deps, form, isAhead, forgottenMs, mayExpire, seen: new Seen() }
+
+  const join = (tree: 'top' | 'bucket'): Promise<Directory | undefined> => {
+    const localSide = { directory: prepared[tree], vector: local.vector }
+    const otherSide = { directory: other[tree], vector: other.vector }
+    return joinDirectories({ ...joining, isBucketTree: tree === 'bucket' }, localSide, otherSide, 0)
+  }
 
   const hasBucket = prepared.bucket !== undefined || other.bucket !== undefined
   const bucket = hasBucket ? await join('bucket') : undefined
@@ -89,18 +100,18 @@ export async function forgetVersions(
   deps: JoinDeps,
   state: State,
   beforeMs: number,
-  isKnown?: (by: Dot) => boolean,
+  mayExpire?: MayExpire,
 ): Promise<State> {
   if (state.forgottenMs >= beforeMs) return state
 
-  const forgetting = { ...deps, form: state.form, isKnown }
+  const forgetting = { ...deps, form: state.form, mayExpire }
   const top = await forgetIn(forgetting, state.top, beforeMs)
   const bucket = await forgetIn({ ...forgetting, isBucketTree: true }, state.bucket, beforeMs)
   return withBucket({ ...state, forgottenMs: beforeMs, top }, bucket)
 }
 
 async function forgetIn(
-  deps: UpdateDeps & JoinDeps & { isKnown: ((by: Dot) => boolean) | undefined },
+  deps: UpdateDeps & JoinDeps & { mayExpire: MayExpire | undefined },
   directory: Directory | undefined,
   beforeMs: number,
 ): Promise<Directory | undefined> {
@@ -111,7 +122,7 @@ async function forgetIn(
   for await (const rows of deps.nodes.groupsWhere(directory.names, hasExpired)) {
     for (const [name, row] of rows) {
       const below = row.below && (await forgetIn(deps, row.below, beforeMs))
-      const remaining = forget(row, beforeMs, deps.isKnown)
+      const remaining = forget(row, beforeMs, deps.mayExpire)
       noteArrivals(deps, row, remaining)
       if (remaining !== row || below !== row.below) update.set(name, row, { ...remaining, below })
     }
@@ -127,8 +138,7 @@ interface Side {
 
 interface Joining extends UpdateDeps, JoinDeps {
   forgottenMs: number
-  /** Both states have seen this write. */
-  isKnown: (by: Dot) => boolean
+  mayExpire: MayExpire
   /**
    * The local state has seen more than the other, including all its deletions, and has no expired versions. Rows that
    * the other lacks then stay as they are and need not be read.
@@ -138,33 +148,45 @@ interface Joining extends UpdateDeps, JoinDeps {
   seen: Seen
 }
 
-/** `b` comes from another machine and is untrusted. */
-async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number): Promise<Directory | undefined> {
-  const { nodes, forgottenMs, seen } = joining
+/** `other` comes from another machine and is untrusted. */
+async function joinDirectories(
+  joining: Joining,
+  local: Side,
+  other: Side,
+  depth: number,
+): Promise<Directory | undefined> {
+  const { nodes, forgottenMs, keptSinceMs, seen } = joining
+
   // A valid map contains each directory once, since each write has one path. Repeated ones could give exponentially
   // many paths.
-  if (b.directory && (!seen.add(b.directory.names) || depth > folderLimits.levelsMax))
-    throw invalid(`a directory appears twice in the file list, or is more than ${folderLimits.levelsMax} levels deep`)
+  if (other.directory) {
+    const isRepeated = !seen.add(other.directory.names)
+    if (isRepeated || depth > folderLimits.levelsMax)
+      throw invalid(`a directory appears twice in the file list, or is more than ${folderLimits.levelsMax} levels deep`)
+  }
 
-  const update = new DirectoryUpdate(joining, a.directory)
-  const roots = [a.directory?.names, b.directory?.names] as const
+  const update = new DirectoryUpdate(joining, local.directory)
+
+  // Both methods list the rows that differ, but `differencesIn` only for the names that `other` has.
+  const roots = [local.directory?.names, other.directory?.names] as const
   const differences = joining.isAhead ? nodes.differencesIn(...roots) : nodes.differences(...roots)
+
   for await (const rows of differences) {
     for (const [name, localRow = emptyRow, otherRow = emptyRow] of rows) {
       const joined = joinRows(
-        { row: localRow, vector: a.vector },
-        { row: otherRow, vector: b.vector },
-        joining.keptSinceMs,
+        { row: localRow, vector: local.vector },
+        { row: otherRow, vector: other.vector },
+        keptSinceMs,
       )
 
       let below: Directory | undefined
       if (localRow.below || otherRow.below) {
-        const belowA = { directory: localRow.below, vector: a.vector }
-        const belowB = { directory: otherRow.below, vector: b.vector }
-        below = await joinDirectories(joining, belowA, belowB, depth + 1)
+        const localBelow = { directory: localRow.below, vector: local.vector }
+        const otherBelow = { directory: otherRow.below, vector: other.vector }
+        below = await joinDirectories(joining, localBelow, otherBelow, depth + 1)
       }
 
-      const row = forget({ ...joined, below }, forgottenMs, joining.isKnown)
+      const row = forget({ ...joined, below }, forgottenMs, joining.mayExpire)
       noteArrivals(joining, localRow, row)
       if (!isSameRow(localRow, row)) update.set(name, localRow, row)
     }
@@ -173,6 +195,7 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
   return await update.finish()
 }
 
+/** Reports the versions of `after` that are new or have a new end time, if `by` says which write ended them. */
 function noteArrivals({ onArrival }: JoinDeps, before: Row, after: Row): void {
   if (!onArrival || after.past.length === 0) return
 

@@ -7,7 +7,14 @@ import type { CID } from 'multiformats/cid'
 import type { Keeps } from '../../content/pins/folder-set.ts'
 import { Block, codecs } from '../../core/block.ts'
 import { encodeCbor } from '../../core/cbor.ts'
-import { type NamedRoots, type Reason, type RootsChange, releasesOf, superseded } from '../../core/roots.ts'
+import {
+  type NamedRoots,
+  type Reason,
+  type RootEdit,
+  type RootsChange,
+  releasesOf,
+  superseded,
+} from '../../core/roots.ts'
 import { dropOfflineRoots } from '../offline/roots.ts'
 
 export interface RootsOptions {
@@ -24,28 +31,44 @@ interface StateChange extends Pick<RootsChange, 'writer' | 'isDeferred'> {
   next: CID | undefined
   /** The block from `listOf` with the change's new content. */
   written: CID | undefined
+  /** True for a local change, after which all content is here if it was before. */
   isOwn: boolean
+}
+
+/** The names of a folder's roots, and what each of them keeps. */
+interface RootNames {
+  /** The current state. */
+  state: string
+  /** The last state whose content was all here. Kept only for members whose potluck predates groups. */
+  whole: string
+  /** Followed by a CID: content that this machine has written, until it is in groups. */
+  writtenPrefix: string
+  /** The state that is being applied to the disk. */
+  next: string
+  /** The last state that was fully applied to the disk. */
+  done: string
 }
 
 export class StateRoots {
   readonly keeps: Keeps
   readonly #pins: NamedRoots
-  readonly #names: Record<'state' | 'whole' | 'next' | 'done' | 'written', string>
-  readonly #scope: { metadataOnly: boolean }
+  readonly #names: RootNames
+  /** How much below a state its root protects. */
+  readonly #protection: { metadataOnly: boolean }
   #isAdapted = false
 
-  constructor(pins: NamedRoots, { id, writer, keeps = 'all' }: RootsOptions) {
+  constructor(pins: NamedRoots, { id, writer: writerId, keeps = 'all' }: RootsOptions) {
     this.#pins = pins
     this.keeps = keeps
-    this.#scope = { metadataOnly: this.keeps !== 'all' }
+    this.#protection = { metadataOnly: this.keeps !== 'all' }
     // The disk's roots are named by writer, because a folder that is opened again, perhaps at another path, has written
     // nothing yet.
     this.#names = {
       state: `folder/${id}`,
       whole: `folder-whole/${id}`,
-      written: `folder-written/${id}/`,
-      next: `folder-next/${writer}`,
-      done: `folder-done/${writer}`,
+      writtenPrefix: `folder-written/${id}/`,
+      next: `folder-next/${writerId}`,
+      done: `folder-done/${writerId}`,
     }
   }
 
@@ -53,7 +76,6 @@ export class StateRoots {
     return this.#pins.kept(this.#names.state)
   }
 
-  /** `done` is the last state that was fully applied to the disk; `next` is the one being applied. */
   get done(): CID | undefined {
     return this.#pins.kept(this.#names.done)
   }
@@ -62,7 +84,6 @@ export class StateRoots {
     return this.#pins.kept(this.#names.next)
   }
 
-  /** The last state whose content was all here. Kept only for members whose potluck predates groups. */
   get whole(): CID | undefined {
     return this.#pins.kept(this.#names.whole)
   }
@@ -75,7 +96,7 @@ export class StateRoots {
 
   /** The roots that keep this machine's own writes, by name. */
   written(): Map<string, CID> {
-    return new Map(this.#pins.names(this.#names.written).map((name) => [name, this.#pins.kept(name)!]))
+    return new Map(this.#pins.names(this.#names.writtenPrefix).map((name) => [name, this.#pins.kept(name)!]))
   }
 
   /**
@@ -87,25 +108,21 @@ export class StateRoots {
   }
 
   async keepWritten(list: CID): Promise<void> {
-    await this.#pins.keep(this.#names.written + list, list)
+    await this.#pins.keep(this.#names.writtenPrefix + list, list)
   }
 
-  /**
-   * Makes `state` the folder's stored state. `isOwn` marks a local change, after which all content is here if it was
-   * before. `writer` is the `BlockWriter` with the state's new blocks.
-   */
+  /** Makes `state` the folder's stored state. The option `writer` is the `BlockWriter` with the state's new blocks. */
   async keepState(state: CID, { next, written, isOwn, ...changeOptions }: StateChange): Promise<void> {
     const isWhole = isOwn && this.isWhole
     if (this.keeps !== 'all') await this.adapt()
 
-    // Set those of these roots that have a value. The others stay as they are.
-    const edits = [
-      { name: this.#names.written + written, root: written },
-      { name: this.#names.next, root: next, ...this.#scope },
-      { name: this.#names.state, root: state, ...this.#scope },
-      { name: this.#names.whole, root: isWhole ? state : undefined },
-    ]
-    await this.#pins.change({ edits: edits.filter(({ root }) => root), reason: superseded, ...changeOptions })
+    const edits: RootEdit[] = []
+    if (written) edits.push({ name: this.#names.writtenPrefix + written, root: written })
+    if (next) edits.push({ name: this.#names.next, root: next, ...this.#protection })
+    edits.push({ name: this.#names.state, root: state, ...this.#protection })
+    if (isWhole) edits.push({ name: this.#names.whole, root: state })
+
+    await this.#pins.change({ edits, reason: superseded, ...changeOptions })
   }
 
   async keepWhole(state: CID | undefined): Promise<void> {
@@ -118,7 +135,7 @@ export class StateRoots {
    * loses this write, the whole disk is compared.
    */
   async keepDone(state: CID): Promise<void> {
-    await this.#pins.keep(this.#names.done, state, { ...this.#scope, drops: this.#names.next, isDeferred: true })
+    await this.#pins.keep(this.#names.done, state, { ...this.#protection, drops: this.#names.next, isDeferred: true })
   }
 
   /**
@@ -130,13 +147,13 @@ export class StateRoots {
     if (this.#isAdapted) return
 
     if (state && this.keeps !== 'all') {
-      await this.#pins.keep(this.#names.written + state, state)
+      await this.#pins.keep(this.#names.writtenPrefix + state, state)
       await this.keepWhole(undefined)
     }
 
     for (const name of [this.#names.state, this.#names.next, this.#names.done]) {
       const kept = this.#pins.kept(name)
-      if (kept) await this.#pins.keep(name, kept, this.#scope)
+      if (kept) await this.#pins.keep(name, kept, this.#protection)
     }
     this.#isAdapted = true
   }
@@ -146,6 +163,7 @@ export class StateRoots {
     await this.#pins.change({ edits: releasesOf(names), reason: { kind: 'grouped' }, isDeferred: true })
   }
 
+  /** Releases the two states that describe the folder's directory on the disk. */
   async leaveDisk(): Promise<void> {
     await this.#pins.release([this.#names.done, this.#names.next], superseded)
   }
@@ -155,13 +173,18 @@ export class StateRoots {
   }
 }
 
+/** For uses that touch neither `next` nor `done`, the only roots whose names need a writer ID. */
+function rootsWithoutDisk(pins: NamedRoots, id: string): StateRoots {
+  return new StateRoots(pins, { id, writer: '' })
+}
+
 /** The last state of a folder that is or was open here. */
 export function keptState(pins: NamedRoots, id: string): CID | undefined {
-  return new StateRoots(pins, { id, writer: '' }).state
+  return rootsWithoutDisk(pins, id).state
 }
 
 /** Releases the state for garbage collection. The folder must not be open. */
 export async function dropState(pins: NamedRoots, id: string, reason: Reason): Promise<void> {
   await dropOfflineRoots(pins, id)
-  await new StateRoots(pins, { id, writer: '' }).drop(reason)
+  await rootsWithoutDisk(pins, id).drop(reason)
 }
