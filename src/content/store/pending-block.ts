@@ -13,8 +13,19 @@ export type PendingBlock =
   | { kind: 'inline'; key: Uint8Array; bytes: Uint8Array; isNode: boolean }
   | { kind: 'file'; key: Uint8Array; sizeBytes: number; fileId: string }
   | { kind: 'reference'; key: Uint8Array; sizeBytes: number }
+  /** A block in a *clone*: a copy of a user's file that shares disk space with it (clones.ts). */
   | { kind: 'cloned'; key: Uint8Array; sizeBytes: number; fileId: string; offset: number }
   | { kind: 'touch'; key: Uint8Array }
+
+/** The lease under which a block is written. */
+interface WriterLease {
+  /** The catalog's generation when the lease began. */
+  readonly generation: number
+  /** Its blocks count against the space that this peer offers to the cluster. */
+  readonly isHeld: boolean
+  /** Its blocks are only cached, and it does not protect them. */
+  readonly isCache?: boolean
+}
 
 /**
  * Enters a block in the catalog, within a transaction, and returns the files to delete. If another writer has stored
@@ -23,15 +34,18 @@ export type PendingBlock =
  */
 export function applyPendingBlock(
   catalog: Catalog,
-  leased: { readonly generation: number; readonly isHeld: boolean; readonly isCache?: boolean },
+  lease: WriterLease,
   pending: PendingBlock,
   packed: Packed | undefined,
 ): FileName[] {
   const { key } = pending
   const old = catalog.listed(key)
-  // A block that is only cached gets generation 0, which is older than every lease, so no lease protects it.
-  const generation = leased.isCache ? (old?.generation ?? 0) : catalog.generation
-  const held = leased.isHeld ? { generation, isLeased: true } : old?.held
+
+  // Caching a block leaves its generation as it is. A new one gets 0, which is older than every lease, so no lease
+  // protects it.
+  const oldGeneration = old?.generation ?? 0
+  const generation = lease.isCache ? oldGeneration : catalog.generation
+  const held = lease.isHeld ? { generation, isLeased: true } : old?.held
 
   if (pending.kind === 'touch' || keepsOldCopy(catalog, old, pending)) {
     if (old) catalog.set(key, { ...old, generation, held }, { old })
@@ -40,7 +54,9 @@ export function applyPendingBlock(
     return pending.kind === 'file' ? [{ key, fileId: pending.fileId }] : []
   }
 
-  const life = { generation, since: old?.since ?? leased.generation, held }
+  // `since` is a generation in which the store already had the block, so a new copy inherits it.
+  const life = { generation, since: old?.since ?? lease.generation, held }
+  // The catalog has one kind of entry for both clones and packs.
   const entry: Entry = packed ? { kind: 'cloned', ...packed, ...life } : newEntry(catalog, pending, life)
   catalog.set(key, entry, { old })
 
@@ -50,7 +66,9 @@ export function applyPendingBlock(
 
 function keepsOldCopy(catalog: Catalog, old: Entry | undefined, pending: PendingBlock): boolean {
   if (!old || pending.kind === 'cloned' || catalog.isAbsent(old)) return false
-  return old.kind !== 'reference' || pending.kind === 'reference'
+
+  const replacesReferenceWithCopy = old.kind === 'reference' && pending.kind !== 'reference'
+  return !replacesReferenceWithCopy
 }
 
 /** The entry for a block that is not in a pack. Stores the bytes of an inline block. */

@@ -1,6 +1,9 @@
 // The part of the cache that survives automatic garbage collections and restarts: the blocks that mounts have read, in
 // the order of their last use. Eviction only withdraws this protection and runs a collection, so it cannot delete a
 // block that a root or a lease needs.
+//
+// An eviction has three steps. `shrinkTo` marks the least recently read blocks as evicted. A collection then deletes
+// those that nothing else needs. Finally `during`, which wraps every collection, removes them from the index.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { logged } from '../../base/failures.ts'
@@ -28,6 +31,7 @@ interface Use {
   order: number
   /** What the block counts against the cache's size. */
   bytes: number
+  /** True for a raw block, which has no links. */
   isLeaf: boolean
 }
 
@@ -58,8 +62,8 @@ export class RecentBlocks {
   }
 
   get bytes(): number {
-    // Reading `#uses` loads the index, which sets `#bytes`.
-    return this.#uses.size > 0 ? this.#bytes : 0
+    this.#loaded ??= this.#load()
+    return this.#bytes
   }
 
   get bytesMax(): number {
@@ -142,7 +146,7 @@ export class RecentBlocks {
     return collected
   }
 
-  /** Removes the blocks up to `evictedOrder` from the index. Those that still count go to its end, as if just read. */
+  /** Removes the blocks up to `evictedOrder` from the index. Leaves that still count go to its end, as if just read. */
   #removeEvicted(evictedOrder: number): void {
     const survivors: [string, Use][] = []
     for (const [row, use] of this.#uses) {
@@ -187,24 +191,26 @@ export class RecentBlocks {
     this.shrinkTo(this.bytesMax * storeLimits.evictToPart)
     const removedBefore = this.#removedCount
 
-    const { promise, resolve } = Promise.withResolvers<void>()
-    const cancel = clock.timer(storeTimes.evictionWaitMs, resolve)
-    const end = (): void => {
+    // Callers of `admit` wait for the collection, but no longer than `evictionWaitMs`.
+    const { promise: waitIsOver, resolve: endWait } = Promise.withResolvers<void>()
+    const cancelTimeout = clock.timer(storeTimes.evictionWaitMs, endWait)
+    const onCollectionEnd = (): void => {
       this.#pauseEvictionsIfCostly({ startMs, removedBefore })
       this.#evicting = undefined
-      cancel()
-      resolve()
+      cancelTimeout()
+      endWait()
     }
 
-    this.#evicting = promise
-    collect().then(end, end)
+    this.#evicting = waitIsOver
+    collect().then(onCollectionEnd, onCollectionEnd)
   }
 
   /** After a slow or fruitless eviction, pauses so that evictions take at most a fifth of the time. */
   #pauseEvictionsIfCostly({ startMs, removedBefore }: { startMs: number; removedBefore: number }): void {
     const tookMs = this.#deps.clock.monotonicMs() - startMs
     const isCheap = tookMs < storeTimes.evictionWaitMs && this.#removedCount > removedBefore
-    this.#nextEvictionMs = isCheap ? 0 : startMs + Math.max(storeTimes.evictionWaitMs, 5 * tookMs)
+    const intervalMs = Math.max(storeTimes.evictionWaitMs, 5 * tookMs)
+    this.#nextEvictionMs = isCheap ? 0 : startMs + intervalMs
   }
 
   /** True if the cache, with one more block of this size, stays within `part` of its limit. */
@@ -235,15 +241,18 @@ export class RecentBlocks {
 
   /** The index of cached blocks, least recently read first. It is loaded on first use. */
   get #uses(): Map<string, Use> {
-    if (this.#loaded) return this.#loaded
+    this.#loaded ??= this.#load()
+    return this.#loaded
+  }
 
+  /** Reads the index from the table, and sets `#bytes` and `#lastOrder` to match it. */
+  #load(): Map<string, Use> {
     const rows = Array.from(this.#table.range({}), ([row, value]) => [row, decode(value)] as const)
     rows.sort(([, a], [, b]) => a.order - b.order)
 
-    this.#loaded = new Map(rows)
     this.#bytes = rows.reduce((sum, [, { bytes }]) => sum + bytes, 0)
     this.#lastOrder = rows.at(-1)?.[1].order ?? 0
-    return this.#loaded
+    return new Map(rows)
   }
 }
 

@@ -40,7 +40,7 @@ import { foldsNames, hasContent, placeLink, requireOverwritable } from './alread
 import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
 import { foldedName, joinNormalized, requireEntryName } from './names.ts'
-import type { PlacedFiles, Place as PlaceOnDisk } from './placed.ts'
+import type { Place as FileMark, PlacedFiles } from './placed.ts'
 import { SmallFiles } from './small-files.ts'
 import { removeLeftovers, type WholeOptions } from './temporary.ts'
 import { type HalfWritten, partialFileKey, type WholeFiles, type WrittenPieces } from './written-pieces.ts'
@@ -93,17 +93,17 @@ interface WriteDeps {
  * stay, and a retry keeps them.
  */
 export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, options: WriteOptions): Promise<Written> {
-  const small = new SmallFiles({ ...deps, replaces: options.overwrite ?? false })
-  await using whole = deps.pieces?.below(resolve(targetPath))
+  const smallFiles = new SmallFiles({ ...deps, replaces: options.overwrite ?? false })
+  await using singleBlockRecorder = deps.pieces?.below(resolve(targetPath))
 
   try {
     await using lanes = new Lanes(limits.filesInFlightMax, options)
     const root = await deps.reader.get(cid, { signal: lanes.signal })
-    await using treeWriter = new TreeWriter({ ...deps, small, whole }, lanes, options)
+    await using treeWriter = new TreeWriter({ ...deps, smallFiles, singleBlockRecorder }, lanes, options)
     return await treeWriter.run(root, resolve(targetPath))
   } catch (error) {
     // Still write the small files that are waiting in memory, so that a retry need not fetch them again.
-    await small.place().catch(keepFirstError)
+    await smallFiles.place().catch(keepFirstError)
     throw error
   }
 }
@@ -118,7 +118,7 @@ interface SizedEntry extends Entry {
 }
 
 /** What is known about a path that is about to be written. */
-interface Place {
+interface Freshness {
   /** True if the path did not exist when this run listed its directory. */
   fresh: boolean
 }
@@ -129,56 +129,69 @@ interface LongNames {
   count: number
 }
 
+interface TreeWriterDeps extends WriteDeps {
+  smallFiles: SmallFiles
+  /** Records in batches which written files consist of which single block. Undefined without `pieces`. */
+  singleBlockRecorder: WholeFiles | undefined
+}
+
+/** One run of `writeTo`. `run` lists its phases. */
 class TreeWriter implements AsyncDisposable {
   readonly #reader: BlockReader
   readonly #random: Random
   readonly #smallFiles: SmallFiles
   readonly #pieces: WrittenPieces | undefined
-  readonly #wholeFileRecorder: WholeFiles | undefined
+  readonly #singleBlockRecorder: WholeFiles | undefined
   readonly #groups: LeafGroups
-  /** The partial files that can be resumed, by `partialFileKey`. */
-  #partialFiles: ReadonlyMap<string, HalfWritten>
   readonly #lanes: Lanes
   readonly #options: WriteOptions
   readonly #bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
+  #target = ''
+  /** The partial files that can be resumed, by `partialFileKey`. */
+  #partialFiles: ReadonlyMap<string, HalfWritten>
+
+  // The work that is left for later phases.
   readonly #foldersToFill: Entry[] = []
+  /** Large files of which no peer had a block. Undefined if they may not be postponed, or not any more. */
+  #postponedLacking: Entry[] | undefined
+  /** Files that replace existing ones. Undefined if they may not be postponed, or not any more. */
+  #postponedReplacements: Entry[] | undefined
   readonly #symlinks: { path: string; target: Uint8Array }[] = []
-  #totalBytes: number | undefined
   /** Attributes of directories. They are set last, because writing into a directory changes its time. */
   readonly #folderAttributes: { path: string; attributes: Attributes }[] = []
-  /** Files postponed because they replace existing ones; undefined when such files are written at once. */
-  #postponedReplacements: Entry[] | undefined
-  /** Large files postponed because no peer had one of their blocks; undefined when such files are not postponed. */
-  #postponedLacking: Entry[] | undefined
   /** Entries whose names are too long for this disk. They fail the run only after all else is written. */
   #tooLong: LongNames | undefined
-  #target = ''
+
+  // The figures for progress reports and for the result.
+  #totalBytes: number | undefined
   #sizeBytes = 0
   #fileCount = 0
   #keptCount = 0
+
   /** Whether the disk treats names that differ only in case or Unicode form as one. Tested when it first matters. */
   #foldsNames: boolean | undefined
 
   constructor(
-    { reader, random, small, pieces, whole }: WriteDeps & { small: SmallFiles; whole: WholeFiles | undefined },
+    { reader, random, smallFiles, pieces, singleBlockRecorder }: TreeWriterDeps,
     lanes: Lanes,
     options: WriteOptions,
   ) {
     this.#reader = reader
-    this.#smallFiles = small
+    this.#smallFiles = smallFiles
     this.#pieces = pieces
     this.#partialFiles = pieces?.halfWritten() ?? new Map()
     this.#random = random
     this.#lanes = lanes
     this.#options = options
-    this.#wholeFileRecorder = whole
+    this.#singleBlockRecorder = singleBlockRecorder
     // Files are postponed only if their blocks bypass the store.
     this.#postponedLacking = pieces ? [] : undefined
     this.#postponedReplacements = pieces && options.overwrite ? [] : undefined
 
-    const isThere = (file: LeafFile) => this.#skipsFetch(file)
+    const keepsBlocksInStore = !pieces
+    const isThere = (file: LeafFile) => this.#keepOrPostponeUnfetched(file)
     const write = (file: LeafFile, block: Block) => this.#writeFile(block, file.path, file)
-    this.#groups = new LeafGroups({ reader, isKept: !pieces, isThere, write }, lanes)
+    this.#groups = new LeafGroups({ reader, isKept: keepsBlocksInStore, isThere, write }, lanes)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -224,6 +237,7 @@ class TreeWriter implements AsyncDisposable {
     }
   }
 
+  /** Creates and fills the queued directories, until no more are found. */
   async #fillFolders(): Promise<void> {
     for (;;) {
       const folder = this.#foldersToFill.pop()
@@ -241,6 +255,7 @@ class TreeWriter implements AsyncDisposable {
     }
   }
 
+  /** Tries again the files of which no peer had a block. This time a missing block is an error. */
   async #writeLacking(): Promise<void> {
     const files = this.#postponedLacking ?? []
     this.#postponedLacking = undefined
@@ -291,6 +306,7 @@ class TreeWriter implements AsyncDisposable {
     return removeLeftovers(folder, resumable)
   }
 
+  /** The mode and time to set on a path, as far as the options ask for them. */
   async #attributesOf(block: Block | undefined, path: string, entry: Attributed): Promise<Attributes> {
     const { preserveMode, preserveMtime, attributesAt, limitAttributes } = this.#options
     if (!preserveMode && !preserveMtime) return {}
@@ -303,7 +319,7 @@ class TreeWriter implements AsyncDisposable {
     return limitAttributes?.(wanted, entry) ?? wanted
   }
 
-  async #fillDirectory(directory: Block, path: string, { fresh }: Place): Promise<void> {
+  async #fillDirectory(directory: Block, path: string, { fresh }: Freshness): Promise<void> {
     await this.#queueFolderAttributes(directory, path, { fresh })
 
     const namesOnDisk = fresh ? [] : await this.#removeLeftovers(path)
@@ -338,7 +354,7 @@ class TreeWriter implements AsyncDisposable {
     }
   }
 
-  async #queueFolderAttributes(directory: Block, path: string, { fresh }: Place): Promise<void> {
+  async #queueFolderAttributes(directory: Block, path: string, { fresh }: Freshness): Promise<void> {
     const attributes = await this.#attributesOf(directory, path, { isFolder: true, wasThere: !fresh })
     const hasAttributes = attributes.mode !== undefined || attributes.mtimeMs !== undefined
     if (hasAttributes) this.#folderAttributes.push({ path, attributes })
@@ -360,15 +376,15 @@ class TreeWriter implements AsyncDisposable {
     if (this.#foldsNames) throw sameNameError(join(folder, name))
   }
 
-  async #fetchAndWriteEntry(entry: Entry & Place): Promise<void> {
+  async #fetchAndWriteEntry(entry: Entry & Freshness): Promise<void> {
     const block = await this.#reader.get(entry.cid, { signal: this.#lanes.signal })
     await this.#writeEntry(block, unixfsOf(block), entry.path, entry)
   }
 
-  async #writeEntry(block: Block, node: UnixfsNode, path: string, place: Place): Promise<void> {
+  async #writeEntry(block: Block, node: UnixfsNode, path: string, freshness: Freshness): Promise<void> {
     switch (node.type) {
       case 'file':
-        return await this.#writeFile(block, path, place)
+        return await this.#writeFile(block, path, freshness)
 
       case 'directory':
       case 'shard':
@@ -394,7 +410,7 @@ class TreeWriter implements AsyncDisposable {
     }
   }
 
-  async #writeFile(root: Block, path: string, place: Place): Promise<void> {
+  async #writeFile(root: Block, path: string, freshness: Freshness): Promise<void> {
     const { sizeBytes, links, data } = fileOf(root)
     const file = { cid: root.cid, path, sizeBytes }
     const attributes = await this.#attributesOf(root, path, { isFolder: false, wasThere: false })
@@ -402,14 +418,14 @@ class TreeWriter implements AsyncDisposable {
     // A single-block file is in memory already. A larger one needs a share of the memory budget for its read-ahead.
     const giveBack = links.length > 0 ? await this.#bytesInFlight.take(sizeBytes) : undefined
     try {
-      if (!place.fresh && (await this.#keepOrPostpone(file, attributes))) return
+      if (!freshness.fresh && (await this.#keepOrPostpone(file, attributes))) return
 
       const options = { ...attributes, place: (temporary: string) => this.#moveIntoPlace(temporary, path, file) }
       if (links.length > 0) {
         const isWritten = await this.#writeLargeFile(file, options)
         if (!isWritten) return
       } else {
-        const onPlaced = (placeOnDisk: PlaceOnDisk | undefined) => this.#noteSmallFilePlaced(file, placeOnDisk)
+        const onPlaced = (mark: FileMark | undefined) => this.#noteSmallFilePlaced(file, mark)
         await this.#smallFiles.write({ path, bytes: data, ...options, onPlaced })
         this.#reportProgress(sizeBytes, path)
       }
@@ -440,9 +456,9 @@ class TreeWriter implements AsyncDisposable {
     return false
   }
 
-  #noteSmallFilePlaced(file: SizedEntry, placeOnDisk: PlaceOnDisk | undefined): void {
-    if (placeOnDisk) this.#options.placed?.add(placeOnDisk)
-    this.#wholeFileRecorder?.add(file)
+  #noteSmallFilePlaced(file: SizedEntry, mark: FileMark | undefined): void {
+    if (mark) this.#options.placed?.add(mark)
+    this.#singleBlockRecorder?.add(file)
   }
 
   /** Returns false if the file was postponed because no peer has one of its blocks. */
@@ -506,8 +522,8 @@ class TreeWriter implements AsyncDisposable {
     return false
   }
 
-  /** True if the file need not be fetched now, because it is already there or its replacement is postponed. */
-  async #skipsFetch(file: LeafFile): Promise<boolean> {
+  /** Like `#keepOrPostpone`, for a file of one raw block before it is fetched. True if it need not be fetched now. */
+  async #keepOrPostponeUnfetched(file: LeafFile): Promise<boolean> {
     const stats = await describe(file.path)
     const hasSameContent = await hasContent(this.#reader, file, stats, this.#lanes)
     if (!hasSameContent) {
@@ -517,7 +533,7 @@ class TreeWriter implements AsyncDisposable {
     }
 
     await setAttributes(file.path, await this.#attributesOf(undefined, file.path, keptFile))
-    if (!this.#pieces?.isRecorded(file)) this.#wholeFileRecorder?.add(file)
+    if (!this.#pieces?.isRecorded(file)) this.#singleBlockRecorder?.add(file)
 
     this.#keptCount++
     this.#fileCount++

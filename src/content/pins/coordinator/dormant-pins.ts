@@ -1,7 +1,10 @@
 // A coordinator keeps in memory the pins that it is working on, and a limited number of others. The rest are *dormant*:
-// they exist only as records, and claims.ts stands in for their holders' answers. This class reads dormant pins on
-// demand, counts them, and draws samples for audits. review.ts finds those that need work. Counting uses the *tally*,
-// which has the number of stored pins for each partition and *kind* (pins with the same state, copies and holders).
+// they exist only as records. This class reads dormant pins on demand, counts them, and draws samples for audits.
+// review.ts finds those that need work.
+//
+// Holders are not asked about each dormant pin. Instead, a holder *claims* a whole partition (a range of key hashes) if
+// its summary of its copies there matches the records (claims.ts). Counting uses the *tally*, which has the number of
+// stored pins for each partition and *kind* (pins with the same state, copies and holders).
 import type { Random } from '../../../base/random.ts'
 import { partitionCount } from '../../../core/limits.ts'
 import { viewKey } from '../../../core/member.ts'
@@ -38,6 +41,7 @@ export class DormantPins {
     this.claims = new PartitionClaims(deps, deps.stored.tally)
   }
 
+  /** Pins can be dormant only if the records have an index of due times, which they lack while they are few. */
   get isPossible(): boolean {
     return this.#deps.stored.isIndexed
   }
@@ -49,8 +53,10 @@ export class DormantPins {
     this.hasAny = stored.isIndexed && count > most
     if (!this.hasAny) return undefined
 
-    // Load the records kept for an offline owner, and those that the index of due times marks as needed at the start.
+    // Load the records that this machine stores in place of an offline owner.
     const keys = stored.stoodInKeys().filter((key) => key.startsWith(pinPrefix))
+
+    // Also load the pins that are needed at every start. They have the due time `atStartMs`, which sorts first.
     for (const { key, dueMs } of stored.due(atStartMs)) {
       if (dueMs > atStartMs) break
       keys.push(key)
@@ -58,7 +64,7 @@ export class DormantPins {
     return keys
   }
 
-  /** The partitions of which this machine is the first online owner. */
+  /** The partitions of which this machine is the first online owner. If they may have changed, `claims` is told. */
   coordinated(): ReadonlySet<number> {
     const { membership, presence, owners } = this.#deps
     const view = membership.view()
@@ -80,6 +86,7 @@ export class DormantPins {
 
   /** See `PartitionClaims.update`. */
   updateClaims(signal: AbortSignal): Promise<boolean> {
+    // Make sure that `claims` knows the current partitions.
     this.coordinated()
     return this.claims.update(signal)
   }
@@ -89,14 +96,16 @@ export class DormantPins {
     return this.from(key, () => this.#deps.stored.peek(key))
   }
 
-  /** Like `read`, for a version of the record that is not stored any more. */
+  /** Builds a pin from any version of its record, even one that is not stored any more. */
   from(key: string, recordOf: () => PinRecord | undefined): TrackedPin | undefined {
     const record = this.hasAny && key.startsWith(pinPrefix) ? recordOf() : undefined
     const pin = record && pinOf(record)
     if (!pin) return undefined
 
     const tracked = track(key, { pin, context: record.context, isSplit: record.siblings.length > 1 })
-    noteDecision(tracked, { settledAtMs: this.#deps.clock.monotonicMs() }, [])
+    // A dormant pin counts as settled, with no member to ask.
+    const askedMembers: PeerId[] = []
+    noteDecision(tracked, { settledAtMs: this.#deps.clock.monotonicMs() }, askedMembers)
     this.claims.applyTo(tracked)
     return tracked
   }
@@ -207,26 +216,35 @@ export class DormantPins {
     const loaded = Map.groupBy(inMemory.values().filter(isInTally), ({ partition }) => partition)
 
     const counts = new Map<string, number>()
-
-    for (const { name, proven } of this.#wantedKinds()) {
-      const byStanding = new Map<string, { partition: number; count: number }>()
-      for (const partition of stored.tally.partitionsOf(name)) {
-        if (!coordinated.has(partition)) continue
-
-        const loadedCount = loaded.get(partition)?.filter(({ pin }) => kindOf(pin) === name).length ?? 0
-        const count = stored.tally.countOf(name, partition) - loadedCount
-        if (count <= 0) continue
-
-        const standing = this.claims.standingIn(partition, proven)
-        const countSoFar = byStanding.get(standing)?.count ?? 0
-        byStanding.set(standing, { partition, count: countSoFar + count })
-      }
-
-      for (const { partition, count } of byStanding.values()) {
-        const example = this.readAll(partition).find(({ pin }) => kindOf(pin) === name)
+    for (const kind of this.#wantedKinds()) {
+      for (const { partition, count } of this.#countByStanding(kind, coordinated, loaded)) {
+        const example = this.readAll(partition).find(({ pin }) => kindOf(pin) === kind.name)
         if (example) counts.set(example.key, count)
       }
     }
     return counts
+  }
+
+  /** For each standing, the number of dormant pins of one kind, and a partition that has one of them. */
+  #countByStanding(
+    { name, proven }: PinKind,
+    coordinated: ReadonlySet<number>,
+    loadedByPartition: ReadonlyMap<number, TrackedPin[]>,
+  ): Iterable<{ partition: number; count: number }> {
+    const { stored } = this.#deps
+    const byStanding = new Map<string, { partition: number; count: number }>()
+
+    for (const partition of stored.tally.partitionsOf(name)) {
+      if (!coordinated.has(partition)) continue
+
+      const loadedCount = loadedByPartition.get(partition)?.filter(({ pin }) => kindOf(pin) === name).length ?? 0
+      const count = stored.tally.countOf(name, partition) - loadedCount
+      if (count <= 0) continue
+
+      const standing = this.claims.standingIn(partition, proven)
+      const countSoFar = byStanding.get(standing)?.count ?? 0
+      byStanding.set(standing, { partition, count: countSoFar + count })
+    }
+    return byStanding.values()
   }
 }

@@ -4,7 +4,8 @@
 // copies. A coordinator that sees at most half of the voters may itself be cut off. It removes no holder, and until the
 // absent voters are past their grace period it adds only `preferred` members and the `server`.
 //
-// A holder is *named* if the record lists it. A *sleeper* is a machine that is often off, such as a laptop.
+// A holder is *named* if the record lists it. A *sleeper* is a machine that is often off, such as a laptop. Unless
+// the machine is a storage machine or outside the zones of the `preferred` members, it is *on-site*.
 
 import type { PeerId } from '../../../core/peer.ts'
 import { type Candidate, chooseHolders, isEven } from '../choose.ts'
@@ -58,15 +59,18 @@ export interface Plan {
   isHeld: boolean
 }
 
+/** How many targets should have the latest revision, if the pin asks for that many copies. */
+const upToDateCopiesMin = 2
+
 export function planPin(situation: Situation): Plan {
-  const { named, preferred = [], standing, sees, mayAdd } = situation
+  const { named, preferred = [], standing, sees: seesMajority, mayAdd } = situation
   const { target, server } = targetOf(situation)
   const isHeld = target.length > 0 && target.every((peer) => standing(peer).holds)
   const unnamed = target.filter((peer) => !named.includes(peer))
   const chosen: Pick<Plan, 'target' | 'isHeld' | 'server'> = { target, isHeld }
   if (server) chosen.server = server
 
-  if (!sees) {
+  if (!seesMajority) {
     const needsNoMajority = (peer: PeerId): boolean => mayAdd || preferred.includes(peer) || peer === server
     return { ...chosen, toAdd: unnamed.filter(needsNoMajority), toRemove: [] }
   }
@@ -86,21 +90,24 @@ function targetOf(situation: Situation): { target: PeerId[]; server: PeerId | un
   const ableMembers = walk.filter(({ peer }) => canHold(standing(peer)))
   const ableHolders = ableMembers.filter(({ peer }) => named.includes(peer))
 
+  // Choose as many members as there should be copies.
   const hasEnoughHolders = ableHolders.length >= copies
   const eligible = hasEnoughHolders
     ? ableMembers.filter((member) => !isPassedOver(situation, ableHolders, member))
     : ableMembers
   const chosen = chooseHolders(eligible, copies)
+
+  // Four rules may add targets beyond that number. Each takes into account the targets that the earlier ones added.
   const alsoPreferred = preferred.filter((peer) => !chosen.includes(peer) && canHold(standing(peer)))
+  const targets = [...chosen, ...alsoPreferred]
 
-  const target = [...chosen, ...alsoPreferred]
-  target.push(...keptElsewhere(situation, ableHolders, target))
+  targets.push(...offSiteHoldersToKeep(situation, ableHolders, targets))
 
-  const server = homeServerOf(situation, ableMembers, target)
-  if (server && !target.includes(server)) target.push(server)
+  const server = homeServerOf(situation, ableMembers, targets)
+  if (server && !targets.includes(server)) targets.push(server)
 
-  target.push(...standInsForLagging(situation, ableMembers, target))
-  return { target, server }
+  targets.push(...standInsForLagging(situation, ableMembers, targets))
+  return { target: targets, server }
 }
 
 /**
@@ -121,14 +128,14 @@ function isPassedOver(
 function standInsForLagging(
   situation: Situation,
   ableMembers: readonly Candidate[],
-  target: readonly PeerId[],
+  targets: readonly PeerId[],
 ): PeerId[] {
   const { named, copies, standing } = situation
-  const upToDate = target.filter((peer) => !standing(peer).lags)
-  const missing = Math.min(2, copies) - upToDate.length
+  const upToDate = targets.filter((peer) => !standing(peer).lags)
+  const missing = Math.min(upToDateCopiesMin, copies) - upToDate.length
   if (missing <= 0) return []
 
-  const spare = ableMembers.map(({ peer }) => peer).filter((peer) => !target.includes(peer) && !standing(peer).lags)
+  const spare = ableMembers.map(({ peer }) => peer).filter((peer) => !targets.includes(peer) && !standing(peer).lags)
   const namedFirst = spare.toSorted((a, b) => Number(named.includes(b)) - Number(named.includes(a)))
   return namedFirst.slice(0, missing)
 }
@@ -141,48 +148,57 @@ function standInsForLagging(
 function homeServerOf(
   situation: Situation,
   ableMembers: readonly Candidate[],
-  target: readonly PeerId[],
+  targets: readonly PeerId[],
 ): PeerId | undefined {
   const { named, copies, walk, preferred = [], staysOn } = situation
   if (!staysOn || copies < 2) return undefined
 
-  const isElsewhere = elsewhereIn(situation)
-  const awake = ableMembers.filter((member) => !member.sleeps && !isElsewhere(member)).map(({ peer }) => peer)
-  const isOnlyOnSleepers = preferred.length > 0 && walk.every(({ peer, sleeps }) => sleeps || !preferred.includes(peer))
-  const servers = awake.filter((peer) => !preferred.includes(peer) && (isOnlyOnSleepers || staysOn(peer)))
+  const isOffSite = offSiteTest(situation)
+  const awakeOnSite = ableMembers.filter((member) => !member.sleeps && !isOffSite(member)).map(({ peer }) => peer)
 
-  // Use a server that is a target already. If there is none, add one when the others may have taken its place.
-  const chosen = servers.filter((peer) => target.includes(peer))
-  const hasAwakeTarget = awake.some((peer) => target.includes(peer))
-  const isDisplaced = chosen.length === 0 && (preferred.length > 1 || !hasAwakeTarget)
+  // A server normally needs the presence `always`. If only sleepers have the folder open, any non-sleeper will do.
+  const preferredMembers = walk.filter(({ peer }) => preferred.includes(peer))
+  const isOpenOnlyOnSleepers = preferred.length > 0 && preferredMembers.every(({ sleeps }) => sleeps)
+  const servers = awakeOnSite.filter((peer) => !preferred.includes(peer) && (isOpenOnlyOnSleepers || staysOn(peer)))
+  const holderOrFirst = (peers: readonly PeerId[]) => peers.find((peer) => named.includes(peer)) ?? peers[0]
 
-  const candidates = isDisplaced ? servers : chosen
-  return candidates.find((peer) => named.includes(peer)) ?? candidates[0]
+  const serversAmongTargets = servers.filter((peer) => targets.includes(peer))
+  if (serversAmongTargets.length > 0) return holderOrFirst(serversAmongTargets)
+
+  // No target can be the server. Add one if several machines have the folder open, or no on-site target stays awake.
+  const isOpenOnSeveral = preferred.length > 1
+  const hasAwakeTarget = awakeOnSite.some((peer) => targets.includes(peer))
+  return isOpenOnSeveral || !hasAwakeTarget ? holderOrFirst(servers) : undefined
 }
 
 /**
  * Returns a predicate for off-site members: storage machines and, if there are `preferred` members, the members outside
  * their zones.
  */
-function elsewhereIn({ walk, preferred = [] }: Situation): (member: Candidate) => boolean {
-  const homes = new Set(walk.filter(({ peer }) => preferred.includes(peer)).map(({ zone }) => zone))
-  return ({ zone, isStorage }) => isStorage || (homes.size > 0 && !homes.has(zone))
+function offSiteTest({ walk, preferred = [] }: Situation): (member: Candidate) => boolean {
+  const homeZones = new Set(walk.filter(({ peer }) => preferred.includes(peer)).map(({ zone }) => zone))
+  return ({ zone, isStorage }) => isStorage || (homeZones.size > 0 && !homeZones.has(zone))
 }
 
 /**
- * Off-site holders (see `elsewhereIn`) that keep their copies although they were not chosen. An off-site copy may be
+ * Off-site holders (see `offSiteTest`) that keep their copies although they were not chosen. An off-site copy may be
  * replaced by another off-site copy or by the first on-site copy, but not by a further on-site copy. No more are kept
  * than `copies` - 1, or one if `copies` is 1.
  */
-function keptElsewhere(situation: Situation, ableHolders: readonly Candidate[], target: readonly PeerId[]): PeerId[] {
+function offSiteHoldersToKeep(
+  situation: Situation,
+  ableHolders: readonly Candidate[],
+  targets: readonly PeerId[],
+): PeerId[] {
   const { walk, copies } = situation
-  const isElsewhere = elsewhereIn(situation)
-  const holders = ableHolders.filter(isElsewhere).map(({ peer }) => peer)
-  const chosen = walk.filter((member) => isElsewhere(member) && target.includes(member.peer))
+  const isOffSite = offSiteTest(situation)
+  const offSiteHolders = ableHolders.filter(isOffSite).map(({ peer }) => peer)
+  const offSiteTargets = walk.filter((member) => isOffSite(member) && targets.includes(member.peer))
 
-  const wanted = Math.min(holders.length, Math.max(1, copies - 1))
-  const missing = Math.max(0, wanted - chosen.length)
-  return holders.filter((peer) => !target.includes(peer)).slice(0, missing)
+  const offSiteCopiesMax = Math.max(1, copies - 1)
+  const wantedCount = Math.min(offSiteHolders.length, offSiteCopiesMax)
+  const missingCount = Math.max(0, wantedCount - offSiteTargets.length)
+  return offSiteHolders.filter((peer) => !targets.includes(peer)).slice(0, missingCount)
 }
 
 export interface OnRing extends Omit<Situation, 'walk'> {

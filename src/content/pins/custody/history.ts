@@ -1,6 +1,8 @@
 // The interface to custody, in which holders keep content for a while after it is unpinned (custody.ts). Admins publish
 // retention periods and *releases*, which are records that let holders end custody, and ask the holders what they have
 // kept. In a cluster without roles, only releases of locks are written, and nothing is asked.
+//
+// A folder's blocks are replicated in *groups*, each listed by a *manifest*. `set` is the ID of the folder's groups.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -39,6 +41,9 @@ export interface Snapshots {
 }
 
 const rolesByTrust: readonly Role[] = ['admin', 'storage', 'member']
+
+/** What to do with a record's release: write this one, remove the existing one, or leave it as it is. */
+type ReleaseChange = Release | 'withdraw' | 'keep'
 
 export class CustodyHistory {
   readonly #deps: GroupsContext
@@ -83,16 +88,19 @@ export class CustodyHistory {
     const listed = requireConclusive(await this.#deps.groups.list(set, options))
     const all = new Map([...listed, ...current])
 
-    await this.#writeAll(all.keys(), options, (key) => {
+    await this.#changeReleases(all.keys(), options, (key) => {
       const pin = all.get(key)!
       if (pin.pinRequests.length === 0) return this.#releaseOfRequests(pin, 0)
       if (!current.has(key)) return 'keep'
 
-      return { ...this.#releaseOfRequests(pin, 0), pinRequests: undefined, rank: rankOf(pin), root: pin.cid }
+      return this.#releaseOfEarlierManifests(pin)
     })
   }
 
-  /** Ends the governance-mode locks and legal holds of these groups. Holders accept that only from an admin. */
+  /**
+   * Ends the governance-mode locks and legal holds of these groups. Holders accept that only from an admin.
+   * `isReplaced` says that the folder still has some such locks, and that a later notice announces them.
+   */
   async releaseLocks(
     groups: ReadonlyMap<string, GroupPin>,
     { isReplaced, ...options }: Abortable & { isReplaced: boolean },
@@ -117,7 +125,7 @@ export class CustodyHistory {
     await this.#write(endedKey(set), durations.encode({ ms: wholeMs(clock.nowMs()) }), options)
 
     const all = requireConclusive(await groups.list(set, options))
-    await this.#writeAll(all.keys(), options, (key) => this.#releaseOfRequests(all.get(key)!, trashMs))
+    await this.#changeReleases(all.keys(), options, (key) => this.#releaseOfRequests(all.get(key)!, trashMs))
   }
 
   /** Withdraws the releases of a folder that was restored from the trash. */
@@ -125,7 +133,7 @@ export class CustodyHistory {
     if (!this.mayRelease) return
 
     const groups = requireConclusive(await this.#deps.groups.list(set, options))
-    await this.#writeAll(groups.keys(), options, () => undefined)
+    await this.#changeReleases(groups.keys(), options, () => 'withdraw')
     await this.#write(endedKey(set), undefined, options)
   }
 
@@ -142,7 +150,7 @@ export class CustodyHistory {
     if (!this.mayRelease) return
 
     const keys = await this.#keysOfPin(cid, pin, options)
-    await this.#writeAll(keys, options, () => ({ ...this.#releaseOfRequests(pin, delayMs), pin: pinKey(cid) }))
+    await this.#changeReleases(keys, options, () => ({ ...this.#releaseOfRequests(pin, delayMs), pin: pinKey(cid) }))
   }
 
   /**
@@ -160,7 +168,7 @@ export class CustodyHistory {
     if (!this.mayRelease) return
 
     const keys = await this.#keysOfPin(cid, pin, options)
-    await this.#writeAll(keys, options, () => undefined)
+    await this.#changeReleases(keys, options, () => 'withdraw')
   }
 
   /** Asks the holders which state a folder had at `atMs`. Empty unless `mayRelease` is true. */
@@ -172,6 +180,7 @@ export class CustodyHistory {
     const reported = answers.flatMap(({ answer }) => [...new Set(answer.snapshots.map(({ subject }) => subject))])
     const reportsBySubject = Map.groupBy(reported, (subject) => subject)
 
+    // A snapshot's source is its reporter's role, or `members` if another machine confirms an ordinary member's report.
     const bySource: Snapshots['bySource'] = { admin: [], storage: [], members: [], member: [] }
     for (const { role, answer } of answers) {
       for (const snapshot of answer.snapshots) {
@@ -239,15 +248,24 @@ export class CustodyHistory {
     return { atMs, notBeforeMs, rank: lowestRank, root: undefined, pinRequests: ids, pin: undefined }
   }
 
-  /** Writes a release for each key. `releaseOf` returns undefined to withdraw it, or 'keep' to leave it unchanged. */
-  async #writeAll(
+  /** A release, with immediate effect, of a group's manifests that rank below its present one. */
+  #releaseOfEarlierManifests(pin: GroupPin): Release {
+    const atMs = wholeMs(this.#deps.clock.nowMs())
+    return { atMs, notBeforeMs: 0, rank: rankOf(pin), root: pin.cid, pinRequests: undefined, pin: undefined }
+  }
+
+  /** Changes the release of each key as `changeOf` says. */
+  async #changeReleases(
     keys: Iterable<string>,
     options: Abortable,
-    releaseOf: (key: string) => Release | 'keep' | undefined,
+    changeOf: (key: string) => ReleaseChange,
   ): Promise<void> {
     await eachOf([...keys].filter(isReleasable), groupLimits.writesAtOnce, async (key) => {
-      const release = releaseOf(key)
-      if (release !== 'keep') await this.#write(releasePrefix + key, release && releases.encode(release), options)
+      const change = changeOf(key)
+      if (change === 'keep') return
+
+      const value = change === 'withdraw' ? undefined : releases.encode(change)
+      await this.#write(releasePrefix + key, value, options)
     })
   }
 
@@ -255,7 +273,7 @@ export class CustodyHistory {
   async #write(key: string, value: Uint8Array | undefined, { signal }: Abortable): Promise<void> {
     const { records } = this.#deps
     const read = await records.get(key, { signal })
-    // A release that is to be withdrawn would stay in force if it was not found.
+    // A removal needs a conclusive read: a release that the read has missed would stay in force.
     const { context, siblings } = value ? acceptPartial(read) : requireConclusive(read)
 
     if (value) await records.put(key, value, { context, signal })

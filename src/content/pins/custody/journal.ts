@@ -6,6 +6,7 @@
 // those that users take.
 //
 // The journal also records *absences*, when this machine had no contact with the cluster and may have missed states.
+// To detect them, it stores the time of the last contact, in the row `presence`.
 
 import type { Table, TableOperation } from '../../../core/ports.ts'
 import { rowsBelow } from '../../../core/rows.ts'
@@ -28,6 +29,11 @@ const keyOfRow = (row: string): string => row.slice(prefix.length, row.lastIndex
 
 /** An absence's row is named after its end, and its value is its start. */
 const absenceRow = (endMs: number): string => absencePrefix + padded(endMs)
+
+/** An ended span is kept while it contains a point of a time grid that gets coarser with the span's age. */
+function survivesThinning({ sinceMs }: Pick<Span, 'sinceMs'>, untilMs: number, nowMs: number): boolean {
+  return spansBoundary(sinceMs, untilMs, nowMs)
+}
 
 export class SnapshotJournal {
   readonly #table: Table
@@ -60,9 +66,10 @@ export class SnapshotJournal {
 
     // Store the span that ends now, unless thinning would delete it at once.
     const untilMs = nowMs
-    const survivesThinning = openSpan !== undefined && spansBoundary(openSpan.sinceMs, untilMs, nowMs)
-    if (survivesThinning) {
-      const ended = { ...openSpan, untilMs, isCleared: !subject && !isDropped }
+    if (openSpan && survivesThinning(openSpan, untilMs, nowMs)) {
+      // If a group that is still followed has lost its subject, a rewrite has cleared it, and no later state exists.
+      const isCleared = !subject && !isDropped
+      const ended = { ...openSpan, untilMs, isCleared }
       writes.push({ put: endedRow(key, openSpan), value: spans.encode(ended) })
     }
 
@@ -118,7 +125,7 @@ export class SnapshotJournal {
       const { untilMs, ...span } = spans.decode(value)
       if (untilMs === undefined) continue
 
-      const isThinnedOut = !spansBoundary(span.sinceMs, untilMs, nowMs)
+      const isThinnedOut = !survivesThinning(span, untilMs, nowMs)
       if (isThinnedOut || isOver({ ...span, untilMs })) writes.push({ delete: row })
     }
 
@@ -138,8 +145,9 @@ export class SnapshotJournal {
       return
     }
 
-    const isStoredRecently = this.#unstoredContactMs === undefined && Math.abs(gapMs) < custodyTimes.presenceMs
-    if (isStoredRecently) return
+    // Skip the write if the table has the last contact, and that was only a moment ago.
+    const isLastContactStored = this.#unstoredContactMs === undefined
+    if (isLastContactStored && Math.abs(gapMs) < custodyTimes.presenceMs) return
 
     const writes: TableOperation[] = [{ put: presenceRow, value: durations.encode({ ms: nowMs }) }]
     if (wasAbsent) writes.push({ put: absenceRow(nowMs), value: durations.encode({ ms: lastMs }) })
@@ -193,8 +201,11 @@ function knownCurrentUntil(span: Span, { atMs, contactMs }: { atMs: number; cont
 
   // A span is cleared when a rewrite of the group removes its subject. No later state ended it, so it is still current.
   const replacedMs = isCleared ? atMs : untilMs
+
+  // Doubt begins when the machine loses contact, hears of a later subject, or stores that subject.
   const firstDoubtMs = Math.min(contactMs, outdatedMs, replacedMs)
 
+  // The subject was current at least when its span began.
   const knownMs = Math.max(sinceMs, firstDoubtMs)
   return Math.min(knownMs, atMs)
 }

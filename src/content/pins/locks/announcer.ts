@@ -25,10 +25,18 @@ export type FolderDeps = LiveSetDeps & { hooks: FolderHooks; history: CustodyHis
 type Announced = ReturnType<typeof announcedStates.decode>
 type Terms = Map<Term['mode'], Term>
 
+const startOf = ({ untilMs, forMs }: Pick<Term, 'untilMs' | 'forMs'>): number => untilMs - forMs
+
 /** Keeps the longest term of each mode. */
 function addTerm(terms: Terms, term: Term): void {
   const longest = terms.get(term.mode) ?? term
   terms.set(term.mode, longerOf(longest, term))
+}
+
+/** For a notice whose age was not measured here. The time between its start and the lock's stands in for its age. */
+function sufficesByDates(notice: Notice, term: Term): boolean {
+  const ageMs = Math.abs(startOf(term) - startOf(notice))
+  return suffices(notice, ageMs, term)
 }
 
 export class LockAnnouncer {
@@ -59,11 +67,14 @@ export class LockAnnouncer {
     const last = this.#lastAnnounced
     if (last?.root === root.toString()) return
 
+    // If a read fails, the locks that were collected before it are still announced.
     const terms: Terms = new Map()
-    // True if a releasable lock may have been lifted, and undefined if the locks could not be read.
-    const hasLost = await this.#collectNewLocks(state, last, terms, { signal }).catch((error: unknown) => {
+    let areAllLocksRead = true
+    const mayHaveLiftedLock = await this.#compareLocks(state, last, terms, { signal }).catch((error: unknown) => {
       signal?.throwIfAborted()
       log.debug(`not all locks of ${root} can be read: ${sentenceOf(error)}`)
+      areAllLocksRead = false
+      return false
     })
 
     const groups = terms.size > 0 ? [...this.#set.records] : []
@@ -72,10 +83,12 @@ export class LockAnnouncer {
       if (due.length > 0 && pin.group.blocks > 0) await this.#publishNotices(key, pin, due, { signal })
     })
 
-    // If not all locks could be read, the state is not saved as announced.
-    if (hasLost === undefined) return
-    this.isReviewDue ||= hasLost
-    await this.#save({ root: `${root}`, atMs: wholeMs(clock.nowMs()), hasLost: hasLost || last?.hasLost === true })
+    if (!areAllLocksRead) return
+    this.isReviewDue ||= mayHaveLiftedLock
+
+    // The stored flag `hasLost` stays set until a review finds that no releasable lock is left.
+    const hasLost = mayHaveLiftedLock || last?.hasLost === true
+    await this.#save({ root: `${root}`, atMs: wholeMs(clock.nowMs()), hasLost })
   }
 
   /**
@@ -107,26 +120,32 @@ export class LockAnnouncer {
       if (!basis || !hooks.includes(state, basis)) return
     }
 
-    const terms: Terms = new Map()
+    const remainingTerms: Terms = new Map()
     for await (const lock of hooks.locks.since(undefined, state, options)) {
-      if (isReleasableMode(lock)) addTerm(terms, lock)
+      if (isReleasableMode(lock)) addTerm(remainingTerms, lock)
     }
+    const hasRemainingLocks = remainingTerms.size > 0
 
-    const isReplaced = terms.size > 0
+    // In each group's record, mark the releasable notices as over, and add new ones for the locks that remain.
     await eachOf(groups, groupLimits.writesAtOnce, async ([key, pin]) => {
       const releasable = inForce(pin.group.locks).filter(isReleasableMode)
-      const over = releasable.map((notice) => ({ ...notice, isOver: true }))
-      if (isReplaced || over.length > 0)
-        await this.#publishNotices(key, withNotices(pin, over), [...terms.values()], options)
+      if (!hasRemainingLocks && releasable.length === 0) return
+
+      const endedNotices = releasable.map((notice) => ({ ...notice, isOver: true }))
+      await this.#publishNotices(key, withNotices(pin, endedNotices), [...remainingTerms.values()], options)
     })
 
-    await history.releaseLocks(new Map(groups), { ...options, isReplaced })
-    if (!isReplaced) await this.#save({ ...this.#lastAnnounced!, hasLost: false })
+    // Then allow the holders to drop the old notices.
+    await history.releaseLocks(new Map(groups), { ...options, isReplaced: hasRemainingLocks })
+    if (!hasRemainingLocks) await this.#save({ ...this.#lastAnnounced!, hasLost: false })
     this.isReviewDue = false
   }
 
-  /** Adds the new locks of a state to `terms`. Returns true if a releasable lock may have gone. */
-  async #collectNewLocks(
+  /**
+   * Compares the locks of `state` with those of the last announced state. Adds the new ones to `terms`, and returns
+   * true if a releasable one may have been lifted.
+   */
+  async #compareLocks(
     state: OpaqueState,
     last: Announced | undefined,
     terms: Terms,
@@ -149,6 +168,7 @@ export class LockAnnouncer {
       options.signal?.throwIfAborted()
     }
 
+    // With nothing to compare with, any releasable lock may have been lifted.
     await this.#collectAllLocks(state, { existingNotices, last }, terms, options)
     return hasReleasable
   }
@@ -177,17 +197,21 @@ export class LockAnnouncer {
     const longestNotices: Terms = new Map()
     for (const notice of existingNotices) addTerm(longestNotices, notice)
 
-    const recentMs = Math.min(last?.atMs ?? Number.POSITIVE_INFINITY, clock.nowMs()) - lockTimes.recentMs
-    const isOld = ({ mode, untilMs, forMs }: StateLock): boolean => {
-      const notice = longestNotices.get(mode)
-      if (mode === 'hold' || !notice) return false
+    // A lock is old if it began well before both the last announcement and the present.
+    const nowMs = clock.nowMs()
+    const referenceMs = last ? Math.min(last.atMs, nowMs) : nowMs
+    const oldBeforeMs = referenceMs - lockTimes.recentMs
 
-      const lockedAtMs = untilMs - forMs
-      return lockedAtMs < recentMs && untilMs <= notice.untilMs + slackOf(notice.forMs)
+    const isOldAndCovered = (lock: StateLock): boolean => {
+      const notice = longestNotices.get(lock.mode)
+      if (lock.mode === 'hold' || !notice) return false
+
+      const coveredUntilMs = notice.untilMs + slackOf(notice.forMs)
+      return startOf(lock) < oldBeforeMs && lock.untilMs <= coveredUntilMs
     }
 
     for await (const lock of hooks.locks.since(undefined, state, options)) {
-      if (!isOld(lock)) addTerm(terms, lock)
+      if (!isOldAndCovered(lock)) addTerm(terms, lock)
     }
   }
 
@@ -201,16 +225,16 @@ export class LockAnnouncer {
     const own = this.#ownNotices.get(`${term.mode} ${key}`)
     const isOwnInForce =
       own && own.notice.revision >= group.revision && current.some((notice) => outlasts(notice, own.notice))
-    if (isOwnInForce) {
-      const ageMs = this.#deps.passed.elapsedAtMostMs - own.sinceMs
-      if (suffices(own.notice, ageMs, term)) return true
-    }
+    if (isOwnInForce && this.#ownNoticeSuffices(own, term)) return true
 
     if (isAuthor || isReleasableMode(term)) return false
+    return current.some((notice) => sufficesByDates(notice, term))
+  }
 
-    const startOf = ({ untilMs, forMs }: Term): number => untilMs - forMs
-    const ageOf = (notice: Notice): number => Math.abs(startOf(term) - startOf(notice))
-    return current.some((notice) => suffices(notice, ageOf(notice), term))
+  /** Measures the notice's age generously: it includes stops and sleeps that other clocks have not confirmed yet. */
+  #ownNoticeSuffices({ notice, sinceMs }: Seen, term: Term): boolean {
+    const ageMs = this.#deps.passed.elapsedAtMostMs - sinceMs
+    return suffices(notice, ageMs, term)
   }
 
   async #publishNotices(key: string, pin: GroupPin, terms: readonly Term[], options: Abortable): Promise<void> {

@@ -11,6 +11,9 @@ import { pinLimits, pinTimes } from '../limits.ts'
 /** A member and a time on its wall clock. */
 type Reading = readonly [peer: string, wallMs: number]
 
+/** A past zero, and the elapsed time until which it applied. */
+type Low = readonly [untilMs: number, zeroMs: number]
+
 export interface Reckoning {
   readonly elapsedMs: number
   /** The zero of this machine's clock, as of the last adjustment. */
@@ -19,19 +22,19 @@ export interface Reckoning {
   readonly setBackMs?: number
   /** The zeros of other members' clocks, as of their last readings. */
   readonly members: readonly (readonly [peer: string, zeroMs: number])[]
-  /**
-   * Past zeros, each with the elapsed time until which it applied. Both values rise along the list, since a later,
-   * lower zero makes earlier ones redundant.
-   */
-  readonly lows: readonly (readonly [untilMs: number, zeroMs: number])[]
+  /** Both values rise along the list, since a later, lower zero makes earlier ones redundant. */
+  readonly lows: readonly Low[]
 }
 
 /**
  * Starts the count. Earlier timestamps cannot be trusted, so nothing expires until its whole period has been counted.
  */
 export function startReckoning(wallMs: number): Reckoning {
+  // A clock that shows an impossibly early time must have been set back.
   const setBackMs = Math.max(0, pinTimes.clockEarliestMs - wallMs)
-  return { elapsedMs: 0, zeroMs: wallMs, setBackMs, members: [], lows: [[0, Number.MIN_SAFE_INTEGER]] }
+  // Before the count began, the clock may have shown any time, so assume the lowest possible zero.
+  const beforeStart: Low = [0, Number.MIN_SAFE_INTEGER]
+  return { elapsedMs: 0, zeroMs: wallMs, setBackMs, members: [], lows: [beforeStart] }
 }
 
 /** How far the wall clock has advanced beyond the count. Zero for a difference that drift explains. */
@@ -47,11 +50,13 @@ export function unprovenMs({ elapsedMs, zeroMs }: Reckoning, wallMs: number): nu
 export function advanced(before: Reckoning, ranMs: number, wallMs: number, clusterMs: number): Reckoning {
   let after: Reckoning = { ...before, elapsedMs: before.elapsedMs + ranMs }
 
+  // If the wall clock has fallen behind the count, it was set back. Its new, lower zero applies at once.
   const backMs = -unprovenMs(after, wallMs)
   if (backMs > 0) {
     after = { ...after, zeroMs: wallMs - after.elapsedMs, setBackMs: (after.setBackMs ?? 0) + backMs }
   }
 
+  // Timestamps from a cluster time that lags this clock look older than they are, so keep its zero as a low.
   const clusterZeroMs = clusterMs - after.elapsedMs
   const isClusterBehind = clusterZeroMs < after.zeroMs - pinTimes.clockDriftMs
   return isClusterBehind ? withLow(after, clusterZeroMs) : after
@@ -65,7 +70,8 @@ export function compared(before: Reckoning, wallMs: number, readings: readonly R
   const ownGapMs = unprovenMs(before, wallMs)
 
   // Do not count a gap that seems to correct a clock that was set back. A power cut can set back all clocks of a house,
-  // and when they are corrected together they would confirm each other's gap.
+  // and when they are corrected together they would confirm each other's gap. A jump forward is taken for a correction
+  // if it makes up for at least half of the time by which the clock was set back.
   const backMs = before.setBackMs ?? 0
   const isCorrection = backMs > 0 && ownGapMs >= backMs / 2
   const setBackMs = isCorrection ? Math.max(0, backMs - ownGapMs) : backMs
@@ -76,6 +82,8 @@ export function compared(before: Reckoning, wallMs: number, readings: readonly R
 
   const isGapLeft = unprovenMs(after, wallMs) > 0
   if (!isGapLeft) return after
+
+  // Discard the unconfirmed gap: the old zero becomes a low, and the new one fits the clock.
   return { ...withLow(after, after.zeroMs), zeroMs: wallMs - elapsedMs }
 }
 
@@ -106,26 +114,29 @@ function membersAfter(before: Reckoning, readings: readonly Reading[], elapsedMs
 /** A cutoff for timestamps: anything that this machine stamped with an earlier time is at least `periodMs` old. */
 export function expiredBeforeMs({ elapsedMs, zeroMs, lows }: Reckoning, periodMs: number, wallMs: number): number {
   const periodStartMs = elapsedMs - periodMs
+
   // Use the lowest zero that has applied since the period began, so that no jump of the clock shortens the period.
-  const firstLowInPeriod = lows.find(([untilMs]) => untilMs > periodStartMs)
-  const lowMs = firstLowInPeriod ? zeroOf(firstLowInPeriod) : zeroMs
-  const provenNowMs = elapsedMs + Math.min(lowMs, zeroMs)
+  const firstLowInPeriod = lows.find((low) => endOf(low) > periodStartMs)
+  const lowestZeroMs = firstLowInPeriod ? Math.min(zeroOf(firstLowInPeriod), zeroMs) : zeroMs
+
+  // This is what a clock with that zero would show now.
+  const provenNowMs = lowestZeroMs + elapsedMs
   return Math.min(wallMs, provenNowMs) - periodMs
 }
 
-function zeroOf([, zeroMs]: Reckoning['lows'][number]): number {
-  return zeroMs
-}
+const endOf = ([untilMs]: Low): number => untilMs
+const zeroOf = ([, zeroMs]: Low): number => zeroMs
 
-/** Records that `zeroMs` has applied until now. It replaces the past zeros that are not lower by more than drift. */
+/** Records that `zeroMs` has applied until now. */
 function withLow(reckoning: Reckoning, zeroMs: number): Reckoning {
-  const lower = reckoning.lows.filter(([, lowMs]) => lowMs < zeroMs - pinTimes.clockDriftMs)
-  // The list is sorted, so the first entry after the lower ones is the lowest of those that are replaced.
-  const lowestReplaced = reckoning.lows[lower.length]
-  const lowestReplacedMs = lowestReplaced ? zeroOf(lowestReplaced) : zeroMs
-  const latest = [reckoning.elapsedMs, Math.min(zeroMs, lowestReplacedMs)] as const
+  // Only the lows that are clearly lower stay. They are at the start of the list, because it is sorted.
+  const kept = reckoning.lows.filter((low) => zeroOf(low) < zeroMs - pinTimes.clockDriftMs)
+  const [firstReplaced] = reckoning.lows.slice(kept.length)
 
-  const lows = [...lower, latest]
+  // The new low replaces the others. One of them may be slightly lower, and its zero then carries over.
+  const newZeroMs = firstReplaced ? Math.min(zeroMs, zeroOf(firstReplaced)) : zeroMs
+  const lows: Low[] = [...kept, [reckoning.elapsedMs, newZeroMs]]
+
   const isTooLong = lows.length > pinLimits.clockJumpsRemembered
   return { ...reckoning, lows: isTooLong ? joinClosestLows(lows) : lows }
 }
@@ -134,19 +145,19 @@ function withLow(reckoning: Reckoning, zeroMs: number): Reckoning {
  * Shortens `lows` by joining the two adjacent entries that span the least time relative to their age. The lower zero
  * then applies to the whole span, which can only delay expiry.
  */
-function joinClosestLows(lows: Reckoning['lows']): Reckoning['lows'] {
-  const endsMs = lows.map(([untilMs]) => untilMs)
-  const nowMs = endsMs.at(-1)!
+function joinClosestLows(lows: readonly Low[]): Low[] {
+  const nowMs = endOf(lows.at(-1)!)
 
-  // The cost at an index is that of joining this entry with the next.
-  const costs = endsMs.slice(1).map((untilMs, at) => {
-    const sinceMs = endsMs[at - 1] ?? 0
+  // A pair spans the time from the end of the low before it to the end of its second low.
+  const costOfPairAt = (index: number): number => {
+    const sinceMs = index === 0 ? 0 : endOf(lows[index - 1]!)
+    const untilMs = endOf(lows[index + 1]!)
     const ageMs = nowMs - untilMs
     return (untilMs - sinceMs) / (1 + ageMs)
-  })
+  }
+  const costs = Array.from({ length: lows.length - 1 }, (_, index) => costOfPairAt(index))
   const cheapest = costs.indexOf(Math.min(...costs))
 
-  const [, lowerZeroMs] = lows[cheapest]!
-  const [laterUntilMs] = lows[cheapest + 1]!
-  return lows.toSpliced(cheapest, 2, [laterUntilMs, lowerZeroMs])
+  const joined: Low = [endOf(lows[cheapest + 1]!), zeroOf(lows[cheapest]!)]
+  return lows.toSpliced(cheapest, 2, joined)
 }
