@@ -47,18 +47,18 @@ export async function open(options: Options): Promise<Peer> {
   if (callerSignal) opening.defer(onAbort(callerSignal, (error) => controller.abort(error)))
   signal.throwIfAborted()
 
-  // What is opened in `parts` closes again if opening fails. On success, `move` hands it to the peer.
-  await using parts = new Scope()
-  const home = await homeFrom(options, parts)
+  // What is opened in `resources` closes again if opening fails. On success, `move` hands it to the peer.
+  await using resources = new Scope()
+  const home = await homeFrom(options, resources)
   const flags = options.temporary ? { ...temporarySettings, ...givenSettings } : givenSettings
   // A program that embeds a peer gets desktop notifications only if it passes `alerts.desktop`.
   const hasDesktop = flags['alerts.desktop'] === true
 
-  const local = parts.use(await openPeer({ home, online: true, doing: 'start', flags, hasDesktop, log, signal }))
-  await openListeners({ peer: local, home, log, scope: parts }, givenSettings)
+  const local = resources.use(await openPeer({ home, online: true, doing: 'start', flags, hasDesktop, log, signal }))
+  await openListeners({ peer: local, home, log, scope: resources }, givenSettings)
   signal.throwIfAborted()
 
-  return handOver({ local, calls: new Calls(), scope: parts.move() }, log)
+  return handOver({ local, calls: new Calls(), scope: resources.move() }, log)
 }
 
 /** Builds the application's peer object, and connects every way in which the peer can end to `close`. */
@@ -67,8 +67,11 @@ function handOver(parts: Opened, log: Log): Peer {
 
   const close = (): Promise<void> => {
     calls.close(new NodeError('STOPPING', 'the peer is closed', { retryable: true }))
-    // `stayAwake` keeps the process running from now until its result is called.
-    return scope.close().finally(stayAwake())
+
+    // Keep the process running until everything has closed.
+    const closed = scope.close()
+    const allowExit = stayAwake()
+    return closed.finally(allowExit)
   }
 
   const peer = publicPeer(local, calls, close)
@@ -87,7 +90,8 @@ function handOver(parts: Opened, log: Log): Peer {
 
 /** Throws REQUEST_INVALID. */
 export function partsOf(peer: unknown): Opened {
-  const parts = openedPeers.get((peer as Peer | undefined)?.identity as Peer['identity'])
+  const identity = (peer as Peer | undefined)?.identity
+  const parts = identity && openedPeers.get(identity)
   if (!parts) throw wrongArgument('peer', 'the result of createPeer', peer)
   return parts
 }
@@ -114,7 +118,9 @@ export async function serve(protocol: 's3' | 'webdav', peer: unknown, options: O
 }
 
 async function openListeners(deps: ServersDeps, givenSettings: Partial<Config>): Promise<void> {
-  await openProtocols(deps, givenSettings, givenSettings)
+  // Each of the application's settings counts as a flag, so a listener that cannot be opened is an error.
+  const flags = givenSettings
+  await openProtocols(deps, givenSettings, flags)
 
   const wantsHubIndex = deps.peer.settings.hub && (givenSettings.hub || givenSettings.routing)
   if (wantsHubIndex) {
@@ -127,12 +133,15 @@ async function openListeners(deps: ServersDeps, givenSettings: Partial<Config>):
   }
 
   // The gateway serves links, so `links.home` needs one.
-  await openServers(deps, { ...(givenSettings['links.home'] && { gateway: freePort }), ...givenSettings })
+  const defaults = givenSettings['links.home'] ? { gateway: freePort } : {}
+  await openServers(deps, { ...defaults, ...givenSettings })
 }
 
+const isGiven = (option: unknown): boolean => option !== undefined && option !== null
+
 async function homeFrom({ home, temporary }: Options, scope: Scope): Promise<Home> {
-  if (typeof (temporary ?? false) !== 'boolean') throw wrongArgument('temporary', 'a boolean', temporary)
-  if (typeof (home ?? '') !== 'string') throw wrongArgument('home', 'a path', home)
+  if (isGiven(temporary) && typeof temporary !== 'boolean') throw wrongArgument('temporary', 'a boolean', temporary)
+  if (isGiven(home) && typeof home !== 'string') throw wrongArgument('home', 'a path', home)
 
   if (!temporary) return new Home(homePath(home as string | undefined, process.env))
   if (typeof home === 'string')
@@ -171,7 +180,8 @@ function settingsFrom(options: Options, log: Log): Partial<Config> {
  * background work. It gets every level unless `log.level` is set, since most loggers have a filter of their own.
  */
 function logFrom(log: unknown): AdjustableLog {
-  if (log && Object(log) !== log) throw wrongArgument('log', 'an object such as console', log)
+  const isObject = typeof log === 'object' || typeof log === 'function'
+  if (log && !isObject) throw wrongArgument('log', 'an object such as console', log)
 
   const logAt = (level: LogLevel) => (sentence: string) => {
     // There is nowhere left to report a failure of the log.

@@ -10,41 +10,58 @@ import { PeerClock } from '../sim/clock.ts'
  * is the real time that corresponds to midnight on the new clock.
  */
 export function useSkippingClock(zeroMs: number): () => Promise<void> {
+  const clock = replaceSystemClock(zeroMs)
+  const runScheduler = captureScheduler()
+
+  return async () => {
+    const batchMs = (batchAt(clock.nowMs()) + 1) * times.batchEveryMs
+    const byMs = batchMs - clock.nowMs()
+
+    // `skip` advances the monotonic clock, the wall clock and the long timers. `jump` sets only the wall clock.
+    clock.skip(byMs)
+    clock.jump(-byMs)
+
+    // Advance the wall clock in small steps. After one large jump, the scheduler would conclude that the machine had
+    // been suspended.
+    const steps = Math.ceil(byMs / times.idleCheckMs)
+    for (let done = 0; done < steps; done++) {
+      clock.jump(byMs / steps)
+      await runScheduler()
+    }
+  }
+}
+
+/** Makes `systemClock` read a simulator's clock that runs at the speed of real time. */
+function replaceSystemClock(zeroMs: number): PeerClock {
   const real = { ...systemClock }
+  // This stands in for simulated time, whose `nowMs` is monotonic.
   const time = {
     get nowMs(): number {
       return real.monotonicMs()
     },
     schedule: real.timer,
   }
-  const clock = new PeerClock(time, { skewMs: real.nowMs() - zeroMs - time.nowMs })
+
+  // A `PeerClock` shows midnight of the simulator's first day, plus `time.nowMs`, plus its skew.
+  const sinceMidnightMs = real.nowMs() - zeroMs
+  const clock = new PeerClock(time, { skewMs: sinceMidnightMs - time.nowMs })
 
   Object.assign(systemClock, {
     nowMs: () => Math.round(clock.nowMs()),
     monotonicMs: () => clock.monotonicMs(),
     timer: (delayMs, fire) => clock.timer(delayMs, fire),
   } satisfies Clock)
+  return clock
+}
 
-  // Capture the peer's scheduler when it runs a step, so that `tick` can run further steps on demand.
+/** Returns a function that runs a step of the peer's scheduler. It does nothing until the peer has run one itself. */
+function captureScheduler(): () => ReturnType<Activities['step']> | undefined {
   const { step } = Activities.prototype
-  let tick: typeof step | undefined
+  let boundStep: typeof step | undefined
+
   Activities.prototype.step = function (this: Activities) {
-    tick = step.bind(this)
-    return tick()
+    boundStep = step.bind(this)
+    return boundStep()
   }
-
-  return async () => {
-    const batchMs = (batchAt(clock.nowMs()) + 1) * times.batchEveryMs
-    const byMs = batchMs - clock.nowMs()
-    clock.skip(byMs)
-
-    // Undo the skip on the wall clock, and repeat it in small steps with a scheduler tick after each. After one large
-    // jump, the scheduler would conclude that the machine had been suspended.
-    clock.jump(-byMs)
-    const steps = Math.ceil(byMs / times.idleCheckMs)
-    for (let done = 0; done < steps; done++) {
-      clock.jump(byMs / steps)
-      await tick?.()
-    }
-  }
+  return () => boundStep?.()
 }

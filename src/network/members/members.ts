@@ -32,6 +32,7 @@ import { membershipText } from './status-text.ts'
 export interface MembersDeps extends ActivityDeps, MemberListDeps {
   network: Network
   broadcast: Broadcast
+  /** Makes and checks proofs of the cluster secret. Unrelated to `admissions`, which has the roles from the ledger. */
   admission: Admission
   random: Random
   openCalls: (options: { protocol: string; answer: AnswerCall }) => Promise<Calls>
@@ -108,14 +109,13 @@ export class Members implements Membership, AsyncDisposable {
   }
 
   async open(): Promise<void> {
-    const { admission, broadcast, network, openCalls } = this.#deps
+    const { broadcast, network, openCalls } = this.#deps
     await using scope = new Scope()
 
     this.#memberList.listen(this.#onNews, () => this.#emitChange({ view: false }))
     scope.defer(() => this.#memberList.close())
 
-    // Only a peer that has the cluster secret can make a proof. A hub has none.
-    if (admission.proof()) await this.#rejoin()
+    if (this.#hasSecret()) await this.#rejoin()
 
     const answer: AnswerCall = (request, from) => this.#answer(requests.decode(request), from)
     this.#calls = scope.use(await openCalls({ protocol, answer }))
@@ -123,7 +123,7 @@ export class Members implements Membership, AsyncDisposable {
     scope.defer(network.onPeer((event) => this.#onPeer(event)))
     if (this.#deps.admissions) scope.defer(this.#deps.admissions.onChange(() => this.#onLedgerChange()))
     // A hub must not read this topic, so it does not subscribe, and therefore does not forward it either.
-    if (admission.proof()) scope.defer(broadcast.subscribe(topic, ({ from, bytes }) => this.#onGossip(from, bytes)))
+    if (this.#hasSecret()) scope.defer(broadcast.subscribe(topic, ({ from, bytes }) => this.#onGossip(from, bytes)))
 
     const opened = scope.move()
     this.#scope.defer(() => opened.close())
@@ -174,7 +174,7 @@ export class Members implements Membership, AsyncDisposable {
    * permanent.
    */
   get standing(): 'member' | 'forgotten' | 'none' {
-    if (!this.#deps.admission.proof()) return 'none'
+    if (!this.#hasSecret()) return 'none'
     return this.isForgotten(this.self) ? 'forgotten' : 'member'
   }
 
@@ -299,6 +299,16 @@ export class Members implements Membership, AsyncDisposable {
     await this.#scope.close()
   }
 
+  /** Only a peer that has the cluster secret can make a proof. A hub has none. */
+  #hasSecret(): boolean {
+    return Boolean(this.#deps.admission.proof())
+  }
+
+  /** True once `open` has opened the protocol, so that messages can be sent. */
+  get #isOpen(): boolean {
+    return this.#calls !== undefined
+  }
+
   #createReconciling(calls: () => Calls): Reconciling {
     const { network, random, log } = this.#deps
     const proven = () => this.#handshakes.provenPeers()
@@ -341,7 +351,7 @@ export class Members implements Membership, AsyncDisposable {
     return new Probing(probingDeps, { self: this.self })
   }
 
-  /** Loads the stored list and signs a new claim, unless this peer has been forgotten. That cancels a leave. */
+  /** Loads the stored list. Unless this peer is forgotten, signs a new claim as `joined`, which cancels a leave. */
   async #rejoin(): Promise<void> {
     this.#memberList.load()
     this.#wasLeaving = this.#memberList.own?.state === 'leaving'
@@ -406,20 +416,24 @@ export class Members implements Membership, AsyncDisposable {
     }
   }
 
+  /** Handles new entries in the member list. `exchangedWith` is set if they came directly from that peer. */
   readonly #onNews: OnNews = ({ entries, by: exchangedWith, view: hasViewChanged }) => {
     this.#cachedMembers = undefined
     for (const { kind, peer } of entries) {
       if (kind !== 'forgotten') continue
       this.#handshakes.requireProof(peer)
-      if (peer === this.self && this.#calls) this.#deps.log.warn(this.status())
+      if (peer === this.self && this.#isOpen) this.#deps.log.warn(this.status())
     }
 
-    // Do not spread entries learned by comparing lists, which others already know, except the sender's own claim.
-    this.#probing.listChanged(entries, { isTold: ({ peer }) => exchangedWith === undefined || peer === exchangedWith })
+    // Piggyback local and gossiped entries on probes. Of those from a direct exchange, the other members already know
+    // all but the sender's own claim.
+    const shouldPiggyback = ({ peer }: { peer: PeerId }): boolean =>
+      exchangedWith === undefined || peer === exchangedWith
+    this.#probing.listChanged(entries, { isTold: shouldPiggyback })
 
     // Broadcast entries that we signed or received from their subject. Other members only piggyback them on probes.
     const firstHand = entries.filter(({ author, peer }) => author === this.self || peer === exchangedWith)
-    if (this.#calls && firstHand.length > 0) this.#probing.publish(firstHand)
+    if (this.#isOpen && firstHand.length > 0) this.#probing.publish(firstHand)
 
     this.#emitChange({ view: hasViewChanged })
   }
@@ -480,7 +494,7 @@ export class Members implements Membership, AsyncDisposable {
 
     const claims = this.#memberList.claims()
     const withOtherSecret = claims.find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
-    if (withOtherSecret) return this.#otherSecretTrouble(withOtherSecret.peer, { isMet: false })
+    if (withOtherSecret) return this.#otherSecretTrouble(withOtherSecret.peer, { isSelfAccepted: false })
 
     const hangingUp = claims.find(({ peer }) => this.#handshakes.keepsHangingUp(peer))
     return hangingUp && hangsUp(hangingUp.peer, this.#roleToRestore(this.self))
@@ -489,13 +503,13 @@ export class Members implements Membership, AsyncDisposable {
   #troubleOf(peer: PeerId): Trouble | undefined {
     if (peer === this.self) return this.#duplicateTrouble()
     if (!this.#handshakes.hasOtherSecret(peer)) return undefined
-    return this.#otherSecretTrouble(peer, { isMet: this.#handshakes.provenPeers().length > 0 })
+    return this.#otherSecretTrouble(peer, { isSelfAccepted: this.#handshakes.provenPeers().length > 0 })
   }
 
-  /** `isMet` is true if some member accepts this peer. Then it is the other peer that has to join again. */
-  #otherSecretTrouble(peer: PeerId, { isMet }: { isMet: boolean }): Trouble {
-    const outsider = isMet ? peer : this.self
-    return otherSecret(peer, { isMet, role: this.#roleToRestore(outsider) })
+  /** `peer` has another secret. If some member accepts this machine, `peer` must join again; if not, this one must. */
+  #otherSecretTrouble(peer: PeerId, { isSelfAccepted }: { isSelfAccepted: boolean }): Trouble {
+    const outsider = isSelfAccepted ? peer : this.self
+    return otherSecret(peer, { isMet: isSelfAccepted, role: this.#roleToRestore(outsider) })
   }
 
   #roleToRestore(peer: PeerId): string | undefined {

@@ -21,15 +21,30 @@ const earlyServers = 4
  */
 export const newRootEveryMs = 1_000
 
+/** Counts recent events. Each adds one to the count, which then falls by one every `newRootEveryMs`. */
+class RecentCount {
+  /** The monotonic time at which the count reaches zero. */
+  #zeroAtMs = Number.NEGATIVE_INFINITY
+
+  add(nowMs: number): void {
+    this.#zeroAtMs = Math.max(this.#zeroAtMs, nowMs) + newRootEveryMs
+  }
+
+  at(nowMs: number): number {
+    return Math.max(0, Math.ceil((this.#zeroAtMs - nowMs) / newRootEveryMs))
+  }
+}
+
 export class NewRoots extends WakeableWorker {
   readonly name = 'announcing what is new'
   readonly #deps: ExploreDeps & SendDeps
   readonly #roots: Roots
+  /** This peer's offset in the cycle in which announcements are renewed. */
   readonly #phase: number
   readonly #cachedServers: Lru<PeerId, Server>
+  /** Each root's position in the keyspace (the hash of its key), and the promise of its write to the table. */
   readonly #queue: { position: Uint8Array; added: Promise<unknown> }[] = []
-  /** The rate limiter's state: a monotonic time that each queued root advances by `newRootEveryMs`. */
-  #spentUntilMs = Number.NEGATIVE_INFINITY
+  readonly #recentRoots = new RecentCount()
 
   constructor(
     deps: ExploreDeps & SendDeps & { known: Lru<PeerId, Server> },
@@ -49,18 +64,14 @@ export class NewRoots extends WakeableWorker {
 
   /** Whether another root may be queued: there is a DHT server, and neither the queue nor the rate is at its limit. */
   get hasRoom(): boolean {
-    // Each queued root moves `#spentUntilMs` one interval into the future. The number of intervals by which it is still
-    // ahead of the clock is therefore the number of roots that count against the rate.
-    const aheadMs = this.#spentUntilMs - this.#deps.clock.monotonicMs()
-    const recentRoots = Math.ceil(aheadMs / newRootEveryMs)
-
+    const recentRoots = this.#recentRoots.at(this.#deps.clock.monotonicMs())
     const load = Math.max(this.#queue.length, recentRoots)
     return this.#deps.dht.size() > 0 && load < routingLimits.newRootsMax
   }
 
   /** Queues a root while it is being written to the table. Settles like `added`, the promise of that write. */
   async add(position: Uint8Array, added: Promise<unknown>): Promise<void> {
-    this.#spentUntilMs = Math.max(this.#spentUntilMs, this.#deps.clock.monotonicMs()) + newRootEveryMs
+    this.#recentRoots.add(this.#deps.clock.monotonicMs())
     this.#queue.push({ position, added: added.catch(handledElsewhere) })
     this.wake()
     await added
@@ -72,9 +83,9 @@ export class NewRoots extends WakeableWorker {
 
     await next.added
     const root = this.#roots.find(next.position)
-    // An `attempt` of 0 means that the last announcement succeeded.
-    // Skip the root if its write failed, or if it was withdrawn or already announced.
-    if (!root || root.attempt === 0) return { next: 'now' }
+    // The root is missing if its write failed or it was withdrawn. `attempt` is reset by a successful announcement.
+    const isAnnounced = root?.attempt === 0
+    if (!root || isAnnounced) return { next: 'now' }
 
     try {
       const announced = await this.#announce(root, signal)
@@ -98,16 +109,20 @@ export class NewRoots extends WakeableWorker {
     const options = { atATime: limits.dhtReplicas, phase: this.#phase, signal, told: new Set<PeerId>() }
     const sendTo = (region: Region) => sendProviderRecords(this.#deps, { roots: [root], region }, options)
 
-    const cached = nearest([...this.#cachedServers.values()], root.position).slice(0, earlyServers)
-    const cachedRegion = { prefix: '', slot: '', servers: new Map(cached.map((server) => [server.peer, server])) }
-    const earlySend = sendTo(cachedRegion)
+    const earlySend = sendTo(this.#cachedRegionAround(root))
 
-    // No other root needs this region, so a single lookup is enough.
-    const isAlone = () => true
-    const exploring = explore(this.#deps, root.key, isAlone, { signal })
-    const [{ failed }, { roots }] = await Promise.all([earlySend, exploring.then(sendTo)])
+    // `explore` looks further if a subtree has other keys to announce. Here there are none, so one lookup is enough.
+    const hasNoOtherKey = () => true
+    const sendAfterLookup = explore(this.#deps, root.key, hasNoOtherKey, { signal }).then(sendTo)
+    const [early, final] = await Promise.all([earlySend, sendAfterLookup])
 
-    for (const { peer } of failed) this.#cachedServers.delete(peer)
-    return roots
+    for (const { peer } of early.failed) this.#cachedServers.delete(peer)
+    return final.roots
+  }
+
+  /** The cached servers nearest to a root, as a region. Its empty prefixes stand for the whole keyspace. */
+  #cachedRegionAround({ position }: Root): Region {
+    const servers = nearest([...this.#cachedServers.values()], position).slice(0, earlyServers)
+    return { prefix: '', slot: '', servers: new Map(servers.map((server) => [server.peer, server])) }
   }
 }

@@ -46,14 +46,16 @@ export function Folder(props) {
 /** `folder` is the folder's status; undefined unless the folder is open on this machine. */
 function Directory({ name, path, query, folder }) {
   const device = useDevice()
-  const link = useLive((live) => live.link)
+  const connection = useLive((live) => live.link)
   const now = useNow(pollMs)
   const [order, setOrder] = useRemembered('order')
   const [isExpanded, setExpanded] = useState(false)
 
-  // The listing is loaded again whenever `mark` changes: with the link to the peer, and with the folder's contents.
-  const mark = `${link} ${folder ? markOf(folder) : now}`
-  const { listing, failure, pager } = useListing({ name, path, order: orderNamed(order), mark })
+  // The listing is loaded again whenever this key changes. For a folder that is not open here, that is at every poll.
+  const reloadKey = `${connection} ${folder ? contentKeyOf(folder) : now}`
+  const { listing, failure, pager } = useListing({ name, path, order: orderNamed(order), mark: reloadKey })
+
+  // Retry a failed listing at every poll.
   useEffect(() => {
     if (failure) pager.refreshSoon()
   }, [now])
@@ -81,7 +83,7 @@ function Directory({ name, path, query, folder }) {
       Share and details<${Icon} name="down" size=${16} />
     </button>
   `
-  const showsFailure = failure && link !== 'lost'
+  const showsFailure = failure && connection !== 'lost'
 
   return html`
     <div class=${isExpanded ? 'folder' : 'folder compact'}>
@@ -104,7 +106,7 @@ function banners({ name, path, folder, listing, device, isOwnerAtTop, isReadOnly
 
   return html`
     ${massChanges?.map(massChangeBanner)}
-    <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
+    <${Obstacle} folder=${folder} whyReadOnly=${listing?.readOnly} />
     ${listing?.incomplete && html`<p class="banner"><${Message} text=${listing.incomplete} /></p>`}
     ${isOwnerAtTop && html`<${Mounts} name=${name} />`}
     ${converting && html`<${Converting} converting=${converting} />`}
@@ -141,7 +143,7 @@ function heading({ name, path, folder, listing, device, isOwnerAtTop, isReadOnly
 const noEntries = { entries: [], total: 0 }
 
 /** A key that changes with the folder's contents or writability, so that the listing is refreshed. */
-const markOf = ({ state, cid, files, size, changes: [last], conflicts, paused, keepMs }) =>
+const contentKeyOf = ({ state, cid, files, size, changes: [last], conflicts, paused, keepMs }) =>
   [state, cid, files, size, last?.at, last?.path, conflicts.length, paused, keepMs].join(' ')
 
 /**
@@ -156,31 +158,45 @@ function Facts({ name, path, folder, listing, query }) {
   const totals = listing ?? (isTop ? folder : undefined)
   const copies = copiesText(folder?.replication)
   const kind = kindText(folder?.private)
-  const readBy = () => folder.readers && `, read by ${folder.readers.map(readerText).join(', ')}`
 
   const here = to('folders', name, ...path)
   const zipAddress = () => addressOf({ folder: name, path: path.join('/') }, { format: 'zip' })
-  const link = (view, text) =>
+  const viewLink = (view, text) =>
     query.has(view) ? html`<a href=${here}>Back to the files</a>` : html`<a href=${`${here}?${view}`}>${text}</a>`
 
   return html`
     <p class="facts">
       ${folder ? html`<${FolderState} folder=${folder} />` : html`<span class="state calm">On demand</span>`}
       ${totals && html`<span class="quiet">${counted(totals.files, 'file')}, ${sizeText(totals.size)}${copies && `, ${copies}`}</span>`}
-      ${!device && !folder?.path && html`<span class="quiet detail">Not synchronized to this machine; files are fetched when needed</span>`}
-      ${!device && folder && kind && html`<span class="quiet detail">${kind}${readBy()}</span>`}
-      ${!device && folder && html`<span class="quiet detail">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>`}
+      ${!device && storageDetails(folder, kind)}
       <span class="folder-links">
         ${totals?.files > 0 && html`<a href=${zipAddress()} download>Download all</a>`}
-        ${!device && isTop && link('snapshots', 'Snapshots')}
-        ${link('deleted', 'Deleted files')}
+        ${!device && isTop && viewLink('snapshots', 'Snapshots')}
+        ${viewLink('deleted', 'Deleted files')}
       </span>
     </p>
   `
 }
 
+/** How the folder is stored, who can read it, and how long its versions are kept. Paired devices do not show this. */
+function storageDetails(folder, kind) {
+  const detail = (text) => html`<span class="quiet detail">${text}</span>`
+  const notSynchronized = !folder?.path && detail('Not synchronized to this machine; files are fetched when needed')
+  if (!folder) return notSynchronized
+
+  const readBy = folder.readers ? `, read by ${folder.readers.map(readerText).join(', ')}` : ''
+  // `keepLimit` is a shorter period that applies until some machines are upgraded.
+  const { keep } = folder.keepLimit ?? folder
+
+  return html`
+    ${notSynchronized}
+    ${kind && detail(`${kind}${readBy}`)}
+    ${detail(`Versions kept for ${keep}`)}
+  `
+}
+
 /** Why the folder does not synchronize, or cannot be changed here. */
-function Obstacle({ folder, readOnly }) {
+function Obstacle({ folder, whyReadOnly }) {
   const device = useDevice()
   if (folder?.paused)
     return html`
@@ -190,10 +206,11 @@ function Obstacle({ folder, readOnly }) {
       </div>
     `
 
-  // Held files have a banner of their own.
-  if (folder?.held && folder.state === 'conflicts' && !readOnly) return null
+  // Files that are held back have a banner of their own, so do not repeat the reason here.
+  const isAboutHeldFiles = folder?.held && folder.state === 'conflicts'
+  if (isAboutHeldFiles && !whyReadOnly) return null
 
-  const text = folder?.why ?? readOnly
+  const text = folder?.why ?? whyReadOnly
   return text && html`<p class=${`banner ${folder?.why ? 'care' : ''}`}><${Message} text=${text} /></p>`
 }
 

@@ -1,5 +1,6 @@
 // Typed access to libp2p's private APIs, which any libp2p version may change. Most are checked once when the host
 // opens: a missing one would otherwise show much later, for example as connections that close for no reason.
+// All uses of private members are collected here, in one section for each package. The checks come last.
 
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { Socket } from 'node:net'
@@ -30,6 +31,8 @@ import { NetError } from '../errors.ts'
 import { newIdentity, peerIdOf } from '../identity.ts'
 import { libp2pPeerId } from '../peer-id.ts'
 
+// Streams and sockets
+
 /** Where bytes enter (`onData`) and leave (`sendData`) a stream or a connection: both can be replaced. */
 export type RawStream = Pick<AbstractMessageStream, 'onData' | 'sendData' | 'readStatus'>
 
@@ -41,6 +44,20 @@ export function rawStream<S extends MessageStream>(stream: S): S & RawStream {
 export function socketOf(connection: MultiaddrConnection): Socket {
   return (connection as MultiaddrConnection & { socket: Socket }).socket
 }
+
+/** Makes libp2p's TCP transport build a connection on an existing socket instead of dialing. */
+export function dialOver(
+  transport: Transport,
+  socket: Socket,
+  to: Multiaddr,
+  options: DialTransportOptions,
+): Promise<Connection> {
+  // Derive a transport that differs only in its private `_connect`, which normally opens the socket.
+  const connected: Transport = Object.create(transport, { _connect: { value: async () => socket } })
+  return connected.dial(to, options)
+}
+
+// Noise, the encryption of connections
 
 /** The two steps in which a Noise connection decrypts incoming data. Both can be replaced. */
 export interface NoiseRecords {
@@ -60,22 +77,31 @@ export function recordsOf({ connection }: SecuredConnection): NoiseRecords | und
 
 type Cipher = (bytes: Uint8Array | Uint8ArrayList) => Uint8Array | Uint8ArrayList
 
-interface Handshake extends Record<'encrypt' | 'decrypt', Cipher> {
+interface Handshake {
+  encrypt: Cipher
+  decrypt: Cipher
   readonly payload: { extensions?: { streamMuxers: string[] } }
 }
 
 interface HandshakeHooks {
   /** The names that the handshake lists as stream muxers. */
   offers: () => string[]
-  /** Runs before the first transport message. After `takeKeys`, it must replace both ciphers. */
-  onDone: (handshake: Handshake, takeKeys: () => Record<'sending' | 'receiving', Uint8Array>) => void
+  /**
+   * Runs after a handshake, before the first encrypted message. `takeKeys` returns the connection's two keys. It gets
+   * them by running the handshake's ciphers once, so a hook that calls it must replace both of them.
+   */
+  onDone: (handshake: Handshake, takeKeys: () => { sending: Uint8Array; receiving: Uint8Array }) => void
 }
 
-const handshakeRoles = ['performHandshakeInitiator', 'performHandshakeResponder'] as const
+const handshakeMethods = ['performHandshakeInitiator', 'performHandshakeResponder'] as const
 
-interface NoiseInside extends Record<(typeof handshakeRoles)[number], (...args: unknown[]) => Promise<Handshake>> {
+type KeyedCipher = (bytes: unknown, nonce: unknown, data: unknown, key: Uint8Array) => unknown
+
+interface NoiseInside {
+  performHandshakeInitiator(...args: unknown[]): Promise<Handshake>
+  performHandshakeResponder(...args: unknown[]): Promise<Handshake>
   extensions: { streamMuxers?: string[] }
-  crypto: Record<'encrypt' | 'decrypt', (bytes: unknown, nonce: unknown, data: unknown, key: Uint8Array) => unknown>
+  crypto: { encrypt: KeyedCipher; decrypt: KeyedCipher }
 }
 
 /** Installs the hooks in a Noise encrypter. Does nothing if Noise's internals have changed. */
@@ -83,12 +109,12 @@ export function afterHandshakes(encrypter: object, { offers, onDone }: Handshake
   const inside = encrypter as NoiseInside
   const { crypto, extensions } = inside
   if (!extensions || !crypto?.encrypt || !crypto.decrypt) return
-  if (!handshakeRoles.every((role) => role in inside)) return
+  if (!handshakeMethods.every((method) => method in inside)) return
 
-  for (const role of handshakeRoles) {
-    const perform = inside[role].bind(inside)
+  for (const method of handshakeMethods) {
+    const perform = inside[method].bind(inside)
 
-    inside[role] = async (...args) => {
+    inside[method] = async (...args) => {
       extensions.streamMuxers = offers()
       const handshake = await perform(...args)
 
@@ -142,16 +168,7 @@ export function signedByNoise(noiseKey: Uint8Array): Uint8Array {
   return new Uint8Array(Buffer.concat([Buffer.from('noise-libp2p-static-key:'), Buffer.from(x!, 'base64url')]))
 }
 
-/** Makes libp2p's TCP transport build a connection on an existing socket instead of dialing. */
-export function dialOver(
-  transport: Transport,
-  socket: Socket,
-  to: Multiaddr,
-  options: DialTransportOptions,
-): Promise<Connection> {
-  const connected: Transport = Object.create(transport, { _connect: { value: async () => socket } })
-  return connected.dial(to, options)
-}
+// Yamux, the stream multiplexer
 
 /** A ping of the stream multiplexer: twelve bytes each way, and no stream. */
 export async function pingMuxer(connection: Connection, signal: AbortSignal): Promise<void> {
@@ -229,6 +246,8 @@ export function roundTripsOf(muxer: StreamMuxer): { getRTT: () => number } {
   return muxer as StreamMuxer & { getRTT: () => number }
 }
 
+// Kad-dht
+
 export interface KadContact {
   peerId: Libp2pPeerId
   /** SHA-256 of the PeerId. */
@@ -286,6 +305,8 @@ export type Kad = KadDHT & {
   readonly network: KadResponses
   readonly rpc: KadRpc
 }
+
+// Gossipsub
 
 export type Gossip = GossipSub & {
   readonly streamsOutbound: ReadonlyMap<string, { rawStream: Stream }>
@@ -356,6 +377,8 @@ export function onSubscriptionChange(gossip: Gossip, onChange: () => void): void
   }
 }
 
+// The checks
+
 export interface Internals {
   logger: ComponentLogger
   upgrader: Upgrader
@@ -381,7 +404,8 @@ export async function checkInternals({ logger, upgrader, kads, gossip }: Interna
   const encrypters = upgrader.getConnectionEncrypters()
   if (encrypters !== upgrader.getConnectionEncrypters()) throw changed('libp2p', 'encrypters')
 
-  await checkConnection(tcp()({ logger }), upgrader)
+  const createTransport = tcp()
+  await checkConnection(createTransport({ logger }), upgrader)
 }
 
 const rawMethods = ['onData', 'sendData']
@@ -392,6 +416,7 @@ async function checkConnection(transport: Transport, upgrader: Upgrader): Promis
   const [muxerFactory] = upgrader.getStreamMuxers().values()
   const remotePeer = libp2pPeerId(peerIdOf(newIdentity()))
 
+  // The transport passes its raw connection only to the upgrader, so that is where to inspect it.
   const upgradeOutbound = (raw: MultiaddrConnection, options: UpgraderOptions) => {
     if (socketOf(raw) !== socket) throw changed('tcp', 'socket')
     if (rawStream(raw).readStatus !== 'readable') throw changed('utils', 'readStatus')

@@ -22,7 +22,7 @@ import { ReportExchange } from './exchange.ts'
 import { emptyState, isKnownKind, type MonitorState, monitorStates, type Report, reports } from './formats.ts'
 import { kitEvents } from './kits.ts'
 import { Lapses, type LapsesDeps } from './lapses.ts'
-import { problemLimits, soon } from './limits.ts'
+import { soon as cappedByAlertDelay, problemLimits } from './limits.ts'
 import { type MachineEvidence, problemsOf } from './list.ts'
 import { Notices } from './notices.ts'
 import { forOutside, type Problem } from './problem.ts'
@@ -48,15 +48,19 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   readonly #lapses: Lapses
   readonly #copiesWatch: CopiesWatch
   readonly #exchange: ReportExchange
+
+  // What is known about problems.
   /** The problems that each other member has last reported about itself. */
   readonly #reportedByPeer: Map<PeerId, Reported>
   #lacks: Lack[]
   /** The number of damaged blocks that were found lately, and the time since the last one. */
-  #rot: MonitorState['rot']
+  #damage: MonitorState['rot']
   /** The IDs of the problems in the last list. */
   #listedIds: ReadonlySet<string>
   /** This machine's problems as reported to the other members; undefined until they are known. */
   #ownProblems: Reported | undefined
+
+  // When to run a step, and when to save.
   /** The current `Online`, and the monotonic time of the first step that used it. */
   #started: { online: Online | undefined; atMs: number } | undefined
   /** The monotonic time of the last step. */
@@ -68,7 +72,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   /** The `#signature` at the last save, and the monotonic time of that save. */
   #saved: { signature: string; atMs: number }
   #cancelStep: (() => void) | undefined
-  #wake = (): void => {}
+  /** Wakes this worker alone. `wake` also wakes the check of copies and the alerts. */
+  #stepNow = (): void => {}
 
   constructor(deps: MonitorDeps) {
     this.#deps = deps
@@ -79,7 +84,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#lapses = new Lapses(deps)
 
     this.#lacks = state.lacks.map((lack) => ({ ...lack, isConfirmed: false }))
-    this.#rot = state.rot
+    this.#damage = state.rot
     this.#listedIds = new Set(state.listed)
     this.#reportedByPeer = new Map(state.reported.map(({ peer, problems }) => [peer, problems]))
     this.#saved = { signature: this.#signature, atMs: deps.clock.monotonicMs() }
@@ -100,16 +105,16 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     })
     this.workers = [this, this.#copiesWatch, this.#exchange, ...this.alerts.workers]
 
-    deps.activity?.onResume(() => this.#stepSoon())
-    deps.store.disks.changes.add(() => this.#stepSoon())
+    deps.activity?.onResume(() => this.#stepAfterRest())
+    deps.store.disks.changes.add(() => this.#stepAfterRest())
     deps.store.onDamage = (blocks) => {
-      this.#rot = { blocks: this.#rot.blocks + blocks, quietMs: 0 }
-      this.#stepSoon()
+      this.#damage = { blocks: this.#damage.blocks + blocks, quietMs: 0 }
+      this.#stepAfterRest()
     }
   }
 
   onWork(wake: () => void): void {
-    this.#wake = wake
+    this.#stepNow = wake
   }
 
   status(): string {
@@ -117,7 +122,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   }
 
   wake(): void {
-    this.#wake()
+    this.#stepNow()
     this.#copiesWatch.checkSoon()
     this.alerts.wake()
   }
@@ -125,11 +130,11 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   membersChanged(): void {
     this.#exchange.membersChanged()
     if (this.#started) this.#advanceCounters()
-    this.#wake()
+    this.#stepNow()
   }
 
   folderChanged(): void {
-    this.#stepSoon()
+    this.#stepAfterRest()
   }
 
   readonly answer: Observer['answer'] = async (request, from) => {
@@ -139,8 +144,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
   /** Ends the problem of damaged blocks. Called when `potluck verify` has read every block and found no damage. */
   verified(): void {
-    this.#rot = emptyState.rot
-    this.#wake()
+    this.#damage = emptyState.rot
+    this.#stepNow()
   }
 
   /** Throws REQUEST_INVALID for a problem that cannot be dismissed. */
@@ -202,21 +207,23 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const settings = this.#deps.config()
     const patience = {
       allowedMs: (peer: PeerId) => this.#allowedAbsenceMs(online, peer),
-      lostMs: soon(problemLimits.lostMs, settings),
+      lostMs: cappedByAlertDelay(problemLimits.lostMs, settings),
       keylessMs: settings['alerts.after'],
     }
 
-    const confirmedIds = (): string => this.#lacks.map((lack) => lack.isConfirmed && lack.problem.id).join()
-    const before = confirmedIds()
+    const before = confirmedSignature(this.#lacks)
     this.#lacks = lacksWith(this.#lacks, facts, patience)
-    if (confirmedIds() !== before) this.wake()
+    if (confirmedSignature(this.#lacks) !== before) this.wake()
   }
 
   #allowedAbsenceMs({ components }: Online, peer: PeerId): number {
     return allowedMs(components.members.member(peer)?.presence, this.#deps.config())
   }
 
-  /** Lists the current problems without querying members. Those about content date from the last call of `safety`. */
+  /**
+   * Lists the current problems without querying members. Those about content date from the last call of `safety`. If
+   * the list has changed, it is remembered, and a step and a check of the copies follow.
+   */
   async list(options: Abortable): Promise<Problem[]> {
     const local = await localEvidence(this.#deps, options)
     this.#advanceCounters()
@@ -226,7 +233,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       machines: this.#machines(),
       isolatedMs: this.#tracker.isolatedMs,
       content: this.#lacks.filter(isDue).map(({ problem }) => problem),
-      rotten: this.#rot.blocks,
+      rotten: this.#damage.blocks,
       listed: this.#listedIds,
     })
 
@@ -234,7 +241,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const isChanged = listed.symmetricDifference(this.#listedIds).size > 0
     if (local.self !== undefined && isChanged) {
       this.#listedIds = listed
-      this.#wake()
+      this.#stepNow()
       // A new problem, such as damaged blocks or a failed disk, may have destroyed copies.
       this.#copiesWatch.checkSoon()
     }
@@ -260,9 +267,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
     const beganMs = clock.monotonicMs()
     const problems = await this.list({ signal })
-    this.#steppedMs = clock.monotonicMs()
-    const tookMs = this.#steppedMs - beganMs
-    this.#restMs = Math.max(problemLimits.folderLookMs, tookMs * problemLimits.folderLookFactor)
+    this.#restAfterListing(beganMs)
 
     // Shortly after a start, folders and disks may not have reported their faults yet, so the list may lack problems.
     const startLeftMs = this.#started.atMs + problemLimits.startMs - this.#steppedMs
@@ -272,10 +277,22 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     if (this.#isSaveDue()) await this.#save()
 
     const alertsDueMs = await this.alerts.update(problems, { isComplete, self: online?.components.members.self })
+    return this.#scheduleNextStep({ alertsDueMs, startLeftMs })
+  }
+
+  /** Sets the rest before an event may trigger the next step. The longer the listing took, the longer is the rest. */
+  #restAfterListing(beganMs: number): void {
+    this.#steppedMs = this.#deps.clock.monotonicMs()
+    const tookMs = this.#steppedMs - beganMs
+    this.#restMs = Math.max(problemLimits.folderLookMs, tookMs * problemLimits.folderLookFactor)
+  }
+
+  /** The next step is due at the earliest deadline of the alerts, the start-up period, the absences and the lacks. */
+  #scheduleNextStep({ alertsDueMs, startLeftMs }: { alertsDueMs: number; startLeftMs: number }): StepResult {
     const startDueMs = startLeftMs > 0 ? startLeftMs : Number.POSITIVE_INFINITY
     const delayMs = Math.min(alertsDueMs, startDueMs, this.#intervalMs(), this.#tracker.dueInMs, dueInMs(this.#lacks))
 
-    this.#dueMs = clock.monotonicMs() + delayMs
+    this.#dueMs = this.#deps.clock.monotonicMs() + delayMs
     return { next: 'later', delayMs }
   }
 
@@ -287,7 +304,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const mayWait = activity?.isIdle && !isWatching && this.#lacks.length === 0
     if (mayWait) return false
 
-    const intervalMs = isWatching ? soon(problemLimits.saveWatchedMs, config()) : problemLimits.saveMs
+    const intervalMs = isWatching ? cappedByAlertDelay(problemLimits.saveWatchedMs, config()) : problemLimits.saveMs
     return this.#steppedMs - this.#saved.atMs >= intervalMs
   }
 
@@ -295,29 +312,29 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   #intervalMs(): number {
     const hasPausedFolder = this.#ownProblems?.some(({ kind }) => kind === 'paused')
     const usualMs = hasPausedFolder ? problemLimits.pausedLookMs : problemLimits.lookMs
-    return soon(usualMs, this.#deps.config())
+    return cappedByAlertDelay(usualMs, this.#deps.config())
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#cancelStep?.()
-    this.#wake = () => {}
+    this.#stepNow = () => {}
     if (this.#started) this.#advanceCounters()
     const isChanged = this.#started !== undefined || this.#signature !== this.#saved.signature
 
-    // Folders and the store close later and may still trigger `#stepSoon`. This keeps it from starting a timer.
+    // Folders and the store close later and may still trigger `#stepAfterRest`. This keeps it from starting a timer.
     this.#started = undefined
     if (isChanged) await this.#save()
   }
 
   /** Schedules a step, but no sooner than `#restMs` after the last one. */
-  #stepSoon(): void {
+  #stepAfterRest(): void {
     const { clock } = this.#deps
     const delayMs = this.#steppedMs + this.#restMs - clock.monotonicMs()
     if (!this.#started) return
 
     this.#cancelStep ??= clock.timer(delayMs, () => {
       this.#cancelStep = undefined
-      this.#wake()
+      this.#stepNow()
     })
   }
 
@@ -341,21 +358,22 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const times = { monotonicMs, nowMs: clock.nowMs(), dueMs: this.#dueMs }
     const passedMs = this.#tracker.observe({ ...times, settings: config(), others, networks })
 
+    // The tracker takes a step that is long overdue for a sign that the machine slept. Report each delay only once.
     this.#dueMs = Math.max(this.#dueMs, monotonicMs)
     this.#lacks = lacksAfter(this.#lacks, passedMs)
-    this.#ageRot(passedMs)
+    this.#ageDamage(passedMs)
     this.#dropReportsExceptOf(others)
 
     if (this.#tracker.signature === before) return
     this.#copiesWatch.checkSoon()
-    this.#wake()
+    this.#stepNow()
   }
 
   /** Forgets the damaged blocks once no more have been found for `rotMs`. */
-  #ageRot(passedMs: number): void {
-    const quietMs = this.#rot.quietMs + passedMs
-    const isRecent = this.#rot.blocks > 0 && quietMs < problemLimits.rotMs
-    this.#rot = isRecent ? { ...this.#rot, quietMs } : emptyState.rot
+  #ageDamage(passedMs: number): void {
+    const quietMs = this.#damage.quietMs + passedMs
+    const isRecent = this.#damage.blocks > 0 && quietMs < problemLimits.rotMs
+    this.#damage = isRecent ? { ...this.#damage, quietMs } : emptyState.rot
   }
 
   #dropReportsExceptOf(members: readonly Member[]): void {
@@ -428,7 +446,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     else if (problems) this.#reportedByPeer.delete(from)
 
     for (const { peer, ...absence } of absences) this.#tracker.mergeReport(peer, absence, this.#deps.clock.nowMs())
-    this.#wake()
+    this.#stepNow()
   }
 
   /** Changes when the state must be saved at once. */
@@ -437,7 +455,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const lasting = this.#lacks.filter(({ lastedMs }) => lastedMs > problemLimits.saveMs)
     const lackIds = lasting.map(({ problem }) => problem.id)
 
-    return JSON.stringify([this.#tracker.signature, lackIds, this.#rot.blocks > 0, [...this.#listedIds]])
+    return JSON.stringify([this.#tracker.signature, lackIds, this.#damage.blocks > 0, [...this.#listedIds]])
   }
 
   async #save(): Promise<void> {
@@ -445,13 +463,19 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     await this.#row.write({
       ...this.#tracker.state,
       lacks: this.#lacks.map(toStoredLack),
-      rot: this.#rot,
+      rot: this.#damage,
       reported: Array.from(this.#reportedByPeer, ([peer, problems]) => ({ peer, problems })),
       listed: [...this.#listedIds],
     })
   }
 }
 
+/** Changes when a lack is added, removed or confirmed, or stops being confirmed. */
+function confirmedSignature(lacks: readonly Lack[]): string {
+  return lacks.map(({ isConfirmed, problem }) => isConfirmed && problem.id).join()
+}
+
+/** The stored form leaves out the problem's `finding`, and always has the three fields that are optional in memory. */
 function toStoredLack({ problem, ...times }: Lack): MonitorState['lacks'][number] {
   const { folder, outside, isPrivate = false, finding: _, ...rest } = problem
   return { ...times, problem: { ...rest, folder, outside, isPrivate } }

@@ -18,7 +18,7 @@ export interface Check extends Scenario {
   self: PeerId
   silent: Set<PeerId>
   isMember(peer: PeerId): boolean
-  /** Set if the check waits for copies that are on their way. */
+  /** Repeats a test until it passes or the time is up. Set if the check waits for copies that are on their way. */
   patience?: Patience | undefined
   signal: AbortSignal
 }
@@ -37,8 +37,10 @@ export async function* recordsBelow(records: Records, prefix: string, check: Che
 
     for (const found of page.entries) {
       const listed = { ...found, copies: page.copies?.get(found.key) ?? [] }
-      // `patience` repeats a test for a limited time. Here it waits for the record to reach a surviving machine.
-      if (check.patience && !isCopied(listed, check)) await check.patience(() => relist(records, listed, check))
+
+      // Give the record some time to reach a surviving machine.
+      const { patience: retryUntil } = check
+      if (retryUntil && !isCopied(listed, check)) await retryUntil(() => refreshCopies(records, listed, check))
       yield listed
     }
   }
@@ -48,8 +50,8 @@ function isCopied({ copies }: ListedRecord, check: Check): boolean {
   return exposureOfRecord(copies, check).level === levels.proven
 }
 
-/** Updates the copies of a record. True if another member has it now. */
-async function relist(records: Records, listed: ListedRecord, check: Check): Promise<boolean> {
+/** Lists a record again and updates `listed.copies`. True if the record now survives the assumed loss. */
+async function refreshCopies(records: Records, listed: ListedRecord, check: Check): Promise<boolean> {
   const listing = await records.list(listed.key, { r: 'one', withCopies: true, limit: 1, signal: check.signal })
   listed.copies = acceptPartial(listing).copies?.get(listed.key) ?? listed.copies
 
@@ -66,16 +68,18 @@ export function wantedPin(record: Found): Pin | undefined {
 export async function statesOf(
   groups: Pick<Pool['groups'], 'states'>,
   pinsByKey: Iterable<readonly [key: string, pin: Pin | undefined]>,
-  { patience = noPatience, self, signal }: Check,
+  { patience: retryUntil = noPatience, self, signal }: Check,
 ): Promise<GroupState[]> {
+  // The keys to ask about. A group comes with its record, and a whole pin without.
   const awaitedGroups = new Map(Array.from(pinsByKey, ([key, pin]) => [key, isGroup(pin) ? pin : undefined]))
   const states = new Map<string, GroupState>()
 
   // Ask again, for a limited time, about the groups whose copy is still on its way. Empty groups need no copy.
-  await patience(async () => {
+  await retryUntil(async () => {
     for (const state of await groups.states(awaitedGroups, { signal })) {
       states.set(state.key, state)
-      if (state.pin?.group?.blocks === 0 || !isAwaitingCopy(state, self)) awaitedGroups.delete(state.key)
+      const isEmpty = state.pin?.group?.blocks === 0
+      if (isEmpty || !isAwaitingCopy(state, self)) awaitedGroups.delete(state.key)
     }
     return awaitedGroups.size === 0
   })
@@ -83,16 +87,21 @@ export async function statesOf(
   return [...states.values()]
 }
 
-/**
- * Whether a group or pin survives the assumed loss. `keepers`: see `CopyEvidence`. `involved`: machines that may have
- * blocks although the record does not say so.
- */
+/** Machines that may have a copy although the content's record does not say so. */
+interface UnrecordedCopies {
+  /** Machines that added the content and may have kept it. Their copies are not audited. */
+  keepers?: readonly PeerId[]
+  /** Other machines that may have some of its blocks. */
+  involved?: readonly PeerId[]
+}
+
+/** Whether a group or pin survives the assumed loss. */
 export function exposureOfState(
   { pin, report, isBehind = false }: GroupState,
   check: Check,
-  { keepers = [], involved = [] }: { keepers?: readonly PeerId[]; involved?: readonly PeerId[] } = {},
+  { keepers = [], involved = [] }: UnrecordedCopies = {},
 ): Exposure {
-  const { group, label, holders = [], pinRequests = [] }: Partial<Pin> = pin ?? {}
+  const { group, label, holders: recordedHolders = [], pinRequests = [] }: Partial<Pin> = pin ?? {}
   if (group?.blocks === 0) return { level: levels.proven, obstacles: [] }
 
   const { preferred = [], excluded = [] } = group?.placement ?? {}
@@ -104,7 +113,8 @@ export function exposureOfState(
     holders: report?.holders.filter(({ peer }) => check.isMember(peer)),
     isBehind,
     keepers: keepers.filter(check.isMember),
-    involved: [...involved, ...holders, ...writers, ...preferred, ...excluded],
+    // Content without a surviving copy is at risk if a lost machine may have any of it, so name all that might.
+    involved: [...involved, ...recordedHolders, ...writers, ...preferred, ...excluded],
   }
   return exposureOfCopies(evidence, check)
 }

@@ -38,6 +38,9 @@ type ReplaceOptions = PinRequestOptions & KeyOptions & Abortable
 
 type Pinned = { cid: string; note?: string | undefined }
 
+/** Why the old pin has to stay for now, as a sentence for the user. Where it is undefined, the replacement is done. */
+type Obstacle = string
+
 export class PinReplacements extends WakeableWorker {
   readonly name = 'replaced pins'
   readonly #deps: ReplacementsDeps
@@ -116,14 +119,18 @@ export class PinReplacements extends WakeableWorker {
 
     const { mostMs } = operationTimes.replaceRetry
     const delayMs = Math.min(this.#pending.delayMs, mostMs)
-    return whileActive(delayMs, { unless: delayMs < mostMs / 2 })
+
+    // An idle peer postpones the attempts that have backed off far, but not the earlier ones.
+    const isDueSoon = delayMs < mostMs / 2
+    return whileActive(delayMs, { unless: isDueSoon })
   }
 
   /**
    * Waits briefly for the copies if enough members are online, and then makes the first attempt. Returns its obstacle.
    */
-  async #attemptNow(replacement: Replacement, wantedCopies: number, options: Abortable): Promise<string | undefined> {
+  async #attemptNow(replacement: Replacement, wantedCopies: number, options: Abortable): Promise<Obstacle | undefined> {
     const members = this.#deps.needOnline().components.members.members()
+    // A peer that is not a member of a cluster has no `pins`, and no copies to wait for.
     const pins = clusterPins(this.#deps.pinning())
     const neededCopies = copiesNeeded(wantedCopies, this.#possibleCopies(replacement))
 
@@ -131,23 +138,12 @@ export class PinReplacements extends WakeableWorker {
     if (obstacle) return obstacle
 
     const successor = CID.parse(replacement.successor)
-    const offlineMembers = members.filter(({ liveness, state }) => liveness === 'dead' && state === 'joined')
-
-    const awaitCopies = async (signal: AbortSignal): Promise<'copied' | 'away'> => {
-      // First wait for the copies that online members can make. Only then does the status say whether the remaining
-      // copies depend on an offline member.
-      if (offlineMembers.length > 0) {
-        const status = await pins?.wait(successor, Math.max(1, neededCopies - offlineMembers.length), { signal })
-        if (status?.cause === 'away' && status.held < neededCopies) return 'away'
-      }
-
-      await pins?.wait(successor, neededCopies, { signal })
-      return 'copied'
-    }
+    const offlineCount = members.filter(({ liveness, state }) => liveness === 'dead' && state === 'joined').length
+    const waitForCopies = (signal: AbortSignal) => awaitCopies(pins, successor, { neededCopies, offlineCount, signal })
 
     try {
       const { replaceWaitMs } = operationTimes
-      const outcome = await withDeadline(this.#deps.clock, replaceWaitMs, 'copying the new pin', awaitCopies, options)
+      const outcome = await withDeadline(this.#deps.clock, replaceWaitMs, 'copying the new pin', waitForCopies, options)
       if (outcome === 'away') return 'the new pin waits for a member that is offline'
 
       return await this.#attempt(replacement, options)
@@ -157,7 +153,7 @@ export class PinReplacements extends WakeableWorker {
   }
 
   /** Ends the old pin, or returns why it has to stay. Undefined also if there is nothing left to replace. */
-  async #attempt(replacement: Replacement, options: Abortable): Promise<string | undefined> {
+  async #attempt(replacement: Replacement, options: Abortable): Promise<Obstacle | undefined> {
     const { requests, isContained, isByKey } = replacement
     const { members, ledger } = this.#deps.needOnline().components
     const pinning = this.#deps.pinning()
@@ -175,10 +171,12 @@ export class PinReplacements extends WakeableWorker {
     const name = await this.#namePointingAt(cid, options)
     if (name !== undefined) return `the name '${name}' points to it`
 
+    // Older pins that wait to be replaced by the old pin now wait for its successor.
     await this.#pending.passOn(replacement)
 
     const pins = clusterPins(pinning)
     if (pins) {
+      // A caller with an access key lacks an admin's rights, so its unpin counts as automatic and releases no custody.
       await pins.unpin(cid, { ...options, isFinal: decision === 'end', isAutomatic: isByKey, expected: requests })
     } else {
       // Keep a local pin that was pinned again after the replacement began.
@@ -226,7 +224,25 @@ export class PinReplacements extends WakeableWorker {
   }
 }
 
-function whyWaitingIsFutile(members: readonly Member[], neededCopies: number): string | undefined {
+/** Waits until the successor has its copies. Returns `away` instead if they depend on a member that is offline. */
+async function awaitCopies(
+  pins: ReturnType<typeof clusterPins>,
+  successor: CID,
+  { neededCopies, offlineCount, signal }: { neededCopies: number; offlineCount: number; signal: AbortSignal },
+): Promise<'copied' | 'away'> {
+  // First wait for the copies that online members can make. Only then does the status say whether the remaining copies
+  // depend on an offline member.
+  if (offlineCount > 0) {
+    const reachableCopies = Math.max(1, neededCopies - offlineCount)
+    const status = await pins?.wait(successor, reachableCopies, { signal })
+    if (status?.cause === 'away' && status.held < neededCopies) return 'away'
+  }
+
+  await pins?.wait(successor, neededCopies, { signal })
+  return 'copied'
+}
+
+function whyWaitingIsFutile(members: readonly Member[], neededCopies: number): Obstacle | undefined {
   const holders = members.filter(({ capacity }) => capacity > 0)
   const onlineHolders = holders.filter(({ liveness }) => liveness === 'alive')
   if (onlineHolders.length < neededCopies) return 'too few members are online for the copies of the new pin'
@@ -238,7 +254,7 @@ function whyWaitingIsFutile(members: readonly Member[], neededCopies: number): s
 }
 
 /** The successor is pinned by now, so a failure only postpones the replacement. */
-function obstacleOf(error: unknown, signal: AbortSignal | undefined): string {
+function obstacleOf(error: unknown, signal: AbortSignal | undefined): Obstacle {
   signal?.throwIfAborted()
   return sentenceOf(error)
 }
