@@ -1,5 +1,11 @@
-// Completes a folder's history from the bucket tree. That tree still has a version after thinning, expiry or a purge
-// has removed it from the file's own row, and keeps a version that S3 has deleted for the folder's retention period.
+// Completes a folder's history with the versions that S3 clients have written.
+//
+// A folder's state has two trees. The map (`state.top`) has a row for each file, with its recent versions. The *bucket
+// tree* (`state.bucket`) has a directory for each S3 key, with a row for each version of that key. The bucket tree
+// keeps a version even when the file's row has dropped it. If a client deletes a version, it stays there for the
+// folder's retention period.
+//
+// A variable called `names` is a path, split at its slashes. The field `names` of a directory is the CID of its rows.
 
 import { type Change, newestFirst } from '../map/changes.ts'
 import { machineOf } from '../map/entries.ts'
@@ -24,16 +30,19 @@ export interface VersionPeriod {
 }
 
 /**
- * The path of the file that an entry of the bucket tree is a version of. `unescaped`: the long key segments that the
- * folder stores verbatim.
+ * The path of the file that an entry of the bucket tree is a version of. A key segment that is too long for a file name
+ * is escaped in that path, unless it is listed in `unescaped`.
  */
 export function pathOfVersion({ item }: Entry, unescaped: readonly string[] = []): string | undefined {
   const key = decoded(versionRecords, item.extension)?.key
   return key ? pathOfKey(key, unescaped).join('/') : undefined
 }
 
+/** True if `path` is at or below the path `names`. An empty `names` is the whole folder, and includes everything. */
 export function isWithin(names: readonly string[], path: string | undefined): boolean {
-  return names.length === 0 || (path !== undefined && `${path}/`.startsWith(`${names.join('/')}/`))
+  if (names.length === 0) return true
+
+  return path !== undefined && `${path}/`.startsWith(`${names.join('/')}/`)
 }
 
 /**
@@ -131,22 +140,25 @@ async function* periodsIn(
   directory: Directory | undefined,
 ): AsyncGenerator<VersionPeriod> {
   for await (const [id, { live, past }] of versionRows(nodes, directory, { withDeleted: true })) {
-    const last = live[0] ?? past[0]
-    const version = versionOf(id, last)
-    const item = version && fileOf(version)
-    if (!last || !item) continue
+    // The row of a version has its entry in `live`, or in `past` once a client has deleted the version.
+    const isDeleted = live.length === 0
+    const storedEntry = live[0] ?? past[0]
+    const version = versionOf(id, storedEntry)
+    if (!storedEntry || !version) continue
 
-    const isLive = live.length > 0
-    const deletedMs = isLive ? Number.POSITIVE_INFINITY : past[0]!.untilMs
+    const item = fileOf(version)
+    if (!item) continue
+
+    // The period ends when a newer version replaces this one, or else when this one is deleted.
+    const deletedMs = isDeleted ? past[0]!.untilMs : Number.POSITIVE_INFINITY
     const untilMs = version.replacedMs ?? deletedMs
-    const entry = { dot: last.dot, item, atMs: version.writtenMs, isCopy: false }
+    const isWithdrawn = isDeleted && version.replacedMs === undefined
+    const entry = { dot: storedEntry.dot, item, atMs: version.writtenMs, isCopy: false }
+
+    // The map may store a long key escaped or verbatim, so its path must be looked up.
     const place = isLongName(version.key) ? await placeOfKey(nodes, top, version.key) : undefined
     const names = place?.names ?? pathOfKey(version.key)
-    yield {
-      path: names.join('/'),
-      entry,
-      untilMs,
-      isWithdrawn: !isLive && version.replacedMs === undefined,
-    }
+
+    yield { path: names.join('/'), entry, untilMs, isWithdrawn }
   }
 }

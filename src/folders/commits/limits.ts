@@ -1,5 +1,13 @@
-// The limits and times of linearizable commits, each with its reason; committer.ts explains the terms. The lengths of
-// the register's lists are part of the stored format: existing versions of potluck refuse longer lists.
+// The limits and times of commits, the linearizable writes to a folder (committer.ts). A commit has these steps:
+// 1. Its changes are applied to a *draft* of the folder's state.
+// 2. The new blocks are *staged*: stored provisionally on a majority of members. A *manifest* lists them.
+// 3. The draft is written to the *register*, the record that orders the commits.
+// 4. The blocks are added to the folder's *groups*, by which it is replicated for good. Once members have proven their
+//    copies of those groups, the commit is *settled*, and its manifests are released.
+//
+// Members *forward* small writes to one *preferred* member, which commits them for all (preference.ts).
+//
+// The lengths of the register's lists are part of the stored format: existing versions of potluck refuse longer lists.
 
 import { MiB } from '../../base/quantities.ts'
 
@@ -16,8 +24,8 @@ export const commitLimits = {
   /** Staged manifests whose blocks the folder's groups do not have yet. At this limit, new commits wait. */
   stagedMax: 256,
   /**
-   * After this many commits the state is appended to the groups at once. The rest of `stagedMax` leaves room for the
-   * commits that arrive until those groups are proven.
+   * After this many commits, their blocks are added to the groups without further delay. It is well below `stagedMax`,
+   * because more commits arrive while the copies of those groups are being proven.
    */
   ungroupedMax: 96,
   /** Manifests of one commit, each for up to 16 GiB. */
@@ -28,7 +36,10 @@ export const commitLimits = {
   recentMax: 4,
   /** The size of a key's hash in that list. A collision only causes a retry. */
   keyBytes: 4,
-  /** Forwarding needs at least this many members. Of two, one alone could not withdraw a write from the other. */
+  /**
+   * Forwarding needs at least this many members. A sender that gets no answer must cancel its write in the register,
+   * which takes a majority. With two members, it would need the one that does not answer.
+   */
   forwardingMembersMin: 3,
   /** How many writes a member forwards at a time. It commits further ones itself, as one batch, which costs less. */
   forwardedMax: 32,

@@ -1,6 +1,8 @@
-// Measures the space that a folder's earlier versions take beyond its current files, in total and by file. Only the map
-// and the inner nodes of files with versions are read, so every machine gets the same result, whether it has the
-// content or not.
+// Measures the space that a folder's earlier versions take beyond its current files, in total and by file.
+//
+// The folder's map has a *row* for each name, with its current entries (`live`) and its earlier versions (`past`). The
+// bucket tree has such rows for the versions that S3 clients keep. Only these rows and the inner nodes of files are
+// read, so every machine gets the same result, whether it has the content or not.
 import type { Abortable } from '../../base/abort.ts'
 import { leavesOf } from '../../content/files/read/read.ts'
 import { codecs, keyOfBlock } from '../../core/block.ts'
@@ -13,7 +15,10 @@ import type { Directory, Entry, Row, State } from '../map/types.ts'
 export interface FileHistory {
   path: string
   bytes: number
-  /** The file's earlier versions, newest first. `bytes` counts only content that nothing newer has. */
+  /**
+   * The file's earlier versions, newest first. `key` identifies the write that made a version, and `bytes` counts only
+   * content that nothing newer has.
+   */
   versions: { key: string; bytes: number }[]
 }
 
@@ -23,27 +28,32 @@ export interface HistorySize {
   files: FileHistory[]
 }
 
-interface Source {
+/** The part of an open folder that is needed here. */
+interface MeasuredFolder {
   readonly state: { nodes: Nodes; reader: BlockReader; state: State }
 }
 
 const sizeCache = new WeakMap<State, HistorySize>()
 
-export async function historyOfFolder({ state: shared }: Source, options: Abortable): Promise<HistorySize> {
-  const { nodes, reader, state } = shared
+export async function historyOfFolder(folder: MeasuredFolder, options: Abortable): Promise<HistorySize> {
+  const { nodes, reader, state } = folder.state
   if (sizeCache.has(state)) return sizeCache.get(state)!
 
+  // `oldestMs` is when the oldest kept version ended. A row that has not changed since then has no versions.
   const sinceMs = state.top?.oldestMs ?? Number.POSITIVE_INFINITY
   const rows = await Array.fromAsync(rowsSince(nodes, state.top, sinceMs))
 
-  // Do not count content that is still current. A rename or a restore leaves a version whose content is current under
-  // another name, or in a later entry.
+  // Each content is counted once: `versionsOf` adds to this set what it counts. It starts with the current contents,
+  // because a rename or a restore leaves a version whose content is current under another name, or in a later entry.
   const countedContents = new Set(rows.flatMap(([, { live }]) => live.flatMap(contentOf)))
 
   // Also count the S3 versions that clients have deleted, which are still kept as history.
   const bucketSinceMs = state.bucket?.oldestMs ?? Number.POSITIVE_INFINITY
   for await (const [, row] of rowsSince(nodes, state.bucket, bucketSinceMs)) {
-    const path = row.live.length === 0 && pathOfVersion(row.past[0]!)
+    const isDeleted = row.live.length === 0
+    if (!isDeleted) continue
+
+    const path = pathOfVersion(row.past[0]!)
     if (path) rows.push([path, row])
   }
 

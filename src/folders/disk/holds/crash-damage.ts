@@ -2,7 +2,11 @@
 // leaves a received file missing, short or zeroed. Such a file is written again, and the damage is not shared.
 //
 // A "remnant" is what is left of such a file. A file is "in doubt" if it was received so shortly before the last stop
-// that it may not have reached the disk. A lean folder is kept only as files, without a copy in the store.
+// that it may not have reached the disk. The steps are:
+// 1. While files arrive, `written` notes in the index when and where they were written.
+// 2. At the next start, `suspect` finds the files in doubt, and has them written again or read again.
+// 3. For a file that differs from the index, `repairOf` decides whether it is a remnant or a user's edit.
+// 4. After a full scan, `settle` ends the doubt.
 
 import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../../base/breaks.ts'
@@ -35,14 +39,16 @@ interface CrashDamageDeps {
 
 export class CrashDamage {
   readonly #deps: CrashDamageDeps
-  /** Files received after this time may not have reached the disk. */
+  /** Files received after this time are in doubt. Infinite while none is. */
   #doubtSinceMs = Number.POSITIVE_INFINITY
   /** The process or the disk went away without closing the folder. */
   #hasCrashed = false
   /** When each directory, or one below it, was last written to. */
   readonly #lastWriteByDirectory = new Map<string, number>()
-  /** The time of the last write to a directory that the map above does not list. */
-  #lastUnlistedWriteMs = Number.NEGATIVE_INFINITY
+  /**
+   * When the map above last overflowed and was cleared. While that is recent, any directory may have a recent write.
+   */
+  #lastOverflowMs = Number.NEGATIVE_INFINITY
   /** The mount ID of the root's disk at startup, or when the disk came back. */
   #mountId: string | undefined
 
@@ -50,7 +56,7 @@ export class CrashDamage {
     this.#deps = deps
 
     const { lastWrite } = deps.index
-    if (lastWrite && !lastWrite.directories) this.#lastUnlistedWriteMs = lastWrite.atMs
+    if (lastWrite && !lastWrite.directories) this.#lastOverflowMs = lastWrite.atMs
     for (const directory of lastWrite?.directories ?? []) this.#lastWriteByDirectory.set(directory, lastWrite!.atMs)
   }
 
@@ -63,25 +69,30 @@ export class CrashDamage {
   written(directories: Iterable<string>): IndexChange {
     const atMs = this.#deps.clock.nowMs()
     const isRecent = (timeMs: number): boolean => atMs - timeMs <= diskLimits.writtenBackMs
+
     for (const [directory, timeMs] of this.#lastWriteByDirectory) {
       if (!isRecent(timeMs)) this.#lastWriteByDirectory.delete(directory)
     }
+    for (const directory of directories) this.#markWithAncestors(directory, atMs)
 
-    for (const directory of directories) {
-      // Mark the directory and its ancestors. The root is its own parent, so this ends there at the latest.
-      let path = directory
-      while (this.#lastWriteByDirectory.get(path) !== atMs) {
-        this.#lastWriteByDirectory.set(path, atMs)
-        path = parentOf(path)
-      }
-    }
     if (this.#lastWriteByDirectory.size > diskLimits.recentDirectoriesMax) {
       this.#lastWriteByDirectory.clear()
-      this.#lastUnlistedWriteMs = atMs
+      this.#lastOverflowMs = atMs
     }
 
-    const recentDirectories = isRecent(this.#lastUnlistedWriteMs) ? undefined : [...this.#lastWriteByDirectory.keys()]
+    // Without a list of directories, the next start checks all of them.
+    const isListComplete = !isRecent(this.#lastOverflowMs)
+    const recentDirectories = isListComplete ? [...this.#lastWriteByDirectory.keys()] : undefined
     return { lastWrite: { atMs, isClosed: false, directories: recentDirectories, mount: undefined } }
+  }
+
+  #markWithAncestors(directory: string, atMs: number): void {
+    // The root is its own parent, so this ends there at the latest.
+    let path = directory
+    while (this.#lastWriteByDirectory.get(path) !== atMs) {
+      this.#lastWriteByDirectory.set(path, atMs)
+      path = parentOf(path)
+    }
   }
 
   /**
@@ -94,15 +105,19 @@ export class CrashDamage {
     const { lastWrite } = index
     const mountBefore = this.#mountId
     this.#mountId = await files.mountInstanceOf?.(device)
-    const isAlreadyChecked = Number.isFinite(this.#doubtSinceMs) && this.#mountId === mountBefore
+
+    const hasFilesInDoubt = Number.isFinite(this.#doubtSinceMs)
+    const isAlreadyChecked = hasFilesInDoubt && this.#mountId === mountBefore
     if (!lastWrite || isAlreadyChecked) return
 
+    // `lastWrite.mount` is set only by a clean stop. If the disk still has that mount, it has not lost power since.
     const hasStayedMounted = this.#mountId !== undefined && this.#mountId === lastWrite.mount
     const intactDevice = hasStayedMounted ? device : undefined
     this.#doubtSinceMs = Math.min(this.#doubtSinceMs, lastWrite.atMs - diskLimits.writtenBackMs)
     this.#hasCrashed = !lastWrite.isClosed
 
-    const entries = lastWrite.directories?.values().flatMap((directory) => index.in(directory)) ?? index.all()
+    const { directories } = lastWrite
+    const entries = directories ? directories.values().flatMap((directory) => index.in(directory)) : index.all()
     const breaks = new Breaks(this.#deps.clock)
     for (const chunk of chunksOf(entries, folderLimits.editsAtOnce)) {
       await breaks.due()
@@ -155,13 +170,15 @@ export class CrashDamage {
     const { path, entry, diskStat } = inspected
     if (!foundItem || !diskStat) return undefined
 
-    // There are two cases: an indexed file was damaged, or a wanted file was placed and damaged before it was indexed.
-    const isDamage = entry?.receivedAtMs !== undefined && (await this.#isDamage(inspected, entry, foundItem))
-    if (!isDamage) {
-      const differsFromWanted = wanted?.item && !isSameContent(wanted.item, foundItem)
-      const isUnrecordedRemnant = differsFromWanted && (await this.#isUnrecorded(inspected, wanted))
-      if (!isUnrecordedRemnant) return undefined
-    }
+    // Case 1: a received file was indexed, and damaged afterwards.
+    let isDamaged =
+      entry?.receivedAtMs !== undefined && (await this.#wasDamagedAfterIndexing(inspected, entry, foundItem))
+
+    // Case 2: a queued (`wanted`) file was put in place, and the crash came before it was indexed.
+    if (!isDamaged && wanted?.item && !isSameContent(wanted.item, foundItem))
+      isDamaged = await this.#wasDamagedBeforeIndexing(inspected, wanted)
+
+    if (!isDamaged) return undefined
 
     // A version tag that names no writes, so that a user's edit of the damaged file supersedes no version.
     const tag = tagOf({ entries: [], row: nameOf(path) })
@@ -175,16 +192,17 @@ export class CrashDamage {
     if (receivedAtMs === undefined || item.type !== 'file' || diskStat.mtimeMs !== stat.mtimeMs) return false
 
     const place = this.#deps.root.at(path)
-    if (diskStat.sizeBytes < item.sizeBytes) return await this.isRemnant(place, item.cid, true).catch(() => false)
+    const isTruncated = diskStat.sizeBytes < item.sizeBytes
+    if (isTruncated) return await this.#isPartlyIntact(place, item.cid)
     if (diskStat.sizeBytes !== item.sizeBytes) return false
 
     // An unreadable file is not taken for a remnant, so it is not replaced.
-    const zeros = await this.#zeroSectors(place).catch(() => undefined)
-    return zeros?.all === true
+    const sectors = await this.#sectorKinds(place).catch(() => undefined)
+    return sectors !== undefined && !sectors.hasData
   }
 
   /** True if a received file differs from its index entry because of a crash, judging by its size, time and content. */
-  async #isDamage(
+  async #wasDamagedAfterIndexing(
     { path, diskStat, volume }: Inspected,
     entry: IndexEntry,
     foundItem: Item | undefined,
@@ -205,18 +223,25 @@ export class CrashDamage {
     // A partly zeroed file of full length counts as damaged only if it is in doubt (`#isInDoubt`). Otherwise, a few
     // zeroed sectors are more likely a write through a memory map.
     const allowsIntact = isInDoubt || foundItem.sizeBytes < item.sizeBytes
-    return await this.#isRemnantAt(path, diskStat, item, allowsIntact)
+    return await this.#hasContentOfRemnant(path, diskStat, item, { allowsIntact })
   }
 
   /** True for the remnant of a file that was placed but not indexed before a crash. It has the wanted time. */
-  async #isUnrecorded({ path, diskStat, volume }: Inspected, { item }: Wanted): Promise<boolean> {
+  async #wasDamagedBeforeIndexing({ path, diskStat, volume }: Inspected, { item }: Wanted): Promise<boolean> {
     if (item?.type !== 'file' || diskStat?.kind !== 'file' || diskStat.sizeBytes > item.sizeBytes) return false
 
-    const mayHaveArrived = this.#deps.index.leanBytes !== undefined || this.#deps.store.has(item.cid)
+    // A file is put in place only once its content is in the store, except in a lean folder.
+    const mayHaveArrived = this.#isLean || this.#deps.store.has(item.cid)
     const hasOtherTime = Math.abs(diskStat.mtimeMs - item.mtimeMs) >= volume.timeStepMs
     if (hasOtherTime || !mayHaveArrived) return false
 
-    return diskStat.sizeBytes === 0 || (await this.#isRemnantAt(path, diskStat, item, true))
+    if (diskStat.sizeBytes === 0) return true
+    return await this.#hasContentOfRemnant(path, diskStat, item, { allowsIntact: true })
+  }
+
+  /** A lean folder is kept only as files, without a copy of their content in the store. */
+  get #isLean(): boolean {
+    return this.#deps.index.leanBytes !== undefined
   }
 
   #isInDoubt({ receivedAtMs }: IndexEntry): boolean {
@@ -241,50 +266,58 @@ export class CrashDamage {
   }
 
   /**
-   * `isRemnant` for a file that differs from the written content. A lean folder must fetch that content, so it tries
-   * local checks first. If the content is unavailable, the file counts as edited: that loses nothing and blocks no
-   * other change.
+   * Like `isRemnant`, for a file that is known to differ from the `written` content. A lean folder would have to fetch
+   * that content to compare with it, so it first tries to decide by the file's zeroed sectors alone.
    */
-  async #isRemnantAt(
+  async #hasContentOfRemnant(
     path: string,
     diskStat: FileStat,
     written: { cid: CID; sizeBytes: number },
-    allowsIntact: boolean,
+    { allowsIntact }: { allowsIntact: boolean },
   ): Promise<boolean> {
-    const { index, root } = this.#deps
-    const place = root.at(path)
-    if (index.leanBytes === undefined) return await this.isRemnant(place, written.cid, allowsIntact)
+    const place = this.#deps.root.at(path)
+    if (!this.#isLean) return await this.isRemnant(place, written.cid, allowsIntact)
 
-    const zeros = await this.#zeroSectors(place)
-    if (zeros.all) return true
+    const sectors = await this.#sectorKinds(place)
+    if (!sectors.hasData) return true
     if (!allowsIntact) return false
 
-    const looksComplete = !zeros.some && diskStat.sizeBytes === written.sizeBytes
+    const looksComplete = !sectors.hasZeroed && diskStat.sizeBytes === written.sizeBytes
     if (looksComplete) return false
 
-    return await this.isRemnant(place, written.cid, true).catch(() => false)
+    return await this.#isPartlyIntact(place, written.cid)
   }
 
-  /** Whether some, and whether all, of a file's sectors are zeros. */
-  async #zeroSectors(place: string): Promise<{ some: boolean; all: boolean }> {
-    await using file = await this.#deps.files.open(place)
-    const zeros = { some: false, all: true }
+  /**
+   * True if each sector is zeros or what was written there. If the two cannot be compared, the file counts as edited:
+   * that loses nothing and blocks no other change.
+   */
+  #isPartlyIntact(place: string, written: CID): Promise<boolean> {
+    const allowsIntact = true
+    return this.isRemnant(place, written, allowsIntact).catch(() => false)
+  }
 
-    // Stop early once both a zeroed and another sector have been seen.
+  /** Whether a file has a sector of only zeros, and whether it has any other sector. */
+  async #sectorKinds(place: string): Promise<{ hasZeroed: boolean; hasData: boolean }> {
+    await using file = await this.#deps.files.open(place)
+    let hasZeroed = false
+    let hasData = false
+
+    // Stop early once both kinds have been seen.
     let offset = 0
-    while (zeros.all || !zeros.some) {
+    while (!(hasZeroed && hasData)) {
       const bytes = await file.read(offset, sectorsPerRead * zeroSector.byteLength)
       if (bytes.byteLength === 0) break
 
       for (let at = 0; at < bytes.byteLength; at += zeroSector.byteLength) {
         const sector = bytes.subarray(at, at + zeroSector.byteLength)
-        if (sector.every((byte) => byte === 0)) zeros.some = true
-        else zeros.all = false
+        if (sector.every((byte) => byte === 0)) hasZeroed = true
+        else hasData = true
       }
       offset += bytes.byteLength
     }
 
-    return zeros
+    return { hasZeroed, hasData }
   }
 
   /** True if each sector of the file is zeros or, with `allowsIntact`, what was written there. */
@@ -311,9 +344,10 @@ function timeRulesOutEdit(entry: IndexEntry, diskStat: FileStat, timeStepMs: num
   const hasIndexedTime = diskStat.mtimeMs === stat.mtimeMs
   if (isInDoubt) return hasIndexedTime || diskStat.mtimeMs <= receivedAtMs
 
-  // An unchanged time rules out an edit only if any edit would have changed it. That is so if the time is at least
-  // one tick of the disk's clock before the file was received.
-  const wouldShowEdit = diskStat.mtimeMs + timeStepMs - 1 <= receivedAtMs
+  // An unchanged time rules out an edit only if any edit would have changed it. The disk's clock advances in ticks of
+  // `timeStepMs` (2 s on FAT), so the tick of the file's time must have been over when the file was received.
+  const endOfTickMs = diskStat.mtimeMs + timeStepMs - 1
+  const wouldShowEdit = endOfTickMs <= receivedAtMs
   return hasIndexedTime && wouldShowEdit
 }
 

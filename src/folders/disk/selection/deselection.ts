@@ -1,7 +1,11 @@
-// Changes the selection, the part of a folder that this machine keeps. Deselected paths stay tracked, so that local
-// changes to them are still reported, until other machines have proven copies. The puller then removes their files with
-// the same safeguards as remotely deleted ones. Tracking stops when only files that cannot be shared are left. A
-// send-only folder removes no files.
+// Changes the selection, the part of a folder that this machine keeps. Files that leave the selection are removed from
+// this disk, but only when that loses nothing:
+// 1. The scanner reports all local changes to them. For that they stay *tracked*: the index keeps their entries.
+// 2. Other machines prove that they have copies of a state with those changes.
+// 3. The puller removes the files, with the same safeguards as remotely deleted ones. A send-only folder skips this.
+// 4. Tracking stops, once only files that cannot be shared are left.
+//
+// The index stores the selected paths as `only`, and those together with the deselected ones as `tracked`.
 import { Breaks } from '../../../base/breaks.ts'
 import { logged } from '../../../base/failures.ts'
 import { chunksOf } from '../../../base/parallel.ts'
@@ -19,7 +23,10 @@ import { Selection, type Subpaths } from './selection.ts'
 export async function recordSelection(index: FileIndex, only: Subpaths): Promise<void> {
   const stored = index.selection
   const selected = new Selection(only)
-  const tracked = new Selection(index.opening ? stored.tracked : only)
+  const wasOpenedBefore = index.opening !== undefined
+  const tracked = new Selection(wasOpenedBefore ? stored.tracked : only)
+
+  // Complete a `#finish` that was interrupted.
   if (stored.hasUntrackedRows) await forgetUntracked(index, tracked)
 
   const isChanged = JSON.stringify(stored.only) !== JSON.stringify(only)
@@ -38,6 +45,8 @@ async function forgetUntracked(index: FileIndex, tracked: Selection): Promise<st
     for (const { path, item, isMount } of group) {
       if (item.type === 'folder' && !isMount) directories.push(path)
     }
+
+    // `forget` deletes the path's entry, and `done` takes the path off the queue of remote changes.
     await index.write(group.flatMap(({ path }) => [{ forget: path }, { done: path }]))
   }
 
@@ -53,9 +62,12 @@ interface DeselectionDeps extends DiskParts {
 
 export class Deselection {
   readonly #deps: DeselectionDeps
-  /** Identifies a shared state that includes every reported change of a deselected file. A new change clears it. */
-  #stateRoot: string | undefined
-  /** Whether the files have been given to the puller since `#stateRoot` was taken. */
+  /**
+   * The root of the folder state of which other machines must have copies. That state includes every reported change of
+   * a deselected file, so a further change resets this to undefined.
+   */
+  #rootToProve: string | undefined
+  /** Whether the removals have been queued for the puller since `#rootToProve` was set. */
   #hasQueuedRemovals = false
   #status: Deselecting = { files: 0, bytes: 0, waitingFor: 'scan' }
   /** When the files were last counted, and how long that took. */
@@ -64,8 +76,8 @@ export class Deselection {
   constructor(deps: DeselectionDeps) {
     this.#deps = deps
     deps.index.onWrite((change) => {
-      if (this.#stateRoot !== undefined && 'entry' in change && this.#isDeselectedFile(change.entry))
-        this.#stateRoot = undefined
+      if (this.#rootToProve !== undefined && 'entry' in change && this.#isDeselectedFile(change.entry))
+        this.#rootToProve = undefined
     })
   }
 
@@ -75,39 +87,55 @@ export class Deselection {
 
   /** Waits in turn for a scan, for copies on other machines and for the removal of the files, and then finishes. */
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { index, exclusions, state, turns, mode, hasReported } = this.#deps
+    const { exclusions, state, turns, mode } = this.#deps
     if (!exclusions.isDeselecting) return { next: 'never' }
 
     await this.#count(signal)
-    const isReported = (): boolean => hasReported((path) => !exclusions.selected.has(path))
-    if (!isReported()) return this.#wait('scan')
+    if (!this.#areChangesReported()) return this.#wait('scan')
 
-    if (this.#stateRoot === undefined) {
+    if (this.#rootToProve === undefined) {
       await turns.run(async () => {
-        this.#stateRoot = state.root
+        this.#rootToProve = state.root
         this.#hasQueuedRemovals = false
       })
     }
-    const stateRoot = this.#stateRoot
+    const stateRoot = this.#rootToProve
 
     // If the queue has run empty and files remain, they must be queued again.
-    const hasPendingRemovals = !index.queuedRemovals().next().done
-    if (!hasPendingRemovals) this.#hasQueuedRemovals = false
+    if (!this.#hasPendingRemovals()) this.#hasQueuedRemovals = false
     if (!this.#hasQueuedRemovals && this.#hasFiles()) {
       const hasCopies = stateRoot !== undefined && (await state.isSafe(stateRoot))
       if (!hasCopies) return this.#wait('copies')
       if (mode !== 'send') await this.#queueRemovals(stateRoot, signal)
     }
 
-    const isDone = (): boolean => {
-      if (!isReported()) return false
-      return mode === 'send' ? this.#stateRoot === stateRoot : !this.#hasFiles()
-    }
-    const hasFinished = await turns.run(async () => isDone() && (await this.#finish()))
+    const hasFinished = await turns.run(async () => {
+      if (!this.#mayFinish(stateRoot)) return false
+
+      await this.#finish()
+      return true
+    })
     if (!hasFinished) return this.#wait('removal')
 
     this.#deps.onProgress()
     return { next: 'never' }
+  }
+
+  #areChangesReported(): boolean {
+    const { exclusions, hasReported } = this.#deps
+    return hasReported((path) => !exclusions.selected.has(path))
+  }
+
+  #hasPendingRemovals(): boolean {
+    return !this.#deps.index.queuedRemovals().next().done
+  }
+
+  #mayFinish(provenRoot: string | undefined): boolean {
+    if (!this.#areChangesReported()) return false
+
+    // A send-only folder keeps its files, so it is enough that none of them has changed since the proof.
+    if (this.#deps.mode === 'send') return this.#rootToProve === provenRoot
+    return !this.#hasFiles()
   }
 
   #wait(waitingFor: Deselecting['waitingFor']): StepResult {
@@ -134,17 +162,17 @@ export class Deselection {
     this.#lastCount = { endedAtMs, tookMs: endedAtMs - beganMs }
   }
 
-  /** Queues the removals. Reporting a local change takes its path off the queue again, and clears `#stateRoot`. */
+  /** Queues the removals. Reporting a local change takes its path off the queue again, and clears `#rootToProve`. */
   async #queueRemovals(stateRoot: string, signal: AbortSignal): Promise<void> {
     const { index, turns, onProgress } = this.#deps
     for (const group of chunksOf(this.#files(), folderLimits.editsAtOnce)) {
       signal.throwIfAborted()
       await turns.run(async () => {
-        if (this.#stateRoot !== stateRoot) return
+        if (this.#rootToProve !== stateRoot) return
         const removals = group.map(({ path }) => ({ wanted: { path, item: undefined, tag: undefined } }))
         await index.write(removals)
       })
-      if (this.#stateRoot !== stateRoot) return
+      if (this.#rootToProve !== stateRoot) return
       onProgress()
     }
     this.#hasQueuedRemovals = true
@@ -168,10 +196,12 @@ export class Deselection {
     return item.type !== 'folder' && !this.#deps.exclusions.selected.has(path)
   }
 
-  async #finish(): Promise<true> {
+  /** Stops tracking the deselected paths, and removes their empty directories. */
+  async #finish(): Promise<void> {
     const { index, exclusions, root, mode } = this.#deps
     await root.require()
 
+    // Deleting the entries takes several writes. After a crash, `hasUntrackedRows` makes the next start complete them.
     const only = exclusions.selected.subpaths
     await index.write([{ selection: { only, tracked: only, hasUntrackedRows: true } }])
     exclusions.stopTrackingDeselected()
@@ -185,7 +215,6 @@ export class Deselection {
         await this.#removeEmpty(path).catch(logged(this.#deps.log, 'remove a deselected directory'))
       }
     }
-    return true
   }
 
   async #removeEmpty(path: string): Promise<void> {

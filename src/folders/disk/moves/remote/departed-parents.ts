@@ -1,5 +1,8 @@
-// Holds back remote changes below an indexed directory that has left its path, until the scanner has found out where it
-// went. Written earlier, they would recreate the directory or land in its replacement, and could not follow the move.
+// Holds back remote changes below a *departed* directory: one that the index lists, but that is no longer at its path.
+//
+// For example, the user renames `a` to `b` while another machine adds `a/x`. Writing that file at once would create `a`
+// again. So it waits in the queue of remote changes (each a `Wanted`) until the scanner has found the rename, and can
+// then be written as `b/x`.
 import type { Abortable } from '../../../../base/abort.ts'
 import { Breaks } from '../../../../base/breaks.ts'
 import { chunksOf } from '../../../../base/parallel.ts'
@@ -24,8 +27,9 @@ export class DepartedParents {
   /** The monotonic time at which each directory was first missed. */
   #missedAtMs = new Map<string, number>()
   /**
-   * The directories below which changes are held back. Only `check` changes this set: after the scanner has found a
-   * move, the queue still has the old paths until it is updated, and `check` follows that update.
+   * The directories below which changes are held back. A directory stays here even when the scanner has found its new
+   * path, because the queue still has the old paths then. The next `check`, which runs after the queue's update,
+   * removes it.
    */
   readonly #awaited = new Set<string>()
 
@@ -47,7 +51,7 @@ export class DepartedParents {
     return this.isWaiting && !withAncestors([path]).isDisjointFrom(this.#awaited)
   }
 
-  /** Finds the directories to wait for. Call it in the turn of the `turns` lock that has updated the queue. */
+  /** Finds the directories to wait for. Call it after updating the queue, while still holding the `turns` lock. */
   async check(options: Abortable): Promise<void> {
     const { index, clock, deletions, isScanned } = this.#deps
 
@@ -67,13 +71,14 @@ export class DepartedParents {
     // Wait for each departed directory, unless the scanner has already found it deleted or the wait is too long.
     this.#awaited.clear()
     for (const [path, atMs] of this.#missedAtMs) {
+      const isKnownDeleted = deletions.delayed.has(path)
       const isOverdue = isScanned() && nowMs - atMs >= diskLimits.departedMs
-      if (!deletions.delayed.has(path) && !isOverdue) this.#awaited.add(path)
+      if (!isKnownDeleted && !isOverdue) this.#awaited.add(path)
     }
   }
 
   #note({ path, item }: Wanted): void {
-    // A receive-only machine shares no moves.
+    // Only a two-way folder both shares its own moves and applies remote changes.
     if (this.#deps.mode !== 'both') return
 
     const directory = item?.type === 'folder' ? path : parentOf(path)
