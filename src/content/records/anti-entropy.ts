@@ -1,6 +1,9 @@
 // Anti-entropy: two owners compare one hash over all partitions that they share, and descend only where it differs: to
 // ranges of partitions, to partitions, to keys. Identical stores thus cost one small request, and any difference left
 // by writes, hints and read repair is eventually found. Each step compares with the next live member that offers space.
+//
+// Keys are divided into *partitions*, and the *ring* says which members own each. `readiness` tracks whether this store
+// is up to date, which it may not be if it is new or has been offline for long.
 
 import { sameBytes } from '../../base/bytes.ts'
 import { chunksOf } from '../../base/parallel.ts'
@@ -53,7 +56,11 @@ export class AntiEntropyWorker implements Worker {
     if (peer) await this.#compareAndNote(peer, signal)
     else this.#statusText = 'no other owner is online to compare records with'
 
-    if (readiness.isLastOwner) await readiness.met(true)
+    // The last owner has nobody to catch up with or to hand partitions to, so it counts as up to date.
+    const isHandOffDone = true
+    if (readiness.isLastOwner) await readiness.met(isHandOffDone)
+
+    // A new store is incomplete until it has compared with every other owner, and uses `fillEveryMs` until then.
     await readiness.compared(peer)
     if (readiness.isIncomplete) return { next: 'later', delayMs: recordTimes.fillEveryMs, idleMs: times.idlePollMs }
 
@@ -66,9 +73,10 @@ export class AntiEntropyWorker implements Worker {
     const { readiness, replica, rings } = this.#deps
     const repairedCount = await this.compareWith(peer, signal)
 
-    // The comparison succeeded, so both peers agree on the ring. `readiness` tracks whether this store is up to date.
-    const hasNothingToHandOver = replica.digests.held().every((partition) => rings.isOwner(partition))
-    await readiness.met(hasNothingToHandOver)
+    // Record the contact with another owner. After a long absence it counts only once this peer stores no partition
+    // that it does not own. The comparison has shown that both peers agree on the ring.
+    const isHandOffDone = replica.digests.held().every((partition) => rings.isOwner(partition))
+    await readiness.met(isHandOffDone)
 
     if (repairedCount === 0) this.#statusText = `has the same records as ${peer}`
     else this.#statusText = `repaired ${counted(repairedCount, 'partition')} with ${peer}`
@@ -97,9 +105,10 @@ export class AntiEntropyWorker implements Worker {
     this.#noteChanges(peer, answer.changes)
 
     return ranges.filter((range, index) => {
-      const own = replica.digests.over(rings.sharedWithin(peer, range, answer.copies))
-      const other = answer.hashes[index]
-      return other !== undefined && !sameBytes(own, other)
+      const sharedPartitions = rings.sharedWithin(peer, range, answer.copies)
+      const ownHash = replica.digests.over(sharedPartitions)
+      const otherHash = answer.hashes[index]
+      return otherHash !== undefined && !sameBytes(ownHash, otherHash)
     })
   }
 
@@ -111,11 +120,14 @@ export class AntiEntropyWorker implements Worker {
   #noteChanges(peer: PeerId, changes: number | undefined): void {
     const { membership, rings, activities, watchers } = this.#deps
     const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
-    const ownsAll = owners.length <= rings.copies && rings.isOwner(0)
+    // With no more owners than copies, every owner has every partition, so it is enough to test one.
+    const anyPartition = 0
+    const ownsAll = owners.length <= rings.copies && rings.isOwner(anyPartition)
 
     const mayHaveChanged = changes === undefined || changes !== this.#changes.get(peer)
     if (!ownsAll && mayHaveChanged) {
       activities?.members.note()
+      // Tell the watchers that they may have missed a change.
       watchers.gaps.emit('possible')
     }
     this.#changes.set(peer, changes)

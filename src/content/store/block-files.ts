@@ -7,10 +7,10 @@
 // btrfs, XFS and ZFS support on Linux. Each holds many blocks; see clones.ts.
 //
 // An added disk has the same layout in its own directory, and also packs (files of many small blocks),
-// `packs-SHARD/ID`.
+// `packs-SHARD/ID`. Each added disk has a *tag*, a letter with which the IDs of its files begin (file-ids.ts).
 
 import { constants } from 'node:fs'
-import { chmod, copyFile, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
+import { chmod, copyFile, type FileHandle, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { boundedCalls, type DiskCalls, onDisk, unbounded } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -40,6 +40,7 @@ export function cloneName(fileId: string): FileName {
   return { key: new Uint8Array(0), fileId }
 }
 
+/** True for a file that holds many blocks: a clone, but also a pack. `isPack` tells the two apart. */
 export function isClone({ key }: FileName): boolean {
   return key.byteLength === 0
 }
@@ -85,7 +86,7 @@ export interface BlockFiles {
  */
 const cannotClone = ['ENOTSUP', 'EOPNOTSUPP', 'EXDEV', 'ENOTTY', 'ENOSYS']
 
-const retry = sharingRetry()
+const retryOnWindowsLock = sharingRetry()
 /** Files deleted at a time. */
 const concurrentRemovals = 64
 
@@ -102,7 +103,8 @@ export class DiskFiles implements BlockFiles {
   readonly #directory: string
   readonly #quarantine: string
   readonly #random: Random
-  readonly #home: HomeWatch
+  /** Its `requireBlocks` throws if the home directory has been removed or replaced. */
+  readonly #homeWatch: HomeWatch
   readonly #tag: string
   readonly memory: BlockMemory
   readonly #durable: DurableFiles
@@ -111,10 +113,10 @@ export class DiskFiles implements BlockFiles {
    * Limits concurrent calls to an added disk, in case it hangs. The home directory needs no limit: if it hangs, so does
    * the peer.
    */
-  readonly #calls: DiskCalls
+  readonly #limitCalls: DiskCalls
   /** By shard name: resolves when the shard's directory exists. */
   readonly #shardCreations = new Map<string, Promise<void>>()
-  /** The sync that makes the names of all shards used so far durable; undefined if a new sync is needed. */
+  /** The sync of `#directory`, which makes its shard directories durable. Undefined if a new sync is needed. */
   #shardNamesSynced: Promise<void> | undefined
   /** IDs of files that are written but not yet in the catalog, and must not be taken for orphans. */
   readonly #underway = new Set<string>()
@@ -127,11 +129,11 @@ export class DiskFiles implements BlockFiles {
     this.#quarantine = join(added?.directory ?? home, 'quarantine')
     this.#tag = added?.tag ?? homeTag
     this.memory = deps.memory ?? new BlockMemory(storeLimits.fileWritesMax)
-    this.#calls = added ? boundedCalls() : unbounded
+    this.#limitCalls = added ? boundedCalls() : unbounded
     this.#durable = new DurableFiles(this.memory)
     this.#syncTogether = platform.syncFlushesDrive ? deps.trySyncWithOneFlush : undefined
     this.#random = deps.random
-    this.#home = deps.home
+    this.#homeWatch = deps.home
   }
 
   async write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
@@ -140,7 +142,7 @@ export class DiskFiles implements BlockFiles {
     this.#underway.add(fileId)
 
     try {
-      await this.#calls(() => this.#writeTo(shardOf(name), this.#path(name), bytes))
+      await this.#limitCalls(() => this.#writeTo(shardOf(name), this.#path(name), bytes))
     } catch (error) {
       this.#underway.delete(fileId)
       throw writeError(error, this.#directory)
@@ -164,7 +166,7 @@ export class DiskFiles implements BlockFiles {
   async clone(path: string): Promise<Clone | undefined> {
     const stats = await onDisk(path, () => lstat(path)).catch(useFallback)
     if (!stats || this.#uncloneableDevices.has(stats.dev)) return undefined
-    return await this.#calls(() => this.#clone(path, stats.dev))
+    return await this.#limitCalls(() => this.#clone(path, stats.dev))
   }
 
   async #clone(path: string, device: number): Promise<Clone | undefined> {
@@ -199,28 +201,29 @@ export class DiskFiles implements BlockFiles {
       if (codeOf(error) !== 'ENOENT') throw writeError(error, this.#directory)
 
       // Throws HOME_GONE if that is the cause.
-      this.#home.requireBlocks()
+      this.#homeWatch.requireBlocks()
       const why = `files were deleted from ${this.#directory} while they were written; try again`
       throw new StoreError('STORE_FAILED', why, { retryable: true, cause: error })
     }
   }
 
   async #syncFilesAndNames(names: FileName[]): Promise<void> {
-    // A clone's content was synced when it was made. A pack has an empty key too, but still needs its sync.
-    const written = names.filter((name) => !isClone(name) || isPack(name.fileId))
+    // A clone's content was synced when it was made.
+    const needsSync = (name: FileName): boolean => name.key.byteLength > 0 || isPack(name.fileId)
+    const written = names.filter(needsSync)
     const paths = written.map((name) => this.#path(name))
     const shards = Array.from(new Set(names.map(shardOf)), (shard) => join(this.#directory, shard))
 
     // Where every sync flushes the whole drive, try to make all of them durable with a single flush.
     const syncTogether = this.#syncTogether
     if (syncTogether && paths.length > 1) {
-      const isSynced = await this.#calls(() => syncTogether([...paths, ...shards, this.#directory]))
+      const isSynced = await this.#limitCalls(() => syncTogether([...paths, ...shards, this.#directory]))
       if (isSynced) return
     }
 
-    await this.#durable.sync(paths, this.#calls)
+    await this.#durable.sync(paths, this.#limitCalls)
     await this.#syncShardNames()
-    await Promise.all(shards.map((shard) => this.#calls(() => syncDirectory(shard))))
+    await Promise.all(shards.map((shard) => this.#limitCalls(() => syncDirectory(shard))))
   }
 
   settle(names: FileName[]): void {
@@ -229,21 +232,21 @@ export class DiskFiles implements BlockFiles {
 
   async sizeOf(name: FileName): Promise<number | undefined> {
     try {
-      return (await this.#calls(() => lstat(this.#path(name)))).size
+      return (await this.#limitCalls(() => lstat(this.#path(name)))).size
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw error
-      this.#home.requireBlocks()
+      this.#homeWatch.requireBlocks()
       return undefined
     }
   }
 
   read(name: FileName, place?: Place): Promise<Uint8Array | undefined> {
-    return this.#calls(() => this.#read(name, place))
+    return this.#limitCalls(() => this.#read(name, place))
   }
 
   async #read(name: FileName, place: Place | undefined): Promise<Uint8Array | undefined> {
     try {
-      await using file = await retry(() => whenFree(() => open(this.#path(name), 'r')))
+      await using file = await this.#openForReading(name)
       const { size } = await file.stat()
       // A file larger than any block is corrupt, and a truncated read is enough to fail the hash check.
       const bytes = Buffer.allocUnsafeSlow(place?.sizeBytes ?? Math.min(size, limits.blockBytesMax + 1))
@@ -252,35 +255,41 @@ export class DiskFiles implements BlockFiles {
       return bytes.subarray(0, bytesRead)
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw error
-      this.#home.requireBlocks()
+      this.#homeWatch.requireBlocks()
       return undefined
     }
   }
 
   readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
-    return this.#calls(() => this.#readInto(bytes, name, offset))
+    return this.#limitCalls(() => this.#readInto(bytes, name, offset))
   }
 
   async #readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
-    await using file = await retry(() => whenFree(() => open(this.#path(name), 'r')))
+    await using file = await this.#openForReading(name)
     // Read the times first, so that any later change of the bytes results in a different time.
     const { ctimeMs, mtimeMs } = await file.stat()
     const { bytesRead } = await file.read(bytes, 0, bytes.byteLength, offset)
     return bytesRead === bytes.byteLength ? Math.max(ctimeMs, mtimeMs) : undefined
   }
 
+  /** Retries while the process has too many open files, or another program has locked this one on Windows. */
+  #openForReading(name: FileName): Promise<FileHandle> {
+    return retryOnWindowsLock(() => whenFree(() => open(this.#path(name), 'r')))
+  }
+
   async remove(names: FileName[]): Promise<void> {
     // If the home directory was replaced, the files belong to its replacement and must not be deleted.
-    if (names.length > 0) this.#home.requireBlocks()
+    if (names.length > 0) this.#homeWatch.requireBlocks()
 
-    const removeFile = (name: FileName) => retry(() => this.#calls(() => rm(this.#path(name), { force: true })))
+    const removeFile = (name: FileName) =>
+      retryOnWindowsLock(() => this.#limitCalls(() => rm(this.#path(name), { force: true })))
     for (let start = 0; start < names.length; start += concurrentRemovals) {
       await Promise.all(names.slice(start, start + concurrentRemovals).map(removeFile))
     }
   }
 
   async quarantine(name: FileName): Promise<void> {
-    this.#home.requireBlocks()
+    this.#homeWatch.requireBlocks()
 
     const isMoved = await this.#moveToQuarantine(name)
     if (isMoved) return
@@ -292,7 +301,7 @@ export class DiskFiles implements BlockFiles {
   /** Returns false if either the file or the quarantine directory is missing. */
   async #moveToQuarantine(name: FileName): Promise<boolean> {
     try {
-      await retry(() => rename(this.#path(name), join(this.#quarantine, fileName(name))))
+      await retryOnWindowsLock(() => rename(this.#path(name), join(this.#quarantine, fileName(name))))
       return true
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw error
@@ -302,9 +311,9 @@ export class DiskFiles implements BlockFiles {
 
   // Files whose names do not follow the store's pattern are skipped.
   async *list(): AsyncGenerator<FileName[]> {
-    const shards = await this.#calls(() => namesIn(this.#directory))
+    const shards = await this.#limitCalls(() => namesIn(this.#directory))
     for (const shard of shards) {
-      const names = shard === 'quarantine' ? [] : await this.#calls(() => namesIn(join(this.#directory, shard)))
+      const names = shard === 'quarantine' ? [] : await this.#limitCalls(() => namesIn(join(this.#directory, shard)))
       yield names.map((name) => parseFileName(name, this.#tag)).filter((name) => name !== undefined)
     }
   }
@@ -315,20 +324,25 @@ export class DiskFiles implements BlockFiles {
 
   /** Makes the names of the shards durable. Callers share one sync, until a new shard is used or the sync fails. */
   #syncShardNames(): Promise<void> {
-    const synced = this.#shardNamesSynced ?? this.#calls(() => syncDirectory(this.#directory))
+    if (this.#shardNamesSynced) return this.#shardNamesSynced
+
+    const synced = this.#limitCalls(() => syncDirectory(this.#directory))
     this.#shardNamesSynced = synced
+
+    // Forget a failed sync, unless a newer one has replaced it, so that the next caller tries again.
     synced.catch(() => {
       if (this.#shardNamesSynced === synced) this.#shardNamesSynced = undefined
     })
     return synced
   }
 
+  /** Creates a shard's directory at its first use. All callers share the result, unless it is a failure. */
   #makeShard(shard: string): Promise<void> {
     const existing = this.#shardCreations.get(shard)
     if (existing) return existing
 
     const creation = this.#makeDirectories(join(this.#directory, shard)).then(() => {
-      // Sync an existing shard too: the process that created it may have died before its name was durable.
+      // Ask for a new sync even if the directory existed: the process that created it may have died before syncing it.
       this.#shardNamesSynced = undefined
     })
     creation.catch(() => this.#shardCreations.delete(shard))
@@ -338,7 +352,7 @@ export class DiskFiles implements BlockFiles {
 
   // Never creates the home directory itself: if that is gone, an empty one must not appear in its place.
   async #makeDirectories(shard: string): Promise<void> {
-    this.#home.requireBlocks()
+    this.#homeWatch.requireBlocks()
     if (this.#tag === homeTag) {
       const wasMissing = await makeDirectory(this.#directory)
       if (wasMissing) await syncDirectory(dirname(this.#directory))
@@ -358,8 +372,10 @@ function shardOf({ key, fileId }: FileName): string {
 }
 
 function fileName({ key, fileId }: FileName): string {
-  const id = fileId.slice(tagOf(fileId).length)
-  return key.byteLength === 0 ? id : `${Buffer.from(key).toString('base64url')}-${id}`
+  const idWithoutTag = fileId.slice(tagOf(fileId).length)
+  if (key.byteLength === 0) return idWithoutTag
+
+  return `${Buffer.from(key).toString('base64url')}-${idWithoutTag}`
 }
 
 /**

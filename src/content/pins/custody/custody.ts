@@ -1,8 +1,11 @@
 // Custody: roots that this machine keeps although the cluster's pin records no longer ask for them. Any member can
 // forge a record, so in a cluster where not everybody is an admin, a record alone never makes a holder delete content.
 // This file takes roots into custody, and stores an *entry* for each; sweeper.ts ends their custody. It also *observes*
-// records: it keeps a local history of each, which no other machine can rewrite. A *rank* orders the successive
-// manifests (block lists) of a group.
+// records: it keeps a local history of each, which no other machine can rewrite. For folders, the *journal* adds which
+// state was current when.
+//
+// Folders and large pins are replicated in *groups*. The root of a group is a *manifest*, a list of blocks, and a
+// *rank* orders its successive manifests. `deps.named` has the roots that garbage collection spares, each under a name.
 
 import { equals } from 'multiformats/bytes'
 import { CID } from 'multiformats/cid'
@@ -21,7 +24,7 @@ import type { PinsDeps } from '../ports.ts'
 import { type CustodyEntry, entries, type Observed, observations, type Rank, wholeMs } from './formats.ts'
 import { SnapshotJournal } from './journal.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
-import { compareRanks, isSafeMove, observe, rankOf } from './rules.ts'
+import { compareRanks, isSafeMove, rankOf, observe as updatedHistory } from './rules.ts'
 
 type CustodyDeps = Pick<PinsDeps, 'table' | 'store' | 'clock'> & { rights: Rights; named: NamedRoots }
 
@@ -42,8 +45,11 @@ export class Custody {
   readonly journal: SnapshotJournal
   readonly #deps: CustodyDeps
   readonly #turns = new TurnsByKey<string>()
-  /** By record key, the removed blocks that are already protected by an entry from the current `bucketMs` interval. */
-  readonly #recent = new Lru<string, { bucket: number; blocks: ReadonlySet<string> }>(
+  /**
+   * By record key, the removed blocks that an entry already protects. Time is divided into intervals of `bucketMs`, and
+   * the blocks count only during the interval with the stored number.
+   */
+  readonly #recent = new Lru<string, { interval: number; blocks: ReadonlySet<string> }>(
     custodyLimits.recentBlocks,
     ({ blocks }) => blocks.size + 1,
   )
@@ -73,18 +79,22 @@ export class Custody {
     return custody
   }
 
+  /** True in a cluster where not every member is an admin. Only then are roots taken into custody. */
   get isActive(): boolean {
     return this.#deps.rights.isRestricted
   }
 
-  /**
-   * True if changes of this record are observed. Observation continues after every member has become an admin, or the
-   * last state in the journal would wrongly appear to be current.
-   */
+  /** True if changes of this record are observed. */
   tracks(key: string): boolean {
-    return this.#deps.rights.hasRoles && (this.isActive || this.observed(key) !== undefined)
+    if (!this.#deps.rights.hasRoles) return false
+    if (this.isActive) return true
+
+    // Every member is an admin now. Keep observing a record that has a history: otherwise its journal would miss the
+    // later states, and report an old one as current.
+    return this.observed(key) !== undefined
   }
 
+  /** The local history of a record; undefined if it has none. */
   observed(key: string): Observed | undefined {
     const bytes = this.#deps.table.get(observedPrefix + key)
     return bytes && observations.decode(bytes)
@@ -120,7 +130,7 @@ export class Custody {
     await this.#turns.run(key, async () => {
       const before = this.observed(key)
       const nowMs = this.#nowMs()
-      let after = observe(before, key, pin, nowMs)
+      let after = updatedHistory(before, key, pin, nowMs)
       if (isComplete && compareRanks(rankOf(pin), after.rank) > 0) after = { ...after, rank: rankOf(pin) }
 
       const writes = this.#journalWrites(key, pin, { isComplete, completeRank: after.rank, nowMs })
@@ -141,17 +151,19 @@ export class Custody {
     if (!this.isActive || copy.root.equals(next)) return
 
     await this.#turns.run(copy.key, async () => {
-      // If the manifests cannot be compared, the whole copy is taken into custody.
+      // If the manifests cannot be compared, any block may have been removed, so the copy is taken into custody.
       const difference = await compareManifests(this.#deps.store, copy.root, next).catch(() => undefined)
-      const removed = difference?.removed.live.map(({ cid }) => keyOfBlock(cid))
+      const removed = difference?.removed.live.map(({ cid }) => keyOfBlock(cid)) ?? []
 
-      const bucket = Math.floor(this.#nowMs() / custodyTimes.bucketMs)
+      const interval = Math.floor(this.#nowMs() / custodyTimes.bucketMs)
       const recent = this.#recent.get(copy.key)
-      const protectedBlocks = recent?.bucket === bucket ? recent.blocks : new Set<string>()
-      if (removed?.every((block) => protectedBlocks.has(block))) return
+      const protectedBlocks = recent?.interval === interval ? recent.blocks : new Set<string>()
+
+      const losesNothing = difference !== undefined && removed.every((block) => protectedBlocks.has(block))
+      if (losesNothing) return
 
       await this.#keep(copy)
-      this.#recent.set(copy.key, { bucket, blocks: protectedBlocks.union(new Set(removed)) })
+      this.#recent.set(copy.key, { interval, blocks: protectedBlocks.union(new Set(removed)) })
     })
   }
 
@@ -161,7 +173,7 @@ export class Custody {
     if (!this.tracks(key)) return
 
     await this.#turns.run(key, async () => {
-      const { copies, rank } = observe(this.observed(key), key, copy.pin, this.#nowMs())
+      const { copies, rank } = updatedHistory(this.observed(key), key, copy.pin, this.#nowMs())
       if (this.isActive && !isSafeMove(this.#deps.rights, copies, provers)) await this.#keep(copy)
 
       const writes = this.journal.changes(key, { subject: undefined, rank, isDropped: true }, this.#nowMs())
@@ -206,6 +218,7 @@ export class Custody {
     pin: Pin,
     { isComplete, completeRank, nowMs }: { isComplete: boolean; completeRank: Rank; nowMs: number },
   ): TableOperation[] {
+    // Only folders have a journal. `isOfPin` is true for the groups of a large pin.
     if (pin.group === undefined || isOfPin(key)) return []
 
     const subject = parseCid(pin.group.subject)?.toString()
@@ -221,13 +234,16 @@ export class Custody {
   async #keep({ key, pin, root, isHeld }: Copy): Promise<void> {
     const { table, named } = this.#deps
     const atMs = this.#nowMs()
-    const observed = observe(this.observed(key), key, pin, atMs)
+    const history = updatedHistory(this.observed(key), key, pin, atMs)
 
-    const isLaterManifest = pin.cid === root.toString() && compareRanks(rankOf(pin), observed.rank) > 0
-    const rank = isLaterManifest ? rankOf(pin) : observed.rank
+    // The entry gets the highest rank that was complete here. The record's rank counts too, but only if the record
+    // describes this root: it may already name the next manifest.
+    const isRootOfRecord = pin.cid === root.toString()
+    const usesRecordRank = isRootOfRecord && compareRanks(rankOf(pin), history.rank) > 0
+    const rank = usesRecordRank ? rankOf(pin) : history.rank
     const entry = { key, root: root.toString(), rank, atMs, isHeld }
 
-    const rows = table.prepare([{ put: nameOf(entry), value: entries.encode(entry) }, observationWrite(key, observed)])
+    const rows = table.prepare([{ put: nameOf(entry), value: entries.encode(entry) }, observationWrite(key, history)])
     await named.keep(nameOf(entry), root, { rows })
     this.onChange(key)
   }

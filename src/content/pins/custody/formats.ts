@@ -1,6 +1,9 @@
-// The formats and keys of the data that custody (keeping unpinned content, see custody.ts) stores on a holder's disk
-// and in the cluster's records; rules.ts has the logic. The *subject* of a folder's group is the root of the folder
-// state that the group's record names.
+// The formats and keys of the data that custody stores on a holder's disk and in the cluster's records. In custody, a
+// holder keeps content for a while after its pin has stopped asking for it (custody.ts). rules.ts has the logic.
+//
+// A folder or a large pin is replicated as a *set* of *groups*. Each group has a record, which names the group's
+// current *manifest* (its list of blocks). The record of a folder's group also names a state of that folder, by its
+// root CID. That state is the group's *subject*.
 
 import { limits } from '../../../core/limits.ts'
 import {
@@ -37,6 +40,9 @@ export const lowestRank: Rank = { revision: 0, rewrites: 0 }
 const observed = row('observation', {
   /** The highest number of copies that the record has ever asked for. */
   copies: count('number of copies'),
+  /**
+   * The requests that the record has had, and when each was first seen. One more item stands for all beyond the limit.
+   */
   pinRequests: list(
     'list of pin requests',
     row('pin request', { id: requestId, seenMs: time }),
@@ -54,8 +60,17 @@ const observed = row('observation', {
 export type Observed = TypeOf<typeof observed>
 export const observations = encoding(observed)
 
-/** A root in custody. Without custody, it would have been released at `atMs`. */
-const entry = row('entry', { key, root: cid, rank, atMs: time, isHeld: flag })
+/** A root in custody. */
+const entry = row('entry', {
+  /** The key of the record that used to ask for the root. */
+  key,
+  root: cid,
+  rank,
+  /** When the root would have been released without custody. */
+  atMs: time,
+  /** True if the root counts against this machine's capacity. */
+  isHeld: flag,
+})
 export type CustodyEntry = TypeOf<typeof entry>
 export const entries = encoding(entry)
 
@@ -76,19 +91,30 @@ export type Span = TypeOf<typeof span>
 export const spans = encoding(span)
 
 /**
- * A span as it is reported to an admin; unrelated to the snapshots that users take. `knownMs` is the latest time, up to
- * the requested one, at which the holder knew of no newer subject.
+ * A holder's answer when an admin asks for a folder's state at some time. Unrelated to the snapshots that users take.
  */
-export const snapshot = row('snapshot', { key, subject: cid, sinceMs: time, knownMs: time })
+export const snapshot = row('snapshot', {
+  key,
+  subject: cid,
+  sinceMs: time,
+  /** Until this time the holder knew of no newer subject. It is never later than the time that the admin asked for. */
+  knownMs: time,
+})
 
-/** An admin's permission to end the custody of one record. */
+/**
+ * An admin's permission to end the custody of one record. It says what it covers in one of two ways: by `pinRequests`
+ * if that is present, and otherwise by `rank` and `root`.
+ */
 const release = row('release', {
+  /** When the admin gave the permission, by the admin's clock. */
   atMs: time,
+  /** The permission takes effect at this time; 0 for at once. */
   notBeforeMs: time,
-  /** The release covers every manifest with a lower rank than this, except the one whose CID is `root`. */
+  /** Manifests with a lower rank than this are covered. */
   rank,
+  /** This manifest is not covered, whatever its rank. */
   root: maybe(cid),
-  /** If present, the release instead covers everything that was held for these pin requests. */
+  /** Everything that was held for these pin requests is covered. */
   pinRequests: maybe(list('list of pin requests', requestId, limits.membersMax + pinLimits.endedRequestsMax)),
   /** The key of the pin that the admin removed. Holders check it, since a record could name another pin's groups. */
   pin: maybe(key),
@@ -107,9 +133,12 @@ export const periods = encoding(period)
 export const releasePrefix = 'release/'
 /** False for a key too long to fit behind `releasePrefix`. Its custody ends only when the period expires. */
 export const isReleasable = (key: string): boolean => Buffer.byteLength(releasePrefix + key) <= limits.recordKeyBytesMax
+/** The key of the retention period that an admin has stated for a folder. `set` is the ID of its set of groups. */
 export const statedPeriodKey = (set: string): string => `${releasePrefix}period/${set}`
+/** The key under which an admin records that a folder has been removed. */
 export const endedKey = (set: string): string => `${releasePrefix}ended/${set}`
 /** The key of the retention period that members claim. Any member can write it, so only its longest value counts. */
 export const claimedPeriodKey = (set: string): string => `period/${set}`
 
+/** Rounds and clamps a time to the range that these formats can store. */
 export const wholeMs = (ms: number): number => Math.min(Math.max(0, Math.round(ms)), Number.MAX_SAFE_INTEGER)

@@ -2,11 +2,20 @@
 // was pinned here. Only this class changes them. A copy's table row and its garbage collection root change in one
 // transaction, and the writes of one key run in order.
 //
-// An ungrouped pin has one root, its CID, which its replica and its own copy share. A group's key names the root of its
-// last complete revision. `KEY/partial` names what has arrived of a copy that could not be completed.
+// The base class (copy-index.ts) has the copies in memory. Its `add`, `change` and `remove` write nothing to disk. With
+// many pins some copies are *dormant*, which means on disk only: `load` and `get` bring one into memory, `peek` does
+// not, and `touch` marks it as recently used.
+//
+// A replica has three fields for its progress: `isHeld` (it is complete now), `wasHeld` (it was complete once), and for
+// a group `verified` (the last manifest that was complete). A *group* is a part of a folder or of a large pin. Each of
+// its revisions has a *manifest*, which lists its blocks.
+//
+// An ungrouped pin has one root in `deps.roots`, its CID, which its replica and its own copy share. The other roots are
+// in `deps.named`: a group's key names its last complete manifest, and `KEY/partial` names what has arrived of a copy
+// that could not be completed.
 //
 // Commands that run without a peer leave rows under `repinnedPrefix` and `unpinnedPrefix`, which are handled at the
-// start.
+// start. A root that has no copy is taken for such an *offline pin* too, and is pinned in the cluster.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
@@ -62,6 +71,7 @@ type HoldingsDeps = CopyIndexDeps &
   }
 
 const pendingPrefix = 'pending/'
+/** This row exists while all replicas are being checked for lost blocks. */
 const recheckRow = 'doubted'
 const partialSuffix = '/partial'
 
@@ -233,14 +243,15 @@ export class Holdings extends CopyIndex {
     const pin = seen.group ? { ...mergePins(before, seen), holders: seen.holders } : seen
     const hasChanged = needsWrite(before, pin)
     this.change(replica, { pin, isPreferred: this.isPreferred(pin) })
-    if (pin.group && pin.cid !== before.cid)
-      this.change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
+
+    const hasNewManifest = pin.group && pin.cid !== before.cid
+    if (hasNewManifest) this.change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
 
     if (pin.group?.locks) await this.#turns.run(key, () => this.#applyLocks(replica, pin))
     if (custody?.tracks(key)) await custody.observe(key, pin)
 
     // Skip the write while a group's new revision is incomplete: the row must still describe the last complete one.
-    if (hasChanged) await this.#write(replica, () => replica.isHeld || !replica.verified)
+    if (hasChanged) await this.#write(replica, () => !isBetweenRevisions(replica))
   }
 
   /**
@@ -258,8 +269,8 @@ export class Holdings extends CopyIndex {
       const edits: RootEdit[] = []
       if (isNew) edits.push({ name: key + partialSuffix, root })
 
-      const complete = alone && named.kept(key)
-      if (complete) edits.push({ name: key, root: complete, metadataOnly: true })
+      const lastManifest = alone ? named.kept(key) : undefined
+      if (lastManifest) edits.push({ name: key, root: lastManifest, metadataOnly: true })
 
       // A root without a row would be released at the next start.
       const smallPinRows = isSmall(replica.pin) ? [rowOf(replica)] : []
@@ -277,26 +288,31 @@ export class Holdings extends CopyIndex {
     const { custody } = this.#deps
     const { key } = replica
     const root = pin.group ? CID.parse(pin.cid) : replica.cid
+    // A newer manifest can arrive during any of the awaits below, so this is asked anew each time.
+    const isNewest = (): boolean => root.equals(replica.cid)
+
     return this.#turns.run(key, async () => {
       if (!this.has(replica)) return
 
-      const stored = root.equals(replica.cid) ? replica : { ...replica, pin, sizeBytes: pin.sizeBytes }
-      const row = rowOf({ ...stored, isHeld: true, wasHeld: true })
+      const completed = isNewest() ? replica : { ...replica, pin, sizeBytes: pin.sizeBytes }
+      const row = rowOf({ ...completed, isHeld: true, wasHeld: true })
 
-      // Locks and custody must have seen the root before the row marks the copy complete.
-      const isObserved = stored.pin.group?.locks !== undefined || custody?.tracks(key) === true
-      const rowsWithRoot = isObserved ? [] : [row]
-      await this.#writeWith(rowsWithRoot, (rows) => this.#keepComplete(key, pin, root, rows))
+      // Usually the root and the row are one transaction. But locks and custody must have seen the root before the row
+      // marks the copy complete, so if either applies, the row is written last.
+      const writesRowLast = completed.pin.group?.locks !== undefined || custody?.tracks(key) === true
+      await this.#writeWith(writesRowLast ? [] : [row], (rows) => this.#keepComplete(key, pin, root, rows))
 
-      if (isObserved) {
-        const lockingPin = root.equals(replica.cid) ? replica.pin : pin
-        await this.#applyLocks(replica, lockingPin)
+      if (writesRowLast) {
+        const recordOfRoot = isNewest() ? replica.pin : pin
+        await this.#applyLocks(replica, recordOfRoot)
         await custody?.observe(key, pin, { isComplete: true })
         await this.rows.write([row])
       }
 
-      if (this.has(replica))
-        this.change(replica, { isHeld: root.equals(replica.cid), wasHeld: true, verified: pin.group && root })
+      if (!this.has(replica)) return
+
+      const verified = pin.group ? root : undefined
+      this.change(replica, { isHeld: isNewest(), wasHeld: true, verified })
     })
   }
 
@@ -404,6 +420,8 @@ export class Holdings extends CopyIndex {
     if (!own) return
 
     this.touch(key)
+
+    // What remains are the requests from before and those that were made since, each once.
     const allRequests = [...(before?.pinRequests ?? []), ...own.pinRequests]
     const requests = new Map(allRequests.map((request) => [request.id, request]))
     requests.delete(id)
@@ -411,8 +429,12 @@ export class Holdings extends CopyIndex {
     // Update memory first, because a full disk may refuse the writes below. If that leaves an own copy without
     // requests, the reconciler releases it later.
     this.own.set(key, { ...own, pinRequests: [...requests.values()] })
-    if (requests.size === 0 && !hadRoot) await this.removeOwn(key, { kind: 'withdrawn', isVoluntary: true })
-    else if (requests.size === 0) this.own.delete(key)
+    if (requests.size === 0) {
+      // The own copy ends. Its root goes too, unless it was there before the request.
+      if (hadRoot) this.own.delete(key)
+      else await this.removeOwn(key, { kind: 'withdrawn', isVoluntary: true })
+    }
+
     await this.#writeOwn(key, [{ delete: pendingPrefix + id }])
   }
 
@@ -427,7 +449,7 @@ export class Holdings extends CopyIndex {
 
   /**
    * Deletes a copy's row and the roots that only it needs. If the write fails, `restore` puts the copy back into
-   * memory, because a root without a copy would be taken for an import.
+   * memory, because a root without a copy would be taken for an offline pin.
    */
   #release(copy: GuardedCopy, reason: Reason, restore: () => void): Promise<void> {
     const { key } = copy
@@ -436,6 +458,7 @@ export class Holdings extends CopyIndex {
 
     return this.#turns.run(key, async () => {
       try {
+        // The key has got a new copy while this release waited for its turn. That copy needs the row and the roots.
         if (copies.has(key)) return
 
         await this.#deleteRowAndRoots(copy, reason)
@@ -451,16 +474,17 @@ export class Holdings extends CopyIndex {
   #deleteRowAndRoots({ kind, key, pin }: GuardedCopy, reason: Reason): Promise<void> {
     const { roots, named } = this.#deps
 
-    const names: string[] = []
+    // The named roots belong to the replica, so they stay if there still is one.
+    const releasedNames: string[] = []
     if (!this.replicas.has(key)) {
-      names.push(key + partialSuffix)
-      if (isGroupKey(key)) names.push(key)
+      releasedNames.push(key + partialSuffix)
+      if (isGroupKey(key)) releasedNames.push(key)
     }
-    const change = { edits: releasesOf(names), reason, subject: pinnedCidOf(pin) }
+    const change = { edits: releasesOf(releasedNames), reason, subject: pinnedCidOf(pin) }
 
     const prefix = kind === 'own' ? ownPrefix : replicaPrefix
     const operations: TableOperation[] = [{ delete: prefix + key }]
-    // A root that stays for a small replica needs that replica's row, or it would be taken for an import.
+    // A small replica may have no row yet. Write it now, or the root that stays would be taken for an offline pin.
     const rowlessReplica = this.rows.get(replicaPrefix + key) ? undefined : this.replicas.get(key)
     if (rowlessReplica) operations.push(rowOf(rowlessReplica))
 
@@ -485,13 +509,18 @@ export class Holdings extends CopyIndex {
   /** Applies a record's locks to the last complete manifest. */
   async #applyLocks({ key, isPreferred }: Replica, pin: Pin): Promise<void> {
     const root = pin.group?.locks && this.#deps.named.kept(key)
-    if (root) await this.#deps.locks?.keep({ key, pin, root, isHeld: !isPreferred })
+    if (!root) return
+
+    const countsAgainstCapacity = !isPreferred
+    await this.#deps.locks?.keep({ key, pin, root, isHeld: countsAgainstCapacity })
   }
 
+  /** Writes `operations` in one transaction with a change of roots. `commit` must pass its argument to that change. */
   #writeWith(operations: TableOperation[], commit: (rows: PreparedRows) => Promise<unknown>): Promise<void> {
     return this.rows.writeWith(operations, (all) => commit(this.#deps.table.prepare(all)))
   }
 
+  /** Writes a replica's row, unless by its turn it has been released or `isDue` returns false. */
   #write(replica: Replica, isDue = (): boolean => true): Promise<void> {
     return this.#turns.run(replica.key, async () => {
       if (this.has(replica) && isDue()) await this.rows.write([rowOf(replica)])
@@ -507,6 +536,9 @@ export class Holdings extends CopyIndex {
     })
   }
 
+  /**
+   * The keys to load at the start. With dormant copies, these are only the keys that need work or cannot be dormant.
+   */
   #initialKeys(): Set<string> {
     const keysBelow = (prefix: string): string[] =>
       Array.from(this.rows.range(rowsBelow(prefix)), ([row]) => keyOfRow(row))
@@ -514,6 +546,8 @@ export class Holdings extends CopyIndex {
 
     const keys = new Set([...keysBelow(replicaPrefix + groupPrefix), ...keysBelow(unpinnedPrefix)])
     for (const { key } of this.#interrupted.values()) keys.add(key)
+
+    // The table's index of due times lists the rows that cannot be dormant first, under the time `atStartMs`.
     for (const { row, dueMs } of this.rows.due(atStartMs)) {
       if (dueMs > atStartMs) break
       keys.add(keyOfRow(row))
@@ -535,8 +569,15 @@ function needsWrite(before: Pin, after: Pin): boolean {
   return !equals(encodePin({ ...after, ...ignored }), encodePin({ ...before, ...ignored }))
 }
 
+/** True for a group that has a complete revision here, but not yet its newest one. */
+function isBetweenRevisions({ isHeld, verified }: Replica): boolean {
+  return !isHeld && verified !== undefined
+}
+
+/** A replica as locks and custody see it. Their `isHeld` does not mean "complete", as it does in `Replica`. */
 function guarded({ key, pin, isPreferred }: Replica): GuardedCopy {
-  return { kind: 'replica', key, pin, isHeld: !isPreferred }
+  const countsAgainstCapacity = !isPreferred
+  return { kind: 'replica', key, pin, isHeld: countsAgainstCapacity }
 }
 
 function rowOf({ key, pin, sizeBytes, isHeld, wasHeld }: Replica): TableOperation {

@@ -1,6 +1,10 @@
-// Tracks which copies a leaving machine must still hand over. Replicas of requested pins are released by their
-// coordinators; this covers own copies (of what was pinned here), the trash, and incomplete replicas. It deletes
-// nothing. *Dormant* copies, which are not in memory, are loaded in slices, and stay in memory until they are proven.
+// Tracks which copies a leaving machine must still hand over. It deletes nothing.
+//
+// A complete replica of a wanted pin is handed over when the pin's coordinator releases it. This file deals with the
+// rest: own copies (of what was pinned here), replicas of pins in the trash, and incomplete replicas. Such a copy is
+// *proven* once a check shows that the cluster can do without it, usually because other members pass an audit.
+//
+// *Dormant* copies are on disk only. They are loaded in slices, and stay in memory until they are proven.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -45,11 +49,19 @@ export class Handover {
 
   /** True if no copy would be missed if this machine left now. */
   isDone(): boolean {
+    return !this.#hasDormantLeft() && this.#remaining().keys.length === 0
+  }
+
+  #hasDormantLeft(): boolean {
     const { holdings } = this.#deps
     const { tally } = holdings.rows
-    // After the pass, only complete replicas of wanted pins can be left, which their coordinators must release.
-    const hasDormantLeft = this.#pass?.isDone ? tally.totalOf(copyKinds.held).count > 0 : tally.size > 0
-    return !(holdings.hasDormant && hasDormantLeft) && this.#remaining().keys.length === 0
+    if (!holdings.hasDormant) return false
+
+    // Until the pass has ended, any stored copy may still need a proof.
+    if (!this.#pass?.isDone) return tally.size > 0
+
+    // After it, only the complete replicas of wanted pins are left, which their coordinators must release.
+    return tally.totalOf(copyKinds.held).count > 0
   }
 
   remainingBytes(): number {
@@ -60,7 +72,9 @@ export class Handover {
   #remaining(): { keys: string[]; sizeBytes: number } {
     const { holdings } = this.#deps
     const ownKeys = holdings.ownKeys().filter((key) => !this.#isProven(key))
-    const replicas = [...holdings.all()].filter((replica) => isCountedOn(replica) || !this.#isProven(replica.key))
+    const replicas = [...holdings.all()].filter(
+      (replica) => isWantedAndComplete(replica) || !this.#isProven(replica.key),
+    )
 
     const ownBytes = ownKeys.reduce((sum, key) => sum + (holdings.ownPin(key)?.sizeBytes ?? 0), 0)
     return {
@@ -139,6 +153,7 @@ export class Handover {
     return keys
   }
 
+  /** Saves memory: the pass does not return to a proven copy that has become dormant again. */
   #forgetDormantProofs(): void {
     for (const key of this.#proven.keys()) {
       if (this.#deps.holdings.isDormant(key)) this.#proven.delete(key)
@@ -149,9 +164,10 @@ export class Handover {
     const { replica, own } = this.#deps.holdings.peek(key)
     if (this.#isProven(key)) return false
 
-    return own !== undefined || (replica !== undefined && !isCountedOn(replica))
+    return own !== undefined || (replica !== undefined && !isWantedAndComplete(replica))
   }
 
+  /** Tries to prove each key. Returns those of the proven keys whose pins are in the trash. */
   async #proveAll(keys: readonly string[], { signal }: Abortable): Promise<string[]> {
     const { holdings, log } = this.#deps
     const reports = await askCoordinators(this.#deps, keys, { signal })
@@ -161,10 +177,12 @@ export class Handover {
       const own = holdings.ownPin(key)
       try {
         const mayDrop = report?.enough || reportsTrash(key, report)
-        const isProven = mayDrop
-          ? await reasonToDrop(this.#deps, key, { signal })
-          : await this.#isSharedRemnant(key, report, { signal })
-        if (isProven) this.#proven.set(key, own)
+        if (mayDrop) {
+          const reason = await reasonToDrop(this.#deps, key, { signal })
+          if (reason) this.#proven.set(key, own)
+        } else if (await this.#isStuckEverywhere(key, report, { signal })) {
+          this.#proven.set(key, own)
+        }
       } catch (error) {
         signal?.throwIfAborted()
         log.debug(`could not check whether other members hold ${key}: ${sentenceOf(error)}`)
@@ -176,14 +194,22 @@ export class Handover {
   }
 
   #isProven(key: string): boolean {
-    return this.#proven.has(key) && this.#deps.holdings.isOwn(key, this.#proven.get(key))
+    if (!this.#proven.has(key)) return false
+
+    // The proof is void if the own copy has been released or pinned again since.
+    const ownAtProof = this.#proven.get(key)
+    return this.#deps.holdings.isOwn(key, ownAtProof)
   }
 
   /**
    * True if no machine can complete the pin, and the holders that keep trying have every block that is here. A leaving
    * machine would otherwise wait forever.
    */
-  async #isSharedRemnant(key: string, report: CoordinatorReport | undefined, { signal }: Abortable): Promise<boolean> {
+  async #isStuckEverywhere(
+    key: string,
+    report: CoordinatorReport | undefined,
+    { signal }: Abortable,
+  ): Promise<boolean> {
     const { membership, presence, holdings } = this.#deps
     const replica = holdings.get(key)
     if (!report || (replica && !this.#deps.holder.isFailing(replica))) return false
@@ -201,8 +227,8 @@ export class Handover {
   }
 }
 
-/** True for a complete replica of a pin that is not in the trash. */
-function isCountedOn({ isHeld, pin }: Replica): boolean {
+/** True for a complete replica of a pin that is not in the trash. No proof frees it: its coordinator must. */
+function isWantedAndComplete({ isHeld, pin }: Replica): boolean {
   return isHeld && !isTrash(pin)
 }
 

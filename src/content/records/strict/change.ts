@@ -1,6 +1,8 @@
-// A strict write as a function from a key's agreed value (its *register*) to the next. A `Change` remembers its
-// proposals, because another proposer may complete one of them: the write must then succeed without being applied
-// twice.
+// A strict (linearizable) write, as a function from a key's agreed value (its *register*) to the next. The next value
+// is *proposed* to the key's voters, and is *chosen* once a majority has accepted it.
+//
+// A write may need several attempts. A `Change` remembers its proposals, because another proposer may complete one of
+// them: the write must then succeed without being applied twice.
 
 import { RecordsError, shownKey } from '../errors.ts'
 import { recordLimits } from '../limits.ts'
@@ -28,8 +30,9 @@ export interface Step {
 }
 
 /**
- * The prefix of the pseudo store ID in the dots of strict writes. They are totally ordered, so one ID serves a whole
- * lineage (an unbroken chain of layouts). No real store ID has this prefix.
+ * Every write is numbered by the store that issues it (see version.ts). Strict writes happen in one order, so they all
+ * count as issued by one imaginary store, whose ID is this prefix and the *lineage*. The lineage stays the same until
+ * `potluck recover` replaces the voters. No real store ID has this prefix.
  */
 const strictStorePrefix = '!'
 
@@ -97,7 +100,8 @@ export class Change {
     // Under a strict policy, the replicas may hold plain writes that are not part of `value`. Count them as seen, so
     // that this write replaces them too.
     const current = { ...versionOf(value), seen: joined(value.seen, replicated.seen) }
-    const replaced = expected ? current : (context ?? current)
+    // A compare-and-set has just been checked against the current value, so it replaces that, whatever `context` says.
+    const replaced = context && !expected ? context : current
     const write = await sign(replaced)
 
     const store = strictStoreOf(lineage)
@@ -112,10 +116,16 @@ export class Change {
 }
 
 /**
- * True if a proposal may have been applied, replaced and then evicted from `past`. That list keeps only the highest
- * ranks, and a replaced proposal ranks at least as high as the sum of its version vector.
+ * True if a proposal may have been applied and replaced, without leaving a trace in the current value.
+ *
+ * A value remembers replaced writes in `past`. Each has a rank, which is the number of writes that its replacement had
+ * seen. When the list is full, the lowest ranks are dropped.
  */
 function mayBeForgotten(proposed: SiblingSet, { past }: SiblingSet): boolean {
-  const rank = proposed.seen.values().reduce((sum, count) => sum + count, 0)
-  return past.length >= recordLimits.pastIdsMax && past.every((each) => each.rank >= rank)
+  // Whatever replaced the proposal had seen at least the writes that the proposal includes.
+  const lowestPossibleRank = proposed.seen.values().reduce((sum, count) => sum + count, 0)
+
+  // If the list still has a lower rank than that, it cannot have dropped the proposal.
+  const isFull = past.length >= recordLimits.pastIdsMax
+  return isFull && past.every(({ rank }) => rank >= lowestPossibleRank)
 }

@@ -30,7 +30,9 @@ import {
 } from './layout.ts'
 
 const state = row('layout state', {
+  /** The ID of the record store that this state belongs to. */
   store: storeId,
+  /** This member's ID as a voter. A new record store gets a new one. */
   id: voterId,
   /** True for the cluster's first member, and for one upgraded from a potluck without layouts. */
   isFounder: flag,
@@ -39,6 +41,7 @@ const state = row('layout state', {
   /** Members last seen running a version of potluck without layouts. */
   older: peerList,
   layout: nullable(layout),
+  /** For the next layout: the highest ballot that this member has promised, and the proposal that it has accepted. */
   promised: ballot,
   accepted: acceptedLayout,
 })
@@ -58,6 +61,10 @@ function forgottenCount(membership: Membership): number {
   return membership.claims().length - membership.members().length
 }
 
+function ownIncarnation(membership: Membership): number {
+  return membership.member(membership.self)?.incarnation ?? 0
+}
+
 export function isMember(membership: Membership, peer: PeerId): boolean {
   return (membership.member(peer)?.state ?? 'left') !== 'left'
 }
@@ -69,7 +76,8 @@ export function uniqueId(random: Random): string {
 export class LayoutStore {
   readonly #deps: LayoutStoreDeps
   readonly #turns = new Turns()
-  readonly #older: Set<PeerId>
+  /** The members that this one has seen running a potluck without layouts. `#save` stores them as `older`. */
+  readonly #seenOutdated: Set<PeerId>
   #state: State
   #stamp: string
   #isClosed = false
@@ -81,10 +89,13 @@ export class LayoutStore {
     this.#deps = deps
     this.#state = state
     this.#stamp = stampOf(state.layout)
-    this.#older = new Set(state.older)
+    this.#seenOutdated = new Set(state.older)
     this.isUpgrade = isUpgrade
   }
 
+  /**
+   * `store` is the ID of the record store. `isComplete` means that it has compared its records with all other owners.
+   */
   static async open(
     deps: LayoutStoreDeps,
     { store, isInvited, isComplete }: { store: string; isInvited: boolean; isComplete: boolean },
@@ -95,7 +106,10 @@ export class LayoutStore {
     if (saved?.store === store) return new LayoutStore(deps, saved, false)
 
     // Either this is the first start in this cluster, or the store was replaced. Both need a new voter ID.
-    const isUpgrade = !saved && isComplete && (membership.member(membership.self)?.incarnation ?? 0) > 1
+    //
+    // A member without a saved state has been upgraded if it has run in this cluster before: its records are complete,
+    // and it has signed more than one claim (each raises its incarnation).
+    const isUpgrade = !saved && isComplete && ownIncarnation(membership) > 1
     const members = membership.members().map(({ peer }) => peer)
     const others = members.filter((peer) => peer !== membership.self)
     const initial = {
@@ -108,7 +122,7 @@ export class LayoutStore {
     }
 
     const opened = new LayoutStore(deps, { ...(saved ?? initial), store, id: uniqueId(random) }, isUpgrade)
-    await opened.#save({})
+    await opened.#save()
     return opened
   }
 
@@ -136,15 +150,19 @@ export class LayoutStore {
   /** True while this member has yet to meet its cluster, so that its member list must not be taken for complete. */
   get lacksCluster(): boolean {
     const { formation, membership } = this.#deps
-    if (formation.expected > 0) return formation.isWaiting
+    const hasPlannedSize = formation.expected > 0
+    if (hasPlannedSize) return formation.isWaiting
 
+    // A member that was invited must know at least one other.
     return !this.#state.isFounder && membership.claims().length < 2
   }
 
   /** True if so many members were forgotten that the rest may be a minority, which must not found a layout. */
   get isOutnumbered(): boolean {
     const { membership } = this.#deps
-    return forgottenCount(membership) - this.#state.forgotten >= membership.view().members.length
+    const forgottenSinceCreation = forgottenCount(membership) - this.#state.forgotten
+    const remaining = membership.view().members.length
+    return forgottenSinceCreation >= remaining
   }
 
   policyOf(key: string): Policy | undefined {
@@ -153,19 +171,19 @@ export class LayoutStore {
 
   /** Current members that run a version of potluck without layouts, sorted. */
   older(): PeerId[] {
-    const all = new Set([...this.#older, ...(this.current?.older ?? [])])
+    const all = new Set([...this.#seenOutdated, ...(this.current?.older ?? [])])
     return [...all].filter((peer) => isMember(this.#deps.membership, peer)).sort()
   }
 
   /** Records whether a member runs a version of potluck without layouts. */
   noteRelease(peer: PeerId, isOlder: boolean): void {
-    if (this.#older.has(peer) === isOlder) return
+    if (this.#seenOutdated.has(peer) === isOlder) return
 
-    if (isOlder) this.#older.add(peer)
-    else this.#older.delete(peer)
+    if (isOlder) this.#seenOutdated.add(peer)
+    else this.#seenOutdated.delete(peer)
 
     this.#turns
-      .run(() => this.#save({}))
+      .run(() => this.#save())
       .catch((error: unknown) =>
         this.#deps.log.debug(`could not save whether ${peer} runs an older potluck: ${sentenceOf(error)}`),
       )
@@ -177,7 +195,7 @@ export class LayoutStore {
     return this.#turns.run(async () => {
       if (stampOf(layout) <= this.#stamp) return
 
-      for (const { peer } of layout.voters) this.#older.delete(peer)
+      for (const { peer } of layout.voters) this.#seenOutdated.delete(peer)
       await this.#save({ layout, promised: noBallot, accepted: null })
 
       const transition = layout.previous ? ', in transition from the previous voters' : ''
@@ -201,11 +219,20 @@ export class LayoutStore {
       if (stamp !== this.#stamp) throw layoutChanged()
       if (!layout) this.#deps.formation.require()
       if (layout && !isVoter(layout.voters, this.#deps.membership.self, id)) throw notVoter()
-      if (compareBallots(ballot, promised) < 0) return { type: 'rejected', round: promised[1] }
 
-      for (const { peer } of next?.voters ?? []) this.#older.delete(peer)
-      await this.#save({ promised: ballot, accepted: next ? [ballot, next] : accepted })
-      return { type: 'elected', accepted: next ? null : accepted }
+      const [, promisedRound] = promised
+      if (compareBallots(ballot, promised) < 0) return { type: 'rejected', round: promisedRound }
+
+      // Phase 1 of Paxos: promise the ballot, and tell the proposer what has been accepted so far.
+      if (!next) {
+        await this.#save({ promised: ballot, accepted })
+        return { type: 'elected', accepted }
+      }
+
+      // Phase 2: accept the proposal. Its voters evidently support layouts.
+      for (const { peer } of next.voters) this.#seenOutdated.delete(peer)
+      await this.#save({ promised: ballot, accepted: [ballot, next] })
+      return { type: 'elected', accepted: null }
     })
   }
 
@@ -218,10 +245,10 @@ export class LayoutStore {
     await this.#turns.run(async () => {})
   }
 
-  async #save(change: Partial<State>): Promise<void> {
+  async #save(change: Partial<State> = {}): Promise<void> {
     if (this.#isClosed) throw layoutChanged()
 
-    const older = [...this.#older].filter((peer) => isMember(this.#deps.membership, peer))
+    const older = [...this.#seenOutdated].filter((peer) => isMember(this.#deps.membership, peer))
     const next = { ...this.#state, ...change, older }
     await this.#deps.clusterTable.write([{ put: layoutRow, value: states.encode(next) }])
     this.#state = next

@@ -50,7 +50,10 @@ export class StoreDisk {
   /** True while the running check has taken longer than `storeTimes.diskBriefMs`. */
   #isCheckLate = false
   #needsProbe = true
-  /** After the disk has failed with errors, it is not probed again before this time. */
+  /**
+   * Set when the disk fails with errors, until it recovers, is moved or goes missing. No probe is made before this
+   * time.
+   */
   #retryAtMs: number | undefined
   /** The number of consecutive reads that have failed. */
   #readErrors = 0
@@ -67,7 +70,10 @@ export class StoreDisk {
     return this.#isCheckLate || this.#hangDetector.isSlow
   }
 
-  /** Awaits a call to this disk's files, and rejects if an added disk hangs (see `HangDetector`). */
+  /**
+   * Awaits a call to this disk's files, and rejects if an added disk hangs. If `mayLeave` returns true, it already
+   * rejects when the disk is merely slow.
+   */
   wait<T>(call: Promise<T>, mayLeave?: () => boolean): Promise<T> {
     return this.place.tag === homeTag ? call : this.#hangDetector.wait(call, mayLeave)
   }
@@ -97,24 +103,29 @@ export class StoreDisk {
 
   /** Updates the state, and never rejects. Calls share one check, and a disk that hangs fails after a timeout. */
   check(): Promise<void> {
-    this.#checking ??= new Promise((resolve) => {
-      const end = (health: Health): void => {
-        this.#setHealth(health)
-        resolve()
-      }
+    this.#checking ??= this.#startCheck()
+    return this.#checking
+  }
 
+  /**
+   * Resolves when the disk answers, or at the timeout. An answer that comes after the timeout still updates the state.
+   */
+  #startCheck(): Promise<void> {
+    return new Promise((resolve) => {
       const isHome = this.place.tag === homeTag
-      const onTimeout = (): void => end(isHome ? { state: 'ok' } : notAnswering)
-      const cancel = this.#deps.clock.timer(storeTimes.diskAnswerMs, onTimeout)
+      const cancelTimeout = this.#deps.clock.timer(storeTimes.diskAnswerMs, () => {
+        this.#setHealth(isHome ? { state: 'ok' } : notAnswering)
+        resolve()
+      })
 
       const examining = isHome ? this.#readHome() : this.#examine().catch(healthAfterError)
       void examining.then((health) => {
-        cancel()
+        cancelTimeout()
         this.#checking = undefined
-        end(health)
+        this.#setHealth(health)
+        resolve()
       })
     })
-    return this.#checking
   }
 
   /** Like `check`, but resolves early if the check is slow. */
@@ -154,6 +165,9 @@ export class StoreDisk {
     return { state: 'ok' }
   }
 
+  /**
+   * Checks an added disk: that it answers, that it is the right disk and ours, and if necessary that it takes writes.
+   */
   async #examine(): Promise<Health> {
     const { host, clock, store } = this.#deps
     const { place } = this
@@ -177,10 +191,14 @@ export class StoreDisk {
 
     this.volume = await host.volume(place.path)
     if (this.state === 'ok' && !this.#needsProbe) return { state: 'ok' }
-    if (clock.monotonicMs() < (this.#retryAtMs ?? 0)) return this.#health!
+
+    const isTooEarlyToRetry = clock.monotonicMs() < (this.#retryAtMs ?? 0)
+    if (isTooEarlyToRetry) return this.#health!
 
     this.#needsProbe = false
     const health = await this.#probe()
+
+    // The marker names a home directory that no longer uses the disk, so put ours there.
     if (health.state === 'ok' && hasOtherHome) {
       const marking = host.mark(place, { disk: place.id, store: store(), home: host.home })
       await marking.catch(logged(this.#deps.log, 'update the marker file of a disk'))
@@ -194,9 +212,11 @@ export class StoreDisk {
     } catch (error) {
       const code = codeOf(error) ?? ''
       const isDenied = ['EROFS', 'EACCES', 'EPERM'].includes(code)
+      const hasFailedBefore = this.#retryAtMs !== undefined
       // A file system turns read-only after errors, so a failed disk that is now read-only has not recovered.
-      if (isDenied && this.#retryAtMs === undefined) return { state: 'readonly', why: sentenceOf(error) }
+      if (isDenied && !hasFailedBefore) return { state: 'readonly', why: sentenceOf(error) }
 
+      // A full disk is healthy.
       const isFull = ['ENOSPC', 'EDQUOT'].includes(code)
       if (!isFull) return this.#failUntilRetry(error)
     }
@@ -214,6 +234,8 @@ export class StoreDisk {
   #setHealth(health: Health): void {
     const before = this.#health?.state
     this.#health = health
+
+    // Reject the calls that are waiting for a disk that hangs.
     if (health === notAnswering) this.#hangDetector.freeAll()
     if (health.state !== before) this.#deps.onState(this, before)
   }
