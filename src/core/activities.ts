@@ -1,9 +1,11 @@
 // An *activity* is a part of a peer whose workers become idle together when nothing has happened to it for a while.
 // `note` makes it active, and with it the activities that depend on it.
 //
-// This worker defines the activities, and raises the two time-driven events: the machine waking from sleep, and the
-// start of a *batch* of periodic checks. Batches begin at fixed wall-clock times, so other members' audits reach a disk
-// while it is spinning anyway.
+// This worker defines the activities, and raises the time-driven events:
+// - The machine has woken from sleep.
+// - A *batch* of periodic checks begins. Batches begin at fixed wall-clock times, so other members' audits reach a disk
+//   while it is spinning anyway.
+// - A *pulse* is due. It is a shared timer for checks that use neither disk nor network, and activates nothing.
 import { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
 import { SleepWatch } from '../base/sleep.ts'
@@ -20,6 +22,7 @@ export interface ActivityDeps {
 /** The number of the last batch that began at or before a wall time. Pure. */
 export const batchAt = (wallMs: number): number => Math.floor(wallMs / times.batchEveryMs)
 
+/** Like `batchAt`, for pulses. */
 const pulseAt = (wallMs: number): number => Math.floor(wallMs / times.folderPromptMs)
 
 export class Activities implements Worker {
@@ -60,18 +63,24 @@ export class Activities implements Worker {
     const beforeMs = this.#lastStepWallMs
     this.#lastStepWallMs = this.#clock.nowMs()
 
-    const hasSlept = this.#sleep.take()
-    if (hasSlept) this.machine.note()
-    else if (batchAt(this.#lastStepWallMs) !== batchAt(beforeMs)) this.#beginBatch()
+    const sleepGap = this.#sleep.take()
+    const isNewBatch = batchAt(this.#lastStepWallMs) !== batchAt(beforeMs)
+    if (sleepGap) this.machine.note()
+    else if (isNewBatch) this.#beginBatch()
 
-    if (pulseAt(this.#lastStepWallMs) !== pulseAt(beforeMs)) this.disks.pulse()
+    const isPulseDue = pulseAt(this.#lastStepWallMs) !== pulseAt(beforeMs)
+    if (isPulseDue) this.disks.pulse()
 
     return { next: 'later', delayMs: times.sleepCheckMs / 2, idleMs: times.sleepCheckMs }
   }
 
   #beginBatch(): void {
-    const isDaily = this.#lastStepWallMs % times.folderForgetEveryMs < times.batchEveryMs
-    const parts = isDaily ? [this.machine] : [this.disks, this.cluster]
+    // Folders delete their expired versions once a day, so the first batch of each day (in UTC) activates every part.
+    const dayMs = times.folderForgetEveryMs
+    const timeOfDayMs = this.#lastStepWallMs % dayMs
+    const isFirstOfDay = timeOfDayMs < times.batchEveryMs
+
+    const parts = isFirstOfDay ? [this.machine] : [this.disks, this.cluster]
     for (const part of parts) part.note(times.batchActiveMs)
   }
 }

@@ -89,30 +89,42 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
   const { friend, convert, rendezvous } = flags as InviteOptions
   const folders = foldersFlag(flags.folders as string[] | undefined)
 
-  const isForFriend = (friend ?? convert ?? rendezvous) !== undefined
+  const isForFriend = friend !== undefined || convert !== undefined || rendezvous !== undefined
   if (isForFriend)
     return await inviteFriend({ peer, output, signal }, { friend, convert, rendezvous, hub, zone, folders, ...terms })
 
+  // Without `--folders`, ask about each private folder that could be granted. There are no questions without a
+  // terminal.
   const asksForFolders = !folders && !hub && role !== 'storage'
   const offeredFolders = asksForFolders ? await grantableFolders({ peer, output, signal }) : []
   if (offeredFolders.length > 0 && isInteractive()) await warnOfRoles({ peer, output, signal })
-  const chosen = await choosePrivate(offeredFolders, 'the new machine', signal)
+  const chosenFolders = await choosePrivate(offeredFolders, 'the new machine', signal)
 
-  const granted = chosen.length > 0 ? chosen : folders
-  const invited = await peer.invite({ signal, hub, zone, ...terms, folders: granted })
+  const grantedFolders = chosenFolders.length > 0 ? chosenFolders : folders
+  const invited = await peer.invite({ signal, hub, zone, ...terms, folders: grantedFolders })
+  requireApplied(invited, { ...terms, folders, zone })
 
-  // A running peer of an older version ignores these options, and returns an unrestricted invite with the secret.
-  const isRestricted = [folders, ...Object.values(terms)].some((term) => term !== undefined)
-  if (isRestricted && !invited.role)
+  await output.result(invited, invited.line)
+  sayInviteNotes(output, invited, { hub, role, zone, once: terms.once, wereFoldersOffered: offeredFolders.length > 0 })
+}
+
+/**
+ * Throws PEER_OUTDATED if the invite lacks what the flags asked for. A running peer of an older version ignores these
+ * options, and returns an unrestricted invite with the secret.
+ */
+function requireApplied(
+  invited: Invited,
+  { folders, role, expiresMs, once, zone }: Pick<InviteOptions, 'folders' | 'role' | 'expiresMs' | 'once' | 'zone'>,
+): void {
+  const asksForRestriction = [folders, role, expiresMs, once].some((option) => option !== undefined)
+  if (asksForRestriction && !invited.role)
     throw new NodeError('PEER_OUTDATED', 'the running peer does not support roles; restart it with this release')
+
   if (zone !== undefined && invited.zone === undefined)
     throw new NodeError(
       'PEER_OUTDATED',
       'the running peer cannot put a zone in an invite; restart it with this release',
     )
-
-  await output.result(invited, invited.line)
-  sayInviteNotes(output, invited, { hub, role, zone, once: terms.once, wereFoldersOffered: offeredFolders.length > 0 })
 }
 
 function sayInviteNotes(
@@ -125,6 +137,8 @@ function sayInviteNotes(
   if (invited.rotated) sayRotated(output, invited.rotated)
   if (invited.warning) output.say(`warning: ${invited.warning}`)
   if (invited.note) output.say(invited.note)
+
+  // `disclosure` is set if no member can be reached from elsewhere. It says what a public rendezvous would reveal.
   if (invited.disclosure)
     output.say(
       `to connect without an open port, run '${commands.configRendezvous('public')}' on each machine here, and invite again. Then ${invited.disclosure}`,
@@ -137,7 +151,8 @@ function sayInviteNotes(
   if (invited.grants || asked.wereFoldersOffered) output.say(grantsText(invited))
   if (!hub && role !== 'storage') output.say(ticketAdvice.insteadOfInvite)
 
-  const admitsOne = once ?? invited.grants !== undefined
+  const grantsFolders = invited.grants !== undefined
+  const admitsOne = once ?? grantsFolders
   const warning = hub ? 'the invite lets a machine connect and relay' : warningOf(invited.role, admitsOne)
   const orSetup = hub ? '' : `'${commands.setupWithInvite()}' or `
   output.say(`run ${orSetup}'${commands.join('INVITE')}' on the other machine; ${warning}`)
@@ -202,13 +217,14 @@ async function rotate({ peer, output, signal }: OnPeer, excluded: string[]): Pro
   const reachedText = reachedCount === 1 ? '1 other member has it' : `${reachedCount} other members have it`
   await output.result(rotated, `the cluster has a new secret; ${reachedText}`)
 
-  // Members that missed the rotation may need a new invite, which depends on their role.
-  const needsRoles = rotated.missed.length > 0 && hasExcluded
-  const members = needsRoles ? await Array.fromAsync(peer.members({ signal })) : undefined
-  const roleOf = (id: string): string | undefined => members?.find(({ peerId }) => peerId === id)?.role
-  for (const [role, missed] of Map.groupBy(rotated.missed, roleOf)) {
-    const inviteAdvice = members ? inviteFor(role) : undefined
-    output.say(missedHint(missed, inviteAdvice))
+  // After an exclusion, the members that missed the rotation need a new invite, which depends on their role.
+  const needsInvites = rotated.missed.length > 0 && hasExcluded
+  if (needsInvites) {
+    const members = await Array.fromAsync(peer.members({ signal }))
+    const roleOf = (id: string): string | undefined => members.find(({ peerId }) => peerId === id)?.role
+    for (const [role, missed] of Map.groupBy(rotated.missed, roleOf)) output.say(missedHint(missed, inviteFor(role)))
+  } else if (rotated.missed.length > 0) {
+    output.say(missedHint(rotated.missed, undefined))
   }
 
   if (!hasExcluded)

@@ -1,6 +1,9 @@
 // The gateway's HTTP server, which serves content read-only to browsers, curl and IPFS clients on its own port, and
 // also serves links. It limits connections, requests per client, header size and the time to the first byte. Replies
 // from answer.ts are streamed with backpressure, and work stops when the client disconnects.
+//
+// A request goes through `admitAndRespond` (the limits) to `respond`. That gets a `Reply` from answer.ts, or for a path
+// below `/link` from links/serve.ts, and writes it with `sendReply`.
 
 import { createServer, type IncomingMessage, type Server, ServerResponse } from 'node:http'
 import * as commands from '../../advice/commands.ts'
@@ -71,27 +74,27 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
     const { LinkPages } = await import('./links/serve.ts')
     return new LinkPages(deps)
   })
-  const ways = new PathCache()
+  const pathCache = new PathCache()
 
-  const serve = (request: IncomingMessage, response: ServerResponse) => {
-    const liftLimit = limitBody(deps.clock, request, response)
+  const admitAndRespond = (request: IncomingMessage, response: ServerResponse) => {
+    const cancelBodyTimeout = limitBody(deps.clock, request, response)
     const freeSlot = admit(requestLimiter, request, response)
     if (!freeSlot) return
 
     response.once('close', freeSlot)
-    void respond({ ...deps, pages, ways, liftLimit }, options, request, response)
+    void respond({ ...deps, pages, ways: pathCache, cancelBodyTimeout }, options, request, response)
   }
 
   const answerLink: Gateway['answerLink'] = (request, response) => {
     response.setHeaders(new Map(Object.entries(securityHeaders)))
-    if (isLink(request.url ?? '')) return serve(request, response)
+    if (isLink(request.url ?? '')) return admitAndRespond(request, response)
 
     limitBody(deps.clock, request, response)
     request.resume()
     response.writeHead(404, { 'content-type': 'text/plain' }).end('this address serves only links\n')
   }
 
-  server.on('request', serve)
+  server.on('request', admitAndRespond)
   if (network === 'open') answerTunnels(server)
 
   return {
@@ -208,13 +211,13 @@ function answerTunnels(server: Server): void {
 interface RequestDeps extends GatewayDeps, GatewayCaches {
   pages: () => Promise<LinkPages>
   /** Removes the time limit for the request's body. */
-  liftLimit: () => void
+  cancelBodyTimeout: () => void
 }
 
 interface PendingLinkRequest extends PendingRequest {
   response: ServerResponse
   /** Removes the time limit for the start of the reply. */
-  liftDeadline: () => void
+  cancelReplyTimeout: () => void
 }
 
 async function respond(
@@ -223,27 +226,29 @@ async function respond(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const gone = abortOnDisconnect(response, 'the reader went away')
-  const { signal } = gone
+  // The work is aborted when the client disconnects, or when the reply does not begin in time.
+  const controller = abortOnDisconnect(response, 'the reader went away')
+  const { signal } = controller
   const timeoutError = () =>
     new BaseError('TIMED_OUT', `the content was not found within ${gatewayTimes.gatewayMs / 1000} seconds`)
-  const liftDeadline = deps.clock.timer(gatewayTimes.gatewayMs, () => gone.abort(timeoutError()))
+  const cancelReplyTimeout = deps.clock.timer(gatewayTimes.gatewayMs, () => controller.abort(timeoutError()))
+
   const isHead = request.method === 'HEAD'
-  const send = (reply: Reply) => sendReply(response, reply, { isHead, signal, liftDeadline })
+  const send = (reply: Reply) => sendReply(response, reply, { isHead, signal, cancelReplyTimeout })
 
   try {
-    if (isLink(request.url ?? '')) await respondForLink(deps, { request, response, signal, send, liftDeadline })
+    if (isLink(request.url ?? '')) await respondForLink(deps, { request, response, signal, send, cancelReplyTimeout })
     else await answer(deps, options, { request, signal, send })
   } catch (error) {
     sendFailure(request, response, signal.aborted ? signal.reason : error)
   } finally {
-    liftDeadline()
+    cancelReplyTimeout()
   }
 }
 
 async function respondForLink(
   deps: RequestDeps,
-  { request, response, signal, send, liftDeadline }: PendingLinkRequest,
+  { request, response, signal, send, cancelReplyTimeout }: PendingLinkRequest,
 ): Promise<void> {
   const { method = '', url = '', headers, socket } = request
   const isUpload = hasFiles(method, headers['content-type'])
@@ -251,8 +256,8 @@ async function respondForLink(
 
   // An upload may take any time, so the limits end when the link's page begins to read it.
   const readUpload = (): AsyncIterable<Uint8Array> => {
-    liftDeadline()
-    deps.liftLimit()
+    cancelReplyTimeout()
+    deps.cancelBodyTimeout()
     return request.iterator({ destroyOnReturn: false })
   }
   const body = isUpload ? readUpload : undefined
@@ -276,8 +281,8 @@ function sendFailure(request: IncomingMessage, response: ServerResponse, error: 
 /** Sends a reply with backpressure. Headers wait for the first chunk, so an early failure gets an error status. */
 async function sendReply(
   response: ServerResponse,
-  { status, headers, body, isPassing = false }: Reply,
-  { isHead, signal, liftDeadline }: { isHead: boolean; signal: AbortSignal; liftDeadline: () => void },
+  { status, headers, body, isPassing: reusesBuffers = false }: Reply,
+  { isHead, signal, cancelReplyTimeout }: { isHead: boolean; signal: AbortSignal; cancelReplyTimeout: () => void },
 ): Promise<void> {
   if (isHead || typeof body !== 'object' || body instanceof Uint8Array) {
     response.writeHead(status, headers).end(isHead ? undefined : body)
@@ -287,11 +292,12 @@ async function sendReply(
   const pieces = body[Symbol.asyncIterator]()
   try {
     let next = await pieces.next()
-    liftDeadline()
+    cancelReplyTimeout()
     response.writeHead(status, headers)
 
     while (!next.done) {
-      if (isPassing) await writeAndFlush(response, next.value, signal)
+      // A buffer that the body will reuse must have been sent before the next chunk is requested.
+      if (reusesBuffers) await writeAndFlush(response, next.value, signal)
       else if (!response.write(next.value)) await drained(response, signal)
       signal.throwIfAborted()
       next = await pieces.next()

@@ -2,6 +2,10 @@
 // itself, or a notice that the peer was removed for good ("forgotten"). An "incarnation" is the counter that orders a
 // member's claims, and the "ledger" is the signed history of roles.
 //
+// A peer *refutes* what is said about it by signing a claim with a higher incarnation. It does so when others suspect
+// it of being down. It also does so when the cluster has a claim of its own that it does not remember, as after a lost
+// disk. It then *outbids* that claim: it jumps far ahead, past any others that it may have forgotten.
+//
 // This peer's own claim is stored before it is sent, so that a crash cannot make it reuse an incarnation. Received
 // entries are stored later, since they can be fetched again. The list sends nothing itself, and only notifies its
 // listener of new entries.
@@ -56,7 +60,7 @@ export class MemberList {
   #entries: EntryMap = new Map()
   #hasWarnedFull = false
 
-  // Caches, derived from the entries.
+  // Caches, derived from the entries. `#merge` keeps `#ids` up to date, and `#setEntries` clears the others.
   #claims: readonly ClaimEntry[] | undefined
   #ids: Set<string> | undefined
   #view: View | undefined
@@ -69,7 +73,7 @@ export class MemberList {
   readonly #claimTurns = new Turns()
   #refutedMs = Number.NEGATIVE_INFINITY
   readonly #duplicates = new Duplicates()
-  /** The incarnation above which this peer last claimed, to outbid an unknown claim of its own. */
+  /** After an outbid, our claims have higher incarnations than this. Unknown claims up to it need no further answer. */
   #outbidIncarnation = 0
 
   #onNews: OnNews = () => {}
@@ -94,7 +98,7 @@ export class MemberList {
     }
 
     this.#ids = undefined
-    this.#setEntries(merge(this.#entries, entries).map, { view: true })
+    this.#setEntries(merge(this.#entries, entries).map, { hasViewChanged: true })
   }
 
   /** Sets the listeners. `onDuplicate` is called when another machine is found to run with this peer's identity. */
@@ -161,10 +165,13 @@ export class MemberList {
     return admissions.roleOf(peer) !== undefined
   }
 
-  /** Applies a change of the ledger. Returns true if the view changed as a result. */
+  /**
+   * Recomputes which members are admitted, after the ledger has changed. Returns true if the view changed as a result.
+   */
   readmit(): boolean {
     const before = this.view
-    this.#setEntries(this.#entries, { view: true })
+    this.#setEntries(this.#entries, { hasViewChanged: true })
+
     // Keep the old object if the members are the same, because callers compare views by identity.
     if (viewKey(this.view) === viewKey(before)) this.#view = before
     return this.view !== before
@@ -184,7 +191,9 @@ export class MemberList {
     const { admissions } = this.#deps
     if (!admissions?.hasRoles) return true
     if (kind === 'claim') return admissions.standingOf(peer) !== undefined
-    return admissions.roleOf(peer) === undefined && admissions.wasAdmin(author, 0)
+
+    const sinceEverMs = 0
+    return admissions.roleOf(peer) === undefined && admissions.wasAdmin(author, sinceEverMs)
   }
 
   /** The claims of admitted members, sorted by PeerId. Returns the same array until the list changes. */
@@ -221,7 +230,9 @@ export class MemberList {
   #accepts(entry: Entry): boolean {
     // Compare first: checking a signature costs a hundred times as much.
     if (!isNews(this.#entries, entry)) {
-      if (!this.#entries.has(entry.peer)) this.#warnFull(entry)
+      // The first entry for a peer is always news, unless the list has no room for it.
+      const isListFull = !this.#entries.has(entry.peer)
+      if (isListFull) this.#warnFull(entry)
       return false
     }
 
@@ -341,12 +352,12 @@ export class MemberList {
       this.#ids?.add(id)
     }
 
-    this.#setEntries(map, { view: hasViewChanged })
+    this.#setEntries(map, { hasViewChanged })
     this.#onNews({ entries: news, by, view: hasViewChanged })
     return news
   }
 
-  #setEntries(map: EntryMap, { view: hasViewChanged }: { view: boolean }): void {
+  #setEntries(map: EntryMap, { hasViewChanged }: { hasViewChanged: boolean }): void {
     this.#entries = map
     this.#claims = undefined
     this.#digest = undefined
@@ -364,8 +375,9 @@ export class MemberList {
     // Ignore a claim that is already being outbid, since it may arrive more than once.
     if (claim.incarnation <= this.#outbidIncarnation) return
 
-    const { claims: mustOutbid, isNews } = this.#duplicates.noteUnknownClaim(claim, clock.monotonicMs())
-    if (isNews) this.#reportDuplicate()
+    // Unknown claims that keep coming mean that another machine runs with our identity. Outbidding then stops.
+    const { claims: mustOutbid, isNews: isNewDuplicate } = this.#duplicates.noteUnknownClaim(claim, clock.monotonicMs())
+    if (isNewDuplicate) this.#reportDuplicate()
     if (!mustOutbid) return
 
     log.info(

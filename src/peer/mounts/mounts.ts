@@ -1,6 +1,6 @@
 // The mounts of this machine: their operations, and what other operations must know about them. A mount's *staged*
 // changes are written to this disk, but not yet shared. Each mount is stored as a `row`, in which `isWanted` is true
-// until the user unmounts it.
+// until the user unmounts it. It stays listed after that while it has files left, and is then *forgotten*.
 import { readlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
@@ -79,20 +79,16 @@ export class Mounts implements AsyncDisposable {
     const all = this.all(folder)
     if (all.length === 0) return []
 
-    const flush = (signal: AbortSignal): Promise<unknown> =>
+    const flushAll = (signal: AbortSignal): Promise<unknown> =>
       abortable(Promise.all(all.map((mount) => mount.flush())), signal)
-    const isDone = await withDeadline(this.#deps.clock, limitMs, 'sharing', flush, { signal }).catch(() =>
-      signal.throwIfAborted(),
-    )
 
-    // After a timeout or failure, a mount's process may have changes that it has not reported. So for active mounts,
-    // report a count of 0 staged changes as unknown.
-    return all.map(({ info }) => {
-      const isReportCurrent = isDone || info.state !== 'mounted'
-      if (isReportCurrent) return info
-
-      return { ...info, staged: info.staged || null, open: 0 }
+    let hasFailed = false
+    await withDeadline(this.#deps.clock, limitMs, 'sharing', flushAll, { signal }).catch(() => {
+      signal.throwIfAborted()
+      hasFailed = true
     })
+
+    return all.map(({ info }) => (hasFailed ? afterFailedFlush(info) : info))
   }
 
   /**
@@ -135,8 +131,10 @@ export class Mounts implements AsyncDisposable {
 
     const id = Buffer.from(random.bytes(8)).toString('hex')
     const mount = existingMount ?? this.#reusedOrNewMount(folder, { id, path, isReadOnly })
-    // Add the mount if it is new, and drop the forgotten ones.
-    this.#mounts = [...new Set([...this.all(), mount])]
+
+    // `all` leaves out the forgotten mounts, so this also drops them.
+    this.#mounts = this.all()
+    if (!this.#mounts.includes(mount)) this.#mounts.push(mount)
 
     await mount.mount({ path, isReadOnly }, signal)
     return mount.info
@@ -154,6 +152,7 @@ export class Mounts implements AsyncDisposable {
     const earlierMount = this.all(folder).find(isReusable)
     if (earlierMount) return earlierMount
 
+    // `Mount.mount` sets `isWanted`, and resets it if mounting fails.
     const { id: folderId, name } = folder.options
     return new Mount(this.#deps, { id, folderId, name, path, isReadOnly, isWanted: false, staged: 0 })
   }
@@ -169,4 +168,15 @@ export class Mounts implements AsyncDisposable {
     const target = await readlink(path).catch(() => undefined)
     return target === undefined ? path : await environment.futurePath(resolve(dirname(path), target))
   }
+}
+
+/**
+ * The status of a mount whose flush has failed or timed out. The process of an active mount may then have changes that
+ * it has not reported, so a count of 0 becomes null (unknown). No change is put down to a file that is still open.
+ */
+function afterFailedFlush(info: MountInfo): MountInfo {
+  if (info.state !== 'mounted') return info
+
+  const staged = info.staged === 0 ? null : info.staged
+  return { ...info, staged, open: 0 }
 }

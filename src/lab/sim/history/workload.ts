@@ -1,11 +1,14 @@
-// Users who save files, sometimes in bursts, and append to a record (see name.ts), on machines that are rolled back to
-// disk snapshots. They restore earlier versions at random times. No file is renamed or purged, so every version keeps
-// its path. A dot identifies one write, and a file's tag lists the dots of the writes that made its content.
+// A simulated workload that tests version history, on machines that are rolled back to disk snapshots. Its users save
+// files, sometimes in bursts, and restore earlier versions at random times. They also append words to a replicated
+// name, which shows whether a rollback loses writes to records. No file is renamed or purged, so every version keeps
+// its path.
+//
+// A dot identifies one write, and a file's tag lists the dots of the writes that made its content.
 import { Block, codecs } from '../../../core/block.ts'
 import { hasSeen, keyOfDot } from '../../../folders/map/entries.ts'
 import { mapLimits } from '../../../folders/map/limits.ts'
 import { parseTag } from '../../../folders/map/tags.ts'
-import type { Vector } from '../../../folders/map/types.ts'
+import type { Dot, Vector } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { SharedState } from '../../../folders/state/state.ts'
 import type { Edit } from '../../../folders/types.ts'
@@ -34,10 +37,12 @@ interface ReportStart {
 export class HistoryWorkload implements Workload, HistoryView {
   readonly stage: Stage
   readonly machines: FolderMachines
+  /** The simulator's own log of all file versions, against which restores are checked. */
   readonly record: VersionRecord
+  /** The replicated name to which users append words. */
   readonly name: GrowingName
   readonly snapshots: Snapshots
-  /** By machine name, the file versions and the words of the name that it had when it was last observed. */
+  /** By machine name, what the machine had when it was last observed: file versions, and words of `this.name`. */
   readonly kept = new Map<string, ReadonlySet<SharedVersion | string>>()
   readonly #shape: NonNullable<Shape['history']>
   readonly #textsByCid = new Map<string, string>()
@@ -91,15 +96,13 @@ export class HistoryWorkload implements Workload, HistoryView {
   }
 
   started(peer: Peer): void {
-    this.machines.get(peer.name).disk.onEdits = (state, edits) => this.#reporting(peer, state as SharedState, edits)
+    this.machines.get(peer.name).disk.onEdits = (state, edits) => this.#beforeEdits(peer, state as SharedState, edits)
   }
 
   observe(members: readonly Peer[]): void {
     for (const peer of members) {
       const folder = this.folderAt(peer)
-      const hasVersion = ({ dot, cid }: SharedVersion): boolean =>
-        hasSeen(folder!.state.state.vector, dot) && folder!.store.has(cid)
-      const versions = folder ? this.record.all.filter(hasVersion) : []
+      const versions = folder ? this.record.all.filter((version) => hasVersion(folder, version)) : []
       this.kept.set(peer.name, new Set([...versions, ...this.name.storedAt(peer)]))
 
       if (folder?.disk.status().held) void this.#acceptOrRevertHeldFiles(peer, folder)
@@ -155,30 +158,34 @@ export class HistoryWorkload implements Workload, HistoryView {
     return text
   }
 
-  /** Records edits that are being reported. Call the returned function once the state has applied them. */
-  async #reporting(
+  /**
+   * Called before a machine's state applies the edits from its disk. It logs which versions they replace, and returns
+   * the function that the disk calls afterwards, which logs the new versions.
+   */
+  async #beforeEdits(
     peer: Peer,
     shared: SharedState,
     edits: readonly Edit[],
   ): Promise<(tags: (string | undefined)[]) => void> {
     const { vector } = shared.state
-    const before = this.momentAt(peer)
+    const moment = this.momentAt(peer)
 
     const overtakenPaths = new Set<string>()
-    for (const { path, before: tag } of edits.filter(({ isSuspect }) => !isSuspect)) {
+    for (const { path, before: oldTag } of edits.filter(({ isSuspect }) => !isSuspect)) {
+      // The edit may end any version of this path that is current in the machine's state.
       const row = await rowOf(shared, path)
-      this.record.changing(path, (version) => isCurrentIn(row, version), before)
+      this.record.changing(path, (version) => isCurrentIn(row, version), moment)
 
       // Editing a conflict copy replaces a version that is logged under the original path, so record a change there
       // too.
-      const copies = this.record.tagged(tag).filter((version) => version.path !== path)
-      for (const copy of copies) this.record.changing(copy.path, (version) => version === copy, before)
+      const copies = this.record.tagged(oldTag).filter((version) => version.path !== path)
+      for (const copy of copies) this.record.changing(copy.path, (version) => version === copy, moment)
 
-      const isCurrent = row?.live.some(({ dot }) => tag && parseTag(tag).dots.has(keyOfDot(dot)))
-      if (!isCurrent) overtakenPaths.add(path)
+      const wasDiskCurrent = row?.live.some(({ dot }) => isInTag(dot, oldTag))
+      if (!wasDiskCurrent) overtakenPaths.add(path)
     }
 
-    return (tags) => this.#recordApplied(peer, edits, tags, { moment: before, vector, overtakenPaths })
+    return (tags) => this.#recordApplied(peer, edits, tags, { moment, vector, overtakenPaths })
   }
 
   /** Records the versions that edits have created. `tags` has the new tag of each edit's file. */
@@ -213,6 +220,17 @@ export class HistoryWorkload implements Workload, HistoryView {
     )
     this.#foldersBeingDecided.delete(folder)
   }
+}
+
+/** True if the folder's state has seen the version's write, and the machine stores its content. */
+function hasVersion(folder: OpenFolder, { dot, cid }: SharedVersion): boolean {
+  const { vector } = folder.state.state
+  return hasSeen(vector, dot) && folder.store.has(cid)
+}
+
+function isInTag(dot: Dot, tag: string | undefined): boolean {
+  if (!tag) return false
+  return parseTag(tag).dots.has(keyOfDot(dot))
 }
 
 /** The time just after a write, by the machine's clock. Infinite if that clock jumped during the write. */

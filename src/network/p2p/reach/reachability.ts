@@ -30,14 +30,17 @@ export interface ReachabilityDeps {
   ask: (connection: Connection, addresses: readonly string[], signal: AbortSignal) => Promise<DialBackAnswer>
   /** True in the open network, where the peers that are asked may lie. */
   strangers: boolean
-  /** Filled with the addresses at which others reached this peer. */
+  /**
+   * The addresses at which others reached this peer. The caller keeps reading this array, so it is updated in place.
+   */
   confirmed: Multiaddr[]
   onChange: (change: { verdict: boolean; addresses: boolean }) => void
   clock: Clock
   log: Log
 }
 
-interface Answer extends DialBackResult {
+/** What is remembered of one peer's last answer. */
+interface StoredAnswer extends DialBackResult {
   /** How far the other peer's clock is ahead of ours. Undefined if it did not send its time. */
   aheadMs: number | undefined
   /** When to ask this peer again. */
@@ -60,14 +63,14 @@ const verdictTexts: Record<Verdict, string> = {
 export class Reachability extends WakeableWorker {
   readonly name = 'finding out whether others can dial this peer'
   readonly #deps: ReachabilityDeps
-  readonly #answers = new Map<PeerId, Answer>()
+  readonly #answers = new Map<PeerId, StoredAnswer>()
   /**
    * Peers that could not dial back, mostly because a whole cluster asked at once, with the time at which to ask again.
    */
   readonly #busyPeers = new Map<PeerId, number>()
   #lastStepMs = Number.NEGATIVE_INFINITY
-  /** Until then, only one peer of each network is asked, because a request has timed out. */
-  #sparingUntilMs = Number.NEGATIVE_INFINITY
+  /** After a request has timed out, only one peer of each network is asked until this time. */
+  #onePerNetworkUntilMs = Number.NEGATIVE_INFINITY
   /** The addresses that the answers are about, joined into one string for comparison. */
   #askedAbout = ''
   #verdict: Verdict = 'unknown'
@@ -86,7 +89,7 @@ export class Reachability extends WakeableWorker {
     return current.length > 0 ? current : [...this.#answers.values()]
   }
 
-  get #currentAnswers(): Answer[] {
+  get #currentAnswers(): StoredAnswer[] {
     return [...this.#answers.values()].filter(({ isOutdated }) => !isOutdated)
   }
 
@@ -188,22 +191,21 @@ export class Reachability extends WakeableWorker {
 
     const { inNewNetworks, others } = splitByNetwork(unasked, coveredNetworks)
 
-    // Peers of new networks may exceed the usual number of answers by `dialBackNetworksMax`.
-    const answerCount = this.#currentAnswers.length
-    const roomForNetworks = Math.max(0, dialBackAskedMax + dialBackNetworksMax - answerCount)
-    const chosen = inNewNetworks.slice(0, roomForNetworks)
+    // There are `dialBackAskedMax` slots for answers. Peers of new networks get `dialBackNetworksMax` extra ones.
+    const freeSlots = dialBackAskedMax - this.#currentAnswers.length
+    const chosen = inNewNetworks.slice(0, Math.max(0, freeSlots + dialBackNetworksMax))
 
-    const isSparing = this.#deps.clock.monotonicMs() < this.#sparingUntilMs
-    if (isSparing) return chosen
+    const isOnePerNetwork = this.#deps.clock.monotonicMs() < this.#onePerNetworkUntilMs
+    if (isOnePerNetwork) return chosen
 
-    const roomForOthers = Math.max(0, dialBackAskedMax - answerCount - inNewNetworks.length)
-    return [...chosen, ...others.slice(0, roomForOthers)]
+    const slotsLeft = Math.max(0, freeSlots - inNewNetworks.length)
+    return [...chosen, ...others.slice(0, slotsLeft)]
   }
 
   async #ask(connection: Connection, addresses: string[], signal: AbortSignal): Promise<void> {
-    const { strangers, clock } = this.#deps
+    const { strangers: isOpenNetwork, clock } = this.#deps
     const peer = remotePeerOf(connection)
-    const limitMs = strangers ? networkTimes.autonatMs : networkTimes.dialBackMs
+    const limitMs = isOpenNetwork ? networkTimes.autonatMs : networkTimes.dialBackMs
 
     try {
       const ask = (deadline: AbortSignal) => this.#deps.ask(connection, addresses, deadline)
@@ -236,11 +238,11 @@ export class Reachability extends WakeableWorker {
 
   /** Schedules the next request to a peer that gave no usable answer. */
   #noteIncomplete(peer: PeerId, error: unknown): void {
-    const { strangers, clock, log } = this.#deps
+    const { strangers: isOpenNetwork, clock, log } = this.#deps
     log.debug(`${peer} did not complete a check of whether this peer is reachable: ${sentenceOf(error)}`)
 
-    if (codeOf(error) === 'TIMED_OUT' && !strangers)
-      this.#sparingUntilMs = clock.monotonicMs() + networkTimes.reachRetryMs
+    if (codeOf(error) === 'TIMED_OUT' && !isOpenNetwork)
+      this.#onePerNetworkUntilMs = clock.monotonicMs() + networkTimes.reachRetryMs
 
     const answer = this.#answers.get(peer)
     if (!answer) {
@@ -248,9 +250,12 @@ export class Reachability extends WakeableWorker {
       return
     }
 
+    // Retry soon, unless the previous check was incomplete too and has already outdated the answer.
     const waitMs = answer.isOutdated ? networkTimes.reachEveryMs : retryDelayMs(answer.failures + 1)
     answer.dueMs = clock.monotonicMs() + waitMs
-    answer.isOutdated = strangers
+
+    // In a private network, the earlier answer of a member stays valid.
+    if (isOpenNetwork) answer.isOutdated = true
   }
 
   #updateVerdict(ownAddresses: string[]): void {

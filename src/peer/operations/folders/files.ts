@@ -38,6 +38,11 @@ import { existsAlready, Targets } from './targets.ts'
 
 type Methods = Pick<PeerFolders, 'files' | 'put' | 'delete' | 'move' | 'settle' | 'places'>
 
+/** A change to a folder that is open for writing. It must pass `changeOptions` on to the folder's state. */
+type FolderChange<T> = (folder: OpenFolder, changeOptions: ChangeOptions & { signal: AbortSignal }) => Promise<T>
+
+type ResultOf<Method extends 'delete' | 'move' | 'settle'> = Awaited<ReturnType<Methods[Method]>>
+
 export interface FolderFilesDeps {
   log: Log
   home: Home
@@ -58,7 +63,8 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
     files: (name, file, options = {}) =>
       operations.stream(options, async function* (signal) {
         using handle = await needFolders().read(name, signal)
-        // If files may be missing from the folder's list, this error is thrown after the entries that are known.
+
+        // `doubt` returns an error if this machine may not know all files yet. It is thrown after the known entries.
         const incompleteError = options.partial
           ? undefined
           : await handle.folder.completeness.doubt(signal, pathOf(file))
@@ -94,19 +100,22 @@ async function contentsOf(folder: OpenFolder, file: string | undefined): ReturnT
     return []
   }
 
-  const contents = await listShown(nodes, state.top, names)
-  if (!contents && entry) throw notADirectory(file)
-  return contents
+  return await listShown(nodes, state.top, names)
 }
 
-type ResultOf<Method extends 'delete' | 'move' | 'settle'> = Awaited<ReturnType<Methods[Method]>>
+/** The visible entry at a path in the folder's current state; undefined if there is none. */
+function entryAt(folder: OpenFolder, names: readonly string[]) {
+  const { nodes, state } = folder.state
+  return nodes.shownAt(state.top, names)
+}
 
-function deletePath(name: string, file: string): Work<ResultOf<'delete'>> {
-  return async ({ state, completeness }, changeOptions) => {
+function deletePath(name: string, file: string): FolderChange<ResultOf<'delete'>> {
+  return async (folder, changeOptions) => {
+    const { state, completeness } = folder
     const names = pathOf(file)
     await completeness.require(changeOptions.signal, names)
 
-    const shown = await state.nodes.shownAt(state.state.top, names)
+    const shown = await entryAt(folder, names)
     if (!shown) throw unknownPath(file)
 
     if (shown.item.type === 'folder') {
@@ -124,7 +133,7 @@ function movePath(
   name: string,
   { from, to }: { from: string; to: string },
   listings: ListingCache,
-): Work<ResultOf<'move'>> {
+): FolderChange<ResultOf<'move'>> {
   return async (folder, changeOptions) => {
     const { state, completeness } = folder
     await completeness.require(changeOptions.signal, pathOf(from))
@@ -139,15 +148,21 @@ function movePath(
 }
 
 /**
- * Removes the conflict copy `file`. To keep 'copy' moves its content over the original, to keep 'both' moves it to an
- * unused name, and to keep 'file' drops it.
+ * Removes the conflict copy `file`. `keep` says what happens to its content:
+ * - 'copy': it replaces the original.
+ * - 'both': it moves to an unused name beside the original.
+ * - 'file': it is dropped.
  */
-function settleConflict(name: string, file: string, keep: Parameters<Methods['settle']>[2]): Work<ResultOf<'settle'>> {
+function settleConflict(
+  name: string,
+  file: string,
+  keep: Parameters<Methods['settle']>[2],
+): FolderChange<ResultOf<'settle'>> {
   return async (folder, changeOptions) => {
     requireChoice('keep', keep, ['copy', 'file', 'both'])
 
     const original = originalOf(pathOf(file).join('/'))
-    const copy = await folder.state.nodes.shownAt(folder.state.state.top, pathOf(file))
+    const copy = await entryAt(folder, pathOf(file))
     if (original === undefined || !copy || copy.item.type === 'folder')
       throw new FoldersError(
         'FOLDER_PATH_UNKNOWN',
@@ -163,11 +178,9 @@ function settleConflict(name: string, file: string, keep: Parameters<Methods['se
   }
 }
 
-type Work<T> = (folder: OpenFolder, changeOptions: ChangeOptions & { signal: AbortSignal }) => Promise<T>
-
-/** Returns a function that runs a change of a folder as an operation. `work` must pass its options on to the state. */
+/** Returns a function that runs a `FolderChange` as an operation. It refuses a send-only or receive-only folder. */
 export function changerOf({ operations, needFolders }: FolderFilesDeps) {
-  return <T>(name: string, options: ChangeOptions, work: Work<T>) =>
+  return <T>(name: string, options: ChangeOptions, work: FolderChange<T>) =>
     operations.run(options, (signal) =>
       needFolders().write(name, signal, (folder) =>
         work(writable(folder), { signal, protectsRules: options.protectsRules }),
@@ -211,7 +224,7 @@ async function putFile(
   const folderBeforeUpload = writable(await folders.attach(name, signal))
   folderBeforeUpload.requireRunning()
   if (wait !== undefined) await requireReachable(folderBeforeUpload, wait, { signal })
-  await requireFile(folderBeforeUpload, names)
+  await requireFileOrNothing(folderBeforeUpload, names)
 
   const { store } = folderBeforeUpload
   using lease = store.lease('put into a folder')
@@ -228,7 +241,8 @@ async function putFile(
   const mtimeMs = fileTimeOf(modifiedMs ?? clock.nowMs())
   await folders.write(name, signal, async (folder) => {
     // Check again: a directory may have been created at this path during the upload.
-    const mode = modeAfter(await requireFile(writable(folder), names))
+    const replaced = await requireFileOrNothing(writable(folder), names)
+    const mode = modeAfter(replaced)
     await folder.state.put([{ names, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } }], { signal })
   })
 
@@ -289,20 +303,22 @@ export function newPath(file: string, levelsMax?: number): string[] {
 }
 
 /** Returns the item at the path, if any. Throws TARGET_EXISTS if it is a directory, or one of its parents is a file. */
-async function requireFile({ state }: OpenFolder, names: readonly string[]): Promise<Item | undefined> {
-  await requireParents(state.nodes, state.state.top, names)
-  const shown = await state.nodes.shownAt(state.state.top, names)
+async function requireFileOrNothing(folder: OpenFolder, names: readonly string[]): Promise<Item | undefined> {
+  const { nodes, state } = folder.state
+  await requireParents(nodes, state.top, names)
+
+  const shown = await entryAt(folder, names)
   if (shown?.item.type === 'folder')
     throw new FilesError('TARGET_EXISTS', `'${names.join('/')}' is a directory already`)
   return shown?.item
 }
 
 /** The first unused numbered name, such as `notes 2.txt` for `notes.txt`. */
-async function freeName({ state }: OpenFolder, path: string): Promise<string[]> {
+async function freeName(folder: OpenFolder, path: string): Promise<string[]> {
   const stem = path.slice(0, path.length - extname(path).length)
   for (let number = 2; ; number++) {
     const names = `${stem} ${number}${extname(path)}`.split('/')
-    if (!(await state.nodes.shownAt(state.state.top, names))) return names
+    if (!(await entryAt(folder, names))) return names
   }
 }
 
