@@ -18,6 +18,10 @@ import { count, list, maybe, message, row, text } from './shapes.ts'
 export type CopyKind = 'copy' | 'state' | 'custody' | 'lock' | 'written'
 /** Releases of replaced revisions and of caches are not logged, since those are not copies. */
 export type ReleaseReason = Exclude<Reason['kind'], 'superseded' | 'cache'> | 'excluded'
+/**
+ * `new`: the content has no proven copy yet. `open`: the holder keeps the content anyway. `server`: it is the always-on
+ * machine through which others exchange a folder's changes. `needed`: any other case.
+ */
 export type AdditionReason = 'new' | 'open' | 'server' | 'needed'
 export type RemovalReason = 'left' | 'gone' | 'full' | 'excluded' | 'unfit' | 'displaced' | 'ended' | 'grouped'
 
@@ -25,7 +29,10 @@ type HolderChange =
   | { event: 'added'; holder: PeerId; reason: AdditionReason }
   | { event: 'removed'; holder: PeerId; reason: RemovalReason }
 
-export type CopyEvent = (HolderChange | { event: CopyKind; holder?: undefined; reason: ReleaseReason }) & {
+/** This machine gave up a copy. `event` says what kind of copy it was. */
+type Release = { event: CopyKind; holder?: undefined; reason: ReleaseReason }
+
+export type CopyEvent = (HolderChange | Release) & {
   /** The ID of a folder or of a large pin's set, or the CID of a pin. */
   subject: string
   provers: readonly PeerId[]
@@ -53,13 +60,19 @@ const entryFormat = message(
   { refuse: (what) => new Error(`the log of copies has ${what}`) },
 )
 
-/** The names of the roots that keep copies, with the kind of each. The patterns capture the subject. */
+/** A *root* is a named reference that keeps blocks in the store. Each pattern captures the SUBJECT in a root's name. */
 const rootNames: readonly [CopyKind, RegExp][] = [
+  // `group/SUBJECT/…` or `pin/SUBJECT`
   ['copy', /^(?:group|pin)\/([^/]+)/],
+  // `folder/SUBJECT`
   ['state', /^folder\/([^/]+)/],
+  // `custody/group/SUBJECT/… CID` or `custody/pin/SUBJECT CID`, and likewise for locks
   ['custody', /^custody\/\w+\/([^/ ]+)/],
   ['lock', /^lock\/\w+\/([^/ ]+)/],
-  ['written', /^(?:manifest\/group|folder-written|staged\/\d+\/\d+\/\w+)\/([^/]+)/],
+  // `manifest/group/SUBJECT/…` or `folder-written/SUBJECT/…`
+  ['written', /^(?:manifest\/group|folder-written)\/([^/]+)/],
+  // `staged/TIME/SIZE/CID/SUBJECT`
+  ['written', /^staged\/\d+\/\d+\/\w+\/([^/]+)/],
 ]
 
 /** The log event for the release of a root; undefined if the release gives up no copy. Pure. */

@@ -50,7 +50,7 @@ export class LossCheck implements AsyncDisposable {
     await this.#running
   }
 
-  /** Yields, for each slice, the keys of the dormant replicas that lack a block or fail the read of a random one. */
+  /** Yields, in batches, the keys of the dormant replicas that lack a block or fail the read of a random one. */
   async *unsoundDormant(): AsyncGenerator<string[]> {
     const { holdings, store } = this.#deps
     const pass = { verdicts: new Map<string, boolean>(), signal: this.#stop.signal }
@@ -81,8 +81,9 @@ export class LossCheck implements AsyncDisposable {
       while (this.#hasNewLoss) {
         this.#hasNewLoss = false
         const pass = { verdicts: new Map<string, boolean>(), signal }
-        await this.#check(holdings.all(), pass)
 
+        // Check the replicas in memory first, and then the dormant ones in batches, with a pause after each.
+        await this.#check(holdings.all(), pass)
         for (const keys of holdings.storedKeys()) {
           await this.#check(this.#peekReplicas(keys), pass)
           await sleep(clock, 0, signal)
@@ -94,6 +95,7 @@ export class LossCheck implements AsyncDisposable {
     this.#running = undefined
   }
 
+  /** Reads replicas without loading the dormant ones into memory. */
   #peekReplicas(keys: readonly string[]): Replica[] {
     return keys.flatMap((key) => this.#deps.holdings.peek(key).replica ?? [])
   }
@@ -103,18 +105,22 @@ export class LossCheck implements AsyncDisposable {
     const breaks = new Breaks(clock)
     const broken: string[] = []
 
-    for (const held of replicas) {
+    for (const replica of replicas) {
       await breaks.due(pass)
-      if (!(await this.#isIntact(held, pass))) broken.push(held.key)
+      if (!(await this.#isIntact(replica, pass))) broken.push(replica.key)
     }
 
     pass.signal.throwIfAborted()
-    if (holdings.openCount >= pinLimits.workingMax) {
+
+    // If many replicas await repair, postpone the dormant ones. `noteBroken` ignores the replicas in memory.
+    const hasBacklog = holdings.openCount >= pinLimits.workingMax
+    if (hasBacklog) {
       for (const key of broken) holdings.noteBroken(key)
     }
 
-    const loaded = broken.filter((key) => !holdings.isNotedBroken(key))
-    await this.#withdraw(loaded.flatMap((key) => holdings.get(key) ?? []))
+    // Withdraw the rest now. `get` loads a dormant replica.
+    const notPostponed = broken.filter((key) => !holdings.isNotedBroken(key))
+    await this.#withdraw(notPostponed.flatMap((key) => holdings.get(key) ?? []))
   }
 
   /**
@@ -123,7 +129,12 @@ export class LossCheck implements AsyncDisposable {
    */
   async #isIntact({ pin, cid, isHeld, verified }: Replica, pass: Pass): Promise<boolean> {
     const { store, linksOf, clock, random } = this.#deps
-    if (!pin.group) return !isHeld || (await hasAllBlocks({ readable: store, linksOf, clock, random }, cid, pass))
+    if (!pin.group) {
+      // A copy that is still incomplete has nothing to withdraw.
+      if (!isHeld) return true
+      return await hasAllBlocks({ readable: store, linksOf, clock, random }, cid, pass)
+    }
+
     if (!verified) return true
 
     const contents = await readManifest(store, verified, { signal: pass.signal }).catch(missingBlock)

@@ -53,7 +53,7 @@ export class HintDelivery extends WakeableWorker {
 
     for (const owner of replica.hints.owners()) {
       if (signal.aborted) break
-      if (this.#isAway(owner)) continue
+      if (this.#mustWaitFor(owner)) continue
 
       this.#delivering = owner
       try {
@@ -72,20 +72,29 @@ export class HintDelivery extends WakeableWorker {
   async #deliver(owner: PeerId, signal: AbortSignal): Promise<boolean> {
     const { replica, peers } = this.#deps
     const keys = replica.hints.keysOf(owner, recordLimits.perMessage)
-    const deliverable = keys.filter((key) => this.#isOwnedBy(key, owner) && !this.#isPassedOver(owner))
+    const deliverable = keys.filter((key) => this.#isOwnedBy(key, owner) && !this.#cannotWaitFor(owner))
     for (const key of keys) {
       if (!deliverable.includes(key)) await this.#redirect(key, owner)
     }
 
     for (const records of batches(deliverable, (key) => replica.bytesOf(key))) {
-      // With `tells`, the answer's `news` has the owner's merged value wherever that differs from the one sent.
-      const request: Request = { type: 'put', records, missing: [], tells: true, known: false }
+      const request: Request = {
+        type: 'put',
+        records,
+        // The owner need not store hints for anybody else.
+        missing: [],
+        // It answers, in `news`, with its merged value wherever that differs from the one sent.
+        tells: true,
+        // It also stores keys that it does not have yet.
+        known: false,
+      }
       const answer = expect(await peers.ask(owner, request, { signal }), 'kept')
       if (!answer.isOwner) return false
 
-      for (const [index, [key, set]] of records.entries()) {
+      // `delivered` deletes the hint, unless the record has changed here since it was sent.
+      for (const [index, [key, sentBytes]] of records.entries()) {
         const news = answer.news[index]
-        await replica.delivered(key, owner, set, news ?? undefined)
+        await replica.delivered(key, owner, sentBytes, news ?? undefined)
       }
     }
 
@@ -100,9 +109,11 @@ export class HintDelivery extends WakeableWorker {
     if (!bytes) return
 
     const partition = partitionOf(key)
-    const otherOwners = rings.owners(partition).filter((peer) => peer !== membership.self && !this.#isPassedOver(peer))
-    const missing = rings.isOwner(partition) ? [] : otherOwners
-    await replica.merge(key, bytes, missing)
+    const otherOwners = rings.owners(partition).filter((peer) => peer !== membership.self && !this.#cannotWaitFor(peer))
+    const ownersToHint = rings.isOwner(partition) ? [] : otherOwners
+
+    // Merging the record with itself stores the new hints. `delivered` then deletes the old one.
+    await replica.merge(key, bytes, ownersToHint)
     await replica.delivered(key, owner, bytes, undefined)
   }
 
@@ -111,12 +122,14 @@ export class HintDelivery extends WakeableWorker {
   }
 
   /** True if this peer is leaving and `owner` is an offline sleeper. Its hints then go to the other owners. */
-  #isPassedOver(owner: PeerId): boolean {
-    return !this.#deps.rings.stays && isAsleep(this.#deps.membership, owner)
+  #cannotWaitFor(owner: PeerId): boolean {
+    const isLeaving = !this.#deps.rings.stays
+    return isLeaving && isAsleep(this.#deps.membership, owner)
   }
 
-  #isAway(owner: PeerId): boolean {
-    if (this.#isPassedOver(owner)) return false
+  /** True if the owner is offline, and its hints are kept until it returns. */
+  #mustWaitFor(owner: PeerId): boolean {
+    if (this.#cannotWaitFor(owner)) return false
     const member = this.#deps.membership.member(owner)
     // A forgotten member is not waited for: its hints are redirected, which works without it.
     return member !== undefined && member.state === 'joined' && member.liveness === 'dead'

@@ -44,27 +44,25 @@ export class ObjectFolders implements AsyncDisposable {
 
   constructor(deps: ObjectFoldersDeps) {
     this.#deps = deps
-    const workerOf = (name: 'settling' | 'indexing', status: () => string, step: Worker['step']): Worker => ({
-      name: `${name} of buckets`,
-      status,
-      step,
+
+    const settling: Worker = {
+      name: 'settling of buckets',
+      status: () =>
+        `${counted(this.#unsettled.size, 'bucket has', 'buckets have')} recent writes that are not in proven groups yet`,
+      step: (signal) => this.#settle(signal),
       onWork: (wake) => {
-        this.#wake[name] = wake
+        this.#wake.settling = wake
       },
-    })
-    this.workers = [
-      workerOf(
-        'settling',
-        () =>
-          `${counted(this.#unsettled.size, 'bucket has', 'buckets have')} recent writes that are not in proven groups yet`,
-        (signal) => this.#settle(signal),
-      ),
-      workerOf(
-        'indexing',
-        () => `${counted(this.#indexedIds().size, 'bucket has', 'buckets have')} an index`,
-        (signal) => this.#index(signal),
-      ),
-    ]
+    }
+    const indexing: Worker = {
+      name: 'indexing of buckets',
+      status: () => `${counted(this.#indexedIds().size, 'bucket has', 'buckets have')} an index`,
+      step: (signal) => this.#index(signal),
+      onWork: (wake) => {
+        this.#wake.indexing = wake
+      },
+    }
+    this.workers = [settling, indexing]
   }
 
   committerOf(folder: OpenFolder): Committer {
@@ -102,9 +100,11 @@ export class ObjectFolders implements AsyncDisposable {
   lockContext(): LockContext {
     const { clock, passed, lockMaxMs } = this.#deps
     const hasPassed = ({ sinceMs, untilMs }: Span): boolean => {
-      // The clock may have jumped, so the last `doubtMs` of the period must have passed in proven time as well.
+      // The clock may have jumped forward. So the last part of the period, `doubtMs` long, must also have passed by
+      // `passed`, which measures time in a way that a jump cannot advance.
       const doubtMs = Math.max(0, Math.min(untilMs - sinceMs, bucketLimits.clockDoubtMs))
-      return untilMs - doubtMs <= passed.expiredBeforeMs(doubtMs)
+      const lastPartStartMs = untilMs - doubtMs
+      return lastPartStartMs <= passed.expiredBeforeMs(doubtMs)
     }
 
     return {
@@ -117,8 +117,9 @@ export class ObjectFolders implements AsyncDisposable {
   }
 
   /**
-   * Takes over settling (moving into proven groups) the commits that their writer has left staged. False if the folder
-   * has been removed.
+   * Takes over settling (moving into proven groups) the commits that their writer has left staged, if this machine can.
+   * Returns whether the staged commits must be kept: true even if another member has to settle them, and false if their
+   * folder is gone.
    */
   async adopt(id: string, { name }: Register, signal: AbortSignal): Promise<boolean> {
     const { folders } = this.#deps
@@ -129,15 +130,17 @@ export class ObjectFolders implements AsyncDisposable {
       if (privateFolder?.access !== 'write') return true
     } else {
       // If the folder is being made private, the conversion decides. Otherwise the answer is undefined.
-      const isNeeded = await folders.conversions.needsStaged(id, name, { signal })
-      if (isNeeded !== undefined) return isNeeded
+      const mustKeep = await folders.conversions.needsStaged(id, name, { signal })
+      if (mustKeep !== undefined) return mustKeep
     }
 
     try {
       const folder = await folders.attach(this.#nameToOpen(id, name), signal)
-      const isSameFolder = folder.ids.includes(id)
-      if (isSameFolder) this.#noteStaged(folder)
-      return isSameFolder
+      // The name may belong to another folder by now.
+      if (!folder.ids.includes(id)) return false
+
+      this.#noteStaged(folder)
+      return true
     } catch (error) {
       // A private folder of the same name prevents opening this one, so another member has to settle its commits.
       if (codeOf(error) === 'FOLDER_EXISTS') return true
@@ -172,14 +175,14 @@ export class ObjectFolders implements AsyncDisposable {
       this.#unsettled.delete(folder)
       if (!folders.all().includes(folder) || folder.options.isPaused) continue
 
-      // No retry is needed here: the members that keep the manifests will request settling again.
-      const needsAnotherRound = await this.committerOf(folder)
-        .settle(signal)
-        .catch((error: unknown) =>
-          log.debug(
-            `could not confirm that the groups of '${folder.options.name}' have its recent commits: ${sentenceOf(error)}`,
-          ),
+      // A failure needs no retry here: the members that keep the staged commits will request settling again.
+      const giveUp = (error: unknown): false => {
+        log.debug(
+          `could not confirm that the groups of '${folder.options.name}' have its recent commits: ${sentenceOf(error)}`,
         )
+        return false
+      }
+      const needsAnotherRound = await this.committerOf(folder).settle(signal).catch(giveUp)
       if (needsAnotherRound) this.#unsettled.add(folder)
     }
     return { next: 'now' }

@@ -44,6 +44,7 @@ export class DiskProgress {
     this.#needsFullComparison = !isDiskCurrent
   }
 
+  /** Begins a pass that writes this state to the disk. `isAll` in the result: every path is listed, changed or not. */
   changes({ cid, top }: { cid: CID | undefined; top: State['top'] }, options: ChangesOptions): Changes {
     this.target = cid
     const hasOverflowed = Math.max(this.#edited.size, this.#listed.size) >= folderLimits.changedPathsMax
@@ -56,19 +57,24 @@ export class DiskProgress {
     if (this.#edited.size < folderLimits.changedPathsMax) this.#edited.add(path)
   }
 
-  /** Records that the state `root` has been completely written to the disk. */
+  /** Records that a pass has completely written the state `root`. The folder may have moved on to `present` since. */
   async written(root: string, present: CID | undefined): Promise<void> {
     const { roots } = this.#deps
+
+    // Ignore a state that is neither the present one nor the one being written.
     const writtenCid = [present, roots.next].find((cid) => cid?.toString() === root)
     if (!writtenCid) return
+    const isPresent = writtenCid === present
 
     await roots.keepDone(writtenCid)
     this.#needsFullComparison = false
+
+    // Forget the listed paths, unless a pass for another state has begun.
     if (writtenCid.equals(this.target)) this.#listed.clear()
 
     // Forget the edited paths only if the written state is still the present one. Otherwise some of the edits may
     // belong to a later state.
-    if (writtenCid === present) this.#edited.clear()
+    if (isPresent) this.#edited.clear()
   }
 
   async *#wanted(top: State['top'], { isAll, enters, signal }: ChangesOptions): AsyncGenerator<Wanted> {
@@ -78,10 +84,11 @@ export class DiskProgress {
     try {
       const before = done && (await topOf(done))
       const edited = isAll ? [] : this.#edited.union(this.#listed)
-      const pair = { before, now: top, edited, enters }
-      for await (const wanted of wantedAfterEdits(nodes, pair)) {
+      for await (const wanted of wantedAfterEdits(nodes, { before, now: top, edited, enters })) {
         await breaks.due({ signal })
         if (this.#listed.size < folderLimits.changedPathsMax) this.#listed.add(wanted.path)
+
+        // An S3 directory marker is an empty file that disks leave out, so list it as a removal.
         yield isMarker(wanted.path, wanted.item) ? { path: wanted.path, item: undefined, tag: undefined } : wanted
       }
     } catch (error) {

@@ -57,11 +57,13 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
   const { state, disk, options: folderOptions } = folder
   await folder.lag.end(options.signal)
 
-  // A machine may hold back its latest head. If one seems behind, ask all to publish theirs first.
+  // A machine may delay its latest head, so if one seems behind, ask all to publish theirs first. Versions of potluck
+  // whose heads lack `acceptsPushes` never delay them.
   const mayBeWithheld = ({ peer, root, acceptsPushes }: Head): boolean =>
     acceptsPushes !== undefined && !root.equals(state.cid) && !folder.isAway(peer)
   if (folder.others.some(mayBeWithheld)) await folder.replication.requestCheckpoint(options)
 
+  // Leave out the machines that have the folder open without a directory.
   const others = folder.others.filter(({ keeps }) => keeps !== 'nothing')
   const { top } = state.state
   const diskStatus = disk.status()
@@ -114,7 +116,9 @@ function holdersOf({ options, self }: OpenFolder, others: readonly Head[], behin
 
   for (const { peer, keeps } of others) {
     const isBehind = behind.some((machine) => machine.peer === peer)
-    if (keeps !== 'files' && !isBehind) holders.push(peer)
+    // `files` means that the machine has only a lean or partial directory, and not every version in its store.
+    const keepsAll = keeps !== 'files'
+    if (keepsAll && !isBehind) holders.push(peer)
   }
   return holders
 }
@@ -140,14 +144,17 @@ function reasonOf({ isKnown, options }: OpenFolder, disk: DiskStatus): string | 
   return disk.held && heldSummary(options.name, disk.held)
 }
 
+/** What this machine lacks. Undefined if it lacks nothing. */
 function behindHere({ state, options }: OpenFolder, disk: DiskStatus): Behind | undefined {
-  if (options.path === undefined && !options.only) return undefined
+  // Without a directory, this machine needs files only if the user has selected some (`only`).
+  const hasDirectory = options.path !== undefined
+  if (!hasDirectory && !options.only) return undefined
 
   const here = { machine: 'this machine', peer: undefined }
   if (options.isPaused) return { ...here, files: undefined, bytes: undefined, why: 'it is paused' }
 
   const { files, bytes, why } = disk.missing
-  if (options.path === undefined) {
+  if (!hasDirectory) {
     if (files === 0 && !disk.isWriting) return undefined
     return { ...here, files, bytes, why: why ?? 'selected files are being fetched' }
   }
@@ -155,14 +162,16 @@ function behindHere({ state, options }: OpenFolder, disk: DiskStatus): Behind | 
   // Count this machine as behind until the scan ends, since any file may have changed while the peer was stopped.
   if (disk.state === 'scanning') return { ...here, files, bytes, why: 'its directory is being scanned' }
 
-  // Nothing needs writing if there is no state, or if the folder is send-only.
-  const isWritten = state.root === '' || options.mode === 'send' || state.done === state.root
+  // `root` is the CID of the present state, and `done` that of the last state that was written to the directory.
+  const hasNoState = state.root === ''
+  const isWritten = hasNoState || options.mode === 'send' || state.done === state.root
   if (files === 0 && isWritten) return undefined
 
   const usualReason = disk.state === 'paused' ? 'it is paused' : 'files are being written to its directory'
   return { ...here, files, bytes, why: why ?? usualReason }
 }
 
+/** What the machine that published `head` lacks. Undefined if it lacks nothing, or if no comparison is allowed. */
 async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Promise<Behind | undefined> {
   const { state } = folder
   const { machine, peer, root, files, bytes, why, trouble } = head
@@ -184,16 +193,18 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
     const hasSameWrites = includes(theirs, state.state) && includes(state.state, theirs)
     if (hasSameWrites && files === 0) return undefined
 
-    const lacking = await difference(state, theirs.top)
-    const away = folder.isAway(peer) ? 'is offline, and ' : ''
-    return { machine, peer, ...lacking, why: why ?? `it ${away}has not received the latest changes yet` }
+    const lacking = await filesLackingIn(state, theirs.top)
+    const usualReason = folder.isAway(peer)
+      ? 'it is offline, and has not received the latest changes yet'
+      : 'it has not received the latest changes yet'
+    return { machine, peer, ...lacking, why: why ?? usualReason }
   } catch {
     options.signal?.throwIfAborted()
     return { machine, peer, files: undefined, bytes: undefined, why: why ?? 'its state is not known here' }
   }
 }
 
-async function difference(
+async function filesLackingIn(
   { nodes, state }: OpenFolder['state'],
   theirs: Directory | undefined,
 ): Promise<{ files: number; bytes: number }> {

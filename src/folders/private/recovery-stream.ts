@@ -1,5 +1,11 @@
-// The wire format of a recovery: one stream of frames in which a holder sends a folder's ciphertext. A client with a
-// recovery key sends no request. A client with a kit first names a folder, or asks for a survey of all folders.
+// The wire format of a recovery: one stream of frames in which a holder sends a folder's ciphertext.
+//
+// A *recovery key* restores one private folder, so a client with such a key sends no request. A *kit* restores several,
+// so a client with a kit first names a folder, or asks for a *survey*: a description of all folders, without content.
+//
+// For one folder, the holder sends `folder`, the `envelope` frames, `records`, the `head` frames, the `block` frames
+// and `end`. For a survey, it sends the ledger (the signed history of roles and keys) as `statement` frames, then each
+// folder's `records`, `head` and `holding` frames, and `end`. Further `records` frames carry only `ungrouped`.
 
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -39,10 +45,15 @@ const frame = rows('frame', 'kind', {
   /** The folder's definition and settings. Potluck 0.2.0 sends only the first two lists. */
   records: {
     definitions: sealedRecords,
+    /** How long earlier versions are kept. */
     retentions: sealedRecords,
+    /** Whether the folder, as a bucket, answers reads without a majority. */
     reads: maybe(sealedRecords),
     isRemoved: flag,
-    /** The labels (encrypted hashes) of the holder's states that no head names. Replaces that holder's earlier list. */
+    /**
+     * The holder may have states of the folder that no machine has announced in a head yet. This lists their labels
+     * (encrypted hashes), and replaces that holder's earlier list.
+     */
     ungrouped: maybe(
       row('states', {
         peer: peerId,
@@ -50,18 +61,18 @@ const frame = rows('frame', 'kind', {
       }),
     ),
   },
+  /** The record in which a machine announces its latest state of the folder. */
   head: { head: row('head', { peer: peerId, sealed: sealedRecord }) },
   /**
    * `isLast` marks the last block of a group; if the group has a state, that block is the state. `lockedMs` is set only
    * for a state that is under a lock, and is the time when the holder received it.
    */
   block: { sealed: bytes('block', limits.blockBytesMax), isLast: flag, lockedMs: maybe(count('time')) },
+  /** `absent` is above 0 if the holder could not send every block. */
   end: { absent: count('number of blocks') },
-  /**
-   * A survey sends every statement of the ledger, and then for each folder its records, its heads and a `holding`
-   * frame.
-   */
+  /** One statement of the ledger. */
   statement: { statement: bytes('statement', ledgerLimits.statementBytesMax) },
+  /** Which of a folder's groups (lists of blocks that are replicated as a unit) the holder has. */
   holding: {
     folder: folderId,
     groups: list(

@@ -1,7 +1,9 @@
 // Replication of one folder: the workers that put its blocks into groups, and what is proven about their copies.
-// legacy.ts and legacy-copies.ts provide the fallback for members that run a potluck without groups.
+// For members that run a potluck without groups, legacy.ts and legacy-copies.ts keep whole copies. Those are *needed*
+// while there is such a member, and are still *counted* during the migration to groups.
 // A *group* is a list of blocks that is replicated as a unit, and a folder's groups are its `set`. `set.covered` is the
 // last state whose blocks are all in groups. A private folder's set is *sealed* (encrypted).
+// Small edits are *pushed* straight to the holders, and are added to the groups later, at a *checkpoint*.
 
 import type { Replication } from '../../api/pins.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
@@ -40,7 +42,7 @@ export class FolderReplication implements AsyncDisposable {
   readonly #scope = new Scope()
   /** The monotonic time since which fetching replicas has been waiting for the disk's own fetches. */
   #yieldingSinceMs: number | undefined
-  /** Set once the disk has begun or finished fetching its first files; see `#awaitsFirstFiles`. */
+  /** Set once the disk has begun or finished fetching its first files; see `#checkAwaitsFirstFiles`. */
   #hadFiles = false
   /**
    * The last check of other machines' proofs. It is cached, because `isSafe` is called for many replaced files in a
@@ -58,9 +60,10 @@ export class FolderReplication implements AsyncDisposable {
     this.pushes = new Pushes(folder, deps, this.set)
     this.pushes.due.add(() => this.set.worker.wake())
 
-    this.#legacy = new LegacyCopies(folder, deps, { set: this.set, mayFetch: (signal) => this.#mayFetch(signal) })
+    this.#legacy = new LegacyCopies(folder, deps, { set: this.set, mayFetch: (signal) => this.#waitForDisk(signal) })
+    // The gate makes this machine's fetches of the folder's groups wait too.
     if (!isView && folder.access !== 'none')
-      this.#scope.use(pool.gate(id, (signal, isLarge) => this.#mayFetch(signal, isLarge)))
+      this.#scope.use(pool.gate(id, (signal, isLarge) => this.#waitForDisk(signal, isLarge)))
     this.upgrades = pool.upgrades
 
     this.expiry = folder.access === 'write' && !isView ? new VersionExpiry(folder, deps) : undefined
@@ -68,7 +71,7 @@ export class FolderReplication implements AsyncDisposable {
     this.workers = [this.set.worker, ...expiry, this.#legacy]
   }
 
-  /** True while every machine that reads the folder can read form 2 of the map. */
+  /** True while every machine that reads the folder can read version 2 of the file list's format. */
   get mayUpgrade(): boolean {
     return this.set.isSealed || this.upgrades.pending().length === 0
   }
@@ -130,6 +133,8 @@ export class FolderReplication implements AsyncDisposable {
     const lackingBytes = lacking.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
     using _room = await headroom?.roomOf(options.id).claim(lackingBytes)
     const available = cids.filter((cid) => !absent.has(cid))
+
+    // Fetch exactly these blocks, without following their links.
     await state.fetchAll(available, { linksOf: () => [], signal })
   }
 
@@ -152,7 +157,8 @@ export class FolderReplication implements AsyncDisposable {
     const { clock, log } = this.#deps
     const atMs = clock.monotonicMs()
     const last = this.#lastProof
-    if (last?.key === key && atMs - last.atMs < folderLimits.echoMs) return last.isProven
+    const reuseMs = folderLimits.echoMs
+    if (last?.key === key && atMs - last.atMs < reuseMs) return last.isProven
 
     const isProven = this.set.isProvenElsewhere().catch((error: unknown) => {
       logged(log, 'confirm a copy before a deletion')(error)
@@ -228,9 +234,10 @@ export class FolderReplication implements AsyncDisposable {
 
   /**
    * Waits, for at most `diskFirstMs`, until the disk has fetched its files before replicas are fetched. Users are
-   * waiting for those files. They also make up most of the missing blocks, which are then not fetched twice.
+   * waiting for those files. They also make up most of the missing blocks, which are then not fetched twice. Throws
+   * FOLDER_PAUSED.
    */
-  async #mayFetch(signal: AbortSignal, isLarge = false): Promise<void> {
+  async #waitForDisk(signal: AbortSignal, isLarge = false): Promise<void> {
     const { clock } = this.#deps
     const { disk, options } = this.#folder
     if (options.isPaused)
@@ -239,7 +246,7 @@ export class FolderReplication implements AsyncDisposable {
         `the folder '${options.name}' is paused on the machine that should fetch this copy`,
       )
 
-    while (disk.isFetching || (isLarge && this.#awaitsFirstFiles)) {
+    while (disk.isFetching || (isLarge && this.#checkAwaitsFirstFiles())) {
       this.#yieldingSinceMs ??= clock.monotonicMs()
       if (clock.monotonicMs() - this.#yieldingSinceMs >= folderLimits.diskFirstMs) return
       await sleep(clock, times.folderDiskPollMs, signal)
@@ -251,12 +258,15 @@ export class FolderReplication implements AsyncDisposable {
    * True until the disk of a private folder starts fetching. The groups are known before the state; if they were
    * fetched first, the content would be stored twice, encrypted and as plaintext.
    */
-  get #awaitsFirstFiles(): boolean {
+  #checkAwaitsFirstFiles(): boolean {
     const { state, options } = this.#folder
     if (!this.set.isSealed || options.path === undefined || this.#hadFiles) return false
 
     const hasFiles = Boolean(state.state.top?.files)
-    this.#hadFiles = hasFiles && (state.done === state.root || this.#folder.disk.isFetching === true)
+    if (!hasFiles) return true
+
+    const isWritten = state.done === state.root
+    this.#hadFiles = isWritten || this.#folder.disk.isFetching === true
     return !this.#hadFiles
   }
 }

@@ -1,6 +1,11 @@
 // Removes versions that are older than a folder's retention period from its state, once a day. The removal spreads to
 // all machines, so it goes only by time that has demonstrably passed here, and another machine's removal is accepted
 // only if it is plausible. A state's `forgottenMs` is its cutoff: versions that ended before it have been removed.
+//
+// `pins.passed` measures the time that has demonstrably passed, which a jump of the wall clock does not advance. Events
+// are stamped with its upper bound `elapsedAtMostMs` and aged by `elapsedMs`, so that no age is overestimated.
+// `retention.keepMs` is the period that is set. `enforcedMs` is the same, except that it is infinite for a while after
+// a very short period was set, which may have been a typing mistake.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
@@ -30,6 +35,8 @@ interface Folder {
 /** When the state first had changes that are dated in the future, and the writes that it had seen then. */
 type Misdated = [atMs: number, vector: [writer: string, count: number][]]
 
+const notedAtMsOf = ([atMs]: Misdated): number => atMs
+
 const misdatedKey = (id: string): string => `misdated/${id}`
 export const expiryKeys = (id: string): string[] => [lateVersionsKey(id), misdatedKey(id)]
 
@@ -42,7 +49,7 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
   /** The retention period that was last announced to the holders. */
   #claimedMs: number | undefined
   /** The last `forgottenMs` of another machine that was not plausible yet. */
-  #offeredMs = 0
+  #rejectedCutoffMs = 0
 
   constructor(folder: Folder, deps: ReplicationDeps) {
     super()
@@ -68,8 +75,8 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     const { state } = this.#folder
     // Reset a cutoff that lies in the future. Then adopt another machine's cutoff if it has become plausible.
     if (state.state.forgottenMs > this.#deps.clock.nowMs()) await state.distrustForgotten({ signal })
-    if (this.#offeredMs > state.state.forgottenMs && this.accepts(this.#offeredMs))
-      await state.forget(this.#offeredMs, { signal })
+    if (this.#rejectedCutoffMs > state.state.forgottenMs && this.accepts(this.#rejectedCutoffMs))
+      await state.forget(this.#rejectedCutoffMs, { signal })
 
     // Read the retention period again before removing versions: it may have been extended while this machine was
     // offline.
@@ -81,15 +88,17 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     if (!this.#isLeftToAdmin) await this.#expireMisdated(signal)
     if (this.#deps.rights?.hasRoles) await this.#announceRetention(signal)
 
+    // The next step may wait while the peer is idle, unless a new period has yet to take effect.
     const { retention } = this.#folder
     const isPeriodPending = retention.enforcedMs(this.#deps.clock.nowMs()) !== retention.keepMs
     return whileActive(folderLimits.headsEveryMs, { unless: isPeriodPending })
   }
 
+  /** Whether another machine's cutoff is plausible. If not, it is remembered, and `step` adopts it once it is. */
   accepts(forgottenMs: number): boolean {
     const { state, retention } = this.#folder
     const isAccepted = isPlausible(forgottenMs, state.state, this.#deps.clock.nowMs(), retention.keepMs)
-    if (!isAccepted) this.#offeredMs = forgottenMs
+    if (!isAccepted) this.#rejectedCutoffMs = forgottenMs
     return isAccepted
   }
 
@@ -115,7 +124,7 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     // A note that is dated later than the time that can have passed is invalid, and is simply replaced.
     const { elapsedAtMostMs } = pins.passed
     const note = stored && decode<Misdated>(stored)
-    if (note && note[0] <= elapsedAtMostMs) {
+    if (note && notedAtMsOf(note) <= elapsedAtMostMs) {
       const isPurged = await this.#purgeMisdated(note, { nowMs, futureMs, signal })
       if (!isPurged) return
     }
@@ -139,8 +148,12 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     if (!isCertain || !hasPeriodPassed()) return false
 
     const vector = new Map(notedVector)
-    const only = ({ untilMs, by, dot }: Version): boolean => untilMs > futureMs && hasSeen(vector, by ?? dot)
-    await state.purge([], { only, signal })
+    const isNotedAndMisdated = (version: Version): boolean => {
+      // The write that ended the version or, if that is unknown, the one that created it.
+      const write = version.by ?? version.dot
+      return version.untilMs > futureMs && hasSeen(vector, write)
+    }
+    await state.purge([], { only: isNotedAndMisdated, signal })
     return true
   }
 
@@ -148,8 +161,11 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
   async #announceRetention(signal: AbortSignal): Promise<void> {
     const { retention, ids } = this.#folder
     const keepMs = retention.enforcedMs(this.#deps.clock.nowMs())
-    if (this.#intent.awaitedKeepMs === keepMs && (await this.#expiredBeforeMs()) === undefined)
-      await this.#intent.setDue({ isExpiry: true })
+
+    // A shortened period has been applied once it is enforced and no version is left to expire.
+    const enforcesShortenedPeriod = this.#intent.awaitedKeepMs === keepMs
+    const isApplied = enforcesShortenedPeriod && (await this.#expiredBeforeMs()) === undefined
+    if (isApplied) await this.#intent.setDue({ isExpiry: true })
 
     if (keepMs === this.#claimedMs || !Number.isFinite(keepMs)) return
     for (const id of ids) await this.#deps.pins.history.claimPeriod(id, keepMs, { signal })
@@ -173,9 +189,10 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     const keepMs = retention.enforcedMs(clock.nowMs())
     if (this.#isLeftToAdmin || !Number.isFinite(keepMs)) return undefined
 
-    const arrivedMs = await this.#lateVersions.earliestEndMs(keepMs)
+    // A version that arrived late is kept for a whole period, so the cutoff must not pass its end.
+    const earliestLateEndMs = await this.#lateVersions.earliestEndMs(keepMs)
     const expiredMs = pins.passed.expiredBeforeMs(keepMs) - times.folderClockSlackMs
-    return forgettable(state.state, Math.min(expiredMs, arrivedMs))
+    return forgettable(state.state, Math.min(expiredMs, earliestLateEndMs))
   }
 }
 

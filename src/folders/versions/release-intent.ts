@@ -1,6 +1,11 @@
-// An admin's durable note that the next compaction (rewrite) of a folder's groups follows a purge or a shortened
-// retention period. Holders normally keep dropped blocks for the retention period (*custody*). Only such a compaction
-// ends that custody, because any other may result from a state that a member has forged.
+// Remembers, on an admin's machine, that versions of a folder were removed on purpose.
+//
+// When blocks are dropped from a folder, the machines that hold copies keep them for the retention period, in case a
+// member has forged the removal. After an admin has purged versions or shortened the period, they should free the space
+// at once. The *intent* tells the next compaction (rewrite) of the folder's block lists to let them do so.
+//
+// It is stored in two rows. A shortened period is first noted in the *waiting* row, until its versions have expired.
+// The *due* row is written once versions have been removed, and is deleted by `fulfil` after the compaction.
 import type { Clock } from '../../base/clock.ts'
 import type { Table } from '../../core/ports.ts'
 import { count, maybe, message, row, type TypeOf } from '../../core/shapes.ts'
@@ -37,12 +42,12 @@ export class ReleaseIntent {
     return this.#read(this.#dueKey, folderLimits.releaseIntentMs)?.atMs
   }
 
-  /** The shorter period that is still to be applied. */
+  /** The shorter period that is still to be applied. Its row is valid for twice as long as the due row. */
   get awaitedKeepMs(): number | undefined {
     return this.#read(this.#waitingKey, 2 * folderLimits.releaseIntentMs)?.keepMs
   }
 
-  /** Records a shortened period whose older versions have yet to be removed. `setDue` follows once they are. */
+  /** Writes the waiting row for a shortened period; it does not itself wait. `setDue` follows after the expiry. */
   async awaitExpiry(keepMs: number): Promise<void> {
     await this.#deps.table.write([{ put: this.#waitingKey, value: rows.encode({ atMs: this.#nowMs(), keepMs }) }])
   }
@@ -62,8 +67,12 @@ export class ReleaseIntent {
 
   #read(key: string, lifetimeMs: number): Intent | undefined {
     const bytes = this.#deps.table.get(key)
-    const found = bytes && rows.decode(bytes)
-    return found && Math.abs(this.#nowMs() - found.atMs) < lifetimeMs ? found : undefined
+    if (!bytes) return undefined
+
+    // The age is negative if the clock has been set back.
+    const found = rows.decode(bytes)
+    const ageMs = this.#nowMs() - found.atMs
+    return Math.abs(ageMs) < lifetimeMs ? found : undefined
   }
 
   #nowMs(): number {

@@ -39,6 +39,8 @@ export async function askCoordinators(
 
     const countBefore = unreportedKeys.length
     unreportedKeys = unreportedKeys.filter((key) => !inquiry.reports.has(key))
+
+    // A key may still have an owner to ask if the owners have changed meanwhile. Do not follow such changes forever.
     const hasProgressed = unreportedKeys.length < countBefore
     if (!hasProgressed && inquiry.isExhausted) break
   }
@@ -141,7 +143,8 @@ export function reportOn(
 
   const pin = encodePin(tracked.pin)
   // A pin that is split into groups has no holders itself. Its groups are checked separately before a copy is released.
-  if (tracked.pin.set) return { ...nothingKnown, pin, enough: true }
+  const isSplitIntoGroups = Boolean(tracked.pin.set)
+  if (isSplitIntoGroups) return { ...nothingKnown, pin, enough: true }
 
   const plan = coordinator.plan(tracked)
   const peers = new Set([...tracked.pin.holders, ...plan.target, ...tracked.answers.keys()])
@@ -153,7 +156,7 @@ export function reportOn(
     .filter(({ peer, state }) => state !== 'full' || !tracked.pin.group?.placement.excluded.includes(peer))
 
   const rates = [...tracked.answers.values()].map(({ bytesPerSecond }) => bytesPerSecond)
-  const { copiesWithAway, absent } = keptBy(tracked, holders, { coordinator, presence })
+  const { copiesWithAway, absent } = countCopies(tracked, holders, { coordinator, presence })
   const obstacle = whyNot(tracked, plan, { holders, kept: copiesWithAway }, { coordinator, presence })
 
   return {
@@ -188,11 +191,11 @@ function holderOf(
   { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
 ): ReportedHolder | undefined {
   const answer = tracked.answers.get(peer)
-  const isNamed = tracked.pin.holders.includes(peer)
+  const isRecorded = tracked.pin.holders.includes(peer)
   const failing = (why: string, doneBytes: number): ReportedHolder => ({ peer, state: 'failing', doneBytes, why })
 
   if (!presence.seesPeer(peer)) {
-    if (!isNamed) return undefined
+    if (!isRecorded) return undefined
     return { peer, state: 'away', doneBytes: answer?.doneBytes ?? 0, why: awayText(peer, presence) }
   }
 
@@ -203,7 +206,7 @@ function holderOf(
   // Omit a member whose progress report arrived after it was released. It will not be asked or audited soon, so it
   // would be shown as fetching indefinitely.
   const isPending = answer.state === 'fetching' || (answer.awaitsProof && answer.failedAudits === 0)
-  const wasReleased = tracked.released.has(peer) && !isNamed && !target.includes(peer)
+  const wasReleased = tracked.released.has(peer) && !isRecorded && !target.includes(peer)
   if (isPending && wasReleased) return undefined
 
   const { doneBytes, why } = answer
@@ -213,7 +216,7 @@ function holderOf(
 
   // This member has a copy but is not in the record. A target is shown as fetching until it is recorded. Any other
   // member is about to be released, and is omitted.
-  if (answer.state === 'held' && !isNamed)
+  if (answer.state === 'held' && !isRecorded)
     return target.includes(peer) ? { peer, state: 'fetching', doneBytes, why } : undefined
   if (answer.state === 'held' && !coordinator.confirms(tracked, peer))
     return failing('the machine reports a complete copy, but the copy has not been proven recently', doneBytes)
@@ -245,17 +248,19 @@ function whyNot(
   { holders, kept }: { holders: ReportedHolder[]; kept: number },
   { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
 ): Obstacle | undefined {
-  const copies = copiesOf(pin)
+  const wanted = copiesOf(pin)
   const heldCount = holders.filter(({ state }) => state === 'held').length
-  if (heldCount >= copies) return undefined
+  if (heldCount >= wanted) return undefined
 
+  // `possible` is the number of members that could hold a copy, and `achievable` the most copies to expect.
   const possible = coordinator.possibleFor(pin)
+  const achievable = Math.min(wanted, possible)
+  // A preferred member keeps the content anyway, so the content need not fit its capacity.
   const isTooLarge = pin.sizeBytes > coordinator.largestRoom && !pin.group?.placement.preferred.length
-  const holdersMax = pin.group ? Math.max(possible, heldCount) : possible
-  const onAll = { cause: 'members', why: onAllText(pin, holdersMax) } as const
+  const tooFewMembers = tooFewMembersFor(pin, pin.group ? Math.max(possible, heldCount) : possible)
 
   // Every possible holder has a copy, so the cause is the number of members, even if some are offline.
-  if (heldCount >= possible && !isTooLarge && holders.length === heldCount) return onAll
+  if (heldCount >= possible && !isTooLarge && holders.length === heldCount) return tooFewMembers
 
   // A group's reason omits the number of copies, since other groups may have fewer. `summarize` adds the number.
   const keptNote = pin.group ? '' : keptText(kept)
@@ -265,22 +270,32 @@ function whyNot(
   // Nothing is in the way if there are enough targets and one is fetching or has been asked to. Otherwise a lack of
   // space is reported, even though full members will be asked again later.
   const isMoving = holders.some(({ state }) => state === 'fetching' || state === 'asked')
-  const targetsNeeded = pin.group ? Math.min(copies, possible) : copies
+  const targetsNeeded = pin.group ? achievable : wanted
   if (plan.target.length >= targetsNeeded && isMoving) return undefined
 
   const fullCount = holders.filter(({ state }) => state === 'full').length
   if (isTooLarge) return tooLarge(pin, coordinator)
   if (fullCount > 0) return { cause: 'room', why: noRoomText(pin, fullCount) }
 
-  const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length
-  if (seen >= Math.min(copies, possible)) return possible >= copies ? undefined : onAll
+  const onlineCount = plan.target.filter((peer) => presence.seesPeer(peer)).length
+  if (onlineCount < achievable) return offlineTargets(plan, { wanted, possible, onlineCount }, keptNote, presence)
 
+  return possible < wanted ? tooFewMembers : undefined
+}
+
+/** The obstacle if too few targets (the members that should hold a copy) are online. */
+function offlineTargets(
+  plan: Plan,
+  { wanted, possible, onlineCount }: { wanted: number; possible: number; onlineCount: number },
+  keptNote: string,
+  presence: Presence,
+): Obstacle {
   // A target that has only just gone is not yet replaced, although other members may be online.
   const absent = plan.target.find((peer) => !presence.seesPeer(peer))
   if (absent && possible > plan.target.length) return { cause: 'away', why: awaitedText(absent, presence) + keptNote }
 
-  const onlineText = `only ${seen} of the ${possible} machines that can hold a copy ${isOrAre(seen)} online`
-  return { cause: 'away', why: `${wantedText(copies)}, but ${onlineText}${keptNote}` }
+  const onlineText = `only ${onlineCount} of the ${possible} machines that can hold a copy ${isOrAre(onlineCount)} online`
+  return { cause: 'away', why: `${wantedText(wanted)}, but ${onlineText}${keptNote}` }
 }
 
 /** The obstacle if no majority is online, or if a holder is away or failing. `keptNote` ends an `away` reason. */
@@ -301,8 +316,8 @@ const isOrAre = (count: number): string => (count === 1 ? 'is' : 'are')
 
 function noMajorityText(presence: Presence): string {
   const { joined, seen } = presence.votes
-  if (joined < presence.counted.joined)
-    return 'copying is on hold, because too few of the always-on machines are online'
+  const onlySomeMembersVote = joined < presence.counted.joined
+  if (onlySomeMembersVote) return 'copying is on hold, because too few of the always-on machines are online'
 
   return `only ${seen} of ${joined} machines ${isOrAre(seen)} online, and new copies are made only while more than half are online`
 }
@@ -334,7 +349,7 @@ export function tooLarge(
  * Counts copies, including offline ones. `absent` lists the offline holders that have proven their copies and are
  * expected back. `copiesWithAway` is their number plus the online copies, or 0 if no copy is online.
  */
-function keptBy(
+function countCopies(
   tracked: TrackedPin,
   holders: ReportedHolder[],
   { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
@@ -361,11 +376,12 @@ function keptBy(
 
 const wantedText = (copies: number) => (copies === 1 ? '1 copy is wanted' : `${copies} copies are wanted`)
 
-function onAllText(pin: Pin, possible: number): string {
+function tooFewMembersFor(pin: Pin, possible: number): Obstacle {
   // If the pin belongs to a folder, the machines that have the folder open also have a copy.
   const openCount = pin.series?.others.length ?? 0
   const most = possible + openCount
   const members = most === 1 ? 'member' : 'members'
 
-  return `${wantedText(copiesOf(pin) + openCount)}, and ${most} ${members} can hold it; more copies are made when more machines join`
+  const why = `${wantedText(copiesOf(pin) + openCount)}, and ${most} ${members} can hold it; more copies are made when more machines join`
+  return { cause: 'members', why }
 }

@@ -1,5 +1,8 @@
 // What a coordinator knows about one pin or group: its record, and what each member last answered. Only the functions
 // of this file change it. None of it is stored: another owner that takes over asks again.
+//
+// A member that reports a complete copy (`held`) proves it by passing an *audit*. A *group* is a list of blocks that
+// changes over time; each *revision* of that list has a new CID, and must be fetched and proven again.
 
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -57,6 +60,7 @@ export interface TrackedPin extends TrackedRecord, Timers {
 }
 
 const nobody: ReadonlySet<PeerId> = new Set()
+/** A time that is infinitely long ago. An answer with this time is too old to count, so the member is asked again. */
 const never = Number.NEGATIVE_INFINITY
 
 /** The fields are `readonly` for other files. This function and `answersOf` lift that for this one. */
@@ -91,15 +95,19 @@ export function noteRecord(tracked: TrackedPin, record: TrackedRecord, nowMs: nu
   const isOutdated = before.cid !== cid || hasNewNotice(group.locks, before.group?.locks)
   if (!isOutdated) return
 
-  for (const answer of tracked.answers.values()) {
-    if (answer.state === 'full') continue
+  for (const answer of tracked.answers.values()) invalidate(answer, nowMs)
+}
 
-    if (answer.state === 'held') {
-      const hadEarlier = !answer.awaitsProof || answer.hadEarlier === true
-      change(answer, { state: 'fetching', advancedAtMs: nowMs, hadEarlier })
-    }
-    change(answer, { atMs: never, awaitsProof: false })
+/** Marks an answer as being about an earlier revision. A member that had no room still has none. */
+function invalidate(answer: HolderAnswer, nowMs: number): void {
+  if (answer.state === 'full') return
+
+  if (answer.state === 'held') {
+    const wasProven = !answer.awaitsProof
+    const hadEarlier = wasProven || answer.hadEarlier === true
+    change(answer, { state: 'fetching', advancedAtMs: nowMs, hadEarlier })
   }
+  change(answer, { atMs: never, awaitsProof: false })
 }
 
 /** Stores a decision's timers, and removes the members that it asks to hold the pin from `released`. */
@@ -119,16 +127,19 @@ export function noteAnswer(
 ): void {
   const { group, cid, sizeBytes } = tracked.pin
   const before = tracked.answers.get(peer)
+
+  // The member knows the locks of the record that it was sent. A progress report leaves that knowledge unchanged.
   const toldLocks = group?.locks && asked ? decodePin(asked).group?.locks : before?.toldLocks
 
   // A copy counts only once its holder has the group's locks and its latest manifest.
-  const lacksLocks = given.state === 'held' && hasNewNotice(group?.locks, toldLocks)
-  const isOutdated = lacksLocks || (group !== undefined && given.state === 'held' && given.root !== cid)
-  const state = isOutdated ? 'fetching' : given.state
+  const reportsCopy = given.state === 'held'
+  const lacksLocks = reportsCopy && hasNewNotice(group?.locks, toldLocks)
+  const hasOtherRevision = reportsCopy && group !== undefined && given.root !== cid
+  const state = lacksLocks || hasOtherRevision ? 'fetching' : given.state
 
   const doneBytes = Math.min(given.doneBytes, sizeBytes)
   const { bytesPerSecond, advancedAtMs } = paceSince(before, { state, doneBytes }, nowMs)
-  const awaitsProof = state === 'held' && isUnaudited(tracked.pin, peer, before)
+  const awaitsProof = state === 'held' && needsFirstAudit(tracked.pin, peer, before)
 
   answersOf(tracked).set(peer, {
     ...given,
@@ -163,7 +174,7 @@ function paceSince(
 }
 
 /** True if a complete copy of a group that the member reports now still needs an audit. */
-function isUnaudited({ proven }: Pin, peer: PeerId, before: HolderAnswer | undefined): boolean {
+function needsFirstAudit({ proven }: Pin, peer: PeerId, before: HolderAnswer | undefined): boolean {
   // The first report of a holder that the record lists as proven needs no audit.
   if (!before) return !proven?.includes(peer)
   if (before.state === 'held') return before.awaitsProof === true
@@ -171,14 +182,14 @@ function isUnaudited({ proven }: Pin, peer: PeerId, before: HolderAnswer | undef
   return true
 }
 
-/** Gives a dormant pin the answer that a member's summary implies. */
+/** Stores an answer that the member did not give itself, but that follows from its summary of many pins (claims.ts). */
 export function noteClaim(tracked: TrackedPin, peer: PeerId, answer: HolderAnswer): void {
   answersOf(tracked).set(peer, answer)
 }
 
 /**
- * Marks a small pin as queued at a member, which will report when it is done. Call it only if no report overtook the
- * answer; otherwise no further report may come.
+ * Marks a small pin as queued at a member, which will report when it is done. Do not call it if a progress report
+ * arrived while the request was under way, because that report may have been the last.
  */
 export function noteQueued({ pin, answers }: TrackedPin, peer: PeerId): void {
   const answer = answers.get(peer)
@@ -227,10 +238,10 @@ export function noteSleep({ answers }: TrackedPin, sleptMs: number): void {
  */
 export function isConfirmed({ answers }: TrackedPin, peer: PeerId, nowMs: number): boolean {
   const last = answers.get(peer)
-  return last?.state === 'held' && last.failedAudits === 0 && !last.awaitsProof && !isUnproven(last, nowMs)
+  return last?.state === 'held' && last.failedAudits === 0 && !last.awaitsProof && !hasProofExpired(last, nowMs)
 }
 
-function isUnproven({ state, provenAtMs }: HolderAnswer, nowMs: number): boolean {
+function hasProofExpired({ state, provenAtMs }: HolderAnswer, nowMs: number): boolean {
   return state === 'held' && nowMs - provenAtMs > times.proofCountsMs
 }
 
@@ -240,22 +251,22 @@ function isStuck({ state, advancedAtMs }: HolderAnswer, nowMs: number): boolean 
 
 /**
  * True for a member that should not be chosen as a holder. With `isOptimistic`, failures that are old enough for a
- * retry are ignored. A failed fetch counts only if another holder has a copy (`others`), because otherwise the member
+ * retry are ignored. A failed fetch counts only if another holder has a copy, because otherwise the member
  * may have had no source.
  */
 export function isUnfit(
   answer: HolderAnswer,
   nowMs: number,
-  { isOptimistic, others }: { isOptimistic: boolean; others: boolean },
+  { isOptimistic, others: isHeldByOther }: { isOptimistic: boolean; others: boolean },
 ): boolean {
   const { state, failedAudits } = answer
-  if (isUnproven(answer, nowMs)) return true
+  if (hasProofExpired(answer, nowMs)) return true
 
   const isForgiven = isOptimistic && nowMs >= retryAtMs(answer)
   if (isForgiven) return false
 
   const isRefuted = failedAudits >= pinLimits.auditsFailedMax
-  const hasFailed = state === 'full' || (state === 'failing' && others)
+  const hasFailed = state === 'full' || (state === 'failing' && isHeldByOther)
   return isRefuted || hasFailed || isStuck(answer, nowMs)
 }
 

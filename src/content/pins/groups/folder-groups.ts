@@ -1,7 +1,14 @@
 // Implements `FolderSet`, mostly by querying a folder's groups for their blocks and proven copies. folder-set.ts
 // documents the methods and terms, and grouping.ts has the worker that changes the groups.
-// A *group* is a list of blocks that is replicated as a unit. A folder's state is *covered* once all its blocks are in
-// groups. A copy is *proven* once its holder has passed an audit.
+//
+// A *group* is a list of blocks that is replicated as a unit, and its *manifest* stores that list. A folder's state is
+// *covered* once all its blocks are in groups. Until then, other machines *stage* a commit: they temporarily hold
+// manifests of its new blocks. A copy is *proven* once its holder has passed an audit. A private folder's manifests
+// list *sealed* (encrypted) blocks. A state's `top.names` is the root of its file list.
+//
+// From `LiveSet` come `covered`, the last covered state, and two flags. `isCurrent` is false while a group has a change
+// that has not been read here. `mayHaveShrunk` is true if that change may have removed blocks, so that `covered` cannot
+// be trusted.
 
 import { CID } from 'multiformats/cid'
 import type { Replication } from '../../../api/pins.ts'
@@ -104,6 +111,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     if (!this.worker.isLoaded) await this.refresh(options)
   }
 
+  /** The copies of the current state, and the files that are lost. */
   async status(options: Abortable): Promise<Replication> {
     const { state, options: opened } = this.#folder
     const { cid } = state
@@ -113,30 +121,32 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const knowsAll = await this.knowsAllGroups(options)
     const states = await this.states(options)
 
-    const isWorking = !opened.isView && !opened.isPaused
+    // A view or a paused folder does not group its states itself, so it relies on what the groups' records say.
+    const groupsItself = !opened.isView && !opened.isPaused
     let isCovered = wasCovered && !this.mayHaveShrunk
-    if (!isCovered && !isWorking && cid) isCovered = await this.#isSubject(states, cid, options)
+    if (!isCovered && !groupsItself && cid) isCovered = await this.#isRecordedAsCovered(states, cid, options)
 
     const { hooks, membership } = this.#deps
     const summary = summarize(states, hooks.copies(), zonesIn(membership))
     const { lost, isOutdated } = await this.#lostFiles.find(states, options)
 
-    const unproven = { ...withoutCopies(summary), ...(lost && { lost }) }
-    if (lost?.files) return { ...unproven, state: 'unavailable' }
+    const noCopies = { ...withoutCopies(summary), ...(lost && { lost }) }
+    if (lost?.files) return { ...noCopies, state: 'unavailable' }
     if (!knowsAll)
-      return { ...unproven, state: 'waiting', why: 'too few machines answer to count its copies', cause: 'away' }
+      return { ...noCopies, state: 'waiting', why: 'too few machines answer to count its copies', cause: 'away' }
 
-    // If losses were found, the summary is valid only if the folder's state has not changed during the search.
-    const isProven = isCovered && !isOutdated && (!lost || cid === state.cid)
+    // The groups' copies are copies of the folder if the groups cover it, and the search for losses is still valid.
+    const isSearchValid = !isOutdated && (!lost || cid === state.cid)
+    if (isCovered && isSearchValid) {
+      return lost ? { ...summary, lost } : this.#withRecentCopies({ ...summary }, states, top?.names)
+    }
+
     const why = opened.isPaused
       ? 'the folder is paused on this machine, and its latest changes have no proven copies'
       : this.worker.failure
-    if (!isProven && why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
+    if (why !== undefined) return { ...noCopies, state: 'waiting', why, cause: 'failing' }
 
-    const verdict = isProven ? { ...summary, ...(lost && { lost }) } : unproven
-    if (lost) return verdict
-
-    return this.#withRecentCopies(verdict, states, top?.names)
+    return lost ? noCopies : this.#withRecentCopies(noCopies, states, top?.names)
   }
 
   /** Machines that have just confirmed a commit count as copies for a short time, while its groups are being proven. */
@@ -148,6 +158,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return withRecentCopies(verdict, states, online)
   }
 
+  /** Remembers who has the next state, for `#withRecentCopies`. `stagers`: who staged each of its manifests. */
   noteStaged({ top: next }: OpaqueState, stagers: Parts): void {
     const { cid } = this.#folder.state
     const { top } = this.#folder.state.state
@@ -157,8 +168,10 @@ export class FolderGroups extends LiveSet implements FolderSet {
     // records or from the last commit, whichever are spread more widely.
     const recorded = isCovered ? this.#nonEmptyGroups().map(([, { proven = [] }]) => proven) : []
     const recent = this.#recent.of(top?.names) ?? []
-    const before = spreadOf(recorded) > spreadOf(recent) ? recorded : recent
-    if (next && (!top || before.length > 0)) this.#recent.note(next.names, [...before, ...stagers])
+    const presentHolders = spreadOf(recorded) > spreadOf(recent) ? recorded : recent
+
+    const isPresentAccountedFor = !top || presentHolders.length > 0
+    if (next && isPresentAccountedFor) this.#recent.note(next.names, [...presentHolders, ...stagers])
   }
 
   /** The groups that list any block. */
@@ -167,15 +180,17 @@ export class FolderGroups extends LiveSet implements FolderSet {
   }
 
   /** True if a group's record names `root` as its state. In a private folder, it does so by one of its sealed CIDs. */
-  async #isSubject(states: readonly GroupState[], root: CID, options: Abortable): Promise<boolean> {
-    const [names = [root]] = (await this.deps.sealing?.namesOf([root], options)) ?? []
+  async #isRecordedAsCovered(states: readonly GroupState[], root: CID, options: Abortable): Promise<boolean> {
+    const sealedNames = await this.#deps.sealing?.namesOf([root], options)
+    const names = sealedNames?.[0] ?? [root]
     return names.some((name) => isSubject(states, name))
   }
 
+  /** True if other machines have enough proven copies of every group, or `needed` copies if that is given. */
   async isProvenElsewhere(needed?: number): Promise<boolean> {
     if (!this.worker.isLoaded || !(await this.knowsAllGroups({}))) return false
 
-    const { self, readable, groups } = this.deps
+    const { self, readable, groups } = this.#deps
     const isHolder = this.#folder.state.roots.keeps === 'all'
     const states = (await this.states({})).filter(({ pin }) => pin?.group.blocks !== 0)
     const cases = states.map((state) => ({ ...byOtherHolders(state, self, isHolder), ...(needed && { needed }) }))
@@ -194,6 +209,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return { states, isIntact, isComplete: isIntact && wasCovered && !this.mayHaveShrunk }
   }
 
+  /** The state that is covered here, and the newest one that a group's record names as covered (its `subject`). */
   async groupedStates(options: Abortable): Promise<CID[]> {
     const pins = [...this.records.values()].filter(({ group }) => group.subject)
     const [newest] = pins.sort((a, b) => (b.label?.atMs ?? 0) - (a.label?.atMs ?? 0))
@@ -203,8 +219,9 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return states
   }
 
+  /** Gives each block the lowest risk level of any group that lists it. */
   async levels(all: readonly (GroupState & { level: number })[], { signal }: Abortable): Promise<BlockLevels> {
-    const { groups, sealing, readable, random } = this.deps
+    const { groups, sealing, readable, random } = this.#deps
     const listed = new BlockIndex(random)
     const heldSealed = new BlockIndex(random)
 
@@ -212,7 +229,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     // The highest level goes first, so that lower ones overwrite it.
     for (const { pin, level } of all.toSorted((a, b) => b.level - a.level)) {
       const contents = pin && (await groups.contents(pin, { signal }))
-      if (typeof contents !== 'object') {
+      if (!contents || contents === 'lost') {
         isComplete = false
         continue
       }
@@ -227,6 +244,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return { levelOf: (cid) => listed.get(cid), isHere: (cid) => readable.has(cid) || heldSealed.has(cid), isComplete }
   }
 
+  /** Returns the blocks of the groups that no holder has proven, and keeps them here until one has. */
   async keepUnproven(options: Abortable): ReturnType<FolderSet['keepUnproven']> {
     const blocks: Awaited<ReturnType<FolderSet['keepUnproven']>> = []
     await this.sync(options)
@@ -234,15 +252,15 @@ export class FolderGroups extends LiveSet implements FolderSet {
     for (const state of await this.states(options)) {
       if (holdersOf(state).length > 0 || state.report?.absent?.length) continue
 
-      await this.deps.local.markPending(state.key)
+      await this.#deps.local.markPending(state.key)
       const { live = [] } = (await this.contents(state.key, options)) ?? {}
-      for (const { cid, sizeBytes } of plainEntries(this.deps, live) ?? []) blocks.push({ cid, sizeBytes })
+      for (const { cid, sizeBytes } of plainEntries(this.#deps, live) ?? []) blocks.push({ cid, sizeBytes })
     }
     return blocks
   }
 
   probe(blocks: readonly CID[], options: Abortable): Promise<Probed> {
-    return this.deps.groups.probe(blocks, options)
+    return this.#deps.groups.probe(blocks, options)
   }
 
   async blocksOf(contents: readonly CID[], options: Abortable): Promise<CID[]> {
@@ -251,21 +269,23 @@ export class FolderGroups extends LiveSet implements FolderSet {
       blocks.push(cid)
     }
 
-    for (const root of contents) await walkBlocks(this.deps, root, collect, options)
+    for (const root of contents) await walkBlocks(this.#deps, root, collect, options)
     return blocks
   }
 
+  /** Builds the manifests with which other machines stage these blocks. Undefined if a block cannot be read. */
   async list(
     given: readonly (CID | Block)[],
     inlineMax: { bytes: number; blocks: number },
     options: Abortable,
   ): Promise<Listed | undefined> {
-    const { readable, sealing, random } = this.deps
+    const { readable, sealing, random } = this.#deps
 
     const blocks = given.map((block) => (block instanceof Block ? block : { cid: block, bytes: undefined }))
-    const plain = blocks.map(({ cid, bytes }) => entryOf(cid, bytes?.byteLength ?? readable.sizeOf(cid) ?? 0))
-    const entries = (await sealing?.seal(plain, options)) ?? plain
-    if (entries.length < plain.length) return undefined
+    const unsealed = blocks.map(({ cid, bytes }) => entryOf(cid, bytes?.byteLength ?? readable.sizeOf(cid) ?? 0))
+    const entries = (await sealing?.seal(unsealed, options)) ?? unsealed
+    // `seal` leaves out the blocks that it cannot read.
+    if (entries.length < unsealed.length) return undefined
 
     // Random bytes make the manifests unique. Otherwise two commits of the same content would share a manifest, and
     // releasing the first would release the second too.
@@ -275,6 +295,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     )
     const nodes = manifests.flatMap(({ blocks }) => blocks)
 
+    // For a small commit, return the bytes too, so that they can be sent along with the manifests.
     const sizeBytes = bytesOf(entries)
     const isSmall = sizeBytes <= inlineMax.bytes && entries.length <= inlineMax.blocks
     const read = async ({ cid }: { cid: CID }, at: number): Promise<Listed['blocks'][number]> => {
@@ -283,25 +304,29 @@ export class FolderGroups extends LiveSet implements FolderSet {
     }
     const inlineBlocks = isSmall ? [...(await Promise.all(entries.map(read))), ...nodes] : []
 
-    const listed = this.isSealed ? entries : blocks
-    const last = listed.at(-1)!.cid
+    const last = this.isSealed ? entries.at(-1)!.cid : blocks.at(-1)!.cid
     return { manifests: manifests.map(({ root }) => root), blocks: inlineBlocks, last, sizeBytes, nodes }
   }
 
+  /** The state of a staged commit, which is the last block in its last manifest. Undefined if that cannot be read. */
   async stateIn(manifest: CID, options: Abortable): Promise<CID | undefined> {
-    const { groups } = this.deps
+    const { groups } = this.#deps
     const { absent } = await this.probe([manifest], options)
     if (absent.length > 0) return undefined
 
     const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
-    const last = typeof contents === 'object' ? contents.live.at(-1)?.cid : undefined
+    if (!contents || contents === 'lost') return undefined
+
+    const last = contents.live.at(-1)?.cid
     if (!last || this.isSealed) return last
 
+    // Manifests list every block with the raw codec, so restore the codec that a state has.
     return CID.createV1(codecs.dagCbor, last.multihash)
   }
 
+  /** The last states that holders have received completely. */
   async heldStates(options: Abortable): Promise<CID[]> {
-    const { groups } = this.deps
+    const { groups } = this.#deps
     await this.load(options)
 
     const states: CID[] = []
@@ -315,7 +340,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
         if (absent.length > 0) continue
 
         const state = await this.stateOf(subject, [], options).catch(
-          loggedUnlessAborted(this.deps.log, 'read a folder state from its holders', options.signal),
+          loggedUnlessAborted(this.#deps.log, 'read a folder state from its holders', options.signal),
         )
         if (state) states.push(state)
       }
@@ -324,8 +349,9 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return states
   }
 
+  /** Calls `seal` for its side effect: it maps sealed CIDs to the stored plaintext, which saves a second copy. */
   async recognize(blocks: readonly Block[], options: Abortable): Promise<void> {
-    await this.deps.sealing?.seal(
+    await this.#deps.sealing?.seal(
       blocks.map(({ cid, bytes }) => entryOf(cid, bytes.byteLength)),
       options,
     )
@@ -335,6 +361,10 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return new Set(this.records.values().flatMap(({ holders }) => holders))
   }
 
+  /**
+   * Finds out what at least `count` machines have proven of the covered state. In the result, `hasMap` says whether
+   * that includes the file list, and `replaces` whether a staged manifest is redundant. Undefined while groups change.
+   */
   async provenBy(
     count: number,
     { top }: OpaqueState,
@@ -347,7 +377,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const wanted = { count, voters }
     const nonEmptyGroups = this.#nonEmptyGroups()
     const unproven = nonEmptyGroups.filter(([, pin]) => !hasEnoughProvers(pin, pin.proven ?? [], wanted))
-    const states = await this.deps.groups.states(new Map(unproven), options)
+    const states = await this.#deps.groups.states(new Map(unproven), options)
     const weakGroups = states.filter((state) => !hasEnoughProvers(state.pin, holdersOf(state), wanted))
 
     const proversByGroup = new Map(nonEmptyGroups.map(([key, { proven = [] }]) => [key, proven]))
@@ -356,15 +386,21 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const { covered } = this
     if (!covered) return undefined
 
+    // Remember the provers for `#withRecentCopies`, if the folder is still in the given state.
     const isNewest = top?.names.equals(this.#folder.state.state.top?.names)
     if (top && isNewest && !this.mayHaveShrunk) this.#recent.note(top.names, [...proversByGroup.values()])
 
-    // Staged manifests stay until the index groups (blocks with links) are proven, except for groups that no machine
-    // has. They also stay while the root is in no group, which means that the index groups are being rebuilt.
+    // Index groups contain the blocks that have links, and therefore the file list.
     const weakIndexGroups = weakGroups.filter(({ pin }) => pin?.group.kind !== 'data')
     const hasMap = weakIndexGroups.length === 0
+    const nothingIsRedundant = { hasMap, replaces: async () => false }
+
+    // Keep all staged manifests while an index group is weak, unless no online machine has that group at all.
     const isIndexSettled = weakIndexGroups.every((state) => state.report && isDown(state))
-    if (!isIndexSettled || this.groupOf(covered) === undefined) return { hasMap, replaces: async () => false }
+    if (!isIndexSettled) return nothingIsRedundant
+
+    // Also keep them while the root is in no group, which means that the index groups are being rebuilt.
+    if (this.groupOf(covered) === undefined) return nothingIsRedundant
 
     const proofs: Proofs = {
       ungroupedBlocks: new Set(this.ungrouped().map(keyOfBlock)),
@@ -380,7 +416,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
   ): Promise<Set<string>> {
     const { proversByGroup, weakGroups, count } = found
     const cases = Array.from(proversByGroup, ([key, provers]) => ({ key, provers, needed: count }))
-    const confirmed = await this.deps.groups.justified(cases, options)
+    const confirmed = await this.#deps.groups.justified(cases, options)
 
     const unconfirmed = new Set(proversByGroup.keys())
     for (const { key } of confirmed) unconfirmed.delete(key)
@@ -394,12 +430,12 @@ export class FolderGroups extends LiveSet implements FolderSet {
     { ungroupedBlocks, unconfirmedGroups }: Proofs,
     options: Abortable,
   ): Promise<boolean> {
-    const { groups, sealing } = this.deps
+    const { groups, sealing } = this.#deps
     const unconfirmedKeys = await unconfirmedGroups()
     if (unconfirmedKeys.size === 0 && ungroupedBlocks.size === 0) return true
 
     const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
-    if (typeof contents !== 'object') return false
+    if (!contents || contents === 'lost') return false
 
     const plainOf = (entry: Entry): CID | undefined => (sealing ? sealing.plainOf(entry) : entry.cid)
     const blocks = contents.live.map(plainOf).filter((cid) => cid !== undefined)

@@ -1,6 +1,7 @@
 // Moves the registers (each key's consensus state for strict operations) when the layout changes. A new voter copies
 // the registers of its partitions from enough previous voters to overlap every majority of them. The previous voters
 // answer only after adopting the new layout, so no value can be chosen under the old one afterwards.
+// The *layout* is the agreed list of voters, and its *stamp* identifies it.
 import { sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -16,6 +17,7 @@ type TransferDeps = VoteDeps & { layouts: LayoutStore; registers: Registers }
 
 interface Progress {
   stamp: string
+  /** The previous voters whose registers have been copied completely. */
   copied: Set<PeerId>
   running?: Promise<boolean> | undefined
 }
@@ -28,23 +30,30 @@ export class Transfer {
     this.#deps = deps
   }
 
-  /** True once this member has all registers that it takes over. A later call continues where this one stopped. */
+  /**
+   * Copies the registers that this member takes over in the layout with this stamp. Returns true once it has all of
+   * them. A later call continues where this one stopped.
+   */
   fill(stamp: string): Promise<boolean> {
     if (this.#progress.stamp !== stamp) this.#progress = { stamp, copied: new Set() }
     const progress = this.#progress
-    progress.running ??= this.#fill(progress).finally(() => {
+    progress.running ??= this.#copyFromPreviousVoters(progress).finally(() => {
       progress.running = undefined
     })
     return progress.running
   }
 
-  async #fill({ stamp, copied }: Progress): Promise<boolean> {
+  async #copyFromPreviousVoters({ stamp, copied }: Progress): Promise<boolean> {
     const { layouts, membership, log } = this.#deps
     const { previous, voters } = layouts.require(stamp)
     if (!previous || !isVoter(voters, membership.self, layouts.id)) throw notVoter()
 
+    // A move stands for partitions that pass `from` one set of voters `to` another.
     const moves = movesOf(previous, voters).filter(({ to }) => to.includes(membership.self))
-    const isFilled = (): boolean => moves.every(({ from }) => isMet(blocking(from), (peer) => copied.has(peer)))
+    // `blocking` requires at least half of the voters, which overlaps every majority of them.
+    const hasCopiedEnoughOf = (owners: readonly PeerId[]): boolean =>
+      isMet(blocking(owners), (peer) => copied.has(peer))
+    const isFilled = (): boolean => moves.every(({ from }) => hasCopiedEnoughOf(from))
     if (isFilled()) return true
 
     const previousOwners = new Set(moves.flatMap(({ from }) => from))
@@ -52,7 +61,7 @@ export class Transfer {
     const enough = Promise.withResolvers<void>()
     const all = eachOf(sources, strictLimits.concurrency, async (peer) => {
       try {
-        await this.#copy(stamp, peer)
+        await this.#copyFrom(stamp, peer)
         copied.add(peer)
         if (isFilled()) enough.resolve()
       } catch (error) {
@@ -64,7 +73,7 @@ export class Transfer {
     return isFilled()
   }
 
-  async #copy(stamp: string, peer: PeerId): Promise<void> {
+  async #copyFrom(stamp: string, peer: PeerId): Promise<void> {
     const { peers, registers } = this.#deps
     let after = ''
     for (;;) {

@@ -83,6 +83,7 @@ export class Parents {
     this.#recentSinceMs = clock.monotonicMs()
   }
 
+  /** Runs `#make` for a directory, and registers the request so that other calls of `need` can share it. */
   #beginRequest(folder: string): Promise<void> {
     const { leftovers } = this.#deps
 
@@ -104,6 +105,7 @@ export class Parents {
     return request
   }
 
+  /** The directory's turn has come, so it stops waiting for its parent. `#makeChainIn` may have created it already. */
   async #makeUnlessMadeAhead(folder: string): Promise<void> {
     const { waitingChildOf, madeAhead } = this.#chains
     waitingChildOf.delete(parentOf(folder))
@@ -125,6 +127,7 @@ export class Parents {
     if (inspected.diskStat)
       throw new FilesError('TARGET_EXISTS', `'${folder}' should be a directory, but is not one on this machine`)
 
+    // This recurses upward until it reaches a directory that exists.
     await this.need(parentOf(folder))
     if (inspected.isTaken) {
       // The disk has a name that it treats as equal, such as `Photos` for `photos`.
@@ -229,13 +232,14 @@ export class Parents {
     // Keep the directories that the folder's state still has. Such a directory lacks a version tag if it was deleted
     // here and created again before a scan saw the deletion.
     const currentPaths = unversioned.length > 0 ? await state.locateDirectories?.(unversioned) : undefined
-    const leftBehind = unversioned.filter((path) => currentPaths?.get(path) !== path)
+    const isInState = (path: string): boolean => currentPaths?.get(path) === path
+    const leftBehind = unversioned.filter((path) => !isInState(path))
     if (leftBehind.length === 0) return false
 
     await turns.run(() => {
-      const removals = leftBehind
-        .filter(isLeftBehind)
-        .map((path) => ({ wanted: { path, item: undefined, tag: undefined } }))
+      // Check again, since the index may have changed during the wait. A wanted path without an item is a removal.
+      const stillLeftBehind = leftBehind.filter(isLeftBehind)
+      const removals = stillLeftBehind.map((path) => ({ wanted: { path, item: undefined, tag: undefined } }))
       return index.write(removals)
     })
     return true

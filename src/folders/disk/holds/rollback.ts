@@ -5,6 +5,9 @@
 //
 // The index has the last known state of each path. A held file is neither shared nor overwritten until the user
 // decides.
+//
+// A full scan calls `beginScan`, then `screen` for each batch of paths, and `endScan`. The first evidence sets
+// `#lostUntilMs`. From then until the scan ends, `screen` holds every difference that the rollback explains.
 
 import * as syncAdvice from '../../../advice/sync.ts'
 import type { Log } from '../../../base/log.ts'
@@ -111,6 +114,7 @@ export class RollbackDetector {
 
   async endScan(): Promise<void> {
     await this.#selectionMark.update()
+    // After a rollback, the directory times that were recorded before it are discarded.
     await this.#directoryTimes.save({ dropsOthers: this.#isNewRollback })
 
     this.#isScanning = false
@@ -140,8 +144,15 @@ export class RollbackDetector {
     }
     if (!this.#isScanning) return edited
 
+    // Look for evidence in this batch. An earlier batch may already have found some.
     for (const { inspected } of read) this.#noteIfReplaced(inspected)
     await this.#lookForRollback(edited)
+
+    return this.#holdRolledBack(edited, changes)
+  }
+
+  /** Adds a hold to `changes` for each edit that a detected rollback explains, and returns the other edits. */
+  #holdRolledBack(edited: Read[], changes: IndexChange[]): Read[] {
     const lostUntilMs = this.#lostUntilMs
     if (lostUntilMs === undefined) return edited
 
@@ -153,6 +164,7 @@ export class RollbackDetector {
     return usersEdits
   }
 
+  /** Notes a directory that is not the indexed one any more, for `#wasReplacedByUser`. */
   #noteIfReplaced({ path, entry, diskStat, parent }: Inspected): void {
     const isReplaced = diskStat?.kind === 'folder' && entry && entry.stat.fingerprint !== diskStat.fingerprint
     if (!isReplaced || !parent) return
@@ -179,6 +191,7 @@ export class RollbackDetector {
     const edited: Read[] = []
     for (const edit of differing) {
       const { path, entry, diskStat } = edit.inspected
+      // An entry has a `tag` if it corresponds to a version in the folder's state.
       const wasDeselected = !diskStat && entry?.tag !== undefined && (await this.#selectionMark.excluded(path))
       if (!wasDeselected) {
         edited.push(edit)
@@ -214,20 +227,24 @@ export class RollbackDetector {
     this.#lostUntilMs = Math.max(lostUntilMs, this.#lostUntilMs ?? 0)
   }
 
-  /** The stat of the nearest existing directory above a path. */
+  /**
+   * The stat of the nearest existing directory above a path. If that is the top directory, its stat from before potluck
+   * wrote to it is preferred, because those writes have changed its times.
+   */
   async #statAbove(
     { path, diskStat, parent }: Inspected,
     cache: Map<string, FileStat | undefined>,
   ): Promise<FileStat | undefined> {
-    const [first = '', ...below] = path.split('/')
+    const [topLevelName = '', ...below] = path.split('/')
+    const isTopLevel = below.length === 0
     const originalRoot = this.#originalRoot
 
-    if (originalRoot && diskStat && below.length === 0) return originalRoot.stat
+    if (originalRoot && diskStat && isTopLevel) return originalRoot.stat
 
     // Use the top directory's original times for a missing path only if its name was already missing then.
     if (originalRoot && !diskStat) {
       const originalNames = await originalRoot.names
-      if (originalNames && !originalNames.has(first.normalize())) return originalRoot.stat
+      if (originalNames && !originalNames.has(topLevelName.normalize())) return originalRoot.stat
     }
 
     return parent ?? (await this.#nearestDirectory(parentOf(path), cache))
