@@ -68,7 +68,7 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
   using share = outbound.share(channel.peer)
   using loans = new Loans(deps.store, channel)
   const answers = new Answers(channel, share, loans)
-  const stream: Stream = { answers, loans, gone: channel.gone, isBulk: false, signDueMs: 0 }
+  const stream: Stream = { answers, loans, gone: channel.gone, isBulk: false, keepAliveDueMs: 0 }
 
   try {
     let isOpen = true
@@ -77,7 +77,7 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
       isOpen = await incoming.next(questionBytesMax, (frame) => answerFrame(frame, deps, stream))
     }
 
-    await answers.end()
+    await answers.drain()
     await channel.close()
   } catch (error) {
     // The peer stopped reading. Fail its other waiting streams too, or each would time out in turn.
@@ -95,8 +95,8 @@ interface Stream {
   readonly gone: AbortSignal
   /** Whether any `share` request on this stream has been large. */
   isBulk: boolean
-  /** The earliest time for the next `waitingSign`. */
-  signDueMs: number
+  /** The earliest time for the next `waitingSign`, a keep-alive that tells the client that its block is on the way. */
+  keepAliveDueMs: number
 }
 
 /** A frame is the refusal of a helper, a request for a sample to measure the speed, or a question about blocks. */
@@ -121,7 +121,7 @@ async function answerFrame(frame: Uint8Array, deps: ServingDeps, stream: Stream)
   // The question is `have`, which is answered with sizes only.
   for (const cid of cids) {
     await answers.reserve()
-    await answers.add(0, sizePrefix(sizeFor(deps, cid)))
+    await answers.addWithoutBlock(sizePrefix(sizeFor(deps, cid)))
   }
 }
 
@@ -165,15 +165,18 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream
 
     const recentBytes = recent?.get(cid)
     const size = recentBytes?.byteLength ?? sizeFor(deps, cid)
+
+    // If a helper can send the block, name the helper instead.
     const referral = referralFor(referrer, cid, size)
     if (referral) {
       await queue.sendAll()
       await answers.reserve()
-      await answers.add(0, ...encodeReferral(referral))
+      await answers.addWithoutBlock(...encodeReferral(referral))
       continue
     }
 
-    // Copy a recent block before the next `await`, during which it may be evicted from memory.
+    // Copy a recent block before the next `await`, during which it may be evicted from memory. `passedOn` counts this
+    // client as served, and frees the block after the last one.
     const copy = recentBytes && loans.copy(recentBytes)
     recent?.passedOn(cid)
 
@@ -192,7 +195,7 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream
     // Under a low upload limit, do not read ahead: the blocks would hold memory for too long.
     if (deps.upload.bytesPerSecond < exchangeLimits.readAheadBytesPerSecondMin) {
       await queue.sendAll()
-      await answers.taken()
+      await answers.lastWrite()
     }
   }
 
@@ -271,15 +274,15 @@ async function waitFor(arrival: Promise<void>, stream: Stream, { clock }: Servin
   const arrived = arrival.then(() => true)
 
   for (;;) {
-    if (clock.monotonicMs() >= stream.signDueMs) {
-      stream.signDueMs = clock.monotonicMs() + crowdTimes.signEveryMs
+    if (clock.monotonicMs() >= stream.keepAliveDueMs) {
+      stream.keepAliveDueMs = clock.monotonicMs() + crowdTimes.signEveryMs
       await answers.reserve()
-      await answers.add(0, varintBytes(waitingSign))
+      await answers.addWithoutBlock(varintBytes(waitingSign))
     }
     await answers.flush()
 
     const due = Promise.withResolvers<boolean>()
-    const cancel = clock.timer(Math.max(1, stream.signDueMs - clock.monotonicMs()), () => due.resolve(false))
+    const cancel = clock.timer(Math.max(1, stream.keepAliveDueMs - clock.monotonicMs()), () => due.resolve(false))
     const hasArrived = await abortable(Promise.race([arrived, due.promise]), gone).finally(cancel)
     if (hasArrived) return
   }
@@ -307,7 +310,10 @@ function sizePrefix(sizeBytes: number | undefined): Uint8Array {
   return varintBytes(sizeBytes === undefined ? 0 : sizeBytes + 1)
 }
 
-/** Buffers answers for the stream, and releases their reserved memory once they are sent. */
+/**
+ * Buffers answers for the stream. For each answer, the caller first reserves memory, and then calls `add` with the same
+ * size. The memory is released once the answer is sent.
+ */
 class Answers {
   readonly #channel: Channel
   readonly #share: Share
@@ -333,19 +339,24 @@ class Answers {
   async reserve(blockBytes = 0): Promise<void> {
     if (this.tryReserve(blockBytes)) return
 
-    await this.end()
+    await this.drain()
     await this.#share.take(blockBytes + answerBytes, { signal: this.#channel.gone })
   }
 
   /** Flushes, and resolves when the client has accepted all answers. */
-  async end(): Promise<void> {
+  async drain(): Promise<void> {
     await this.flush()
     await this.#writing
   }
 
   /** Resolves when the client has accepted the answers already written to the stream. */
-  taken(): Promise<void> {
+  lastWrite(): Promise<void> {
     return this.#writing
+  }
+
+  /** Buffers an answer for which `reserve()` was called without a size. */
+  addWithoutBlock(...pieces: Uint8Array[]): Promise<void> {
+    return this.add(0, ...pieces)
   }
 
   /** Buffers an answer. Memory for `blockBytes` must have been reserved. */
@@ -374,7 +385,7 @@ class Answers {
       this.#share.giveBack(reservedBytes)
       this.#loans.sent(pieces)
     })
-    // Avoids an unhandled rejection. The next `flush`, `end` or `taken` reports the failure.
+    // Avoids an unhandled rejection. The next `flush`, `drain` or `lastWrite` reports the failure.
     this.#writing.catch(handledElsewhere)
     await previousWrite
   }

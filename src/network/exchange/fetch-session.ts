@@ -6,6 +6,9 @@
 //
 // A "want" is a block that the fetch still needs. "Siblings" are the other fetches that run on this machine, with which
 // blocks are shared. The "pace" applies the rate limits.
+//
+// A block may arrive in a borrowed buffer, `block.memory`. Code that needs the bytes for longer than the delivery must
+// `hold` the buffer and later `release` it, or take a copy with `block.lasting()`.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable, linkedController } from '../../base/abort.ts'
@@ -139,6 +142,7 @@ export class Session implements FetchSession {
     const local = await readLocalBlock(this.#deps, cid, signal, { isKept })
     if (local) return await work(local)
 
+    // With `skipsLacking`, give up once every supplier lacks the block, and ignore the block if it arrives after all.
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     let isSkipped = false
     const skip = () => {
@@ -178,6 +182,7 @@ export class Session implements FetchSession {
     await this.#deps.writer[Symbol.asyncDispose]()
   }
 
+  /** With `isPassing`, the block stays in its borrowed buffer, which the caller must release. */
   async #fetch(cid: CID, { signal, isPassing }: Abortable & Passing): Promise<Block> {
     const { promise, resolve } = Promise.withResolvers<Block>()
     const take = (block: Block): void => {
@@ -189,6 +194,7 @@ export class Session implements FetchSession {
     try {
       return await this.until(promise, signal)
     } catch (error) {
+      // The block may still arrive, and no caller would release it.
       void promise.then(({ memory }) => memory?.release())
       throw error
     }
@@ -263,6 +269,7 @@ export class Session implements FetchSession {
     if (this.#suppliers.isSilent(window)) return
 
     const { peer } = window.supplier
+    // A supplier that has no request or query to answer is not late, so its silence is measured from now.
     if (this.#wants.owedBy(peer) === 0) window.lastAnswerMs = this.#deps.clock.monotonicMs()
 
     // Under a download limit, ask for a block's size before requesting it. An estimate can be off by a factor of 1,000,
@@ -285,17 +292,19 @@ export class Session implements FetchSession {
     const isIdle = outstanding === 0
     const busySupplierCount = this.#wants.busySuppliers + (isIdle ? 1 : 0)
 
-    const room = window.room(outstanding, busySupplierCount)
-    if (room === 0) return
-    const most = this.#pace.most(room, window.guessBytes)
-    if (most === 0) return
+    // Both limits are numbers of blocks.
+    const windowLimit = window.room(outstanding, busySupplierCount)
+    if (windowLimit === 0) return
+    const paceLimit = this.#pace.most(windowLimit, window.guessBytes)
+    if (paceLimit === 0) return
 
-    const assigned = this.#assignBlocks(window, { room, most, isDownloadLimited })
+    const assigned = this.#assignBlocks(window, { windowLimit, paceLimit, isDownloadLimited })
     const notRequestedElsewhere = this.#leaveToSiblings(peer, assigned)
 
-    // An idle supplier for which nothing is left may help with the blocks that others still owe.
+    // An idle supplier for which nothing is left may help with the blocks that others still owe, unless it is
+    // doubtful: it has unanswered requests, and has never delivered.
     const maySteal = assigned.length === 0 && isIdle && !window.isDoubtful
-    const cids = maySteal ? this.#steal(window, most) : notRequestedElsewhere
+    const cids = maySteal ? this.#steal(window, paceLimit) : notRequestedElsewhere
     if (cids.length === 0) return
 
     const sizeOf = isDownloadLimited ? (cid: CID) => this.#wants.get(cid)?.sizeBytes : undefined
@@ -303,16 +312,19 @@ export class Session implements FetchSession {
   }
 
   /**
-   * Assigns queued wants to a supplier. Its window has `room` for so many blocks, and the rate limit allows `most` of
-   * the estimated size. Where the real sizes are known, the rate limit is applied in bytes instead of blocks.
+   * Assigns queued wants to a supplier. `paceLimit` assumes blocks of the estimated size, so where the real sizes are
+   * known, it is converted to bytes.
    */
-  #assignBlocks(window: SupplierWindow, allowed: { room: number; most: number; isDownloadLimited: boolean }): CID[] {
-    const { room, most, isDownloadLimited } = allowed
+  #assignBlocks(
+    window: SupplierWindow,
+    allowed: { windowLimit: number; paceLimit: number; isDownloadLimited: boolean },
+  ): CID[] {
+    const { windowLimit, paceLimit, isDownloadLimited } = allowed
     const { peer } = window.supplier
 
     const knowsSizes = isDownloadLimited && window.supplier.query
-    if (knowsSizes) return this.#wants.assign(peer, room, most * window.guessBytes)
-    return this.#wants.assign(peer, most)
+    if (knowsSizes) return this.#wants.assign(peer, windowLimit, paceLimit * window.guessBytes)
+    return this.#wants.assign(peer, paceLimit)
   }
 
   /** Waits for the blocks that another fetch has already requested. Returns the rest. */
@@ -326,7 +338,7 @@ export class Session implements FetchSession {
     return own
   }
 
-  /** Picks blocks to request from an idle supplier although they are already outstanding at others. */
+  /** Picks up to `most` blocks to request from an idle supplier although they are already outstanding at others. */
   #steal(idle: SupplierWindow, most: number): CID[] {
     const { isTotal: isAllStalled, moreAskers, withoutBlockMs } = this.#stalls
 
@@ -342,8 +354,9 @@ export class Session implements FetchSession {
     // that is often late, or a series of files from equally fast suppliers would cause the same waste.
     const mayWait = (this.#options.background || idle.isOftenLate) && withoutBlockMs < exchangeLimits.askMoreMs
 
-    const few = isLimited || mayWait ? 0 : Math.min(stealBlocks, most)
-    return this.#wants.steal(idle.supplier.peer, { most, few, moreAskers, silent })
+    // A block is normally requested from at most two suppliers. `moreAskers` raises that limit during a stall.
+    const duplicatesMax = isLimited || mayWait ? 0 : Math.min(stealBlocks, most)
+    return this.#wants.steal(idle.supplier.peer, { most, few: duplicatesMax, moreAskers, silent })
   }
 
   #silentPeers(): Set<PeerId> {
@@ -423,6 +436,7 @@ export class Session implements FetchSession {
     window.lastAnswerMs = this.#deps.clock.monotonicMs()
     this.#stalls.discardPartialBlock(window.supplier.peer)
 
+    // Answers come in the order of the queries, so `presence` needs no CID.
     for (const { cid, sizeBytes } of answers) {
       this.#wants.presence(window.supplier.peer, sizeBytes)
       if (sizeBytes === undefined) this.#suppliers.missed(window, cid)

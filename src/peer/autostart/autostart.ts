@@ -35,6 +35,9 @@ export const lingerWarning = `the service stops when you log out; to keep it run
 
 type ServiceWithOwner = Service & { owner?: Owner | undefined }
 
+/** Only a system-wide service has the method `runsAsRoot`. Whether it does run as root depends on its file. */
+const isSystemWide = (service: Service): boolean => service.runsAsRoot !== undefined
+
 export class Autostart {
   readonly #home: Home
   readonly #random: Random
@@ -59,10 +62,10 @@ export class Autostart {
     const service = await this.#find()
     if (!service) return { available: false, installed: false, enabled: false, running: false }
 
-    const { name, file, log, status } = service
+    const { name, file, log, status: statusCommand } = service
     const installed = existsSync(file) && (await this.#otherHome(service)) === undefined
     let running = false
-    if (installed) running = status ? await this.#succeeds(status) : await isTaken(this.#home)
+    if (installed) running = statusCommand ? await this.#succeeds(statusCommand) : await isTaken(this.#home)
     const enabled = installed && (await this.#isEnabled(service))
     const startsField = installed && { starts: await this.#startsWhen(service) }
 
@@ -79,14 +82,14 @@ export class Autostart {
   async otherSystemHome(): Promise<string | undefined> {
     const machine = await this.#system.machine({ assumesSystemd: true })
     const [service] = await Promise.try(() => this.#systemServices(machine)).catch(() => [])
-    if (!service?.runsAsRoot) return undefined
+    if (!service || !isSystemWide(service)) return undefined
 
     const home = service.homeIn(await textOf(service.file))
     if (home === undefined || (await this.#isOwnHome(home))) return undefined
     return home
   }
 
-  /** Throws REQUEST_INVALID and SERVICE_FAILED. */
+  /** The service, if it is installed and this user may control it. Throws REQUEST_INVALID and SERVICE_FAILED. */
   async needInstalled(): Promise<Service> {
     const service = await this.#needControllable()
     if (existsSync(service.file)) return service
@@ -140,11 +143,11 @@ export class Autostart {
   /** Throws SERVICE_FAILED. */
   async install(): Promise<InstalledService> {
     const service = await this.#needControllable()
-    const { name, file, linger, log, owner } = service
+    const { name, file, linger: enableLingering, log, owner } = service
     const ports = await this.#prepareHome(owner)
     await this.#writeAndEnable(service)
 
-    const isRefused = linger && !(await this.#succeeds(linger))
+    const isRefused = enableLingering && !(await this.#succeeds(enableLingering))
     const starts = await this.#startsWhen(service, { isRefused })
     const { versionedPath } = this.#system.command()
 
@@ -154,19 +157,20 @@ export class Autostart {
       log,
       starts,
       ...(versionedPath !== undefined && { versionedPath }),
-      ...(service.runsAsRoot && { user: owner?.name ?? 'root' }),
+      ...(isSystemWide(service) && { user: owner?.name ?? 'root' }),
       ...(Object.keys(ports).length > 0 && { ports }),
     }
   }
 
-  async #writeAndEnable({ file, text, enable, owner, runsAsRoot, lowPriority = '' }: ServiceWithOwner): Promise<void> {
+  async #writeAndEnable(service: ServiceWithOwner): Promise<void> {
+    const { file, text, enable, owner, lowPriority: lowPriorityLines = '' } = service
     const isNew = !existsSync(file)
-    const isSystemWide = runsAsRoot !== undefined
+    const isNewServer = isNew && isSystemWide(service)
 
     try {
-      const priority = await asOwner(owner, () => this.#choosePriority({ isNewServer: isNew && isSystemWide }))
+      const priority = await asOwner(owner, () => this.#choosePriority({ isNewServer }))
       await makeFolders(dirname(file))
-      const content = priority === 'normal' ? text.replace(lowPriority, '') : text
+      const content = priority === 'normal' ? text.replace(lowPriorityLines, '') : text
       await writeFile(file, content)
       await this.run(enable)
     } catch (error) {
@@ -213,13 +217,13 @@ export class Autostart {
    * it also fails if an administrator has already enabled lingering.
    */
   async #startsWhen(
-    { needsLogin, lingers }: Service,
+    { needsLogin, lingers: lingeringQuery }: Service,
     { isRefused }: { isRefused?: boolean | undefined } = {},
   ): Promise<InstalledService['starts']> {
-    if (!lingers) return needsLogin ? 'login' : 'boot'
+    if (!lingeringQuery) return needsLogin ? 'login' : 'boot'
 
     // The query fails for a user who is not logged in and has lingering disabled.
-    const output = await this.#system.run(lingers).catch(() => 'Linger=no')
+    const output = await this.#system.run(lingeringQuery).catch(() => 'Linger=no')
     const answer = /Linger=(yes|no)/.exec(output)?.[1]
     if (answer === 'yes') return 'boot'
     if (answer === 'no') return 'session'
@@ -245,7 +249,7 @@ export class Autostart {
   async #needControllable(): Promise<ServiceWithOwner> {
     const service = await this.need()
     const machine = await this.#system.machine({ assumesSystemd: true })
-    if (service.runsAsRoot && machine.uid !== 0)
+    if (isSystemWide(service) && machine.uid !== 0)
       throw new NodeError(
         'SERVICE_FAILED',
         `${service.name} is a system service: control it with 'sudo ${commands.inHome(this.#home.path, commands.service())} …'`,
@@ -277,8 +281,8 @@ export class Autostart {
     return theirs === ours
   }
 
-  async #isEnabled({ isEnabled, switchedOff }: Service): Promise<boolean> {
-    if (isEnabled && !(await this.#succeeds(isEnabled))) return false
+  async #isEnabled({ isEnabled: enabledQuery, switchedOff }: Service): Promise<boolean> {
+    if (enabledQuery && !(await this.#succeeds(enabledQuery))) return false
 
     if (!switchedOff) return true
 
@@ -302,8 +306,10 @@ export class Autostart {
     const defaultService = this.#serviceOn(machine, { owner })!
     const installed = await this.#firstInstalled(() => [defaultService, ...this.#systemServices(machine, owner)])
 
+    // Root must not add a system service if the owner has already installed a service under their own account.
     if (!installed && owner) {
-      const ownersUserService = await this.#firstInstalled(() => [this.#serviceOn({ ...machine, ...owner })])
+      const machineAsOwner = { ...machine, ...owner }
+      const ownersUserService = await this.#firstInstalled(() => [this.#serviceOn(machineAsOwner)])
       if (ownersUserService)
         throw new NodeError(
           'SERVICE_FAILED',
@@ -314,6 +320,7 @@ export class Autostart {
     return { ...(installed ?? defaultService), owner }
   }
 
+  /** The first of the services whose file exists and names this home directory. */
   async #firstInstalled(services: () => (Service | undefined)[]): Promise<Service | undefined> {
     // `services` throws for a path that a service file cannot express. No service can be installed for such a path.
     const candidates = await Promise.try(services).catch(() => [])
@@ -330,7 +337,10 @@ export class Autostart {
    * a suffix.
    */
   #systemServices(machine: Machine, owner?: Owner): (Service | undefined)[] {
-    return [true, false].map((isDefaultHome) => this.#serviceOn({ ...machine, uid: 0 }, { owner, isDefaultHome }))
+    const machineAsRoot = { ...machine, uid: 0 }
+    const withoutSuffix = this.#serviceOn(machineAsRoot, { owner, isDefaultHome: true })
+    const withSuffix = this.#serviceOn(machineAsRoot, { owner, isDefaultHome: false })
+    return [withoutSuffix, withSuffix]
   }
 
   #serviceOn(

@@ -1,8 +1,7 @@
 // Computes the changes that joining or leaving a cluster makes to a home directory; the caller applies them. The only
 // side effects here are redeeming a ticket, and creating this peer's identity if it has none.
 // A plain invite contains the cluster's secret. A ticket is an invite that is exchanged at its issuer for a secret and
-// the ledger, the signed history of roles. In a change, a file set to null is deleted, and 'AQ==' (the byte 1 in
-// base64) is the value of a row whose presence alone matters.
+// the ledger, the signed history of roles. In a change, a file set to null is deleted.
 
 import { createHmac } from 'node:crypto'
 import { equals } from 'uint8arrays/equals'
@@ -65,6 +64,10 @@ interface Joining {
  */
 export const rejoinTable = 'rejoin'
 export const rejoinRow = 'due'
+/** The byte 1 in base64. Only the row's presence matters. */
+const rejoinValue = 'AQ=='
+
+const isTicket = (invite: Invite | Ticket): invite is Ticket => 'token' in invite
 
 /** `chosen`: a value of the `rendezvous` setting that overrides config.json. */
 type JoinOptions = Abortable & { chosen?: string | undefined }
@@ -85,8 +88,9 @@ export async function planJoin(
   // Validate the zone before a ticket is used up.
   if (invite.zone !== undefined) parseSetting('zone', invite.zone, 'the invite')
 
-  const planning =
-    'token' in invite ? withTicket(deps, invite, online, options) : withSecret(deps, invite, online, options)
+  const planning = isTicket(invite)
+    ? withTicket(deps, invite, online, options)
+    : withSecret(deps, invite, online, options)
   const plan = await planning.catch((error: Error) => {
     if (!isDeclined || codeOf(error) !== 'JOIN_UNREACHED') throw error
 
@@ -118,9 +122,11 @@ export async function readInvite(
   // Ignore addresses that do not parse: a newer potluck may add other kinds.
   const further = invite.further?.filter(isAddress) ?? []
   const offeredRendezvous = nodesIn([...invite.addresses, ...further])
+
+  // The setting `off` drops the rendezvous addresses, and any other value replaces the nodes that they name.
   const addresses = underSetting(invite.addresses, setting)
 
-  if (addresses.length === 0 && offeredRendezvous && 'token' in invite)
+  if (addresses.length === 0 && offeredRendezvous && isTicket(invite))
     throw new NetError(
       'INVITE_INVALID',
       `this invite needs the rendezvous, which is off here: see '${commands.configRendezvous()}'`,
@@ -139,7 +145,7 @@ export async function originOf(
   invite: Invite | Ticket,
   online: Running,
 ): Promise<'own' | 'outdated' | 'other'> {
-  const clusterId = 'token' in invite && invite.cluster
+  const clusterId = isTicket(invite) && invite.cluster
   const ownLedgerState = clusterId ? await ownLedger(deps, online) : undefined
   const isInOwnLedger = ownLedgerState?.ledger.all().some(({ id }) => id.slice(0, clusterCharacters) === clusterId)
   if (isInOwnLedger) return 'own'
@@ -148,6 +154,7 @@ export async function originOf(
   if (!knowsAny(deps, addresses)) return 'other'
   if (!('key' in invite)) return 'own'
 
+  // Only a plain invite contains a secret, whose generation shows whether it has been replaced.
   const ownGeneration = (await secretsIn(deps.home))?.generation ?? 0
   return invite.generation < ownGeneration ? 'outdated' : 'own'
 }
@@ -168,7 +175,7 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
   if (components?.members.standing === 'forgotten') plan.change.files['identity.key'] = null
 
   const mayBeForgotten = !online && key.kind === 'member' && knowsOthers(deps.store)
-  if (mayBeForgotten) plan.change.tables[rejoinTable] = [[rejoinRow, 'AQ==']]
+  if (mayBeForgotten) plan.change.tables[rejoinTable] = [[rejoinRow, rejoinValue]]
 
   return { ...plan, change: await withFormerRights(deps, plan.change) }
 }
@@ -197,18 +204,21 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   const components = online?.components
   const requireNoLoss = await lossCheckOf(deps, ownLedgerState, options)
 
+  // Guess the effects from the ticket. A machine keeps its role if it stays in its cluster under the same identity.
+  // Without a ledger, the cluster has no roles yet, and the machine does not need one.
   const seemsSame = components ? isRenewal(components, ticket.addresses) : knowsAny(deps, ticket.addresses)
   const isForgotten = components?.members.standing === 'forgotten' || ledger?.standingOf(self) === 'forgotten'
-  const hasRole = !ledger || ledger.roleOf(self) !== undefined
-  const keepsRole = seemsSame && !isForgotten && hasRole
+  const lacksRole = ledger !== undefined && ledger.roleOf(self) === undefined
+  const keepsRole = seemsSame && !isForgotten && !lacksRole
   await requireNoLoss({ isSame: seemsSame, becomesStorage: ticket.role === 'storage' && !keepsRole })
 
   const attempt = { currentIdentity, isForgotten, seemsSame, requireNoLoss }
   const { identity, redeemed } = await redeemAsSelfOrSuccessor(deps, ticket, attempt, options)
 
+  // Check again with the issuer's answer. Two ledgers belong to the same cluster if they share a statement.
   const isSame = ledger ? sharesStatement(ledger, redeemed.statements) : seemsSame
-  const isAdmitted = isSame && ledger?.roleOf(self) !== undefined
-  await requireNoLoss({ isSame, becomesStorage: redeemed.secrets.current.kind === 'storage' && !isAdmitted })
+  const wasAdmitted = isSame && ledger?.roleOf(self) !== undefined
+  await requireNoLoss({ isSame, becomesStorage: redeemed.secrets.current.kind === 'storage' && !wasAdmitted })
 
   const plan = await changeTo(deps.home, redeemed, ticket, isSame)
   if (identity !== currentIdentity) plan.change.files['identity.key'] = secretText(identity)
@@ -292,7 +302,9 @@ async function changeTo(
 
   const rows = [...ledgerRows(statements), expectedRow(expectedByInvite)]
   const members = rows.map(([row, bytes]): [string, string] => [row, Buffer.from(bytes).toString('base64')])
-  const tables = { [rejoinTable]: [], ...(!isSame && { members, ...arrivalDue, ...notDeparted }) }
+  // In a new cluster, start with its ledger, have `prepareArrival` run, and clear the mark of an earlier leave.
+  const newClusterTables = isSame ? {} : { members, ...arrivalDue, ...notDeparted }
+  const tables = { [rejoinTable]: [], ...newClusterTables }
 
   return { bootstrap, isSame, zone, change: { files, tables } }
 }
@@ -341,12 +353,17 @@ async function ownLedger(deps: JoinDeps, online: Running): Promise<OwnLedger | u
 
   const { home, store, clock, log } = deps
   const table = store.table(clusterTables.members)
-  // `ledgerRows` of a dummy statement gives the key of the first row. Checking that avoids creating an identity.
-  const hasStatements = ledgerRows([new Uint8Array(0)]).some(([firstRow]) => table.get(firstRow))
-  if (!hasStatements) return undefined
+  // Look into the table first, because opening the ledger would create an identity.
+  if (!table.get(firstLedgerKey())) return undefined
 
   const signer = new Ed25519Signer(await identityOf(home))
   return { ledger: new Ledger({ table, signer, clock, log }), self: signer.self, folders: undefined }
+}
+
+/** The table key of a ledger's first statement. It does not depend on the statement, so an empty one will do. */
+function firstLedgerKey(): string {
+  const [key] = ledgerRows([new Uint8Array(0)])[0]!
+  return key
 }
 
 /** Whether one of these addresses belongs to a stored member. It works without a running peer. */

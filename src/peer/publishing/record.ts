@@ -46,19 +46,23 @@ export function publicationOf({ key, siblings }: Found, rights: Pick<Rights, 'wa
   return undefined
 }
 
-/** The records of all publications, including ended ones. */
+/** The records of all publications, including ended ones. The result is inconclusive if that of any page is. */
 export async function listRecords(records: Records, options: Abortable): Promise<Concluded<Found[]>> {
-  const versions: Pick<Records, 'list'> = { list: (prefix, page = {}) => records.listVersions(prefix, page) }
-  const pages = pagesBelow(versions, publicationPrefix, options)
+  // `pagesBelow` calls `list` for each page. Give it `listVersions`, which includes removed records.
+  const withRemoved: Pick<Records, 'list'> = { list: (prefix, page = {}) => records.listVersions(prefix, page) }
+  const pages = pagesBelow(withRemoved, publicationPrefix, options)
 
-  return joinReads(await Array.fromAsync(pages, (page) => mapRead(page, ({ entries }) => entries)))
+  const entriesByPage = await Array.fromAsync(pages, (page) => mapRead(page, ({ entries }) => entries))
+  return joinReads(entriesByPage)
 }
 
-/** `found`, unless `knownRecord` already includes all its writes. A record's `context` counts them for each store. */
+/** Chooses between two reads of a record: `found` if it has a write that `knownRecord` lacks, else `knownRecord`. */
 export function laterRecord(knownRecord: Found | undefined, found: Found): Found {
   if (!knownRecord) return found
 
-  const { seen } = parseVersion(knownRecord.context)
-  const hasNews = [...parseVersion(found.context).seen].some(([store, count]) => !covers(seen, { store, count }))
+  // A record's `context` encodes a version vector: for each store, how many of its writes the record includes.
+  const knownWrites = parseVersion(knownRecord.context).seen
+  const foundWrites = parseVersion(found.context).seen
+  const hasNews = [...foundWrites].some(([store, count]) => !covers(knownWrites, { store, count }))
   return hasNews ? found : knownRecord
 }

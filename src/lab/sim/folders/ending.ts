@@ -11,6 +11,7 @@ import { programOf } from '../peer/program.ts'
 import type { UserDisk } from './user-disk.ts'
 import type { DisksWorkload } from './workload.ts'
 
+/** The name of a check in the report. `judged.check` counts one case and may fail it; `judged.add` only counts. */
 const sameChecker = 'all have the same'
 
 export async function checkDisks({ stage, machines }: DisksWorkload, judged: Judged): Promise<void> {
@@ -20,6 +21,7 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
   const sentence = `the folder is not open with the same state on all members (${roots.size} distinct states)`
   if (!judged.check(sameChecker, isSame, sentence)) return
 
+  // The file contents that the folder must keep, as files or as versions.
   const owedTexts = new Set(members.flatMap(({ name }) => [...machines.get(name).disk.owed]))
   for (const peer of members) {
     const { name } = peer
@@ -56,11 +58,11 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
  * form must be merged. `lost`: CIDs that a fault has destroyed on every machine.
  */
 export async function differencesOf(
-  { state, disk }: Pick<OpenFolder, 'state' | 'disk'>,
+  { state, disk: syncEngine }: Pick<OpenFolder, 'state' | 'disk'>,
   user: UserDisk,
   lost: ReadonlySet<string> = new Set(),
 ): Promise<string[]> {
-  const { missing, why } = disk.status()
+  const { missing, why } = syncEngine.status()
   const { tree, files } = user
   const wantedEntries = await Array.fromAsync(wantedBetween(state.nodes, undefined, state.state.top))
 
@@ -85,7 +87,8 @@ export async function differencesOf(
 
   const lacksFiles = absentEntries.length > 0
   const reportsMissing = missing.files > 0
-  if (lacksFiles !== reportsMissing || why) {
+  const isReportWrong = lacksFiles !== reportsMissing
+  if (isReportWrong || why) {
     sentences.push(`reports ${missing.files} missing files: ${why ?? missing.why}`)
   }
   return sentences
@@ -116,13 +119,17 @@ function storableAmong(
   return storable
 }
 
+/** Checks that each machine has reported some changes, and only those that its user made. */
 export function checkReports({ stage, machines }: DisksWorkload, judged: Judged): void {
   const checker = 'only changes of users are reported'
   for (const { name } of stage.ledger.members()) {
-    const { inventions, checked } = machines.get(name).disk
-    judged.add(checker, checked)
+    const { inventions: falseReports, checked: reportCount } = machines.get(name).disk
+    judged.add(checker, reportCount)
 
-    const wrongReports = checked === 0 ? ['nothing'] : inventions
-    for (const what of wrongReports) judged.check(checker, false, `${name} reported ${what}`)
+    if (reportCount === 0) {
+      judged.check(checker, false, `${name} reported nothing`)
+      continue
+    }
+    for (const what of falseReports) judged.check(checker, false, `${name} reported ${what}`)
   }
 }

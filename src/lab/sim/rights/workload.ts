@@ -1,5 +1,6 @@
 // Users who write to a private folder and add plain content, while roles and access rights change. They also attempt
 // forbidden operations, and make conflicting changes on the two sides of a partition.
+// Names and contents contain markers (`marks`), for which the `Witness` searches disks and messages to detect leaks.
 
 import { dayMs } from '../../../base/quantities.ts'
 import { Block, codecs } from '../../../core/block.ts'
@@ -19,6 +20,21 @@ const commonPaths = ['a', 'b', 'd/a']
 /** Puts the marker in front of every name in a path. */
 const pathOf = (shortPath: string): string => shortPath.replace(/[^/]+/g, (name) => `${marks.private}-${name}`)
 
+/**
+ * Each step draws a number from 0 to 1, and takes the first action whose bound is above it. So 55% of the steps are
+ * edits, 17% change access, and so on. The last 6% collect garbage.
+ */
+const upTo = {
+  edit: 0.55,
+  changeAccess: 0.72,
+  changeRole: 0.79,
+  dispute: 0.82,
+  forget: 0.83,
+  purge: 0.86,
+  addPlain: 0.92,
+  verify: 0.94,
+}
+
 /** The file that an edit changes. */
 interface Target {
   /** The path without markers, for the history. */
@@ -27,6 +43,8 @@ interface Target {
   /** True if the user edits the folder's directory, and false if the user calls the peer's operations. */
   isOnDisk: boolean
 }
+
+type PeerCall = Parameters<Stage['users']['call']>[2]
 
 export class RightsWorkload implements Workload {
   readonly stage: Stage
@@ -41,6 +59,7 @@ export class RightsWorkload implements Workload {
   constructor(stage: Stage, options: NonNullable<Shape['rights']>) {
     this.stage = stage
     this.#options = options
+    // These roles say how a machine stores the folder. They are unrelated to its role in the cluster, such as admin.
     const roles = ['whole', 'whole', 'whole', 'lean', 'bare'] as const
     this.machines = new FolderMachines(fork(stage.random), { folder: privateFolder, roles })
     this.witness = new Witness(stage, this.machines)
@@ -54,6 +73,7 @@ export class RightsWorkload implements Workload {
     await program.peer.folders.create(plainFolder.name)
     await Promise.all((['file', 'pin', 'name'] as const).map((kind) => this.#addPlain(first, kind)))
 
+    // The first two machines keep their roles, and all others become plain members.
     for (const peer of others.slice(1)) await this.#assign(first, peer, 'member')
     await addStorageMachines(this.stage, first, this.#options.storageMachines)
 
@@ -83,22 +103,23 @@ export class RightsWorkload implements Workload {
   }
 
   step(awake: readonly Peer[]): void {
-    const { random, storage, ledger, cluster } = this.stage
+    const { random, storage, ledger: copyLedger, cluster } = this.stage
     const users = awake.filter((peer) => !storage.has(peer))
     if (users.length === 0) return
 
     const peer = pick(random, users)
     const roll = random.unit()
-    if (roll < 0.55) this.edit(peer)
-    else if (roll < 0.72) this.#changeAccess(this.#pickPreferring(users, isWriter))
-    else if (roll < 0.79) this.#changeRole(this.#pickPreferring(users, isAdmin))
-    else if (roll < 0.82) this.#dispute(users)
-    else if (roll < 0.83) this.#forget(this.#pickPreferring(users, isAdmin), pick(random, cluster.peers))
-    else if (roll < 0.86) this.#purge(this.#pickPreferring(users, isAdmin))
-    else if (roll < 0.92) void this.#addPlain(peer, pick(random, ['file', 'pin', 'name'] as const))
+    if (roll < upTo.edit) this.edit(peer)
+    else if (roll < upTo.changeAccess) this.#changeAccess(this.#pickPreferring(users, isWriter))
+    else if (roll < upTo.changeRole) this.#changeRole(this.#pickPreferring(users, isAdmin))
+    else if (roll < upTo.dispute) this.#dispute(users)
+    else if (roll < upTo.forget) this.#forget(this.#pickPreferring(users, isAdmin), pick(random, cluster.peers))
+    else if (roll < upTo.purge) this.#purge(this.#pickPreferring(users, isAdmin))
+    else if (roll < upTo.addPlain) void this.#addPlain(peer, pick(random, ['file', 'pin', 'name'] as const))
     else {
       const anyPeer = pick(random, awake)
-      if (roll < 0.94) void this.stage.users.run(anyPeer, 'verifies', (program) => ledger.scrub(anyPeer, program))
+      if (roll < upTo.verify)
+        void this.stage.users.run(anyPeer, 'verifies', (program) => copyLedger.scrub(anyPeer, program))
       else void this.stage.users.run(anyPeer, 'collects', (program) => program.peer.gc())
     }
   }
@@ -111,10 +132,14 @@ export class RightsWorkload implements Workload {
     if (!peer.run?.program?.folderOf(privateFolder) || peer.run.clock.asleep) return
 
     const name = `s${witness.writes.length + 1}`
+    // Half of the edits write a new file, 40% write to a common path, and 10% delete.
     const roll = random.unit()
+    const wantsNewFile = roll < 0.5
+    const isDeletion = roll > 0.9
+
     const isOnDisk = hasDirectory(role) && random.unit() < 0.85
     // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.
-    const isNewPath = roll < 0.5 || (isOnDisk && isLean(role))
+    const isNewPath = wantsNewFile || (isOnDisk && isLean(role))
     const shortPath = isNewPath ? name : pick(random, commonPaths)
     const path = pathOf(shortPath)
 
@@ -124,7 +149,7 @@ export class RightsWorkload implements Workload {
     }
 
     const target = { shortPath, path, isOnDisk }
-    if (roll > 0.9) this.#delete(peer, target)
+    if (isDeletion) this.#delete(peer, target)
     else this.#write(peer, name, target)
   }
 
@@ -183,7 +208,7 @@ export class RightsWorkload implements Workload {
    * Runs an operation only if the machine knows the private folder. Otherwise the machine would ask others for a plain
    * folder of that name, which would reveal the name.
    */
-  async #callIfFolderIsKnown(...[peer, what, work]: Parameters<Stage['users']['call']>): Promise<boolean> {
+  async #callIfFolderIsKnown(peer: Peer, what: string, work: PeerCall): Promise<boolean> {
     const isKnown = peer.run!.program!.online.folders!.private.all().length > 0
     return isKnown && (await this.stage.users.call(peer, what, work))
   }

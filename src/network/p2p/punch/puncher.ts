@@ -46,11 +46,11 @@ type Role = 'client' | 'server'
 
 /**
  * A dial that may serve several attempts in turn. For example, one attempt starts it as the client and times out. The
- * next attempt, as the server, finds it still running and overwrites `role`. The dial reads `role` again before each
+ * next attempt, as the server, finds it still running and calls `setRole`. The dial reads its role again before each
  * retry and when its socket connects, so it then shakes hands as the server.
  */
 interface RunningDial {
-  role: Role
+  setRole(role: Role): void
   done: Promise<void>
 }
 
@@ -161,7 +161,7 @@ export class Puncher {
     connection.addEventListener('close', onClose)
 
     try {
-      const side = this.#starter(peer, connection)
+      const side = this.#starterFor(peer, connection)
       const punched = await startPunch({ clock: this.#clock, side }, controller)
       this.#log.info(`${peer} is connected directly now ${describe(punched)}`)
       this.#attempts.delete(peer)
@@ -203,7 +203,7 @@ export class Puncher {
     const channel = new StreamChannel(stream, peer, { clock: this.#clock })
 
     try {
-      await answerPunch({ clock: this.#clock, side: this.#side(peer, connection) }, channel, controller)
+      await answerPunch({ clock: this.#clock, side: this.#sideFor(peer, connection) }, channel, controller)
     } catch (error) {
       channel.abort(error as Error)
       if (!this.#isDirect(peer)) this.#log.debug(`${peer} requested hole punching, which failed: ${sentenceOf(error)}`)
@@ -240,12 +240,13 @@ export class Puncher {
     return true
   }
 
-  #starter(peer: PeerId, connection: Connection): PunchStarter {
+  /** The operations that dcutr.ts needs to start a hole punch: those of `#sideFor`, and two more. */
+  #starterFor(peer: PeerId, connection: Connection): PunchStarter {
     // After an earlier failure, dial from a new port: a NAT remembers the failed attempt and would drop this one.
     const retryPort = this.#attempts.get(peer) ? this.#tcp.randomPort() : undefined
 
     return {
-      ...this.#side(peer, connection, retryPort),
+      ...this.#sideFor(peer, connection, retryPort),
       dialDirectly: (signal) => this.#dialDirectly(peer, signal),
       open: async ({ signal }) => {
         const options = { runOnLimitedConnection: true, ...(signal && { signal }) }
@@ -255,7 +256,8 @@ export class Puncher {
     }
   }
 
-  #side(peer: PeerId, connection: Connection, retryPort?: number): PunchSide {
+  /** The operations that dcutr.ts needs on either side of a hole punch. */
+  #sideFor(peer: PeerId, connection: Connection, retryPort?: number): PunchSide {
     const observed = () => movedToPort(this.#observedBy(connection), retryPort)
     return {
       observedAddresses: () => [tcpAddress(observed().address)],
@@ -321,7 +323,7 @@ export class Puncher {
     const key = `${dialing.localPort} ${to}`
     const running = this.#dials.get(key)
     if (running) {
-      running.role = dialing.role
+      running.setRole(dialing.role)
       return running.done
     }
 
@@ -334,18 +336,20 @@ export class Puncher {
     const tooLong = new NetError('DIAL_FAILED', 'no answer in time')
     const cancel = this.#clock.timer(networkTimes.punchHoldMs, () => controller.abort(tooLong))
 
-    // `done` starts as a placeholder, because the dial calls `roleNow`, which needs this object, as soon as it starts.
-    const dial: RunningDial = { role: dialing.role, done: Promise.resolve() }
-    // This is a function because `#startOrReuseDial` may overwrite the role while the dial runs.
-    const roleNow = () => dial.role
-    dial.done = this.#dialUntilConnected(peer, to, { ...dialing, roleNow, signal: controller.signal }).finally(() => {
+    let { role } = dialing
+    const roleNow = () => role
+    const setRole = (newRole: Role) => {
+      role = newRole
+    }
+
+    const done = this.#dialUntilConnected(peer, to, { ...dialing, roleNow, signal: controller.signal }).finally(() => {
       cancel()
       detach()
       this.#dials.delete(key)
     })
 
-    this.#dials.set(key, dial)
-    return dial.done
+    this.#dials.set(key, { setRole, done })
+    return done
   }
 
   // Dials, and retries when refused. A refusal means that the NAT let the dial through, but the other peer was not
@@ -357,7 +361,9 @@ export class Puncher {
     { localPort, roleNow, signal }: { localPort: number; roleNow: () => Role; signal: AbortSignal },
   ): Promise<void> {
     let refusals = 0
-    while (roleNow() === 'client' || refusals < networkLimits.punchRefusalsMax) {
+    const shouldListen = () => roleNow() === 'server' && refusals >= networkLimits.punchRefusalsMax
+
+    while (!shouldListen()) {
       try {
         await this.#tcp.dialFrom(localPort, to, { roleNow, signal })
         return

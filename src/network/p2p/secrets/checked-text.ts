@@ -4,20 +4,21 @@ import { createHash } from 'node:crypto'
 import { rotationLimits } from './limits.ts'
 
 const checksumBytes = 4
+/** Unicode's dashes, and the minus sign. */
+const anyDash = /[\p{Pd}−]/gu
+const base64urlRun = /[\w-]+/g
 
 export function withChecksum(body: Uint8Array, domain: string): string {
   return Buffer.concat([body, checksumOf(body, domain)]).toString('base64url')
 }
 
 /**
- * Joins pieces of base64url until the checksum matches, which also shows where the body ends and other text begins.
+ * Decodes the body at the start of pasted text, which may have been wrapped and may be followed by other words. The
+ * runs of base64url characters are joined one by one until the checksum matches. Undefined if it never does.
  */
 export function bodyAtStart(text: string, domain: string): Uint8Array | undefined {
-  // Typography turns `-` or `--` into a dash, and some programs add a hyphen where they wrap a line.
-  const repairs = [text.replace(/—/g, '--'), text.replace(/[–—]/g, '--'), text, text.replace(/-[\r\n]/g, '\n')]
-
-  for (const repaired of new Set(repairs)) {
-    const pieces = repaired.replace(/[\p{Pd}−]/gu, '-').matchAll(/[\w-]+/g)
+  for (const repaired of possibleRepairs(text)) {
+    const pieces = repaired.replace(anyDash, '-').matchAll(base64urlRun)
 
     let joined = ''
     for (const [piece] of pieces) {
@@ -29,6 +30,15 @@ export function bodyAtStart(text: string, domain: string): Uint8Array | undefine
     }
   }
   return undefined
+}
+
+/** Mail programs and editors change hyphens in ways that cannot be told from the result, so each guess is tried. */
+function possibleRepairs(text: string): Set<string> {
+  const emDashesAsTwoHyphens = text.replace(/—/g, '--')
+  const enAndEmDashesAsTwoHyphens = text.replace(/[–—]/g, '--')
+  const withoutHyphensAtLineEnds = text.replace(/-[\r\n]/g, '\n')
+
+  return new Set([emDashesAsTwoHyphens, enAndEmDashesAsTwoHyphens, text, withoutHyphensAtLineEnds])
 }
 
 function checkedBody(text: string, domain: string): Uint8Array | undefined {

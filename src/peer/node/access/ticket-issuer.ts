@@ -4,6 +4,9 @@
 // - at the door of another member, which forwards the connection;
 // - through a relay, with the network key from its ticket.
 // The handlers for these routes are registered only once this machine has a stored ticket.
+//
+// A *rotation* replaces the cluster secret, and starts a new *generation* of it. The signed message of the last
+// rotation is how a joining machine receives the secret.
 
 import * as commands from '../../../advice/commands.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -115,8 +118,8 @@ export class TicketIssuer implements AsyncDisposable {
     const { host, ledger } = this.#deps
     const { networkKey } = keysOf(key)
 
-    // The line carries shortened IDs, by which the invited machine recognizes this cluster and the granted folders.
-    // A cluster's ID is that of the first statement in its ledger.
+    // The line carries shortened IDs. By `cluster`, the ID of the ledger's first statement, a storage machine
+    // recognizes a ticket of its own cluster, whichever admin issued it. `grants` identifies the granted folders.
     const cluster = role === 'storage' ? ledger.all()[0]?.id.slice(0, clusterCharacters) : undefined
     const grants = folders?.map((id) => id.slice(-grantCharacters))
 
@@ -134,6 +137,7 @@ export class TicketIssuer implements AsyncDisposable {
   }
 
   get #state(): IssuerState {
+    // The oldest generation whose tickets are valid. Before roles are enabled, no ticket is.
     const ticketsSince = rotationOf(this.#secrets)?.roles?.ticketsSince ?? Number.POSITIVE_INFINITY
     return { nowMs: Math.max(0, Math.round(this.#deps.clock.nowMs())), ticketsSince }
   }
@@ -199,6 +203,7 @@ export class TicketIssuer implements AsyncDisposable {
     if (ticket.folders && !ticket.isAssigned) await this.#grant(ticket.folders, peer)
     if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer, isAssigned: true })
 
+    // The machine gets no secret if, for example, the last rotation excludes it or it has lost its role meanwhile.
     const rotation = this.#rotationFor(peer)
     if (!rotation) return refused('no admin')
 
@@ -206,7 +211,7 @@ export class TicketIssuer implements AsyncDisposable {
     return { kind: 'admitted', rotation, statements: ledger.statements() }
   }
 
-  /** The current secret in the form that `peer` may have. Undefined if it may have none. */
+  /** The last rotation's message. A storage machine gets only the network key. Undefined if `peer` may have neither. */
   #rotationFor(peer: PeerId) {
     const form = formFor(this.#deps.ledger, rotationOf(this.#secrets)!, peer)
     if (!form) return undefined
@@ -222,8 +227,9 @@ export class TicketIssuer implements AsyncDisposable {
     for (const folder of folders) {
       const writes = (machine: PeerId): boolean => levelIn(ledger.state, folder, machine) === 'write'
       const grant = { kind: 'access', folder, peer, level: 'write' } as const
-      const statementToSign = () => (writes(members.self) && !writes(peer) ? grant : undefined)
-      await ledger.record(statementToSign, { isPushed: false })
+      const grantIfNeeded = () => (writes(members.self) && !writes(peer) ? grant : undefined)
+      // The other members get all grants in one push, after the loop.
+      await ledger.record(grantIfNeeded, { isPushed: false })
 
       if (writes(members.self)) await keys.handOut(folder)
       else log.warn(`${folder} was not granted to ${peer}, because this machine no longer has write access to it`)

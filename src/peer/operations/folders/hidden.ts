@@ -41,6 +41,7 @@ async function hiddenFolders(online: Online, name: string | undefined, options: 
   for (const [id, { readers }] of ledger.state.folders) {
     if (!isListingAll && !keys.mayHaveName(id, String(name).normalize('NFC'))) continue
 
+    // Skip the folders that this machine has created or can read, and those that have been removed.
     const granted = levelIn(ledger.state, id, members.self) !== 'none'
     const [creator] = readers.keys()
     if (granted && creator === members.self) continue
@@ -49,14 +50,14 @@ async function hiddenFolders(online: Online, name: string | undefined, options: 
     const isReadable = granted && definition === 'present' && keys.nameOf(id)
     if (definition === 'removed' || isReadable) continue
 
-    // An interrupted `folder share` leaves keys without a folder. A check of one name stays cautious about those.
-    if (isListingAll && definition === 'absent' && !granted) continue
-
-    // A folder without another writer stays in the ledger even after a kit has restored it as a new folder, so it
-    // would be listed forever.
+    // Two kinds of entries would stay in the full list forever, so only a check of one name reports them. An
+    // interrupted `folder share` leaves keys without a folder. And a folder whose writers are all gone stays in the
+    // ledger, even after it has been restored as a new folder.
     const writers = otherWritersOf(components, id)
-    if (isListingAll && writers.length === 0) continue
+    const hasOnlyKeys = definition === 'absent' && !granted
+    if (isListingAll && (hasOnlyKeys || writers.length === 0)) continue
 
+    // If the folder's name is known here, compare it exactly.
     convertedNames ??= await folders?.convertedNames(options).catch(() => unknownUnlessAborted(options))
     const knownName = keys.nameOf(id) ?? convertedNames?.get(id)
     const hasOtherName = knownName && !isListingAll && knownName !== name.normalize('NFC')

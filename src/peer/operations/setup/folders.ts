@@ -88,10 +88,12 @@ async function openIfKnown(
   const folders = await Array.fromAsync(peer.folders.list({ signal }))
   const namesakes = folders.filter((folder) => folder.name === name)
 
-  // A plain folder that is open here is not enough if another folder has its name: that one may be meant.
   const folderAtPath = folders.find((folder) => folder.path === path)
-  const mayMeanOther = folderAtPath && !folderAtPath.private && folderAtPath.name === name && namesakes.length !== 1
-  if (folderAtPath && !mayMeanOther) return { outcome: 'present' }
+  if (folderAtPath) {
+    // If this is a plain folder and another folder has the same name, the user may mean the other one.
+    const sharesItsName = folderAtPath.name === name && namesakes.length > 1
+    if (folderAtPath.private || !sharesItsName) return { outcome: 'present' }
+  }
 
   // This machine may have the folder on a disk that is missing. The folder then opens when the disk is back.
   const { findings = [] } = await peer.status({ signal })
@@ -106,16 +108,20 @@ async function openIfKnown(
   return { outcome: 'opened' }
 }
 
+/** Shares the directory as a new folder. `hidden`: the hidden folders that may have its name. */
 async function shareNew(
   peer: Peer,
   { path, name, hidden }: { path: string; name: string; hidden: readonly HiddenFolder[] },
   { questions, signal }: Options,
 ): Promise<SetupChange> {
-  // If a hidden folder's name is encrypted, only its length was compared. Such a weak match needs no confirmation when
-  // setup runs without a terminal and the directory has files.
-  const mustAsk = questions !== undefined || hidden.some((folder) => folder.name) || (await isEmpty(path))
-  const needsConfirmation = hidden.length > 0 && mustAsk
+  // The user must confirm a possible duplicate, with one exception: there is no terminal, the directory has files, and
+  // the hidden names are encrypted, so that only their lengths were found to match.
+  const hasTerminal = questions !== undefined
+  const isCertainMatch = hidden.some((folder) => folder.name)
+  const isExempt = !hasTerminal && !isCertainMatch && !(await isEmpty(path))
+  const needsConfirmation = hidden.length > 0 && !isExempt
   if (needsConfirmation) {
+    // A missing directory cannot be shared, so do not ask about it.
     const exists = await stat(path).catch(() => false)
     const isConfirmed = exists && (await questions?.sharesAnyway(name, hidden))
     if (!isConfirmed) throw notShared(path, possibleNamesake(name, hidden))
@@ -123,6 +129,7 @@ async function shareNew(
 
   await requireDirectory(path, false)
 
+  // Options that are off are passed as undefined. `yes` tells the peer that the user has confirmed.
   const yes = needsConfirmation || undefined
   const isPrivate = (await questions?.wantsPrivate(name)) || undefined
   const { note } = await withDownloadConsent(
@@ -142,6 +149,7 @@ function notShared(path: string, why: string): NodeError {
   )
 }
 
+/** Throws unless an existing folder can be opened at `path`: it has no directory here yet, and `path` is empty. */
 async function requireReceivable(path: string, folder: { name: string; path: string | null }): Promise<void> {
   const isOpenHere = folder.path !== null
   if (!isOpenHere && (await isEmpty(path))) return
