@@ -6,8 +6,13 @@
 // The same record describes a *group*: a bounded list of blocks, stored in a *manifest*, that is replicated as a unit.
 // A *series* is a line of pins that extend one another and share their holders.
 //
-// A request's ID also carries data, in the form `TAG~abc:VERSION.TURNS`. Only the random `abc` is always present.
-// See `tagOf`, `cidVersionOf` and `turnsOf`.
+// A request's ID also carries data, because older members drop fields that they do not know. In `public~abc:1.2`:
+// - `public` is the request's tag (`tagOf`).
+// - `abc` is random. It is the only part that is always present.
+// - `1` is the version of the CID that was pinned (`cidVersionOf`).
+// - `2` is the number of *turns*, which is odd while the request is in the trash (`turnsOf`).
+//
+// This file has, in order: the format, the keys, decoding and merging, changes of requests, request IDs, and queries.
 
 import { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
@@ -182,16 +187,28 @@ export function pinKey(cid: CID): string {
   return pinPrefix + CID.createV1(cid.code, cid.multihash).toString()
 }
 
-/** In a holder's table, these precede the keys of its replicas and of the pins that were made on it. */
-export const replicaPrefix = 'held/'
-export const ownPrefix = 'kept/'
-/** Precedes a CID that was pinned without a running peer, while a replica or own copy already kept its root. */
-export const repinnedPrefix = 'repinned/'
+// The rows of a holder's local table. An "offline" command is one that ran while no peer was running.
 
-/** Precedes the key of a replica or own copy whose root was removed without a running peer. */
+/** `held/KEY`: this machine holds a replica of the pin with that record key. */
+export const replicaPrefix = 'held/'
+/** `kept/KEY`: the pin was made on this machine, which keeps its own copy. */
+export const ownPrefix = 'kept/'
+/** `repinned/CID`: an offline command pinned a CID that already had one of the two rows above. */
+export const repinnedPrefix = 'repinned/'
+/** `unpinned/KEY`: an offline command removed the root of a replica or of an own copy. */
 export const unpinnedPrefix = 'unpinned/'
-/** Has the wall time at which every pinned root was last found to have a record. A local pin deletes it. */
+/** The wall time of the last check that every locally pinned root has a pin record. A local pin deletes this row. */
 export const registeredRow = 'registered'
+
+/**
+ * The prefix of the records of published content. It is below `release/`, where every version of potluck that has roles
+ * lets only admins write. Under a new prefix, older members would accept any member's record, and newer members would
+ * then refuse their listings.
+ */
+export const publicationPrefix = 'release/public/'
+export const publicationKey = (cid: CID): string => publicationPrefix + cid.toV1().toString()
+/** The tag of a request whose pin is or was published. Removing a pin without it needs no read of the publication. */
+export const publicationTag = 'public'
 
 /** Whether a pinned root is a replica, or was pinned here for the cluster. */
 export function isClusterPin(table: Table, root: CID): boolean {
@@ -295,7 +312,10 @@ function commonProofs(a: Pin['proven'], b: Pin['proven']): Pin['proven'] {
   return a.filter((peer) => b.includes(peer))
 }
 
-/** Prefers the CID of a value with requests that state no CID version, because they take theirs from it. */
+/**
+ * Two values of one pin may name its content as CIDv0 and as CIDv1. A request whose ID states no version takes it from
+ * the record's CID, so if only one value has such requests, its CID wins.
+ */
 function mergeCids(a: Pin, b: Pin): string {
   if (a.cid === b.cid) return a.cid
 
@@ -382,10 +402,13 @@ export function withRequest(
  * True if the first request makes the second redundant. A request without `offload` can replace one with it, so the
  * member may then be a holder again.
  */
-function covers(pinRequest: PinRequest, { by, copies, expiresMs, offload }: PinRequest): boolean {
-  const isLonger = pinRequest.expiresMs === undefined || (expiresMs !== undefined && expiresMs <= pinRequest.expiresMs)
-  const coversOffload = pinRequest.offload === offload || !pinRequest.offload
-  return pinRequest.by === by && coversOffload && copies <= pinRequest.copies && isLonger
+function covers(newer: PinRequest, older: PinRequest): boolean {
+  if (newer.by !== older.by || newer.copies < older.copies) return false
+  if (newer.offload && !older.offload) return false
+
+  // The newer request must last at least as long. One without an expiry time lasts forever.
+  if (newer.expiresMs === undefined) return true
+  return older.expiresMs !== undefined && older.expiresMs <= newer.expiresMs
 }
 
 /** Ends the requests for which `isOver` is true, leaving tombstones. */
@@ -405,15 +428,6 @@ export function turnsOf(id: string): { stem: string; turns: number } {
   const [stem = '', turns = '0'] = id.split('.')
   return { stem, turns: Number(turns) }
 }
-
-/**
- * The records of published content. Every release that has roles lets only admins write below `release/`. Under a new
- * prefix, older members would accept any member's record, and the others would then refuse their listings.
- */
-export const publicationPrefix = 'release/public/'
-export const publicationKey = (cid: CID): string => publicationPrefix + cid.toV1().toString()
-/** Marks the request of a pin that is or was published, so that other pins are removed without a further read. */
-export const publicationTag = 'public'
 
 /** The tag that a pin request was made with; its ID is then `TAG~abc`. */
 export function tagOf({ id }: Pick<PinRequest, 'id'>): string | undefined {

@@ -1,5 +1,8 @@
 // What pins need from the rest of a peer, their settings, and their results.
 // Types only; nothing here decides or does anything.
+//
+// The *owners* of a record are the members that store it. A *stand-in* stores it for an owner that is offline. A pin's
+// *holders* keep its content, and its *coordinator* chooses them.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -44,16 +47,17 @@ export interface PinRecord {
 /** The result of a read that `acks` of `wanted` owners have answered. */
 export type ReadRecord = PinRecord & { stale?: boolean; acks: number; wanted: number }
 
-/** The records on this machine, with their summary (summary.ts). */
+/** The pin records that this machine stores. */
 export interface LocalPinRecords {
+  /** Counts and digests of the records (summary.ts). */
   readonly tally: Tally
-  /** False while the records are few. `due` then lists nothing. */
+  /** False while there are too few records to need a stored index. `due` then lists nothing. */
   readonly isIndexed: boolean
   peek(key: string): PinRecord
   keysIn(partition: number, prefix: string): string[]
-  /** In the order of their times. */
+  /** The records that need attention at `fromMs` or later, as when a request expires. The earliest comes first. */
   due(fromMs: number): Iterable<{ key: string; dueMs: number }>
-  /** The records that are here for offline owners, which the summary leaves out. */
+  /** The keys of the records for which this machine is a stand-in. `tally` leaves them out. */
   stoodInKeys(): string[]
   isStandInFor(key: string): boolean
 }
@@ -78,7 +82,7 @@ export interface PinRecords {
   ): Promise<Concluded<{ entries: PinRecord[]; next?: string | undefined; unreached: PeerId[] }>>
   /**
    * Calls back with every record that this peer stores below the prefix, and then with each change. A record without
-   * siblings has moved to other owners. `only` limits the records of the first part.
+   * siblings has moved to other owners. With `only`, the initial calls are limited to those keys.
    */
   follow(prefix: string, listener: (record: PinRecord) => void, only?: Iterable<string>): () => void
   /** Calls back with new versions below the prefix, whichever members store them. Some may be missed. */
@@ -88,6 +92,7 @@ export interface PinRecords {
   /** False while records are on their way to or from this peer, so that some pins may have no coordinator. */
   isInformed(): boolean
   isOwner?(key: string): boolean
+  /** How many live members have yet to send this peer their records after a change of members. */
   membersToCompare?(): number
 }
 
@@ -119,6 +124,7 @@ export interface Entry {
  * blocks, each with a label from which a reader can tell the plaintext that it stands for.
  */
 export interface Sealing {
+  /** `repair` replaces the indexed manifests that have lost a block, and returns false if one is still damaged. */
   readonly index?: { repair(): Promise<boolean> }
   /**
    * This store and its `readable` both serve the folder's plaintext blocks by their plaintext CIDs, and sealed blocks
@@ -137,10 +143,14 @@ export interface Sealing {
   namesOf(blocks: readonly CID[], options: Abortable): Promise<CID[][]>
   sealBytes(plain: Uint8Array): Promise<Uint8Array>
   openBytes(sealed: Uint8Array): Uint8Array | undefined
-  /** See `StoredSet.stateOf`. */
+  /**
+   * The plaintext root of the folder state that a group's record names as its `subject`. `earlier`: manifests that may
+   * list the state's blocks, besides the current ones.
+   */
   stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID>
 }
 
+/** What `PinsDeps.measure` reads from. */
 export type Measured = BlockReader & Pick<BlockStore, 'sizeOf'>
 
 export interface PinsDeps extends ActivityDeps {
@@ -150,6 +160,7 @@ export interface PinsDeps extends ActivityDeps {
   /** Selects a subset of members whose majority may repair copies, even without a majority of the whole cluster. */
   standby?: (peer: PeerId) => boolean
   records: PinRecords
+  /** `whole` remembers the DAGs that recent fetches have found complete. */
   store: BlockStore & Losses & HeldBytes & { readonly pins: NamedRoots; readonly whole?: KnownDags }
   /** The store, and blocks that are only in the user's files. Default: the store. */
   readable?: BlockStore
@@ -172,8 +183,8 @@ export interface PinsDeps extends ActivityDeps {
   /** Stores which copies this peer holds or has agreed to hold. */
   table: TransactionalTable
   /**
-   * For the vault: the table of the unencrypted pins. It has the software versions of members that the vault has never
-   * met.
+   * A peer has a second instance of the pins for encrypted content, the *vault*. That instance gets the `table` of the
+   * first one here, to look up the software versions of members that it has never met.
    */
   readableTable?: Table | undefined
   /** Stores this peer's locks, which remain when it leaves the cluster. Default: a part of `table`. */
@@ -282,4 +293,5 @@ export type OnOneSite = TypeOf<typeof onOneSite>
 /** A pin or folder with copies that have no record. A large pin's `cid` may be missing: not all its groups name it. */
 export type Orphan = TypeOf<typeof orphan>
 
+/** A user's decision about an orphan: to restore it or to release its copies. */
 export type Ruled = TypeOf<typeof ruled>

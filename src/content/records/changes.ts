@@ -49,6 +49,11 @@ interface Seen {
   isDelivered: boolean
 }
 
+interface Page extends ListedVersions {
+  /** True if too few members answered to be sure of this page. */
+  isInconclusive: boolean
+}
+
 export class Changes extends WakeableWorker {
   readonly name = 'watching names'
   readonly #clock: Clock
@@ -58,8 +63,9 @@ export class Changes extends WakeableWorker {
   readonly #seen = new Map<string, Seen>()
   #source: ChangeSource | undefined
   /**
-   * True while the first listing is to record existing versions without delivering them. Cleared early if a change may
-   * have been lost, since the listing could not distinguish it from an old value.
+   * True until the first listing ends. The baseline is given up earlier in three cases: `present` replaces it, the
+   * source is detached, or `#unread` overflows. In the last two a change may have been lost, and a baseline would
+   * mistake it for an old value.
    */
   #isBaseline = true
   /** Set while a listing is needed, with how probable a loss is. */
@@ -97,8 +103,8 @@ export class Changes extends WakeableWorker {
   }
 
   #onNotified(found: Found): void {
-    // The first listing may have marked this very change as seen without delivering it, so undo that. If the listing
-    // saw an even newer version, list again instead of delivering this one.
+    // The baseline may have listed this very change before its notification arrived, and marked it as an old value.
+    // Undo that mark. If the baseline saw an even newer version, list again instead of delivering this outdated one.
     const seen = this.#seen.get(found.key)
     if (seen && !seen.isDelivered) {
       this.#seen.delete(found.key)
@@ -119,15 +125,19 @@ export class Changes extends WakeableWorker {
     for await (const { entries, isComplete, isInconclusive } of this.#pages(signal)) {
       if (!isComplete) this.#gap ??= 'likely'
       for (const listed of entries) {
-        // Read a stale entry again. Under a strict policy, a listing cannot distinguish a value that predates the
-        // policy from a plain write that the policy excludes; only a strict read can.
+        // Read an entry again if it may be outdated. For a key that needs linearizable ("strict") reads, only such a
+        // read can tell a valid older value from a plain write that must not count.
         let found = listed
         if (listed.stale && this.#source) found = acceptPartial(await this.#source.get(listed.key, { signal }))
 
+        // A queued notification is redundant unless it is newer than this value.
         const unread = this.#unread.get(found.key)
         if (unread && !isNewer(unread.context, found.context)) this.#unread.delete(found.key)
         this.#markSeen(found, { isDelivered: true })
-        if (found.winner) yield isInconclusive ? { ...found, stale: true } : found
+
+        const isRemoved = !found.winner
+        if (isRemoved) continue
+        yield isInconclusive ? { ...found, stale: true } : found
       }
     }
   }
@@ -170,14 +180,16 @@ export class Changes extends WakeableWorker {
 
   /** Lists the prefix, and queues what differs from the versions that the reader has seen. */
   async #compare(signal: AbortSignal): Promise<void> {
-    // The keys that the listing has not shown so far. They count as removed only after a complete listing.
+    // The keys that may have been removed: those that the listing has not shown so far.
     const unlisted = new Map(this.#seen)
     let hasReachedEnd = false
-    let hasFailed = false
+    let hasSilentMember = false
 
     for await (const { entries, isComplete, isWorthRepeating, next } of this.#pages(signal)) {
+      // An incomplete page may omit keys that exist, so this listing can prove no removal.
       if (!isComplete) unlisted.clear()
-      if (isWorthRepeating) hasFailed = true
+      // A page is worth repeating if a member that seems to be alive did not answer.
+      if (isWorthRepeating) hasSilentMember = true
       hasReachedEnd = next === undefined
 
       for (const found of entries) {
@@ -186,15 +198,20 @@ export class Changes extends WakeableWorker {
           this.#markSeen(found, { isDelivered: false })
           continue
         }
+
+        // Do not deliver a value that may be outdated.
         if (found.stale) continue
 
+        // The baseline offers only the keys that changed since the watch began, so it does not wait for the reader.
         if (this.#isBaseline) this.#offer(found)
         else await this.#offerInTurn(found, signal)
       }
     }
 
-    // Report keys that are no longer listed as removed: their tombstone expired, or this peer has left their cluster.
+    // A listing that ended early, because the source was detached, proves no removal either.
     if (!hasReachedEnd) unlisted.clear()
+
+    // Report keys that are no longer listed as removed: their tombstone expired, or this peer has left their cluster.
     for (const [key, seen] of unlisted) {
       const hasChangedSince = this.#seen.get(key) !== seen || this.#unread.get(key) !== undefined
       if (hasChangedSince) continue
@@ -203,13 +220,13 @@ export class Changes extends WakeableWorker {
       if (seen.hasValue) await this.#offerInTurn(foundOf(key, emptySet), signal)
     }
 
-    if (!hasFailed) return
+    if (!hasSilentMember) return
     // Do not base the next pause on this listing's duration: it includes the wait for a member that did not answer.
     this.#lastListing.tookMs = 0
     throw new RecordsError('QUORUM_UNAVAILABLE', 'a member did not list its names', { retryable: true })
   }
 
-  async *#pages(signal: AbortSignal): AsyncGenerator<ListedVersions & { isInconclusive: boolean }> {
+  async *#pages(signal: AbortSignal): AsyncGenerator<Page> {
     const source = this.#source
     if (!source) return
 

@@ -21,6 +21,9 @@ import { ledgerLimits, ledgerTimes } from './limits.ts'
 import { levelIn, readersIn, type State } from './state.ts'
 import { type Content, folderIdOf, type Statement } from './statement.ts'
 
+/** Options that make `ledger.record` return without sending the statement. The ledger's worker sends it later. */
+const sendLater = { isPushed: false }
+
 /** A key, and the machines that have received it. */
 interface HeldKey {
   key: FolderKey
@@ -127,24 +130,22 @@ export class KeyRing {
   }
 
   /**
-   * The IDs of keys that only former readers have, such as a key made by the loser of a mutual revocation. Content
-   * encrypted with them is not part of the folder.
-   *
-   * No key is rejected if the folder has no readers. Nor is any if a current reader has a key that this key ring lacks:
-   * without that key, it may be unable to see which state the readers have accepted.
+   * The IDs of keys that only former readers have. Content encrypted with them is not part of the folder. For example,
+   * two machines revoke each other and each makes a new key: the key of the one that loses its access is rejected.
    */
   rejected(state: State, folder: string): Set<string> {
     const readers = readersIn(state, folder)
     if (readers.length === 0) return new Set()
 
-    const rejected = new Set<string>()
-    for (const [keyId, holders] of this.#holders.get(folder) ?? []) {
-      if (this.#keyOf(folder, keyId)) continue
-      if (readers.some((reader) => holders.has(reader))) return new Set()
+    const allKeys = [...(this.#holders.get(folder) ?? [])]
+    const lackedKeys = allKeys.filter(([keyId]) => !this.#keyOf(folder, keyId))
 
-      rejected.add(keyId)
-    }
-    return rejected
+    // Reject nothing while a current reader has a key that is lacking here. Without that key, this machine may be
+    // unable to see which state the readers have accepted.
+    const isBehindReaders = lackedKeys.some(([, holders]) => readers.some((reader) => holders.has(reader)))
+    if (isBehindReaders) return new Set()
+
+    return new Set(lackedKeys.map(([keyId]) => keyId))
   }
 
   /** This key ring's keys of a folder, oldest first. */
@@ -208,9 +209,9 @@ export function recipientsIn(state: State, folder: string): PeerId[] {
 }
 
 /**
- * The machines and kits that became readers through a statement unknown to the key's creator. Any reader may have sent
- * them the key, even one that was unaware of their revocation, and the statement that records this may not have arrived
- * yet.
+ * The machines and kits that may have a key although no statement here says so: those that became readers without the
+ * key's creator knowing. For example, A creates a key while B grants C access, and B then sends C that key. If C is
+ * revoked before B's statement about the key arrives here, the key must still count as known to C.
  */
 function admittedSince(statements: readonly Statement[], folder: string, keyId: string): Set<PeerId> {
   const creation = statements.find(
@@ -223,27 +224,32 @@ function admittedSince(statements: readonly Statement[], folder: string, keyId: 
   return readers.since.union(kits)
 }
 
-/**
- * `ever`: the machines that have made the folder or were ever given access to it. `since`: those that were given
- * access, and that gained it or a role in a statement that is not among `knownIds`.
- */
+interface ReadersOverTime {
+  /** The folder's creator, and every machine that was ever granted access to it. */
+  ever: Set<PeerId>
+  /** The machines that were ever granted access, and have a grant or a promotion that is not among `knownIds`. */
+  since: Set<PeerId>
+}
+
 function readersOverTime(
   statements: readonly Statement[],
   folder: string,
   knownIds: ReadonlySet<string>,
-): { ever: Set<PeerId>; since: Set<PeerId> } {
-  const granted = new Set<PeerId>()
-  const raisedSince = new Set<PeerId>()
+): ReadersOverTime {
+  const everGranted = new Set<PeerId>()
+  const newlyGrantedOrPromoted = new Set<PeerId>()
   for (const { id, content } of statements) {
     const isGrant = content.kind === 'access' && content.folder === folder && ['write', 'read'].includes(content.level)
     const isPromotion = content.kind === 'role' && ['admin', 'member'].includes(content.standing)
 
-    if (isGrant) granted.add(content.peer)
-    if ((isGrant || isPromotion) && !knownIds.has(id)) raisedSince.add(content.peer)
+    if (isGrant) everGranted.add(content.peer)
+    if ((isGrant || isPromotion) && !knownIds.has(id)) newlyGrantedOrPromoted.add(content.peer)
   }
 
-  const makers = statements.filter((statement) => folderIdOf(statement) === folder).map(({ author }) => author)
-  return { ever: granted.union(new Set(makers)), since: raisedSince.intersection(granted) }
+  // A folder's ID is derived from the statement that created it.
+  const creations = statements.filter((statement) => folderIdOf(statement) === folder)
+  const creators = new Set(creations.map(({ author }) => author))
+  return { ever: everGranted.union(creators), since: newlyGrantedOrPromoted.intersection(everGranted) }
 }
 
 /** The IDs of the statements that `statement` builds on. In `statements`, parents come first. */
@@ -264,6 +270,7 @@ export interface FolderKeysDeps {
   random: Random
 }
 
+/** This machine's key ring. It follows the ledger, creates keys, and sends them to the recipients that lack them. */
 export class FolderKeys extends KeyRing implements Worker, Disposable {
   readonly name = 'keys of private folders'
   readonly #deps: FolderKeysDeps
@@ -327,7 +334,10 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
 
     return this.#turns.run(async () => {
       const key = new FolderKey(random.bytes(folderKeyBytes))
-      const shareStatement = await ledger.record(() => ({ kind: 'share', name: key.seal(Buffer.from(name)) }), quietly)
+      const shareStatement = await ledger.record(
+        () => ({ kind: 'share', name: key.seal(Buffer.from(name)) }),
+        sendLater,
+      )
       const folder = folderIdOf(shareStatement!)
 
       await this.#send(folder, [key], recipientsIn(ledger.state, folder))
@@ -400,14 +410,16 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   /** Records the keys, sealed for each of the peers, in as many statements as the ledger's limits require. */
   async #send(folder: string, keys: readonly FolderKey[], peers: readonly PeerId[]): Promise<void> {
     const { keysMax, envelopesMax } = ledgerLimits
-    // Every envelope begins with the folder's first key (see `take`), which uses up one place.
-    const firstKey = this.byId(this.firstIdOf(folder) ?? '') ?? keys[0]!
+    // Every envelope begins with the folder's first key (see `take`), which uses up one place. While the folder is
+    // being created, that key is not in the key ring yet: it is the one that is being sent.
+    const knownFirstKey = this.byId(this.firstIdOf(folder) ?? '')
+    const firstKey = knownFirstKey ?? keys[0]!
 
     for (const furtherKeys of chunksOf(keys, keysMax - 1)) {
       const keyBatch = [...new Set([firstKey, ...furtherKeys])]
 
       for (const peerBatch of chunksOf(peers, envelopesMax)) {
-        await this.#deps.ledger.record(() => this.#keysContent(folder, keyBatch, peerBatch), quietly)
+        await this.#deps.ledger.record(() => this.#keysContent(folder, keyBatch, peerBatch), sendLater)
       }
     }
   }
@@ -429,6 +441,3 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
 function idsOf(keys: readonly FolderKey[]): string[] {
   return keys.map(({ id }) => id)
 }
-
-/** Options that make `ledger.record` return without sending the statement. The ledger's worker sends it later. */
-const quietly = { isPushed: false }

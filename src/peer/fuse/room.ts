@@ -55,21 +55,22 @@ export class StagingRoom {
     const { clock, committer, peer, staging } = this.#deps
     if (clock.monotonicMs() < this.#fullUntilMs) throw errno('ENOSPC')
 
-    const ask = <T>(call: Promise<T>): Promise<T | undefined> =>
-      // If no room is made, the write fails with ENOSPC.
-      withDeadline(clock, mountLimits.roomCopyingMs, 'making room', () => call).catch(() => undefined)
+    // A step that fails or takes too long is skipped. The write then fails only if the other steps make no room either.
+    const attempt = <T>(step: Promise<T>): Promise<T | undefined> =>
+      withDeadline(clock, mountLimits.roomCopyingMs, 'making room', () => step).catch(() => undefined)
 
+    // The peer's total is not known yet. Its first report is compared with 0, and so usually counts as progress.
     let lastProgress: Progress = { atMs: clock.monotonicMs(), freeBytes: staging.space().freeBytes, sentBytes: 0 }
     for (let round = 0; ; round++) {
       // Try an added disk first, if the peer has one.
-      const { disk, sentBytes } = (await ask(peer.room())) ?? {}
+      const { disk, sentBytes } = (await attempt(peer.room())) ?? {}
       staging.spillTo(disk?.directory)
       if (staging.take(bytes)) return
 
-      // Then share the staged files, or wait a moment, and have the peer collect garbage.
-      const pause: Promise<unknown> = round === 0 ? committer.flush() : sleep(clock, mountLimits.quietMs)
-      await ask(pause)
-      await ask(peer.makeRoom())
+      // Then share the staged files (in later rounds, only wait a moment), and have the peer collect garbage.
+      const flushOrPause: Promise<unknown> = round === 0 ? committer.flush() : sleep(clock, mountLimits.quietMs)
+      await attempt(flushOrPause)
+      await attempt(peer.makeRoom())
       if (staging.take(bytes)) return
 
       // Keep waiting as long as space is being freed, or other machines are fetching copies.
@@ -80,7 +81,9 @@ export class StagingRoom {
       }
       if (hasProgressed(lastProgress, current)) lastProgress = current
 
-      const patienceMs = sentBytes === undefined ? mountLimits.roomMs : mountLimits.roomCopyingMs
+      // The peer reports `sentBytes` only while other machines fetch copies. That is slow, so the write waits longer.
+      const areOthersFetching = sentBytes !== undefined
+      const patienceMs = areOthersFetching ? mountLimits.roomCopyingMs : mountLimits.roomMs
       if (current.atMs - lastProgress.atMs >= patienceMs) break
     }
 

@@ -1,11 +1,15 @@
-// Rewrites the manifests of a folder's groups: declares blocks missing that keep a group from ever being held, and
-// compacts groups whose blocks the folder no longer needs. A rewrite moves no data; holders only stop keeping some
-// blocks. A manifest lists a group's blocks in three sections: `live`, `retired` and `missing`. The *covered* state is
-// the last state of the folder whose blocks were all found in groups.
+// Rewrites the manifests of a folder's groups. A *group* is a set of blocks that is replicated as a unit, and its
+// *manifest* lists them in three sections: `live`, `retired` and `missing`. A rewrite moves no data: the group's
+// holders only stop keeping the blocks that the new manifest omits. There are two reasons for a rewrite:
 //
-// Compaction has two steps, because another machine may at this moment refer to a block that looks unused here. Blocks
-// are first retired: holders keep them, but writers no longer rely on them, and every machine checks its state again
-// and appends what it still needs. Only a later call releases them.
+// - A block is lost, so no holder can complete the group. `declareMissing` moves that block to `missing`.
+// - The folder no longer needs some blocks. This *compaction* has two steps, because another machine may at this moment
+//   refer to a block that looks unused here. First, `retireUnused` moves the blocks to `retired`: holders keep them,
+//   but writers no longer rely on them, and every machine checks its state again and appends what it still needs.
+//   Later, `releaseRetired` removes them.
+//
+// The *covered* state is the last state of the folder whose blocks were all found in groups. `set.groupOf(cid)` is the
+// key of the first group that lists a block as live, or undefined if none does.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { logged, loggedUnlessAborted } from '../../../base/failures.ts'
@@ -27,7 +31,10 @@ export function isStuck(state: GroupState): boolean {
   return has('failing') && !has('held') && !has('away')
 }
 
-/** Moves the live blocks that no online member has to the section `missing`; `suspects` limits which are looked for. */
+/**
+ * Moves the live blocks that no online member has to the section `missing`. With `suspects`, it looks only for those
+ * blocks. Without them, it looks for all blocks, and also replaces the group's newest manifest if that is lost.
+ */
 export async function declareMissing(
   set: LiveSet,
   key: string,
@@ -37,35 +44,58 @@ export async function declareMissing(
   const pin = set.records.get(key)
   if (!pin) return
 
-  const contents = await set.contents(key, { signal }).catch(logged(set.deps.log, 'read a manifest', signal))
+  // Choose the revision of the manifest to start from. Normally that is the newest one, which is stored here.
+  let base = await set.contents(key, { signal }).catch(logged(set.deps.log, 'read a manifest', signal))
   signal?.throwIfAborted()
-  const hasNewestManifest = contents !== undefined && local.get(key)?.pin.cid === pin.cid
+  const hasNewestManifest = base !== undefined && local.get(key)?.pin.cid === pin.cid
+  let basePin = pin
+
   if (!hasNewestManifest) {
     if (suspects) return
     if (!(await isManifestLost(set, pin, { signal }))) return
+
+    // Holders release whatever the new manifest omits, so prefer a holder's revision if it is larger than the local
+    // one.
+    const { held, isComplete: haveAllAnswered } = await groups.heldContents(key, pin, { signal })
+    const largerRevision = largestRevision(held, { above: base?.live.length ?? 0 })
+    if (largerRevision) {
+      base = largerRevision
+      basePin = withSubject(pin, largerRevision.subject)
+    }
+
+    // If no revision was found, the new manifest is empty. That is unsafe while a silent holder may have a revision.
+    if (!base && !haveAllAnswered && hasEarlierRevisions(pin)) return
   }
 
-  // Without the newest manifest, start from the largest revision that is here or on a holder. Holders release whatever
-  // the new manifest omits, and may have a revision that this machine has never seen.
-  const holderRevisions = hasNewestManifest ? undefined : await groups.heldContents(key, pin, { signal })
-  const largestHeld = largestRevision(holderRevisions?.held ?? [], { above: contents?.live.length ?? 0 })
-  const base = largestHeld ?? contents
-
-  // With no revision at hand, start from an empty manifest, unless a silent holder may have an earlier revision.
-  const hasEarlierRevisions = pin.group.revision + pin.group.rewrites > 1
-  if (!base && !holderRevisions?.isComplete && hasEarlierRevisions) return
-
+  // Ask the online members for the blocks.
   const { live, retired, missing, basis } = base ?? { ...noContents, basis: new Uint8Array() }
   const sought = (suspects ?? live).map(({ cid }) => cid)
   const { absent, isComplete } = await groups.probe(sought, { first: pin.holders, signal })
-  const absentKeys = new Set(absent.map(keyOfBlock))
-  const { gone = [], kept = [] } = Object.groupBy(live, ({ cid }) =>
-    absentKeys.has(keyOfBlock(cid)) ? 'gone' : 'kept',
-  )
-  if (!isComplete || (hasNewestManifest && gone.length === 0)) return
+  if (!isComplete) return
 
-  const before = largestHeld?.subject ? { ...pin, group: { ...pin.group, subject: `${largestHeld.subject}` } } : pin
-  await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of: before, signal })
+  // A lost manifest is replaced even if none of its blocks is gone.
+  const { gone, kept } = splitByAbsence(live, absent)
+  if (hasNewestManifest && gone.length === 0) return
+  await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of: basePin, signal })
+}
+
+/**
+ * Each append (`revision`) and each rewrite makes a new manifest, so only a total of 1 means that there is no other.
+ */
+function hasEarlierRevisions({ group }: GroupPin): boolean {
+  return group.revision + group.rewrites > 1
+}
+
+/** Sets the group's `subject`, the last state of the folder whose root block was appended to it, if one is given. */
+function withSubject(pin: GroupPin, subject: CID | undefined): GroupPin {
+  if (!subject) return pin
+  return { ...pin, group: { ...pin.group, subject: `${subject}` } }
+}
+
+function splitByAbsence(entries: readonly Entry[], absent: readonly CID[]): { gone: Entry[]; kept: Entry[] } {
+  const absentKeys = new Set(absent.map(keyOfBlock))
+  const isAbsent = ({ cid }: Entry): boolean => absentKeys.has(keyOfBlock(cid))
+  return { gone: entries.filter(isAbsent), kept: entries.filter((entry) => !isAbsent(entry)) }
 }
 
 /** The revision with the most live blocks, if it has more than `above`. */
@@ -116,14 +146,24 @@ export async function retireUnused(
 ): Promise<number | undefined> {
   const { random } = set.deps
 
+  // Collect the state's blocks. Give up if a node in a group is unreadable, since the blocks below it would look
+  // unused.
   const needed = new BlockIndex(random)
   let hasUnreadable = false
   const visit = (cid: CID, kind: string): undefined => {
     needed.set(cid)
-    hasUnreadable ||= kind === 'unreadable' && set.groupOf(cid) !== undefined
+    if (kind === 'unreadable' && set.groupOf(cid) !== undefined) hasUnreadable = true
   }
   await walkBlocks(set.deps, root, visit, { signal })
   if (hasUnreadable || !set.groupOf(root)) return undefined
+
+  const staysLive = (cid: CID, key: string): boolean => {
+    if (!needed.has(cid)) return false
+    const isDuplicate = mayDeduplicate && set.groupOf(cid) !== key
+    return !isDuplicate
+  }
+  // A block is no longer missing once some group lists it as live.
+  const staysMissing = (cid: CID): boolean => needed.has(cid) && !set.groupOf(cid)
 
   const plans: Retirement[] = []
   // Plan all rewrites before running any, because planning needs the index and a rewrite invalidates it.
@@ -135,8 +175,8 @@ export async function retireUnused(
     const missingEntries = plainEntries(set.deps, contents.missing)
     if (!liveEntries || !missingEntries) continue
 
-    const keepsLive = liveEntries.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
-    const keepsMissing = missingEntries.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))
+    const keepsLive = liveEntries.map(({ cid }) => staysLive(cid, key))
+    const keepsMissing = missingEntries.map(({ cid }) => staysMissing(cid))
     const hasUnused = keepsLive.includes(false) || keepsMissing.includes(false)
     if (hasUnused) plans.push({ key, pin, keepsLive, keepsMissing })
   }
@@ -169,6 +209,7 @@ async function retire(
     retired: [...retired, ...unusedLive, ...unusedMissing],
     basis,
   }
+  // `isChecked` keeps the covered state valid: the plan has shown that it needs none of these entries.
   await set.rewrite(key, contents, { of: pin, isChecked: true, signal })
 }
 
@@ -201,14 +242,17 @@ export async function releaseRetired(set: LiveSet, keys: Iterable<string>, { sig
 export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options: Abortable): Promise<void> {
   const { local, groups, store } = set.deps
 
-  const candidates = [...set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0)
-  const states = await groups.states(new Map(candidates), options)
-  const current = states.filter(({ key, pin }) => pin?.cid === local.get(key)?.pin.cid)
+  const notPending = [...set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0)
+  const states = await groups.states(new Map(notPending), options)
 
+  // A group is proven if enough online holders have proven the same manifest that is stored here.
+  const withLocalManifest = states.filter(({ key, pin }) => pin?.cid === local.get(key)?.pin.cid)
+  const proofs = withLocalManifest.map((state) => ({ ...byHolders(state), key: state.key }))
+  const proven = await groups.justified(proofs, options)
   const unprovenKeys = new Set(states.map(({ key }) => key))
-  const cases = current.map((state) => ({ ...byHolders(state), key: state.key }))
-  for (const { key } of await groups.justified(cases, options)) unprovenKeys.delete(key)
+  for (const { key } of proven) unprovenKeys.delete(key)
 
+  // Find the unproven groups that list a written block which is stored here.
   const reliedOn = new Set<string>()
   const visit = (cid: CID): undefined => {
     const key = set.groupOf(cid)

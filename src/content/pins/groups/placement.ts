@@ -1,8 +1,10 @@
-// The order in which members are asked to hold a group. Pure. All groups of content that fits on enough members have
-// the same order, so that each holder has all of it. Other content is spread: each group has its own order. Orders are
-// drawn so that all members fill at the same rate (Pareto order sampling, Rosén 1997), and a change of members moves
-// few groups. Such an order is called a *walk*. *Preferred* members keep the content anyway, and *sleepers* are often
-// off.
+// Computes a group's *walk*: the order in which members are asked to hold the group. Pure. There are two cases:
+// - The content (a folder or a large pin) fits on enough members. All its groups then have the same order, so that each
+//   holder has all of it.
+// - Otherwise the content is *spread*: each group has its own order.
+//
+// Orders are drawn so that all members fill at the same rate (Pareto order sampling, Rosén 1997), and a change of
+// members moves few groups. *Preferred* members keep the content anyway. record.ts explains the fields of a placement.
 import { sha256Text } from '../../../core/block.ts'
 import { type RingMember, type View, votersOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -29,32 +31,37 @@ export interface PlacedGroup {
 }
 
 const ranks = { pairedVoter: 0, chosenAtFirst: 1, withRoom: 2, withoutRoom: 3 }
+/** Capacities are uneven if the largest is at least this many times the smallest. */
+const unevenRatio = 1.25
 
 export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGroup): GroupWalk {
-  const { series, setBytes, first, crowded, preferred: preferredPeers } = group.placement
+  const { placement } = group
 
+  // Preferred members come first. The others that offer space have to supply the remaining copies.
   const allowed = view.members.filter(({ peer }) => !except.has(peer))
-  const preferred = allowed.filter(({ peer }) => preferredPeers.includes(peer))
-  const others = allowed.filter(({ peer, capacity }) => capacity > 0 && !preferredPeers.includes(peer))
-  const roomy = others.filter(({ peer, capacity }) => capacity >= setBytes && !crowded.includes(peer))
-  const neededCount = Math.min(others.length, Math.max(0, copies - preferred.length))
+  const preferredMembers = allowed.filter(({ peer }) => placement.preferred.includes(peer))
+  const preferred = preferredMembers.map(({ peer }) => peer)
+  const others = allowed.filter(({ peer, capacity }) => capacity > 0 && !preferred.includes(peer))
+  const remainingCopies = Math.min(others.length, Math.max(0, copies - preferred.length))
 
-  const walkWith = (rest: RingMember[]) => ({
-    preferred: preferred.map(({ peer }) => peer),
-    walk: [...preferred, ...rest],
-  })
-
-  // Too few members have room for all the content, so spread it: the group's own name is part of the seed.
-  if (roomy.length < neededCount) {
+  const roomy = others.filter((member) => hasRoomForAll(member, placement))
+  if (roomy.length < remainingCopies) {
+    // Spread the content. The seed that all its groups share (`series`) is extended by this group's own name.
+    const seed = placement.series + key.slice(key.lastIndexOf('/'))
+    const order = spreadOrder(others, seed, remainingCopies)
     const spreadCopies = group.kind === 'index' ? Math.max(copies, groupLimits.indexCopies) : copies
-    const seed = series + key.slice(key.lastIndexOf('/'))
-    return { ...walkWith(spreadOrder(others, seed, neededCount)), copies: spreadCopies }
+    return { preferred, walk: [...preferredMembers, ...order], copies: spreadCopies }
   }
 
   // The content fits, so all its groups share one order.
-  const rank = rankingForWholeCopies(view, roomy, first)
-  const order = spreadOrder(others, series, neededCount).sort((a, b) => rank(a) - rank(b))
-  return { ...walkWith(order), copies }
+  const rank = rankingForWholeCopies(view, roomy, placement.first)
+  const order = spreadOrder(others, placement.series, remainingCopies).sort((a, b) => rank(a) - rank(b))
+  return { preferred, walk: [...preferredMembers, ...order], copies }
+}
+
+/** True if the member is large enough for all the content, and was not too full for it when the group was written. */
+function hasRoomForAll({ peer, capacity }: RingMember, { setBytes, crowded }: Placement): boolean {
+  return capacity >= setBytes && !crowded.includes(peer)
 }
 
 /**
@@ -66,7 +73,8 @@ function rankingForWholeCopies(
   roomy: readonly RingMember[],
   first: readonly PeerId[],
 ): (member: RingMember) => number {
-  // With exactly two voters, each must be able to serve a bucket alone, so both come before the sleepers.
+  // Voters are the members that stay on. If exactly two of a larger cluster do, each must be able to serve a bucket
+  // alone, so both come before the members that are often off.
   const voters = votersOf(members)
   const pair = voters.length === 2 && members.length > 2 ? voters : []
 
@@ -105,7 +113,7 @@ export function isUneven({ members }: View): boolean {
   const capacities = capacitiesOf(members)
   if (capacities.length > groupLimits.balancedMembersMax) return false
 
-  return Math.max(...capacities) >= 1.25 * Math.min(...capacities)
+  return Math.max(...capacities) >= unevenRatio * Math.min(...capacities)
 }
 
 /** The capacities of the members that offer any. */
@@ -165,13 +173,17 @@ function uniformOf(seed: string): number {
  * For example, 2 copies on capacities of 8, 1 and 1 give the shares 1, 0.5 and 0.5.
  */
 function sharesOf(capacities: readonly number[], count: number): number[] {
-  // Take out the largest members, whose shares would reach 1. The others divide what remains of `count`.
+  // Starting with the largest, each member whose share would reach 1 takes one whole copy and leaves the calculation.
+  // The other members divide the remaining copies. At least one member and one copy always remain.
   let remainingCapacity = capacities.reduce((sum, capacity) => sum + capacity, 0)
   let remainingCount = count
   for (const capacity of capacities.toSorted((a, b) => b - a)) {
-    const isShareBelowOne = capacity * remainingCount < remainingCapacity
     const isLastMember = capacity === remainingCapacity
-    if (remainingCount === 1 || isShareBelowOne || isLastMember) break
+    if (isLastMember || remainingCount === 1) break
+
+    const isShareBelowOne = capacity * remainingCount < remainingCapacity
+    if (isShareBelowOne) break
+
     remainingCapacity -= capacity
     remainingCount--
   }

@@ -26,14 +26,17 @@ import { compareRevisions } from './record.ts'
 
 export interface SealedIndexDeps {
   groups: Groups
-  store: BlockStore & { readonly pins: NamedRoots }
+  store: BlockStore & { readonly pins: NamedRoots; readonly hasLosses?: boolean }
   table: Table
   plainOf: (entry: Entry) => CID | undefined
   random: Random
   log: Log
 }
 
-/** The prefix of the named roots that keep each group's last indexed manifest. */
+/**
+ * The store keeps each group's last indexed manifest as a named root, `sealed-index/GROUP_KEY`. `store.pins.kept`
+ * returns the CID of such a root.
+ */
 const rootPrefix = 'sealed-index/'
 const digestBytes = 32
 
@@ -58,7 +61,7 @@ export class SealedIndex implements Disposable {
 
   /** The sealed names of a block that are in the index now, oldest first. */
   known(block: CID): CID[] {
-    const value = this.#deps.table.get(rowOf(block)) ?? new Uint8Array(0)
+    const value = this.#deps.table.get(rowKeyOf(block)) ?? new Uint8Array(0)
     return Array.from({ length: value.byteLength / digestBytes }, (_, at) =>
       sealedCid(value.slice(at * digestBytes, (at + 1) * digestBytes)),
     )
@@ -96,19 +99,19 @@ export class SealedIndex implements Disposable {
   repair(): Promise<boolean> {
     return this.#turns.run(async () => {
       const { groups, store } = this.#deps
-      const isWhole = async (name: string): Promise<boolean> => {
-        const manifest = store.pins.kept(name)
-        return !manifest || (await this.#isWhole(manifest))
+      const isKeptIntact = async (rootName: string): Promise<boolean> => {
+        const manifest = store.pins.kept(rootName)
+        return !manifest || (await this.#hasAllBlocks(manifest))
       }
 
       let isRepaired = true
-      for (const name of store.pins.names(rootPrefix + prefixOfSet(this.#id))) {
-        if (await isWhole(name)) continue
+      for (const rootName of store.pins.names(rootPrefix + prefixOfSet(this.#id))) {
+        if (await isKeptIntact(rootName)) continue
 
-        const key = name.slice(rootPrefix.length)
+        const key = rootName.slice(rootPrefix.length)
         const pin = acceptPartial(await groups.list(this.#id)).get(key)
         if (pin) await this.#indexGroup(key, pin, { isDamaged: true })
-        isRepaired &&= await isWhole(name)
+        isRepaired &&= await isKeptIntact(rootName)
       }
       return isRepaired
     })
@@ -127,28 +130,28 @@ export class SealedIndex implements Disposable {
     return this.#turns.run(async () => {
       const { store, table, random } = this.#deps
       const listed = new BlockIndex(random)
-      for (const name of store.pins.names(rootPrefix + prefixOfSet(this.#id))) {
-        const contents = await readManifest(store, store.pins.kept(name)!, options)
+      for (const rootName of store.pins.names(rootPrefix + prefixOfSet(this.#id))) {
+        const contents = await readManifest(store, store.pins.kept(rootName)!, options)
         for (const { cid } of [...contents.live, ...contents.retired, ...contents.missing]) listed.set(cid)
       }
 
       let from = ''
       while (true) {
-        const rows = Array.from(table.range({ from, limit: limits.tableBatchMax }), ([row]) => row)
-        if (rows.length === 0) return
+        const rowKeys = Array.from(table.range({ from, limit: limits.tableBatchMax }), ([rowKey]) => rowKey)
+        if (rowKeys.length === 0) return
         options.signal?.throwIfAborted()
 
-        const unusedRows = rows.filter((row) => this.#isUnused(row, listed))
-        await table.write(unusedRows.map((row) => ({ delete: row })))
+        const unusedKeys = rowKeys.filter((rowKey) => this.#isUnused(rowKey, listed))
+        await table.write(unusedKeys.map((rowKey) => ({ delete: rowKey })))
         // Continue after the last row: '!' sorts before every character of base64url.
-        from = `${rows.at(-1)}!`
+        from = `${rowKeys.at(-1)}!`
       }
     })
   }
 
   /** True if a row's plaintext block is not stored here, and none of its sealed names is `listed`. */
-  #isUnused(row: string, listed: BlockIndex): boolean {
-    const block = plainCid(Buffer.from(row, 'base64url'))
+  #isUnused(rowKey: string, listed: BlockIndex): boolean {
+    const block = plainCid(Buffer.from(rowKey, 'base64url'))
     return !this.#deps.store.has(block) && !this.known(block).some((name) => listed.has(name))
   }
 
@@ -159,18 +162,20 @@ export class SealedIndex implements Disposable {
 
   async #indexGroup(key: string, pin: GroupPin, { isDamaged = false } = {}): Promise<void> {
     const { groups, store } = this.#deps
-    const name = rootPrefix + key
-    const before = store.pins.kept(name)
+    const rootName = rootPrefix + key
+    const lastIndexed = store.pins.kept(rootName)
 
-    if (pin.pinRequests.length === 0) {
-      if (before) await store.pins.release([name], { kind: 'cache' })
+    const hasGroupEnded = pin.pinRequests.length === 0
+    if (hasGroupEnded) {
+      if (lastIndexed) await store.pins.release([rootName], { kind: 'cache' })
       return
     }
-    if (before?.toString() === pin.cid && !isDamaged) return
+    if (lastIndexed?.toString() === pin.cid && !isDamaged) return
 
     // Read only what was added since the last indexed manifest, or everything if that one is damaged.
     using lease = store.lease('manifest')
-    const from = before && (await this.#isWhole(before)) ? before : undefined
+    const canCompare = lastIndexed !== undefined && (await this.#hasAllBlocks(lastIndexed))
+    const from = canCompare ? lastIndexed : undefined
     const difference = await groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root), { lease })
 
     if (!difference) {
@@ -183,13 +188,13 @@ export class SealedIndex implements Disposable {
     // Mark the manifest as indexed only if all labels were decrypted. If a folder key has not arrived yet, the same
     // entries are then read again later.
     const isComplete = await this.#indexEntries([...difference.added.live, ...difference.added.retired])
-    if (isComplete) await store.pins.keep(name, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })
+    if (isComplete) await store.pins.keep(rootName, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })
   }
 
-  async #isWhole(manifest: CID): Promise<boolean> {
+  async #hasAllBlocks(manifest: CID): Promise<boolean> {
     const { store } = this.#deps
     // Reading the whole manifest is necessary only if the store has lost blocks.
-    if (!(store as { hasLosses?: boolean }).hasLosses) return store.has(manifest)
+    if (!store.hasLosses) return store.has(manifest)
     return await readManifest(store, manifest).then(
       () => true,
       () => false,
@@ -210,10 +215,10 @@ export class SealedIndex implements Disposable {
           continue
         }
 
-        const row = rowOf(block)
+        const rowKey = rowKeyOf(block)
         const { digest } = entry.cid.multihash
-        const storedNames = rows.get(row) ?? table.get(row) ?? new Uint8Array(0)
-        if (isNewName(storedNames, digest)) rows.set(row, Buffer.concat([storedNames, digest]))
+        const storedNames = rows.get(rowKey) ?? table.get(rowKey) ?? new Uint8Array(0)
+        if (isNewName(storedNames, digest)) rows.set(rowKey, Buffer.concat([storedNames, digest]))
       }
 
       const writes = Array.from(rows, ([put, value]): TableOperation => ({ put, value }))
@@ -235,6 +240,6 @@ function isNewName(storedNames: Uint8Array, digest: Uint8Array): boolean {
   return digest.byteLength === digestBytes && storedNames.byteLength < groupLimits.namesMax * digestBytes
 }
 
-function rowOf({ multihash }: CID): string {
+function rowKeyOf({ multihash }: CID): string {
   return Buffer.from(multihash.digest).toString('base64url')
 }

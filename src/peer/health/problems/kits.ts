@@ -9,12 +9,12 @@ import { awaitedHere, goneFrom } from '../../node/kits.ts'
 import type { Online } from '../../node/online.ts'
 import type { Problem } from './problem.ts'
 
-/** One problem for each kit that awaits this machine's confirmation. */
+/** One problem for each kit that needs a new confirmation for some folder that this machine reads. */
 export function kitProblems({ components, machines }: Online): Problem[] {
   const waiting = [...components.ledger.state.kits].filter(([, kit]) => awaitedHere(components, kit).length > 0)
 
-  return waiting.map(([statement, { sponsors }]) => {
-    const id = kitIdOf(statement)
+  return waiting.map(([statementId, { sponsors }]) => {
+    const id = kitIdOf(statementId)
     const lastSponsor = sponsors.at(-1)!
 
     return {
@@ -55,7 +55,8 @@ export function kitEvents({ components, machines }: Online): (Problem & { isLast
 
   return events.map((event, index) => {
     const { id, author, kind, kit } = event
-    const isOwnKit = author === members.self && kind === 'kit'
+    const isOwnCreation = author === members.self && kind === 'kit'
+    const isLatestOfKit = events.findLastIndex((other) => other.kit === kit) === index
 
     return {
       id: `kit/${id}`,
@@ -63,7 +64,7 @@ export function kitEvents({ components, machines }: Online): (Problem & { isLast
       peer: author,
       what: `the recovery kit ${kitIdOf(kit)} was ${verbs[kind]} on ${machines.names.get(author) ?? author}`,
       mend: adviceFor(event, components),
-      isLast: !isOwnKit && events.findLastIndex((other) => other.kit === kit) === index,
+      isLast: isLatestOfKit && !isOwnCreation,
     }
   })
 }
@@ -71,14 +72,21 @@ export function kitEvents({ components, machines }: Online): (Problem & { isLast
 function adviceFor({ author, kind, kit }: KitEvent, components: Online['components']): string {
   const { ledger, members } = components
   const isOwn = author === members.self
-  if (!isOwn && !may(ledger, members.self, 'replaceSecret'))
-    return 'if that is unexpected, tell an admin of the cluster'
+  if (isOwn && kind === 'kit') return unlessExpected(`see '${commands.kitLs()}'`)
 
-  const otherwise = 'no action is needed if you expected that; otherwise'
-  if (isOwn && kind === 'kit') return `${otherwise} see '${commands.kitLs()}'`
+  // Only admins may replace the secret, so this asks whether this machine is an admin.
+  const canAct = isOwn || may(ledger, members.self, 'replaceSecret')
+  if (!canAct) return 'if that is unexpected, tell an admin of the cluster'
 
-  const command = ledger.state.kits.get(kit)?.isRevoked ? commands.kitCreate() : commands.kitRevoke(kitIdOf(kit))
-  const isOtherMember = !isOwn && ledger.roleOf(author) !== undefined && !goneFrom(components)(author)
-  const warning = isOtherMember ? ', and treat that machine as stolen' : ''
-  return `${otherwise} run '${command}'${warning}`
+  const isRevoked = ledger.state.kits.get(kit)?.isRevoked
+  const command = isRevoked ? commands.kitCreate() : commands.kitRevoke(kitIdOf(kit))
+
+  const hasLeftCluster = goneFrom(components)
+  const isByOtherMember = !isOwn && ledger.roleOf(author) !== undefined && !hasLeftCluster(author)
+  if (isByOtherMember) return unlessExpected(`run '${command}', and treat that machine as stolen`)
+  return unlessExpected(`run '${command}'`)
+}
+
+function unlessExpected(advice: string): string {
+  return `no action is needed if you expected that; otherwise ${advice}`
 }
