@@ -1,10 +1,12 @@
-// Serves reads of a bucket when a majority cannot confirm its latest state. Such reads merge only commits that
-// consensus has chosen, so they never affect the order of writes. However, a write in progress can be visible to one
-// read and not to the next.
+// Serves reads of a bucket when a majority cannot confirm its latest state. The bucket's *register* is the record that
+// lists each writer's last commit. A normal read gets it from a majority; these reads use this machine's replica of it.
+// They merge only commits that consensus has chosen, so they never affect the order of writes. However, a write in
+// progress can be visible to one read and not to the next.
 import * as quorumAdvice from '../../advice/quorum.ts'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { RecordsError } from '../../content/records/errors.ts'
+import type { Found } from '../../content/records/types.ts'
 import { readPolicyOf } from '../objects/read-policy.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
 import { commitTimes } from './limits.ts'
@@ -30,10 +32,12 @@ export class MinorityReads {
 
   /** Brings the state as up to date as the folder's read policy requires. Throws QUORUM_UNAVAILABLE. */
   async sync(signal: AbortSignal): Promise<Consistency> {
-    // If a majority is known to be missing, try to do without one first. Otherwise do so only after asking has failed.
+    // If a majority is known to be missing, try the local replica before asking for one.
     const lacksMajority = !this.#deps.records.votes.hasMajority(registerPrefix + this.#view.id)
-    const beforeAsking = lacksMajority ? await this.#withoutMajority(signal) : undefined
-    if (beforeAsking) return beforeAsking
+    if (lacksMajority) {
+      const consistency = await this.#withoutMajority(signal)
+      if (consistency) return consistency
+    }
 
     try {
       await this.#view.sync(signal)
@@ -41,8 +45,11 @@ export class MinorityReads {
     } catch (error) {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
 
-      const afterAsking = lacksMajority ? undefined : await this.#withoutMajority(signal)
-      if (afterAsking) return afterAsking
+      // Fall back to the local replica, unless that was tried above.
+      if (!lacksMajority) {
+        const consistency = await this.#withoutMajority(signal)
+        if (consistency) return consistency
+      }
 
       const why = `${sentenceOf(error)}. ${quorumAdvice.allowMinorityReads(this.#folder.options.name)}`
       throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause: error })
@@ -51,30 +58,36 @@ export class MinorityReads {
 
   /** Merges what this machine's replica of the register lists. Undefined if the read policy demands more than that. */
   async #withoutMajority(signal: AbortSignal): Promise<Consistency | undefined> {
-    const found = this.#deps.records.votes.readAlone(registerPrefix + this.#view.id)
-    const tryMerge = (): Promise<boolean> => abortable(this.#merge(found), signal)
+    const replica = this.#deps.records.votes.readAlone(registerPrefix + this.#view.id)
 
-    const isComplete = found.hasAllAcknowledged && (await tryMerge())
-    if (!isComplete) {
+    // If this machine is one of two voters, its replica may be known to list every acknowledged write.
+    let consistency: Consistency = 'local'
+    if (replica.hasAllAcknowledged) {
+      const isMerged = await abortable(this.#merge(replica), signal)
+      if (isMerged) consistency = 'acknowledged'
+    }
+
+    if (consistency === 'local') {
       const policy = await readPolicyOf(this.#folder, { signal })
       if (policy === 'strict') return undefined
 
       // The policy accepts a state that may lack writes, so the read goes on even if this merge fails.
-      await tryMerge()
+      await abortable(this.#merge(replica), signal)
     }
 
+    // Fail if the folder has been removed or replaced. If finding that out needs a majority too, the read goes on.
     await this.#deps.requireCurrent(this.#folder, signal).catch((error: unknown) => {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
     })
-    return isComplete ? 'acknowledged' : 'local'
+    return consistency
   }
 
   /** Merges the commits that a register lists into the folder's state. Resolves to false if that fails. */
-  #merge(found: Parameters<typeof registerIn>[1]): Promise<boolean> {
+  #merge(replica: Found): Promise<boolean> {
     const { clock, log, stopped } = this.#deps
-    const version = found.context
+    const version = replica.context
     const nowMs = clock.monotonicMs()
-    const register = registerIn(this.#deps, found)
+    const register = registerIn(this.#deps, replica)
 
     if (this.#view.includes(register)) return Promise.resolve(true)
     if (this.#attempt?.version === version && nowMs < this.#attempt.untilMs) return this.#attempt.isMerged

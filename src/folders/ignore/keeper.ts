@@ -1,10 +1,15 @@
-// Finds the local paths that must stay ignored when the rules change. Where a lost record or an unreadable directory
-// leaves that unknown, it holds back every unshared path that a rule would match after a move of its directory.
-// Synchronized directories and mounts both use it.
+// Keeps ignored files from being shared when their directory is moved. Synchronized directories and mounts both use it.
 //
-// A rule such as `/old/key` stops matching when its directory is moved, or when the rule is updated ahead of that move.
-// The path is then "held back" in `moved`: it stays ignored as long as a rule matches its `origin`. A directory is
-// "unsearched" while it may have such paths that are not listed yet, and '' stands for the whole folder.
+// Suppose that a user moves `old` to `new`, and changes the rule `/old/key` to `/new/key`. The new rule may reach this
+// machine before the move does. No rule matches `old/key` then, and a scan would share it. So this class *holds back*
+// that path: it adds it to `moved` with the *origin* `new/key`, and the path stays ignored while a rule matches its
+// origin. `MovedRules` compares old and new rules, and its `targetsOf` computes these origins.
+//
+// Sometimes the paths to hold back are unknown, because a directory is unreadable or the stored records are lost. The
+// directory is then *unsearched*. `search` later holds back every unshared path in it that a rule would match after
+// some move.
+//
+// The stored records (records.ts) are `intact`, `damaged`, or `unchecked` if they have no checksum yet.
 import { posix } from 'node:path'
 import { type MovedPath, MovedPaths } from './moved-paths.ts'
 import { type LocalEntry, MovedRules } from './moved-rules.ts'
@@ -29,6 +34,12 @@ export type InferRules = (recorded: string, present: string) => string | undefin
 /** A move follows the edit of its rules soon, so only so many edits are remembered. */
 const editsMax = 4
 
+/** The path of the folder's top directory. */
+const top = ''
+
+/** An update to `rules` from unknown earlier rules. Any of the rules may then have been changed for a move. */
+const updateFromUnknown = (rules: string): MovedRules => new MovedRules(undefined, rules)
+
 export class IgnoreKeeper {
   readonly moved: MovedPaths
   readonly #records: IgnoreRecords
@@ -49,7 +60,7 @@ export class IgnoreKeeper {
     this.moved = new MovedPaths(records.get('moved-ignores'), (bytes) => this.#saveMoved(bytes))
 
     const isLost = records.state === 'damaged' || (records.state === 'unchecked' && this.moved.wasDamaged)
-    if (isLost) records.unsearched = new Set([''])
+    if (isLost) this.#markAllUnsearched()
   }
 
   get needsSearch(): boolean {
@@ -58,30 +69,38 @@ export class IgnoreKeeper {
 
   /** Call it before new rules (see `rulesText`) take effect, and then call `search` and `save`. */
   async setRules(rules: string, tree: LocalTree): Promise<void> {
-    const previousRules = this.#rules ?? this.#lastRules(rules)
-    // Without knowledge of the previous rules, everything has to be searched.
-    if (this.#rules === undefined && previousRules) await this.#suspectLoss(previousRules, tree)
+    // The first call takes the previous rules from the records. They are undefined if they are unknown, and '' if
+    // empty.
+    const isFirstCall = this.#rules === undefined
+    const previousRules = this.#rules ?? this.#storedRules(rules)
+    if (isFirstCall && previousRules) await this.#suspectLoss(previousRules, tree)
 
+    // The saves below must still store the previous rules, so that the next start repeats this work after a crash.
     this.#rules = previousRules ?? ''
-    if (previousRules === undefined) this.#records.unsearched = new Set([''])
+    if (previousRules === undefined) this.#markAllUnsearched()
 
-    // Hold back the paths whose rule has been updated for a move that has not happened here yet.
+    // Hold back the paths whose rule has been updated for a move that has not happened here yet. Paths that are held
+    // back already get new origins.
     const update = new MovedRules(previousRules ?? rules, rules)
-    const { found, unreadable } = await walk(update, [''], tree, async ({ path, isFolder }) =>
+    const { found, unreadable } = await walk(update, [top], tree, async ({ path, isFolder }) =>
       update.targetsOf(path, isFolder).map((origin) => ({ path, origin, isFolder })),
     )
     await this.searchLater(unreadable)
-    await this.moved.update([...update.originsFor(this.moved.all), ...found])
+    const withNewOrigins = update.originsFor(this.moved.all)
+    await this.moved.update([...withNewOrigins, ...found])
+    if (!update.isEmpty) this.#rememberUpdate(update, { before: this.#rules, after: rules })
 
-    if (!update.isEmpty) {
-      this.#records.edits = [...this.#records.edits, { before: this.#rules, after: rules }].slice(-editsMax)
-      this.#recentUpdates = [...this.#recentUpdates, update].slice(-editsMax)
-    }
-
+    // Switch to the new rules.
     await this.moved.setRules(rules)
     const lacksChecksum = this.#records.state === 'unchecked' && rules !== ''
     if (previousRules !== rules || lacksChecksum) this.#isSaved = false
     this.#rules = rules
+  }
+
+  /** Remembers an update for `screen`, because more files may be created before the move arrives. */
+  #rememberUpdate(update: MovedRules, edit: { before: string; after: string }): void {
+    this.#records.edits = [...this.#records.edits, edit].slice(-editsMax)
+    this.#recentUpdates = [...this.#recentUpdates, update].slice(-editsMax)
   }
 
   /** Records directories whose ignored paths cannot be determined now. */
@@ -92,7 +111,7 @@ export class IgnoreKeeper {
     await this.#records.save(this.#rulesRecord())
   }
 
-  /** Holds back the doubtful paths in the directories that have become readable. */
+  /** Searches the unsearched directories that have become readable, and holds back the paths that may need it. */
   async search(tree: LocalTree): Promise<void> {
     const { unsearched } = this.#records
 
@@ -106,8 +125,8 @@ export class IgnoreKeeper {
     if (readable.size === 0) return
 
     // An empty listing may mean that a directory was moved, and it could be anywhere now.
-    const anyUpdate = new MovedRules(undefined, this.#rules!)
-    const starts = hasEmptyDirectory ? [''] : [...readable]
+    const starts = hasEmptyDirectory ? [top] : [...readable]
+    const anyUpdate = updateFromUnknown(this.#rules!)
     const { found, unreadable } = await walk(anyUpdate, starts, tree, (entry) =>
       this.#possibleEscapesOf(entry, anyUpdate, tree),
     )
@@ -124,19 +143,23 @@ export class IgnoreKeeper {
   async screen(entries: readonly LocalEntry[], tree: Pick<LocalTree, 'isShared'>): Promise<boolean> {
     if (this.#rules === undefined) return false
 
+    // Check the entries against the recent updates. Once the directory that a new rule names is shared, its move has
+    // arrived, and that rule holds back nothing more.
     const found: MovedPath[] = []
     for (const update of this.#recentUpdates) {
       for (const entry of entries) {
-        for (const possibleEscape of await this.#possibleEscapesOf(entry, update, tree)) {
-          const hasMoved = await tree.isShared(posix.dirname(possibleEscape.origin))
-          if (!hasMoved) found.push(possibleEscape)
+        const possibleEscapes = await this.#possibleEscapesOf(entry, update, tree)
+        for (const possibleEscape of possibleEscapes) {
+          const hasMoveArrived = await tree.isShared(posix.dirname(possibleEscape.origin))
+          if (!hasMoveArrived) found.push(possibleEscape)
         }
       }
     }
 
+    // In an unsearched directory, check them against every rule.
     const inUnsearched = entries.filter(({ path }) => this.#isUnsearched(path))
     if (inUnsearched.length > 0) {
-      const anyUpdate = new MovedRules(undefined, this.#rules)
+      const anyUpdate = updateFromUnknown(this.#rules)
       for (const entry of inUnsearched) found.push(...(await this.#possibleEscapesOf(entry, anyUpdate, tree)))
     }
 
@@ -152,29 +175,36 @@ export class IgnoreKeeper {
     this.#isSaved = true
   }
 
+  #markAllUnsearched(): void {
+    this.#records.unsearched = new Set([top])
+  }
+
   #isUnsearched(path: string): boolean {
-    return this.#records.unsearched.values().some((directory) => directory === '' || path.startsWith(`${directory}/`))
+    return this.#records.unsearched.values().some((directory) => directory === top || path.startsWith(`${directory}/`))
   }
 
   /** Marks suspect directories as unsearched. Without checksums, a lost list of moved paths looks like an empty one. */
   async #suspectLoss(rules: string, tree: LocalTree): Promise<void> {
     if (this.#records.state !== 'unchecked' || this.#records.get('moved-ignores')) return
 
-    const anyUpdate = new MovedRules(undefined, rules)
+    const anyUpdate = updateFromUnknown(rules)
     if (anyUpdate.isEmpty) return
 
     const suspects = new Set(await tree.suspects(anyUpdate))
     this.#records.unsearched = this.#records.unsearched.union(suspects)
   }
 
-  /** The entries that keep an unshared path ignored, for each path at which `update` would match it after a move. */
+  /**
+   * The entries for `moved` that would hold back a path, one for each possible origin. None if it is shared already.
+   */
   async #possibleEscapesOf(
     { path, isFolder }: LocalEntry,
     update: MovedRules,
     tree: Pick<LocalTree, 'isShared'>,
   ): Promise<MovedPath[]> {
-    const escapes = update.targetsOf(path, isFolder).flatMap((origin) => this.moved.after(origin, path, isFolder) ?? [])
-
+    // `moved.after` makes the entry, or returns undefined if the rules suffice.
+    const origins = update.targetsOf(path, isFolder)
+    const escapes = origins.flatMap((origin) => this.moved.after(origin, path, isFolder) ?? [])
     if (escapes.length === 0) return []
 
     const isShared = await tree.isShared(path)
@@ -185,15 +215,20 @@ export class IgnoreKeeper {
     return this.#records.save(['moved-ignores', bytes], this.#rulesRecord())
   }
 
-  /** Every write includes this record, so that a damaged one never gets a valid checksum. */
+  /**
+   * The record of the rules. Every write includes it, so that a damaged one never gets a valid checksum. If the rules
+   * are unknown, the record is empty, and this also marks the whole folder as unsearched so that the loss is not
+   * forgotten.
+   */
   #rulesRecord(): ['last-rules', Uint8Array] {
-    const rules = this.#rules ?? this.#lastRules('')
-    if (rules === undefined) this.#records.unsearched = new Set([''])
+    const rules = this.#rules ?? this.#storedRules('')
+    if (rules === undefined) this.#markAllUnsearched()
 
     return ['last-rules', Buffer.from(rules ?? '')]
   }
 
-  #lastRules(present: string): string | undefined {
+  /** The rules of the last run; undefined if they are unknown. `present` are the current rules. */
+  #storedRules(present: string): string | undefined {
     const { state } = this.#records
     if (state === 'damaged') return undefined
 
@@ -202,7 +237,7 @@ export class IgnoreKeeper {
   }
 }
 
-/** Collects the results of `keep` below `starts`, except inside the directories that are kept or ignored. */
+/** Collects what `keep` returns for the entries below `starts`. Skips directories that are held back or ignored. */
 async function walk(
   rules: MovedRules,
   starts: readonly string[],
@@ -214,6 +249,7 @@ async function walk(
   if (rules.isEmpty) return { found, unreadable }
 
   const directories = new Set(starts)
+  // This loop also visits the directories that it adds.
   for (const directory of directories) {
     const entries = await tree.list(directory)
     if (!entries) unreadable.push(directory)

@@ -1,7 +1,10 @@
-// Presents a row of a folder's map as an S3 object, and builds the puts that write one. A row can have a file and a
-// directory at once, as the keys `a` and `a/b` need. Conflict copies and symbolic links are not objects.
-// A *row* has the `live` and `past` entries of one name. A *put* writes one path; its `before` is the *tag* that
-// identifies what it replaces, or null if nothing is there.
+// Presents a row of a folder's map as an S3 object, and builds the puts that write one.
+//
+// A *row* has the `live` and `past` entries of one name in a directory. Each entry is one write, identified by its
+// `dot`. A row can have a file and a directory at once, as the keys `a` and `a/b` need. Conflict copies and symbolic
+// links are not objects.
+//
+// A *put* writes one path. Its `before` is the *tag* that identifies what it replaces, or null if nothing is there.
 
 import type { CID } from 'multiformats/cid'
 import { sha256Text } from '../../core/block.ts'
@@ -37,11 +40,17 @@ export interface DeleteMarker {
   readonly isDeleteMarker: true
 }
 
+/** Where a key is in the folder's map. */
 export interface Place {
+  /** The key's path, split into names. */
   readonly names: readonly string[]
+  /** The directory that contains the last name, and that name's row in it. */
   readonly directory: Directory | undefined
   readonly row: Row | undefined
-  /** Set if the row is not in the map but is an implied marker: the tag of the empty directory that implies it. */
+  /**
+   * An empty directory `a` appears in S3 as the empty object `a/`, a *directory marker*, although the map has no such
+   * object. For that key, `row` is made up and this field is the tag of the empty directory.
+   */
   readonly impliedBy?: string
 }
 
@@ -54,16 +63,22 @@ export async function placeAt(nodes: Nodes, top: Directory | undefined, names: r
   }
 
   const row = await nodes.row(directory?.names, names.at(-1)!)
-  const implied = names.at(-1) === markerName && impliedMarker(parent, row)
-  if (!implied) return { names, directory, row }
+  const isDirectoryMarker = names.at(-1) === markerName
+  const impliedRow = isDirectoryMarker ? impliedMarker(parent, row) : undefined
+  if (!impliedRow) return { names, directory, row }
 
   const impliedBy = tagOf({ entries: emptyDirectoryIn(parent), row: names.at(-2)! })
-  return { names, directory, row: implied, impliedBy }
+  return { names, directory, row: impliedRow, impliedBy }
 }
 
+/** The current object in a row, if there is one. */
 export function objectIn(key: string, row: Row | undefined): ObjectInfo | undefined {
-  const [shown] = filesIn('', row)
-  const entry = shown?.entries.find(({ item }) => item === shown.item)
+  // The name only labels the results, and is not used here.
+  const [file] = filesIn('', row)
+  if (!file) return undefined
+
+  // Several writes may have stored the same content. Take the one that the folder shows.
+  const entry = file.entries.find(({ item }) => item === file.item)
   return entry && infoOf(key, entry)
 }
 
@@ -72,15 +87,15 @@ export function versionsIn(key: string, row: Row | undefined): (ObjectInfo | Del
   const ended = row?.past.filter(({ item, isCopy }) => item.type === 'file' && !isCopy) ?? []
   const past = ended.map((version) => infoOf(key, version)!)
 
-  const [last] = ended
-  const marker: DeleteMarker | undefined = last && {
+  const [lastEnded] = ended
+  const deleteMarker: DeleteMarker | undefined = lastEnded && {
     key,
-    versionId: idOf(`after ${keyOfDot(last.dot)}`),
-    writtenMs: last.untilMs,
+    versionId: idOf(`after ${keyOfDot(lastEnded.dot)}`),
+    writtenMs: lastEnded.untilMs,
     isDeleteMarker: true,
   }
 
-  const latest = objectIn(key, row) ?? marker
+  const latest = objectIn(key, row) ?? deleteMarker
   return latest ? [latest, ...past] : []
 }
 
@@ -92,7 +107,7 @@ export async function putsFor(
 ): Promise<Put[]> {
   if (impliedBy) {
     if (item) return [{ names, item, before: null }]
-    // Deleting an implied marker deletes its empty directory.
+    // Deleting an implied directory marker deletes its empty directory.
     return [{ names: names.slice(0, -1), item, before: impliedBy }]
   }
 
@@ -125,6 +140,7 @@ function putOfCopy(parentNames: readonly string[], copy: Shown): Put {
   return { names: [...parentNames, copy.name], item: copy.item, before: tagOf(copy), copyOfMs: copy.entries[0]!.atMs }
 }
 
+/** The row's current files and links, one for each distinct content. All but the first are conflict copies. */
 function filesIn(name: string, row: Row | undefined): Shown[] {
   return row?.live.length ? candidatesOf([name, row]).filter(({ item }) => item.type !== 'folder') : []
 }

@@ -1,6 +1,8 @@
-// What this machine has stored of a private folder beyond the states that its heads name: small edits received
-// directly, its own last changes, and commits that are not in groups yet (staged). A recovery sends these too. This
-// class reads only the store, so it also works while the folder is paused or its disk is missing.
+// The recovery of a private folder sends the blocks of its groups. This class supplies what this machine has stored
+// that may be in no group yet:
+// - its own state, which may include its last changes and small edits that it received directly;
+// - *staged* commits, whose blocks members keep until the groups have them.
+// It reads only the store, so it also works while the folder is paused or its disk is missing.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Pins } from '../../content/pins/pins.ts'
@@ -26,18 +28,27 @@ export interface UngroupedDeps {
   folders: PrivateFolders
 }
 
-/** The encrypted announcement of a machine's state. */
+/** A machine's *head*, encrypted: the record in which it announces its state of the folder. */
 type SealedHead = { peer: PeerId; sealed: Uint8Array }
 
-/** True if one of the heads names the state that this machine has stored. */
+/** True if some head announces this machine's stored state as being completely in groups. */
 function isStateNamed({ id, store, sealing }: PrivateFolder, heads: readonly SealedHead[]): boolean {
   const state = keptState(store.pins, id)
   if (!state) return false
 
   return heads.some(({ peer, sealed }) => {
     const bytes = sealing.openBytes(sealed)
-    return bytes && decodeHead(peer, bytes).grouped?.equals(state)
+    if (!bytes) return false
+
+    const groupedState = decodeHead(peer, bytes).grouped
+    return groupedState?.equals(state)
   })
+}
+
+/** The manifests of one commit are adjacent in the list, and share its `count`. Returns the last one of each commit. */
+function finalManifestsOf(staged: Register['writers'][number]['staged']): CID[] {
+  const finalOnes = staged.filter(({ count }, at) => staged[at + 1]?.count !== count)
+  return finalOnes.map(({ manifest }) => manifest)
 }
 
 export class Ungrouped {
@@ -78,23 +89,26 @@ export class Ungrouped {
     return this.#writableFolder && keptState(this.#writableFolder.store.pins, this.#id)
   }
 
+  /** Notes an encrypted block that was sent, so that `sendRest` skips it. */
   noteSent(sealed: Uint8Array): void {
+    // An encrypted block begins with its label, from which the CID of its plaintext is derived.
     const plain = this.#writableFolder?.sealing.plainOf({ label: sealed })
     if (plain) this.#sent.set(plain)
   }
 
   /** Sends the blocks of `state` that are stored here and were not sent yet, encrypted under the current key. */
   async sendRest(state: CID, send: (sealed: Uint8Array) => Promise<void>, options: Abortable): Promise<void> {
-    const { store, sealing } = this.#writableFolder!
+    const { store: folderStore, sealing } = this.#writableFolder!
     const visit = async (cid: CID): Promise<void> => {
       const plain = plainCid(cid.multihash.digest)
       if (this.#sent.has(plain)) return
       this.#sent.set(plain)
 
-      const block = await store.readable.get(cid, options).catch(() => options.signal?.throwIfAborted())
+      // Skip a block that cannot be read, unless the cause is an abort.
+      const block = await folderStore.readable.get(cid, options).catch(() => options.signal?.throwIfAborted())
       if (block) await send(await sealing.sealBytes(block.bytes))
     }
-    await walkBlocks({ ...this.#deps.folders.deps, readable: store.readable }, state, visit, options)
+    await walkBlocks({ ...this.#deps.folders.deps, readable: folderStore.readable }, state, visit, options)
   }
 
   /** The labels (encrypted hashes) of a state, and of each writer's last commit that is staged here. */
@@ -108,9 +122,8 @@ export class Ungrouped {
     }
 
     for (const { staged } of this.#register.writers) {
-      // Find the last commit whose final manifest is stored here. The manifests of one commit share its count.
-      const last = staged.findLast(({ count, manifest }, at) => staged[at + 1]?.count !== count && store.has(manifest))
-      const label = last && (await pins.pool.lastLabel(last.manifest, options))
+      const lastStored = finalManifestsOf(staged).findLast((manifest) => store.has(manifest))
+      const label = lastStored && (await pins.pool.lastLabel(lastStored, options))
       if (label) labels.push(label)
     }
     return labels

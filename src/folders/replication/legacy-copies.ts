@@ -1,6 +1,9 @@
-// Decides whether a folder needs whole copies (a state with all its versions) for members whose potluck predates the
-// replication in groups of blocks, and keeps this machine's copy whole while it does. legacy.ts has the steps: fetching
-// all versions, and pinning states on other members.
+// Supports members whose potluck predates replication in groups of blocks. They replicate a folder only as a *whole
+// copy*: its state with all its versions. A folder is in one of three phases:
+// 1. Such a member exists, so whole copies are needed. This machine keeps one, and pins it on other members.
+// 2. All members are upgraded, but the groups have no proven copies yet. This machine still keeps its whole copy.
+// 3. The groups have been proven, and the whole copy is released.
+// legacy.ts has the steps: fetching all versions, and pinning states on other members.
 
 import { sentenceOf } from '../../base/errors.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
@@ -21,7 +24,7 @@ export class LegacyCopies implements Worker {
   readonly #deps: ReplicationDeps
   readonly #parts: LegacyCopiesParts
   readonly #pinner: LegacyStatePinner
-  /** While true, whole copies still count. That ends when the groups have been proven once. */
+  /** True in phases 1 and 2. */
   #isMigrating: boolean
   /** The monotonic time of the pinner's next step. */
   #pinAtMs = Number.NEGATIVE_INFINITY
@@ -37,21 +40,25 @@ export class LegacyCopies implements Worker {
     this.#isMigrating = folder.state.roots.whole !== undefined && !parts.set.isSealed
   }
 
-  /**
-   * True if whole copies are needed for an outdated member. A new member whose potluck version is still unknown does
-   * not count.
-   */
+  /** True in phase 1. A new member whose potluck version is still unknown does not count as outdated. */
   get areNeeded(): boolean {
     const { upgrades } = this.#deps.pins.pool
     const { set } = this.#parts
 
-    const lacksGroups = !set.isActive || upgrades.pending().some((peer) => upgrades.isOutdated(peer))
-    return lacksGroups && this.#folder.state.roots.keeps === 'all' && !set.isSealed
+    // The set of groups is inactive until the folder's first groups can be created.
+    const groupsDoNotSuffice = !set.isActive || upgrades.pending().some((peer) => upgrades.isOutdated(peer))
+    // A private (sealed) folder never has whole copies.
+    return groupsDoNotSuffice && this.#storesAllContent && !set.isSealed
   }
 
-  /** True while whole copies count towards the folder's copies. */
+  /** True in phases 1 and 2, in which whole copies count towards the folder's copies. */
   get areCounted(): boolean {
-    return this.areNeeded || (this.#isMigrating && this.#folder.state.roots.keeps === 'all')
+    return this.areNeeded || (this.#isMigrating && this.#storesAllContent)
+  }
+
+  /** False if this machine's store keeps only part of the folder, so that it cannot have a whole copy. */
+  get #storesAllContent(): boolean {
+    return this.#folder.state.roots.keeps === 'all'
   }
 
   status(): string {
@@ -68,6 +75,8 @@ export class LegacyCopies implements Worker {
     const { clock } = this.#deps
     const { set, mayFetch } = this.#parts
 
+    // Update the phase. Phase 2 ends once a state was found entirely in groups (`covered`), and they all have their
+    // copies.
     if (this.areNeeded) {
       this.#isMigrating = true
     } else if (this.#isMigrating) {
@@ -76,15 +85,18 @@ export class LegacyCopies implements Worker {
     }
 
     if (!this.areCounted) {
-      // Release the root of the whole copy, or it would keep versions that are purged from now on.
+      // Release the whole copy, between two changes of the state. Otherwise it would keep versions that are purged
+      // later.
       if (state.roots.whole) await state.between(() => state.roots.keepWhole(undefined))
       return whileActive(folderLimits.retryMs)
     }
 
+    // Fetch the versions that are missing here. A failure is only kept for the status.
     if (!state.roots.isWhole) await mayFetch(signal)
     this.#failure = await completeState(state, this.#deps, { signal }).then(() => undefined, sentenceOf)
     signal.throwIfAborted()
 
+    // Pin the state on other members, as often as the pinner asks.
     if (this.areNeeded && clock.monotonicMs() >= this.#pinAtMs) {
       const result = await this.#pinner.step(signal)
       const pauseMs = result.next === 'later' ? result.delayMs : 0

@@ -1,6 +1,9 @@
 // Held files: paths that are neither shared nor overwritten nor removed until the user accepts or reverts them. A hold
 // records the content of the path. It also ends when the user changes that content, or when the folder's current
 // version becomes equal to it.
+//
+// The file index has up to three rows for a path: its `hold`, its `entry` (the path as it was last scanned or written),
+// and `wanted` (a change from another machine that is queued for this disk).
 import * as syncAdvice from '../../../advice/sync.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import type { Turns } from '../../../base/turns.ts'
@@ -9,7 +12,7 @@ import { folderLimits } from '../../limits.ts'
 import type { Held, HoldReason, Item, Wanted } from '../../types.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import type { FileIndex, IndexChange } from '../index/file-index.ts'
-import type { Hold } from '../index/rows.ts'
+import type { Hold, IndexEntry } from '../index/rows.ts'
 import { diskLimits } from '../limits.ts'
 
 /** To hold a path, write `{ hold }` to the index under the `turns` lock. */
@@ -54,20 +57,14 @@ export class HeldFiles {
   async admit(wanted: Wanted): Promise<void> {
     const { index, turns } = this.#deps
     await turns.run(async () => {
-      const { path, item, tag } = wanted
+      const { path, item } = wanted
       const hold = this.get(path)
       if (!hold) return
       if (!isHeldContent(hold, item)) throw heldHere(path)
 
       const changes: IndexChange[] = [{ released: path }]
-      if (item && item.type !== 'folder') {
-        // `changedMs: 0` makes the next scan read the file again, because its blocks may be in no store.
-        changes.push({ entry: { path, tag, item, stat: { ...hold.stat!, changedMs: 0 }, isMount: false } })
-      } else if (item && tag?.startsWith('@')) {
-        // A tag that starts with `@` means that the folder has no entry for this directory, only contents below it.
-        // Index it with the folder's mode, so that the next scan shares a different local mode as a change.
-        changes.push({ entry: { path, tag, item, stat: { ...hold.stat!, mode: item.mode }, isMount: false } })
-      }
+      const entry = entryAfterHold(hold, wanted)
+      if (entry) changes.push({ entry })
       await index.write(changes)
     })
   }
@@ -87,13 +84,19 @@ export class HeldFiles {
     const wanted = index.wanted(path)
     if (!hold) return []
 
+    // End the hold, and drop the queued change.
     const endOfHold: IndexChange[] = [{ released: path }, { done: path }]
-    const { item, tag } = wanted ?? entry ?? {}
-    if (!item) return [...endOfHold, { forget: path }]
+
+    // If the folder has nothing at this path, remove its entry too. The next scan then finds a local file as new.
+    const folderVersion = wanted ?? entry
+    if (!folderVersion?.item) return [...endOfHold, { forget: path }]
 
     // Index the folder's version with a stat that makes the next scan read the local file, and share it as an edit.
-    const before: FileStat = entry?.stat ?? hold.stat ?? { ...unmatchedStat, kind: item.type }
-    const stat = wanted ? { ...before, ...unmatchedStat, kind: item.type } : { ...before, changedMs: 0 }
+    const { item, tag } = folderVersion
+    const matchingNothing: FileStat = { ...unmatchedStat, kind: item.type }
+    const lastStat = entry?.stat ?? hold.stat ?? matchingNothing
+    // A queued version was never on this disk, so nothing of the last stat may match. Otherwise a new ctime suffices.
+    const stat = wanted ? { ...lastStat, ...matchingNothing } : { ...lastStat, changedMs: 0 }
     return [...endOfHold, { entry: { path, tag, item, stat, isMount: entry?.isMount ?? false } }]
   }
 
@@ -119,6 +122,24 @@ export class HeldFiles {
 /** A stat that matches no real file, so that the next scan reads the path. */
 export const unmatchedStat = { sizeBytes: 0, mode: 0, mtimeMs: 0, fingerprint: '', changedMs: 0, device: 0 }
 
+/** The index entry for a held path whose content the folder now has too. Undefined if none has to be written. */
+function entryAfterHold(hold: Hold, { path, item, tag }: Wanted): IndexEntry | undefined {
+  if (!item) return undefined
+
+  if (item.type !== 'folder') {
+    // `changedMs: 0` makes the next scan read the file again, because its blocks may be in no store.
+    const stat = { ...hold.stat!, changedMs: 0 }
+    return { path, tag, item, stat, isMount: false }
+  }
+
+  // A tag that starts with `@` means that the folder has no entry for this directory, only contents below it.
+  if (!tag?.startsWith('@')) return undefined
+
+  // Index it with the folder's mode, so that the next scan shares a different local mode as a change.
+  const stat = { ...hold.stat!, mode: item.mode }
+  return { path, tag, item, stat, isMount: false }
+}
+
 /** True if an item, or its absence, is known to be what was held. Pure. */
 function isHeldContent({ stat, cid }: Hold, item: Item | undefined): boolean {
   if (!stat || !item) return !stat && !item
@@ -128,8 +149,10 @@ function isHeldContent({ stat, cid }: Hold, item: Item | undefined): boolean {
 /** True if a path that has been read again still has what was held, as after a remount or `chmod`. Pure. */
 export function isStillHeld(hold: Hold, diskStat: FileStat | undefined, item: Item | undefined): boolean {
   const { stat, cid } = hold
-  const isComparedByContent = cid || !stat || !diskStat || stat.kind === 'folder'
-  if (isComparedByContent) return isHeldContent(hold, item)
+
+  // A file that was held without being read has no CID, so only its stat can be compared.
+  const wasHeldUnread = !cid && stat && stat.kind !== 'folder'
+  if (!wasHeldUnread || !diskStat) return isHeldContent(hold, item)
 
   return stat.kind === diskStat.kind && stat.sizeBytes === diskStat.sizeBytes && stat.mtimeMs === diskStat.mtimeMs
 }

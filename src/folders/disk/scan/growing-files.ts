@@ -8,16 +8,28 @@ import { folderLimits } from '../../limits.ts'
 import type { Inspected } from '../fs/inspector.ts'
 import { diskLimits } from '../limits.ts'
 
+// The three times that decide whether a file waits, all from `diskLimits`:
+// - `restMs`: a file that has not changed for this long counts as finished.
+// - `restlessMs`: changes of a large file that are closer together than this belong to one *burst*.
+// - `growingMs`: the longest that a file waits before it is read anyway.
+
+interface LargeFile {
+  /** When the file was last allowed to be read. */
+  readAtMs: number
+  /** The file's ctime at the last check. */
+  changedMs: number
+  burstStartMs: number
+}
+
+/** The time between two moments in either order, since the disk's clock may be ahead of this machine's. */
+const distanceMs = (aMs: number, bMs: number): number => Math.abs(aMs - bMs)
+
 export class GrowingFiles {
   /** Small files that were told to wait at their last check. */
   readonly #waitingSmallFiles = new Lru<string, true>(folderLimits.changedPathsMax)
   /** When databases were last read. */
   readonly #databaseReadAtMs = new Lru<string, number>(folderLimits.changedPathsMax)
-
-  /** For large files: the last attempt to read, the last change, and the start of the current burst of changes. */
-  readonly #largeFiles = new Lru<string, { readAtMs: number; changedMs: number; sinceMs: number }>(
-    folderLimits.changedPathsMax,
-  )
+  readonly #largeFiles = new Lru<string, LargeFile>(folderLimits.changedPathsMax)
 
   /** True if a changed file should be read later. One that never stops changing is still read periodically. */
   waits(inspected: Inspected, nowMs: number): boolean {
@@ -38,11 +50,13 @@ export class GrowingFiles {
     if (entry?.stat.kind !== 'file' || diskStat?.kind !== 'file') return false
     if (diskStat.sizeBytes <= entry.stat.sizeBytes) return false
 
-    // Use the absolute difference, since the disk's clock may be ahead of this machine's.
-    const hasJustChanged = Math.abs(nowMs - diskStat.changedMs) < diskLimits.restMs
+    const hasJustChanged = distanceMs(nowMs, diskStat.changedMs) < diskLimits.restMs
+
+    // The index has a ctime of 0 for a file that must be read again. Its mtime is used instead.
+    const indexedChangeMs = entry.stat.changedMs || entry.stat.mtimeMs
+    const grewForMs = diskStat.changedMs - indexedChangeMs
 
     // A small file begins to wait if it grows very soon after its indexed change. It then waits for up to `growingMs`.
-    const grewForMs = diskStat.changedMs - (entry.stat.changedMs || entry.stat.mtimeMs)
     const limitMs = wasGrowing ? diskLimits.growingMs : diskLimits.restMs
     const waits = hasJustChanged && grewForMs >= 0 && grewForMs < limitMs
 
@@ -56,15 +70,22 @@ export class GrowingFiles {
    */
   #largeWaits(path: string, changedMs: number, nowMs: number): boolean {
     const last = this.#largeFiles.get(path)
-    const isRestless = last !== undefined && Math.abs(changedMs - last.changedMs) < diskLimits.restlessMs
-    const sinceMs = isRestless ? last.sinceMs : nowMs
+    const continuesBurst = last !== undefined && distanceMs(changedMs, last.changedMs) < diskLimits.restlessMs
+    if (!continuesBurst) {
+      this.#largeFiles.set(path, { readAtMs: nowMs, changedMs, burstStartMs: nowMs })
+      return false
+    }
 
-    // The longer the file has been changing, the longer it must rest: a quarter of that time is added.
-    const restMs = Math.min(diskLimits.restMs + (nowMs - sinceMs) / 4, diskLimits.restlessMs)
-    const hasJustChanged = Math.abs(nowMs - changedMs) < restMs
-    const waits = isRestless && hasJustChanged && Math.abs(nowMs - last.readAtMs) < diskLimits.growingMs
+    // The longer the burst has lasted, the longer the file must stay unchanged: a quarter of that time is added.
+    const { readAtMs, burstStartMs } = last
+    const burstMs = nowMs - burstStartMs
+    const requiredRestMs = Math.min(diskLimits.restMs + burstMs / 4, diskLimits.restlessMs)
 
-    this.#largeFiles.set(path, { readAtMs: waits ? last.readAtMs : nowMs, changedMs, sinceMs })
+    const hasJustChanged = distanceMs(nowMs, changedMs) < requiredRestMs
+    const wasReadRecently = distanceMs(nowMs, readAtMs) < diskLimits.growingMs
+    const waits = hasJustChanged && wasReadRecently
+
+    this.#largeFiles.set(path, { readAtMs: waits ? readAtMs : nowMs, changedMs, burstStartMs })
     return waits
   }
 
@@ -72,7 +93,7 @@ export class GrowingFiles {
   #databaseWaits(path: string, sizeBytes: number, nowMs: number): boolean {
     const pauseMs = Math.min(diskLimits.growingMs, diskLimits.scanMs + sizeBytes / diskLimits.databaseBytesPerMs)
     const readAtMs = this.#databaseReadAtMs.get(path) ?? Number.NEGATIVE_INFINITY
-    const waits = Math.abs(nowMs - readAtMs) < pauseMs
+    const waits = distanceMs(nowMs, readAtMs) < pauseMs
 
     if (!waits) this.#databaseReadAtMs.set(path, nowMs)
     return waits

@@ -29,17 +29,25 @@ export class Selection {
     this.#mark([...(subpaths ?? []), ...ruleFileNames])
   }
 
-  /** The subpaths plus `added`, sorted and without nested ones. */
+  /**
+   * The subpaths plus `added`, sorted and without nested ones: `a/b` and `c` with `a` gives `a` and `c`. It must not be
+   * called on a selection of the whole folder.
+   */
   with(added: readonly string[]): string[] {
-    const all = new Selection([...new Set([...this.subpaths!, ...added])])
-    // A nested path is decided by a selected ancestor, before its own last name.
-    const isOutermost = (path: string): boolean => all.#follow(path).depth === namesOf(path).length - 1
-    return all.subpaths!.filter(isOutermost).sort()
+    const paths = [...new Set([...this.subpaths!, ...added])]
+    const combined = new Selection(paths)
+    return paths.filter((path) => combined.#isOutermost(path)).sort()
   }
 
   add(added: readonly string[]): void {
-    this.subpaths &&= this.with(added)
+    if (this.subpaths !== undefined) this.subpaths = this.with(added)
     this.#mark(added)
+  }
+
+  /** True if a selected path has no selected ancestor. `#follow` would stop at that ancestor, before the last name. */
+  #isOutermost(path: string): boolean {
+    const lastDepth = namesOf(path).length - 1
+    return this.#follow(path).depth === lastDepth
   }
 
   #mark(paths: readonly string[]): void {
@@ -53,9 +61,7 @@ export class Selection {
     }
   }
 
-  /**
-   * A conflict copy counts as selected if its original is selected, or is a directory that leads to a selected path.
-   */
+  /** If `a/b` is selected, the conflict copies of `a/b` and of `a` count as selected too. */
   relation(path: string): Relation {
     return this.#top.isSelected ? 'selected' : this.#follow(path).relation
   }
@@ -73,7 +79,8 @@ export class Selection {
 
   /** True if every path that the other selects is selected here. */
   includes({ subpaths }: Selection): boolean {
-    return (subpaths ?? ['']).every((path) => this.relation(path) === 'selected')
+    if (subpaths === undefined) return this.#top.isSelected
+    return subpaths.every((path) => this.relation(path) === 'selected')
   }
 
   union(other: Selection): Selection {
@@ -84,7 +91,10 @@ export class Selection {
     return new Selection([...subpaths])
   }
 
-  /** Follows a path down the tree. `depth` is the position of the name that decides its relation. */
+  /**
+   * Follows a path down the tree, and stops at the first name that is selected or is not in the tree. `depth` is the
+   * position of that name, from 0.
+   */
   #follow(path: string): { relation: Relation; depth: number } {
     const names = namesOf(path)
     let node = this.#top

@@ -11,7 +11,7 @@ import { hasSameBytes } from '../decide.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
 import type { FileIndex } from '../index/file-index.ts'
-import { databaseOf, hasDatabaseSize, isHotJournal, isJournalOf, journalPaths } from './journals.ts'
+import { databaseOf, type Examined, hasDatabaseSize, isHotJournal, isJournalOf, journalPaths } from './journals.ts'
 import { checkpointed, indexWal, walHeaderBytes } from './wal.ts'
 
 /**
@@ -53,13 +53,17 @@ export class Databases {
     if (database === undefined) return false
 
     // A path that cannot be examined cannot be read or written either, which is reported.
-    const tryStat = (place: string) => files.stat(place).catch(() => undefined)
+    const tryStat = (fullPath: string) => files.stat(fullPath).catch(() => undefined)
     const [journalStat, databaseStat] = await Promise.all([tryStat(readFrom), tryStat(root.at(database))])
     if (journalStat && journalStat.kind !== 'file') return false
 
-    const describe = (place: string, stat: FileStat | undefined) =>
-      stat?.kind === 'file' ? { sizeBytes: stat.sizeBytes, header: () => this.#header(place) } : undefined
-    return await isJournalOf(describe(readFrom, journalStat), describe(root.at(database), databaseStat))
+    return await isJournalOf(this.#examined(readFrom, journalStat), this.#examined(root.at(database), databaseStat))
+  }
+
+  /** A file's size, and a way to read its header if that is needed. Undefined for anything but a regular file. */
+  #examined(fullPath: string, stat: FileStat | undefined): Examined | undefined {
+    if (stat?.kind !== 'file') return undefined
+    return { sizeBytes: stat.sizeBytes, header: () => this.#header(fullPath) }
   }
 
   /** The journals of each database that has any. */
@@ -73,13 +77,16 @@ export class Databases {
       const diskStat = stats[at]
       if (!diskStat || diskStat instanceof Error || !(await this.isJournal(path))) continue
 
-      const before = journalsByDatabase.get(databaseOf(path)!) ?? noJournals
-      const hasFrames = path.endsWith('-wal') && diskStat.sizeBytes > walHeaderBytes && !this.#isForeign(path, diskStat)
-      journalsByDatabase.set(databaseOf(path)!, {
-        paths: [...before.paths, path],
-        wal: hasFrames ? diskStat : before.wal,
-        isHot: path.endsWith('-journal') && isHotJournal(await this.#header(root.at(path))),
-      })
+      const database = databaseOf(path)!
+      const earlier = journalsByDatabase.get(database) ?? noJournals
+
+      const isWalWithContent = path.endsWith('-wal') && diskStat.sizeBytes > walHeaderBytes
+      const mayHaveLocalCommits = isWalWithContent && !this.#isForeign(path, diskStat)
+      const wal = mayHaveLocalCommits ? diskStat : earlier.wal
+
+      // `-journal` is the last of a database's `journalPaths`, so no later path overwrites this result.
+      const isHot = path.endsWith('-journal') && isHotJournal(await this.#header(root.at(path)))
+      journalsByDatabase.set(database, { paths: [...earlier.paths, path], wal, isHot })
     }
 
     return journalsByDatabase
@@ -98,15 +105,18 @@ export class Databases {
 
     const inTransaction = new Set<string>()
     for (const { path, diskStat } of possibleDatabases) {
-      const place = root.at(path)
-      if (!locked.has(place)) continue
+      const fullPath = root.at(path)
+      if (!locked.has(fullPath)) continue
+
+      // With a write-ahead log, uncommitted pages go to the log and not to the database file.
+      const [wal, journal] = await files.statAll([`${fullPath}-wal`, `${fullPath}-journal`])
+      if (wal) continue
 
       // A lock alone does not prove a transaction. With `locking_mode=EXCLUSIVE`, SQLite keeps the lock and the journal
       // between transactions, and each commit clears the journal's header. A journal that is at least as new as the
       // database therefore indicates a commit.
-      const [wal, journal] = await files.statAll([`${place}-wal`, `${place}-journal`])
-      const isCleared = journal && !(journal instanceof Error) && journal.mtimeMs >= diskStat!.mtimeMs
-      if (!wal && !isCleared) inTransaction.add(path)
+      const hasCommitted = journal && !(journal instanceof Error) && journal.mtimeMs >= diskStat!.mtimeMs
+      if (!hasCommitted) inTransaction.add(path)
     }
     return inTransaction
   }
@@ -114,24 +124,24 @@ export class Databases {
   /** Adds the file that `stat` describes, with the commits of its log, if any. Throws FILE_CHANGED and read errors. */
   async add(run: AddRun, path: string, stat: FileStat): Promise<Part> {
     const { files, root } = this.#deps
-    const place = root.at(path)
+    const fullPath = root.at(path)
 
     const snapshot =
-      stat.journal === undefined ? undefined : await snapshotLock.run(() => this.#snapshot(run, place, stat))
-    const part = snapshot ?? (await files.add(run, place))
+      stat.journal === undefined ? undefined : await snapshotLock.run(() => this.#snapshot(run, fullPath, stat))
+    const part = snapshot ?? (await files.add(run, fullPath))
     if (!hasDatabaseSize(stat)) return part
 
     // Check that the file is unchanged, since a checkpoint or a transaction may have begun after `stat` was taken.
-    const after = await files.stat(place)
-    if (!after || !hasSameBytes(stat, after)) throw changedWhileRead(place)
+    const after = await files.stat(fullPath)
+    if (!after || !hasSameBytes(stat, after)) throw changedWhileRead(fullPath)
     return part
   }
 
   /** Adds the database as a checkpoint would leave it. Undefined if its log has no commit. */
-  async #snapshot(run: AddRun, place: string, { sizeBytes }: FileStat): Promise<Part | undefined> {
+  async #snapshot(run: AddRun, fullPath: string, { sizeBytes }: FileStat): Promise<Part | undefined> {
     const { files } = this.#deps
-    await using database = await files.open(place)
-    await using wal = await files.open(`${place}-wal`)
+    await using database = await files.open(fullPath)
+    await using wal = await files.open(`${fullPath}-wal`)
 
     const header = await wal.read(0, walHeaderBytes)
     const index = await indexWal(wal, header)
@@ -140,14 +150,17 @@ export class Databases {
     // Reject a log that claims far more pages than both files hold, since it cannot belong to this database. Some
     // excess is normal, because free pages may be in neither file.
     if (index.pages > 1_000 * (sizeBytes / index.pageBytes + index.offsets.size))
-      throw new FilesError('DISK_FAILED', `'${place}-wal' does not belong to its database`)
+      throw new FilesError('DISK_FAILED', `'${fullPath}-wal' does not belong to its database`)
 
     const layout = new FileLayout(run.profile)
-    for await (const chunk of checkpointed({ database, wal }, index, run.profile.chunkBytes))
-      await run.putAll(layout.add(await run.putLeaf(chunk, 0, place)))
+    for await (const chunk of checkpointed({ database, wal }, index, run.profile.chunkBytes)) {
+      // The chunk combines two files, so it has no offset of its own in either. 0 is a placeholder.
+      const leaf = await run.putLeaf(chunk, 0, fullPath)
+      await run.putAll(layout.add(leaf))
+    }
 
     // SQLite changes the log's header before it overwrites frames, so an equal header proves a consistent read.
-    if (Buffer.compare(header, await wal.read(0, walHeaderBytes)) !== 0) throw changedWhileRead(place)
+    if (Buffer.compare(header, await wal.read(0, walHeaderBytes)) !== 0) throw changedWhileRead(fullPath)
 
     const { root, done } = layout.finish()
     await run.putAll(done)
@@ -169,9 +182,9 @@ export class Databases {
   }
 
   /** The first 16 bytes of a file; empty if it is gone or unreadable. */
-  async #header(place: string): Promise<Uint8Array> {
+  async #header(fullPath: string): Promise<Uint8Array> {
     try {
-      await using file = await this.#deps.files.open(place)
+      await using file = await this.#deps.files.open(fullPath)
       return await file.read(0, 16)
     } catch (error) {
       if (codeOf(error) === undefined) throw error
