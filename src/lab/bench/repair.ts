@@ -42,6 +42,8 @@ const capacity = 100e9
 const readCount = 3
 const pollMs = 50
 const repairMs = 1_800_000
+/** The repair rate that means no limit. */
+const unlimitedRate = 0
 const plannedMembers = [20, 500]
 
 export async function benchRepair(options: RepairOptions): Promise<BenchResult> {
@@ -60,21 +62,25 @@ export async function benchRepair(options: RepairOptions): Promise<BenchResult> 
   return { bench: 'repair', figures: [...Object.values(figures), ...planned] }
 }
 
+/**
+ * The figures in the order in which they are printed, so a label may refer to the one above it. `figureBeside` adds a
+ * baseline for comparison, which is stored as `ceiling`.
+ */
 function emptyFigures({ pins, pinnedBytes, sizeBytes, budget }: RepairOptions) {
   const size = formatSize(sizeBytes)
   const getText = `get of ${size} from one peer while others repair at ${formatSize(budget)}/s`
   return {
-    rate: figureBeside('repair, durable', 'MB/s', `fetch of ${size} from one peer, durable`),
-    replacing: figure(
+    repairRate: figureBeside('repair, durable', 'MB/s', `fetch of ${size} from one peer, durable`),
+    timeFromFirstAssignment: figure(
       `until ${pins} pins of ${formatSize(pinnedBytes)} have ${copies} copies again, from the first given away`,
       's',
     ),
-    killed: figure('the same from the kill', 's'),
-    copied: figureBeside('copied for that', 'MB', 'what the killed member held'),
-    serving: figureBeside(`${getText}, by one that serves them`, 's', 'without'),
-    servingLoss: figure('speed that it loses', '%'),
-    repairing: figureBeside(`${getText}, by one that repairs`, 's', 'without'),
-    repairingLoss: figure('speed that it loses', '%'),
+    timeFromKill: figure('the same from the kill', 's'),
+    copiedSize: figureBeside('copied for that', 'MB', 'what the killed member held'),
+    senderReadTime: figureBeside(`${getText}, by one that serves them`, 's', 'without'),
+    senderSlowdown: figure('speed that it loses', '%'),
+    repairerReadTime: figureBeside(`${getText}, by one that repairs`, 's', 'without'),
+    repairerSlowdown: figure('speed that it loses', '%'),
   }
 }
 
@@ -82,12 +88,14 @@ type Figures = ReturnType<typeof emptyFigures>
 
 async function measureRepair(cluster: RepairCluster, options: RepairOptions, figures: Figures): Promise<void> {
   const { sizeBytes, pins, say } = options
+
+  // The baseline: `a` adds unpinned files, and `d` fetches them.
   const { cids = [] } = await cluster.ask('a', { do: 'serve', files: readCount, sizeBytes })
   const fetchSeconds: number[] = []
   for (const cid of cids) fetchSeconds.push((await cluster.ask('d', { do: 'fetch', cid })).seconds!)
 
   say('killing one member, to time the repair of its copies')
-  const before = await cluster.look()
+  const before = await cluster.counters()
   const killedCounters = requireHolder(before, 'c')
   before.delete('c')
   const killedMs = systemClock.monotonicMs()
@@ -98,19 +106,19 @@ async function measureRepair(cluster: RepairCluster, options: RepairOptions, fig
   )
   const endedMs = await cluster.until('every pin is held again', (counters) => isReplicated(counters, pins))
 
-  const after = await cluster.look()
+  const after = await cluster.counters()
   await cluster.confirm(pins)
 
   describeRepair(before, after, say)
 
   const copiedBytes = totalReceivedBytes(after) - totalReceivedBytes(before)
   const seconds = (endedMs - startedMs) / 1_000
-  figures.rate.values.push(copiedBytes / 1e6 / seconds)
-  figures.rate.ceiling.values.push(sizeBytes / 1e6 / median(fetchSeconds))
-  figures.replacing.values.push(seconds)
-  figures.killed.values.push((endedMs - killedMs) / 1_000)
-  figures.copied.values.push(copiedBytes / 1e6)
-  figures.copied.ceiling.values.push(killedCounters.heldBytes / 1e6)
+  figures.repairRate.values.push(copiedBytes / 1e6 / seconds)
+  figures.repairRate.ceiling.values.push(sizeBytes / 1e6 / median(fetchSeconds))
+  figures.timeFromFirstAssignment.values.push(seconds)
+  figures.timeFromKill.values.push((endedMs - killedMs) / 1_000)
+  figures.copiedSize.values.push(copiedBytes / 1e6)
+  figures.copiedSize.ceiling.values.push(killedCounters.heldBytes / 1e6)
 }
 
 type CountersByMember = ReadonlyMap<Name, ReplicaCounters>
@@ -129,8 +137,11 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
   const { sizeBytes, budget, say } = options
   say(`limiting each member's repair rate to ${formatSize(budget)}/s`)
   await cluster.reopen(budget)
+
+  // Every read needs a new file. There are two passes: one without a repair, and one during it.
   const readers = ['b', 'd'] as const
-  const { cids = [] } = await cluster.ask('a', { do: 'serve', files: 2 * readers.length * readCount, sizeBytes })
+  const filesPerPass = readers.length * readCount
+  const { cids = [] } = await cluster.ask('a', { do: 'serve', files: 2 * filesPerPass, sizeBytes })
 
   const readAll = async () => {
     const seconds: ReadTimes = { b: [], d: [] }
@@ -147,7 +158,7 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
   const withoutRepair = await readAll()
 
   say('killing a second member, to time reads during the repair')
-  const before = await cluster.look()
+  const before = await cluster.counters()
   requireHolder(before, 'e')
   cluster.kill('e')
   await cluster.until(
@@ -156,7 +167,7 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
   )
 
   const duringRepair = await readAll()
-  if (isReplicated(await cluster.look(), options.pins))
+  if (isReplicated(await cluster.counters(), options.pins))
     throw new Error('the repair finished before the reads did; pin more data, or use a smaller --budget')
 
   addSlowdowns(figures, withoutRepair, duringRepair)
@@ -168,8 +179,8 @@ type ReadTimes = Record<'b' | 'd', number[]>
 function addSlowdowns(figures: Figures, withoutRepair: ReadTimes, duringRepair: ReadTimes): void {
   // `b` only serves copies during this repair, while `d` takes over the pins.
   const comparisons = [
-    { name: 'b', times: figures.serving, loss: figures.servingLoss },
-    { name: 'd', times: figures.repairing, loss: figures.repairingLoss },
+    { name: 'b', times: figures.senderReadTime, loss: figures.senderSlowdown },
+    { name: 'd', times: figures.repairerReadTime, loss: figures.repairerSlowdown },
   ] as const
 
   for (const { name, times, loss } of comparisons) {
@@ -208,6 +219,7 @@ async function measurePlanning({
   for (const members of plannedMembers) {
     const sizeText = `${plannedPins} pins of ${members} members`
     const planning: Figure = { what: `planning a change of ${sizeText}`, unit: 's', values: [] }
+    // "Driver" is another word for the coordinator.
     const round: Figure = { what: `a round of a driver after it, messages and records included`, unit: 's', values: [] }
     const heap: Figure = { what: `memory of ${sizeText}`, unit: 'MB', values: [] }
 
@@ -242,18 +254,19 @@ class RepairCluster implements Disposable {
     say('starting five members')
     for (const name of names) this.#roles.set(name, new Role('repair-role', this.#signal))
     const [first, ...others] = names as [Name, ...Name[]]
-    const line = await this.#open(first, 0)
-    await Promise.all(others.map((name) => this.#open(name, 0, { line })))
-    await this.#gather()
+    const invite = await this.#open(first, unlimitedRate)
+    await Promise.all(others.map((name) => this.#open(name, unlimitedRate, { line: invite })))
+    await this.#waitUntilAllAlive()
 
+    // A sixth peer joins, waits until it sees all members (`gather`), adds the pins and leaves again (`give`).
     say(`adding ${pins} pins, ${formatSize(pinnedBytes)} in total`)
     using giver: MemberRole = new Role('repair-role', this.#signal)
-    const common = { zone: 'elsewhere', capacity: 0, bytesPerSecond: 0, graceMs: this.#graceMs }
-    await giver.ask({ do: 'open', home: join(this.directory, 'giver'), line, ...common })
+    const settings = { zone: 'elsewhere', capacity: 0, bytesPerSecond: unlimitedRate, graceMs: this.#graceMs }
+    await giver.ask({ do: 'open', home: join(this.directory, 'giver'), line: invite, ...settings })
     await giver.ask({ do: 'gather', alive: names.length + 1 })
     await giver.ask({ do: 'give', pins, pinBytes: Math.ceil(pinnedBytes / pins), copies })
 
-    await this.#gather()
+    await this.#waitUntilAllAlive()
     await this.until('every pin is held', (counters) => isReplicated(counters, pins))
     await this.confirm(pins)
   }
@@ -262,7 +275,7 @@ class RepairCluster implements Disposable {
   async reopen(bytesPerSecond: number): Promise<void> {
     for (const name of this.#roles.keys()) {
       await this.#open(name, bytesPerSecond)
-      await this.#gather()
+      await this.#waitUntilAllAlive()
     }
   }
 
@@ -275,7 +288,7 @@ class RepairCluster implements Disposable {
     this.#roles.delete(name)
   }
 
-  async look(): Promise<Map<Name, ReplicaCounters>> {
+  async counters(): Promise<Map<Name, ReplicaCounters>> {
     const all = [...this.#roles].map(async ([name, role]) => [name, (await role.ask({ do: 'look' })).look!] as const)
     return new Map(await Promise.all(all))
   }
@@ -283,7 +296,7 @@ class RepairCluster implements Disposable {
   /** Polls the members until `holds` is true, and returns the monotonic time of that moment. */
   async until(what: string, holds: (counters: ReadonlyMap<Name, ReplicaCounters>) => boolean): Promise<number> {
     const until = async (signal: AbortSignal) => {
-      while (!holds(await this.look())) await sleep(systemClock, pollMs, signal)
+      while (!holds(await this.counters())) await sleep(systemClock, pollMs, signal)
       return systemClock.monotonicMs()
     }
     return await withDeadline(systemClock, repairMs, `waiting until ${what}`, until, { signal: this.#signal })
@@ -302,13 +315,14 @@ class RepairCluster implements Disposable {
     for (const role of this.#roles.values()) role[Symbol.dispose]()
   }
 
+  /** Opens a member's peer, which joins with the invite `line` if one is given. Returns an invite from that member. */
   async #open(name: Name, bytesPerSecond: number, invited: { line?: string } = {}): Promise<string> {
     const place = { home: join(this.directory, name), zone: zoneByName[name], capacity, bytesPerSecond }
     const { line } = await this.ask(name, { do: 'open', graceMs: this.#graceMs, ...place, ...invited })
     return line!
   }
 
-  async #gather(): Promise<void> {
+  async #waitUntilAllAlive(): Promise<void> {
     for (const role of this.#roles.values()) await role.ask({ do: 'gather', alive: this.#roles.size })
   }
 }

@@ -13,6 +13,14 @@ import { absent, type Request } from './linearizable.ts'
 
 type BucketWork = (bucket: Bucket, local: LocalPeer, options: { signal: AbortSignal }) => Promise<void>
 
+interface Write {
+  key: string
+  /** The value to store, or `absent` to delete the object. The default is a new value. */
+  written?: string
+  /** If given, the write succeeds only if the key has this value. */
+  expected?: string
+}
+
 const bucketName = 'bucket'
 const keys = ['a', 'a/b']
 const refusal = new Error('the precondition failed')
@@ -20,6 +28,11 @@ const checkers = {
   durable: 'acknowledged objects are on a majority',
   readable: 'objects can be read through every member',
 }
+
+/** A step draws a number below 1, and takes the first action whose limit is above it. Otherwise it lists the bucket. */
+const rollLimits = { race: 0.45, put: 0.75, delete: 0.85, get: 0.92 }
+/** Passed to `#read` in place of a key, to list the bucket. */
+const wholeBucket = undefined
 
 /** The test value of an object. It is stored in the `extension` metadata, and at the start of the content. */
 const valueIn = (object: ObjectInfo | undefined): string =>
@@ -48,17 +61,17 @@ export class BucketWorkload implements Workload {
     const roll = random.unit()
     const key = pick(random, keys)
     const peer = pick(random, servers)
-    const found = this.#lastSeenValues.get(key) ?? absent
 
-    if (roll < 0.45) {
-      // Two conditional writes race.
+    if (roll < rollLimits.race) {
+      // Two conditional writes expect the same value.
+      const expected = this.#lastSeenValues.get(key) ?? absent
       const rival = pick(random, servers)
-      void this.#write(peer, { key, found })
-      void this.#write(rival, { key, found })
-    } else if (roll < 0.75) void this.#write(peer, { key })
-    else if (roll < 0.85) void this.#write(peer, { key, written: absent })
-    else if (roll < 0.92) void this.#read(peer, key)
-    else void this.#read(peer, undefined)
+      void this.#write(peer, { key, expected })
+      void this.#write(rival, { key, expected })
+    } else if (roll < rollLimits.put) void this.#write(peer, { key })
+    else if (roll < rollLimits.delete) void this.#write(peer, { key, written: absent })
+    else if (roll < rollLimits.get) void this.#read(peer, key)
+    else void this.#read(peer, wholeBucket)
   }
 
   /** Reads and lists the keys through every member, and returns all requests of the run. */
@@ -67,14 +80,13 @@ export class BucketWorkload implements Workload {
 
     // One voter of two is not a majority. After the loss of the other, the manual tells the admin to run `recover`,
     // which must keep every object.
-    const [voter, ...others] = ledger.members().filter(({ capacity }) => capacity > 0)
-    const isLastVoter = voter && others.length === 0 && programOf(voter).components.members.formerPeers().length > 0
-    if (isLastVoter) {
-      await users.call(voter, 'recovers', (peer, options) => peer.recover({ ...options, acceptLoss: true }))
+    const survivor = this.#lastVoter()
+    if (survivor) {
+      await users.call(survivor, 'recovers', (peer, options) => peer.recover({ ...options, acceptLoss: true }))
     }
 
     const reads = ledger.members().flatMap((peer) =>
-      [undefined, ...keys].map(async (key) => {
+      [wholeBucket, ...keys].map(async (key) => {
         const isRead = await this.#read(peer, key)
         judged.check(checkers.readable, isRead, `${peer.name} cannot read ${key ?? 'the bucket listing'}`)
       }),
@@ -83,20 +95,39 @@ export class BucketWorkload implements Workload {
     return [...this.#requests]
   }
 
-  /**
-   * Sets `key` to `written`, which defaults to a new value; `absent` deletes the object. If `found` is given, the write
-   * is conditional on the key having that value. Afterwards, reads the key through another member.
-   */
-  async #write(peer: Peer, given: Pick<Request, 'key' | 'found' | 'written'>): Promise<void> {
+  /** The only member that still offers space, if the cluster has lost a member. */
+  #lastVoter(): Peer | undefined {
+    const voters = this.#stage.ledger.members().filter(({ capacity }) => capacity > 0)
+    if (voters.length !== 1) return undefined
+
+    const voter = voters[0]!
+    const hasLostMember = programOf(voter).components.members.formerPeers().length > 0
+    return hasLostMember ? voter : undefined
+  }
+
+  /** Writes through `peer`, and then reads the key through another member. */
+  async #write(peer: Peer, { key, expected, written = `o${++this.#writeCount}` }: Write): Promise<void> {
     const { history, random, ledger } = this.#stage
-    const { key, found, written = `o${++this.#writeCount}` } = given
-    const request: Request = { key, found, written, peer: peer.name, startMs: history.nowMs, endMs: Infinity }
+    const request: Request = { key, found: expected, written, peer: peer.name, startMs: history.nowMs, endMs: Infinity }
+
+    const condition = expected === undefined ? '' : ` if it is ${expected}`
+    const send = this.#sender(peer, request, written)
+    const isDone = await this.#use(peer, `sets the object ${key} to ${written}${condition}`, 'write', send)
+
+    const others = ledger.members().filter((other) => other !== peer && other.run?.program && !other.run.clock.asleep)
+    if (isDone && others.length > 0) await this.#read(pick(random, others), key)
+  }
+
+  /** Returns the work that sends a write to the bucket, and logs its outcome in `request`. */
+  #sender(peer: Peer, request: Request, written: string): BucketWork {
+    const { history, random } = this.#stage
+    const { key, found: expected } = request
     const bytes = Buffer.from(`${written} `.padEnd(pick(random, [300, 300, 35_000]), '.'))
     const check = (current: ObjectInfo | undefined): void => {
-      if (found !== undefined && valueIn(current) !== found) throw refusal
+      if (expected !== undefined && valueIn(current) !== expected) throw refusal
     }
 
-    const send: BucketWork = async (bucket, { served }, options) => {
+    return async (bucket, { served }, options) => {
       const isDeletion = written === absent
       await using content = isDeletion ? undefined : await served.ingestObject(bucket.folder, streamOf(bytes), options)
       const object = content && { content, mtimeMs: 0, extension: Buffer.from(written) }
@@ -112,12 +143,6 @@ export class BucketWorkload implements Workload {
       this.#lastSeenValues.set(key, written)
       if (stored && 'cid' in stored) this.#checkDurable(peer, stored)
     }
-
-    const condition = found === undefined ? '' : ` if it is ${found}`
-    const isDone = await this.#use(peer, `sets the object ${key} to ${written}${condition}`, 'write', send)
-
-    const others = ledger.members().filter((other) => other !== peer && other.run?.program && !other.run.clock.asleep)
-    if (isDone && others.length > 0) await this.#read(pick(random, others), key)
   }
 
   /**
@@ -126,8 +151,11 @@ export class BucketWorkload implements Workload {
    */
   #recordFailure(request: Request, error: unknown): void {
     if (error === refusal) {
-      const endMs = this.#stage.history.nowMs
-      Object.assign(request, { found: undefined, written: undefined, notFound: request.found, endMs })
+      // The request becomes a read which saw that the key did not have the expected value.
+      request.notFound = request.found
+      request.found = undefined
+      request.written = undefined
+      request.endMs = this.#stage.history.nowMs
       return
     }
 
@@ -153,7 +181,7 @@ export class BucketWorkload implements Workload {
     judged.check(checkers.durable, copies >= majority, `${valueIn(object)} was acknowledged with only ${copies} copies`)
   }
 
-  /** Reads one object, or lists the bucket if `key` is undefined. Returns true on success. */
+  /** Reads one object, or lists the bucket if `key` is `wholeBucket`. Returns true on success. */
   #read(peer: Peer, key: string | undefined): Promise<boolean> {
     const { history, judged } = this.#stage
     const startMs = history.nowMs

@@ -16,6 +16,12 @@ export const mark = 'Converted'
 export const converted: FolderSpec = { name: `${mark}-folder`, root: '/converted' }
 const commonPaths = ['a', 'b', 'd/a']
 
+// Probabilities. Of the steps, 75% edit, 18% collect garbage and 7% take a snapshot.
+const stepRoll = { editBelow: 0.75, snapshotFrom: 0.93 }
+// Of the edits, 50% write a new path, 40% overwrite a common path and 10% delete one, where the machine can do so.
+const editRoll = { newPathBelow: 0.5, deleteAbove: 0.9 }
+const chances = { demotion: 0.7, editOnDisk: 0.85, largeFile: 0.15 }
+
 /** Puts the marker in front of every name in a path. */
 const marked = (path: string): string => path.replace(/[^/]+/g, (name) => `${mark}-${name}`)
 
@@ -35,6 +41,7 @@ export interface Write {
 export class ConversionWorkload implements Workload {
   readonly stage: Stage
   readonly machines: FolderMachines
+  /** Finds the encrypted blocks on all disks. It `learn`s the folder's keys from the members' ledgers. */
   readonly disks: PrivateBlocks
   readonly writes: Write[] = []
   readonly snapshots: string[] = []
@@ -56,7 +63,7 @@ export class ConversionWorkload implements Workload {
 
     if (this.#options.storageMachines > 0) {
       for (const { peer } of others) {
-        if (random.unit() < 0.7) await program.peer.role(peer, 'member')
+        if (random.unit() < chances.demotion) await program.peer.role(peer, 'member')
       }
       await addStorageMachines(this.stage, first, this.#options.storageMachines)
     }
@@ -88,8 +95,9 @@ export class ConversionWorkload implements Workload {
   #checkCopies(write: Write): void {
     const { cluster, judged } = this.stage
     const { cid } = write.block
-    const hasCopy = (peer: Peer): boolean => peer.disk.blocks.holds(cid) || this.disks.namesOn(peer, cid).length > 0
-    const holders = cluster.peers.filter(hasCopy)
+    const hasPlainCopy = (peer: Peer): boolean => peer.disk.blocks.holds(cid)
+    const hasEncryptedCopy = (peer: Peer): boolean => this.disks.namesOn(peer, cid).length > 0
+    const holders = cluster.peers.filter((peer) => hasPlainCopy(peer) || hasEncryptedCopy(peer))
 
     const sentence = (): string => `${write.name} is only on [${holders.map(({ name }) => name)}]`
     judged.check('plain copies outlast the making of encrypted ones', holders.length >= 3, sentence)
@@ -98,14 +106,14 @@ export class ConversionWorkload implements Workload {
   step(awake: readonly Peer[]): void {
     const { random, users, ledger } = this.stage
     const roll = random.unit()
-    if (roll < 0.75) {
+    if (roll < stepRoll.editBelow) {
       this.edit(pick(random, ledger.members()))
       return
     }
     if (awake.length === 0) return
 
     const peer = pick(random, awake)
-    if (roll >= 0.93 && programOf(peer).folderOf(converted)) this.#takeSnapshot(peer)
+    if (roll >= stepRoll.snapshotFrom && programOf(peer).folderOf(converted)) this.#takeSnapshot(peer)
     else void users.run(peer, 'collects', (program) => program.peer.gc())
   }
 
@@ -129,16 +137,19 @@ export class ConversionWorkload implements Workload {
     const name = `s${this.writes.length + 1}`
     const roll = random.unit()
 
-    // Write to the directory only once it has been synced, and otherwise through the peer's API.
-    const isOnDisk = hasDirectory(role) && disk.checked > 0 && (!openFolder || random.unit() < 0.85)
+    // An edit goes to the directory or through the peer's API. The directory is used only once a scan has reported a
+    // change from it. The API needs an open folder.
+    const canUseDisk = hasDirectory(role) && disk.checked > 0
+    const isOnDisk = canUseDisk && (!openFolder || random.unit() < chances.editOnDisk)
     const canEdit = isOnDisk || openFolder !== undefined
     if (role === 'holder' || !canEdit) return
 
     // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.
-    const isNewPath = roll < 0.5 || (isOnDisk && isLean(role))
+    const isNewPath = roll < editRoll.newPathBelow || (isOnDisk && isLean(role))
     const shortPath = isNewPath ? name : pick(random, commonPaths)
 
-    if (roll > 0.9 && isOnDisk && !isNewPath) {
+    const isDeletion = roll > editRoll.deleteAbove && isOnDisk && !isNewPath
+    if (isDeletion) {
       if (disk.remove(marked(shortPath))) this.#log(peer, `deletes ${shortPath}`)
       return
     }
@@ -149,7 +160,7 @@ export class ConversionWorkload implements Workload {
   }
 
   #newWrite(facts: Pick<Write, 'name' | 'author' | 'isPrivate' | 'isOnDisk'>): Write {
-    const length = this.stage.random.unit() < 0.15 ? 20_000 : 300
+    const length = this.stage.random.unit() < chances.largeFile ? 20_000 : 300
     const text = `${mark} ${facts.name} `.padEnd(length, '.')
     const block = Block.of(codecs.raw, Buffer.from(text))
     return { ...facts, text, block, isAcknowledged: facts.isOnDisk, wasReplicated: false }
@@ -161,6 +172,7 @@ export class ConversionWorkload implements Workload {
 
     if (write.isOnDisk) {
       const { disk } = this.machines.get(author.name)
+      // This `isPrivate` is about the file's mode (0600), not about the folder.
       if (disk.write(path, text, { isPrivate: false })) this.#log(author, `writes ${name} to ${shortPath}`)
       return
     }

@@ -13,7 +13,7 @@ import { type Moved, neededBytesOf } from './moves.ts'
 /** Members that reach one another, and are at most half of the cluster. */
 interface Minority {
   /** The time by which these members must have detected that they are cut off. */
-  knownAtMs: number
+  detectedByMs: number
   /** The holders that these members' pin records list, as `holder of CID`. */
   recorded: Set<string>
 }
@@ -22,6 +22,8 @@ const isolationChecker = 'an isolated peer names no new holders'
 /** Time to detect a partition. A member that has just started or woken distrusts its measurements, and needs longer. */
 const noticeMs = 20_000
 const noticeAfterStartMs = 60_000
+/** An absence is counted this much early, since the other members measure from their last contact with the peer. */
+const absenceMarginMs = 5_000
 
 /** By CID, the pins whose records a member owns. */
 export function pinsKnownTo(peer: Peer): Map<string, Pin> {
@@ -44,29 +46,27 @@ export class PinsWatch {
   readonly #sessions: FetchSession[] = []
   /** By pin, the members that have all its blocks now, and how often a member has obtained them by replication. */
   readonly #copies = new Map<Pinned, { complete: Set<Peer>; gains: number }>()
-  /** Since when each absent member has been away. `counted` once its current absence is in `#absences`. */
-  readonly #awaySinceMs = new Map<Peer, number | 'counted'>()
-  /** Since when each program has been running and awake. */
-  #upSinceMs = new Map<PeerProgram, number>()
-  /** By the names of their members. */
-  #minorities = new Map<string, Minority>()
   /** By CID, every member that a record has listed as a holder. */
   readonly #listedHolders = new Map<string, Set<string>>()
-  /** Lists a member once for each absence longer than the grace period. */
-  readonly #absences: Peer[] = []
-  /** The blocks on the disks after the previous step, as `MEMBER CID`. */
-  #stored = new Set<string>()
-  /** The total bytes replicated so far. */
-  #arrivedBytes = 0
+  /** The members at the first step. */
   #founders: Peer[] | undefined
+  readonly #arrivals: ArrivedBytes
+  readonly #absences: LongAbsences
+  readonly #isolation: IsolationCheck
 
   constructor(stage: Stage, pool: PoolWorkload) {
     this.#stage = stage
     this.#pool = pool
+    this.#arrivals = new ArrivedBytes(stage)
+    this.#absences = new LongAbsences(stage)
+    this.#isolation = new IsolationCheck(stage)
     stage.judged.add(isolationChecker, 0)
   }
 
-  /** Records a member's fetch sessions. Those without a lease, such as audits, store nothing and are ignored. */
+  /**
+   * `spoil` is the hook that replaces the dependencies of a member's pins. Here it only records the fetch sessions.
+   * Those without a lease, such as audits, store nothing and are ignored.
+   */
   readonly spoil: NonNullable<Ports['spoil']> = (real) => {
     const session: typeof real.fetcher.session = (root, lease, options) => {
       const opened = real.fetcher.session(root, lease, options)
@@ -83,32 +83,36 @@ export class PinsWatch {
       this.#noteListedHolders(peer)
     }
 
-    for (const dag of this.#pool.pinned) this.#countGains(dag)
-    this.#countArrivals()
-    this.#checkPartitions(running.filter(({ run }) => !run!.clock.asleep))
+    for (const pinned of this.#pool.pinned) this.#countGains(pinned)
+    this.#arrivals.observe(this.#pool.pinned)
+
+    const awake = running.filter(({ run }) => !run!.clock.asleep)
+    const sides = sidesOf(this.#stage, awake)
+    this.#absences.observe(sides)
+    this.#isolation.observe(awake, sides)
   }
 
   get moved(): Moved {
     let needed = 0
-    for (const [dag, { gains }] of this.#copies) needed += this.#neededBytesOf(dag, gains)
+    for (const [pinned, { gains }] of this.#copies) needed += this.#neededBytesOf(pinned, gains)
 
     const bytes = this.#sessions.reduce((sum, session) => sum + session.report().bytes, 0)
     // Cap the total at the bytes that arrived, because a block that several pins share has to arrive only once.
-    return { bytes, needed: Math.min(needed, this.#arrivedBytes) }
+    return { bytes, needed: Math.min(needed, this.#arrivals.total) }
   }
 
-  #neededBytesOf(dag: Pinned, gains: number): number {
+  #neededBytesOf(pinned: Pinned, gains: number): number {
     const { ledger, cluster } = this.#stage
-    const { root, requests, blocks, sizeBytes } = dag
+    const { root, requests, blocks, sizeBytes } = pinned
     const countIn = (peers: readonly Peer[], peer: Peer): number => peers.filter((other) => other === peer).length
 
     const ids = [...(this.#listedHolders.get(`${root}`) ?? [])]
     const listed = ids.flatMap((id) => cluster.peers.filter(({ peer }) => peer === id))
     const holders = listed.map((peer) => ({
-      hasAdded: hasAdded(peer, dag),
+      hasAdded: hasAdded(peer, pinned),
       isNewcomer: !this.#founders?.includes(peer),
       losses: Math.max(...blocks.map(({ cid }) => countIn(ledger.losersOf(cid), peer))),
-      absences: countIn(this.#absences, peer),
+      absences: countIn(this.#absences.peers, peer),
     }))
 
     const copies = Math.max(0, ...requests.map((request) => request.copies))
@@ -128,29 +132,40 @@ export class PinsWatch {
     }
   }
 
-  #countGains(dag: Pinned): void {
-    const { complete: before, gains } = this.#copies.get(dag) ?? { complete: new Set<Peer>(), gains: 0 }
-    const hasAllBlocks = ({ disk }: Peer): boolean => dag.blocks.every(({ cid }) => disk.blocks.holds(cid))
-    const hasRequested = (peer: Peer): boolean => dag.requests.some((request) => request.peer === peer)
+  #countGains(pinned: Pinned): void {
+    const { complete: before, gains } = this.#copies.get(pinned) ?? { complete: new Set<Peer>(), gains: 0 }
+    const hasAllBlocks = ({ disk }: Peer): boolean => pinned.blocks.every(({ cid }) => disk.blocks.holds(cid))
+    const hasRequested = (peer: Peer): boolean => pinned.requests.some((request) => request.peer === peer)
 
     const complete = new Set(this.#stage.ledger.members().filter(hasAllBlocks))
     const gained = [...complete.difference(before)].filter((peer) => !hasRequested(peer))
-    this.#copies.set(dag, { complete, gains: gains + gained.length })
+    this.#copies.set(pinned, { complete, gains: gains + gained.length })
+  }
+}
+
+/** Counts the bytes that have reached members by replication, as opposed to being added by their users. */
+class ArrivedBytes {
+  total = 0
+  readonly #stage: Stage
+  /** The blocks on the disks after the previous step, as `MEMBER CID`. */
+  #stored = new Set<string>()
+
+  constructor(stage: Stage) {
+    this.#stage = stage
   }
 
-  #countArrivals(): void {
+  observe(pins: readonly Pinned[]): void {
     const storedBefore = this.#stored
     this.#stored = new Set()
-    for (const peer of this.#stage.ledger.members()) this.#countArrivalsAt(peer, storedBefore)
+    for (const peer of this.#stage.ledger.members()) this.#countAt(peer, pins, storedBefore)
   }
 
-  /** Counts the bytes that have reached a member by replication, as opposed to being added by its user. */
-  #countArrivalsAt(peer: Peer, storedBefore: ReadonlySet<string>): void {
+  #countAt(peer: Peer, pins: readonly Pinned[], storedBefore: ReadonlySet<string>): void {
     // Pins may share a block, which counts only once.
     const arrivedSizes = new Map<string, number>()
-    for (const dag of this.#pool.pinned) {
-      const isAdder = hasAdded(peer, dag)
-      const heldBlocks = dag.blocks.filter(({ cid }) => peer.disk.blocks.holds(cid))
+    for (const pinned of pins) {
+      const isAdder = hasAdded(peer, pinned)
+      const heldBlocks = pinned.blocks.filter(({ cid }) => peer.disk.blocks.holds(cid))
       for (const { cid, bytes } of heldBlocks) {
         const key = `${peer.name} ${cid}`
         this.#stored.add(key)
@@ -161,37 +176,62 @@ export class PinsWatch {
       }
     }
 
-    for (const sizeBytes of arrivedSizes.values()) this.#arrivedBytes += sizeBytes
+    for (const sizeBytes of arrivedSizes.values()) this.total += sizeBytes
+  }
+}
+
+/** Notes when a member is away from the majority for longer than the grace period. */
+class LongAbsences {
+  /** Lists a member once for each such absence. */
+  readonly peers: Peer[] = []
+  readonly #stage: Stage
+  readonly #ongoing = new Map<Peer, { sinceMs: number; isCounted: boolean }>()
+
+  constructor(stage: Stage) {
+    this.#stage = stage
   }
 
-  #checkPartitions(awake: Peer[]): void {
-    const { nowMs } = this.#stage.cluster.time
-    const sides = sidesOf(this.#stage, awake)
-    this.#countAbsences(sides)
-    this.#upSinceMs = new Map(awake.map(programOf).map((program) => [program, this.#upSinceMs.get(program) ?? nowMs]))
-
-    const before = this.#minorities
-    this.#minorities = new Map()
-    for (const side of sides) {
-      const isMajority = side.some((peer) => 2 * side.length > programOf(peer).components.members.view().members.length)
-      if (!isMajority) this.#checkMinority(side, before)
-    }
-  }
-
-  #countAbsences(sides: readonly Peer[][]): void {
+  observe(sides: readonly Peer[][]): void {
     const { cluster, ledger } = this.#stage
     const { nowMs } = cluster.time
     const members = ledger.members()
     const majority = sides.find((side) => 2 * side.length > members.length) ?? []
 
     for (const peer of members) {
-      const sinceMs = this.#awaySinceMs.get(peer) ?? nowMs
-      // Count the absence a little early, since the other members measure from their last contact with the peer.
-      const exceedsGrace = sinceMs !== 'counted' && nowMs - sinceMs >= graceMs - 5_000
-      if (exceedsGrace) this.#absences.push(peer)
+      const absence = this.#ongoing.get(peer) ?? { sinceMs: nowMs, isCounted: false }
+      const isLong = nowMs - absence.sinceMs >= graceMs - absenceMarginMs
+      if (isLong && !absence.isCounted) {
+        absence.isCounted = true
+        this.peers.push(peer)
+      }
 
-      if (majority.includes(peer)) this.#awaySinceMs.delete(peer)
-      else this.#awaySinceMs.set(peer, exceedsGrace ? 'counted' : sinceMs)
+      if (majority.includes(peer)) this.#ongoing.delete(peer)
+      else this.#ongoing.set(peer, absence)
+    }
+  }
+}
+
+/** Checks that a minority records no new holders once it has had time to detect that it is cut off. */
+class IsolationCheck {
+  readonly #stage: Stage
+  /** Since when each program has been running and awake. */
+  #upSinceMs = new Map<PeerProgram, number>()
+  /** By the names of their members. */
+  #minorities = new Map<string, Minority>()
+
+  constructor(stage: Stage) {
+    this.#stage = stage
+  }
+
+  observe(awake: readonly Peer[], sides: readonly Peer[][]): void {
+    const { nowMs } = this.#stage.cluster.time
+    this.#upSinceMs = new Map(awake.map(programOf).map((program) => [program, this.#upSinceMs.get(program) ?? nowMs]))
+
+    const before = this.#minorities
+    this.#minorities = new Map()
+    for (const side of sides) {
+      const isMajority = side.some((peer) => 2 * side.length > memberCountKnownTo(peer))
+      if (!isMajority) this.#checkMinority(side, before)
     }
   }
 
@@ -200,20 +240,28 @@ export class PinsWatch {
     const { cluster, judged } = this.#stage
     const { nowMs } = cluster.time
     const name = side.map((peer) => peer.name).join(' ')
-    const upMs = nowMs - Math.max(...side.map((peer) => this.#upSinceMs.get(programOf(peer))!))
-
+    const lastStartMs = Math.max(...side.map((peer) => this.#upSinceMs.get(programOf(peer))!))
     const recorded = holdersRecordedBy(side)
 
-    // Start over if a member of this side has only just started or woken.
-    const earlierMinority = upMs === 0 ? undefined : before.get(name)
-    if (earlierMinority && nowMs > earlierMinority.knownAtMs) {
-      const [added] = recorded.difference(earlierMinority.recorded)
-      judged.check(isolationChecker, !added, `${name} recorded ${added} while isolated`)
+    // If a member of this side has started or woken in this very step, the side counts as a new minority.
+    const earlier = lastStartMs === nowMs ? undefined : before.get(name)
+    if (!earlier) {
+      const hasStartedRecently = nowMs - lastStartMs < noticeAfterStartMs
+      const detectionMs = hasStartedRecently ? noticeAfterStartMs : noticeMs
+      this.#minorities.set(name, { detectedByMs: nowMs + detectionMs, recorded })
+      return
     }
 
-    const detectionMs = upMs < noticeAfterStartMs ? noticeAfterStartMs : noticeMs
-    this.#minorities.set(name, { knownAtMs: earlierMinority?.knownAtMs ?? nowMs + detectionMs, recorded })
+    if (nowMs > earlier.detectedByMs) {
+      const [added] = recorded.difference(earlier.recorded)
+      judged.check(isolationChecker, !added, `${name} recorded ${added} while isolated`)
+    }
+    this.#minorities.set(name, { detectedByMs: earlier.detectedByMs, recorded })
   }
+}
+
+function memberCountKnownTo(peer: Peer): number {
+  return programOf(peer).components.members.view().members.length
 }
 
 function holdersRecordedBy(side: readonly Peer[]): Set<string> {
