@@ -5,7 +5,7 @@ import type { CID } from 'multiformats/cid'
 import { bisect } from '../../base/bisect.ts'
 import { type Change, changesOf, newestFirst } from './changes.ts'
 import { mapLimits } from './limits.ts'
-import { below, type Nodes } from './nodes.ts'
+import { below as childPrefix, type Nodes } from './nodes.ts'
 import type { Directory } from './types.ts'
 
 export interface Place {
@@ -17,10 +17,13 @@ export interface Place {
 interface Unread {
   path: string
   cid: CID
-  /** The hash prefix of the node's position in its directory's tree. */
-  at: string
+  /** The node's position in its directory's tree: the hex digits with which the hashes of all its names begin. */
+  hashPrefix: string
   latestMs: number
 }
+
+/** Earlier than any change. */
+const noCutoff = -1
 
 /**
  * Merges `ownChanges` with the changes below `place`, and returns up to `most` of them, newest first. If very many
@@ -33,21 +36,27 @@ export async function recentIn(nodes: Nodes, place: Place, ownChanges: Change[],
   let tiedRowCount = 0
 
   while (unread.length > 0) {
-    const { path, cid, at, latestMs } = unread.pop()!
+    const { path, cid, hashPrefix, latestMs } = unread.pop()!
 
     // Once there are enough results, only a change at least as late as the last of them matters.
-    const cutoffMs = found[most - 1]?.atMs ?? -1
-    if (latestMs < cutoffMs || (latestMs === cutoffMs && tiedRowCount >= mapLimits.tiedRowsMax)) break
+    const cutoffMs = found[most - 1]?.atMs ?? noCutoff
+    if (latestMs < cutoffMs) break
 
-    const { rows = [], parts = [] } = await nodes.node(cid, at)
-    if (latestMs === cutoffMs) tiedRowCount += rows.length
+    // Any number of changes can have exactly the cutoff time, so limit the rows that are read only for such ties.
+    const isTied = latestMs === cutoffMs
+    if (isTied && tiedRowCount >= mapLimits.tiedRowsMax) break
 
-    // Queue the node's children, and the directories in its rows.
-    for (const [digit, part] of parts.entries()) {
-      if (!part) continue
-      const summary = await nodes.summaryOf(part, below(at, digit))
-      insert(unread, { path, cid: part.cid, at: below(at, digit), latestMs: summary.latestMs })
+    const { rows = [], parts: children = [] } = await nodes.node(cid, hashPrefix)
+    if (isTied) tiedRowCount += rows.length
+
+    for (const [digit, child] of children.entries()) {
+      if (!child) continue
+      const prefix = childPrefix(hashPrefix, digit)
+      const summary = await nodes.summaryOf(child, prefix)
+      insert(unread, { path, cid: child.cid, hashPrefix: prefix, latestMs: summary.latestMs })
     }
+
+    // Queue the subdirectories in reverse, so that those with equal times are read in the order of their names.
     for (const [name, { below: directory }] of rows.toReversed()) {
       if (directory) insert(unread, rootOf({ path: `${path}${name}/`, directory }))
     }
@@ -59,11 +68,11 @@ export async function recentIn(nodes: Nodes, place: Place, ownChanges: Change[],
 }
 
 function rootOf({ path, directory }: Place): Unread {
-  return { path, cid: directory.names, at: '', latestMs: directory.latestMs }
+  return { path, cid: directory.names, hashPrefix: '', latestMs: directory.latestMs }
 }
 
 /** Inserts after equal times, which makes the search depth-first among them. */
 function insert(unread: Unread[], node: Unread): void {
-  const position = bisect(0, unread.length, (at) => unread[at]!.latestMs <= node.latestMs)
+  const position = bisect(0, unread.length, (index) => unread[index]!.latestMs <= node.latestMs)
   unread.splice(position, 0, node)
 }

@@ -1,10 +1,16 @@
-// A replaced directory was moved, and another directory has taken its path, as in a swap. The path then has the
-// contents of both, so only entries that were provably added to the moved directory follow it: those written by a
-// machine that still had the moved directory at the old path.
+// Makes new files follow their directory when it is moved and another directory takes its path.
 //
-// The "renamer" is the state that has moved the directory, and the "editor" is a concurrent one that has added to it.
-// A row has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, and
-// a state's version vector says which dots it has seen.
+// Suppose that one machine renames `a` to `b` and creates a new `a`, while another adds `a/x`. The old `a` is then a
+// *replaced* directory, and `x` belongs in `b`. But the new `a` may have new files too, so an entry follows only if it
+// was written by a machine that still had the old directory at that path. There are three ways to find such entries:
+//
+// - `unseenMove` and `replacedIn`: two states are merged. The *renamer* has the move, and the *editor* the new file.
+// - `replacedBefore`: this disk adds a file, and the state already has a move that the disk has not applied yet.
+// - `movesOfUnwritten`: this disk makes the move, and the state already has a file that the disk has not written yet.
+//
+// A row has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, a
+// tag lists the dots of one version, and a state's version vector says which dots it has seen. A `Departure` is the
+// write (`by`) that took a directory from its `path`.
 import type { Edit, TaggedPath } from '../types.ts'
 import { hasSeen, isAmong, isSameContent, keyOfDot, type Side } from './entries.ts'
 import { departureOfReplaced, departuresOfReplaced, targetsOfReplaced } from './moved-directories.ts'
@@ -12,7 +18,7 @@ import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import { type Departure, isDiscarded } from './renames.ts'
 import { parseTag } from './tags.ts'
-import type { Directory, Entry, Row, State } from './types.ts'
+import type { Directory, Entry, Row, State, Version } from './types.ts'
 
 /** Entries that have to follow a replaced directory. */
 export interface Move {
@@ -23,6 +29,7 @@ export interface Move {
   outdated?: readonly Entry[]
 }
 
+/** A replaced directory, with the entries that must follow it. */
 export interface Replaced extends Departure {
   /** The entries that were added to the directory without knowledge of its move, by their full paths. */
   added: Map<string, readonly Entry[]>
@@ -55,10 +62,12 @@ export async function movesOfAdded(
  * if `editor` has seen the move, so that entries cannot move back and forth between swapped directories.
  */
 export function unseenMove(path: string, renamer: Side, editor: Side): Departure | undefined {
-  if (!editor.row.below?.items || renamer.row.past.length === 0) return undefined
+  const hasContents = Boolean(editor.row.below?.items)
+  if (!hasContents || renamer.row.past.length === 0) return undefined
 
-  const dots = new Set(editor.row.live.map(({ dot }) => keyOfDot(dot)))
-  const departure = departureOfReplaced(path, renamer.row, dots)
+  // Look for the editor's directory among the renamer's earlier versions of this path.
+  const editorsDots = new Set(editor.row.live.map(({ dot }) => keyOfDot(dot)))
+  const departure = departureOfReplaced(path, renamer.row, editorsDots)
   return departure && !hasSeen(editor.vector, departure.by) ? departure : undefined
 }
 
@@ -99,9 +108,12 @@ function isAddition({ live, past }: Row, knownRow: Row | undefined, { vector }: 
     item.type !== 'folder' && knownRow?.live.some((known) => isSameContent(known.item, item)) === true
   if (live.some((entry) => hasSeen(vector, entry.dot) || hasKnownContent(entry))) return false
 
-  // The row continues a version that the renamer has seen, by a write that the renamer has not seen.
-  const editsKnownVersion = past.some(({ dot, by }) => hasSeen(vector, dot) && !(by && hasSeen(vector, by)))
-  return !editsKnownVersion
+  // If the editor has overwritten a version that the renamer knows, the row is an edit and not an addition.
+  const isOverwrittenUnseen = ({ dot, by: endedBy }: Version): boolean => {
+    const knowsItsEnd = endedBy !== undefined && hasSeen(vector, endedBy)
+    return hasSeen(vector, dot) && !knowsItsEnd
+  }
+  return !past.some(isOverwrittenUnseen)
 }
 
 /**
@@ -113,6 +125,7 @@ export async function replacedBefore(
   { before, after }: Transition,
   edits: readonly Edit[],
 ): Promise<Replaced[]> {
+  // The edit of a new path has `within`: the nearest directory above it, with the version that the disk has of it.
   const additions = edits.filter(({ path, within }) => within && path.startsWith(`${within.path}/`))
   if (additions.length === 0) return []
 
@@ -132,8 +145,9 @@ export async function replacedBefore(
 }
 
 /**
- * The moves of entries that had reached the state `before`, but not the disk, in directories which `edits` move and
- * replace. They belong to the moved directory, since it was the only one at its path in that state.
+ * Handles `edits` that move and replace a directory while other machines' changes in it have reached the state
+ * `before`, but not yet this disk. Those changes belong to the moved directory, since it was the only one at its path
+ * in that state. Returns the moves that take them there.
  */
 export async function movesOfUnwritten(
   nodes: Nodes,
@@ -150,6 +164,7 @@ export async function movesOfUnwritten(
   const search = new UnwrittenSearch(nodes, edits, isUnwritten)
   const replaced: Replaced[] = []
   for (const departure of await departuresOfReplaced(nodes, after.top, currentDirectories)) {
+    // The search fills `added` for this directory, and `search.changed` for all of them.
     const added: Replaced['added'] = new Map()
     await search.collect(departure.path, rows.get(departure.path)!.below, added)
     if (added.size > 0) replaced.push({ ...departure, added })
@@ -159,7 +174,7 @@ export async function movesOfUnwritten(
   const ofAdded = await movesOfAdded(nodes, after.top, replaced)
   const moves = [...ofChanged, ...ofAdded]
 
-  // The edits may have ended further entries, such as conflict copies.
+  // Move only the entries that are still current. The edits may have ended some, such as conflict copies.
   const rowsAfter = await rowsAt(nodes, after.top, new Set(moves.map(({ path }) => path)))
   return moves.map((move) => {
     const live = rowsAfter.get(move.path)?.live ?? []
@@ -170,6 +185,7 @@ export async function movesOfUnwritten(
 /** The directories that the edits replace with unrelated ones. */
 function directoriesReplacedBy(edits: readonly Edit[]): TaggedPath[] {
   const directories: TaggedPath[] = []
+  // `isDistinct` says that a different item has taken over the path from the version with the tag `before`.
   for (const { path, before: tag, now, isDistinct } of edits) {
     if (isDistinct && tag && now?.type === 'folder') directories.push({ path, tag })
   }
@@ -204,27 +220,30 @@ class UnwrittenSearch {
       for (const [name, row] of group) {
         const path = `${parentPath}/${name}`
         const edit = this.#edits.get(path)
-        const live = row.live.filter((entry) => !edit || isUnknownTo(edit, entry))
-        const hasOnlyFiles = live.length > 0 && live.every(({ item }) => item.type !== 'folder')
+        const remoteEntries = row.live.filter((entry) => !edit || isUnknownTo(edit, entry))
+        const areAllFiles = remoteEntries.length > 0 && remoteEntries.every(({ item }) => item.type !== 'folder')
+        const replacesVersionOnDisk = edit?.before !== undefined
 
-        if (edit?.before === undefined && this.#isUnwritten(path)) {
-          if (live.length > 0) added.set(path, live)
+        if (!replacesVersionOnDisk && this.#isUnwritten(path)) {
+          // Another machine has added this path. It follows the directory, with whatever was added below it.
+          if (remoteEntries.length > 0) added.set(path, remoteEntries)
           await this.collect(path, row.below, added)
-        } else if (edit?.isDistinct && hasOnlyFiles) {
-          this.changed.set(path, { ...row, live })
-          // If the file has no rename to follow, its edit follows the directory.
-          added.set(path, live)
+        } else if (edit?.isDistinct && areAllFiles) {
+          // Another machine has edited a file that has left this path on the disk. The edit follows the file's own
+          // rename if there is one, and otherwise the directory.
+          this.changed.set(path, { ...row, live: remoteEntries })
+          added.set(path, remoteEntries)
         }
       }
     }
   }
 }
 
-/** False for the entry that an edit replaces, and for an equal one that stands for its result. */
-function isUnknownTo({ before, now }: Edit, { dot, item }: Entry): boolean {
-  if (before && parseTag(before).dots.has(keyOfDot(dot))) return false
-
-  return !(now && isSameContent(now, item))
+/** True if an entry is neither the version that the disk had before an edit, nor equal to what it has afterwards. */
+function isUnknownTo({ before: oldTag, now: newItem }: Edit, { dot, item }: Entry): boolean {
+  if (oldTag && parseTag(oldTag).dots.has(keyOfDot(dot))) return false
+  if (newItem && isSameContent(newItem, item)) return false
+  return true
 }
 
 /** The moves of other machines' edits (the live entries of `changed`) to where `edits` rename those files. */
@@ -245,12 +264,16 @@ async function movesOfChanged(
   return renames.map(({ path, tag, to }) => {
     const { live, past } = changed.get(path)!
     const { dots } = parseTag(tag)
-    const base = past.find(({ dot }) => dots.has(keyOfDot(dot)))
+    const renamedVersion = past.find(({ dot }) => dots.has(keyOfDot(dot)))
+
+    // The rename has just written the file's old content at the target. The other machine's edit replaces that.
+    const isOutdated = ({ dot, item }: Entry): boolean => {
+      if (!renamedVersion) return false
+      const isFromEdits = !hasSeen(before.vector, dot)
+      return isFromEdits && isSameContent(item, renamedVersion.item)
+    }
 
     const atTarget = rows.get(to)?.live ?? []
-    const outdated = atTarget.filter(
-      ({ dot, item }) => base && !hasSeen(before.vector, dot) && isSameContent(item, base.item),
-    )
-    return { path, to, entries: live, outdated }
+    return { path, to, entries: live, outdated: atTarget.filter(isOutdated) }
   })
 }

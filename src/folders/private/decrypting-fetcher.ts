@@ -42,32 +42,33 @@ interface FetcherDeps {
   linksOf: LinksOf
 }
 
-/** What a fetcher shares with its sessions. */
-interface Permission {
+/** Shared by a fetcher and its sessions, so that `DecryptingFetcher.refuse` reaches them all. */
+interface Refusals {
+  /** While this is set, every request that needs a sealed block fails with it. */
   refusal: Error | undefined
   readonly sessions: Set<DecryptingSession>
 }
 
 export class DecryptingFetcher implements Fetcher {
   readonly #deps: FetcherDeps
-  readonly #permission: Permission = { refusal: undefined, sessions: new Set() }
+  readonly #refusals: Refusals = { refusal: undefined, sessions: new Set() }
 
   constructor(deps: FetcherDeps) {
     this.#deps = deps
   }
 
   session(_root: CID, lease: Lease | undefined, options: FetchOptions = {}): FetchSession {
-    return new DecryptingSession(this.#deps, this.#permission, lease, options)
+    return new DecryptingSession(this.#deps, this.#refusals, lease, options)
   }
 
   /**
    * Fails all running and later requests for blocks that are not stored here as plaintext. Undefined allows them again.
    */
   refuse(refusal: Error | undefined): void {
-    this.#permission.refusal = refusal
+    this.#refusals.refusal = refusal
     if (!refusal) return
 
-    for (const session of this.#permission.sessions) session.refuse(refusal)
+    for (const session of this.#refusals.sessions) session.refuse(refusal)
   }
 }
 
@@ -82,11 +83,12 @@ interface Wanted {
 
 class DecryptingSession implements FetchSession {
   readonly #deps: FetcherDeps
-  readonly #permission: Permission
+  readonly #refusals: Refusals
   readonly #store: BlockStore
-  readonly #writer: BlockWriter
-  /** Fetches the sealed blocks. */
-  readonly #inner: Session
+  /** Stores the decrypted blocks. */
+  readonly #plainWriter: BlockWriter
+  /** Fetches the sealed blocks. Its `until` waits for a promise, but rejects if that session fails first. */
+  readonly #sealedSession: Session
   readonly #signal: AbortSignal | undefined
   readonly #arrivals = new Arrivals()
   /** The pending requests, by the multihash of the plaintext. */
@@ -99,31 +101,29 @@ class DecryptingSession implements FetchSession {
   #naming: Promise<void> | undefined
   #isClosed = false
 
-  constructor(deps: FetcherDeps, permission: Permission, lease: Lease | undefined, options: FetchOptions) {
+  constructor(deps: FetcherDeps, refusals: Refusals, lease: Lease | undefined, options: FetchOptions) {
     const { exchange, sealing, groups } = deps
     this.#deps = deps
-    this.#permission = permission
+    this.#refusals = refusals
     this.#signal = options.signal
     this.#store = sealing.store.readable
 
-    const writer = lease ? this.#store.writer(lease) : discardingWriter(this.#store)
-    const flush: BlockWriter['flush'] = async (flushOptions) => {
-      await Promise.all([writer.flush(flushOptions), sealing.flush()])
-    }
-    this.#writer = { ...writer, flush }
+    const storeWriter = lease ? this.#store.writer(lease) : discardingWriter(this.#store)
+    this.#plainWriter = alsoFlushing(storeWriter, sealing)
 
-    // The session waits for `put`, so a slow disk slows the network down.
+    // The sealed session hands each fetched block to a writer. This one decrypts the block instead of storing it. The
+    // session waits for `put`, so a slow disk slows the network down.
     const decryptingWriter: BlockWriter = {
       ...discardingWriter(this.#store),
-      lend: (sizeBytes) => writer.lend?.(sizeBytes),
+      lend: (sizeBytes) => storeWriter.lend?.(sizeBytes),
       put: (block) => this.#onSealedBlock(block),
-      flush: () => this.#writer.flush(),
+      flush: () => this.#plainWriter.flush(),
     }
 
     const hints = options.hints?.length ? options.hints : groups.reachable()
     // A session needs a root. It gets a dummy, since the plaintext root must not be sent.
-    this.#inner = exchange.sessionInto(decryptingWriter, sealedCid(new Uint8Array(32)), { ...options, hints })
-    permission.sessions.add(this)
+    this.#sealedSession = exchange.sessionInto(decryptingWriter, sealedCid(new Uint8Array(32)), { ...options, hints })
+    refusals.sessions.add(this)
   }
 
   /** Ends the transfer, if there is one. */
@@ -131,11 +131,11 @@ class DecryptingSession implements FetchSession {
     if (this.#byPlainHash.size === 0) return
 
     this.#isClosed = true
-    this.#inner.abort(refusal)
+    this.#sealedSession.abort(refusal)
   }
 
   report(): FetchReport {
-    return this.#inner.report()
+    return this.#sealedSession.report()
   }
 
   async get(cid: CID, options: Abortable = {}): Promise<Block> {
@@ -152,24 +152,26 @@ class DecryptingSession implements FetchSession {
     requireKnownHash(cid)
     signal?.throwIfAborted()
 
-    const here = await readLocalBlock({ store: this.#store, writer: this.#writer }, cid, signal, { isKept })
+    const here = await readLocalBlock({ store: this.#store, writer: this.#plainWriter }, cid, signal, { isKept })
     if (here) return await work(here)
 
-    // `promise` settles when `work` has finished with the block, or when the request fails.
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const onLacking = skipsLacking ? (): void => reject(unavailable(cid)) : undefined
+    // This settles when `work` has finished with the block, or when the request fails.
+    const outcome = Promise.withResolvers<void>()
+    const onLacking = skipsLacking ? (): void => outcome.reject(unavailable(cid)) : undefined
 
     // The block may still arrive after this call was aborted. `work` must not run then.
-    let isOver = false
-    const begin = (block: Block): void => {
-      if (isOver) return
+    let hasReturned = false
+    const onArrival = (block: Block): void => {
+      if (hasReturned) return
+
       block.memory?.hold()
-      resolve(work(block).finally(() => block.memory?.release()))
+      const working = work(block).finally(() => block.memory?.release())
+      outcome.resolve(working)
     }
 
-    this.#want(cid, begin, { isKept, onLacking }, reject)
-    await this.#inner.until(promise, signal).finally(() => {
-      isOver = true
+    this.#want(cid, onArrival, { isKept, onLacking }, outcome.reject)
+    await this.#sealedSession.until(outcome.promise, signal).finally(() => {
+      hasReturned = true
     })
   }
 
@@ -184,19 +186,25 @@ class DecryptingSession implements FetchSession {
       if (!options.skipsLacking) failed.abort(error)
     }
     const want = (cid: CID, listener: Listener, how: Awaiting): void => this.#want(cid, listener, how, fail)
-    const until = (promise: Promise<void>): Promise<void> => this.#inner.until(promise, signal)
+    const until = (promise: Promise<void>): Promise<void> => this.#sealedSession.until(promise, signal)
 
-    const parts = { store: this.#store, writer: this.#writer, linksOf: this.#deps.linksOf, tally: new FetchTally() }
+    const parts = {
+      store: this.#store,
+      writer: this.#plainWriter,
+      linksOf: this.#deps.linksOf,
+      tally: new FetchTally(),
+    }
     await fetchDags({ ...parts, want, until }, roots, options)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
-    this.#permission.sessions.delete(this)
-    await this.#inner[Symbol.asyncDispose]()
-    await this.#writer[Symbol.asyncDispose]()
+    this.#refusals.sessions.delete(this)
+    await this.#sealedSession[Symbol.asyncDispose]()
+    await this.#plainWriter[Symbol.asyncDispose]()
   }
 
+  /** Requests a block, or joins the pending request for it. `listener` gets the plaintext, or else `fail` the error. */
   #want(cid: CID, listener: Listener, how: Awaiting, fail: (error: unknown) => void): void {
     this.#arrivals.add(cid, listener, how)
     const existing = this.#byPlainHash.get(keyOfBlock(cid))
@@ -208,7 +216,7 @@ class DecryptingSession implements FetchSession {
     const wanted = { cid, untriedNames: [], onFailure: [fail] }
     this.#byPlainHash.set(keyOfBlock(cid), wanted)
 
-    const { refusal } = this.#permission
+    const { refusal } = this.#refusals
     if (refusal) {
       this.#giveUp(wanted, refusal)
       return
@@ -274,7 +282,9 @@ class DecryptingSession implements FetchSession {
     const key = keyOfBlock(name)
     const waiting = this.#bySealedHash.get(key) ?? []
     this.#bySealedHash.set(key, [...waiting, wanted])
-    this.#inner.want(name, () => {}, { onLacking: () => this.#arrivals.lacking(wanted.cid) })
+
+    // No listener is needed, because the block arrives through the session's writer, in `#onSealedBlock`.
+    this.#sealedSession.want(name, () => {}, { onLacking: () => this.#arrivals.lacking(wanted.cid) })
   }
 
   async #onSealedBlock(sealed: Block): Promise<void> {
@@ -290,11 +300,11 @@ class DecryptingSession implements FetchSession {
 
   /** Decrypts a block, stores it if it is to be kept, and passes it to the callers. False if decryption fails. */
   async #deliver({ cid }: Wanted, sealed: Block): Promise<boolean> {
-    const block = this.#deps.sealing.open(sealed, cid, this.#writer)
+    const block = this.#deps.sealing.open(sealed, cid, this.#plainWriter)
     if (!block) return false
 
-    using _held = { [Symbol.dispose]: () => block.memory?.release() }
-    if (this.#arrivals.isKept(cid)) await this.#writer.put(block)
+    using _releasesMemory = { [Symbol.dispose]: () => block.memory?.release() }
+    if (this.#arrivals.isKept(cid)) await this.#plainWriter.put(block)
     this.#byPlainHash.delete(keyOfBlock(cid))
     this.#arrivals.deliver(block)
     return true
@@ -307,6 +317,14 @@ class DecryptingSession implements FetchSession {
     this.#arrivals.lacking(wanted.cid)
     for (const fail of wanted.onFailure) fail(error)
   }
+}
+
+/** Makes a writer's `flush` also save which plaintext each sealed block stands for. */
+function alsoFlushing(writer: BlockWriter, sealing: FolderSealing): BlockWriter {
+  const flush: BlockWriter['flush'] = async (options) => {
+    await Promise.all([writer.flush(options), sealing.flush()])
+  }
+  return { ...writer, flush }
 }
 
 function withAbsentLast(names: readonly CID[], absent: ReadonlySet<CID>): CID[] {

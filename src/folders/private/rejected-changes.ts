@@ -1,7 +1,7 @@
-// Removes changes that no machine with write access (a writer, in this file) has accepted from the state of a read-only
-// machine. They are that machine's own last writes before it lost write access, or those of another former writer.
-// Nobody merges such a state, so it would differ from the others' for ever. The machine takes the writers' state again;
-// its files stay, and those that differ become local changes.
+// A read-only machine can have changes in its state of a folder that no machine with write access has accepted: its own
+// last writes before it lost write access, or those of another machine that lost it. Nobody merges such a state, so it
+// would differ from the others' for ever. This worker resets it to the accepted state. The files on disk stay, and
+// those that differ become local changes.
 
 import type { Abortable } from '../../base/abort.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
@@ -18,15 +18,15 @@ import { privateLimits } from './limits.ts'
 
 export class RejectedChanges implements Worker {
   readonly name = 'rejected changes of a private folder'
-  readonly #folder: { readonly folders: Folders; readonly records: FolderRecords }
+  readonly #privateFolder: { readonly folders: Folders; readonly records: FolderRecords }
   /**
    * The folder, if it had unaccepted changes at the last step. It is reset only if it still has some at the next step,
-   * since a writer may have been merging them.
+   * since a machine with write access may have been merging them.
    */
   #suspect: OpenFolder | undefined
 
   constructor(folder: { readonly folders: Folders; readonly records: FolderRecords }) {
-    this.#folder = folder
+    this.#privateFolder = folder
   }
 
   status(): string {
@@ -34,41 +34,49 @@ export class RejectedChanges implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { folders } = this.#folder
+    const { folders } = this.#privateFolder
+    // Each private folder has a registry of its own, so this is the only folder in it.
     const [open] = folders.all()
-    const isDue =
-      open?.access === 'read' && !open.options.isPaused && (await this.#hasRejectedChanges(open, { signal }))
+    const isCandidate = open?.access === 'read' && !open.options.isPaused
+    const isSuspect = isCandidate && (await this.#hasRejectedChanges(open, { signal }))
 
-    if (isDue && this.#suspect === open) await folders.startOver(open)
-    this.#suspect = isDue ? open : undefined
-    return whileActive(privateLimits.rejectedMs, { unless: isDue })
+    if (isSuspect && this.#suspect === open) await folders.startOver(open)
+    this.#suspect = isSuspect ? open : undefined
+
+    // An idle peer postpones the next step, unless that step has a suspicion to confirm.
+    return whileActive(privateLimits.rejectedMs, { unless: isSuspect })
   }
 
-  async #hasRejectedChanges({ state: shared, options, others }: OpenFolder, { signal }: Abortable): Promise<boolean> {
-    const { cid, state } = shared
+  async #hasRejectedChanges({ state: local, options, others }: OpenFolder, { signal }: Abortable): Promise<boolean> {
+    const { cid, state } = local
+
+    // A head announces a machine's state. If another machine offers this very state for merging, it is accepted.
     if (!cid || mergeable(others).some(({ root }) => root.equals(cid))) return false
 
-    // Read all heads, since `others` omits the writers that have closed the folder or have left the cluster.
-    const listed = await this.#folder.records.heads(options.id, { signal })
+    // Read all heads, since `others` omits the machines that have closed the folder or have left the cluster.
+    const listed = await this.#privateFolder.records.heads(options.id, { signal })
     if (listed instanceof Inconclusive) return false
     const heads = mergeable(listed)
     if (heads.length === 0 || heads.some(({ root }) => root.equals(cid))) return false
 
-    const accepted = await Promise.all(heads.map(({ root }) => readState(shared.reader, root, { signal })))
+    const accepted = await Promise.all(heads.map(({ root }) => readState(local.reader, root, { signal })))
 
-    const unacceptedWriters = writersAheadOf(accepted, state)
-    if (unacceptedWriters.length === 0) {
-      // A purge adds no write. So if an accepted state has the same writes but another CID, treat the difference as a
-      // rejected purge.
+    const unacceptedWriterIds = writersAheadOf(accepted, state)
+    if (unacceptedWriterIds.length === 0) {
+      // All writes are accepted, but purging old versions changes a state without adding a write. If an accepted state
+      // has the same writes and yet another CID, the difference is therefore taken for a rejected purge.
       return accepted.some((other) => hasSameWrites(other, state))
     }
 
-    const hasOwnChanges = unacceptedWriters.some((writer) => isDiskWriter(options, writer))
+    const hasOwnChanges = unacceptedWriterIds.some((writer) => isDiskWriter(options, writer))
     if (!hasOwnChanges) return true
 
     // This machine's own changes may exist nowhere else, so reset the state only once they are all in its directory.
     const hasWholeDirectory = options.path !== undefined && !options.only
-    return hasWholeDirectory && shared.done === shared.root
+    if (!hasWholeDirectory) return false
+
+    const isAppliedToDirectory = local.done === local.root
+    return isAppliedToDirectory
   }
 }
 

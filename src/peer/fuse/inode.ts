@@ -1,5 +1,9 @@
 // The in-memory state of a mount. An `Inode` is a file, link or directory that is open or changed. A `Place` is a path
 // with its current inode, if any, and the version in the folder that it is based on.
+//
+// An inode has three versions of its content, and a change passes through them in turn: a write changes `content`, a
+// flush copies that to `saved`, and the last close copies it to `closed`. Versions that are equal are the same object,
+// so `content !== closed` means that the file has been written since it was last closed.
 import { type Extent, within } from './extents.ts'
 import type { Attributes, Entry, Stored } from './protocol.ts'
 import type { StagedFile } from './staging.ts'
@@ -39,7 +43,7 @@ export interface Inode extends Attributes, Pick<Entry, 'isFrozen' | 'isImplied' 
   isSynced?: boolean
   /** The file stayed open for writing after a flush, as when a script's commands write to one file in turn. */
   outlastsFlush?: boolean
-  /** The modification time of `closed`, which is restored if the current writes end as a fragment. */
+  /** The modification time of `closed`, which is restored with it if the current writes leave the file incomplete. */
   closedMtimeMs?: number
 }
 
@@ -77,7 +81,8 @@ export function newInode({ type, mode, mtimeMs }: Attributes, content: Content):
 
 export function inodeOf(path: string, entry: Entry): Inode {
   const { stored, tag, changedMs, isFrozen, isImplied, copyOfMs, local } = entry
-  const origin = local || tag === '' ? undefined : { path, tag, cid: stored?.cid }
+  const hasVersionInFolder = !local && tag !== ''
+  const origin = hasVersionInFolder ? { path, tag, cid: stored?.cid } : undefined
   const content = local ? { ...local, extents: [] } : contentOf(stored)
 
   const fromEntry = { origin, changedMs, ctimeMs: changedMs, isFrozen, isImplied, copyOfMs }
@@ -87,31 +92,42 @@ export function inodeOf(path: string, entry: Entry): Inode {
 /** True if the inode has content that was written after its last successful close. */
 export const isBeingWritten = (inode: Inode | undefined): boolean => inode?.content !== inode?.closed
 
-/**
- * True if sharing the current content could replace a complete file with a half-written one. It is false for a new or
- * deleted file and for a pinned database. It is also false in three cases that count as safe:
- * - The program has called `fsync`, so it keeps its file consistent.
- * - A flush appears to have ended the save.
- * - The program has only appended.
- */
+/** True if sharing the current content could replace a complete file with a half-written one. */
 export function isUnfinished(inode: Inode): boolean {
   const { content, saved, closed, place } = inode
-  if (!place || place.isPinned || inode.isSynced || content === closed) return false
+  if (!isBeingWritten(inode)) return false
 
+  // Neither a deleted file nor a pinned database is shared.
+  if (!place || place.isPinned) return false
+
+  // A program that calls `fsync` keeps its file consistent.
+  if (inode.isSynced) return false
+
+  // Every `close` causes a flush, so a flush with data ends the save, unless the file is known to have stayed open.
   const isEndedByFlush = content === saved && content.sizeBytes > 0 && !inode.outlastsFlush
   if (isEndedByFlush) return false
-  if (!closed) return place.before !== null
 
-  if (content.sizeBytes < closed.sizeBytes) return true
+  // A new file can do harm only if the folder has a version at its path.
+  const isNewFile = !closed
+  if (isNewFile) return place.before !== null
 
-  // The extents are lists of numbers and texts, so they can be compared as text.
-  const extentsOfOldRange = within(content.extents, 0, closed.sizeBytes)
-  const isOnlyAppended = `${extentsOfOldRange}` === `${closed.extents}`
-  return !isOnlyAppended
+  return !isOnlyAppended(content, closed)
 }
 
+/** True if `content` begins with all of `original`, unchanged. */
+function isOnlyAppended(content: Content, original: Content): boolean {
+  if (content.sizeBytes < original.sizeBytes) return false
+
+  // The extents are lists of numbers and texts, so they can be compared as text.
+  const extentsOfOldRange = within(content.extents, 0, original.sizeBytes)
+  return `${extentsOfOldRange}` === `${original.extents}`
+}
+
+/** An element of `Inode.failed`. Unlike other extents, it has no source from which its bytes could be read. */
+export const failedRange = (start: number, end: number): Extent => [start, end, '']
+
 /** The value of `Inode.failed` for an interrupted writer: an unbounded range, which no later write can cover. */
-export const cutOff = (): Extent[] => [[0, Number.POSITIVE_INFINITY, '']]
+export const cutOff = (): Extent[] => [failedRange(0, Number.POSITIVE_INFINITY)]
 
 export function setInode(place: Place, inode: Inode | undefined): void {
   if (place.inode?.place === place) place.inode.place = undefined

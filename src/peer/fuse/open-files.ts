@@ -11,7 +11,7 @@ import type { ContentReader } from './content-reader.ts'
 import type { MountDatabases } from './databases.ts'
 import { errno } from './errno.ts'
 import { overwrite, within } from './extents.ts'
-import { type Content, cutOff, type Inode, isBeingWritten, isUnfinished, touch } from './inode.ts'
+import { type Content, cutOff, failedRange, type Inode, isBeingWritten, isUnfinished, touch } from './inode.ts'
 import type { MountJournal } from './journal.ts'
 import { mountLimits } from './limits.ts'
 import type { Overlay } from './overlay.ts'
@@ -120,8 +120,11 @@ export class OpenFiles {
     if (!place || this.#deps.databases.isHeldBack(place)) return
 
     inode.failed ??= []
-    overwrite(inode.failed, [start, end, ''])
-    if (saved !== closed) this.#deps.journal.append([place])
+    overwrite(inode.failed, failedRange(start, end))
+
+    // If the journal already has a part of this save, it must now record that part as incomplete.
+    const isFlushedSinceClose = saved !== closed
+    if (isFlushedSinceClose) this.#deps.journal.append([place])
   }
 
   truncate(inode: Inode, sizeBytes: number): void {
@@ -157,10 +160,10 @@ export class OpenFiles {
    * `close`, and a `release` right after the last one, so a flush without a release did not end the save.
    */
   #expectRelease(inode: Inode): void {
-    const { content, closed } = inode
+    const { content: flushedContent, closed: closedAtFlush } = inode
     this.#deps.clock.timer(mountLimits.quietMs, () => {
-      const hasEnded = inode.closed !== closed || inode.writers === 0
-      if (hasEnded || content.sizeBytes === 0 || this.#isFinished) return
+      const wasClosedSince = inode.closed !== closedAtFlush || inode.writers === 0
+      if (wasClosedSince || flushedContent.sizeBytes === 0 || this.#isFinished) return
 
       inode.outlastsFlush = true
       if (inode.place) this.#deps.journal.append([inode.place])
@@ -171,9 +174,13 @@ export class OpenFiles {
   async sync(handle?: number): Promise<void> {
     if (handle !== undefined) {
       const inode = this.inodeOf(handle)
+      // A file counts as complete once it is synced during a save. If it did not before, the journal has to record that
+      // even for content that it already has.
       const wasUnfinished = isUnfinished(inode)
       inode.isSynced = isBeingWritten(inode)
-      if (this.#saveToJournal(inode, { isForced: wasUnfinished })) await this.#deps.journal.requireWritten()
+
+      const wasAppended = this.#saveToJournal(inode, { isForced: wasUnfinished })
+      if (wasAppended) await this.#deps.journal.requireWritten()
     }
 
     await this.#deps.journal.sync()
@@ -193,11 +200,17 @@ export class OpenFiles {
 
     // Schedule the committer, which may now be able to delete unused staged files, merge a database's journals, or
     // rename an incomplete file.
-    if (!inode.content.stored || (inode.place && this.#deps.databases.isHeldBack(inode.place)))
-      this.#deps.committer.schedule()
+    if (this.#mayBeUncommitted(inode)) this.#deps.committer.schedule()
 
+    // `settle` drops the path from memory if nothing needs it any more.
     if (inode.place) this.#deps.overlay.settle(inode.place)
     else this.#forgetUnnamed(inode)
+  }
+
+  /** True if the folder lacks the file's bytes, or the file belongs to a database that must not be shared yet. */
+  #mayBeUncommitted({ content, place }: Inode): boolean {
+    if (!content.stored) return true
+    return place !== undefined && this.#deps.databases.isHeldBack(place)
   }
 
   #forgetUnnamed(inode: Inode): void {
@@ -223,16 +236,16 @@ export class OpenFiles {
 
   /** Prepares a change of the file, and returns the content to modify. */
   #beginChange(inode: Inode): Content {
-    const { content, place } = inode
-    const isFirstChange = content === inode.closed
+    const { content: oldContent, place } = inode
+    const isFirstChange = oldContent === inode.closed
     if (isFirstChange) inode.closedMtimeMs = inode.mtimeMs
     touch(inode, this.#deps.clock.nowMs(), { isModified: true })
 
-    const isInJournal = content === inode.saved
+    const isInJournal = oldContent === inode.saved
     if (isInJournal) this.#copyBeforeChange(inode)
 
     // After the first change, or a change of an emptied file, the path must be listed as changed.
-    if (place && (isFirstChange || content.sizeBytes === 0)) {
+    if (place && (isFirstChange || oldContent.sizeBytes === 0)) {
       this.#deps.overlay.settle(place)
       this.#deps.committer.schedule()
     }
@@ -248,6 +261,8 @@ export class OpenFiles {
 
     // If the file was flushed with data but not closed, this further change shows that the save was not finished.
     inode.outlastsFlush ||= isFlushedButNotClosed && content.sizeBytes > 0
+
+    // The journal must then record the flushed content as incomplete.
     if (place && isFlushedButNotClosed && isUnfinished(inode)) this.#deps.journal.append([place])
   }
 
@@ -292,7 +307,7 @@ export class OpenFiles {
 function cancelFailureByTruncation(inode: Inode, sizeBytes: number): void {
   if (sizeBytes === 0) {
     // Only the first byte stays marked, so the failure is cleared once the program writes that byte again.
-    inode.failed = [[0, 1, '']]
+    inode.failed = [failedRange(0, 1)]
   } else if (sizeBytes > 0 && sizeBytes === inode.closed?.sizeBytes) {
     // The file has its size at the last close again, which undoes any failed append.
     clearFailedRange(inode, sizeBytes, Number.POSITIVE_INFINITY)

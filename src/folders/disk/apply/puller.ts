@@ -2,9 +2,17 @@
 // to temporary names, and renamed when complete. A file that is unavailable or cannot be written is postponed and
 // blocks no other.
 //
-// The worker calls `enqueueChanges`, `work` and `tidy` in turn, and `onFree` wakes it for another round. A `Wanted` is
-// a queued change: the item that a path should have, or no item for a removal. Its `tag` identifies the version.
-// The index also has an entry with the last known state of each path on disk.
+// A worker calls these three methods in turn, and `deps.onFree` wakes it for another round:
+//
+// 1. `enqueueChanges` copies the changes of the shared state to the queue. A queued change is a `Wanted`: the item that
+//    a path should have, or no item for a removal. Its `tag` identifies the version.
+// 2. `work` applies moves and removals, and begins the downloads, which continue in the background. New small files are
+//    pulled in batches (`#beginBatch`), and everything else one by one (`#begin`). The *placer* makes the final change
+//    at each path. It *sets aside* a file that it replaces or removes, so that a rename can reuse it.
+// 3. `tidy` cleans up.
+//
+// Besides the queue, the index has an *entry* with the last known state of each path on disk. parts.ts describes the
+// other dependencies.
 
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
@@ -64,10 +72,14 @@ export class Puller implements AsyncDisposable {
   readonly #downloadCounts = { large: 0, small: 0 }
   /** Resolves when the next file has been downloaded or placed. */
   #nextProgress = Promise.withResolvers<void>()
+  /** The paths whose write has failed, and when each is tried again. */
   readonly #postponed: Postponed
+  /** Creates the directories that files are written into, and unlocks read-only ones. */
   readonly #parents: Parents
+  /** Holds back changes below a directory that the user has moved, until a scan has found where. */
   readonly #departed: DepartedParents
   readonly #downloader: Downloader
+  /** Moves ignored files along with a remotely moved directory whose old path another directory has taken. */
   readonly #reusedPaths: ReusedPaths
   readonly directoryMoves: DirectoryMoves
   /** A write has found the disk full since space was last made. */
@@ -83,14 +95,22 @@ export class Puller implements AsyncDisposable {
     this.directoryMoves = new DirectoryMoves(deps)
 
     deps.index.onWrite((change) => {
-      if ('done' in change) this.#postponed.delete(change.done)
-      else if ('released' in change && this.#postponed.delete(change.released)) deps.onFree()
+      if ('done' in change) {
+        // The path has left the queue.
+        this.#postponed.delete(change.done)
+      } else if ('released' in change) {
+        // The path is no longer held for the user's decision, so its write can be tried again at once.
+        const wasPostponed = this.#postponed.delete(change.released)
+        if (wasPostponed) deps.onFree()
+      }
     })
   }
 
   get missing(): DiskStatus['missing'] {
     const { files, bytes, others } = this.#deps.index.missing
-    return { files: files || others, bytes, why: this.#postponed.commonestReason, cause: this.#postponed.cause }
+    // `others` are queued removals and directories. They are reported only when no file is queued.
+    const count = files > 0 ? files : others
+    return { files: count, bytes, why: this.#postponed.commonestReason, cause: this.#postponed.cause }
   }
 
   /** True while the queue has a path that is not postponed after a failure. */
@@ -102,7 +122,10 @@ export class Puller implements AsyncDisposable {
   /** True while a write is on its first or second attempt, or a retry was requested. Later attempts rarely succeed. */
   get isTrying(): boolean {
     const isEarly = (path: string): boolean => (this.#postponed.get(path)?.failures ?? 0) < 2
-    return this.#underWay.keys().some(isEarly) || this.#postponed.values().some(({ untilMs }) => untilMs === 0)
+    if (this.#underWay.keys().some(isEarly)) return true
+
+    // `Postponed.retry` requests a retry by setting `untilMs` to 0.
+    return this.#postponed.values().some(({ untilMs }) => untilMs === 0)
   }
 
   /** Why the file with this path in the shared state is not on disk. Undefined if it is there, or is not selected. */
@@ -133,7 +156,8 @@ export class Puller implements AsyncDisposable {
     const { state, index, exclusions } = this.#deps
     const enters = (directory: string): boolean => exclusions.selected.has(directory)
 
-    // List again whenever the selection has followed a moved directory.
+    // If another machine has renamed a selected path, `followFolder` selects the new path too and returns true. The
+    // listing depends on the selection, so it must then be repeated.
     let listed: Changes
     do {
       listed = state.changes({ signal, isAll: exclusions.areNew, enters })
@@ -149,7 +173,8 @@ export class Puller implements AsyncDisposable {
     let changes: IndexChange[] = []
     for await (const wanted of incoming) {
       const queued = hasWanted ? index.wanted(wanted.path) : undefined
-      if (!this.#updateQueue(wanted, queued, changes)) continue
+      const isQueueChanged = this.#collectIndexChanges(wanted, queued, changes)
+      if (!isQueueChanged) continue
 
       this.#supersede(wanted.path)
       if (changes.length >= folderLimits.editsAtOnce) {
@@ -159,6 +184,8 @@ export class Puller implements AsyncDisposable {
     }
 
     if (changes.length > 0) {
+      // If all changes replace files, the write need not be durable yet. Before an old file is set aside, the placer
+      // writes to the index durably, which commits these changes too.
       const isDeferred = changes.every((change) => this.#replacesContent(change))
       await index.write(changes, { isDeferred })
     }
@@ -166,8 +193,11 @@ export class Puller implements AsyncDisposable {
     await exclusions.settled()
   }
 
-  /** Adds the index changes for one remote change to `changes`. True if they change the path's queue entry. */
-  #updateQueue(wanted: Wanted, queued: Wanted | undefined, changes: IndexChange[]): boolean {
+  /**
+   * Appends to `changes` what one remote change requires of the index: `{ wanted }` queues it, and `{ done }` removes
+   * the path's `queued` change. Returns true if it has appended one of these two.
+   */
+  #collectIndexChanges(wanted: Wanted, queued: Wanted | undefined, changes: IndexChange[]): boolean {
     const { index, exclusions } = this.#deps
     const { path, item, tag } = wanted
     const isSelected = exclusions.selected.has(path)
@@ -189,6 +219,7 @@ export class Puller implements AsyncDisposable {
       if (entry && item && versionOf(entry) !== versionOf(wanted)) changes.push({ entry: { ...entry, item } })
     }
 
+    // The path is excluded or up to date, so an earlier change that is still queued is obsolete.
     if (!queued) return false
     changes.push({ done: path })
     return true
@@ -203,10 +234,7 @@ export class Puller implements AsyncDisposable {
     else underWay?.stop.abort(new Error('there is a newer version'))
   }
 
-  /**
-   * True if a change replaces a file's content. Its queue entry need not be made durable at once, because the index
-   * write that precedes setting the old file aside commits it too.
-   */
+  /** True if a change queues new content for an existing file, in a folder that synchronizes in both directions. */
   #replacesContent(change: IndexChange): boolean {
     if (!('wanted' in change)) return false
     const { item } = change.wanted
@@ -234,6 +262,8 @@ export class Puller implements AsyncDisposable {
   async #followMoves(options: Abortable): Promise<void> {
     const { stubs, pendingFollowers } = this.#deps
 
+    // iCloud leaves stubs in place of evicted files, and followers are the ignored files of a moved directory. Both
+    // exist only on this disk, so no other machine moves them.
     await stubs.follow()
     if (pendingFollowers.isInterrupted) await pendingFollowers.resume((path) => this.#parents.need(path))
     await this.directoryMoves.follow(this.#parents, (path) => this.#isPathBusy(path))
@@ -250,6 +280,7 @@ export class Puller implements AsyncDisposable {
       hasRemoved ||= removals.some(({ path }) => !this.#postponed.has(path))
     }
 
+    // A removal may have freed the space or the name that a postponed write lacked.
     if (hasRemoved) this.#postponed.retry(this.#postponed.failedWith('DISK_FULL', 'TARGET_EXISTS'))
   }
 
@@ -266,6 +297,7 @@ export class Puller implements AsyncDisposable {
 
       try {
         requirePath(wanted.path, platform.name)
+        // Twins are names that differ only in Unicode form. Some disks can store only one of them.
         if (!twins.admit(wanted)) throw nameTaken(wanted.path)
         // Test a long name with `stat`, or each attempt would write the whole file before the disk refuses the name.
         if (longNamesIn(wanted.path).length > 0) await files.stat(root.at(wanted.path))
@@ -344,18 +376,28 @@ export class Puller implements AsyncDisposable {
    */
   async tidy(options: Abortable): Promise<boolean> {
     const { leftovers, pendingFollowers } = this.#deps
-    if (this.#underWay.size === 0) {
+
+    // Directories may be removed or made read-only again only while nothing is written into them. A leftover is a local
+    // directory that is no longer in the folder.
+    if (this.#isIdle) {
       if (pendingFollowers.hasStaying) await pendingFollowers.dropSettled()
       const hasTidied = await leftovers.tidy((path) => this.#parents.need(path))
       if (hasTidied || leftovers.isDue) return true
     }
-    if (this.#underWay.size === 0) await this.#parents.release()
+    if (this.#isIdle) await this.#parents.release()
 
     const needsSpace = this.#needsSpace
     this.#needsSpace = false
     const hasFreed = await this.#deps.setAside.tidy({ ...options, needsSpace })
     await this.#deps.rollbackDetector.afterWriting()
-    return hasFreed && this.#postponed.retry(this.#postponed.failedWith('DISK_FULL'))
+    if (!hasFreed) return false
+
+    const hasWritesToRetry = this.#postponed.retry(this.#postponed.failedWith('DISK_FULL'))
+    return hasWritesToRetry
+  }
+
+  get #isIdle(): boolean {
+    return this.#underWay.size === 0
   }
 
   /** Extends the wait of files that are still in use, so that their new versions are not downloaded for each retry. */
@@ -409,10 +451,11 @@ export class Puller implements AsyncDisposable {
     this.#nextProgress = Promise.withResolvers()
 
     const { readOnly, leftovers } = this.#deps
-    const shouldTidy = this.#underWay.size === 0 && (readOnly.paths.length > 0 || leftovers.isDue)
+    const shouldTidy = this.#isIdle && (readOnly.paths.length > 0 || leftovers.isDue)
     if (shouldTidy) this.#deps.onFree()
   }
 
+  /** A batch only creates new files. Any path that needs more care is pulled on its own. */
   #isBatchable(wanted: Wanted): boolean {
     const { path } = wanted
     if (this.#deps.setAside.sourceOf(wanted) || this.#deps.held.has(path)) return false
@@ -434,13 +477,16 @@ export class Puller implements AsyncDisposable {
       underWay.isOutdated = true
     }
 
-    const ended = pullSmallFiles(deps, batch, { signal: stop.signal })
-      .then(onPulled, onBatchFailed)
-      .finally(() => {
-        for (const { path } of batch) this.#underWay.delete(path)
-        this.#signalProgress()
-        if (underWay.isOutdated || batch.some(({ path }) => this.#postponed.has(path))) this.#deps.onFree()
-      })
+    const onEnded = () => {
+      for (const { path } of batch) this.#underWay.delete(path)
+      this.#signalProgress()
+
+      const needsAnotherRound = underWay.isOutdated || batch.some(({ path }) => this.#postponed.has(path))
+      if (needsAnotherRound) this.#deps.onFree()
+    }
+
+    // The callbacks run later, when `underWay` exists.
+    const ended = pullSmallFiles(deps, batch, { signal: stop.signal }).then(onPulled, onBatchFailed).finally(onEnded)
 
     const underWay: UnderWay = { stop, ended, isBatched: true, isOutdated: false }
     for (const { path } of batch) this.#underWay.set(path, underWay)
@@ -460,29 +506,34 @@ export class Puller implements AsyncDisposable {
     }
     this.#downloadCounts[kind]++
 
-    const ended = this.#pull(wanted, stop.signal, onWritten)
-      .then(
-        () => {
-          this.#postponed.delete(path)
-          this.#unbatched.delete(path)
-        },
-        (error: unknown) => {
-          if (!stop.signal.aborted) this.#postpone(path, error)
-        },
-      )
-      .finally(() => {
-        this.#underWay.delete(path)
-        onWritten()
-        if (isLarge || stop.signal.aborted || this.#postponed.has(path)) this.#deps.onFree()
-      })
+    const onPulled = () => {
+      this.#postponed.delete(path)
+      this.#unbatched.delete(path)
+    }
+    const onFailed = (error: unknown) => {
+      if (!stop.signal.aborted) this.#postpone(path, error)
+    }
+    const onEnded = () => {
+      this.#underWay.delete(path)
+      onWritten()
+
+      // Another large file may be waiting for this slot, a newer version may be queued, or a retry must be scheduled.
+      const needsAnotherRound = isLarge || stop.signal.aborted || this.#postponed.has(path)
+      if (needsAnotherRound) this.#deps.onFree()
+    }
+
+    const ended = this.#pull(wanted, stop.signal, onWritten).then(onPulled, onFailed).finally(onEnded)
 
     this.#underWay.set(path, { stop, ended, isBatched: false, isOutdated: false })
     return ended
   }
 
+  /** Applies one change, with the content from a set-aside file or a download if it needs any. */
   async #pull(wanted: Wanted, signal: AbortSignal, onWritten: () => void): Promise<void> {
     const { files, root, index, state, mode, held, onChanged } = this.#deps
     const { path, item } = wanted
+
+    // A held path awaits the user's decision. `admit` throws, unless this change equals its content and ends the hold.
     if (held.has(path)) await held.admit(wanted).then(() => onChanged(path))
 
     const entry = index.get(path)
@@ -491,6 +542,8 @@ export class Puller implements AsyncDisposable {
     const diskStat = entry || mode === 'receive' ? await files.stat(root.at(path)) : undefined
     // Assume here that a database's write-ahead log is unchanged. The placer checks it later.
     const stat = diskStat && { ...diskStat, journal: entry?.stat.journal }
+
+    // The step is 'put' for a vacant path, 'replace' for an unchanged older version, and 'scan' for a local change.
     const step = item && stepTo(wanted, entry, stat)
     const needsBytes = step === 'put' || step === 'replace'
 
@@ -509,6 +562,7 @@ export class Puller implements AsyncDisposable {
         return await this.#downloader.receive(wanted, item, { signal, onWritten, isRetry: this.#postponed.has(path) })
     }
 
+    // No file has to be downloaded for this change, such as a removal, a directory, a link or a new mode.
     await this.#deps.placer.place(wanted)
   }
 

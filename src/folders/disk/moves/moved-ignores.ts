@@ -45,6 +45,7 @@ export function openKeeper({ table, index }: TreeDeps, folderId: string): Ignore
   const storage: RecordStorage = {
     read: (name) => table.get(keyOf(name)),
     write: (records) => table.write(records.map(([name, value]) => ({ put: keyOf(name), value }))),
+    // The index notes that there are records, so that their loss is noticed.
     marker: {
       get isSet() {
         return index.hasIgnoreRecords || closedIndex(table, folderId).hasIgnoreRecords
@@ -53,15 +54,24 @@ export function openKeeper({ table, index }: TreeDeps, folderId: string): Ignore
     },
   }
 
-  // The callback determines the rules under which the disk was last processed, by comparing their hashes.
-  return new IgnoreKeeper(storage, (recorded, present) => {
-    if (recorded === present) return recorded
+  return new IgnoreKeeper(storage, (recorded, present) => lastRules(index, { recorded, present }))
+}
 
-    // Every release has stored a hash of the rules. An edited ignore file has its earlier version among the present
-    // ones, which are separated by blank lines.
-    const candidates = [recorded, present, ...present.split('\n\n')]
-    return candidates.find((rules) => hashOfRules(rules) === index.rules)
-  })
+/**
+ * Finds the rules under which the disk was last processed, when the `recorded` ones have no checksum and may be wrong.
+ * The index has the hash of the right rules, so this tries the likely texts against it. Undefined if none matches.
+ */
+function lastRules(index: FileIndex, { recorded, present }: { recorded: string; present: string }): string | undefined {
+  if (recorded === present) return recorded
+
+  // After an edit of an ignore file, the present rules include its earlier version, set off by a blank line.
+  const candidates = [recorded, present, ...present.split('\n\n')]
+  return candidates.find((rules) => hashOfRules(rules) === index.rules)
+}
+
+/** Only an entry that is part of the shared folder has a version tag. */
+function isSharedEntry(entry: IndexEntry | undefined): boolean {
+  return entry?.tag !== undefined
 }
 
 export function hashOfRules(text: string): string {
@@ -88,7 +98,7 @@ export function localTree(deps: TreeDeps, folderId: string): LocalTree {
     async isShared(path) {
       // After the folder was opened again or moved, its files are only in the closed index at first.
       const entry = index.get(path) ?? closedIndex(table, folderId).get(path)
-      if (entry?.tag !== undefined) return true
+      if (isSharedEntry(entry)) return true
 
       // Holding back a shared entry that has just been renamed would delete it on the other machines.
       const [diskStat] = await files.statAll([root.at(path)])
@@ -97,11 +107,13 @@ export function localTree(deps: TreeDeps, folderId: string): LocalTree {
       sharedIdentities ??= identitiesOfShared(index)
       return sharedIdentities.has(identityOf(diskStat))
     },
+    // Where the directories that the rules name have been moved. Files there may have escaped their rule.
     async suspects({ directories }) {
       const moves = (await deps.state.traceDirectories?.(directories)) ?? []
 
       return moves.map(({ to }) => to).filter((path) => index.get(path))
     },
+    // Throws if the disk is gone, since the listings would then have been wrongly empty.
     async confirm() {
       await root.require()
     },
@@ -109,7 +121,7 @@ export function localTree(deps: TreeDeps, folderId: string): LocalTree {
 }
 
 function identitiesOfShared(index: FileIndex): Set<string> {
-  const shared = index.all().filter(({ tag }) => tag !== undefined)
+  const shared = index.all().filter(isSharedEntry)
   return new Set(shared.map(({ stat }) => identityOf(stat)))
 }
 
@@ -137,7 +149,10 @@ interface Search {
   vacated: Set<string>
 }
 
-/** Adds the ignored paths of renamed directories to `moved`; true if it changed. Call it before sharing the renames. */
+/**
+ * Keeps the ignored files of renamed directories ignored. With the rule `/old/key`, renaming `old` to `new`
+ * adds `new/key` to the keeper's moved paths. True if that list has changed. Call it before sharing the renames.
+ */
 export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean> {
   const { index, keeper } = deps
   const { moved } = keeper
@@ -158,13 +173,14 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
     // Stop ignoring a path if the move has put a shared entry there in place of the ignored one.
     for (const name of names) {
       const path = pathIn(to, name)
-      if (moved.has(path) && index.get(pathIn(from, name))?.tag !== undefined) vacated.add(path)
+      if (moved.has(path) && isSharedEntry(index.get(pathIn(from, name)))) vacated.add(path)
     }
 
     await searchUnshared(deps, { from, to, names }, search)
   }
 
-  return await moved.update(newMovedPaths, ({ path }) => !vacated.has(path))
+  const shouldStay = ({ path }: MovedPath): boolean => !vacated.has(path)
+  return await moved.update(newMovedPaths, shouldStay)
 }
 
 /** Examines those `names` in a renamed directory that are neither indexed files nor known to be renamed. */
@@ -184,10 +200,11 @@ async function searchUnshared(
     const isFolder = mayBeDirectory(stats[at])
     if (moved.has(oldPath) && !(await root.has(oldPath))) vacated.add(oldPath)
 
+    // `after` returns an entry for the list if the path was ignored before the move, and no rule matches it now.
     const movedPath = moved.after(oldPath, path, isFolder)
     if (movedPath) {
       newMovedPaths.push(movedPath)
-    } else if (isFolder && !ignores(path, true)) {
+    } else if (isFolder && !ignores(path, isFolder)) {
       // Search this subdirectory too. If it has only ignored files, the scan has left it out of `renamed`.
       directories.set(path, oldPath)
     }
@@ -213,7 +230,8 @@ async function directoriesOf({ files, index, root }: Deps, renamed: Renamed): Pr
     if (nameOf(path) === nameOf(entry.path)) parents.set(parentOf(path), parentOf(entry.path))
   }
 
-  // An entry that has kept its name suggests that its parent was renamed. The loop adds grandparents in the same way.
+  // If `a/x` has become `b/x`, then `a` was probably renamed to `b`. The loop adds the parents of such directories to
+  // `parents` in the same way, and so visits them too.
   for (const [to, from] of parents) {
     if (to === '' || from === '') continue
 

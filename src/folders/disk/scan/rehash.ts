@@ -30,13 +30,16 @@ interface GroupResult {
   stoppedAt: string | undefined
 }
 
+/** An inspected file that has an entry in the index. */
+type IndexedFile = Inspected & { entry: IndexEntry }
+
 const filesAtOnce = 200
 
 export class Rehash {
   readonly #deps: RehashDeps
   /**
-   * True while a slice is due even on an idle peer. Set at startup unless the index is empty or `isDoneForBatch`, so
-   * that a machine which is always off at the scheduled times rehashes too.
+   * True from startup until the first slice, if there are files and no pass has ended in the current period. That slice
+   * runs even on an idle peer, so that a machine which is always off at the scheduled times rehashes too.
    */
   isOverdue: boolean
   /** The end of the last pass, if not stored yet. Storing every short pass would cost each folder a periodic write. */
@@ -61,7 +64,10 @@ export class Rehash {
 
   async close(): Promise<void> {
     const { index } = this.#deps
-    if (this.#unsavedDoneAtMs !== undefined && index.opening) await this.#saveProgress(index.rehash.after)
+    if (this.#unsavedDoneAtMs === undefined) return
+
+    // `opening` is the index's record that the folder was opened here. Without it there is no index to add to.
+    if (index.opening) await this.#saveProgress(index.rehash.after)
   }
 
   async #saveProgress(after: string | undefined): Promise<void> {
@@ -72,13 +78,13 @@ export class Rehash {
   /** Rehashes the next slice of the current pass. */
   async slice(options: Abortable): Promise<void> {
     const { index, clock } = this.#deps
-    await this.#check(index.rehash.after, clock.monotonicMs() + diskLimits.rehashSliceMs, options)
+    await this.#rehashFiles(index.rehash.after, clock.monotonicMs() + diskLimits.rehashSliceMs, options)
     this.isOverdue = false
   }
 
   /** Rehashes the whole folder from the start. */
   async all(options: Abortable): Promise<void> {
-    await this.#check(undefined, Number.POSITIVE_INFINITY, options)
+    await this.#rehashFiles(undefined, Number.POSITIVE_INFINITY, options)
   }
 
   /**
@@ -97,10 +103,10 @@ export class Rehash {
     await this.#markForReading(verified.filter((entry, at) => isAsBefore(inspected[at]!, entry)))
   }
 
-  /** Rehashes files until `untilMs`, and records its progress. */
-  async #check(after: string | undefined, untilMs: number, { signal }: Abortable): Promise<void> {
+  /** Rehashes the files that follow `afterPath`, or all without it. Stops at `untilMs`, and records how far it got. */
+  async #rehashFiles(afterPath: string | undefined, untilMs: number, { signal }: Abortable): Promise<void> {
     const { index, clock } = this.#deps
-    const rows = index.all(after).filter(({ item }) => item.type === 'file')
+    const rows = index.all(afterPath).filter(({ item }) => item.type === 'file')
 
     for (const group of chunksOf(rows, filesAtOnce)) {
       const { changed, toUnmark, stoppedAt } = await this.#hashGroup(group, untilMs, { signal })
@@ -109,35 +115,40 @@ export class Rehash {
       if (stoppedAt !== undefined) return await this.#saveProgress(stoppedAt)
     }
 
+    // The pass is complete. Use the occasion to delete index rows that deleted files have left behind.
     await index.sweepUnstored()
     this.#unsavedDoneAtMs = clock.nowMs()
-    if (index.rehash.after !== undefined) await this.#saveProgress(undefined)
+
+    // If this pass stored a position, clear it, so that the next pass begins with the first file.
+    const hasStoredPosition = index.rehash.after !== undefined
+    if (hasStoredPosition) await this.#saveProgress(undefined)
   }
 
   /** Hashes those files of a group that look unchanged, until `untilMs`. */
   async #hashGroup(group: readonly IndexEntry[], untilMs: number, { signal }: Abortable): Promise<GroupResult> {
     const { files, root, inspector, databases, clock } = this.#deps
     const run = new AddRun(discardingWriter, { profile: defaultProfile, signal })
-    const all = await inspector.at(group.map(({ path }) => path))
-    const inspected = all.filter((each): each is Inspected => !isInaccessible(each) && isRehashed(each))
-    const untouched = inspected.map(({ entry }) => entry!)
-    const noLongerOpen = await this.#closedAmong(inspected)
+    const onDisk = await inspector.at(group.map(({ path }) => path))
+    const toHash = onDisk.filter(shouldRehash)
+    const entries = toHash.map(({ entry }) => entry)
+    const noLongerOpen = await this.#closedAmong(toHash)
 
     // Small files are hashed together, and the others one by one below.
-    const small = untouched.filter(isSmallWithoutJournal)
-    const smallPlaces = small.map(({ path }) => root.at(path))
-    const parts = await files.addAll(run, smallPlaces)
-    const smallParts = new Map(small.map((entry, at) => [entry, parts[at]]))
+    const small = entries.filter(isSmallWithoutJournal)
+    const absolutePaths = small.map(({ path }) => root.at(path))
+    const smallHashes = await files.addAll(run, absolutePaths)
+    const hashByEntry = new Map(small.map((entry, at) => [entry, smallHashes[at]]))
 
     const changed: IndexEntry[] = []
     const toUnmark: IndexEntry[] = []
-    for (const entry of untouched) {
+    for (const entry of entries) {
       const { path, item, stat } = entry
-      // An unreadable file is scanned again too, which reports the reason.
-      const part = smallParts.get(entry) ?? (await databases.add(run, path, stat).catch(() => undefined))
+      // `databases.add` hashes any file, and includes the write-ahead log if it is an SQLite database. An unreadable
+      // file counts as changed, so that a scan reports the reason.
+      const hashed = hashByEntry.get(entry) ?? (await databases.add(run, path, stat).catch(() => undefined))
       signal?.throwIfAborted()
 
-      if (item.type === 'file' && !part?.cid.equals(item.cid)) changed.push(entry)
+      if (item.type === 'file' && !hashed?.cid.equals(item.cid)) changed.push(entry)
       else if (noLongerOpen.has(path)) toUnmark.push(entry)
 
       if (clock.monotonicMs() >= untilMs) return { changed, toUnmark, stoppedAt: path }
@@ -146,9 +157,9 @@ export class Rehash {
   }
 
   /** The paths that are marked `mayChangeUnseen`, but whose files are no longer open for writing or freshly changed. */
-  async #closedAmong(inspected: readonly Inspected[]): Promise<Set<string>> {
+  async #closedAmong(inspected: readonly IndexedFile[]): Promise<Set<string>> {
     const { inspector, clock } = this.#deps
-    const marked = inspected.filter(({ entry }) => entry!.mayChangeUnseen)
+    const marked = inspected.filter(({ entry }) => entry.mayChangeUnseen)
     const stillOpen = await mayChangeUnseen(inspector, marked, clock.nowMs())
     return new Set(marked.map(({ path }) => path)).difference(stillOpen)
   }
@@ -180,7 +191,10 @@ function isSmallWithoutJournal({ stat }: IndexEntry): boolean {
 }
 
 /** True for a file that looks unchanged, except journals, and cloud placeholders, which a read would download. */
-function isRehashed({ entry, diskStat, isJournal }: Inspected): boolean {
+function shouldRehash(file: Inspected | Inaccessible): file is IndexedFile {
+  if (isInaccessible(file)) return false
+
+  const { entry, diskStat, isJournal } = file
   if (!entry || !diskStat) return false
   return !isJournal && !diskStat.isPlaceholder && isUntouched(entry.stat, diskStat)
 }
