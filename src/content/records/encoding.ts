@@ -1,6 +1,10 @@
 // The encoding of records: signed writes, the sibling sets that replicas store and exchange, and the version strings
 // given to callers. All are canonical DAG-CBOR, so equal sets have equal bytes and equal hashes.
 // A *sibling set* is a key's concurrent writes. A *dot* identifies one write, and a *vector* the writes seen so far.
+//
+// The format is declared as *shapes* (core/shapes.ts), each with a name for error messages and a size limit. A `tuple`
+// is a list of fixed fields, `flat` stores a list of objects as one list of their fields, and `message` gives a shape
+// its `encode` and `decode`.
 
 import { sameBytes } from '../../base/bytes.ts'
 import { Lru } from '../../base/lru.ts'
@@ -31,34 +35,37 @@ export const peer = text<PeerId>('PeerId', 128)
 export const storeId = text('store id', 64)
 const writeId = text('write id', 64)
 
-const counts = flat('version', { store: storeId, count: count('count') }, recordLimits.storesMax)
+/** A vector is stored as `[store, count, store, count, ...]`, sorted by store. */
+const vectorEntries = flat('version', { store: storeId, count: count('count') }, recordLimits.storesMax)
 const vector: Shape<Vector> = {
   pack(value) {
     const packed: (string | number)[] = []
     for (const store of [...value.keys()].sort()) packed.push(store, value.get(store)!)
     return packed
   },
-  read: (packed, refuse) => new Map(counts.read(packed, refuse).map(({ store, count }) => [store, count])),
+  read: (packed, refuse) => new Map(vectorEntries.read(packed, refuse).map(({ store, count }) => [store, count])),
 }
 
-const ids = list('list of writes', writeId, limits.recordSiblingsHeldMax)
+const listOfWriteIds = list('list of writes', writeId, limits.recordSiblingsHeldMax)
+/** Write IDs, which are sorted when they are read. */
 const writeIds: Shape<readonly string[]> = {
-  pack: ids.pack,
-  read: (packed, refuse) => ids.read(packed, refuse).toSorted(),
+  pack: listOfWriteIds.pack,
+  read: (packed, refuse) => listOfWriteIds.read(packed, refuse).toSorted(),
 }
 
 /** Domain separator at the start of every write, so that no other signed message can be mistaken for one. */
 const domain = 'potluck record 1'
+/** The signed part of a write. */
 const body = message(
   tuple(
     'write',
     word('kind of write', [domain]),
     key,
-    nullable(bytes('value', limits.recordValueBytesMax)),
-    peer,
+    nullable(bytes('value', limits.recordValueBytesMax)), // Null for a removal.
+    peer, // The author.
     writeId,
-    vector,
-    writeIds,
+    vector, // The version that the author had read: its vector,
+    writeIds, // and the writes that were current in it.
     count('time'),
   ),
   { refuse: invalid },
@@ -70,7 +77,7 @@ const signedWrite = message(
     'write',
     bytes('write', recordLimits.bodyBytesMax),
     bytes('signature', signatureBytesMax),
-    bytes('signature', pathBytesMax),
+    bytes('signature', pathBytesMax), // The path, which error messages count as part of the signature.
   ),
   { refuse: invalid },
 )
@@ -95,13 +102,13 @@ export function signWrites(signer: Signer, unsignedWrites: readonly WriteParts[]
 
 /** A write as it was signed; the signature is not checked here. Throws RECORD_INVALID. */
 export function decodeWrite(bytes: Uint8Array): Write {
-  const [signed] = decodeSignedWrite(bytes)
-  const [, key, value, author, id, seen, writes, atMs] = body.decode(signed)
+  const [bodyBytes] = decodeSignedWrite(bytes)
+  const [_domain, key, value, author, id, seen, writes, atMs] = body.decode(bodyBytes)
   return { key, value: value ?? undefined, author, id, context: { seen, writes }, atMs, bytes }
 }
 
 const listOfDots = flat('list of dots', { store: storeId, count: count('count') }, recordLimits.dotsMax)
-const dots: Shape<readonly Dot[]> = {
+const sortedDots: Shape<readonly Dot[]> = {
   pack: listOfDots.pack,
   read(packed, refuse) {
     const found = listOfDots.read(packed, refuse)
@@ -112,10 +119,13 @@ const dots: Shape<readonly Dot[]> = {
   },
 }
 
+/** The three fields of `signedWrite`. The second `signatureBytesMax` leaves room for the encoding around them. */
+const signedWriteBytesMax = recordLimits.bodyBytesMax + 2 * signatureBytesMax + pathBytesMax
+
 const dotsAndWrite = tuple<readonly [readonly Dot[], Uint8Array]>(
   'sibling',
-  dots,
-  bytes('write', recordLimits.bodyBytesMax + 2 * signatureBytesMax + pathBytesMax),
+  sortedDots,
+  bytes('write', signedWriteBytesMax),
 )
 
 const siblingSet = message(
@@ -123,10 +133,17 @@ const siblingSet = message(
     'record',
     vector,
     list('list of siblings', dotsAndWrite, limits.recordSiblingsHeldMax),
+    // Writes that have been replaced, so that a late duplicate is recognized. A higher `rank` is more recent.
     flat('list of past writes', { rank: count('rank'), id: writeId }, recordLimits.pastIdsMax),
   ),
   { refuse: invalid },
 )
+
+/**
+ * Caches the last two sets of each key. A write decodes the old and the new set in several places, which would
+ * otherwise take most of its time.
+ */
+const decodedSets = new Lru<string, { bytes: Uint8Array; set: SiblingSet }[]>(recordLimits.setsRemembered)
 
 /** Throws RECORD_INVALID for a set that peers could not decode or send. A merge of valid sets can exceed the limits. */
 export function encodeSet(set: SiblingSet): Uint8Array {
@@ -137,7 +154,7 @@ export function encodeSet(set: SiblingSet): Uint8Array {
   const bytes = siblingSet.encode([set.seen, siblings, set.past])
   if (bytes.byteLength > recordLimits.setBytesMax) throw invalid('a record that is too large')
 
-  if (set.siblings[0]) remember(set.siblings[0].write.key, bytes, set)
+  if (set.siblings[0]) cacheSet(set.siblings[0].write.key, bytes, set)
   return bytes
 }
 
@@ -149,7 +166,7 @@ export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
   const [seen, siblings, past] = siblingSet.decode(bytes)
   const set = { seen, siblings: siblings.map(([dots, write]) => ({ dots, write: decodeWrite(write) })), past }
   requireConsistent(key, set)
-  remember(key, bytes, set)
+  cacheSet(key, bytes, set)
   return set
 }
 
@@ -161,13 +178,7 @@ function requireConsistent(key: string | undefined, { seen, siblings }: SiblingS
   }
 }
 
-/**
- * Caches the last two sets of each key. A write decodes the old and the new set in several places, which would
- * otherwise take most of its time.
- */
-const decodedSets = new Lru<string, { bytes: Uint8Array; set: SiblingSet }[]>(recordLimits.setsRemembered)
-
-function remember(key: string, bytes: Uint8Array, set: SiblingSet): void {
+function cacheSet(key: string, bytes: Uint8Array, set: SiblingSet): void {
   if (bytes.byteLength > recordLimits.setRememberedBytes) return
 
   const before = decodedSets.get(key)?.find((cached) => !sameBytes(cached.bytes, bytes))
@@ -175,7 +186,7 @@ function remember(key: string, bytes: Uint8Array, set: SiblingSet): void {
 }
 
 const versionShape = tuple<readonly [Vector, readonly string[]]>('version', vector, writeIds)
-const version = message(versionShape, { refuse: invalid })
+const versionMessage = message(versionShape, { refuse: invalid })
 
 /**
  * A version as text, for callers. Limits are checked only by `parseVersion`, because a read must succeed even if the
@@ -193,7 +204,7 @@ export function parseVersion(text: string): Version {
   if (text === 'none') return { seen: new Map(), writes: [] }
 
   try {
-    const [seen, writes] = version.decode(Buffer.from(text, 'base64url'))
+    const [seen, writes] = versionMessage.decode(Buffer.from(text, 'base64url'))
     if (seen.size > 0) return { seen, writes }
   } catch {
     // The decoder's error would not help the user; the one below replaces it.

@@ -2,9 +2,9 @@
 // load, up to `recordTimes.newsEveryMs`. A message carries whole records while they fit, and only keys and versions for
 // the rest. Correctness does not depend on gossip: anti-entropy makes up for lost messages.
 //
-// Each member has a topic of its own, which nobody else receives or forwards. The common topic costs every member a
-// message from each of its mesh peers. It serves members that are not connected to this peer or have no topic of their
-// own, large audiences, and the smallest clusters.
+// News is normally sent to each recipient's own topic, which nobody else receives or forwards. The common topic is more
+// expensive, because every member forwards its messages to several others. It is used only in the smallest clusters,
+// for news with many recipients, and for recipients that are not connected or have no topic of their own.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -14,7 +14,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Broadcast, Membership } from '../../core/ports.ts'
 import { bytes, list, message, nullable, text, tuple } from '../../core/shapes.ts'
 import type { Audience } from './audience.ts'
-import { key } from './encoding.ts'
+import { key as keyShape } from './encoding.ts'
 import { invalid } from './errors.ts'
 import { recordLimits, recordTimes } from './limits.ts'
 import type { Replica } from './replica.ts'
@@ -26,13 +26,13 @@ const topicOf = (peer: PeerId): string => `${commonTopic}/${peer}`
 /** Announces a new version of a key. `set` is null if the record did not fit into the message. */
 export type News = readonly [key: string, set: Uint8Array | null, version: string]
 
-const news = tuple<News>(
+const newsShape = tuple<News>(
   'news',
-  key,
+  keyShape,
   nullable(bytes('record', recordLimits.newsBytes)),
   text('version', recordLimits.bodyBytesMax),
 )
-const messages = message(list('list of news', news, recordLimits.perMessage), { refuse: invalid })
+const messages = message(list('list of news', newsShape, recordLimits.perMessage), { refuse: invalid })
 
 export interface GossipDeps {
   replica: Pick<Replica, 'read'>
@@ -58,12 +58,18 @@ interface Outgoing {
   recipients: readonly PeerId[]
 }
 
+const pauseLeastMs = 40
+const pausePerWriteMs = 10
+const pausePerMemberMs = 4
+
 /**
- * The pause before the next message. Above 100 writes per second, each pause is longer than the previous one, up to the
- * maximum. The pause also grows with the number of members, because each of them may process every message.
+ * The pause before the next message, given the writes since the last one. If writes come faster than one per
+ * `pausePerWriteMs`, each pause is thus longer than the one before, up to the maximum. The pause also grows with the
+ * number of members, because each of them may process every message.
  */
 export function newsPauseMs(writes: number, members: number): number {
-  return Math.min(recordTimes.newsEveryMs, Math.max(40, 10 * writes, 4 * members))
+  const pauseMs = Math.max(pauseLeastMs, pausePerWriteMs * writes, pausePerMemberMs * members)
+  return Math.min(pauseMs, recordTimes.newsEveryMs)
 }
 
 export class Gossip implements Disposable {
@@ -144,6 +150,7 @@ export class Gossip implements Disposable {
 
     for (const { news, recipients } of this.#take()) {
       const isFew = recipients.length <= recordLimits.newsRecipientsMax
+      // A member that has not reported which keys it watches may run an older release, without a topic of its own.
       const goesDirectly = !isSmall && isFew && recipients.every((peer) => audience.hasReported(peer))
       if (!goesDirectly) {
         forAll.add(news)
@@ -176,41 +183,48 @@ export class Gossip implements Disposable {
 
   /**
    * Dequeues as many keys as fit into one message. The newest come first, so that the backlog of a burst does not delay
-   * later writes.
+   * later writes. Keys and versions get space first, and whole records fill what remains.
    */
   #take(): AddressedNews[] {
-    const message: Outgoing[] = []
+    const taken: Outgoing[] = []
     let roomBytes: number = recordLimits.newsBytes
 
     for (const [key, recipients] of [...this.#waiting].reverse()) {
       const stored = this.#deps.replica.read(key)
       const version = stored ? contextOf(stored.set) : ''
 
-      // Keys and versions get space first. Whole records fill the remainder afterwards.
-      // An upper estimate: a character of the key takes at most three bytes, and the rest is encoding overhead.
-      const sizeBytes = 3 * key.length + version.length + 16
+      const sizeBytes = bytesWithoutRecord(key, version)
       if (sizeBytes > recordLimits.newsBytes) {
         // This version fits into no message and would block all older keys. Anti-entropy still replicates its record.
         this.#waiting.delete(key)
         continue
       }
 
-      if (roomBytes < sizeBytes || message.length >= recordLimits.perMessage) break
+      const isFull = roomBytes < sizeBytes || taken.length >= recordLimits.perMessage
+      if (isFull) break
       this.#waiting.delete(key)
+
       // The record may have been handed off since it was queued.
-      if (!stored) continue
-      roomBytes -= sizeBytes
-      message.push({ key, set: stored.bytes, version, recipients })
+      if (stored) {
+        roomBytes -= sizeBytes
+        taken.push({ key, set: stored.bytes, version, recipients })
+      }
     }
 
-    return withRecordsThatFit(message, roomBytes)
+    return withRecordsThatFit(taken, roomBytes)
   }
 }
 
+/** An upper estimate for news without its record. A character of the key takes at most three bytes. */
+function bytesWithoutRecord(key: string, version: string): number {
+  const overheadBytes = 16
+  return 3 * key.length + version.length + overheadBytes
+}
+
 /** Turns queued keys into news. Each includes its whole record if that fits into what is left of `spareBytes`. */
-function withRecordsThatFit(message: readonly Outgoing[], spareBytes: number): AddressedNews[] {
+function withRecordsThatFit(outgoing: readonly Outgoing[], spareBytes: number): AddressedNews[] {
   let roomBytes = spareBytes
-  return message.map(({ key, set, version, recipients }) => {
+  return outgoing.map(({ key, set, version, recipients }) => {
     if (set.byteLength > roomBytes) return { news: [key, null, version], recipients }
 
     roomBytes -= set.byteLength

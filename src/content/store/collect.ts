@@ -73,6 +73,9 @@ export interface Leased {
   collection: number
 }
 
+/** Names the second argument of `Marking.mark` for a root that is not held for the cluster. */
+const notHeld = false
+
 /**
  * Starts a recount of held bytes in each component that holds content for the cluster, and combines the recounts.
  * Undefined if no component does.
@@ -88,38 +91,46 @@ export function jointCount(counters: Iterable<() => HeldCount>): HeldCount | und
   }
 }
 
+/** The generation in which blocks count as first stored if they were recovered after the loss of the catalog. */
+const recoveredGeneration = 0
+
+/** Commits an empty change, which waits for all earlier changes and saves the catalog's flags. */
+function flushCatalog(catalog: Catalog): Promise<void> {
+  return catalog.change(() => {})
+}
+
 /** Collects once. It can be stopped at any moment. */
 export async function collect(deps: CollectDeps, options: CollectOptions): Promise<Collected & { leased: Leased }> {
-  const { catalog, pins, count } = deps
+  const { catalog, pins, count: heldCount } = deps
   const isRequested = options.isRequested === true
 
   catalog.generation++
-  const collection = catalog.generation
-  const threshold = Math.min(collection, deps.oldestLease() ?? collection)
+  const newGeneration = catalog.generation
+  // Blocks of this generation and later ones are kept: they are new, or a lease protects them.
+  const leaseThreshold = Math.min(newGeneration, deps.oldestLease() ?? newGeneration)
 
-  // Reset the list of recently set roots (`takeLate`). The commit below waits for earlier changes of roots, so
-  // marking sees those anyway.
+  // `takeLate` empties the list of recently set roots. Its result is not needed: after the flush, marking sees them.
   pins.takeLate()
   using _collecting = deps.whole.beginCollection()
-  await catalog.change(() => {})
+  await flushCatalog(catalog)
 
-  const marking = new Marking(deps, seededHash(collection), options)
+  const marking = new Marking(deps, seededHash(newGeneration), options)
   const incomplete = await markRoots(deps, marking)
-  await updateLosses(deps, marking, threshold)
-  // Unless the user requested this collection, keep the blocks that were recovered after the loss of the catalog. They
-  // all have `since` 0.
-  if (catalog.isRecovered && !isRequested) marking.protectedUpTo = Math.max(marking.protectedUpTo, 0)
+  await updateLosses(deps, marking, leaseThreshold)
 
-  const sweep = new BlockSweep(deps, marking, threshold)
+  // The sweep spares every block that was first stored in the generation `protectedUpTo` or earlier.
+  const keepsRecovered = catalog.isRecovered && !isRequested
+  if (keepsRecovered) marking.protectedUpTo = Math.max(marking.protectedUpTo, recoveredGeneration)
+
+  const sweep = new BlockSweep(deps, marking, leaseThreshold)
   await sweep.run(options)
 
   const haveFlagsChanged = updateCatalogFlags(deps, { isRequested })
-  // Every change of the catalog saves its flags, even an empty one.
-  if (haveFlagsChanged) await catalog.change(() => {})
-  count?.done()
+  if (haveFlagsChanged) await flushCatalog(catalog)
+  heldCount?.done()
 
   const { blocks, bytes, leasedBytes } = sweep
-  const leased = { bytes: leasedBytes, threshold, collection }
+  const leased = { bytes: leasedBytes, threshold: leaseThreshold, collection: newGeneration }
   return { blocks, bytes, kept: catalog.counts.blocks, incomplete, leased }
 }
 
@@ -152,14 +163,14 @@ export async function measureUnpinned(
   const size = await measureUnmarked()
   if (size.blocks === 0) return size
 
-  for await (const cid of pinned) await marking.mark({ cid, recursive: true, isNamed: true }, false)
+  for await (const cid of pinned) await marking.mark({ cid, recursive: true, isNamed: true }, notHeld)
   return await measureUnmarked()
 }
 
 /** Marks what the roots keep, outside a collection. */
 export async function markAll(deps: MarkingDeps & { pins: GcRoots }, options: Abortable): Promise<Marking> {
   const marking = new Marking(deps, seededHash(deps.catalog.generation), options)
-  for (const root of deps.pins.all()) await marking.mark(root, false)
+  for (const root of deps.pins.all()) await marking.mark(root, notHeld)
   return marking
 }
 
@@ -184,19 +195,21 @@ async function markRoots({ pins, whole, count }: CollectDeps, marking: Marking):
   // Catch up with what happened during the marking: roots that were set, and DAGs that a fetch skipped as complete.
   for (;;) {
     const lateRoots = pins.takeLate()
-    const reliedDags = whole.takeRelied()
-    if (lateRoots.length + reliedDags.length === 0) break
+    const skippedDags = whole.takeRelied()
+    if (lateRoots.length + skippedDags.length === 0) break
 
     for (const root of lateRoots) await mark(root, count?.isHeld(root.cid) ?? false)
-    for (const { cid, isHeld } of reliedDags) await mark({ cid, recursive: true, isNamed: true }, isHeld)
+    for (const { cid, isHeld } of skippedDags) await mark({ cid, recursive: true, isNamed: true }, isHeld)
   }
 
+  // `whole` remembers which DAGs are complete. It must forget those from which the sweep may delete blocks.
   whole.retain(marking)
   return [...incomplete.values()]
 }
 
 /** Records the losses that marking found, and forgets earlier losses that affect no root. */
 async function updateLosses({ catalog, whole }: CollectDeps, marking: Marking, leaseThreshold: number): Promise<void> {
+  // `protectedUpTo` stays negative unless marking has met a lost node. No DAG is known to be complete after that.
   const isNeededNodeLost = marking.protectedUpTo >= 0
   if (isNeededNodeLost) whole.forget()
 
@@ -287,18 +300,22 @@ class BlockSweep {
   }
 
   #actionFor({ key, entry }: Listed): Action {
-    const { catalog, count, loose, recent, mayDelete } = this.#deps
+    const { catalog, count: heldCount, loose, recent, mayDelete } = this.#deps
     const isMarked = this.#marking.isMarked(key)
+
+    // `since` is the generation in which the block was first stored. One that is old enough may be below a lost node.
     const isProtectedByLoss = !isMarked && entry.since <= this.#marking.protectedUpTo
     if (isProtectedByLoss) return 'keep'
 
+    // Delete the block if there is no reason to keep it.
     const isLoose = loose?.keeps(key) === true
     const isSpared = !isMarked && mayDelete?.(key) === false
     const isKept = isMarked || isLoose || isSpared || recent?.keeps(key)
     if (!isKept && !this.#isLeased(key, entry)) return 'delete'
 
+    // The block stays. Correct its `held` flag, if it is known which roots are held.
     const isHeld = isLoose || this.#marking.isHeld(key) || this.#isHeldByLease(entry)
-    const isHeldFlagWrong = count !== undefined && isHeld !== catalog.countsAsHeld(entry)
+    const isHeldFlagWrong = heldCount !== undefined && isHeld !== catalog.countsAsHeld(entry)
     if (isHeldFlagWrong) return isHeld ? 'set held' : 'clear held'
 
     return isKept ? 'keep' : 'keep for lease'

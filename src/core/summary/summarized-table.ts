@@ -3,8 +3,12 @@
 // write also appends its difference to the tally and updates the index, in the same transaction. The worker merges
 // those differences, and recounts the rows from time to time.
 //
-// The stored summary has three kinds of rows. The *head* says that it is complete. Each *part* is an encoded tally, and
-// their sum is the whole tally. Each *entry* of the index has a row's due time and key as its own key.
+// The rows are divided into numbered *partitions*, and a tally has one *cell* of sums for each partition and kind of
+// row. The stored summary is kept in the same table:
+//
+//   summary/head-1          the *head*, which exists once the summary is complete
+//   summary/part/NUMBER     a *part*: an encoded tally. The sum of all parts is the whole tally.
+//   summary/due/TIME/ROW    an *entry* of the index, without a value
 //
 // Before a summary is stored, older releases are excluded from the catalog, since they would change only the rows.
 // Callers must not have two writes of one row in flight.
@@ -52,7 +56,10 @@ interface Change {
   partitions: Set<number>
   /** The number of rows that it adds. */
   added: number
-  /** One row that it changes. After a failed write, that row shows whether the write was committed anyway. */
+  /**
+   * One summarized row that it changes; absent if it changes none. After a failed write, that row shows whether the
+   * write was committed anyway.
+   */
   witness?: { row: string; value: Uint8Array | undefined }
 }
 
@@ -91,7 +98,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
   /** The numbers of the durable parts that `tally` includes, and how many cells (counters of a tally) they have. */
   #parts = { numbers: [] as number[], cells: 0 }
   #nextPart = 0
-  /** True once writes append their differences, which begins before `isStored`. */
+  /** True from the moment that storing the summary begins, while `isStored` is set only when that has finished. */
   #appendsDifferences = false
   /** The number of rows, until the summary is stored. */
   #rowCount = 0
@@ -136,7 +143,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
     if (!changesSummary) return commit(operations) as Promise<void>
 
     for (const partition of change.partitions) this.#changedPartitions?.add(partition)
-    const written = this.#commit(change, (summaryRows) => commit([...operations, ...summaryRows]))
+    const written = this.#commitWithSummary(operations, change, commit)
     this.#inFlight.set(change, written)
     return written.finally(() => this.#inFlight.delete(change))
   }
@@ -176,7 +183,10 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   /** A merge rewrites every cell, so it waits until the differences are a good part of them. */
   get #isWorthMerging(): boolean {
-    return this.isStored && this.#parts.cells > 1.5 * this.tally.size + limits.rowsInMemoryMax
+    if (!this.isStored) return false
+
+    const cellsOfDifferences = this.#parts.cells - this.tally.size
+    return cellsOfDifferences > this.tally.size / 2 + limits.rowsInMemoryMax
   }
 
   #load(): void {
@@ -201,7 +211,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
     }
   }
 
-  /** Adds or subtracts a row, and returns its entry in the index. */
+  /** Adds a row to `tally` (`sign` 1) or subtracts it (-1). Returns the key of its index entry, if it has one. */
   #tallyRow(tally: Tally, row: string, value: Uint8Array | undefined, sign: 1 | -1): string | undefined {
     if (!value) return undefined
 
@@ -233,12 +243,17 @@ export class SummarizedTable extends WakeableWorker implements Table {
     return change
   }
 
-  async #commit(change: Change, commit: (more: TableOperation[]) => Promise<unknown>): Promise<void> {
+  /** Commits the caller's operations in one transaction with the rows that keep the stored summary up to date. */
+  async #commitWithSummary(
+    operations: TableOperation[],
+    change: Change,
+    commit: (all: TableOperation[]) => Promise<unknown>,
+  ): Promise<void> {
     const { difference, witness } = change
     const parts = this.#appendsDifferences ? this.#partsOf(difference) : []
     try {
       const summaryRows = this.#appendsDifferences ? [...parts, ...change.index] : []
-      await commit(summaryRows)
+      await commit([...operations, ...summaryRows])
     } catch (error) {
       // A write can fail after its commit, for example in the final flush.
       const isCommitted = witness !== undefined && isSame(this.get(witness.row), witness.value)
@@ -279,7 +294,8 @@ export class SummarizedTable extends WakeableWorker implements Table {
   /** Replaces the parts with their sum. The parts of writes in flight stay, since `tally` lacks them. */
   async #merge(): Promise<void> {
     const oldPartRows = this.#parts.numbers.map(partRow)
-    const savedCells = this.#parts.cells - this.tally.size
+    // The new parts have each cell only once, and so have this many fewer than the old ones.
+    const removedCells = this.#parts.cells - this.tally.size
     const parts = this.#partsOf(this.tally)
     const head = { put: headRow, value: encode(this.#recountedMs) }
 
@@ -288,26 +304,27 @@ export class SummarizedTable extends WakeableWorker implements Table {
     await this.#deps.table.write([...oldPartRows.map((row) => ({ delete: row })), ...parts, head])
 
     // Writes may have appended parts meanwhile, so remove only the merged ones.
-    this.#parts = { numbers: this.#parts.numbers.slice(oldPartRows.length), cells: this.#parts.cells - savedCells }
+    this.#parts = { numbers: this.#parts.numbers.slice(oldPartRows.length), cells: this.#parts.cells - removedCells }
   }
 
   /** Corrects the tally in memory, and the index. A merge must follow. */
   async #recount(pause: () => Promise<void>): Promise<void> {
     const { clock, log } = this.#deps
-    const changed = new Set(this.#inFlight.keys().flatMap(({ partitions }) => partitions))
+    const changedPartitions = new Set(this.#inFlight.keys().flatMap(({ partitions }) => partitions))
     const recounted = new Tally()
 
-    this.#changedPartitions = changed
+    this.#changedPartitions = changedPartitions
     try {
       await this.#tallyAllRows(recounted, pause)
     } finally {
       this.#changedPartitions = undefined
     }
 
-    // Compare the recount with the tally, except in partitions that were written meanwhile.
+    // The correction is the recount minus the tally. It leaves out the partitions that were written meanwhile.
+    const except = changedPartitions
     const correction = new Tally()
-    correction.addAll(recounted, 1, changed)
-    correction.addAll(this.tally, -1, changed)
+    correction.addAll(recounted, 1, except)
+    correction.addAll(this.tally, -1, except)
     this.tally.addAll(correction, 1)
     if (correction.size > 0) log.warn(`the summary of ${this.#rules.subject} was wrong, and has been corrected`)
 

@@ -14,29 +14,46 @@ export interface Validators {
 }
 
 interface Write {
+  /** Equal for equal content. */
   content: string
+  /** The modification time that the file was given. It can be far in the past. */
   mtimeMs: number
+  /** When the file was written into the folder. */
   atMs: number
 }
 
+/** HTTP dates have whole seconds. */
+const httpDateStepMs = 1_000
+
+const roundedMs = (timeMs: number): number => httpDate(timeMs).getTime()
+
 /**
- * Computes Last-Modified from a file's writes, oldest first. It is the last write's modification time, advanced if
- * necessary to be later than the Last-Modified of all earlier, different content. Pure.
+ * Computes Last-Modified from a file's writes, oldest first. It is normally the last write's modification time, but it
+ * must be later than every date that earlier, different content has had. For example, if Monday's version is restored
+ * over Tuesday's on Friday, the result is Friday. Pure.
  */
 export function lastModifiedAfter(writes: readonly Write[]): Date {
-  let dateMs = 0
-  let latestMs = Number.NEGATIVE_INFINITY
-  // The latest date that earlier, different content has had.
-  let earlierContentMs = Number.NEGATIVE_INFINITY
+  let lastModifiedMs = 0
+  // The latest Last-Modified of all writes so far, and of those before the content last changed.
+  let latestOfAllMs = Number.NEGATIVE_INFINITY
+  let latestOfOldContentMs = Number.NEGATIVE_INFINITY
 
-  for (const [index, { content, mtimeMs, atMs }] of writes.entries()) {
-    if (content !== writes[index - 1]?.content) earlierContentMs = latestMs
-    dateMs = Number(httpDate(mtimeMs))
-    if (dateMs <= earlierContentMs) dateMs = Number(httpDate(Math.max(atMs, earlierContentMs + 1_000)))
-    latestMs = Math.max(latestMs, dateMs)
+  for (const [index, write] of writes.entries()) {
+    const changesContent = write.content !== writes[index - 1]?.content
+    if (changesContent) latestOfOldContentMs = latestOfAllMs
+
+    lastModifiedMs = dateOfWrite(write, latestOfOldContentMs)
+    latestOfAllMs = Math.max(latestOfAllMs, lastModifiedMs)
   }
 
-  return new Date(dateMs)
+  return new Date(lastModifiedMs)
+}
+
+/** The modification time if it is after `afterMs`. Otherwise the time of the write, but at least the next second. */
+function dateOfWrite({ mtimeMs, atMs }: Write, afterMs: number): number {
+  const fileTimeMs = roundedMs(mtimeMs)
+  if (fileTimeMs <= afterMs) return roundedMs(Math.max(atMs, afterMs + httpDateStepMs))
+  return fileTimeMs
 }
 
 /** Throws 404. */
@@ -46,7 +63,10 @@ export async function validatorsOf(resource: Resource): Promise<Validators> {
   const fileTime = modifiedOf(entry)
   if (entry.item.type !== 'file') return { etag, fileTime, modified: fileTime, written: fileTime }
 
-  const row = await resource.folder.state.nodes.row(resource.parent?.below?.names, entry.row)
+  // The file's row in its parent directory has its earlier versions, newest first.
+  const parentRows = resource.parent?.below?.names
+  const row = await resource.folder.state.nodes.row(parentRows, entry.row)
+  // Several machines may have written the current content. The latest of those writes counts.
   const current = { item: entry.item, atMs: Math.max(...entry.entries.map(({ atMs }) => atMs)) }
   const past = row?.past.toReversed() ?? []
 

@@ -26,13 +26,17 @@ export interface Want extends Locatable {
 }
 
 export interface StealOptions {
+  /** The most wants to steal in all. */
   most: number
+  /** Once this many are stolen, only wants whose suppliers are all silent are added. Default: `most`. */
   few?: number
+  /** How many suppliers beyond the usual two may be asked for one block. */
   moreAskers?: number
+  /** Suppliers that have stopped answering. They do not count as having been asked. */
   silent?: ReadonlySet<PeerId>
 }
 
-const askersMax = 2
+const suppliersPerWantMax = 2
 const nobody: ReadonlySet<PeerId> = new Set()
 const noReasons: ReadonlyMap<PeerId, string> = new Map()
 
@@ -45,11 +49,11 @@ export class Wants {
   /** Wants that another fetch of this machine has asked for. */
   readonly #awaitedFromOtherFetch = new Set<Want>()
   readonly #locations = new SupplierLocations<Want>()
-  /** Each peer's bit in a `PeerSet`, which is a bit mask. */
+  /** A `PeerSet` is a bit mask with one bit for each peer. A peer's `bit` is thus the set of only that peer. */
   readonly #bits = new Map<PeerId, PeerSet>()
   #suppliers: PeerSet = 0n
   /** Peers that have failed to supply a requested block. */
-  #lackers: PeerSet = 0n
+  #lackingSome: PeerSet = 0n
 
   get size(): number {
     return this.#wants.size
@@ -119,7 +123,8 @@ export class Wants {
     const bit = this.#bitOf(peer)
     if (this.#locations.isTracked(bit)) return this.#locations.mayHaveAny(bit)
 
-    if (!hasPeer(this.#lackers, bit)) return true
+    // An untracked supplier that has never lacked a block is assumed to have them all, so skip the search.
+    if (!hasPeer(this.#lackingSome, bit)) return true
     return this.#wants.values().some(({ missingAt }) => !hasPeer(missingAt, bit))
   }
 
@@ -186,11 +191,7 @@ export class Wants {
     else this.#locations.missing(bit, want, this.#suppliers)
   }
 
-  /**
-   * Assigns to an idle supplier up to `most` wants that are outstanding at others, the latest first. At most `few` of
-   * them may be outstanding at a supplier that is not `silent`. `moreAskers` raises the limit of two suppliers per
-   * want.
-   */
+  /** Assigns to an idle supplier some wants that are outstanding at others, the latest first. */
   steal(peer: PeerId, { most, few = most, moreAskers = 0, silent = nobody }: StealOptions): CID[] {
     const stolen: CID[] = []
     const bit = this.#bitOf(peer)
@@ -201,9 +202,12 @@ export class Wants {
         if (stolen.length >= most) return stolen
         if (!this.#mayHave(bit, want) || want.askedOf.includes(peer)) continue
 
-        const askerCount = want.askedOf.filter((asked) => !silent.has(asked)).length
-        if (askerCount >= askersMax + moreAskers) continue
-        if (askerCount > 0 && stolen.length >= few) continue
+        const activeSuppliers = want.askedOf.filter((asked) => !silent.has(asked)).length
+        if (activeSuppliers >= suppliersPerWantMax + moreAskers) continue
+
+        // An active supplier will probably deliver, so stealing from it is likely to transfer the block twice.
+        const risksDuplicate = activeSuppliers > 0
+        if (risksDuplicate && stolen.length >= few) continue
 
         stolen.push(this.#assignTo(want, peer))
       }
@@ -234,7 +238,7 @@ export class Wants {
     this.resume(cid)
     this.#outstanding.get(peer)?.delete(want)
 
-    this.#lackers |= this.#bitOf(peer)
+    this.#lackingSome |= this.#bitOf(peer)
     this.#locations.missing(this.#bitOf(peer), want, this.#suppliers)
     this.#requeue(want, peer)
   }
@@ -273,7 +277,9 @@ export class Wants {
 
   /** True if the block has been received, or a current supplier is likely to have it. */
   isLocated(want: Want): boolean {
-    return !want.run.wants.has(want) || holders(want, this.#suppliers) !== 0n
+    // `received` removes a want from its run.
+    const isReceived = !want.run.wants.has(want)
+    return isReceived || holders(want, this.#suppliers) !== 0n
   }
 
   /** The wants that every one of these suppliers lacks. */
@@ -283,7 +289,8 @@ export class Wants {
   }
 
   /**
-   * Switches to per-block queries for each run of wants (see locations.ts) that none of these suppliers has in full.
+   * Prepares to fetch from these suppliers only. If each of them lacks some block of a run, the run has to be pieced
+   * together from several, so they are queried about each of its blocks from now on.
    */
   relyOn(peers: Iterable<PeerId>): void {
     this.#locations.mixStranded(this.#setOf(peers))
@@ -309,9 +316,9 @@ export class Wants {
   }
 
   /** A tracked supplier must be likely to have the block. Any other is assumed to have it until it says otherwise. */
-  #mayHave(supplier: PeerSet, want: Want): boolean {
-    if (this.#locations.isTracked(supplier)) return holders(want, supplier) !== 0n
-    return !hasPeer(want.missingAt, supplier)
+  #mayHave(bit: PeerSet, want: Want): boolean {
+    if (this.#locations.isTracked(bit)) return holders(want, bit) !== 0n
+    return !hasPeer(want.missingAt, bit)
   }
 
   #create(cid: CID, isUrgent: boolean): Want {

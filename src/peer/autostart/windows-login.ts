@@ -6,11 +6,11 @@ import { windowsProgram } from '../../base/platform.ts'
 import { NodeError } from '../home/errors.ts'
 
 const runKey = 'HKCU\\Software\\Microsoft\\Windows\\CurrentVersion\\Run'
-/**
- * Where Task Manager records whether a startup item is enabled. Each value has 12 bytes, and the first is odd for a
- * disabled item. An item without a value is enabled.
- */
+/** Where Task Manager records whether a startup item is enabled. An item without a value there is enabled. */
 const approvedKey = 'HKCU\\Software\\Microsoft\\Windows\\CurrentVersion\\Explorer\\StartupApproved\\Run'
+/** Such a value has 12 bytes, in hex. The first byte is even for an enabled item, and odd for a disabled one. */
+const enabledValue = '02'.padEnd(24, '0')
+const disabledInOutput = /REG_BINARY\s+\w[13579BDF]/i
 
 interface LoginOptions {
   name: string
@@ -20,16 +20,24 @@ interface LoginOptions {
   installId: string
 }
 
+/** A program and its arguments. */
+type Command = string[]
+
 interface LoginItem {
+  /** The path of the script, and its content. */
   file: string
   text: string
+  /** The home directory for which an installed script was written. */
   homeIn(text: string): string | undefined
   log: string
-  install: string[][]
-  isEnabled: string[]
-  switchedOff: { command: string[]; output: RegExp }
-  remove: string[][]
-  launch: string[]
+  install: Command[]
+  /** Succeeds if the item is registered. */
+  isEnabled: Command
+  /** The command's output matches if the user has disabled the item in Task Manager. */
+  switchedOff: { command: Command; output: RegExp }
+  remove: Command[]
+  /** Starts the script now. */
+  launch: Command
 }
 
 /** Throws SERVICE_FAILED for a path that cannot be passed on unchanged. */
@@ -39,14 +47,15 @@ export function windowsLoginItem({ name, userHome, home, command, installId }: L
   const text = scriptText({ home, command, installId }, log)
 
   const host = windowsProgram('wscript')
+  // `//B` suppresses dialogs, and `//E` chooses the language whatever program `.js` files are associated with.
   const flags = ['//B', '//E:JScript']
   const atLogin = [quoted(host), ...flags, quoted(file)].join(' ')
 
   const reg = windowsProgram('reg')
   const register = [reg, 'add', runKey, '/v', name, '/t', 'REG_SZ', '/d', atLogin, '/f']
   const unregister = [reg, 'delete', runKey, '/v', name, '/f']
-  const approval = (verb: string): string[] => [reg, verb, approvedKey, '/v', name]
-  const approve = [...approval('add'), '/t', 'REG_BINARY', '/d', '02'.padEnd(24, '0'), '/f']
+  const approve = [reg, 'add', approvedKey, '/v', name, '/t', 'REG_BINARY', '/d', enabledValue, '/f']
+  const deleteApproval = [reg, 'delete', approvedKey, '/v', name, '/f']
 
   return {
     file,
@@ -55,9 +64,9 @@ export function windowsLoginItem({ name, userHome, home, command, installId }: L
     homeIn: homeInScript,
     install: [approve, register],
     isEnabled: [reg, 'query', runKey, '/v', name],
-    switchedOff: { command: approval('query'), output: /REG_BINARY\s+\w[13579BDF]/i },
+    switchedOff: { command: [reg, 'query', approvedKey, '/v', name], output: disabledInOutput },
     // Add each value before deleting it, because deleting fails if the user has already removed it.
-    remove: [register, unregister, approve, [...approval('delete'), '/f']],
+    remove: [register, unregister, approve, deleteApproval],
     launch: [host, ...flags, file],
   }
 }
@@ -69,6 +78,7 @@ function scriptText(
   const program = [...command, '--home', home].map(quoted).join(' ')
   // Set the size of the thread pool here, because on Windows the launcher cannot replace its own process to do so.
   const start = `set UV_THREADPOOL_SIZE=16&& ${program} start --no-create --log text >>${quoted(log)} 2>&1`
+  // `/d` skips the user's AutoRun commands, `/v:off` keeps `!` literal, and `/s` removes only the outermost quotes.
   const inShell = `${quoted(windowsProgram('cmd'))} /d /v:off /s /c "${start}"`
 
   return `// Written by 'potluck service install'. Ends when the peer stops cleanly, or this file is replaced or removed.
@@ -90,17 +100,24 @@ while (isCurrent()) {
 `
 }
 
-/** Reads the home directory from the string literal with the path of config.json that `scriptText` writes. */
+/** Matches a result of `literal` for a path: plain characters, escaped backslashes and Unicode escapes, in quotes. */
+const pathLiteral = /"(?:[^"\\\p{Cc}]|\\\\|\\u[\da-f]{4})*"/u
+const fileExistsCall = new RegExp(`FileExists\\((${pathLiteral.source})\\)`, 'u')
+
+/** Reads the home directory from the call that `scriptText` writes, such as `FileExists("C:\\home\\config.json")`. */
 function homeInScript(text: string): string | undefined {
-  const [, path] = /FileExists\(("(?:[^"\\\p{Cc}]|\\\\|\\u[\da-f]{4})*")\)/u.exec(text) ?? []
-  return path && win32.dirname(JSON.parse(path))
+  const [, configLiteral] = fileExistsCall.exec(text) ?? []
+  return configLiteral && win32.dirname(JSON.parse(configLiteral))
 }
 
-/** Quotes an argument. Refuses `%`, which Windows expands even in quotes, and `"`. Doubles trailing backslashes. */
+/** Quotes an argument. Refuses `%`, which Windows expands even in quotes, and `"`. */
 function quoted(word: string): string {
   if (/[%"]/.test(word))
     throw new NodeError('SERVICE_FAILED', `a path with % or " cannot be used for a start at login: ${word}`)
-  return `"${word.replace(/\\+$/, '$&$&')}"`
+
+  // Double any backslashes at the end, or they would escape the closing quote.
+  const escaped = word.replace(/\\+$/, (backslashes) => backslashes.repeat(2))
+  return `"${escaped}"`
 }
 
 /** A JScript string literal in pure ASCII, because the script is read in the system's code page. */

@@ -1,7 +1,8 @@
-// Derives a recovery kit's folders from a survey of its *holders*, the machines that store them: their names, their
-// target directories, which holders have them, and what would prevent a complete restore. Pure.
-// A folder is stored as *groups* of blocks, each identified by its *manifest*. A *head* is a state of the folder that
-// a machine has published. The *ledger* is the signed history of readers and keys, and the *ring* has the kit's keys.
+// Works out which private folders a recovery kit can restore, into which directories, and what would be missing. The
+// input is a survey (survey.ts): the answers of the *holders*, the machines that store the folders. Pure.
+//
+// A *locked state* is an earlier state of a folder that holders must keep until its lock expires, even if the folder
+// is removed. `kit restore --at` asks for such a state, and sets `isLockedOnly`.
 import * as commands from '../../advice/commands.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
@@ -47,8 +48,8 @@ interface Inventory {
   unknown: string[]
   /** The names of the folders that are not removed, and of which a holder has locked states. */
   withLocks: Set<string>
-  /** How many folders the kit cannot open although it should; see `isOwed`. */
-  owed: number
+  /** How many folders the kit cannot open although it should; see `shouldHaveKey`. */
+  lackingKeys: number
   /** How many folders the kit was never meant to open. */
   others: number
 }
@@ -69,7 +70,7 @@ export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false
 
 function inventoryOf(survey: Survey, nowMs: number, isLockedOnly: boolean): Inventory {
   const { state, statements, ring, answers } = survey
-  const inventory: Inventory = { found: [], trash: [], unknown: [], withLocks: new Set(), owed: 0, others: 0 }
+  const inventory: Inventory = { found: [], trash: [], unknown: [], withLocks: new Set(), lackingKeys: 0, others: 0 }
 
   for (const [statementIndex, statement] of statements.entries()) {
     const id = folderIdOf(statement)
@@ -84,7 +85,7 @@ function inventoryOf(survey: Survey, nowMs: number, isLockedOnly: boolean): Inve
     if (name === undefined) {
       if (!hasGroups) continue
 
-      if (isOwed(survey, id, statementIndex)) inventory.owed++
+      if (shouldHaveKey(survey, id, statementIndex)) inventory.lackingKeys++
       else inventory.others++
       continue
     }
@@ -112,17 +113,19 @@ function statusOf(
   if (records.isDefined) return 'restorable'
   if (!records.isRemoved) return hasGroups ? 'restorable' : 'noData'
 
+  // An older holder does not say whether it has trash, so only an explicit `false` rules it out.
   const mayBeInTrash = answers.some(({ folders }) => folders.get(id)?.hasTrash !== false)
   return mayBeInTrash ? 'inTrash' : 'gone'
 }
 
-function problemsOf({ found, unknown, withLocks, owed, others }: Inventory, isLockedOnly: boolean): string[] {
+function problemsOf({ found, unknown, withLocks, lackingKeys, others }: Inventory, isLockedOnly: boolean): string[] {
   const problems: string[] = []
   if (isLockedOnly && found.length === 0) problems.push('the machines that answered have no locked content')
 
+  // Folders that have only locked states are mentioned only if there is nothing else to restore.
+  const reportableNames = new Set(found.length === 0 ? [...unknown, ...withLocks] : unknown)
   // Skip names that were found under another ID: an interrupted recovery leaves keys for a folder that was never
   // created, and the next attempt reuses the name.
-  const reportableNames = new Set(found.length === 0 ? [...unknown, ...withLocks] : unknown)
   const absent = [...reportableNames].filter((name) => !found.some((folder) => folder.name === name))
   for (const name of absent) {
     const what = withLocks.has(name)
@@ -131,12 +134,12 @@ function problemsOf({ found, unknown, withLocks, owed, others }: Inventory, isLo
     problems.push(`${name}: the machines that answered have ${what}`)
   }
 
-  if (owed > 0) {
-    const which = owed === 1 ? 'a newer private folder' : `${owed} newer private folders`
+  if (lackingKeys > 0) {
+    const which = lackingKeys === 1 ? 'a newer private folder' : `${lackingKeys} newer private folders`
     problems.push(`the kit has no key for ${which}`)
   }
 
-  const hasOwnFolders = found.length + absent.length + owed > 0
+  const hasOwnFolders = found.length > 0 || absent.length > 0 || lackingKeys > 0
   if (!hasOwnFolders && others > 0)
     problems.push(
       'the kit opens none of the private folders on the machines that answered; use a kit made on a machine that can read them',
@@ -146,23 +149,27 @@ function problemsOf({ found, unknown, withLocks, owed, others }: Inventory, isLo
 }
 
 /**
- * True if the kit should have the folder's key, and lacks it only because no reader was online or has confirmed the
- * kit. `statementIndex` is the position in the ledger of the statement that created the folder.
+ * True if the kit is meant to open a folder, although it has not been given the key. A kit gets the keys of the folders
+ * that its *sponsors* can read: the machines that made or confirmed it. `statements` is the signed history of readers
+ * and keys, and the one at `createdIndex` created the folder.
  */
-function isOwed({ state, statements, kit }: Survey, id: string, statementIndex: number): boolean {
-  // The sponsors are the machines that made or confirmed the kit. If the kit has lost them all (it is orphaned), the
-  // last statement about one of them marks that loss.
-  const sponsorChangeIndex = statements.findLastIndex(
+function shouldHaveKey({ state, statements, kit }: Survey, id: string, createdIndex: number): boolean {
+  if (getsKeys(state, kit, id)) return true
+  if (!isOrphaned(state, kit)) return false
+
+  // All sponsors are gone, and the last statement about one of them marks when. Nobody was left to give the kit the key
+  // of a folder that was created after that.
+  const sponsorsGoneIndex = statements.findLastIndex(
     ({ content }) => 'peer' in content && kit.sponsors.includes(content.peer),
   )
-  return getsKeys(state, kit, id) || (isOrphaned(state, kit) && statementIndex > sponsorChangeIndex)
+  return createdIndex > sponsorsGoneIndex
 }
 
 /** One holder's answer about a folder, with the figures by which the answers are ranked. */
 interface RankedAnswer {
   answer: Answer
   holding: Holding
-  /** The sum of its heads' sequence numbers. Higher is newer. */
+  /** The sum of the sequence numbers of its heads, the states that machines have published. Higher is newer. */
   recency: number
   /** The manifests of the groups that the holder has. */
   held: Set<string>
@@ -177,7 +184,8 @@ function folderOf(survey: Survey, id: string, name: string): FolderWithoutDirect
   const newest = holdings[0]
   const records = recordsOf(survey, id, holdings)
 
-  // The newest answer says which groups the folder consists of. Together, the holders must have them all.
+  // A folder is stored as groups of blocks, each identified by its manifest. The newest answer says which groups the
+  // folder consists of. Together, the holders must have them all.
   const neededManifests = new Set(newest?.groups.map(({ manifest }) => manifest))
   let missingManifests = neededManifests
   for (const { held } of ranked) missingManifests = missingManifests.difference(held)
@@ -187,7 +195,8 @@ function folderOf(survey: Survey, id: string, name: string): FolderWithoutDirect
 
   const rejected = ring.rejected(state, id)
   const lacksKey = holdings.some(({ keyIds }) => keyIds.some((keyId) => !ring.byId(keyId) && !rejected.has(keyId)))
-  const isLocked = lacksKey || records.hasLockedSettings || records.ungrouped.some(({ root }) => !root)
+  // A state has no `root` if the kit cannot decrypt its hash.
+  const hasUnreadableChanges = lacksKey || records.hasLockedSettings || records.ungrouped.some(({ root }) => !root)
 
   return {
     id,
@@ -196,7 +205,7 @@ function folderOf(survey: Survey, id: string, name: string): FolderWithoutDirect
     rejected,
     answers: ranked.map(({ answer }) => answer),
     holders: completeAnswers.map(({ answer }) => answer.peer),
-    problem: problemOf({ isLocked, isPartial, hasGaps: newest?.hasGaps === true }),
+    problem: problemOf({ hasUnreadableChanges, isPartial, hasGaps: newest?.hasGaps === true }),
   }
 }
 
@@ -226,11 +235,11 @@ function recordsOf({ ring }: Survey, id: string, holdings: readonly Holding[]): 
 }
 
 function problemOf({
-  isLocked,
+  hasUnreadableChanges,
   isPartial,
   hasGaps,
-}: Record<'isLocked' | 'isPartial' | 'hasGaps', boolean>): string | undefined {
-  if (isLocked) return lockedText
+}: Record<'hasUnreadableChanges' | 'isPartial' | 'hasGaps', boolean>): string | undefined {
+  if (hasUnreadableChanges) return lockedText
   if (isPartial) return 'the machines that answered do not have the whole folder'
   if (hasGaps)
     return `some of its files or earlier versions are on no machine, as '${commands.folderStatus()}' shows; the rest would be restored`

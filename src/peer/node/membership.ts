@@ -23,8 +23,8 @@ import { nodeTimes } from './limits.ts'
 import { type MachineNames, machinePrefix } from './machines.ts'
 import type { Online } from './online.ts'
 
-type Cluster = Pick<Components, 'members' | 'pins' | 'ledger' | 'vault'>
-type Leaving = Cluster & Pick<Components, 'records'>
+type ListingDeps = Pick<Components, 'members' | 'pins' | 'ledger' | 'vault'>
+type LeavingDeps = Pick<Components, 'members' | 'pins' | 'ledger' | 'vault' | 'records'>
 /** The readable records and pins, or the vault. */
 type RecordsAndPins = Pick<Components, 'records' | 'pins'>
 
@@ -46,7 +46,7 @@ export function requireMember<T extends Pick<Components, 'members'>>(components:
 
 /** Lists all members, and asks the live ones how much they store. */
 export async function memberInfos(
-  components: Cluster,
+  components: ListingDeps,
   names: MachineNames,
   { clock, lastSeen, ...options }: Abortable & { clock: Clock; lastSeen?: ReadonlyMap<PeerId, number | undefined> },
 ): Promise<MemberInfo[]> {
@@ -111,7 +111,7 @@ const neverSeen = {
 
 /** `used` is null if the member does not answer. Members that are not alive are not asked. */
 async function spaceOf(
-  { members, pins, ledger, vault }: Cluster,
+  { members, pins, ledger, vault }: ListingDeps,
   { peer, state, liveness }: Member,
   clock: Clock,
   options: Abortable,
@@ -119,6 +119,7 @@ async function spaceOf(
   const isReachable = liveness === 'alive' || peer === members.self
   if (state === 'left' || !isReachable) return { used: null }
 
+  // A storage machine takes part only in the vault, so a request to or from one goes through the vault's pins.
   const isInVault = ledger.roleOf(peer) === 'storage' || ledger.roleOf(members.self) === 'storage'
   const ask = (signal: AbortSignal) => {
     const vaultPins = isInVault ? vault()?.pins : undefined
@@ -147,7 +148,7 @@ export interface LeaveOptions extends LongOptions {
  * continues the handoff in the background. Throws NO_HEIR.
  */
 export async function leaveCluster(
-  cluster: Leaving,
+  cluster: LeavingDeps,
   clock: Clock,
   { signal = new AbortController().signal, onProgress, prepare, awaitWrites }: LeaveOptions,
 ): Promise<void> {
@@ -155,17 +156,21 @@ export async function leaveCluster(
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
 
   // This machine signs its 'left' statement last. If that exists, the handoff was completed before a crash.
-  const isDone = ledger.standingOf(members.self) === 'left'
-  const parts = isDone ? [] : partsToHandOff(cluster, others)
+  const wasHandedOff = ledger.standingOf(members.self) === 'left'
+  const toHandOff = wasHandedOff ? [] : dataToHandOff(cluster, others)
 
-  const servesOthers = !isDone && others.length > 0
-  if (servesOthers) await prepare?.(signal)
+  const mustHandOff = !wasHandedOff && others.length > 0
+  if (mustHandOff) await prepare?.(signal)
   await members.beginLeave()
 
   // Writes that arrive during a handoff need another one, so repeat until `awaitWrites` has had nothing to wait for.
-  do {
-    for (const { records, pins } of parts) await handOff({ records, pins, members }, clock, { signal, onProgress })
-  } while (servesOthers && awaitWrites && (await awaitWrites(signal)))
+  for (;;) {
+    for (const { records, pins } of toHandOff) await handOff({ records, pins, members }, clock, { signal, onProgress })
+    if (!mustHandOff || !awaitWrites) break
+
+    const hadWrites = await awaitWrites(signal)
+    if (!hadWrites) break
+  }
 
   const isAdmitted = ledger.hasRoles && ledger.roleOf(members.self) !== undefined
   if (isAdmitted && others.length > 0) await ledger.assign(members.self, 'left')
@@ -173,18 +178,18 @@ export async function leaveCluster(
 }
 
 /** Readable data can go only to members that may read it, and the vault to any member. Throws NO_HEIR. */
-function partsToHandOff(cluster: Leaving, others: readonly Member[]): RecordsAndPins[] {
+function dataToHandOff(cluster: LeavingDeps, others: readonly Member[]): RecordsAndPins[] {
   const { members, ledger } = cluster
   const isStorage = (peer: PeerId) => ledger.roleOf(peer) === 'storage'
   const parts: RecordsAndPins[] = []
 
   const readers = others.filter(({ peer }) => !isStorage(peer))
-  if (!isStorage(members.self) && hasHeir(cluster, readers)) parts.push(cluster)
+  if (!isStorage(members.self) && checkForHeir(cluster, readers)) parts.push(cluster)
 
   // Do not hand off the vault if the ledger is empty. It is then open only for the locks of a former cluster, and no
   // other member has a vault.
   const vault = ledger.isEmpty ? undefined : cluster.vault()
-  if (vault && hasHeir(vault, others)) parts.push(vault)
+  if (vault && checkForHeir(vault, others)) parts.push(vault)
 
   return parts
 }
@@ -253,9 +258,11 @@ function copyingNote(pins: Components['pins']): string {
   return 'to other machines, and verifying their copies'
 }
 
-// True if another member can take over. If none can, returns false when there is nothing to hand off, and otherwise
-// throws NO_HEIR: a leaving member no longer owns any records, so its data would become unreachable.
-function hasHeir(part: RecordsAndPins, others: readonly Member[]): boolean {
+/**
+ * Returns true if another member can take over. If none can, returns false when there is no data, and otherwise throws
+ * NO_HEIR: a leaving member no longer owns any records, so its data would become unreachable.
+ */
+function checkForHeir(part: RecordsAndPins, others: readonly Member[]): boolean {
   const heirs = others.filter(({ state, capacity }) => state === 'joined' && capacity > 0)
   if (heirs.some(({ liveness }) => liveness !== 'dead')) return true
   if (!holdsData(part)) return false
@@ -338,8 +345,9 @@ export async function rotateSecret(
   { clock, signal }: Abortable & { clock: Clock },
 ): Promise<Rotated> {
   if (!rotations) throw new NodeError('CONFIG_INVALID', 'an open network has no secret that could be replaced')
-  // Throw if this machine has yet to meet some members, since they would not get the new secret. With roles they do
-  // get it, because the ledger names them.
+
+  // `formation.require` throws while this machine has yet to meet some members, who would not get the new secret. With
+  // roles they do get it, because the ledger names them.
   if (!components.ledger.hasRoles) components.records.formation.require()
 
   const excluded = exclude.map((given) => excludable(components, machines.names, given))
@@ -378,14 +386,19 @@ function requireSafeForOldReleases(older: PeerId[], previous: readonly { untilMs
 function excludable(components: Components, names: MachineNames, given: string): PeerId {
   const { members, ledger } = components
 
+  // A current member takes precedence over a former one of the same name.
   const isNameOfMember = members.members().some(({ peer }) => names.get(peer) === given)
-  if (isNameOfMember) return admittedNamed(components, names, given)
+  if (!isNameOfMember) {
+    // `given` may be the ID of a machine whose name is unknown, so it is a candidate itself.
+    const candidates = [given as PeerId, ...names.keys()]
+    const isFormerMember = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) === 'left'
+    const matches = (peer: PeerId) => peer === given || names.get(peer) === given
 
-  const isGone = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) === 'left'
-  const isMeant = (peer: PeerId) => isGone(peer) && (peer === given || names.get(peer) === given)
-  const gone = [given as PeerId, ...names.keys()].find(isMeant)
+    const formerMember = candidates.find((peer) => isFormerMember(peer) && matches(peer))
+    if (formerMember !== undefined) return formerMember
+  }
 
-  return gone ?? admittedNamed(components, names, given)
+  return admittedNamed(components, names, given)
 }
 
 /** Like `memberNamed`, but a PeerId also finds a machine that is admitted and has never connected. */
@@ -432,8 +445,10 @@ function membersMatching(members: readonly Member[], names: MachineNames, given:
 }
 
 /**
- * True if one of an invite's addresses belongs to a known member: the invite is from this cluster, with another secret.
- * Otherwise throws IN_CLUSTER if there are other members. They rely on this peer's copies, so it must leave first.
+ * Checks whether this peer may follow an invite with these addresses.
+ * - Returns true if one belongs to a known member. The invite is then from this cluster, and only renews the secret.
+ * - Returns false if the invite is from another cluster, and this peer is free to join it.
+ * - Throws IN_CLUSTER if other members rely on this peer's copies, so that it must leave first.
  */
 export function isRenewal({ members }: Components, addresses: readonly string[]): boolean {
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')

@@ -1,6 +1,6 @@
 // Encodes and decodes the UnixFS nodes of files, directories and symbolic links. Decoded sizes are untrusted until the
-// child blocks have been read. Encoding sets neither mode nor time unless their encoded bytes are passed as `more`, so
-// that CIDs equal Kubo's.
+// child blocks have been read. So that CIDs equal Kubo's, a node gets a mode and a modification time only if the caller
+// passes them, already encoded as protobuf fields, in `attributeBytes`.
 // Format: https://specs.ipfs.tech/unixfs/
 import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
@@ -37,25 +37,27 @@ export type UnixfsNode =
 const noBytes = new Uint8Array(0)
 /** Field 1, `Type`, with the value `File`. */
 const fileType = Uint8Array.of(0x08, 2)
-/** The tags of field 3, `filesize`, and of field 4, `blocksizes`. */
-const fileSizeTag = 0x18
-const blockSizeTag = 0x20
+/** The numbers of the protobuf fields `filesize` and `blocksizes`. */
+const fileSizeField = 3
+const blockSizeField = 4
+/** The byte that precedes the value of a varint field. */
+const tagOf = (field: number): number => field << 3
 /** The multihash code of the hash function that places names in a HAMT. */
 const murmur3Code = 0x22n
 
 /**
- * Decodes a block. With `begins`, a directory has only the links with that name prefix, which is much faster. Throws
- * DAG_INVALID.
+ * Decodes a block. With `namePrefix`, a directory has only the links whose names begin with it, which is much faster.
+ * Throws DAG_INVALID.
  */
-export function unixfsOf(block: Block, begins?: string): UnixfsNode {
+export function unixfsOf(block: Block, namePrefix?: string): UnixfsNode {
   if (block.cid.code === codecs.raw)
     return { type: 'file', sizeBytes: block.bytes.byteLength, data: block.bytes, links: [], linkSizes: [] }
   if (block.cid.code !== codecs.dagPb) return { type: 'node', links: [] }
 
-  const { data, links } = decodedAs(block, (bytes) => decodePb(bytes, begins))
-  const unixfs = data && (withoutDamagedSize(data, links.length) ?? unmarshal(data))
+  const { data, links } = decodedAs(block, (bytes) => decodePb(bytes, namePrefix))
+  const unixfs = data ? decodeData(data, links.length) : undefined
   // The prefix applies only to directories. For any other node it may have dropped links, so decode again without it.
-  if (begins && !unixfs?.isDirectory()) return unixfsOf(block)
+  if (namePrefix && !unixfs?.isDirectory()) return unixfsOf(block)
 
   switch (unixfs?.type) {
     case 'file':
@@ -78,6 +80,11 @@ export function attributesOf(block: Block): Attributes {
   return data ? attributesIn(data) : {}
 }
 
+/** Decodes the data field of a dag-pb node. Undefined if it is not UnixFS. */
+function decodeData(data: Uint8Array, linkCount: number): UnixFS | undefined {
+  return withoutDamagedSize(data, linkCount) ?? unmarshal(data)
+}
+
 function unmarshal(data: Uint8Array): UnixFS | undefined {
   try {
     return UnixFS.unmarshal(data)
@@ -91,15 +98,20 @@ function unmarshal(data: Uint8Array): UnixFS | undefined {
  * of potluck wrote five junk bytes as the size of a file of 2 to 4 GiB. The sizes of its links are intact.
  */
 function withoutDamagedSize(data: Uint8Array, linkCount: number): UnixFS | undefined {
-  // The layout is: two bytes of type, the size's tag, five bytes of size, and then the sizes of the links.
+  // Such a node has two bytes of type, the size's tag, five bytes of size, and then the sizes of the links.
+  const sizeTagAt = 2
+  const sizeAt = 3
+  const linkSizesAt = 8
+
   const isFile = data[0] === fileType[0] && data[1] === fileType[1]
-  const hasFiveByteSize = data[2] === fileSizeTag && data[8] === blockSizeTag
+  const hasFiveByteSize = data[sizeTagAt] === tagOf(fileSizeField) && data[linkSizesAt] === tagOf(blockSizeField)
   if (!isFile || !hasFiveByteSize) return undefined
 
-  const unixfs = unmarshal(Buffer.concat([fileType, data.subarray(8)]))
+  const unixfs = unmarshal(Buffer.concat([fileType, data.subarray(linkSizesAt)]))
   const sizeBytes = Number(unixfs?.fileSize())
+  const isAffectedSize = sizeBytes >= 2 ** 31 && sizeBytes < 2 ** 32
   // The first junk byte was the lowest byte of the true size.
-  const isDamaged = sizeBytes >= 2 ** 31 && sizeBytes < 2 ** 32 && data[3] === sizeBytes % 256
+  const isDamaged = isAffectedSize && data[sizeAt] === sizeBytes % 256
   return isDamaged && unixfs?.blockSizes.length === linkCount ? unixfs : undefined
 }
 
@@ -125,49 +137,56 @@ function slotBitsOf(block: Block, unixfs: UnixFS): number {
 export function leafBlock(
   profile: Profile,
   bytes: Uint8Array,
-  { more, memory }: { more?: Uint8Array | undefined; memory?: LentMemory | undefined } = {},
+  // `more` is this block's `attributeBytes`.
+  { more: attributeBytes, memory }: { more?: Uint8Array | undefined; memory?: LentMemory | undefined } = {},
 ): Block {
   if (profile.rawLeaves) return blockOf(profile, codecs.raw, bytes, memory)
 
   const type = profile.isTrickle ? 'raw' : 'file'
-  return nodeBlock(profile, new UnixFS({ type, data: bytes }), [], more)
+  return nodeBlock(profile, new UnixFS({ type, data: bytes }), [], attributeBytes)
 }
 
 /**
  * An inner node of a file. It is encoded here instead of by ipfs-unixfs, whose dependency protons-runtime 7.1.2 writes
  * junk for numbers from 2^31 to 2^32.
  */
-export function fileBlock(profile: Profile, parts: Part[], more?: Uint8Array): Block {
+export function fileBlock(profile: Profile, parts: Part[], attributeBytes?: Uint8Array): Block {
   const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
-  const linkSizes = parts.flatMap((part) => varintField(4, part.sizeBytes))
-  const data = Buffer.concat([fileType, ...varintField(3, sizeBytes), ...linkSizes, more ?? noBytes])
+  const linkSizes = parts.flatMap((part) => varintField(blockSizeField, part.sizeBytes))
+  const data = Buffer.concat([
+    fileType,
+    ...varintField(fileSizeField, sizeBytes),
+    ...linkSizes,
+    attributeBytes ?? noBytes,
+  ])
 
   const links = parts.map(({ cid, tsize }) => ({ name: '', cid, tsize }))
   return blockOf(profile, codecs.dagPb, encodePb(data, links))
 }
 
-export function directoryBlock(profile: Profile, links: Link[], more?: Uint8Array): Block {
-  return nodeBlock(profile, new UnixFS({ type: 'directory' }), links, more)
+export function directoryBlock(profile: Profile, links: Link[], attributeBytes?: Uint8Array): Block {
+  return nodeBlock(profile, new UnixFS({ type: 'directory' }), links, attributeBytes)
 }
 
-export function shardBlock(profile: Profile, slots: Uint8Array, links: Link[], more?: Uint8Array): Block {
+export function shardBlock(profile: Profile, slots: Uint8Array, links: Link[], attributeBytes?: Uint8Array): Block {
   const fanout = BigInt(2 ** profile.shardBits)
   const unixfs = new UnixFS({ type: 'hamt-sharded-directory', data: slots, fanout, hashType: murmur3Code })
-  return nodeBlock(profile, unixfs, links, more)
+  return nodeBlock(profile, unixfs, links, attributeBytes)
 }
 
-export function symlinkBlock(profile: Profile, target: Uint8Array, more?: Uint8Array): Block {
-  return nodeBlock(profile, new UnixFS({ type: 'symlink', data: target }), [], more)
+export function symlinkBlock(profile: Profile, target: Uint8Array, attributeBytes?: Uint8Array): Block {
+  return nodeBlock(profile, new UnixFS({ type: 'symlink', data: target }), [], attributeBytes)
 }
 
-function nodeBlock(profile: Profile, unixfs: UnixFS, links: Link[], more?: Uint8Array): Block {
-  const data = more ? Buffer.concat([unixfs.marshal(), more]) : unixfs.marshal()
+function nodeBlock(profile: Profile, unixfs: UnixFS, links: Link[], attributeBytes?: Uint8Array): Block {
+  const data = attributeBytes ? Buffer.concat([unixfs.marshal(), attributeBytes]) : unixfs.marshal()
   return blockOf(profile, codecs.dagPb, encodePb(data, links))
 }
 
 function blockOf(profile: Profile, codec: number, bytes: Uint8Array, memory?: LentMemory): Block {
-  const { cidVersion, hashCode = sha256Code, inlineBytes = -1 } = profile
-  if (bytes.byteLength <= inlineBytes) return hashedBlock(codec, identity.code, bytes)
+  const { cidVersion, hashCode = sha256Code, inlineBytes } = profile
+  const fitsInCid = inlineBytes !== undefined && bytes.byteLength <= inlineBytes
+  if (fitsInCid) return hashedBlock(codec, identity.code, bytes)
   if (hashCode !== sha256Code) return hashedBlock(codec, hashCode, bytes, memory)
 
   const version = codec === codecs.raw ? 1 : cidVersion

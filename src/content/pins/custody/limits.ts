@@ -1,5 +1,7 @@
-// The limits and durations of custody (custody.ts) and of its journal of folder states (journal.ts). Custody applies
-// only in a cluster where not every member is an admin.
+// The limits and durations of custody (custody.ts). In a cluster where not every member is an admin, a member could
+// forge the removal of content. So a *holder*, a machine that stores a copy, keeps removed content for a retention
+// period: it takes the content's root "into custody". Its *journal* (journal.ts) records which state of a folder was
+// current at what time, so that an admin can restore one.
 
 import { dayMs, hourMs, minuteMs } from '../../../base/quantities.ts'
 import { times } from '../../../core/times.ts'
@@ -10,15 +12,15 @@ export const custodyLimits = {
    * time when any of them was last seen.
    */
   requestsMax: 32,
-  /** The most folder states, and the most manifests, in one answer to an admin. */
+  /** When an admin asks what a holder has of a folder, the answer lists at most this many states, and as many roots. */
   answeredMax: 2_048,
   /**
-   * How many removed blocks are remembered, so that removing them again takes no further root into custody. They take
-   * about 20 MB of memory.
+   * The size of the cache of removed blocks that are in custody already (about 20 MB of memory). A later change that
+   * removes only such blocks need not be taken into custody too; see `custodyTimes.bucketMs`.
    */
   recentBlocks: 262_144,
   /**
-   * A moved copy is freed without custody only if at least this many other machines have proven theirs, because a
+   * When a copy moves to other machines, this one skips custody only if so many of them have proven theirs, because a
    * single one could be dishonest. The minimum does not apply if they are all admins.
    */
   provenCopiesMin: 2,
@@ -28,8 +30,8 @@ export const custodyTimes = {
   /** The minimum duration of custody for a folder whose retention period no admin has stated. */
   folderMs: times.folderKeepMs,
   /**
-   * Removals of the same block within this interval share one root in custody. Custody is extended by this interval, so
-   * that the last of those removals gets the full retention period too.
+   * Time is divided into intervals of this length. If a block is removed several times in one interval, only the first
+   * removal is taken into custody. Custody lasts one interval longer, so that the last gets its full period too.
    */
   bucketMs: hourMs,
   /** How far the clocks of an admin and a holder may differ. */

@@ -19,11 +19,13 @@ export async function lossesOf(
   states: readonly GroupState[],
   options: Abortable,
 ): Promise<Losses | undefined> {
-  const { down = [], healthy = [] } = Object.groupBy(states, (state) => (isDown(state) ? 'down' : 'healthy'))
-  const damaged = [...down, ...healthy.filter(({ pin }) => pin?.group.missing)]
+  // A group is damaged if it is down (it has no proven holder), or if it has declared some of its blocks missing.
+  const { down = [], up = [] } = Object.groupBy(states, (state) => (isDown(state) ? 'down' : 'up'))
+  const damaged = [...down, ...up.filter(({ pin }) => pin?.group.missing)]
   const peers = damaged.flatMap(peersOf)
-  const { away, absent } = probedLosses(groups, sortedPeers(peers), options)
+  const { away, absent: askMembers } = probedLosses(groups, sortedPeers(peers), options)
 
+  // Ask the members which blocks of the damaged groups they lack.
   const absentBlocks = new BlockIndex(random)
   let areManifestsKnown = true
   for (const state of damaged) {
@@ -31,23 +33,26 @@ export async function lossesOf(
     areManifestsKnown &&= contents !== undefined
 
     const suspects = suspectsIn(contents, { isGroupDown: down.includes(state) })
-    for (const cid of await absent(suspects)) absentBlocks.set(cid)
+    for (const cid of await askMembers(suspects)) absentBlocks.set(cid)
   }
   if (areManifestsKnown && absentBlocks.size === 0) return undefined
 
   // In a private folder, `absentBlocks` has sealed (encrypted) CIDs and the caller has plaintext ones. One block can
   // have several sealed CIDs, so `absentBlocks` cannot answer the lookup. Ask the members about each block instead.
-  if (groups.isSealed) return { away, absent }
+  if (groups.isSealed) return { away, absent: askMembers }
+
+  // With all manifests read, `absentBlocks` is the complete answer.
   if (areManifestsKnown) return { away, absent: async (blocks) => blocks.filter((cid) => absentBlocks.has(cid)) }
 
-  // Some manifest could not be read, so its blocks are unknown. Ask about every block that no healthy group lists.
-  const healthyBlocks = new BlockIndex(random)
-  for (const state of healthy) {
+  // Some manifest could not be read, so its blocks are unknown. Ask about every block, except those that a group with a
+  // proven holder lists.
+  const heldBlocks = new BlockIndex(random)
+  for (const state of up) {
     const contents = await contentsOf(groups, state, options)
-    for (const { cid } of contents?.live ?? []) healthyBlocks.set(cid)
+    for (const { cid } of contents?.live ?? []) heldBlocks.set(cid)
   }
 
-  return { away, absent: (blocks) => absent(blocks.filter((cid) => !healthyBlocks.has(cid))) }
+  return { away, absent: (blocks) => askMembers(blocks.filter((cid) => !heldBlocks.has(cid))) }
 }
 
 /** Undefined if the group's manifest cannot be read. */
@@ -72,15 +77,15 @@ function peersOf({ pin }: GroupState): PeerId[] {
 
 /**
  * Returns a lookup that asks the members about each block. Its `away` list starts with the offline members among
- * `peers`. When blocks are not found, the members that did not answer are added.
+ * `peers`, and grows with use: a lookup that finds blocks absent appends the members that did not answer.
  */
 export function probedLosses(groups: Groups, peers: Iterable<PeerId>, options: Abortable): Losses {
   const away = [...new Set(peers)].filter((peer) => groups.isAway(peer))
-  const absent = async (blocks: readonly CID[]): Promise<CID[]> => {
+  const askMembers = async (blocks: readonly CID[]): Promise<CID[]> => {
     const { absent, silent } = await groups.probe(blocks, options)
     if (absent.length > 0) away.push(...silent.filter((peer) => !away.includes(peer)))
     return absent
   }
 
-  return { away, absent }
+  return { away, absent: askMembers }
 }

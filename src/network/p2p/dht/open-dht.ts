@@ -35,9 +35,17 @@ interface OpenDhtDeps {
 
 interface Server extends Positioned, PeerInfo {}
 
-type Parts = OpenDhtDeps & { kad: Kad; isLan: boolean; silent: SilentServers }
+/** One of a node's DHTs, with what its lookups need. */
+interface OpenDht extends OpenDhtDeps {
+  kad: Kad
+  /** True for the DHT of the local network, and false for the public one. */
+  isLan: boolean
+  silent: SilentServers
+}
 
 type Ask = LookupDeps<Server, QueryEvent>['ask']
+/** What a lookup passes along with the server to ask: a signal, the number of its path, and `emit` for the events. */
+type AskOptions = Parameters<Ask>[1]
 
 interface RunningLookup {
   key: Uint8Array
@@ -51,8 +59,12 @@ interface RunningLookup {
 export function fitToOpenNetwork(deps: OpenDhtDeps, { kad, protocol }: { kad: Kad; protocol: string }): void {
   const { node, neighborhood, clock, log } = deps
   const isLan = protocol === lanDhtProtocol
-  const admits = (peer: Libp2pPeerId): boolean =>
-    node.getConnections(peer).some(({ remoteAddr }) => !isLan || neighborhood.isLan(remoteAddr))
+  // The public DHT admits every connected peer. The local one admits only peers that are connected over the LAN.
+  const admits = (peer: Libp2pPeerId): boolean => {
+    const connections = node.getConnections(peer)
+    if (!isLan) return connections.length > 0
+    return connections.some(({ remoteAddr }) => neighborhood.isLan(remoteAddr))
+  }
 
   limitRoutingTable({ node, clock, admits }, kad)
   if (!isLan) postponeServing(deps, kad)
@@ -69,8 +81,8 @@ export function fitToOpenNetwork(deps: OpenDhtDeps, { kad, protocol }: { kad: Ka
   const silent = new SilentServers(clock)
   node.addEventListener('peer:connect', ({ detail }) => silent.delete(nameOf(detail)))
 
-  const parts: Parts = { node, neighborhood, clock, log, kad, isLan, silent }
-  kad.queryManager.run = (key, query, options = {}) => lookUp(parts, { key, query }, options)
+  const dht: OpenDht = { node, neighborhood, clock, log, kad, isLan, silent }
+  kad.queryManager.run = (key, query, options = {}) => lookUp(dht, { key, query }, options)
 }
 
 /**
@@ -86,7 +98,9 @@ function postponeServing({ node, clock, log }: OpenDhtDeps, kad: Kad): void {
   kad.setMode = async (mode, options) => {
     cancel?.()
     const waitMs = dueMs - clock.monotonicMs()
-    if (mode === 'client' || waitMs <= 0 || kad.routingTable.size === 0) return await setMode(mode, options)
+    const isTooEarlyToServe = mode !== 'client' && waitMs > 0
+    const shouldPostpone = isTooEarlyToServe && kad.routingTable.size > 0
+    if (!shouldPostpone) return await setMode(mode, options)
 
     cancel = clock.timer(waitMs, () => {
       const isPublic = node.getMultiaddrs().some((address) => !isPrivate(address) && !relayOfAddress(address))
@@ -97,16 +111,16 @@ function postponeServing({ node, clock, log }: OpenDhtDeps, kad: Kad): void {
 
 /** Replaces kad-dht's own lookup. `query` is kad-dht's function that sends the request to one server. */
 function lookUp(
-  parts: Parts,
+  dht: OpenDht,
   { key, query }: { key: Uint8Array; query: KadQuery },
   options: Searching,
 ): AsyncGenerator<QueryEvent> {
-  const { node, silent, clock } = parts
-  const tableServers = serversInTable(parts.kad)
+  const { node, silent, clock } = dht
+  const tableServers = serversInTable(dht.kad)
   const serversByName = new Map(tableServers.map((server) => [server.name, server]))
 
   const isConnected = ({ id }: Server): boolean => node.getConnections(id).length > 0
-  const ask: Ask = (server, request) => askServer(parts, { key, query, options, serversByName }, server, request)
+  const ask: Ask = (server, request) => askServer(dht, { key, query, options, serversByName }, server, request)
   return new LookupRun({ ask, isConnected, silent, clock }, sha256(key), tableServers).events(options)
 }
 
@@ -120,12 +134,12 @@ function serversInTable({ routingTable }: Kad): Server[] {
 
 /** Asks one server, passes the trusted part of its events on, and returns the usable servers that it names. */
 async function askServer(
-  parts: Parts,
+  dht: OpenDht,
   { key, query, options, serversByName }: RunningLookup,
   server: Server,
-  { signal, path: index, emit }: Parameters<Ask>[1],
+  { signal, path: pathIndex, emit }: AskOptions,
 ): Promise<Server[]> {
-  const { node, kad } = parts
+  const { node, kad } = dht
   const { id, multiaddrs, position: peerKadId } = server
 
   // kad-dht dials by PeerId, so the peer store must have the addresses.
@@ -133,20 +147,26 @@ async function askServer(
 
   let closer: PeerInfo[] | undefined
   // kad-dht wants statistics of the path, which are not tracked here.
-  const path = { index, queued: 0, running: 0, total: 0 }
+  const path = { index: pathIndex, queued: 0, running: 0, total: 0 }
   for await (const event of query({ key, peer: server, peerKadId, path, signal })) {
-    const trustedEvent = trustedPartOf(parts, event, options)
+    const trustedEvent = trustedPartOf(dht, event, options)
     if (trustedEvent.name === 'PEER_RESPONSE') closer = trustedEvent.closer
     emit(trustedEvent)
   }
   if (!closer) throw new NetError('STREAM_BROKEN', 'the server gave no answer')
 
   kad.routingTable.queueRoutingTableUpdate(id)
-  return closer.flatMap((info) => mergeServer(parts, info, serversByName) ?? [])
+
+  const usableServers: Server[] = []
+  for (const info of closer) {
+    const usable = mergeServer(dht, info, serversByName)
+    if (usable) usableServers.push(usable)
+  }
+  return usableServers
 }
 
 /** Removes from an event the addresses that its sender cannot vouch for, and the providers that the caller skips. */
-function trustedPartOf({ node, neighborhood }: Parts, event: QueryEvent, { skips }: Searching): QueryEvent {
+function trustedPartOf({ node, neighborhood }: OpenDht, event: QueryEvent, { skips }: Searching): QueryEvent {
   if (event.name !== 'PEER_RESPONSE' && event.name !== 'FINAL_PEER') return event
 
   const sources = node.getConnections(event.from).map(({ remoteAddr }) => remoteAddr)
@@ -170,7 +190,7 @@ function trustedPartOf({ node, neighborhood }: Parts, event: QueryEvent, { skips
  * Returns undefined if the server cannot be dialed in this DHT.
  */
 function mergeServer(
-  parts: Parts,
+  dht: OpenDht,
   { id, multiaddrs }: PeerInfo,
   serversByName: Map<string, Server>,
 ): Server | undefined {
@@ -179,16 +199,17 @@ function mergeServer(
   serversByName.set(name, server)
 
   const isNew = (address: Multiaddr): boolean => !server.multiaddrs.some((known) => known.equals(address))
-  const newAddresses = multiaddrs.filter((address) => isNew(address) && isServerAddress(parts, address))
+  const newAddresses = multiaddrs.filter((address) => isNew(address) && isServerAddress(dht, address))
   const addresses = [...server.multiaddrs, ...newAddresses]
   server.multiaddrs = addresses.slice(0, limits.addressesPerPeerMax)
 
-  return addresses.length > 0 && !id.equals(parts.node.peerId) ? server : undefined
+  return addresses.length > 0 && !id.equals(dht.node.peerId) ? server : undefined
 }
 
-function isServerAddress({ isLan, neighborhood }: Parts, address: Multiaddr): boolean {
+function isServerAddress({ isLan, neighborhood }: OpenDht, address: Multiaddr): boolean {
   if (!address.getComponents().some(({ name }) => name === 'tcp' || name === 'dnsaddr')) return false
   if (relayOfAddress(address)) return false
+  // A host name does not show which network it is in, so both DHTs accept it.
   if (!ipOfAddress(address)) return true
   return isLan ? neighborhood.isLan(address) : !isPrivate(address)
 }

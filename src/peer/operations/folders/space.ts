@@ -14,29 +14,46 @@ const budgetLeastBytes = 1_000_000
 
 type Space = Pick<FolderInfo, 'historyMax' | 'history' | 'shortage'>
 
-/** Measures the folder's earlier versions only with `measures`, or if the folder is short of disk space. */
+/**
+ * Measuring a folder's earlier versions is expensive. It is done only if the caller asks for it with `measures`, or if
+ * the folder is short of disk space.
+ */
 export async function spaceOf(folder: OpenFolder, options: Abortable & { measures?: boolean }): Promise<Space> {
   const { historyMaxBytes } = folder.retention
   const budget = historyMaxBytes === undefined ? {} : { historyMax: historyMaxBytes }
 
-  // `isShort` is set if a full disk has made the folder lean, so that its files have no second copy in the store.
+  // A full disk either makes a folder lean, so that its files have no second copy in the store, or makes it wait. The
+  // option `isShort` records the first case.
   const isLean = folder.options.isShort === true
-  if (!isLean && !isWaitingForSpace(folder) && !options.measures) return budget
+  const lacksSpace = (): boolean => isLean || isWaitingForSpace(folder)
+
+  const shouldMeasure = lacksSpace() || options.measures
+  if (!shouldMeasure) return budget
 
   const measured = await measureHistory(folder, options)
-  if (!isLean && !isWaitingForSpace(folder)) return { ...budget, ...(measured && { history: measured }) }
+  // Ask again, since space may have been freed during the measurement.
+  if (!lacksSpace()) return measured ? { ...budget, history: measured } : budget
 
   const history = measured ?? { size: 0, largest: [] }
-  const sizes = { currentBytes: folder.state.state.top?.bytes ?? 0, historyBytes: history.size }
-  const isHistory = isLean || isHistoryToBlame(sizes, await folder.headroom!.space())
-  const trouble = troubleOf(folder.options.name, { isLean, isHistory, ...history })
+  const topDirectory = folder.state.state.top
+  const sizes = { currentBytes: topDirectory?.bytes ?? 0, historyBytes: history.size }
+  // A folder that is not lean gets here only because its `headroom` has refused it space.
+  const blamesHistory = isLean || isHistoryToBlame(sizes, await folder.headroom!.space())
+
+  const { name } = folder.options
+  const [largestFile] = history.largest
+  const trouble =
+    blamesHistory && largestFile
+      ? historyTrouble(name, { isLean, historyBytes: history.size, largestPath: largestFile.path })
+      : fullDiskTrouble(name, { isLean })
 
   return { ...budget, history, shortage: { state: isLean ? 'lean' : 'waiting', why: trouble.what, mend: trouble.mend } }
 }
 
 /** The size of the earlier versions, and the files with the largest share. Undefined if they cannot be read. */
 async function measureHistory(folder: OpenFolder, options: Abortable): Promise<FolderInfo['history']> {
-  const measured = await historyOfFolder(folder, options).catch(() => options.signal?.throwIfAborted())
+  const ignoreUnlessAborted = (): void => options.signal?.throwIfAborted()
+  const measured = await historyOfFolder(folder, options).catch(ignoreUnlessAborted)
   if (!measured) return undefined
 
   const largest = measured.files.slice(0, filesNamed).filter(({ bytes }) => bytes > 0)
@@ -63,36 +80,40 @@ function isWaitingForSpace({ headroom, options, disk }: OpenFolder): boolean {
   return headroom?.refused.has(options.id) === true && (failure !== undefined || missing.files > 0)
 }
 
-/** `isHistory`: deleting earlier versions would help, so the text names them. */
-function troubleOf(
-  name: string,
-  facts: { isLean: boolean; isHistory: boolean } & NonNullable<FolderInfo['history']>,
-): Trouble {
-  const { isLean, isHistory, size, largest } = facts
-  const [largestFile] = largest
-  const full = "the disk of this machine's store is full"
-  const lean = `${full}, so the folder ${name} is lean here (its files have no second copy in the store)`
+const diskIsFull = "the disk of this machine's store is full"
 
-  if (!isHistory || !largestFile) {
-    if (isLean) return { what: lean, mend: 'free space on that disk; the folder then stores its copy again by itself' }
+function leanText(name: string): string {
+  return `${diskIsFull}, so the folder ${name} is lean here (its files have no second copy in the store)`
+}
 
-    return {
-      what: `${full}, so the folder ${name} is waiting for space`,
-      mend: `free space on that disk, add another with '${commands.diskAdd('PATH')}', or store no second copy of the files with '${commands.folderSetLean(name)}'`,
-    }
+/** Describes a shortage that deleting earlier versions would not end. */
+function fullDiskTrouble(name: string, { isLean }: { isLean: boolean }): Trouble {
+  if (isLean)
+    return { what: leanText(name), mend: 'free space on that disk; the folder then stores its copy again by itself' }
+
+  return {
+    what: `${diskIsFull}, so the folder ${name} is waiting for space`,
+    mend: `free space on that disk, add another with '${commands.diskAdd('PATH')}', or store no second copy of the files with '${commands.folderSetLean(name)}'`,
   }
+}
 
-  const history = `${formatSize(size)} of earlier versions, with the largest share from ${JSON.stringify(largestFile.path)}`
-  const deleteVersions = `delete versions on all machines with '${commands.folderSetHistoryMax(name)}' or '${commands.folderPurge(name, largestFile.path)}'`
+/** Describes a shortage for which deleting earlier versions would help. */
+function historyTrouble(
+  name: string,
+  { isLean, historyBytes, largestPath }: { isLean: boolean; historyBytes: number; largestPath: string },
+): Trouble {
+  const history = `${formatSize(historyBytes)} of earlier versions, with the largest share from ${JSON.stringify(largestPath)}`
+  const deleteVersions = `delete versions on all machines with '${commands.folderSetHistoryMax(name)}' or '${commands.folderPurge(name, largestPath)}'`
+
   if (isLean) {
     return {
-      what: `${lean} until there is room: it has ${history}, which are left to other machines with proven copies`,
+      what: `${leanText(name)} until there is room: it has ${history}, which are left to other machines with proven copies`,
       mend: `free space on that disk, or ${deleteVersions}`,
     }
   }
 
   return {
-    what: `${full}, and the folder ${name} is waiting for space: no other online machine has a proven copy of its ${history}`,
+    what: `${diskIsFull}, and the folder ${name} is waiting for space: no other online machine has a proven copy of its ${history}`,
     mend: `free space on that disk, start or add a machine with room, or ${deleteVersions}`,
   }
 }

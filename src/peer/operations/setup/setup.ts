@@ -32,25 +32,29 @@ async function setUp(
   await checkAnswers(answers, { mayReceive: true })
 
   // A machine that already uses potluck needs a second home directory to store a friend's copies.
-  const secondHomeDir = openOther && (await secondHome(peer, firstHome, answers, openOther))
-  const wasSecondRunning = secondHomeDir && (await isTaken(secondHomeDir))
+  const secondHomeDir = openOther ? await secondHome(peer, firstHome, answers, openOther) : undefined
+  const isSecond = secondHomeDir !== undefined
+  const home = secondHomeDir ?? firstHome
+  const mustStartSecond = isSecond && !(await isTaken(home))
 
-  // The second peer is closed when this returns, so that the service can start it.
-  const apply = async (): ReturnType<typeof applyAnswers> => {
-    await using secondPeer = secondHomeDir && (await openOther(secondHomeDir, { online: true, signal: answers.signal }))
+  // This is a function of its own so that a second peer is closed before the service tries to start it.
+  const applyToHome = async (): ReturnType<typeof applyAnswers> => {
+    await using secondPeer = isSecond ? await openOther!(home, { online: true, signal: answers.signal }) : undefined
     return await applyAnswers(secondPeer ?? peer, answers, clock)
   }
+  const applied = await applyToHome()
+  const result = { home: home.path, second: isSecond, ...applied }
 
-  const home = secondHomeDir ?? firstHome
-  const result = { home: home.path, second: secondHomeDir !== undefined, ...(await apply()) }
-
+  // Have the peer start automatically, unless the user has declined that or this system cannot do it.
   const autostart = new Autostart({ home, random })
-  const status = answers.service === false ? undefined : await autostart.status()
-  if (!status?.available) return result
+  if (answers.service === false) return result
+  const status = await autostart.status()
+  if (!status.available) return result
 
-  const needsInstall = secondHomeDir !== undefined || !status.enabled
-  const service = needsInstall && (await autostart.install())
-  if (secondHomeDir && !wasSecondRunning) await autostart.start()
+  const isInstalledAlready = !isSecond && status.enabled
+  if (isInstalledAlready) return result
 
-  return { ...result, ...(service && { service }) }
+  const service = await autostart.install()
+  if (mustStartSecond) await autostart.start()
+  return { ...result, service }
 }
