@@ -2,6 +2,9 @@
 // contain. Each user writes only their own paths, one operation at a time, so the model need not handle conflicts.
 // Each run draws a combination of `features`, such as a private folder or snapshots. loss.ts then tests the machines'
 // claims that the data is safe against this model.
+//
+// The *house* is the household's own machines: the laptops and the NAS. A *paper* is a printed recovery kit or folder
+// key, with which a new machine can recover the folder through the others' `doors`.
 
 import { dayMs } from '../../../base/quantities.ts'
 import { Block, codecs } from '../../../core/block.ts'
@@ -19,7 +22,7 @@ import {
   type PeerProgram,
   programOf,
   type Role,
-  selected,
+  selected as selectedDirectory,
   streamOf,
 } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
@@ -30,8 +33,10 @@ import type { Feature, Features } from './features.ts'
 
 export const restoredInto = '/households'
 export const folder: FolderSpec = { name: 'files', root: `${restoredInto}/files` }
-const { name } = folder
+const folderName = folder.name
 const fullFriendCapacityBytes = 60_000
+/** How a random number in [0, 1) selects an action: 25 % for one-time actions, and 15 % for each kind of snapshot. */
+const rolls = { oneTimeBelow: 0.25, lockAbove: 0.7, snapshotAbove: 0.85 }
 
 /**
  * Maps each path to the texts that the file may have. There can be several, because a write that failed may still have
@@ -108,7 +113,7 @@ export class ClaimsWorkload implements Workload {
 
     await programOf(laptop).share({ ...folder, isPrivate: secrecy === 'private' }, laptopRole, 30 * dayMs)
     if (secrecy === 'private' && nas === 'reader') {
-      for (const { peer } of this.house.slice(1)) await programOf(laptop).peer.folders.grant(name, peer)
+      for (const { peer } of this.house.slice(1)) await programOf(laptop).peer.folders.grant(folderName, peer)
     }
 
     this.#markSetUpAsUsed()
@@ -171,14 +176,14 @@ export class ClaimsWorkload implements Workload {
 
   async convert(): Promise<void> {
     const isDone = await this.stage.users.call(this.laptop, 'makes the folder private', ({ folders }, options) =>
-      folders.set(name, { ...options, private: true }),
+      folders.set(folderName, { ...options, private: true }),
     )
     if (isDone && this.features.secrecy === 'converted') this.used.add('converted')
   }
 
   async print(kind: 'kit' | 'key'): Promise<void> {
     await this.stage.users.call(this.laptop, `prints a ${kind}`, async ({ kits, folders }, options) => {
-      const { key } = await (kind === 'kit' ? kits.create(options) : folders.key(name, options))
+      const { key } = await (kind === 'kit' ? kits.create(options) : folders.key(folderName, options))
       this.papers.push({ kind, key })
       this.used.add(kind === 'kit' ? 'kit' : 'printed key')
     })
@@ -196,8 +201,9 @@ export class ClaimsWorkload implements Workload {
     const { path, isLong } = this.#pickPath(peer, { isCommit })
     const isDeleted = !isCommit && files.has(path) && random.unit() < 0.2
     const text = isDeleted ? undefined : this.#newText()
-    const what = text ? `writes ${text.split(' .')[0]} to ${path}` : `deletes ${path}`
+    const what = text ? `writes ${withoutPadding(text)} to ${path}` : `deletes ${path}`
 
+    // Until the change is known to have succeeded, the file may have its old text or the new one.
     const { role, disk } = this.machines.get(peer.name)
     const possibleTexts = files.get(path) ?? new Set([undefined])
     files.set(path, possibleTexts.add(text))
@@ -213,7 +219,8 @@ export class ClaimsWorkload implements Workload {
 
     const isDone = await users.run(peer, what, (program) => this.#changeThroughPeer(program, { path, text, isLong }))
 
-    // The set has the old text and the new one. If it has more, an earlier write failed, and may yet be applied.
+    // Now only the new text is possible, unless the set has more than the old and the new one. An earlier write has
+    // then failed, and may yet be applied.
     const hasFailedWrites = files.get(path)!.size > 2
     if (isDone && !hasFailedWrites) files.set(path, new Set([text]))
   }
@@ -223,7 +230,7 @@ export class ClaimsWorkload implements Workload {
     program: PeerProgram,
     { path, text, isLong }: { path: string; text: string | undefined; isLong: boolean },
   ): Promise<unknown> {
-    if (!text) return program.call(({ folders }, options) => folders.delete(name, path, options))
+    if (!text) return program.call(({ folders }, options) => folders.delete(folderName, path, options))
 
     const bytes = Buffer.from(text)
     // Long names are uploaded, since S3 would escape them and a mount would refuse them.
@@ -238,10 +245,10 @@ export class ClaimsWorkload implements Workload {
     const numbers = isCommit && names ? [1, 2] : [1, 2, 3]
     const number = pick(this.stage.random, numbers)
     const path = `${peer.name}-${number}`
-    if (!names || peer !== this.laptop || number !== 3) return { path: `${selected}/${path}`, isLong: false }
+    if (!names || peer !== this.laptop || number !== 3) return { path: `${selectedDirectory}/${path}`, isLong: false }
 
     this.used.add(names)
-    return { path: `${selected}/${path.padEnd(limits.nameUnitsMax, '文')}`, isLong: true }
+    return { path: `${selectedDirectory}/${path.padEnd(limits.nameUnitsMax, '文')}`, isLong: true }
   }
 
   #newText(): string {
@@ -255,14 +262,16 @@ export class ClaimsWorkload implements Workload {
     const { secrecy, snapshots, locks, paper } = this.features
     const isPrivate = programOf(peer).folderOf(folder)!.isPrivate
 
-    if (peer === this.laptop && roll < 0.25) {
-      if (secrecy === 'converted' && !isPrivate && this.#count > 1) return this.convert()
+    // Low rolls select the laptop's one-time actions, while any is left. The conversion waits for some content.
+    if (peer === this.laptop && roll < rolls.oneTimeBelow) {
+      const hasHistory = this.#count > 1
+      if (secrecy === 'converted' && !isPrivate && hasHistory) return this.convert()
       if (paper === 'kit' && this.papers.length === 0) return this.print('kit')
       if (paper === 'printed key' && isPrivate && this.papers.length === 0) return this.print('key')
     }
 
-    if (snapshots && roll > 0.85) return this.#snapshot(peer, 'snapshots')
-    if (locks && roll > 0.7 && roll <= 0.85) return this.#snapshot(peer, 'locks')
+    if (roll > rolls.snapshotAbove) return snapshots ? this.#snapshot(peer, 'snapshots') : this.edit(peer)
+    if (roll > rolls.lockAbove && locks) return this.#snapshot(peer, 'locks')
     return this.edit(peer)
   }
 
@@ -274,7 +283,7 @@ export class ClaimsWorkload implements Workload {
     const what = lockMs ? `takes the locked snapshot ${label}` : `takes the snapshot ${label}`
 
     const isDone = await this.stage.users.call(peer, what, async ({ folders }, options) => {
-      const { lostFiles } = await folders.snapshot(name, label, { ...options, lockMs })
+      const { lostFiles } = await folders.snapshot(folderName, label, { ...options, lockMs })
       if (lostFiles) this.incomplete.add(label)
     })
     if (!isDone) return
@@ -287,25 +296,33 @@ export class ClaimsWorkload implements Workload {
   }
 }
 
+/** Shortens `text 7 .......` to `text 7`. */
+function withoutPadding(text: string): string {
+  return text.split(' .')[0]!
+}
+
 export function upload(program: PeerProgram, path: string, bytes: Uint8Array): Promise<unknown> {
-  return program.call(({ folders }, options) => folders.put(name, path, streamOf(bytes), options))
+  return program.call(({ folders }, options) => folders.put(folderName, path, streamOf(bytes), options))
 }
 
 export function saveInBucket(program: PeerProgram, key: string, bytes: Uint8Array): Promise<unknown> {
   const { id } = program.folderOf(folder)!.options
+  // The access key must allow writing. It names a private folder by its ID, and a plain one by its name.
+  const isWritable = true
   const folders = new Map([
-    [id, true],
-    [name, true],
+    [id, isWritable],
+    [folderName, isWritable],
   ])
-  return putObject(program, { bucket: name, folders }, key, bytes)
+  return putObject(program, { bucket: folderName, folders }, key, bytes)
 }
 
+/** Does what a mount does when a file is closed: stores its bytes, and commits them over the path's present version. */
 function saveInMount(program: PeerProgram, path: string, bytes: Uint8Array): Promise<unknown> {
   const block = Block.of(codecs.raw, bytes)
   const stored = { cid: `${block.cid}`, sizeBytes: bytes.length, dagBytes: bytes.length }
 
   return program.call((_, { signal }) =>
-    program.online.folders!.write(name, signal, async (open) => {
+    program.online.folders!.write(folderName, signal, async (open) => {
       using lease = open.store.lease('changes of a mount')
       await using writer = open.store.writer(lease)
       await writer.put(block)

@@ -1,6 +1,9 @@
 // A simulated user's disk, which survives crashes of its machine and has the quirks of a real file system. The real
 // sync engine runs on it. Each change that the engine reports to the folder's state is checked against a log of the
 // user's actions.
+//
+// Every file that a user writes has a text, by which it is tracked. The checkers read two results: `owed` has the texts
+// that the folder must not lose, and `inventions` the changes that the engine has reported although no user made them.
 
 import { sleep } from '../../../base/clock.ts'
 import type { Random } from '../../../base/random.ts'
@@ -44,6 +47,10 @@ interface UserDiskOptions {
 /** What the users of all machines have written, by CID. `isPrivate`: with mode 0600. */
 export type Writings = Map<string, { text: string; isPrivate: boolean }>
 
+/** Called before the program reports edits. It returns a callback for the version tags that the files then get. */
+type EditsListener = (state: FolderState, edits: readonly Edit[]) => Promise<TagsListener>
+type TagsListener = (tags: (string | undefined)[]) => void
+
 export class UserDisk {
   /** The path of the shared directory. */
   readonly root: string
@@ -58,11 +65,11 @@ export class UserDisk {
   readonly inventions: string[] = []
   /** How many reported changes were checked. */
   checked = 0
-  /** Called before the program reports edits. The returned callback then receives the files' new version tags. */
-  onEdits: ((state: FolderState, edits: readonly Edit[]) => Promise<(tags: (string | undefined)[]) => void>) | undefined
+  onEdits: EditsListener | undefined
   readonly #files: MemoryFiles
   readonly #random: Random
   readonly #writings: Writings
+  /** The texts that the engine has reported to the folder's state. */
   readonly #reportedTexts = new Set<string>()
   /** The user's actions: `path` for a removal, and `path cid` for a write. */
   readonly #userActions = new Set<string>()
@@ -79,6 +86,7 @@ export class UserDisk {
     this.#ports = ports
     this.#writings = writings
 
+    // Undefined stands for the ideal file system.
     const candidates = isPlain ? [undefined] : fileSystemChoices
     this.personality = personality ?? pick(random, candidates)
     const lostShare = isPlain ? 0 : pick(random, [0, 0, 0.3, 1])
@@ -89,7 +97,10 @@ export class UserDisk {
     this.#files.losesEvent = () => random.unit() < lostShare
     this.#files.liesAbout = isPlain ? 'nothing' : pick(random, ['nothing', 'bytes'] as const)
 
-    this.#files.makeFolder(home, pick(random, [1, 2]))
+    // In half of the runs, the home directory is on another device than the shared one.
+    const homeDevice = pick(random, [1, 2])
+    this.#files.makeFolder(home, homeDevice)
+
     // Create a file that no user action changes. On a disk without birth times, the sync engine needs such a file to
     // recognize the disk.
     this.write('keep', `keep ${root}`, { isPrivate: false })
@@ -243,7 +254,10 @@ export class UserDisk {
 
     this.#reportedTexts.add(written.text)
     this.owed.add(written.text)
-    const isExplained = copyOfMs !== undefined || this.#userActions.has(`${path} ${item.cid}`)
+
+    // The engine creates conflict copies itself, so they need no action of the user.
+    const isConflictCopy = copyOfMs !== undefined
+    const isExplained = isConflictCopy || this.#userActions.has(`${path} ${item.cid}`)
     if (!isExplained) this.inventions.push(`'${written.text}' at ${path}`)
 
     if (item.type !== 'file') return
@@ -261,11 +275,17 @@ export class UserDisk {
     for (const [entryPath, cid] of after) {
       if (before.get(entryPath) === cid) continue
       this.#userActions.add(`${entryPath} ${cid}`)
-      this.#files.sync(this.#absolute(entryPath), 'nothing')
+      this.#makeDurable(entryPath)
     }
-    this.#files.sync(this.#absolute(path), 'nothing')
+    this.#makeDurable(path)
 
     this.#logRemovals(before, after)
+  }
+
+  /** Syncs a path honestly, even on a disk that otherwise only pretends to. */
+  #makeDurable(path: string): void {
+    const liesAbout = 'nothing'
+    this.#files.sync(this.#absolute(path), liesAbout)
   }
 
   /** Logs the paths that a change has removed. A text that is gone before the engine has reported it is not owed. */

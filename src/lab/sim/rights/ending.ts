@@ -37,6 +37,9 @@ interface HeldBlock {
 }
 
 const describe = ({ cid, holders }: HeldBlock): string => `${cid} is on [${holders.map(({ name }) => name)}]`
+// A `Peer` is a simulated machine, and its field `peer` is its PeerId. `programOf` gives the program that runs on it,
+// whose field `peer` is the public API.
+const apiOf = (peer: Peer) => programOf(peer).peer
 const ledgerOf = (peer: Peer) => programOf(peer).components.ledger
 const folderAt = (peer: Peer): OpenFolder | undefined => programOf(peer).folderOf(privateFolder)
 
@@ -55,7 +58,7 @@ export class RightsEnding {
   async judge(): Promise<void> {
     this.#deps.witness.observe()
     this.#checkRejectedEdits()
-    const members = this.#members()
+    const members = this.#checkLedgers()
     if (members) await this.#checkFolder(members)
   }
 
@@ -68,10 +71,13 @@ export class RightsEnding {
    * if their ledgers differ. A machine that all others have forgotten is left out, since it may never learn that it was
    * forgotten.
    */
-  #members(): Peer[] | undefined {
+  #checkLedgers(): Peer[] | undefined {
     const { peers } = this.#deps.cluster
-    const isAdmittedBy = (peer: Peer, other: Peer) =>
-      other !== peer && ledgerOf(other).roleOf(other.peer) && ledgerOf(other).roleOf(peer.peer)
+    const isAdmittedBy = (machine: Peer, other: Peer): boolean => {
+      if (other === machine) return false
+      const hasRole = ({ peer }: Peer): boolean => ledgerOf(other).roleOf(peer) !== undefined
+      return hasRole(other) && hasRole(machine)
+    }
     const members = peers.filter((peer) => peers.some((other) => isAdmittedBy(peer, other)))
 
     const sentence = (): string => peers.map((peer) => `${peer.name}: ${this.#viewOf(peer)}`).join('; ')
@@ -121,12 +127,12 @@ export class RightsEnding {
     const holderCountMax = members.filter((peer) => folderAt(peer)?.state.roots.keeps !== 'files').length
 
     for (const peer of readers) {
-      const [status] = await Array.fromAsync(programOf(peer).peer.folders.status(privateFolder.name))
+      const [status] = await Array.fromAsync(apiOf(peer).folders.status(privateFolder.name))
       this.#checkInStep(peer, status!, readersWithChanges)
       if (!weakest) continue
 
       const claim = this.#checkClaimedCopies(peer, status!.replication!, weakest)
-      const verdict = copiesClaimOf(await programOf(peer).peer.status())
+      const verdict = copiesClaimOf(await apiOf(peer).status())
       this.#checkVerdict(peer, verdict, weakest)
       this.#checkReplicated(status!.replication!, { claim, weakest, holderCountMax })
     }
@@ -174,11 +180,15 @@ export class RightsEnding {
     // A read-only machine reports the files that its user has changed as missing. That is not a sync failure, so do not
     // count such a machine as late.
     const hasChanges = (id: string): boolean => readersWithChanges.some((reader) => reader.peer === id)
-    const lateMachines = behind.filter(({ peerId = peer.peer, files }) => !(files && hasChanges(peerId)))
+    const lateMachines = behind.filter(({ peerId, files: missingFiles }) => {
+      // An entry without an ID is about the reporting machine itself.
+      const isDueToUser = Boolean(missingFiles) && hasChanges(peerId ?? peer.peer)
+      return !isDueToUser
+    })
     const reasons = [why, ...lateMachines.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
 
-    const isExcused = behind.length > 0 && reasons === ''
-    const isInStep = state === 'in step' || state === 'conflicts' || isExcused
+    const isBehindOnlyDueToUsers = behind.length > 0 && !why && lateMachines.length === 0
+    const isInStep = state === 'in step' || state === 'conflicts' || isBehindOnlyDueToUsers
     this.#check('inStep', isInStep, () => `${peer.name} reports '${state}': ${reasons}`)
   }
 
@@ -189,23 +199,30 @@ export class RightsEnding {
   #keepsRejected(peer: Peer): boolean {
     const { cluster, machines } = this.#deps
     const ownState = folderAt(peer)?.state.state
-    if (!ownState || programOf(peer).levelOf() !== 'read' || hasDirectory(machines.get(peer.name).role)) return false
+    if (!ownState || programOf(peer).levelOf() !== 'read') return false
+    if (hasDirectory(machines.get(peer.name).role)) return false
 
     const writer = cluster.peers.find((other) => programOf(peer).levelOf(other.peer) === 'write')
     const sharedState = writer && folderAt(writer)?.state.state
 
+    if (!sharedState || !includes(ownState, sharedState)) return false
+
     // A version vector counts edits by writer ID, and a writer ID starts with its machine's name.
-    const isRejected = ([id, count]: [string, number]): boolean =>
-      id.startsWith(`${peer.name}~`) && count > (sharedState?.vector.get(id) ?? 0)
-    return sharedState !== undefined && includes(ownState, sharedState) && [...ownState.vector].some(isRejected)
+    const ownCounts = [...ownState.vector].filter(([writerId]) => writerId.startsWith(`${peer.name}~`))
+    return ownCounts.some(([writerId, count]) => count > (sharedState.vector.get(writerId) ?? 0))
   }
 
+  /** Checks that the folder has every acknowledged write of a machine that still has write access. */
   #checkWrites(writers: readonly Peer[], files: readonly FileEntry[]): void {
     const { witness, machines } = this.#deps
     for (const write of witness.writes) {
       const { name, text, author, block } = write
-      const isOwed = write.isAcknowledged && (!write.isOnDisk || machines.get(author.name).disk.owed.has(text))
-      if (!isOwed || write.mayBePurged || !writers.includes(author)) continue
+      if (!write.isAcknowledged) continue
+
+      // The user may have overwritten or deleted a file before a scan saw it.
+      const wasNeverScanned = write.isOnDisk && !machines.get(author.name).disk.owed.has(text)
+      if (wasNeverScanned || write.mayBePurged || !writers.includes(author)) continue
+
       // A replaced write may be lost if its author became read-only after making it. When a read-only machine's changes
       // are rejected, its current files survive, but their earlier versions do not.
       if (write.isReplaced && write.wasInterrupted) continue
@@ -241,6 +258,13 @@ export class RightsEnding {
     const sealedCids = plain ? keys.map((key) => sealedCid(sha256(key.seal(plain)))) : []
     const canSeal = (peer: Peer): boolean =>
       sealedCids.some((name) => programOf(peer).components.sealed.store.has(name))
-    return members.filter((peer) => disks.namesOn(peer, cid).some((name) => isSealed(name) || canSeal(peer)))
+
+    return members.filter((peer) => {
+      const storedCids = disks.namesOn(peer, cid)
+      if (storedCids.some((stored) => isSealed(stored))) return true
+
+      const hasPlaintext = storedCids.length > 0
+      return hasPlaintext && canSeal(peer)
+    })
   }
 }
