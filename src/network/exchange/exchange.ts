@@ -3,7 +3,7 @@
 //
 // A "session" is one fetch, and a "supplier" is its stream to one peer. Peers that fetch the same blocks at the same
 // time form a "crowd": the peer that has the content, the "seeder", refers them to each other as "helpers".
-// A "sealed" block is an encrypted one.
+// A "sealed" block is an encrypted one. A "blind" peer is a storage machine, which may see only sealed blocks.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -105,7 +105,7 @@ export async function openExchange(givenDeps: ExchangeDeps, options: ExchangeOpt
   }
 
   await using scope = new Scope()
-  const crowd = scope.use(new Crowd(givenDeps.clock))
+  const crowd = scope.use(new Crowd(givenDeps.clock, givenDeps.store))
   const bitswap = await serveAllProtocols(deps, { crowd, held, status }, scope)
 
   const pacing = new Pacing(deps, { bytesPerSecond: options.backgroundRate })
@@ -150,6 +150,9 @@ async function serveAllProtocols(
   return bitswap
 }
 
+/** Directs the answers of a stream to these handlers, and returns the stream. */
+type Attach = (events: SupplierEvents) => Seeder
+
 type ExchangeParts = ExchangeDeps & Throttles & { pacing: Pacing; crowd: Crowd }
 
 export class Exchange implements Fetcher, AsyncDisposable {
@@ -172,12 +175,14 @@ export class Exchange implements Fetcher, AsyncDisposable {
     this.#status = status
     this.#scope = scope
 
-    this.#gateways = deps.https && new Gateways({ ...deps, https: deps.https })
+    this.#gateways = deps.https && new Gateways({ https: deps.https, download: deps.download, clock: deps.clock })
     this.#idle = scope.use(new IdleSuppliers(deps.clock, network.isAwaited))
 
     this.lastSupplier = scope.use(
       new LastSupplier({
-        ...deps,
+        store: deps.store,
+        clock: deps.clock,
+        log: deps.log,
         // Under a download limit, requests must go through a session, which paces them.
         mayAsk: (peer, cid) => !isSealed(cid) && this.#mayAskConnected(peer, cid) && !deps.pacing.isDownloadLimited,
         connect: (peer, events) => this.#connectLastSupplier(peer, events),
@@ -185,7 +190,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
     )
   }
 
-  /** For block traffic on other streams, which counts against the same limits. */
+  /** The upload and download throttles, for block traffic on other streams that counts against the same limits. */
   get throttles(): Throttles {
     return this.#deps
   }
@@ -305,7 +310,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
     return helpers.map(({ peer }) => peer)
   }
 
-  #inCrowd(attach: (events: SupplierEvents) => Seeder, events: SupplierEvents): Supplier {
+  /** Wraps the stream to a seeder in a supplier that also follows the seeder's referrals. */
+  #inCrowd(attach: Attach, events: SupplierEvents): Supplier {
     const { network, crowd, clock, log } = this.#deps
     const helpersFor = (seeder: PeerId): PeerId[] => this.#helpersFor(seeder)
     const open = (helper: PeerId, options: Abortable): Promise<Channel> =>
@@ -324,8 +330,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
   }
 
   /**
-   * Connects only to a peer that `askConnected` would ask. One check is enough: the oldest connections are listed
-   * first, so a peer stays within the first `askedPeersMax` while its stream is open.
+   * Connects only to a peer that `askConnected` would ask. That need not be checked again while the stream is open:
+   * newer connections are listed after this one, so they do not push it out of the first `askedPeersMax`.
    */
   #connectLastSupplier(peer: PeerId, events: SupplierEvents): Promise<Supplier> | undefined {
     const askable = peersToAsk(this.#deps.network.connected())
@@ -358,27 +364,31 @@ export class Exchange implements Fetcher, AsyncDisposable {
     events: SupplierEvents,
     { signal, joinsCrowds = false }: Abortable & { joinsCrowds?: boolean },
   ): Promise<Supplier> {
-    // `attach` directs a stream's answers to the given events. In a crowd, those are the crowd's and not the fetch's.
-    const use = (attach: (events: SupplierEvents) => Seeder): Supplier =>
-      joinsCrowds ? this.#inCrowd(attach, events) : attach(events)
+    const supplierOn = (attach: Attach): Supplier => (joinsCrowds ? this.#inCrowd(attach, events) : attach(events))
 
     const attachIdleStream = this.#idle.take(provider.peer)
-    if (attachIdleStream) return use(attachIdleStream)
+    if (attachIdleStream) return supplierOn(attachIdleStream)
 
-    const { network, clock } = this.#deps
-    const open = (protocols: string[], connectOptions: Abortable) => {
-      const dial = (deadline: AbortSignal) => network.open(provider, protocols, { signal: deadline })
-      return withDeadline(clock, times.dialMs, `connecting to ${provider.peer}`, dial, connectOptions)
-    }
-
-    const channel = await open([blocksProtocol, bitswapProtocol], { signal })
-    const reopen = (connectOptions: Abortable) => open([blocksProtocol], connectOptions)
-    if (channel.protocol === blocksProtocol)
-      return use((streamEvents) => this.#idle.lend(new MovingSupplier({ network, reopen }, channel, streamEvents)))
+    const channel = await this.#openStream(provider, [blocksProtocol, bitswapProtocol], { signal })
+    if (channel.protocol === blocksProtocol) return supplierOn(this.#attachNewStream(provider, channel))
 
     // This stream only served to negotiate the protocol. Bitswap uses one shared stream for all fetches.
     channel.abort(new ExchangeError('CLOSED', 'this stream was needed only to negotiate the protocol'))
     return this.#bitswap.supplier(provider.peer, events)
+  }
+
+  /** The stream moves to a better connection when there is one, and may be kept for reuse after the fetch. */
+  #attachNewStream(provider: PeerInfo, channel: Channel): Attach {
+    const { network } = this.#deps
+    const reopen = (options: Abortable) => this.#openStream(provider, [blocksProtocol], options)
+
+    return (events) => this.#idle.lend(new MovingSupplier({ network, reopen }, channel, events))
+  }
+
+  #openStream(provider: PeerInfo, protocols: string[], options: Abortable): Promise<Channel> {
+    const { network, clock } = this.#deps
+    const dial = (signal: AbortSignal) => network.open(provider, protocols, { signal })
+    return withDeadline(clock, times.dialMs, `connecting to ${provider.peer}`, dial, options)
   }
 }
 

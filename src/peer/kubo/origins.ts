@@ -55,7 +55,7 @@ export async function fetchFromOutside(
   const findProviders = async function* () {
     for (const origin of origins) yield { ...origin, via: 'peers' as const }
   }
-  using crowd = new Crowd(clock)
+  using crowd = new Crowd(clock, store)
   const exchangeDeps = {
     ...networkDeps,
     crowd,

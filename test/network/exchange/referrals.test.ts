@@ -42,9 +42,11 @@ test('a peer that has stopped asking is not named', () => {
   assert.equal(referrals.refer('c', block, 1 + crowdTimes.lingerMs), undefined)
 })
 
+const emptyStore = { has: () => false }
+
 test('a received block is passed on only for a while', () => {
   let nowMs = 0
-  const passing = new PassingBlocks({ monotonicMs: () => nowMs })
+  const passing = new PassingBlocks({ monotonicMs: () => nowMs }, emptyStore)
   const [{ cid, bytes }] = dagOf({ leaves: 1 }).leaves
   passing.settle(cid, bytes, 1)
   assert.deepEqual(passing.get(cid), new Uint8Array(bytes))
@@ -54,7 +56,7 @@ test('a received block is passed on only for a while', () => {
 })
 
 test('a received block is kept only while another fetcher may ask for it', () => {
-  const passing = new PassingBlocks({ monotonicMs: () => 0 })
+  const passing = new PassingBlocks({ monotonicMs: () => 0 }, emptyStore)
   const [wanted, unwanted] = dagOf({ leaves: 2, leafBytes: 64 * 1024 }).leaves
   passing.settle(wanted.cid, wanted.bytes, 2)
   passing.settle(unwanted.cid, unwanted.bytes, 0)
@@ -69,10 +71,26 @@ test('a received block is kept only while another fetcher may ask for it', () =>
   assert.equal(kept.byteLength, 0, 'its memory is freed')
 })
 
+test('a received block leaves memory once the store has it', () => {
+  const stored = new Set()
+  const passing = new PassingBlocks({ monotonicMs: () => 0 }, stored)
+  const [first, second, third] = dagOf({ leaves: 3, leafBytes: 64 * 1024 }).leaves
+  passing.settle(first.cid, first.bytes, 1)
+  passing.settle(second.cid, second.bytes, 1)
+  const kept = passing.get(first.cid)
+
+  stored.add(first.cid)
+  passing.settle(third.cid, third.bytes, 1)
+
+  assert.equal(passing.get(first.cid), undefined)
+  assert.equal(kept.byteLength, 0, 'its memory is freed')
+  assert.deepEqual(passing.get(second.cid), new Uint8Array(second.bytes))
+})
+
 test('a block from memory is sent whole and counted, although its copy is freed as soon as it is written', async () => {
   const clock = { monotonicMs: () => 0, timer: () => () => {} }
   const [{ cid, bytes }] = dagOf({ leaves: 1, leafBytes: 512 * 1024 }).leaves
-  const recent = new PassingBlocks(clock)
+  const recent = new PassingBlocks(clock, emptyStore)
   recent.settle(cid, bytes, 1)
 
   const questions = [[encodeQuestion('want', [cid])]]

@@ -9,6 +9,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { keyOfBlock } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
+import type { BlockStore } from '../../../core/ports.ts'
 import type { Referral, Refusal } from '../blocks-protocol.ts'
 import { crowdLimits, crowdTimes } from './limits.ts'
 import { PassingBlocks } from './passing-blocks.ts'
@@ -38,9 +39,9 @@ export class Crowd implements Disposable {
   #wasUsed = false
   #cancelRelease: (() => void) | undefined
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, store: Pick<BlockStore, 'has'>) {
     this.#clock = clock
-    this.recent = new PassingBlocks(clock)
+    this.recent = new PassingBlocks(clock, store)
   }
 
   referrerFor(peer: PeerId): Referrer {

@@ -8,12 +8,14 @@ import { free } from '../../../base/bytes.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { keyOfBlock } from '../../../core/block.ts'
+import type { BlockStore } from '../../../core/ports.ts'
 import { crowdLimits, crowdTimes } from './limits.ts'
 
 /** Memory charged for each block in addition to its bytes. */
 const entryBytes = 256
 
 interface Received {
+  readonly cid: CID
   readonly bytes: Uint8Array
   readonly atMs: number
   /** How many other fetchers may still ask for the block. */
@@ -22,6 +24,7 @@ interface Received {
 
 export class PassingBlocks {
   readonly #clock: Clock
+  readonly #store: Pick<BlockStore, 'has'>
   readonly #received = new Lru<string, Received>(
     crowdLimits.recentBytesMax,
     ({ bytes }) => bytes.byteLength + entryBytes,
@@ -29,8 +32,9 @@ export class PassingBlocks {
   /** The requested blocks. The promise is made only when another peer waits. */
   readonly #coming = new Map<string, PromiseWithResolvers<void> | undefined>()
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, store: Pick<BlockStore, 'has'>) {
     this.#clock = clock
+    this.#store = store
   }
 
   /** Records a request. `settle` must follow. */
@@ -42,7 +46,8 @@ export class PassingBlocks {
   /** Ends a request, and keeps a copy of the block if it has arrived and other fetchers (`takers`) may ask for it. */
   settle(cid: CID, bytes: Uint8Array | undefined, takers: number): void {
     const key = keyOfBlock(cid)
-    if (bytes && takers > 0) this.#keep(key, bytes, takers)
+    if (bytes) this.#freeStored()
+    if (bytes && takers > 0) this.#keep(cid, bytes, takers)
 
     this.#coming.get(key)?.resolve()
     this.#coming.delete(key)
@@ -84,9 +89,19 @@ export class PassingBlocks {
     for (const [key] of this.#received) this.#received.delete(key)
   }
 
-  #keep(key: string, bytes: Uint8Array, takersLeft: number): void {
-    const received = { bytes: new Uint8Array(bytes), atMs: this.#clock.monotonicMs(), takersLeft }
-    const evicted = this.#received.set(key, received)
+  /** Frees the oldest blocks that the store can serve by now. Blocks reach the store in about the order of arrival. */
+  #freeStored(): void {
+    for (const [key, { cid, bytes }] of this.#received) {
+      if (!this.#store.has(cid)) return
+
+      this.#received.delete(key)
+      free(bytes)
+    }
+  }
+
+  #keep(cid: CID, bytes: Uint8Array, takersLeft: number): void {
+    const received = { cid, bytes: new Uint8Array(bytes), atMs: this.#clock.monotonicMs(), takersLeft }
+    const evicted = this.#received.set(keyOfBlock(cid), received)
     for (const [, block] of evicted) free(block.bytes)
   }
 }
