@@ -1,6 +1,8 @@
 // Releases the plain copies of a folder that was made private: first this machine's plain state, then the plain groups
 // on all machines. Each is released only when the private folder includes its content and the encrypted copies are
 // proven. A *group* is a list of blocks that members replicate as a unit; a copy is *proven* by an audit of its holder.
+//
+// The *successor* is the private folder. A *head* is the record in which a machine publishes its state of a folder.
 
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
@@ -23,7 +25,7 @@ import type { Successor } from './successor.ts'
 export class PlainCopies {
   readonly #deps: ConversionDeps
   readonly #job: Pick<Job, 'ids' | 'to'>
-  /** The backoff between searches for blocks that the private folder lacks. */
+  /** The backoff of `#startsSearch`. */
   #search = { attempts: 0, dueMs: 0 }
 
   constructor(deps: ConversionDeps, job: Pick<Job, 'ids' | 'to'>) {
@@ -60,6 +62,7 @@ export class PlainCopies {
     if (obstacle) return obstacle
 
     // Check again before releasing, since a machine that did not know of the conversion may have written meanwhile.
+    // The next attempt then merges the new state, or reports the machine.
     const secured = new Set(roots.map(String))
     const rootsNow = await this.#requiredStates(successor, signal)
     if (!rootsNow.every((root) => secured.has(`${root}`))) return { waitingFor: 'copies' }
@@ -96,12 +99,11 @@ export class PlainCopies {
     roots: readonly CID[],
     signal: AbortSignal,
   ): Promise<Obstacle | undefined> {
-    const { clock } = this.#deps
     for (const root of roots) {
       const found = await this.#read(root, signal)
-      if ('absentPeers' in found) {
-        // Wait for absent members. If all are online and none has the state, it is lost, and waiting does not help.
-        if (found.absentPeers.length > 0) return { waitingFor: 'machines', peers: found.absentPeers }
+      if ('offlinePeers' in found) {
+        // Wait for offline members. If all are online and none has the state, it is lost, and waiting does not help.
+        if (found.offlinePeers.length > 0) return { waitingFor: 'machines', peers: found.offlinePeers }
         continue
       }
 
@@ -110,28 +112,38 @@ export class PlainCopies {
     }
 
     const obstacle = await successor.unproven()
-    if (obstacle?.waitingFor === 'lost' && clock.monotonicMs() >= this.#search.dueMs) {
-      const attempts = this.#search.attempts + 1
-      this.#search = { attempts, dueMs: clock.monotonicMs() + backOffMs(attempts, conversionLimits.search) }
+
+    // `lost`: the private folder lacks some blocks. Copy the plain states again, in case a member has them by now.
+    if (obstacle?.waitingFor === 'lost' && this.#startsSearch()) {
       for (const root of roots) await successor.copy(root)
     }
     return obstacle
   }
 
+  /** True if another search for lost blocks is due. It then sets the time of the next one, after a growing pause. */
+  #startsSearch(): boolean {
+    const { clock } = this.#deps
+    if (clock.monotonicMs() < this.#search.dueMs) return false
+
+    const attempts = this.#search.attempts + 1
+    this.#search = { attempts, dueMs: clock.monotonicMs() + backOffMs(attempts, conversionLimits.search) }
+    return true
+  }
+
   /** Reads a state. If no reachable member has it, returns the unreachable members that may have it. */
-  async #read(root: CID, signal: AbortSignal): Promise<{ state: State } | { absentPeers: PeerId[] }> {
+  async #read(root: CID, signal: AbortSignal): Promise<{ state: State } | { offlinePeers: PeerId[] }> {
     const { store, fetcher, membership, pins } = this.#deps
     const { groups } = pins.pool
     const here = await readState(store, root, { signal }).catch(missingBlock)
     if (here) return { state: here }
 
-    const { absent, silent } = await groups.probe([root], { signal })
-    if (absent.length > 0) {
+    const { absent: blocksNotFound, silent: silentPeers } = await groups.probe([root], { signal })
+    if (blocksNotFound.length > 0) {
       const others = membership
         .members()
         .map(({ peer }) => peer)
         .filter((peer) => peer !== membership.self)
-      return { absentPeers: others.filter((peer) => silent.includes(peer) || groups.isAway(peer)) }
+      return { offlinePeers: others.filter((peer) => silentPeers.includes(peer) || groups.isAway(peer)) }
     }
 
     await using session = fetcher.session(root, undefined, { signal, hints: groups.reachable() })
@@ -140,17 +152,21 @@ export class PlainCopies {
 
   /**
    * The plain states that the private folder must include: each state that the plain groups were made for, and the
-   * state of each staged commit that the private folder has not merged.
+   * state of each staged commit that the private folder has not merged. A commit is *staged* while members keep its
+   * blocks because the groups do not have them yet.
    */
   async #requiredStates(successor: Successor, signal: AbortSignal): Promise<CID[]> {
     const { records } = this.#deps
     const roots = requireConclusive(await records.kept(this.#job.ids, { signal }))
     for (const id of this.#job.ids) {
-      const found = requireConclusive(await records.access.get(registerPrefix + id, { signal }))
-      for (const position of registerIn({ isAuthor: () => true }, found).writers) {
-        if (position.staged.length === 0) continue
+      // The register is the record that lists each writer's last commit. Accept its values from any author.
+      const record = requireConclusive(await records.access.get(registerPrefix + id, { signal }))
+      const register = registerIn({ isAuthor: () => true }, record)
+
+      for (const lastCommit of register.writers) {
+        if (lastCommit.staged.length === 0) continue
         const open = await successor.open()
-        if (!hasSeen(open.state.state.vector, position)) roots.push(position.state)
+        if (!hasSeen(open.state.state.vector, lastCommit)) roots.push(lastCommit.state)
       }
     }
     return roots
@@ -164,7 +180,7 @@ export class PlainCopies {
     return false
   }
 
-  /** The machines that must finish their part before the plain groups may be released. */
+  /** The machines that must finish before the plain groups may be released. Gathers the facts for awaited.ts. */
   async #awaitedPeers(signal: AbortSignal): Promise<PeerId[]> {
     const { records, membership, pins } = this.#deps
     const readers = this.#deps.private.deps.ledger.state.folders.get(this.#job.to)?.readers
@@ -179,6 +195,7 @@ export class PlainCopies {
       .map(({ peer }) => peer)
     const isAway = (peer: PeerId): boolean => pins.pool.groups.isAway(peer)
     const isExcluded = (peer: PeerId): boolean => {
+      // A member that the private folder does not list counts as a writer, so it is not excluded from the wait.
       const level = readers?.get(peer)?.level ?? 'write'
       return !members.includes(peer) || level !== 'write'
     }

@@ -17,8 +17,9 @@ export function isUntouched(before: FileStat, after: FileStat): boolean {
   if (!hasSameBytes(before, after)) return false
 
   // Ignore a placeholder's ctime, which changes when the file is evicted to the cloud. The file is read again when
-  // its content is back.
-  const isEvicted = after.isPlaceholder === true && before.changedMs > 0
+  // its content is back. An indexed ctime of 0 requests another read, and that request still holds.
+  const isMarkedForReading = before.changedMs <= 0
+  const isEvicted = after.isPlaceholder === true && !isMarkedForReading
   const hasSameCtime = before.changedMs === after.changedMs || isEvicted
   return hasSameCtime && before.mode === after.mode && before.journal === after.journal
 }
@@ -42,17 +43,23 @@ export function isRacy({ kind, mtimeMs, journal }: FileStat, { timeStepMs }: Cap
 
 /** Like `isUntouched`, but allows a rename or `chmod`, which change the ctime. */
 export function hasSameBytes(before: FileStat, after: FileStat): boolean {
-  // A fingerprint rounds an inode above 2^53, so compare those exactly. It starts with `-` if inodes are not stable.
-  const hasLargeId = typeof before.inode === 'bigint' && !before.fingerprint.startsWith('-')
-  if (hasLargeId && !mayBeSameId(before.inode, after.inode)) return false
+  // The fingerprint has the inode, but rounded if it is above 2^53 (a bigint). So compare such inodes separately.
+  const needsInodeCheck = typeof before.inode === 'bigint' && hasStableInode(before)
+  if (needsInodeCheck && !mayBeSameId(before.inode, after.inode)) return false
+
   return before.kind === after.kind && before.sizeBytes === after.sizeBytes && before.fingerprint === after.fingerprint
+}
+
+/** On a disk whose inodes are not stable, a fingerprint begins with `-` in place of the inode. */
+function hasStableInode({ fingerprint }: FileStat): boolean {
+  return !fingerprint.startsWith('-')
 }
 
 export type Content = Pick<Extract<Item, { type: 'link' }>, 'cid' | 'sizeBytes' | 'dagBytes'>
 
 /**
- * Builds the item for a path. Attributes that the disk cannot store (modes on Windows, exact times on FAT) keep their
- * indexed values.
+ * Builds the item for a path. `content` is undefined for a directory. Attributes that the disk cannot store (modes on
+ * Windows, exact times on FAT) keep their indexed values.
  */
 export function itemOf(
   entry: IndexEntry | undefined,
@@ -76,17 +83,23 @@ function modeOf(before: IndexEntry | undefined, stat: FileStat, volume: Capabili
   return volume.modes ? stat.mode : usualMode(stat)
 }
 
+/** The modification time to share: the disk's if the user has changed it, and otherwise the one already shared. */
 function mtimeOf(before: IndexEntry | undefined, stat: FileStat, content: Content, volume: Capabilities): number {
-  if (before?.item.type !== 'file') return stat.mtimeMs
+  const diskMs = stat.mtimeMs
+  if (before?.item.type !== 'file') return diskMs
 
-  const indexedMs = before.item.mtimeMs
-  if (before.stat.mtimeMs === stat.mtimeMs) return indexedMs
-  if (!before.item.cid.equals(content.cid)) return stat.mtimeMs
+  const sharedMs = before.item.mtimeMs
+  const hasDiskTimeChanged = before.stat.mtimeMs !== diskMs
+  if (!hasDiskTimeChanged) return sharedMs
 
-  // Keep a database's indexed time if its content is unchanged. A SQLite checkpoint changes the time, but only moves
-  // data from the write-ahead log, which was already shared.
-  const isLogged = (before.stat.journal ?? stat.journal) !== undefined
-  return isLogged || isStoredAs(indexedMs, stat.mtimeMs, volume) ? indexedMs : stat.mtimeMs
+  const hasContentChanged = !before.item.cid.equals(content.cid)
+  if (hasContentChanged) return diskMs
+
+  // A SQLite checkpoint changes the time, but only moves data from the write-ahead log, which was already shared.
+  const hasWriteAheadLog = (before.stat.journal ?? stat.journal) !== undefined
+  if (hasWriteAheadLog) return sharedMs
+
+  return isStoredAs(sharedMs, diskMs, volume) ? sharedMs : diskMs
 }
 
 /** The mode of a new entry on a disk without modes. It respects a mount that denies access to other users. */
@@ -98,8 +111,12 @@ function usualMode({ kind, mode }: FileStat): number {
 
 /** True if the disk may have stored `timeMs` as `storedMs`. */
 function isStoredAs(timeMs: number, storedMs: number, volume: Capabilities): boolean {
-  if (!isInRange(timeMs, volume) || isRounded(timeMs, storedMs)) return true
-  if (Math.abs(timeMs - storedMs) < volume.timeStepMs) return true
+  // A time that the disk cannot represent may have become any other.
+  if (!isInRange(timeMs, volume)) return true
+  if (isRounded(timeMs, storedMs)) return true
+
+  const isWithinResolution = Math.abs(timeMs - storedMs) < volume.timeStepMs
+  if (isWithinResolution) return true
 
   const isLikeFat = volume.timeStepMs > 1 && !volume.modes
   return isLikeFat && isShifted(timeMs, storedMs)

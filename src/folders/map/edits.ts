@@ -27,8 +27,8 @@ export interface Author {
   /** Recognizes this disk's own writes, also under earlier writer IDs. Default: all writes by `writer`. */
   disk?: { isFromDisk(dot: Dot): boolean } | undefined
   /**
-   * True if the edits only move stranded entries (stranded.ts). When one is moved away from a name, a conflicting entry
-   * there then takes over that name, instead of being kept as a conflict copy.
+   * True if the edits come from stranded.ts, which moves stranded entries to the renamed path. The entries that stay
+   * behind in a row then keep its name, instead of becoming conflict copies as they would after a user's deletion.
    */
   isMover?: boolean | undefined
 }
@@ -54,15 +54,15 @@ export async function editState(
   for (const batch of byDirectories(edits)) {
     const extended = await withExtensions(deps.nodes, state, batch)
     const indexed = extended.map((edit) => ({ ...edit, index: index++, names: edit.path.split('/') }))
-    top = await editing.directory(top, indexed, 0)
+    top = await editing.applyBelow(top, indexed, 0)
   }
-  top = await editing.link(top)
+  top = await editing.recordRenames(top)
 
   const tags = edits.map((_, index) => editing.tags.get(index))
   const { stranded } = editing
-  if (!editing.count) return { state, tags, stranded }
+  if (!editing.hasWritten) return { state, tags, stranded }
 
-  const vector = new Map(state.vector).set(author.writer, editing.count)
+  const vector = new Map(state.vector).set(author.writer, editing.writeCount)
   return { state: { ...state, vector, top }, tags, stranded }
 }
 
@@ -136,34 +136,44 @@ class LoadedRows {
   }
 }
 
+/** One call of `editState`. It changes the rows, numbers the writes, and collects the results. */
 class Editing {
+  /** The tag of each edit's result, by the edit's index. */
   readonly tags = new Map<number, string>()
   stranded: Stranded[] = []
+  /** The author's total number of writes, including those made here so far. */
+  writeCount: number
+  readonly #countBefore: number
   readonly #renames: Rename[] = []
-  /** The author's total count of writes; 0 until this change has made one. */
-  count = 0
   readonly #deps: UpdateDeps
   readonly #author: Author
-  readonly #countBefore: number
 
-  constructor(deps: UpdateDeps, author: Author, before: number) {
+  constructor(deps: UpdateDeps, author: Author, countBefore: number) {
     this.#deps = deps
     this.#author = author
-    this.#countBefore = before
+    this.#countBefore = countBefore
+    this.writeCount = countBefore
+  }
+
+  get hasWritten(): boolean {
+    return this.writeCount > this.#countBefore
   }
 
   /** Records the collected renames in the rows of their old paths, and returns the new top directory. */
-  async link(edited: Directory | undefined): Promise<Directory | undefined> {
-    const { nowMs, writer, disk } = this.#author
-    const isOwn = (dot: Dot): boolean => disk?.isFromDisk(dot) ?? dot.writer === writer
-    const linking = { nowMs, earlier: this.#countBefore, next: () => this.#nextDot(), isOwn }
+  async recordRenames(edited: Directory | undefined): Promise<Directory | undefined> {
+    const linking = {
+      nowMs: this.#author.nowMs,
+      countBefore: this.#countBefore,
+      nextDot: () => this.#nextDot(),
+      isOwn: (dot: Dot) => isOwnWrite(this.#author, dot),
+    }
     const { top, stranded } = await linkRenames(this.#deps, edited, this.#renames, linking)
     this.stranded = this.stranded.concat(stranded)
     return top
   }
 
   /** Applies the edits at and below a directory that is `level` names deep. */
-  async directory(
+  async applyBelow(
     directory: Directory | undefined,
     edits: IndexedEdit[],
     level: number,
@@ -176,7 +186,9 @@ class Editing {
 
     const loaded = new LoadedRows(this.#deps.nodes, directory)
     const { rows, before } = loaded
-    await loaded.load([...edits.map(({ names }) => names[level]!), ...here.flatMap(({ tag }) => tag?.row ?? [])])
+    const editedNames = edits.map(({ names }) => names[level]!)
+    const taggedNames = here.flatMap(({ tag }) => tag?.row ?? [])
+    await loaded.load([...editedNames, ...taggedNames])
     await loaded.loadCopyNames(here.map(({ name }) => name))
 
     await this.#editRows(loaded, here)
@@ -204,8 +216,13 @@ class Editing {
       const isPlainDeletion = !edit.now && !edit.isDistinct && !this.#author.isMover
       if (isPlainDeletion && tag?.row === name) this.#beforeDeletion(rows, name, tag, deleted)
 
-      const result = edit.isSuspect ? this.#addSuspect(rows, name, edit.now!) : this.#edit(rows, name, tag, edit)
-      if (result !== undefined) this.tags.set(edit.index, result)
+      if (edit.isSuspect) {
+        this.#addSuspect(rows, name, edit.now!)
+        continue
+      }
+
+      const resultTag = this.#edit(rows, name, tag, edit)
+      if (resultTag !== undefined) this.tags.set(edit.index, resultTag)
     }
   }
 
@@ -214,21 +231,20 @@ class Editing {
       const row = rows.get(name)!
 
       // A write into a directory that has been deleted or renamed is stranded.
-      const [last] = row.past
-      const isGoneDirectory = last?.item.type === 'folder' && !isShown(row)
+      const [lastEnded] = row.past
+      const isGoneDirectory = lastEnded?.item.type === 'folder' && !isShown(row)
       if (isGoneDirectory && editsBelow.some(({ now }) => now)) {
         const path = editsBelow[0]!.names.slice(0, level + 1).join('/')
-        this.#noteStranded(path, row, last)
+        this.#noteStranded(path, row, lastEnded)
       }
 
-      rows.set(name, { ...row, below: await this.directory(row.below, editsBelow, level + 1) })
+      rows.set(name, { ...row, below: await this.applyBelow(row.below, editsBelow, level + 1) })
     }
   }
 
   /** Applies one edit to its row. Returns the tag of the result, or undefined if the edit leaves no item. */
   #edit(rows: Rows, name: string, tag: Tag | undefined, edit: Edit): string | undefined {
-    const { now, isLate, isDistinct } = edit
-    const row = rows.get(name)!
+    const { now } = edit
     const replaced = this.#replacedBy(rows, name, tag)
 
     if (!now) {
@@ -236,77 +252,81 @@ class Editing {
       return undefined
     }
 
-    // `isLate` marks the late link of a rename, which applies only while its file is unchanged.
-    const sameContent = row.live.filter(({ item }) => isSameContent(item, now))
-    const isAlreadyCurrent = sameContent.some(
-      ({ dot, item }) => replaced.dots.has(keyOfDot(dot)) && isSameItem(item, now),
-    )
-    if (isLate && !isAlreadyCurrent) return undefined
+    const entriesWithContent = (): Entry[] => rows.get(name)!.live.filter(({ item }) => isSameContent(item, now))
+    const existing = entriesWithContent()
 
-    // No write is needed: another machine has added the same content, the edit is a repeat, or nothing has changed.
-    // `isDistinct` marks an item that is unrelated to the one it replaces.
-    const isAdded = sameContent.length > 0 && replaced.dots.size === 0
-    const isRepeat = isAlreadyCurrent && !isLate
-    const needsNoWrite = isDistinct ? isAdded && tag !== undefined : isAdded || isRepeat
-    if (needsNoWrite) return tagOf({ entries: sameContent, row: name })
+    const action = actionFor(edit, existing, replaced)
+    if (action === 'drop') return undefined
+    if (action === 'reuse') return tagOf({ entries: existing, row: name })
 
     this.#write(rows, name, replaced, edit)
-    const entries = rows.get(name)!.live.filter(({ item }) => isSameContent(item, now))
-    return tagOf({ entries, row: name })
+    return tagOf({ entries: entriesWithContent(), row: name })
   }
 
   #replacedBy(rows: Rows, name: string, tag: Tag | undefined): Replaced {
     if (!tag) return { tag, rowName: name, dots: new Set() }
 
     const row = rows.get(name)!
-    const rowName = tag.row
-    const affected = rowName === name ? [row] : [row, rows.get(rowName)!]
-    return { tag, rowName, dots: writtenSince(affected, tag.dots, this.#author) }
+    const originalRow = tag.row === name ? undefined : rows.get(tag.row)!
+    return { tag, rowName: tag.row, dots: liveDotsFor(tag.dots, this.#author, row, originalRow) }
   }
 
   /** Ends the replaced entries and adds the new one. Notes whether it is stranded, and where it was renamed from. */
   #write(rows: Rows, name: string, replaced: Replaced, edit: Edit): void {
     const { path, copyOfMs, from: origin, alsoFrom = [], isDistinct } = edit
-    const now = edit.now!
-    const { tag, rowName, dots } = replaced
-    const row = rows.get(name)!
+    const rowBefore = rows.get(name)!
+    const isTagged = ({ dot }: Entry): boolean => replaced.tag?.dots.has(keyOfDot(dot)) === true
 
-    // `base` is the edited version if the name has meanwhile been deleted or renamed.
-    const isTagged = ({ dot }: Entry): boolean => tag?.dots.has(keyOfDot(dot)) === true
-    const base = row.live.length === 0 ? row.past.find(isTagged) : undefined
-    for (const { dot } of repeatsOf(row, isTagged)) dots.add(keyOfDot(dot))
+    // Duplicates of the edited version are replaced too.
+    for (const { dot } of repeatsOf(rowBefore, isTagged)) replaced.dots.add(keyOfDot(dot))
 
-    // An unrelated file does not continue the one whose path it takes, so that one ends by a deletion of its own.
-    const isFile = now.type !== 'folder'
-    const endsUnrelated = isDistinct && isFile && dots.size > 0 && !this.#author.isMover
-    if (endsUnrelated) this.#end(rows, [rowName, name], dots, this.#nextDot())
+    const dot = this.#endReplaced(rows, name, replaced, edit)
+    const entry = { dot, item: edit.now!, atMs: copyOfMs ?? this.#author.nowMs, isCopy: copyOfMs !== undefined }
+    rows.set(name, addEntry(rows.get(name)!, entry))
+
+    // The entry is stranded if the file that it edits had already been deleted or renamed.
+    const goneBase = rowBefore.live.length === 0 ? rowBefore.past.find(isTagged) : undefined
+    if (goneBase && goneBase.item.type !== 'folder' && !isDistinct)
+      this.#noteStranded(path, rowBefore, goneBase, [entry])
+
+    if (origin) {
+      for (const source of [origin, ...alsoFrom]) this.#renames.push({ from: source, entry })
+    }
+  }
+
+  /** Makes way for an edit's new entry, and returns the dot for that entry. */
+  #endReplaced(rows: Rows, name: string, { tag, rowName, dots }: Replaced, { now, isDistinct }: Edit): Dot {
+    const isFile = now!.type !== 'folder'
+
+    // An unrelated file that takes over the path must not look like an edit, so the old file gets its own deletion.
+    const needsOwnDeletion = isDistinct && isFile && dots.size > 0 && !this.#author.isMover
+    if (needsOwnDeletion) {
+      this.#end(rows, [rowName, name], dots, this.#nextDot())
+      return this.#nextDot()
+    }
 
     const dot = this.#nextDot()
-    // The conflict copies of a file that has moved away follow it, so they need no rows here.
+
+    // Only an edit of the row's own file separates the conflict copies. If that file has moved away, they follow it.
     const continuesFile = tag !== undefined && rowName === name && isFile && !isDistinct
     if (continuesFile) this.#moveCopiesToOwnRows(rows, name, dots)
 
     this.#end(rows, [rowName, name], dots, dot)
-    const entry = { dot, item: now, atMs: copyOfMs ?? this.#author.nowMs, isCopy: copyOfMs !== undefined }
-    rows.set(name, addEntry(rows.get(name)!, entry))
-
-    if (base && base.item.type !== 'folder' && !isDistinct) this.#noteStranded(path, row, base, [entry])
-    if (origin) {
-      for (const source of [origin, ...alsoFrom]) this.#renames.push({ from: source, entry })
-    }
+    return dot
   }
 
   /** Gives the conflict copies of a file that is about to be deleted their own rows, unless they are deleted too. */
   #beforeDeletion(rows: Rows, name: string, { dots }: Tag, deleted: ReadonlySet<string>): void {
     const row = rows.get(name)!
     if (!hasConflict(row)) return
-    const replacedDots = writtenSince([row], dots, this.#author)
+
+    const replacedDots = liveDotsFor(dots, this.#author, row)
     // Check `below` too: a deleted directory may have no entry of its own, and exist only because it has contents.
     if (replacedDots.size > 0 || row.below?.items) this.#moveCopiesToOwnRows(rows, name, replacedDots.union(deleted))
   }
 
-  /** Records suspect content as a version that its own write ends, so that it is never current. */
-  #addSuspect(rows: Rows, name: string, item: StoredItem): undefined {
+  /** Keeps content that may be damaged in the history only. Its own write ends it, so that it is never current. */
+  #addSuspect(rows: Rows, name: string, item: StoredItem): void {
     if (rows.get(name)!.past.some((version) => isSuspect(version) && isSameContent(version.item, item))) return
 
     const dot = this.#nextDot()
@@ -351,9 +371,33 @@ class Editing {
   }
 
   #nextDot(): Dot {
-    this.count = Math.max(this.count, this.#countBefore) + 1
-    return { writer: this.#author.writer, count: this.count }
+    this.writeCount++
+    return { writer: this.#author.writer, count: this.writeCount }
   }
+}
+
+/**
+ * Decides whether an edit that leaves an item writes a new entry, reuses the `existing` live entries that have the same
+ * content, or is dropped.
+ */
+function actionFor(edit: Edit, existing: readonly Entry[], replaced: Replaced): 'write' | 'reuse' | 'drop' {
+  const { now, isLate, isDistinct } = edit
+  const isUnchanged = existing.some(({ dot, item }) => replaced.dots.has(keyOfDot(dot)) && isSameItem(item, now!))
+
+  // A late edit writes a file again only to record where it was renamed from. That is void if the file has changed.
+  if (isLate) return isUnchanged ? 'write' : 'drop'
+
+  // The row has this content in an entry that the edit does not replace, as when another machine has added it.
+  const isAlreadyAdded = existing.length > 0 && replaced.dots.size === 0
+
+  // A distinct item is a different file that has taken over the path, so it is written even if it equals the old one.
+  if (isDistinct) return isAlreadyAdded && replaced.tag !== undefined ? 'reuse' : 'write'
+
+  return isAlreadyAdded || isUnchanged ? 'reuse' : 'write'
+}
+
+function isOwnWrite({ writer, disk }: Author, dot: Dot): boolean {
+  return disk?.isFromDisk(dot) ?? dot.writer === writer
 }
 
 /** The names that the conflict copies of these rows would get, except names that are already loaded into `rows`. */
@@ -370,14 +414,15 @@ function isTakenByOtherRow(rows: Rows, name: string): (other: string) => boolean
 }
 
 /**
- * The live dots that an edit of `dots` replaces. If this disk has itself replaced one of `dots`, its later write counts
- * instead, since a crash may have kept it from recording the new tag. Likewise, if a conflict copy has moved to its own
- * row meanwhile, its new dot counts.
+ * The live dots that an edit replaces, given the `dots` of the version that the disk has. One of those may have ended
+ * and still live on under a later dot:
+ * - This disk has replaced it itself, and a crash kept it from recording the new tag.
+ * - It is a conflict copy that has moved from `originalRow` to its own `row`. `originalRow` is given only for a copy.
  */
-function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer, disk }: Author): Set<string> {
-  const isOwn = (dot: Dot): boolean => disk?.isFromDisk(dot) ?? dot.writer === writer
-  const live = rows.flatMap((row) => row.live)
-  const past = rows.flatMap((row) => row.past)
+function liveDotsFor(dots: ReadonlySet<string>, author: Author, row: Row, originalRow?: Row): Set<string> {
+  const rows = originalRow ? [row, originalRow] : [row]
+  const live = rows.flatMap(({ live }) => live)
+  const past = rows.flatMap(({ past }) => past)
 
   const liveDots = new Set<string>()
   const waiting = [...dots]
@@ -388,16 +433,17 @@ function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer,
     const key = waiting.pop()!
     if (live.some(({ dot }) => keyOfDot(dot) === key)) liveDots.add(key)
 
-    const { by: next, item } = past.find(({ dot }) => keyOfDot(dot) === key) ?? {}
-    if (!next || seen.has(keyOfDot(next))) continue
+    const version = past.find(({ dot }) => keyOfDot(dot) === key)
+    const endedBy = version?.by
+    if (!endedBy || seen.has(keyOfDot(endedBy))) continue
 
     const isMovedCopy = (entry: Entry): boolean =>
-      entry.isCopy && isSameDot(entry.dot, next) && isSameContent(entry.item, item!)
-    const continues = isOwn(next) || (rows.length > 1 && live.some(isMovedCopy))
-    if (!continues) continue
+      entry.isCopy && isSameDot(entry.dot, endedBy) && isSameContent(entry.item, version.item)
+    const livesOn = isOwnWrite(author, endedBy) || (originalRow !== undefined && live.some(isMovedCopy))
+    if (!livesOn) continue
 
-    seen.add(keyOfDot(next))
-    waiting.push(keyOfDot(next))
+    seen.add(keyOfDot(endedBy))
+    waiting.push(keyOfDot(endedBy))
   }
   return liveDots
 }
@@ -407,11 +453,10 @@ function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer,
  * replaces them too.
  */
 export function repeatsOf({ live, past }: Row, isBase: (version: Entry) => boolean): Entry[] {
-  return live.filter(
-    ({ dot, item }) =>
-      item.type === 'file' &&
-      past.some((old) => old.by && isSameDot(old.by, dot) && isSameItem(old.item, item) && isBase(old)),
-  )
+  const repeatsBase = ({ dot, item }: Entry): boolean =>
+    past.some((old) => old.by && isSameDot(old.by, dot) && isSameItem(old.item, item) && isBase(old))
+
+  return live.filter((entry) => entry.item.type === 'file' && repeatsBase(entry))
 }
 
 /** Compares content and attributes. A disk does not store `extension`, so it is compared only if `b` has one. */

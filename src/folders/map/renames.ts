@@ -1,9 +1,13 @@
-// In the map, a rename is one write that ends a version in one row and adds an entry to another: the version's `by` is
-// the entry's dot. This file records such links and follows them in both directions. A search reads only nodes that
-// changed around or after the rename.
+// Records renames in the map (a folder's tree of names), and follows them in both directions.
 //
 // A row has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, and
-// a tag lists the dots of one version.
+// a version's `by` is the write that ended it. After the write 7 has renamed `a` to `b`:
+//
+//   row a:  past [{ dot: 3, by: 7 }]
+//   row b:  live [{ dot: 7 }]
+//
+// So a version was edited if its `by` is in the same row, renamed if it is in another row, and otherwise deleted. To
+// *link* a rename is to set that `by`. A search for the other row reads only nodes that changed around or after then.
 import { posix } from 'node:path'
 import type { Edit } from '../types.ts'
 import { mayBeCopyName } from './conflict-names.ts'
@@ -32,10 +36,14 @@ export interface Stranded {
   base: Entry | undefined
   /** The entries at the path that belong to the file. Default: all. */
   entries?: readonly Entry[] | undefined
-  /** Set if the editor renamed `base` as it wrote the entries, as when a save keeps a backup. */
+  /**
+   * Set if the machine that wrote the entries also renamed `base`, as an editor does that saves `a` by moving the old
+   * file to `a~` and writing a new one. This is that rename.
+   */
   backup?: Pick<Departure, 'by' | 'atMs'> | undefined
 }
 
+/** The write that took a file or directory away from a path: a rename or a deletion. */
 export type Departure = Pick<Stranded, 'path' | 'by' | 'atMs'>
 
 export interface Located<T> {
@@ -44,29 +52,39 @@ export interface Located<T> {
   found: T
 }
 
+/** The *change* (one batch of edits by one writer) whose renames are being linked. */
 interface Linking {
   nowMs: number
-  /** The writer's count of writes before the present change. */
-  earlier: number
-  next: () => Dot
+  /** The writer's count of writes before this change. */
+  countBefore: number
+  nextDot: () => Dot
+  /** True for a write from the same disk as this change. */
   isOwn: (dot: Dot) => boolean
 }
 
-/** The directories into which desktops, file servers and programs like Obsidian and digiKam move deleted files. */
+/**
+ * The directories into which desktops, file servers and programs like Obsidian and digiKam move deleted files, such as
+ * `.Trash/`, `.Trashes/`, `.Trash-1000/`, `.dtrash/`, `#recycle/` and `$RECYCLE.BIN/`.
+ */
 const inTrash = /(^|\/)([._]?d?trash(es|-\d+)?|[.#@$]recycle(\.bin)?)\//i
-/** The names that editors and office suites give the old file during a save. They delete or replace it afterwards. */
+/**
+ * The names that editors and office suites give the old file during a save, such as `a.txt~`, `a.bak`,
+ * `a.txt___jb_old___` and `~a.doc`. They delete or replace it afterwards.
+ */
 const asBackup = /(~|\.(tmp|temp|bak|old|orig|backup)|___jb_old___|\/~[^/]*)$/i
+
+const hasBackupName = (path: string): boolean => asBackup.test(`/${path}`)
 
 export const isIntoTrash = (from: string, to: string): boolean => inTrash.test(to) && !inTrash.test(from)
 
-export const isToBackup = (from: string, to: string): boolean => asBackup.test(`/${to}`) && !asBackup.test(`/${from}`)
+export const isToBackup = (from: string, to: string): boolean => hasBackupName(to) && !hasBackupName(from)
 
 /** True for a move into the trash, to a backup name, or into a directory with a backup name. */
 export function isDiscarded(from: string, to: string): boolean {
   if (isIntoTrash(from, to)) return true
 
   const oldNames = new Set(from.split('/'))
-  return to.split('/').some((name) => !oldNames.has(name) && isToBackup('', name))
+  return to.split('/').some((name) => !oldNames.has(name) && hasBackupName(name))
 }
 
 /** Links the versions that have ended at the old paths to their new entries. */
@@ -76,9 +94,7 @@ export async function linkRenames(
   renames: readonly Rename[],
   linking: Linking,
 ): Promise<{ top: Directory | undefined; stranded: Stranded[] }> {
-  // A conflict copy is stored in the row of its original, which its tag names.
-  const rowPathOf = ({ from }: Rename): string => from.path.replace(/[^/]*$/, () => parseTag(from.tag).row)
-  const byPath = Map.groupBy(renames, rowPathOf)
+  const byPath = Map.groupBy(renames, oldRowPathOf)
 
   const linker = new RenameLinker(linking)
   const linkAll = (path: string, row: Row): Row => {
@@ -88,6 +104,12 @@ export async function linkRenames(
   }
 
   return { top: await changeRows(deps, top, byPath.keys(), linkAll), stranded: linker.stranded }
+}
+
+/** The path of the row that a rename starts from. For a conflict copy, that is the row of its original. */
+function oldRowPathOf({ from }: Rename): string {
+  const directoryPrefix = from.path.slice(0, from.path.lastIndexOf('/') + 1)
+  return directoryPrefix + parseTag(from.tag).row
 }
 
 /** Links the renames of one change, and collects the writes of other machines that they leave behind. */
@@ -100,66 +122,84 @@ class RenameLinker {
   }
 
   /** Returns the row of a rename's old path, with its ended versions pointing to the new entry. */
-  link(path: string, row: Row, { from, entry }: Rename): Row {
+  link(path: string, row: Row, { from, entry: renamed }: Rename): Row {
+    // The tag lists the dots of what the disk had at the old path.
     const { dots } = parseTag(from.tag)
     const versions = row.past.filter((version) => dots.has(keyOfDot(version.dot)))
 
-    // Link a directory only if it has left: its row is vacant, or this change has put another directory there.
-    if (entry.item.type === 'folder') {
-      const isReplacement = ({ dot, item }: Entry): boolean =>
-        item.type === 'folder' && this.#isOfChange(dot, entry) && versions.length > 0
-      if (!row.live.every(isReplacement)) return row
+    if (renamed.item.type === 'folder') return this.#linkDirectory(path, row, versions, renamed)
+    return this.#linkVersions(path, row, versions, renamed)
+  }
 
-      const hasContentsLeft = row.live.length === 0 && isShown(row)
-      if (hasContentsLeft) this.stranded.push({ path, by: entry.dot, atMs: this.#linking.nowMs, base: undefined })
-      if (versions.length === 0) return this.#linkImplied(row, entry)
+  /** Links a directory only if it has left: its row is vacant, or this change has put another directory there. */
+  #linkDirectory(path: string, row: Row, versions: readonly Version[], renamed: Entry): Row {
+    const isVacant = row.live.length === 0
+    if (!isVacant) {
+      const isNewDirectory = ({ dot, item }: Entry): boolean => item.type === 'folder' && this.#isOfChange(dot, renamed)
+      const isReplaced = versions.length > 0 && row.live.every(isNewDirectory)
+      return isReplaced ? this.#linkVersions(path, row, versions, renamed) : row
     }
 
-    return this.#linkVersions(path, row, versions, entry)
+    // A vacant row is still shown if there are files below it that did not move with the directory.
+    if (isShown(row)) this.stranded.push({ path, by: renamed.dot, atMs: this.#linking.nowMs, base: undefined })
+
+    if (versions.length === 0) return this.#linkImplied(row, renamed)
+    return this.#linkVersions(path, row, versions, renamed)
   }
 
   /** Links a directory that had no entry of its own, by making a version to carry the link. */
   #linkImplied(row: Row, { dot, item }: Entry): Row {
-    const { next, nowMs } = this.#linking
+    const { nextDot, nowMs } = this.#linking
 
     // Date its start 2 ms back, since a shorter version would be taken as the sign of a wrong clock.
-    const implied: Entry = { dot: next(), item, atMs: Math.max(0, nowMs - 2), isCopy: false }
+    const implied: Entry = { dot: nextDot(), item, atMs: Math.max(0, nowMs - 2), isCopy: false }
     return endEntries(addEntry(row, implied), (entry) => entry === implied, dot, nowMs)
   }
 
   #linkVersions(path: string, row: Row, versions: readonly Version[], renamed: Entry): Row {
-    const { nowMs, isOwn } = this.#linking
-    const [first] = versions
-    if (!first?.by) return row
+    const { nowMs } = this.#linking
+    const [latest] = versions
+    if (!latest?.by) return row
 
-    // If an earlier change has replaced the version, there is nothing to link. Another machine's edit of it is
-    // stranded.
-    const hasJustEnded = this.#isOfChange(first.by, renamed)
-    if (!hasJustEnded && successorOf(row, first)) {
-      const isOfOthers = ({ dot }: Entry): boolean => !isOwn(dot) && !this.#isOfChange(dot, renamed)
-      const isEditedElsewhere = row.live.length > 0 && row.live.every(isOfOthers)
-      if (isEditedElsewhere && renamed.item.type !== 'folder') {
-        const backup = departureOf(row, first)
-        this.stranded.push({ path, by: renamed.dot, atMs: nowMs, base: first, entries: row.live, backup })
-      }
+    // The usual case: this change has removed the old path.
+    if (this.#isOfChange(latest.by, renamed)) return withEndedBy(row, versions, renamed.dot, nowMs)
+
+    // An earlier change has replaced the version, so there is nothing to link.
+    if (successorOf(row, latest)) {
+      this.#noteEditElsewhere(path, row, latest, renamed)
       return row
     }
 
-    // Other machines may already have recorded this version as deleted. A join keeps the later of two end times, so
-    // date the rename after that deletion.
-    const untilMs = hasJustEnded ? nowMs : Math.max(nowMs, first.untilMs + 1)
+    // An earlier change has recorded the version as deleted, and other machines may have that deletion. A merge keeps
+    // the later of two end times, so date the rename after it.
+    return withEndedBy(row, versions, renamed.dot, Math.max(nowMs, latest.untilMs + 1))
+  }
 
-    // End the versions again, this time by the dot of the new entry.
-    const isRenamed = ({ dot }: Entry): boolean => versions.some((version) => isSameDot(version.dot, dot))
-    const otherVersions = row.past.filter((version) => !isRenamed(version))
-    const revived = { ...row, live: [...row.live, ...versions], past: otherVersions }
-    return endEntries(revived, isRenamed, renamed.dot, untilMs)
+  /** If only other machines have written what is now at a renamed file's old path, notes their edit as stranded. */
+  #noteEditElsewhere(path: string, row: Row, base: Version, renamed: Entry): void {
+    const { nowMs, isOwn } = this.#linking
+    const isOfOthers = ({ dot }: Entry): boolean => !isOwn(dot) && !this.#isOfChange(dot, renamed)
+    const isEditedElsewhere = row.live.length > 0 && row.live.every(isOfOthers)
+    if (!isEditedElsewhere || renamed.item.type === 'folder') return
+
+    const backup = departureOf(row, base)
+    this.stranded.push({ path, by: renamed.dot, atMs: nowMs, base, entries: row.live, backup })
   }
 
   /** True if a write belongs to the present change, which has also written the entry `renamed`. */
   #isOfChange({ writer, count }: Dot, renamed: Entry): boolean {
-    return writer === renamed.dot.writer && count > this.#linking.earlier
+    return writer === renamed.dot.writer && count > this.#linking.countBefore
   }
+}
+
+/** The row with a new `by` and end time for some of its versions. */
+function withEndedBy(row: Row, versions: readonly Version[], by: Dot, untilMs: number): Row {
+  const isAffected = ({ dot }: Entry): boolean => versions.some((version) => isSameDot(version.dot, dot))
+  const otherVersions = row.past.filter((version) => !isAffected(version))
+
+  // `endEntries` keeps the history in order, but only ends live entries. So pass the versions to it as live ones.
+  const revived = { ...row, live: [...row.live, ...versions], past: otherVersions }
+  return endEntries(revived, isAffected, by, untilMs)
 }
 
 function entryOf({ live, past }: Row, dot: Dot): Entry | Version | undefined {
@@ -167,17 +207,20 @@ function entryOf({ live, past }: Row, dot: Dot): Entry | Version | undefined {
   return live.find(hasDot) ?? past.find(hasDot)
 }
 
-/**
- * The entry that replaced a version in its row, even if the same change renamed the version, as editors do for backups.
- */
-export function successorOf(row: Row, { dot: own, by, untilMs }: Version): Entry | undefined {
+/** The entry that took the place of a version in its row, if any. */
+export function successorOf(row: Row, version: Version): Entry | undefined {
+  const { by, untilMs } = version
   if (!by) return undefined
 
-  const isEarlier = (dot: Dot): boolean => dot.writer === own.writer && dot.count <= own.count
-  const isSimultaneous = ({ dot, atMs }: Entry): boolean =>
-    atMs === untilMs && dot.writer === by.writer && !isEarlier(dot)
+  const edited = entryOf(row, by)
+  if (edited) return edited
 
-  return entryOf(row, by) ?? row.live.find(isSimultaneous) ?? row.past.find(isSimultaneous)
+  // An editor may save `a` by renaming it to `a~` and writing a new `a`. Then `by` leads to `a~`, and the successor is
+  // the entry that the same writer added to this row at the same moment.
+  const isVersionOrOlder = (dot: Dot): boolean => dot.writer === version.dot.writer && dot.count <= version.dot.count
+  const isAddedBySameChange = ({ dot, atMs }: Entry): boolean =>
+    atMs === untilMs && dot.writer === by.writer && !isVersionOrOlder(dot)
+  return row.live.find(isAddedBySameChange) ?? row.past.find(isAddedBySameChange)
 }
 
 /** Follows the edits of an entry within its row, to one that is live, deleted or renamed. */
@@ -201,7 +244,7 @@ export function departureOf(row: Row, entry: Entry | Version): Pick<Stranded, 'b
   return wasEdited ? undefined : { by: entry.by, atMs: entry.untilMs }
 }
 
-/** The versions that some entries of one path were renamed from, by the keys of those entries' dots. */
+/** Follows renames backward. For each of these entries that a rename has added, finds the old version, by dot key. */
 export async function originsOf(
   nodes: Nodes,
   top: Directory | undefined,
@@ -234,7 +277,10 @@ function isConflictCopyOf(from: string, to: string, { isCopy }: Entry): boolean 
   return isCopy && posix.dirname(from) === posix.dirname(to) && mayBeCopyName(posix.basename(to))
 }
 
-/** Where departed files and directories are now, after any number of renames and edits. Deleted ones are left out. */
+/**
+ * Follows renames forward: finds where departed files and directories are now, after any number of renames and edits.
+ * Deleted ones are left out.
+ */
 export async function destinationsOf<T extends Departure>(
   nodes: Nodes,
   top: Directory | undefined,

@@ -1,7 +1,11 @@
 // The keys of a folder's objects in byte order. The map is ordered by hash, so listings read this table instead. It is
 // updated from the differences between the last indexed state and the current one, and can be rebuilt at any time.
-// Two roots in the store track the progress: `done` is the last indexed state, and `next` the one being indexed. A
-// key's *stem* is the encoding of its first bytes, by which the table sorts it.
+// Two roots in the store track the progress: `done` is the last indexed state, and `next` the one being indexed.
+//
+// A table key is `SPACE/STEM`. The *stem* encodes the first bytes of the object key, and sorts as they do. If the
+// object key is longer than that, the table key is `SPACE/STEM HASH`, with a hash of the whole object key.
+//
+// A *marker* is an empty object whose key ends in a slash. It is either stored, or implied by an empty directory.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -26,7 +30,7 @@ import { impliedMarker } from './markers.ts'
 import { type ObjectInfo, objectIn } from './rows.ts'
 
 const keyBytesMax = 64 * 1024
-const entries = message(
+const tableValues = message(
   row('object', {
     key: text('key', keyBytesMax),
     object: maybe(
@@ -99,12 +103,14 @@ export class ObjectIndex {
     // Long keys with the same stem are adjacent in the table, but not in order. Collect and sort each such group.
     let stem = ''
     const group: Indexed[] = []
-    for (const [row, value] of this.#table.range({ from: `${space}/${stemOf(first)}`, to: `${space}0` })) {
-      const [rowStem = ''] = row.split(' ')
-      if (rowStem !== stem) yield* sorted(group.splice(0))
-      stem = rowStem
+    // '0' is the character after '/', so the range ends after the last key that begins with `SPACE/`.
+    const range = { from: `${space}/${stemOf(first)}`, to: `${space}0` }
+    for (const [tableKey, value] of this.#table.range(range)) {
+      const [withoutHash = ''] = tableKey.split(' ')
+      if (withoutHash !== stem) yield* sorted(group.splice(0))
+      stem = withoutHash
 
-      const { key, object } = entries.decode(value)
+      const { key, object } = tableValues.decode(value)
       group.push({ key, bytes: Buffer.from(key), object: () => ({ ...object!, key, cid: CID.decode(object!.cid) }) })
     }
     yield* sorted(group)
@@ -131,7 +137,10 @@ export class ObjectIndex {
     await store.pins.keep(this.#rootName('next'), next, { metadataOnly: true })
     const [before, now] = await Promise.all([done && readState(store, done, options), readState(store, next, options)])
 
-    const batch: TableOperation[] = done ? [] : [{ put: revisionRow, value: Uint8Array.of(1) }]
+    const batch: TableOperation[] = []
+    const isNewIndex = !done
+    if (isNewIndex) batch.push({ put: revisionRow, value: Uint8Array.of(1) })
+
     for await (const operation of this.#allChanges(before, now)) {
       options.signal?.throwIfAborted()
       batch.push(operation)
@@ -142,19 +151,18 @@ export class ObjectIndex {
     await store.pins.keep(this.#rootName('done'), next, { metadataOnly: true, drops: this.#rootName('next') })
   }
 
+  /** The operations for the changes in the file tree, and then for those in the S3 versions. */
   async *#allChanges(before: State | undefined, now: State): AsyncGenerator<TableOperation> {
     const { nodes } = this.#folder.state
     yield* this.#changes(before?.top, now.top, [], now.top)
+
     for await (const [key, hasVersions] of changedKeys(nodes, before?.bucket, now.bucket)) {
-      const row = tableKeyOf(key)
-      yield hasVersions
-        ? { put: `versioned/${row}`, value: entries.encode({ key, object: undefined }) }
-        : { delete: `versioned/${row}` }
+      yield hasVersions ? putKey('versioned', key) : deleteKey('versioned', key)
 
       // Index the current object from its S3 version, so that a version that becomes current again keeps its date.
       const { current } = await KeyVersions.of(nodes, now, key)
       const object = current && (infoOf(current) as ObjectInfo)
-      if (object) yield putOf(object)
+      if (object) yield putObject(object)
     }
   }
 
@@ -173,26 +181,25 @@ export class ObjectIndex {
 
         // A stored marker has the same key as an implied one, and either may replace the other. So delete an implied
         // marker before the directory's entries are indexed, and add one after them.
-        const oldMarker = markerOf(names, oldRow)
-        const newMarker = markerOf(names, newRow)
-        if (oldMarker && !newMarker) yield { delete: `live/${tableKeyOf(oldMarker.key)}` }
+        const oldMarker = impliedMarkerAt(names, oldRow)
+        const newMarker = impliedMarkerAt(names, newRow)
+        if (oldMarker && !newMarker) yield deleteKey('live', oldMarker.key)
         if (oldRow?.below || newRow?.below) yield* this.#changes(oldRow?.below, newRow?.below, names, top)
-        if (newMarker) yield putOf(newMarker)
+        if (newMarker) yield putObject(newMarker)
 
         const key = keyOfPath(names)
         if (key === undefined || key.length > keyBytesMax) continue
 
         // A key with a long segment can correspond to several paths, so look up the row that the key resolves to.
         const place = longNamesIn(key).length > 0 ? await placeOfKey(nodes, top, key) : undefined
-        const current = place ? place.row : newRow
-        const row = tableKeyOf(key)
+        const currentRow = place ? place.row : newRow
 
-        const object = objectIn(key, current)
-        if (object) yield putOf(object)
-        else if (oldRow?.live.length) yield { delete: `live/${row}` }
+        const object = objectIn(key, currentRow)
+        if (object) yield putObject(object)
+        else if (oldRow?.live.length) yield deleteKey('live', key)
 
-        if (current?.past.length) yield { put: `past/${row}`, value: entries.encode({ key, object: undefined }) }
-        else if (oldRow?.past.length) yield { delete: `past/${row}` }
+        if (currentRow?.past.length) yield putKey('past', key)
+        else if (oldRow?.past.length) yield deleteKey('past', key)
       }
     }
   }
@@ -206,12 +213,20 @@ export class ObjectIndex {
   }
 }
 
-function putOf({ key, cid, ...rest }: ObjectInfo): TableOperation {
-  return { put: `live/${tableKeyOf(key)}`, value: entries.encode({ key, object: { ...rest, cid: cid.bytes } }) }
+function putObject({ key, cid, ...rest }: ObjectInfo): TableOperation {
+  return { put: tableKeyOf('live', key), value: tableValues.encode({ key, object: { ...rest, cid: cid.bytes } }) }
 }
 
-/** The object that an empty directory implies. */
-function markerOf(names: readonly string[], directory: Row | undefined): ObjectInfo | undefined {
+function putKey(space: 'past' | 'versioned', key: string): TableOperation {
+  return { put: tableKeyOf(space, key), value: tableValues.encode({ key, object: undefined }) }
+}
+
+function deleteKey(space: Space, key: string): TableOperation {
+  return { delete: tableKeyOf(space, key) }
+}
+
+/** The marker that the directory at the path `names` implies, if it is empty. */
+function impliedMarkerAt(names: readonly string[], directory: Row | undefined): ObjectInfo | undefined {
   const row = impliedMarker(directory)
   const key = row && keyOfPath([...names, markerName])
   return key && key.length <= keyBytesMax ? objectIn(key, row) : undefined
@@ -246,7 +261,9 @@ function stemOf(key: Buffer): string {
   return encoded.toString('latin1')
 }
 
-function tableKeyOf(key: string): string {
+function tableKeyOf(space: Space, key: string): string {
   const bytes = Buffer.from(key)
-  return bytes.byteLength > stemBytes ? `${stemOf(bytes)} ${sha256Text(bytes, 'hex').slice(0, 32)}` : stemOf(bytes)
+  if (bytes.byteLength <= stemBytes) return `${space}/${stemOf(bytes)}`
+
+  return `${space}/${stemOf(bytes)} ${sha256Text(bytes, 'hex').slice(0, 32)}`
 }

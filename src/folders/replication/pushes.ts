@@ -1,9 +1,12 @@
 // Pushes a small edit of a directory to the other machines in one request, and receives theirs.
 //
-// Normally each new state is added to the folder's *groups*, the block lists by which it is replicated. While every
-// target (push-plan.ts) answers each pushed edit with a *receipt*, that is delayed: the edits form a *series*, and a
-// *checkpoint* adds them together. A receipt only permits that delay: it never counts as a proven copy. Any other
-// change, a missing receipt, a change of the members or a listing of the heads ends the series.
+// Normally each new state of a folder is *grouped*: its blocks are added to the block lists by which the folder is
+// replicated. The machine then publishes the state in a record, its *head*. Doing both for every small edit is slow.
+//
+// So the *author* of an edit sends it directly to some machines (push-plan.ts). While they all answer with a *receipt*,
+// grouping is delayed: the edits form a *series*, which a *checkpoint* groups at once. A receipt only permits that
+// delay, and never counts as a proven copy. Any other change, a missing receipt, a change of the members or a listing
+// of the heads ends the series.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
@@ -22,6 +25,9 @@ import { mayHaveLocks } from '../locks/state-locks.ts'
 import type { Edited } from '../state/state.ts'
 import { planPush } from './push-plan.ts'
 import type { OwningFolder, ReplicationDeps } from './types.ts'
+
+/** The limit for a whole request: the content, and as much again for the changed nodes of the file list. */
+const requestBytesMax = 2 * folderLimits.pushBytesMax
 
 /** The pushed edits since the last checkpoint. */
 interface Series {
@@ -60,7 +66,7 @@ export class Pushes implements AsyncDisposable {
     this.#scope.defer(deps.membership.onChange(() => this.#endSeries()))
     this.#scope.defer(
       set.onCovered(() => {
-        if (set.covered?.equals(folder.state.cid)) this.#endSeries()
+        if (this.#isGrouped(folder.state.cid)) this.#endSeries()
       }),
     )
   }
@@ -72,18 +78,25 @@ export class Pushes implements AsyncDisposable {
     return this.#isEnabled && this.#folder.state.roots.keeps === 'all'
   }
 
-  /**
-   * True if this machine may use pushes. Among other cases, they are off in a cluster with restricted roles, because
-   * custody protects only the blocks in groups.
-   */
+  /** True if this machine may send or receive pushes. */
   get #isEnabled(): boolean {
     const { options, access } = this.#folder
     const { staging, rights } = this.#deps
-    const isWriter = !options.isPaused && !options.isView && access === 'write'
-    return isWriter && !rights?.isRestricted && staging?.isLimited() === false
+    if (options.isPaused || options.isView || access !== 'write') return false
+
+    // With restricted roles, holders protect content by keeping it after a release. That covers only grouped blocks.
+    if (rights?.isRestricted) return false
+
+    // Pushes would bypass a bandwidth limit.
+    return staging?.isLimited() === false
   }
 
-  /** The machine that pushed the present state to this one, if any. It has that state even if its head is older. */
+  /** `covered` is the last state whose blocks were all found in groups. */
+  #isGrouped(state: CID | undefined): boolean {
+    return this.#set.covered?.equals(state) === true
+  }
+
+  /** The other machine that pushed the present state here, if any. It has that state even if its head is older. */
   get author(): PeerId | undefined {
     return this.#incoming?.state.equals(this.#folder.state.cid) ? this.#incoming.from : undefined
   }
@@ -109,9 +122,9 @@ export class Pushes implements AsyncDisposable {
     from: PeerId,
     { signal }: Abortable,
   ): Promise<CID | undefined> {
-    const { state, options, isKnown } = this.#folder
+    const { state, options, isKnown: isKnownToCluster } = this.#folder
     if (!this.accepts || !this.#deps.staging!.isWriter(options.id, from)) return undefined
-    if (!edit || !isKnown) return undefined
+    if (!edit || !isKnownToCluster) return undefined
     if (!edit.base.equals(state.cid) && !edit.state.equals(state.cid)) return undefined
 
     const verified = blocks.map(({ cid, bytes }) => Block.verify(cid, bytes))
@@ -122,7 +135,7 @@ export class Pushes implements AsyncDisposable {
     if (this.#isClosed || !edit.state.equals(state.cid)) return undefined
 
     // The author's head may have arrived first, in which case the merge has not started a series.
-    if (!this.#series && !this.#set.covered?.equals(state.cid)) this.#extendSeries({ isAuthor: false })
+    if (!this.#series && !this.#isGrouped(state.cid)) this.#extendSeries({ isAuthor: false })
     return edit.state
   }
 
@@ -131,7 +144,8 @@ export class Pushes implements AsyncDisposable {
     const { clock, log } = this.#deps
     const { cid } = this.#folder.state
 
-    const mustPassOn = this.#hasUnreadableState && (this.author !== undefined || this.#isClosed)
+    // Even outside a series, pass on a private state if it was pushed here, or if the folder is closing.
+    const mustPassOn = this.#hasUngroupedPrivateState && (this.author !== undefined || this.#isClosed)
     const isDue = this.#series !== undefined || mustPassOn
     if (isDue) {
       this.#endSeries()
@@ -154,10 +168,10 @@ export class Pushes implements AsyncDisposable {
     const authorDueMs = clock.monotonicMs() + folderLimits.checkpointAuthorMs
 
     while (this.#folder.state.cid === cid) {
-      if (this.#hasUnreadableState && clock.monotonicMs() >= authorDueMs) this.#set.appendNow()
+      if (this.#hasUngroupedPrivateState && clock.monotonicMs() >= authorDueMs) this.#set.appendNow()
       await sleep(clock, folderLimits.checkpointPollMs, signal)
 
-      if (!this.#set.covered?.equals(cid)) continue
+      if (!this.#isGrouped(cid)) continue
       const { state } = await this.#set.status({ signal })
       if (state !== 'copying') return
     }
@@ -167,16 +181,20 @@ export class Pushes implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
     await this.#scope.close()
-    if (this.#series?.isAuthor || this.#hasUnreadableState) await this.checkpoint()
+    if (this.#series?.isAuthor || this.#hasUngroupedPrivateState) await this.checkpoint()
     this.#endSeries()
   }
 
   /**
-   * True if a private folder's state is not grouped yet. Other machines read it only from the groups, so this machine
-   * may be the last that can pass on a pushed edit.
+   * True if a private folder's groups have an earlier state, but not the present one. Other machines read such a folder
+   * only from the groups, so this machine may be the last that can pass on a pushed edit.
    */
-  get #hasUnreadableState(): boolean {
-    return this.#set.isSealed && this.accepts && this.#set.covered?.equals(this.#folder.state.cid) === false
+  get #hasUngroupedPrivateState(): boolean {
+    if (!this.#set.isSealed || !this.accepts) return false
+
+    const lastGrouped = this.#set.covered
+    if (!lastGrouped) return false
+    return !lastGrouped.equals(this.#folder.state.cid)
   }
 
   /**
@@ -236,7 +254,7 @@ export class Pushes implements AsyncDisposable {
     // The targets must have the state before the edit: from a series that has room for more, or from the groups.
     const hasBase = series
       ? series.unanswered < folderLimits.pushesWaitingMax && series.sentBytes < folderLimits.checkpointBytes
-      : this.#set.covered?.equals(before.cid) === true
+      : this.#isGrouped(before.cid)
     // `roots.whole` is set while members that predate groups rely on copies of whole states (legacy.ts).
     const isOrdinary = this.#folder.isKnown === true && !this.#folder.state.roots.whole && !mayHaveLocks(after.state)
     const isSmall = contentBytes <= folderLimits.pushBytesMax && before.state.form === after.state.form
@@ -256,7 +274,7 @@ export class Pushes implements AsyncDisposable {
     const nodes = await nodesSince(state.nodes, after.state.top, before.state.top)
     const cids = [...ungrouped, ...nodes, after.cid]
     const sizeBytes = cids.reduce((sum, cid) => sum + (store.sizeOf(cid) ?? 0), 0)
-    if (sizeBytes > 2 * folderLimits.pushBytesMax)
+    if (sizeBytes > requestBytesMax)
       throw new Error('the edit and its changes to the file list are too large to send directly')
     series.sentBytes += sizeBytes
 
@@ -279,8 +297,8 @@ export class Pushes implements AsyncDisposable {
   }
 
   /**
-   * Copies a lean file's content into the store: the checkpoint needs it, and the next edit would destroy it. The
-   * edit's garbage collection root protects the copy until the checkpoint.
+   * Copies content that exists only as a file on disk into the store: the checkpoint needs it, and the next edit of the
+   * file would destroy it. The edit's garbage collection root protects the copy until the checkpoint.
    */
   async #copyIntoStore(blocks: readonly CID[], sizeBytes: number): Promise<void> {
     if (blocks.length === 0) return

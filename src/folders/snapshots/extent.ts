@@ -1,11 +1,10 @@
 // Decides which lost files belong to a mass change (a mass deletion or rewrite): the files lost before it was noticed,
-// and any that follow without a long pause. Later losses are ordinary work, or another mass change. All times come from
-// the writers' clocks, so every machine reaches the same result. A `Version` is a past entry of a file, which the write
-// `by` ended at `untilMs`; a `Dot` identifies one write.
+// and any that follow without a long pause. Later losses are ordinary work, or another mass change.
 //
-// The order in time is: the snapshot (`snapshot.atMs`), the moment when the mass change was noticed, its last loss
-// (`endMs`). A *restore* is a write made by a command such as restoring a snapshot, as opposed to an edit. An *undo* is
-// a restore that gives a file content that it had before, as in A, B, A.
+//   snapshot     losses     noticed     more losses     last loss     long pause     unrelated losses
+//   (`atMs`)                                            (`endMs`)
+//
+// All times come from the writers' clocks, so every machine reaches the same result.
 import { isSameContent } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { successorOf } from '../map/renames.ts'
@@ -23,21 +22,30 @@ export interface Extent {
   /** A longer pause between losses ends the mass change. */
   pauseMs: number
   /**
-   * The writes, made after this mass change was noticed, that undid an earlier one. The files that they deleted or
-   * restored are not part of this mass change.
+   * The restores, made after this mass change was noticed, that gave a file back its earlier content. A user who undoes
+   * an older mass change also deletes and rewrites many files, and those must not count as losses of this one.
    */
   undos?: ReadonlySet<string>
 }
 
-const keyOfWrite = ({ writer }: Dot, atMs: number): string => `${writer} ${atMs}`
-export const isUndo = ({ undos }: Pick<Extent, 'undos'>, dot: Dot | undefined, atMs: number): boolean =>
-  dot !== undefined && undos?.has(keyOfWrite(dot, atMs)) === true
+/** The writes of one restore have the same writer and time, so this key also matches the deletions among them. */
+const keyOfRestore = ({ writer }: Dot, atMs: number): string => `${writer} ${atMs}`
+
+/** True if the write `dot`, made at `atMs`, is part of one of the restores in `undos`. */
+export function isUndo({ undos }: Pick<Extent, 'undos'>, dot: Dot | undefined, atMs: number): boolean {
+  if (dot === undefined || undos === undefined) return false
+  return undos.has(keyOfRestore(dot, atMs))
+}
 
 /** The extent of a mass change when it was noticed. The slower its losses, the longer the pause that ends it. Pure. */
 export function firstExtent({ label, atMs, loss }: Pick<MassSnapshot, 'label' | 'atMs' | 'loss'>): Extent {
   const endMs = Math.max(atMs, noticedMsOf(label) ?? atMs)
-  const meanIntervals = (massLimits.endPauses * (endMs - atMs)) / Math.max(1, lostOf(loss))
-  const pauseMs = Math.min(massLimits.windowMs, Math.max(massLimits.endPauseLeastMs, meanIntervals))
+  const durationMs = endMs - atMs
+  const lostFiles = Math.max(1, lostOf(loss))
+
+  // The pause is `endPauses` times the mean interval between two losses, within fixed bounds.
+  const unboundedPauseMs = (massLimits.endPauses * durationMs) / lostFiles
+  const pauseMs = Math.min(massLimits.windowMs, Math.max(massLimits.endPauseLeastMs, unboundedPauseMs))
   return { endMs, pauseMs }
 }
 
@@ -57,6 +65,7 @@ export function extended({ endMs, pauseMs }: Extent, lostAtMs: readonly number[]
 export function belongsTo(extent: Extent, version: Version | undefined): boolean {
   if (version === undefined) return true
 
+  // A version is a past entry of a file. The write `by` replaced or deleted it at `untilMs`.
   const hasEndedWithinExtent = version.untilMs <= extent.endMs
   return hasEndedWithinExtent && !isUndo(extent, version.by, version.untilMs)
 }
@@ -68,7 +77,8 @@ export async function extentOf(nodes: Nodes, snapshot: MassSnapshot, top: Direct
   await later.collectBelow(top)
 
   const { losses, undos } = later
-  const lostAtMs = losses.filter(({ by, untilMs }) => !isUndo({ undos }, by, untilMs)).map(({ untilMs }) => untilMs)
+  const lossesWithoutUndos = losses.filter((version) => !isUndo({ undos }, version.by, version.untilMs))
+  const lostAtMs = lossesWithoutUndos.map(({ untilMs }) => untilMs)
   return { ...extended(first, lostAtMs), undos }
 }
 
@@ -116,7 +126,7 @@ class LaterChanges {
   #collectUndos(row: Row): void {
     for (const entry of [...row.live, ...row.past]) {
       const isRestoreAfterNotice = entry.atMs > this.#noticedMs && isRestore(entry.dot)
-      if (isRestoreAfterNotice && repeatsEarlierContent(row, entry)) this.undos.add(keyOfWrite(entry.dot, entry.atMs))
+      if (isRestoreAfterNotice && repeatsEarlierContent(row, entry)) this.undos.add(keyOfRestore(entry.dot, entry.atMs))
     }
   }
 }

@@ -1,6 +1,7 @@
-// Handles SQLite journals that are entries of the folder, because they were uploaded or shared by potluck 0.1. They are
-// normally not written to disk, and their absence there must not count as a deletion. They follow a renamed database.
-// If their database is overwritten, they are kept under another name, with a copy of its old content.
+// Handles *stored journals*: SQLite journals (such as `app.db-wal`) that are entries of the shared folder, because they
+// were uploaded, or shared by potluck 0.1. They are normally not written to disk, so a scan cannot see them change:
+// - If their database is renamed, they are renamed with it.
+// - If it is overwritten, they are kept under another name, with a copy of its old content.
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { nameBeside, timeInName } from '../../map/conflict-names.ts'
@@ -27,13 +28,20 @@ interface Departure {
   journals: IndexEntry[]
 }
 
+/** A path has new content, to which its stored journals do not belong. */
+interface Overwrite {
+  /** The database that they do belong to. Undefined if it had left the path before. */
+  oldContent: Item | undefined
+}
+
 export class StoredJournals {
   readonly #deps: StoredJournalsDeps
   /**
-   * Databases that have left a path, by `identityOf`; null if several have the same identity. They are matched with the
-   * new paths in `#arrived`, since either half of a rename may be noticed first.
+   * Databases that have left a path, by `identityOf`. They are matched with `#arrived`, since either half of a rename
+   * may be noticed first. An identity is `ambiguous` if databases at several paths had it.
    */
-  readonly #departed = new Lru<string, Departure | null>(diskLimits.databaseMovesKept)
+  readonly #departed = new Lru<string, Departure | 'ambiguous'>(diskLimits.databaseMovesKept)
+  /** The paths at which databases have appeared, by `identityOf`. */
   readonly #arrived = new Lru<string, string>(diskLimits.databaseMovesKept)
 
   /** By path, the content of a database that has gone and left its journals in the folder. */
@@ -52,18 +60,28 @@ export class StoredJournals {
     // The databases that have arrived at a path or left one in this batch.
     const identities = new Set<string>()
 
-    for (const read of edited) {
-      const overwrite = this.#noteChange(read, identities)
+    for (const read of edited.filter(hasOtherContent)) {
+      const arrived = this.#noteArrival(read)
+      if (arrived) identities.add(arrived)
+
+      const departed = this.#noteDeparture(read)
+      if (departed) identities.add(departed)
+
+      const overwrite = this.#overwriteBy(read)
       if (overwrite) edits.push(...(await this.#editsForOverwrite(read.inspected.path, overwrite.oldContent)))
     }
 
     // Match the two halves of each rename.
-    const arriving = new Set(edited.filter(({ item }) => item).map(({ inspected }) => inspected.path))
+    const writtenPaths = new Set(edited.filter(({ item }) => item).map(({ inspected }) => inspected.path))
     for (const identity of identities) {
       const from = this.#departed.get(identity)
       const to = this.#arrived.get(identity)
-      if (!from || to === undefined || to === from.path) continue
-      if (!arriving.has(to) && !this.#deps.index.get(to)) continue
+      if (from === undefined || from === 'ambiguous') continue
+      if (to === undefined || to === from.path) continue
+
+      // The arrival may be from an earlier batch, and the file may have left that path since.
+      const isStillThere = writtenPaths.has(to) || this.#deps.index.get(to)
+      if (!isStillThere) continue
 
       edits.push(...(await this.#editsForRename(from, to)))
       this.#departed.delete(identity)
@@ -72,44 +90,43 @@ export class StoredJournals {
     return edits
   }
 
-  /**
-   * Notes a database that has arrived at a path or left it, and adds it to `identities`. Returns a result only if the
-   * path has new content, to which its stored journals do not belong.
-   */
-  #noteChange({ inspected, item }: Read, identities: Set<string>): { oldContent: Item | undefined } | undefined {
-    const { path, entry, diskStat } = inspected
-    if (entry && item && isSameContent(entry.item, item)) return undefined
+  /** If the path now has a file that may be a database, remembers that and returns its identity. */
+  #noteArrival({ inspected: { path, diskStat }, item }: Read): string | undefined {
+    if (diskStat === undefined || !isDatabaseLike(item)) return undefined
 
-    if (diskStat !== undefined && isDatabaseLike(item)) {
-      const identity = identityOf(item, diskStat)
-      identities.add(identity)
-      this.#arrived.set(identity, path)
-    }
-
-    if (!entry) {
-      // A new file must not get the journals that another database has left at its path.
-      const previousContent = item && this.#vacated.get(path)
-      const isOtherFile = previousContent && !isSameContent(previousContent, item)
-      return isOtherFile ? { oldContent: undefined } : undefined
-    }
-
-    if (!isDatabaseLike(entry.item)) return undefined
-    const journals = this.#journalsOf(path)
-    if (journals.length === 0) return undefined
-    if (item) return { oldContent: entry.item }
-
-    // A database with stored journals has left its path.
-    const identity = identityOf(entry.item, entry.stat)
-    identities.add(identity)
-    this.#vacated.set(path, entry.item)
-    this.#noteDeparture(identity, { path, journals })
-    return undefined
+    const identity = identityOf(item, diskStat)
+    this.#arrived.set(identity, path)
+    return identity
   }
 
-  #noteDeparture(identity: string, departure: Departure): void {
-    const other = this.#departed.get(identity)
-    const isUnique = other === undefined || other?.path === departure.path
-    this.#departed.set(identity, isUnique ? departure : null)
+  /** If a database with stored journals has left the path, remembers that and returns its identity. */
+  #noteDeparture({ inspected: { path, entry }, item }: Read): string | undefined {
+    if (item || !entry || !isDatabaseLike(entry.item)) return undefined
+
+    const journals = this.#journalsOf(path)
+    if (journals.length === 0) return undefined
+
+    const identity = identityOf(entry.item, entry.stat)
+    this.#vacated.set(path, entry.item)
+
+    const earlier = this.#departed.get(identity)
+    const isAmbiguous = earlier === 'ambiguous' || (earlier !== undefined && earlier.path !== path)
+    this.#departed.set(identity, isAmbiguous ? 'ambiguous' : { path, journals })
+    return identity
+  }
+
+  #overwriteBy({ inspected: { path, entry }, item }: Read): Overwrite | undefined {
+    if (!item) return undefined
+
+    if (entry) {
+      const hasStoredJournals = isDatabaseLike(entry.item) && this.#journalsOf(path).length > 0
+      return hasStoredJournals ? { oldContent: entry.item } : undefined
+    }
+
+    // A new file must not get the journals that another database has left at its path.
+    const previousContent = this.#vacated.get(path)
+    if (!previousContent || isSameContent(previousContent, item)) return undefined
+    return { oldContent: undefined }
   }
 
   #journalsOf(database: string): IndexEntry[] {
@@ -130,7 +147,8 @@ export class StoredJournals {
         if (index.get(journal.path)?.tag === journal.tag) edits.push(removal, addition)
       } else if (!hasPages(journal) && (await databases.isJournal(path))) {
         // This journal is on disk because it was received before its database. The scan reports the deletion of its old
-        // path but skips the new one, so add only the new entry.
+        // path but skips the new one, so add only the new entry. A journal with pages needs none: the database's
+        // content, as read from this disk, includes its commits.
         edits.push(addition)
       }
     }
@@ -163,6 +181,11 @@ export class StoredJournals {
   }
 }
 
+/** False if the path still has its indexed content, as when only its mode or time has changed. */
+function hasOtherContent({ inspected: { entry }, item }: Read): boolean {
+  return !entry || !item || !isSameContent(entry.item, item)
+}
+
 function moveEdits({ path, tag, item }: IndexEntry, to: string): { removal: Edit; addition: Edit } {
   return {
     removal: { path, before: tag, now: undefined },
@@ -189,6 +212,7 @@ function isSkipped({ losses }: IndexEntry): boolean {
   return losses?.includes('journal') ?? false
 }
 
+/** True if a journal holds database pages. A `-shm` file is only an index, and an empty log has at most a header. */
 function hasPages({ path, item }: IndexEntry): boolean {
   return !path.endsWith('-shm') && item.type === 'file' && item.sizeBytes > walHeaderBytes
 }

@@ -1,5 +1,7 @@
-// Detects in a scan that one directory has replaced another, and finds the directory to which a new path was added. The
-// folder's map (its tree of names) needs both to move additions with their directory (map/stranded-additions.ts).
+// Suppose that one machine runs `mv a old; mkdir a` while another adds the file `a/new`. That file belongs in `old`,
+// although `a` still exists. To put it there, map/stranded-additions.ts needs two facts from the scans, which this file
+// finds: that `a` is now a different directory (`replacedAmong`), and to which version of `a` the file was added
+// (`enclosingDirectories`).
 import { isDiscarded } from '../../../map/renames.ts'
 import type { TaggedPath } from '../../../types.ts'
 import { type FileIndex, parentOf } from '../../index/file-index.ts'
@@ -16,15 +18,18 @@ export function replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string
   const changedDirectories = pathsWithOtherDirectory(read)
   if (changedDirectories.size === 0) return changedDirectories
 
+  // Begin with the directories that have changed through a move, from or to their path.
   const renamedPaths = new Set(renamed.entries().flatMap(([to, { entry }]) => [to, entry.path]))
   const replaced = changedDirectories.intersection(renamedPaths)
 
+  // Add the files that have left with them.
   const newPathByOld = new Map(renamed.entries().map(([to, { entry }]) => [entry.path, to]))
   for (const { inspected } of read) {
     const directory = parentOf(inspected.path)
-    if (replaced.has(directory) && hasLeftWithParent(inspected, newPathByOld.get(directory)))
-      replaced.add(inspected.path)
+    if (!replaced.has(directory)) continue
+    if (hasLeftWithParent(inspected, newPathByOld.get(directory))) replaced.add(inspected.path)
   }
+
   return replaced
 }
 
@@ -43,15 +48,18 @@ function pathsWithOtherDirectory(read: readonly Read[]): Set<string> {
 function hasLeftWithParent({ path, entry, diskStat }: Read['inspected'], newParent: string | undefined): boolean {
   if (!entry || newParent === undefined) return false
 
-  const { kind } = diskStat ?? entry.stat
-  if (kind === 'folder' || isDiscarded(parentOf(path), newParent)) return false
+  // Judge by what is at the path now, or by what was there if it is empty.
+  const isDirectory = (diskStat ?? entry.stat).kind === 'folder'
+  if (isDirectory || isDiscarded(parentOf(path), newParent)) return false
 
-  return diskStat === undefined || !isSameObject(entry.stat, diskStat)
+  const isStillThere = diskStat !== undefined && isSameObject(entry.stat, diskStat)
+  return !isStillThere
 }
 
 /**
- * Returns a lookup of a new path's `Edit.within`. That is its nearest ancestor with a version tag, or undefined if the
- * search first meets an indexed directory that is among the changed paths in `read`.
+ * Returns a function that finds the directory to which a new path was added: its nearest ancestor that has a version
+ * tag in the index. The result is undefined if the search first reaches the root, or a directory that has itself
+ * changed in this scan (`read`), whose indexed tag may be outdated.
  */
 export function enclosingDirectories(
   index: FileIndex,
