@@ -33,7 +33,10 @@ export type Verdict = 'proven' | 'failed' | 'unchecked' | 'silent'
 /** Chooses the block to ask for, where a random walk from the root would not do. */
 export type PickBlock = (read: (cid: CID) => Promise<Block>) => Promise<Block>
 
-/** For a group, a function that picks a live block: at random, or the newest if `random` is undefined. */
+/**
+ * Returns the `PickBlock` for a group, which is a list of blocks (its manifest) instead of a DAG. It picks a block that
+ * is still in use: at random, or the newest if `random` is undefined. Undefined for an ordinary pin.
+ */
 export function pickOf({ cid, group }: Pick<Pin, 'cid' | 'group'>, random: Random | undefined): PickBlock | undefined {
   return group && ((read) => sampleManifest(read, CID.parse(cid), random))
 }
@@ -105,24 +108,38 @@ export async function allProve(
 ): Promise<boolean> {
   if (members.length === 0) return false
 
-  const eachProves = async (samples: readonly Sample[]) => {
-    const verdicts = await Promise.all(members.map((peer) => askForProof(deps, peer, samples, signal)))
-    const failed = members.filter((_, index) => verdicts[index] === 'failed')
-    if (failed.length > 0)
-      deps.log.warn(`${root} is kept on this machine, because ${failed.join(', ')} failed to prove a copy`)
-    return verdicts.every((verdict) => verdict === 'proven')
+  const auditRandomSamples = async (): Promise<boolean> => {
+    const samples = await randomSamples(deps, root, members, signal, pick)
+    return await auditMembers(deps, root, members, samples, signal)
   }
+  if (pick) return await auditRandomSamples()
 
-  const eachProvesSample = async () => await eachProves(await randomSamples(deps, root, members, signal, pick))
-  if (pick) return await eachProvesSample()
+  for await (const batch of blocksHere(deps, listed ?? root, signal)) {
+    const hasNoLocalSample = !whole && batch.length === 0
+    if (hasNoLocalSample) return await auditRandomSamples()
 
-  for await (const blocks of blocksHere(deps, listed ?? root, signal)) {
-    // Without `whole`, only the first batch is audited.
-    if (!whole) return blocks.length > 0 ? await eachProves(blocks) : await eachProvesSample()
-
-    if (!(await eachProves(blocks))) return false
+    const haveAllPassed = await auditMembers(deps, root, members, batch, signal)
+    if (!haveAllPassed) return false
+    if (!whole) return true
   }
   return true
+}
+
+/** Asks all members for the same samples. True if every one of them proves its copy. */
+async function auditMembers(
+  deps: ProofDeps,
+  root: CID,
+  members: readonly PeerId[],
+  samples: readonly Sample[],
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
+  const verdicts = await Promise.all(members.map((peer) => askForProof(deps, peer, samples, signal)))
+
+  const failed = members.filter((_, index) => verdicts[index] === 'failed')
+  if (failed.length > 0)
+    deps.log.warn(`${root} is kept on this machine, because ${failed.join(', ')} failed to prove a copy`)
+
+  return verdicts.every((verdict) => verdict === 'proven')
 }
 
 /** Has a member prove that it has these blocks. */
@@ -154,6 +171,7 @@ export async function askForProof(
 
 /**
  * Picks one or two random blocks of a DAG, reading locally or fetching from `members`. Fetched blocks are not stored.
+ * If a block cannot be fetched, it is returned as the only sample, without its bytes.
  */
 export async function randomSamples(
   { fetcher, membership, linksOf, random, clock, log }: Omit<ProofDeps, 'store' | 'peers'>,
@@ -163,7 +181,7 @@ export async function randomSamples(
   pick?: PickBlock,
 ): Promise<Sample[]> {
   const hints = [...members].flatMap((peer) => membership.member(peer) ?? [])
-  const lastRequested = { cid: root }
+  let lastRequested = root
 
   // A long chain on another machine may take longer than the deadline, so the descent ends well before it.
   const endMs = clock.monotonicMs() + pinTimes.auditBlockMs / 4
@@ -172,7 +190,7 @@ export async function randomSamples(
   const walk = async (attemptSignal: AbortSignal): Promise<Block[]> => {
     await using session = fetcher.session(root, undefined, { hints, signal: attemptSignal })
     const read = (cid: CID) => {
-      lastRequested.cid = cid
+      lastRequested = cid
       return session.get(cid, { signal: attemptSignal })
     }
     return pick ? [await pick(read)] : await randomDescent({ linksOf, random }, root, read, isLate)
@@ -182,15 +200,14 @@ export async function randomSamples(
     return await withDeadline(clock, pinTimes.auditBlockMs, `getting a block of ${root}`, walk, { signal })
   } catch (error) {
     signal?.throwIfAborted()
-    log.debug(`could not fetch block ${lastRequested.cid} of ${root} for an audit: ${sentenceOf(error)}`)
-    return [lastRequested]
+    log.debug(`could not fetch block ${lastRequested} of ${root} for an audit: ${sentenceOf(error)}`)
+    return [{ cid: lastRequested }]
   }
 }
 
 /**
- * Follows random links from the root, and returns the block at which it ends and, if it is another, a random one on the
- * way. Any block can be drawn. Files are followed to a leaf. In a chain of n blocks, a depth d is reached with the
- * probability sqrt(`descentDepth` / d), so a descent reads about 8 sqrt(n) blocks.
+ * Follows random links from the root. Returns the block at which it ends and, if it is another, a random block of the
+ * path, so that inner blocks are audited too.
  */
 export async function randomDescent(
   { linksOf, random }: Pick<ProofDeps, 'linksOf' | 'random'>,
@@ -199,20 +216,30 @@ export async function randomDescent(
   isLate = (): boolean => false,
 ): Promise<Block[]> {
   let block = await read(root)
-  let onTheWay = block
+  let pathSample = block
+
+  // A file is always followed to a leaf. A deeper DAG may be a long chain, so there the descent can stop at any block.
+  // With this chance per step, it reads about 8 sqrt(n) of a chain's n blocks, and can still reach each of them.
+  const stopsEarly = (depth: number): boolean => {
+    if (depth <= pinLimits.descentDepth) return false
+    return isLate() || random.unit() < 1 / (2 * depth)
+  }
 
   for (let depth = 1; ; depth++) {
     const links = linksIn(block, linksOf)
-    const isDeep = depth > pinLimits.descentDepth
-    const isEnd = links.length === 0 || (isDeep && (isLate() || random.unit() < 1 / (2 * depth)))
-    if (isEnd) return onTheWay === block ? [block] : [block, onTheWay]
+    if (links.length === 0 || stopsEarly(depth)) break
 
-    // One random number serves twice. Its whole part chooses the link. Its fraction decides whether this block becomes
-    // `onTheWay`, with the probability 1/depth, which gives every block of the path the same chance.
+    // The whole part and the fraction of one random number serve as two independent draws.
     const draw = random.unit() * links.length
-    if (draw % 1 < 1 / depth) onTheWay = block
-    block = await read(links[Math.floor(draw)]!)
+    const linkIndex = Math.floor(draw)
+    const fraction = draw % 1
+
+    // Reservoir sampling: every block of the path has the same chance to end up as the sample.
+    if (fraction < 1 / depth) pathSample = block
+    block = await read(links[linkIndex]!)
   }
+
+  return pathSample === block ? [block] : [block, pathSample]
 }
 
 /** A block that cannot be decoded is treated as having no links. */

@@ -1,5 +1,12 @@
 // The option and result types of the records component: consistency levels, versions, values, and the members that
 // answered. This file contains no logic.
+//
+// Each key is stored on a few members, its *owners*. A *stand-in* accepts a write for an owner that is offline.
+//
+// A *plain* operation works with whichever members answer, so concurrent writes can conflict. A *strict* one is
+// linearizable: it needs a majority of the key's *voters*, which the *layout* lists. A strict write is *chosen*, and
+// can no longer be undone, once that majority has accepted it. Only then is it copied to the owners' replicas. A
+// *strict policy* on a key makes its operations strict even if the caller does not ask for that.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -61,13 +68,19 @@ export interface GetOptions extends Abortable {
    * policy.
    */
   strict?: boolean
-  /** A plain read that counts no stand-ins and needs no layout. With too few owners it is marked `stale`. */
+  /**
+   * A plain read in which only the answers of owners count, not those of stand-ins. If too few owners answer, the
+   * result is marked `stale`. Unlike a strict read, it works before any voters are agreed.
+   */
   ownersOnly?: boolean
-  /** With `r: 'quorum'`: if some members have no vote, a majority of the key's voters is needed instead. */
+  /**
+   * Changes `r: 'quorum'` in a cluster where some members have no vote, such as laptops that are often off. The read
+   * then waits for a majority of the key's voters instead of its owners.
+   */
   amongVoters?: boolean
 }
 
-export interface RemoveOptions extends Abortable {
+export interface PutOptions extends Abortable {
   /** Waits for this many durable copies or throws QUORUM_UNAVAILABLE. Without it: aim at a quorum, succeed with one. */
   w?: Level
   /** A linearizable write, which needs a majority of the key's voters. */
@@ -80,27 +93,28 @@ export interface RemoveOptions extends Abortable {
   isQuiet?: boolean | undefined
   /** A strict write throws NAME_NOT_FOUND if the key has no value. */
   mustExist?: boolean
-  /** May be called when a strict write can no longer be undone, while it is still being copied to the replicas. */
+  /** May be called as soon as a strict write is chosen, while it is still being copied to the replicas. */
   onChosen?: (() => void) | undefined
   /**
-   * Lets a strict write return before it is copied to the replicas, if the key has three or more voters. Use it only
-   * for keys that are read strictly.
+   * Lets a strict write return as soon as it is chosen, if the key has three or more voters. A plain read may then
+   * still miss the write, so use this only for keys that are read strictly.
    */
   mayReturnChosen?: boolean | undefined
   /**
-   * Called before a strict write is refused, if a minority of the voters may have accepted it. See
-   * `Votes.eraseOutvoted`.
+   * Called before a strict write is refused, if a minority of the voters may have accepted it. A recovery could apply
+   * such a write, unless the caller erases it with `Votes.eraseOutvoted`.
    */
   onOutvoted?: (() => void) | undefined
 }
+
+/** A removal is a write without a value. */
+export type RemoveOptions = PutOptions
 
 export interface RecoverOptions extends Abortable {
   acceptLoss?: boolean | undefined
   /** The keys that are written with `mayReturnChosen`. Their values are also taken from the survivors' votes. */
   votedKeys?: () => Promise<string[]>
 }
-
-export type PutOptions = RemoveOptions
 
 /** One of the concurrent values of a key. */
 export interface ShownSibling {
@@ -271,10 +285,11 @@ export interface RecordsStatus {
   /** The number of keys that this peer holds as an owner, not as a stand-in. */
   keys: number
   keysStoodIn: number
+  /** The number of notes that an owner has missed a record, which this peer has yet to deliver. */
   hints: number
-  /** Partitions that this peer still holds and no longer owns. */
+  /** The number of partitions (ranges of keys) that this peer still holds and no longer owns. */
   partitionsToHandOver: number
-  /** Rings whose hand-off has not ended yet. */
+  /** The number of earlier assignments of keys to owners whose records are still being moved to the new owners. */
   ringsUnsettled: number
   /** True if this peer was invited and does not know any other member yet, or fewer than it expects. */
   hasMetNobody: boolean

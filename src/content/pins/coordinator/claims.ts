@@ -20,7 +20,7 @@ import { type HolderAnswer, isConfirmed, noteClaim, type TrackedPin } from './tr
 export type ClaimsDeps = Pick<Context, 'peers' | 'presence' | 'clock' | 'log' | 'activity'>
 
 /** What is known about one member's copies in one partition. */
-const states = {
+const partitionState = {
   /** The summaries have yet to be compared. */
   unknown: 0,
   /** The member has the copies that the records list. */
@@ -33,7 +33,7 @@ const states = {
 const never = Number.NEGATIVE_INFINITY
 
 interface Claim {
-  /** By partition, one of `states`. */
+  /** By partition, a value of `partitionState`. */
   readonly states: Uint8Array
   /** True if some partitions must be compared without waiting for the periodic refresh. */
   hasUnknown: boolean
@@ -58,6 +58,7 @@ export class PartitionClaims {
   /** By partition, the members that have to be asked about each of its pins. */
   readonly toAsk = new Map<number, Set<PeerId>>()
   readonly #deps: ClaimsDeps
+  /** The summary of the pin records. It counts the pins of each partition by *kind*, which includes their holders. */
   readonly #tally: Tally
   readonly #claims = new Map<PeerId, Claim>()
   /** The partitions that this machine coordinates, ascending. */
@@ -87,7 +88,7 @@ export class PartitionClaims {
     const lost = this.#partitions.filter((partition) => !partitions.has(partition))
     for (const partition of lost) this.toAsk.delete(partition)
     for (const claim of this.#claims.values()) {
-      for (const partition of lost) claim.states[partition] = states.unknown
+      for (const partition of lost) claim.states[partition] = partitionState.unknown
       claim.hasUnknown = true
     }
 
@@ -106,30 +107,30 @@ export class PartitionClaims {
     this.changes++
   }
 
-  /** A signature of these members' states in a partition. Equal signatures give similar pins the same answers. */
+  /**
+   * The states of these members in a partition, as one digit for each. Callers use it as a key, to count partitions
+   * with the same states together.
+   */
   standingIn(partition: number, peers: readonly PeerId[]): string {
-    return peers.map((peer) => this.#claims.get(peer)?.states[partition] ?? states.unknown).join('')
+    return peers.map((peer) => this.#claims.get(peer)?.states[partition] ?? partitionState.unknown).join('')
   }
 
-  /** Gives a pin that was dormant the answers of its members. */
+  /** When a dormant pin is loaded, fills in the answers that its members would give, so that they need not be asked. */
   applyTo(tracked: TrackedPin): void {
-    const { pin, partition } = tracked
-    if (!isWanted(pin)) return
+    if (!isWanted(tracked.pin)) return
 
-    for (const [peer, { states: byPartition, provenAtMs, refusal }] of this.#claims) {
-      const state = provenOf(pin).includes(peer) ? byPartition[partition] : undefined
-      if (state === states.claimed || state === states.suspect) {
-        const answer = heldAnswer(pin.sizeBytes, { provenAtMs, awaitsProof: state === states.suspect })
-        noteClaim(tracked, peer, answer)
-      } else if (refusal && pin.sizeBytes >= refusal.sizeBytes && !pin.holders.includes(peer)) {
-        noteClaim(tracked, peer, { ...refusal.answer })
-      }
+    for (const [peer, claim] of this.#claims) {
+      const answer = impliedAnswer(peer, claim, tracked)
+      if (answer) noteClaim(tracked, peer, answer)
     }
   }
 
-  /** Call once every pin of the partition is in memory. Each becomes dormant again only when it is confirmed. */
+  /**
+   * Call once every pin of the partition is in memory, where its members are asked about each. Their claims, even
+   * suspect ones, can then count again, because `noteDormant` keeps a claim from covering an unconfirmed copy.
+   */
   noteAsked(partition: number): void {
-    for (const peer of this.toAsk.get(partition) ?? []) this.#claimOf(peer).states[partition] = states.claimed
+    for (const peer of this.toAsk.get(partition) ?? []) this.#claimOf(peer).states[partition] = partitionState.claimed
     this.toAsk.delete(partition)
     this.changes++
   }
@@ -137,7 +138,8 @@ export class PartitionClaims {
   /** The holders whose claims would cover the pin if it were dormant, although they have not confirmed their copies. */
   unconfirmedHolders(tracked: TrackedPin): PeerId[] {
     const nowMs = this.#deps.clock.monotonicMs()
-    const isClaimed = (peer: PeerId): boolean => this.#claims.get(peer)?.states[tracked.partition] === states.claimed
+    const isClaimed = (peer: PeerId): boolean =>
+      this.#claims.get(peer)?.states[tracked.partition] === partitionState.claimed
 
     return (tracked.pin.proven ?? []).filter((peer) => isClaimed(peer) && !isConfirmed(tracked, peer, nowMs))
   }
@@ -148,7 +150,7 @@ export class PartitionClaims {
 
     for (const peer of this.unconfirmedHolders(tracked)) {
       const claim = this.#claimOf(peer)
-      claim.states[tracked.partition] = states.unknown
+      claim.states[tracked.partition] = partitionState.unknown
       claim.hasUnknown = true
       this.changes++
     }
@@ -191,7 +193,7 @@ export class PartitionClaims {
     if (failedAudits < pinLimits.auditsFailedMax || isAlreadySuspect) return
 
     claim.suspectedAtMs = nowMs
-    for (const partition of this.#partitions) this.#markToAsk(peer, partition, states.suspect)
+    for (const partition of this.#partitions) this.#markToAsk(peer, partition, partitionState.suspect)
   }
 
   /** No audit could arrive while this machine slept. */
@@ -207,27 +209,30 @@ export class PartitionClaims {
     return (await Promise.all(comparing)).includes(true)
   }
 
+  /** The online members that the records list with a proven copy of any pin. */
   #onlineHolders(): PeerId[] {
     const holders = new Set(kindsIn(this.#tally).flatMap(({ proven }) => proven))
     return [...holders].filter((peer) => this.#deps.presence.seesPeer(peer))
   }
 
+  /** Compares one member's summary with the records, if that is due. Returns true if unknown partitions were settled. */
   async #compare(peer: PeerId, claim: Claim, signal: AbortSignal): Promise<boolean> {
     const { clock, activity } = this.#deps
     const nowMs = clock.monotonicMs()
     const isRefresh = nowMs - claim.comparedAtMs >= times.pinsConfirmedMs && !activity?.isIdle
-    if (nowMs < claim.retryAtMs || !(isRefresh || claim.hasUnknown)) return false
+    const isDue = isRefresh || claim.hasUnknown
+    if (!isDue || nowMs < claim.retryAtMs) return false
 
     const coordinated = this.#partitions
     const partitions = coordinated.filter((partition) => needsComparison(claim, partition, isRefresh))
     const result = partitions.length > 0 ? await this.#differing(peer, partitions, signal) : []
-    // The members have changed meanwhile, so the question has to be asked again.
-    if (coordinated !== this.#partitions) return false
+
+    // `coordinate` replaces the list when the members change. The result is then outdated, so ask again later.
+    const hasListChanged = coordinated !== this.#partitions
+    if (hasListChanged) return false
 
     if (result === 'unsure') {
-      const backoff = { firstMs: pinTimes.unsettledMs, mostMs: pinTimes.unsettledMostMs }
-      claim.failures++
-      claim.retryAtMs = clock.monotonicMs() + backOffMs(claim.failures, backoff)
+      this.#retryLater(claim)
       return false
     }
 
@@ -244,28 +249,36 @@ export class PartitionClaims {
     return hadUnknown
   }
 
+  #retryLater(claim: Claim): void {
+    const backoff = { firstMs: pinTimes.unsettledMs, mostMs: pinTimes.unsettledMostMs }
+    claim.failures++
+    claim.retryAtMs = this.#deps.clock.monotonicMs() + backOffMs(claim.failures, backoff)
+  }
+
   #noteCompared(
     peer: PeerId,
     claim: Claim,
     { compared, differing }: { compared: number[]; differing: Set<number> },
   ): void {
     for (const partition of compared) {
-      if (differing.has(partition)) this.#markToAsk(peer, partition, states.differs)
-      else claim.states[partition] = states.claimed
+      if (differing.has(partition)) this.#markToAsk(peer, partition, partitionState.differs)
+      else claim.states[partition] = partitionState.claimed
     }
   }
 
   /** A member with older software is asked about each pin. Its existing claims count until it has answered. */
   #noteOutdated(peer: PeerId, claim: Claim, partitions: readonly number[]): void {
     for (const partition of partitions) {
-      const wasClaimed = claim.states[partition] === states.claimed
-      this.#markToAsk(peer, partition, wasClaimed ? states.claimed : states.differs)
+      const wasClaimed = claim.states[partition] === partitionState.claimed
+      this.#markToAsk(peer, partition, wasClaimed ? partitionState.claimed : partitionState.differs)
     }
   }
 
+  /** Asks a member in which of these partitions its copies differ from those that the records list for it. */
   async #differing(peer: PeerId, partitions: number[], signal: AbortSignal): ReturnType<typeof compareWith> {
     const { peers, presence, log } = this.#deps
-    const expected = this.#tally.digestsOf(provenOn(this.#tally, peer), partitions)
+    const kindsHeld = provenOn(this.#tally, peer)
+    const expected = this.#tally.digestsOf(kindsHeld, partitions)
 
     try {
       const result = await compareWith(peers, peer, { of: 'replicas', partitions, expected, signal })
@@ -307,7 +320,23 @@ export class PartitionClaims {
 /** Unknown partitions are always compared, and claimed ones only in the periodic refresh. */
 function needsComparison(claim: Claim, partition: number, isRefresh: boolean): boolean {
   const state = claim.states[partition]
-  return state === states.unknown || (isRefresh && state === states.claimed)
+  return state === partitionState.unknown || (isRefresh && state === partitionState.claimed)
+}
+
+/** The answer about one pin that follows from what is known of a member. Undefined if the member has to be asked. */
+function impliedAnswer(peer: PeerId, claim: Claim, { pin, partition }: TrackedPin): HolderAnswer | undefined {
+  const { provenAtMs, refusal } = claim
+
+  const isListedAsProven = provenOf(pin).includes(peer)
+  if (isListedAsProven) {
+    const state = claim.states[partition]
+    if (state === partitionState.claimed) return heldAnswer(pin.sizeBytes, { provenAtMs, awaitsProof: false })
+    if (state === partitionState.suspect) return heldAnswer(pin.sizeBytes, { provenAtMs, awaitsProof: true })
+  }
+
+  // A member that had no room for a pin has none for a larger one either.
+  const wouldRefuse = refusal && pin.sizeBytes >= refusal.sizeBytes && !pin.holders.includes(peer)
+  return wouldRefuse ? { ...refusal.answer } : undefined
 }
 
 function heldAnswer(

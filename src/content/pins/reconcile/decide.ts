@@ -34,7 +34,10 @@ export interface Release {
   action: 'release'
   own: boolean
   replica: boolean
-  /** The record whose holders must prove their copies first. */
+  /**
+   * Set if no local copy would remain. The release then goes ahead only if all requests in this record have ended, or
+   * its holders prove their copies.
+   */
   provenFor: Pin | undefined
   retries: boolean
 }
@@ -69,30 +72,53 @@ export function decide(
 ): Decision {
   if (hasUnreadable(record)) return keep
 
-  const { self, own, replica } = copies
+  const { self, own } = copies
   const pin = pinOf(record)
   const lost = pin && lostUpdate(copies, pin)
   if (lost) return { action: 'publish', pin: { ...mergePins(pin, lost), holders: pin.holders } }
 
-  const mayReleaseReplica = replica !== undefined && !isRequestedAgain
-  const releasesReplica = mayReleaseReplica && isSurplus(replica, pin, { ...copies, isReplicated })
-  const releasesOwn = own !== undefined && !hasOwnRequest(own, pin, self)
-
-  const isNoLongerHolder = pin !== undefined && !pin.holders.includes(self)
-  const retries = mayReleaseReplica && !releasesReplica && isNoLongerHolder
-  if (!releasesOwn && !releasesReplica) return { action: 'keep', retries }
-
-  const keepsOwn = own !== undefined && !releasesOwn
-  const keepsReplica = replica !== undefined && !releasesReplica
-  const isIncompleteTrash = replica !== undefined && isUnfinishedTrash(replica, pin)
-  const needsProof = !keepsOwn && !keepsReplica && !isIncompleteTrash
-  return {
-    action: 'release',
-    own: releasesOwn,
-    replica: releasesReplica,
-    provenFor: needsProof ? pin : undefined,
-    retries,
+  const replicaFate = isRequestedAgain ? 'keep' : fateOfReplica(copies, pin, { isReplicated })
+  const retries = replicaFate === 'check again'
+  const releases = {
+    own: own !== undefined && !hasOwnRequest(own, pin, self),
+    replica: replicaFate === 'release',
   }
+  if (!releases.own && !releases.replica) return { action: 'keep', retries }
+
+  const provenFor = needsProof(copies, pin, releases) ? pin : undefined
+  return { action: 'release', ...releases, provenFor, retries }
+}
+
+/** `pin` is undefined for a tombstone. */
+function fateOfReplica(
+  { self, replica, isFull }: LocalCopies,
+  pin: Pin | undefined,
+  { isReplicated }: { isReplicated: boolean },
+): 'keep' | 'check again' | 'release' {
+  if (!replica) return 'keep'
+  if (!pin || pin.pinRequests.length === 0 || isUnfinishedTrash(replica, pin)) return 'release'
+  if (pin.holders.includes(self)) return 'keep'
+
+  // This machine is no longer a holder, so the replica can go once the others have enough copies.
+  if (!isReplicated) return 'check again'
+
+  // If a group has grown too large for this machine and has too few holders, keep the earlier revision: it still has
+  // most of the blocks.
+  const hasCompleteRevision = replica.verified !== undefined
+  const isOutgrown = isFull && hasCompleteRevision && pin.holders.length < copiesOf(pin)
+  return isOutgrown ? 'check again' : 'release'
+}
+
+/** False if one of the two local copies stays, or the replica was never complete and its pin is in the trash. */
+function needsProof(
+  { own, replica }: LocalCopies,
+  pin: Pin | undefined,
+  releases: Pick<Release, 'own' | 'replica'>,
+): boolean {
+  if (own && !releases.own) return false
+  if (!replica) return true
+
+  return releases.replica && !isUnfinishedTrash(replica, pin)
 }
 
 /**
@@ -108,7 +134,7 @@ export function decideWithoutRecord(
   if (!pin || record.acks < record.wanted) return keep
 
   // Release on an admin's ruling, or if the copy has no request to publish. A failed `pin add` on a full disk leaves
-  // such an own copy.
+  // such an own copy. A replica without requests is released only after a long absence, and is otherwise published.
   const isOnlyOwnCopy = !replica
   const isOnlyOldReplica = wasAway && !own
   const hasNothingToPublish = pin.pinRequests.length === 0 && (isOnlyOwnCopy || isOnlyOldReplica)
@@ -123,8 +149,10 @@ export function decideWithoutRecord(
 /** The local value, if it has a newer revision than the record, or an unended request that the record lacks. */
 function lostUpdate({ self, replica, own }: LocalCopies, pin: Pin): Pin | undefined {
   if (own && !hasOwnRequest(own, pin, self)) {
-    const isUnended = hasOwnRequest(own, mergePins(pin, own), self)
-    if (isUnended) return own
+    // The record lacks this machine's request. A merge drops requests that the record lists as ended, so one that
+    // survives the merge was lost.
+    const wasLost = hasOwnRequest(own, mergePins(pin, own), self)
+    if (wasLost) return own
   }
 
   if (replica && isNewerRevision(replica.pin, pin)) return replica.pin
@@ -132,20 +160,6 @@ function lostUpdate({ self, replica, own }: LocalCopies, pin: Pin): Pin | undefi
 }
 
 type LocalReplica = NonNullable<LocalCopies['replica']>
-
-/** `pin` is undefined for a tombstone. */
-function isSurplus(
-  replica: LocalReplica,
-  pin: Pin | undefined,
-  { self, isFull, isReplicated }: LocalCopies & { isReplicated: boolean },
-): boolean {
-  if (!pin || pin.pinRequests.length === 0 || isUnfinishedTrash(replica, pin)) return true
-
-  // If a group has grown too large for this machine and has too few holders, keep the earlier revision: it still has
-  // most of the blocks.
-  const isOutgrown = isFull && replica.verified !== undefined && pin.holders.length < copiesOf(pin)
-  return isReplicated && !isOutgrown && !pin.holders.includes(self)
-}
 
 function isNewerRevision(ours: Pin, theirs: Pin): boolean {
   return isGroup(ours) && isGroup(theirs) && compareRevisions(ours, theirs) > 0
@@ -160,6 +174,7 @@ function isUnfinishedTrash({ wasHeld }: LocalReplica, pin: Pin | undefined): boo
 function hasOwnRequest(own: Pin, pin: Pin | undefined, self: PeerId): boolean {
   if (!pin) return false
 
+  // An ID such as `abc` becomes `abc.1` in the trash and `abc.2` when it is restored. Compare only the stem `abc`.
   const ownRequests = own.pinRequests.filter(({ by }) => by === self)
   const stems = new Set(ownRequests.map(({ id }) => turnsOf(id).stem))
   return pin.pinRequests.some(({ id }) => stems.has(turnsOf(id).stem))

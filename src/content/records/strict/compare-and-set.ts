@@ -1,10 +1,13 @@
-// Linearizable reads and writes of one key, after "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018). A
-// proposer learns the value from a majority, computes the next one and has a majority accept it. During a transition it
-// also queries the previous owners, which stops them from voting under the old layout. Every result, including a
-// version mismatch, is based on a chosen value.
+// Linearizable reads and writes of one key, after "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018).
+// Each attempt has a *ballot*, which outranks earlier ones, and two rounds:
+// 1. Prepare (`#observe`): a majority of the voters promises to reject lower ballots, and reports the current value.
+// 2. Accept (`#propose`): the voters are sent the next value. It is *chosen* once a majority has accepted it.
+// Every result, including a version mismatch, is based on a chosen value.
 //
-// The *layout* is the agreed list of voters, and a *transition* moves from one list to the next. A voter keeps a key's
-// consensus state in a *register*, apart from its *replica*, which plain (non-strict) reads and writes use.
+// A voter keeps what it has promised and accepted in a *register*, apart from its *replica*, which plain (non-strict)
+// reads and writes use. The *layout* is the agreed list of voters. It follows the *ring*, which assigns the replicas to
+// members. During a *transition* from one layout to the next, the prepare round also queries the previous owners, which
+// stops them from voting under the old layout.
 import { sleep } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import type { Random } from '../../../base/random.ts'
@@ -55,13 +58,25 @@ interface Observed {
   value: SiblingSet
   /** What the replicas hold. Under a strict policy this can include plain writes that are not part of the value. */
   replicated: SiblingSet
+  /** True if a majority has already accepted exactly this value, so that it needs no accept round. */
   isChosen: boolean
   /** True if a majority of the replicas already hold the value. */
   isPublished: boolean
   voters: PeerId[]
 }
 
+/** What the registers of the voters hold. */
+interface Registered {
+  /** The highest ballot that any of them has accepted. Undefined if the key was never written strictly. */
+  ballot: Ballot | undefined
+  /** The value that was accepted with that ballot. */
+  accepted: SiblingSet
+  /** The value to build on: `accepted`, unless that is this operation's own proposal and is known to have lost. */
+  value: SiblingSet
+}
+
 export interface Chosen extends Step, Pick<Observed, 'isPublished' | 'voters'> {
+  /** The number of votes that make a majority. */
   need: number
   early?: EarlyCopies
   /** The caller need not wait for the replicas. */
@@ -70,6 +85,7 @@ export interface Chosen extends Step, Pick<Observed, 'isPublished' | 'voters'> {
 
 /** A ballot that the voters promised when they accepted `value`. The next write can use it without a prepare round. */
 interface Prepared {
+  /** Identifies the layout in which the promise was made. */
   stamp: string
   ballot: Ballot
   value: SiblingSet
@@ -83,10 +99,9 @@ interface Operation {
   readonly deadlineMs: number
   /** Every owner must accept the value, which replaces any vote that has lost. */
   readonly isUnanimous: boolean
+  /** The highest round that this operation has used or has to outrank. */
   round: number
-  /**
-   * A ballot of this operation that too many voters rejected for it ever to be chosen, and the value it was based on.
-   */
+  /** Set once a prepared ballot was rejected by so many voters that its proposal can never be chosen. */
   defeated?: Prepared
 }
 
@@ -99,6 +114,7 @@ interface Proposal {
   prepared: Prepared | undefined
   observed: Observed
   step: Step
+  /** The write returns as soon as it is chosen, without waiting for the replicas. */
   isFinal: boolean
 }
 
@@ -176,8 +192,8 @@ export class Proposer {
     const quorum = this.#quorumOf(layout, key)
     const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
 
-    // A prepared ballot normally expires. With `isFinal` (a write to a bucket) it may be of any age, because the caller
-    // has just reached a majority.
+    // A prepared ballot normally expires soon, because using it skips the check that a majority is online. Only the
+    // commits of a folder set `isFinal`, and they have just reached a majority, so they may use one of any age.
     const ageMostMs = isFinal ? Number.POSITIVE_INFINITY : strictTimes.preparedMs
     const prepared = this.#takePrepared(layout, key, ageMostMs)
     const ballot = prepared?.ballot ?? this.#newBallot(operation, layout)
@@ -200,8 +216,10 @@ export class Proposer {
     const { layout, quorum, prepared, step, isFinal } = proposal
 
     // The change keeps count of the voters that may have accepted it: all that are asked, less those that reject it.
+    // A step whose result is an error proposes the old value, so votes for it are not votes for the change.
+    const proposedChange = step.result instanceof RecordsError ? undefined : change
     const countVotes = (count: number): void => {
-      if (change && !(step.result instanceof RecordsError)) change.possibleVotes += count
+      if (proposedChange) proposedChange.possibleVotes += count
     }
 
     const request = requestFor(operation.key, proposal)
@@ -211,7 +229,7 @@ export class Proposer {
 
     const isDefeated = accepted.rejections.length > quorum.owners.length - quorum.need
     if (prepared && isDefeated) operation.defeated = prepared
-    if (!this.#isWon(operation, layout, accepted)) return undefined
+    if (!this.#concludeVote(operation, layout, accepted)) return undefined
 
     this.#keepPrepared(operation.key, proposal)
     const isPublished = proposal.observed.isPublished && step.value === proposal.observed.value
@@ -245,6 +263,7 @@ export class Proposer {
     return owners.length >= quorum.need ? { ...quorum, owners } : quorum
   }
 
+  /** Removes the key's prepared ballot, and returns it if it is recent, of this layout, and all voters are up. */
   #takePrepared(layout: Layout, key: string, ageMostMs: number): Prepared | undefined {
     const { clock, membership } = this.#deps
     const prepared = this.#prepared.get(key)
@@ -265,32 +284,39 @@ export class Proposer {
 
     const stamp = stampOf(layout)
     const queried = await vote(this.#deps, quorums, { type: 'query', stamp, key, ballot }, 'register', signal)
-    if (!this.#isWon(operation, layout, queried)) return undefined
+    if (!this.#concludeVote(operation, layout, queried)) return undefined
 
-    // The registers: the value with the highest ballot counts, unless that ballot is known to have lost.
     const answers = [...queried.answers.values()]
-    const latest = highest(answers.map(({ accepted }) => accepted))
-    const stored = latest ? verifiedSet(verifier, key, latest[1]) : emptySet
-    const isLatestDefeated = defeated?.stamp === stamp && hasBallot(latest, defeated.ballot)
-    const registered = isLatestDefeated ? defeated.value : stored
+    const registers = answers.map(({ accepted }) => accepted)
+    const registered = this.#registeredIn(key, registers, defeated?.stamp === stamp ? defeated : undefined)
+    const hasRegister = registered.ballot !== undefined
 
-    // The replicas: they may hold plain writes, which join the value unless a strict policy excludes them.
+    // The replicas may hold plain writes. Those join the value, unless a strict policy excludes them.
     const replicas = answers.map(({ set }) => (set ? verifiedSet(verifier, key, set) : emptySet))
     let replicated = replicas.reduce((a, b) => rules.merge(a, b))
-    const hasRegister = latest !== undefined
-    const ignoresPlain = hasRegister && isUnderPolicy(layout, key, latest[0])
-    if (!ignoresPlain && this.#mayMissWrites(layout, answers, hasRegister)) {
+    const countsPlainWrites = !isUnderPolicy(layout, key, registered.ballot)
+    if (countsPlainWrites && this.#mayMissWrites(layout, answers, hasRegister)) {
       const fromOwners = await this.#readReplicas(operation, hasRegister)
       replicated = rules.merge(replicated, fromOwners)
     }
-    const addsPlain = !ignoresPlain && !includes(registered, replicated)
-    const value = addsPlain ? rules.merge(registered, replicated) : registered
+    const hasNewPlainWrites = countsPlainWrites && !includes(registered.value, replicated)
+    const value = hasNewPlainWrites ? rules.merge(registered.value, replicated) : registered.value
 
-    const voters = quorum.owners.filter((peer) => queried.answers.has(peer))
-    const agreeing = voters.filter((peer) => hasBallot(latest, queried.answers.get(peer)?.accepted?.[0]))
-    const isAgreed = !latest || (wasVotedIn(layout, latest[0]) && agreeing.length >= quorum.need)
+    // The value is chosen only if neither plain writes nor a defeat have made it differ from what was accepted.
+    const isChosen = hasMajority(registered.ballot, layout, quorum, queried) && value === registered.accepted
     const isPublished = replicas.every((set) => includes(set, value))
-    return { value, replicated, isChosen: isAgreed && value === stored, isPublished, voters }
+    const voters = quorum.owners.filter((peer) => queried.answers.has(peer))
+    return { value, replicated, isChosen, isPublished, voters }
+  }
+
+  #registeredIn(key: string, registers: AcceptedSet[], defeated: Prepared | undefined): Registered {
+    const latest = highest(registers)
+    if (!latest) return { ballot: undefined, accepted: emptySet, value: emptySet }
+
+    const [ballot, encoded] = latest
+    const accepted = verifiedSet(this.#deps.verifier, key, encoded)
+    const isDefeated = defeated !== undefined && compareBallots(defeated.ballot, ballot) === 0
+    return { ballot, accepted, value: isDefeated ? defeated.value : accepted }
   }
 
   /** True if other members may have writes that the voters who gave these answers lack. */
@@ -315,6 +341,7 @@ export class Proposer {
     }
   }
 
+  /** True if the voters are the ones that the ring calls for, and neither the layout nor the ring is in transition. */
   #matchesRing({ voters, previous }: Layout): boolean {
     const { rings } = this.#deps
     const isSame = viewOfVoters(voters).epoch === electorateOf(rings.view).epoch && copiesOf(voters) === rings.copies
@@ -327,27 +354,38 @@ export class Proposer {
   }
 
   /**
-   * True if the vote was won, false if another ballot may win. Throws QUORUM_UNAVAILABLE if too few voters answered.
+   * Returns true if the vote was won. Otherwise raises the operation's round, and returns false if another attempt may
+   * win. Throws QUORUM_UNAVAILABLE if too few voters answered.
    */
-  #isWon(operation: Operation, layout: Layout, { missed, rejections, answers }: Vote<'done' | 'register'>): boolean {
+  #concludeVote(operation: Operation, layout: Layout, outcome: Vote<'done' | 'register'>): boolean {
+    const { missed, rejections, answers } = outcome
     if (!missed) return true
 
     operation.round = Math.max(operation.round, ...rejections) + strictLimits.roundsSkipped
     if (rejections.length > 0 || this.#deps.layouts.stamp !== stampOf(layout)) return false
 
-    const counts = `needs ${missed.need} of ${missed.owners.length} owners and ${missed.votes} answered`
-    const doubt = operation.change?.wasProposed ? ' (it may still take effect)' : ''
     const absent = missed.owners.filter((peer) => !answers.has(peer))
-    const advice = absenceAdvice(this.#deps, absent)
-    const mayBePlain = operation.change?.isConditional === false && !strictPolicyOf(layout.policies, operation.key)
-    const alternative = mayBePlain ? '. You can also write without --strict' : ''
-    const what = operation.change ? 'write' : 'read'
-    const sentence = `this ${what} ${counts}${doubt}; ${advice}${alternative}`
-    throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
+    throw tooFewVoters(operation, layout, missed, absenceAdvice(this.#deps, absent))
   }
 }
 
-/** During a transition, the quorum of the key's previous owners. Otherwise there is none. */
+function tooFewVoters(
+  { key, change }: Operation,
+  layout: Layout,
+  missed: Quorum & { votes: number },
+  advice: string,
+): RecordsError {
+  const what = change ? 'write' : 'read'
+  const counts = `needs ${missed.need} of ${missed.owners.length} owners and ${missed.votes} answered`
+  const doubt = change?.wasProposed ? ' (it may still take effect)' : ''
+  const mayBePlain = change?.isConditional === false && !strictPolicyOf(layout.policies, key)
+  const alternative = mayBePlain ? '. You can also write without --strict' : ''
+
+  const sentence = `this ${what} ${counts}${doubt}; ${advice}${alternative}`
+  return new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
+}
+
+/** During a transition, enough of the key's previous owners that the rest cannot form a majority. Otherwise empty. */
 function previousQuorums({ previous }: Layout, key: string): Quorum[] {
   if (!previous) return []
 
@@ -362,6 +400,7 @@ function requestFor(key: string, { layout, ballot, step, prepared }: Proposal): 
     key,
     ballot,
     set: encodeSet(step.value),
+    // Tells the voters that the prepare round was skipped, so that they check for plain writes that it would have seen.
     isUnprepared: prepared !== undefined,
     decidesIn: undefined,
   }
@@ -372,13 +411,27 @@ function assumedFrom({ value }: Prepared): Observed {
   return { value, replicated: emptySet, isChosen: false, isPublished: false, voters: [] }
 }
 
-function hasBallot(accepted: AcceptedSet | undefined, ballot: Ballot | undefined): boolean {
-  if (!accepted || !ballot) return false
-  return compareBallots(ballot, accepted[0]) === 0
+/** True if a majority has accepted this ballot in this layout. Without a ballot, all agree that there is no value. */
+function hasMajority(
+  ballot: Ballot | undefined,
+  layout: Layout,
+  quorum: Quorum,
+  { answers }: Vote<'register'>,
+): boolean {
+  if (!ballot) return true
+
+  const hasAccepted = (peer: PeerId): boolean => {
+    const [acceptedBallot] = answers.get(peer)?.accepted ?? []
+    return acceptedBallot !== undefined && compareBallots(acceptedBallot, ballot) === 0
+  }
+  return wasVotedIn(layout, ballot) && quorum.owners.filter(hasAccepted).length >= quorum.need
 }
 
 /** True if the key has a strict policy that was already in effect at this ballot. */
-function isUnderPolicy({ policies }: Layout, key: string, [layoutNumber]: Ballot): boolean {
+function isUnderPolicy({ policies }: Layout, key: string, ballot: Ballot | undefined): boolean {
+  if (!ballot) return false
+
+  const [layoutNumber] = ballot
   const since = strictPolicyOf(policies, key)?.since
   return since !== undefined && layoutNumber >= since
 }
