@@ -1,16 +1,14 @@
-// Paces the requests of background fetches, those for which no user waits. A fetch is also called a session.
+// Decides when a fetch (also called a session) may send its next requests. Only requests are delayed, never answers, so
+// that no supplier appears slow because of us. `Pacing` has the shared state, and each session holds a `Pace` on it.
 //
-// All background fetches share one token bucket. A block is charged at its estimated size when it is requested, and the
-// charge is corrected when it arrives. The last request may overdraw the bucket, so that any rate allows blocks of any
-// size. A fetch that finds the bucket empty queues before requesting. Answers are never delayed, so no supplier appears
-// slow because of our pacing.
+// There are two token buckets:
+// - The background bucket is shared by the fetches for which no user waits. While foreground fetches make progress, it
+//   fills at only a small fraction of their rate.
+// - The download bucket applies to all fetches, if the user has set a download limit. throttle.ts enforces that limit
+//   as bytes arrive. This bucket only keeps the fetches from requesting much more than the throttle can pass soon.
 //
-// While foreground fetches make progress, the background gets a small fraction of their rate. Foreground fetches are
-// only measured, unless there is a download limit.
-//
-// A download limit adds a second bucket for all fetches, which keeps them from sending requests at the same moment. The
-// throttle enforces the rate itself, so no fetch sends requests while the throttle's backlog exceeds `requestAheadMs`
-// of traffic.
+// A block is charged at its estimated size when it is requested, and the charge is corrected when it arrives. The last
+// request may overdraw a bucket, so that any rate allows blocks of any size. A fetch that finds a bucket empty queues.
 import type { Clock } from '../../base/clock.ts'
 import { exchangeLimits } from './limits.ts'
 import type { Throttle } from './throttle.ts'
@@ -48,8 +46,8 @@ export class Pacing {
   #backgroundBucket: Bucket
   readonly #download: Download
   #downloadBucket: Bucket = { bytes: 0, atMs: Number.NEGATIVE_INFINITY }
-  /** Bytes received by foreground sessions, with exponential decay. */
-  #foreground: Bucket
+  /** The bytes that foreground sessions had received at `atMs`. Older bytes count less, by exponential decay. */
+  #foreground: { bytes: number; atMs: number }
   readonly #queue = new Set<Pace>()
   /** The session that is being woken. It may send requests although others are queued. */
   #sessionBeingWoken: Pace | undefined
@@ -87,7 +85,7 @@ export class Pacing {
   }
 
   /** How many of these blocks a session may request now. If none, the session is queued. */
-  most(pace: Pace, blocks: number, guessBytes: number): number {
+  grantOrQueue(pace: Pace, blocks: number, guessBytes: number): number {
     const bytes = this.#allowance(pace)
     if (bytes === Number.POSITIVE_INFINITY) return blocks
 
@@ -105,7 +103,7 @@ export class Pacing {
 
   /** Charges the background bucket. A negative amount is a refund. */
   spendBackground(bytes: number): void {
-    const bytesPerSecond = this.#fillBackground()
+    const bytesPerSecond = this.#refillBackground()
     if (bytesPerSecond === Number.POSITIVE_INFINITY) return
 
     this.#backgroundBucket.bytes -= bytes
@@ -114,7 +112,7 @@ export class Pacing {
 
   /** Charges the bucket of the download limit. A negative amount is a refund. */
   spendDownload(bytes: number): void {
-    if (this.#download.isLimited) this.#fillDownload().bytes -= bytes
+    if (this.#download.isLimited) this.#refillDownload().bytes -= bytes
   }
 
   leave(pace: Pace): void {
@@ -124,25 +122,32 @@ export class Pacing {
 
   /** The bytes that a session may ask for now; Infinity if no limit applies to it. */
   #allowance({ isBackground }: Pace): number {
-    const isBudgeted = isBackground && this.#fillBackground() !== Number.POSITIVE_INFINITY
-    const budgetBytes = isBudgeted ? this.#backgroundBucket.bytes : Number.POSITIVE_INFINITY
+    const backgroundBytes = isBackground ? this.#backgroundAllowance() : Number.POSITIVE_INFINITY
 
     const { isLimited, bytesPerSecond, backlogBytes } = this.#download
-    if (!isLimited) return budgetBytes
+    if (!isLimited) return backgroundBytes
 
-    const aheadBytes = (bytesPerSecond * exchangeLimits.requestAheadMs) / 1_000
-    return Math.min(budgetBytes, this.#fillDownload().bytes, aheadBytes - backlogBytes)
+    // The bytes that wait in the throttle must not exceed what it passes in `requestAheadMs`.
+    const backlogBytesMax = (bytesPerSecond * exchangeLimits.requestAheadMs) / 1_000
+    return Math.min(backgroundBytes, this.#refillDownload().bytes, backlogBytesMax - backlogBytes)
   }
 
-  #fillDownload(): Bucket {
+  #backgroundAllowance(): number {
+    const bytesPerSecond = this.#refillBackground()
+    if (bytesPerSecond === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY
+
+    return this.#backgroundBucket.bytes
+  }
+
+  #refillDownload(): Bucket {
     const nowMs = this.#clock.monotonicMs()
     const { bytesPerSecond } = this.#download
     this.#downloadBucket = filled(this.#downloadBucket, nowMs, bytesPerSecond, exchangeLimits.requestAheadMs)
     return this.#downloadBucket
   }
 
-  /** Refills the background bucket, and returns its current rate. */
-  #fillBackground(): number {
+  /** Refills the background bucket, and returns the bytes per second at which it fills now. */
+  #refillBackground(): number {
     const nowMs = this.#clock.monotonicMs()
     const bytesPerSecond = Math.min(this.#backgroundRate, this.#rateBesideForeground(nowMs))
     this.#backgroundBucket = filled(this.#backgroundBucket, nowMs, bytesPerSecond)
@@ -165,7 +170,7 @@ export class Pacing {
   }
 
   #scheduleWake(): void {
-    const bytesPerSecond = this.#fillBackground()
+    const bytesPerSecond = this.#refillBackground()
     const nowMs = this.#clock.monotonicMs()
     const dueMs = nowMs + this.#wakeDelayMs(bytesPerSecond)
     if (this.#timer && this.#timer.dueMs <= dueMs) return
@@ -230,9 +235,12 @@ export class Pace {
     return this.#pacing.isWaiting(this)
   }
 
-  /** How many of these blocks may be asked for now. */
+  /**
+   * How many of these blocks, each of about `guessBytes`, may be requested now. If none, the session is queued, and
+   * `wake` is called at its turn.
+   */
   most(blocks: number, guessBytes: number): number {
-    return this.#pacing.most(this, blocks, guessBytes)
+    return this.#pacing.grantOrQueue(this, blocks, guessBytes)
   }
 
   /** Charges the estimated size of the blocks just requested. */

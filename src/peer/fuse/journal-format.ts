@@ -10,17 +10,27 @@ export const journalVersion = 1
  * The complete state of a path. It supersedes earlier records for that path.
  * - `before` identifies the folder's version on which the changes are based.
  * - `sent` is the CID of the content in an unconfirmed commit. After a crash, it shows whether that commit succeeded.
- * - `isPinned` marks an SQLite database that is not shared until its own journals are merged or removed.
+ * - `isPinned` has nothing to do with pins. It marks an SQLite database that is held back, and not shared until its own
+ *   journals are merged or removed.
  */
 export interface PathRecord extends Pick<Place, 'path' | 'before' | 'sent' | 'isPinned'> {
-  /** Set if `now` was written only in part. `whole` is the last complete content, if that is not yet committed. */
-  fragment?: { whole?: Content | undefined } | undefined
+  /** Set if `now` was written only in part, such as a copy that was flushed halfway. */
+  fragment?: Fragment | undefined
   /** Absent for a deletion. */
   now?: (Attributes & Pick<Inode, 'origin' | 'copyOfMs'> & { content: Content }) | undefined
 }
 
-/** `synced` is the number of leading lines that are durable, together with the staged bytes that they refer to. */
-export type Line = { version: number; boot: string | undefined } | { records: PathRecord[] } | { synced: number }
+interface Fragment {
+  /** The file's last complete content, if the folder does not have it yet. */
+  whole?: Content | undefined
+}
+
+export type Line =
+  /** The first line. `boot` is the kernel's boot ID, which changes when the machine restarts. */
+  | { version: number; boot: string | undefined }
+  | { records: PathRecord[] }
+  /** The number of leading lines that are durable, together with the staged bytes that they refer to. */
+  | { synced: number }
 
 const checksumOf = (json: string): string => crc32(json).toString(16).padStart(8, '0')
 
@@ -34,21 +44,27 @@ export function recordsOf(places: Iterable<Place>): PathRecord[] {
   return [...places].map(recordOf)
 }
 
-function recordOf({ path, before, sent, isPinned, inode, changes: uncommittedChangeCount }: Place): PathRecord {
-  // `saved` is the content at the last flush, and `closed` is the last complete content.
+function recordOf(place: Place): PathRecord {
+  const { path, before, sent, isPinned, inode } = place
+  // `saved` is the content at the last flush.
   if (!inode?.saved) return { path, before, sent }
 
-  // A fragment is a partly written file, such as a copy that was flushed halfway. A pinned database never is one.
-  const isFlushedSinceClose = inode.saved !== inode.closed
-  const mayBeFragment = isFlushedSinceClose && !isPinned
-  const isFragment = mayBeFragment && (inode.failed || isUnfinished(inode))
-
-  // The last complete content needs recording only if the folder does not have it yet.
-  const whole = uncommittedChangeCount > 0 ? inode.closed : undefined
-  const fragment = isFragment ? { whole } : undefined
-
+  const fragment = fragmentOf(place, inode)
   const { type, mode, mtimeMs, origin, copyOfMs, saved: content } = inode
   return { path, before, sent, isPinned, fragment, now: { type, mode, mtimeMs, origin, copyOfMs, content } }
+}
+
+/** Undefined if the flushed content counts as a complete file. */
+function fragmentOf(place: Place, inode: Inode): Fragment | undefined {
+  // `closed` is the content when the last writer closed the file.
+  const isFlushedSinceClose = inode.saved !== inode.closed
+  if (!isFlushedSinceClose || place.isPinned) return undefined
+
+  const hasFailedWrites = inode.failed !== undefined
+  if (!hasFailedWrites && !isUnfinished(inode)) return undefined
+
+  const hasUncommittedChanges = place.changes > 0
+  return { whole: hasUncommittedChanges ? inode.closed : undefined }
 }
 
 /**

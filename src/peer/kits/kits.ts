@@ -1,6 +1,10 @@
 // The operations on recovery kits: printed pages that restore private folders. Creating, confirming or revoking a kit
 // appends a statement to the *ledger*, the signed history of roles and keys, and then distributes the folder keys that
 // this requires. The secret of a kit is returned once and never stored.
+//
+// Confirming a kit has two purposes. It gives the kit the folder keys that it lacks, for example because the machine
+// that made it was forgotten. And a kit that was made with `preview` is *unstored*, and does not count as printed,
+// until the user confirms it.
 import * as commands from '../../advice/commands.ts'
 import type { KitCreated, KitInfo } from '../../api/kits.ts'
 import type { Peer } from '../../api/operations.ts'
@@ -36,8 +40,8 @@ export function peerKits(deps: KitsDeps): Peer['kits'] {
     list: (options = {}) =>
       operations.stream(options, async function* (signal) {
         const online = await upToDate(deps, signal)
-        for (const statement of online.components.ledger.state.kits.keys())
-          yield await infoOf(online, statement, signal)
+        for (const statementId of online.components.ledger.state.kits.keys())
+          yield await infoOf(online, statementId, signal)
       }),
     confirm: (id, options = {}) => operations.run(options, (signal) => confirmOrRevoke(deps, id, 'confirm', signal)),
     revoke: (id, options = {}) => operations.run(options, (signal) => confirmOrRevoke(deps, id, 'revoke', signal)),
@@ -68,12 +72,13 @@ async function create(deps: AccessDeps, preview: boolean | undefined, signal: Ab
       `the cluster already has the maximum of ${kitsMax} kits; revoke one with '${commands.kitRevoke('ID')}'`,
     )
 
+  // The ledger gets only the public identity that is derived from the secret. A restore connects with that identity.
   const secret = deps.random.bytes(secretBytes)
   const { identity } = deps.environment.visitor(deps, seedOf({ secret }))
   const statement = (await ledger.record(() => ({ kind: 'kit', key: identity }), { isPushed: false }))!
   const id = kitIdOf(statement.id)
 
-  // The kit exists now, so its key must be shown even if the record cannot be written.
+  // The kit exists now, so its key must be returned even if marking the kit as unstored fails.
   if (preview) await noteKitStored(online, id, false).catch(logged(deps.log, 'record the state of a kit'))
   const unreached = await distributeKeys(deps, signal)
 
@@ -124,20 +129,20 @@ async function confirmOrRevoke(
   const { ledger } = online.components
 
   const id = lettersOf(String(typedId).trim().toLowerCase())
-  const [statement, kit] = ledger.state.kits.entries().find(([statement]) => kitIdOf(statement) === id) ?? []
+  const [statementId, kit] = ledger.state.kits.entries().find(([candidate]) => kitIdOf(candidate) === id) ?? []
   // The error does not echo the input, which may be the kit's secret key.
-  if (!statement || !kit)
+  if (!statementId || !kit)
     throw new NodeError('KIT_UNKNOWN', `there is no kit with this ID; '${commands.kitLs()}' shows all`)
 
-  const changed = kind === 'revoke' ? !kit.isRevoked : needsConfirming(online, kit)
-  if (changed) await ledger.record(() => ({ kind, kit: statement }), { isPushed: false })
+  const changesLedger = kind === 'revoke' ? !kit.isRevoked : needsConfirming(online, kit)
+  if (changesLedger) await ledger.record(() => ({ kind, kit: statementId }), { isPushed: false })
 
-  const isNewlyStored = kind === 'confirm' && (await isKitUnstored(online, id, { signal })) === true
-  if (isNewlyStored) await noteKitStored(online, id, true)
+  const confirmsPreview = kind === 'confirm' && (await isKitUnstored(online, id, { signal })) === true
+  if (confirmsPreview) await noteKitStored(online, id, true)
 
   const unreached = await distributeKeys(deps, signal)
-  const info = await infoOf(online, statement, signal)
-  return { ...info, changed: changed || isNewlyStored, unreached }
+  const info = await infoOf(online, statementId, signal)
+  return { ...info, changed: changesLedger || confirmsPreview, unreached }
 }
 
 /** Throws ROLE_REFUSED if the kit is revoked, or this machine reads none of the folders whose keys the kit lacks. */
@@ -146,8 +151,13 @@ function needsConfirming({ components }: Online, kit: Kit): boolean {
     throw new CoreError('ROLE_REFUSED', `this kit was revoked; '${commands.kitCreate()}' makes a new one`)
 
   if (!isUnconfirmed(components, kit)) return false
-  const canSupplyKeys = awaitedHere(components, kit).length > 0
-  if (canSupplyKeys || awaited(components, kit).length === 0) return true
+
+  const readableFoldersWithoutKeys = awaitedHere(components, kit)
+  if (readableFoldersWithoutKeys.length > 0) return true
+
+  // A kit that lacks no keys is unconfirmed only because its sponsors are gone. Any member can take their place.
+  const foldersWithoutKeys = awaited(components, kit)
+  if (foldersWithoutKeys.length === 0) return true
 
   throw new CoreError(
     'ROLE_REFUSED',
@@ -179,18 +189,18 @@ async function distributeKeys({ needOnline, clock }: AccessDeps, signal: AbortSi
   return others.filter((_, at) => !outcomes[at]).map(({ peer }) => peer)
 }
 
-async function infoOf(online: Online, statement: string, signal: AbortSignal): Promise<KitInfo> {
+async function infoOf(online: Online, statementId: string, signal: AbortSignal): Promise<KitInfo> {
   const { components, machines } = online
   const { state } = components.ledger
-  const kit = state.kits.get(statement)!
+  const kit = state.kits.get(statementId)!
   const [maker, ...confirmedBy] = kit.sponsors as [PeerId, ...PeerId[]]
 
   const names = await folderNamesOf(online, (id) => getsKeys(state, kit, id), signal)
   const machine = machines.names.get(maker)
-  const unstored = !kit.isRevoked && (await isKitUnstored(online, kitIdOf(statement), { signal }))
+  const unstored = !kit.isRevoked && (await isKitUnstored(online, kitIdOf(statementId), { signal }))
 
   return {
-    id: kitIdOf(statement),
+    id: kitIdOf(statementId),
     state: stateOf(components, kit),
     maker,
     ...(machine !== undefined && { machine }),

@@ -61,15 +61,18 @@ export class CrowdSupplier implements Supplier {
   readonly #helpers = new Map<number, ReferredStream<Request>>()
   /** Ends the running measurement of the seeder. */
   #measuring: AbortController | undefined
-  /** When the seeder could begin with its next block. */
+  /** When the seeder last sent an answer, or was given a request while it had none. */
   #busySinceMs = 0
-  /** The number of peers to which the seeder could refer, and until when that number is reused. */
+  /** The cache of `#helperCount`. `#pauseReferrals` sets it to 0 for a while. */
   #helperAvailability = { count: 0, untilMs: Number.NEGATIVE_INFINITY }
   #askedBlockCount = 0
   #isClosed = false
   #cancelCheck: (() => void) | undefined
 
-  /** `attach` returns the stream to the seeder, which reports to the given events. */
+  /**
+   * `attach` connects the stream to the seeder with the handlers that it is given. This class passes its own handlers,
+   * and forwards the blocks of both the seeder and the helpers to the fetch's `events`.
+   */
   constructor(deps: CrowdSupplierDeps, attach: (events: SupplierEvents) => Seeder, events: SupplierEvents) {
     this.#deps = deps
     this.#events = events
@@ -91,6 +94,7 @@ export class CrowdSupplier implements Supplier {
     const isShared = this.#askedBlockCount > 1 && this.#acceptsReferrals()
     if (isShared) for (const cid of cids) this.#deps.crowd.recent.expect(cid)
 
+    // Any peer that could help this one could also be referred to it.
     const otherFetchers = this.#helperAvailability.count
     const requests = cids.map((cid) => ({ cid, isShared, otherFetchers, referrals: 0 }))
     this.#askSeeder(requests, isShared ? 'share' : 'want')
@@ -111,13 +115,23 @@ export class CrowdSupplier implements Supplier {
     this.#seeder.close()
   }
 
+  /** False if the seeder is so fast that helpers gain nothing, or there are no helpers. */
   #acceptsReferrals(): boolean {
-    if (this.#speed.bytesPerSecond >= crowdLimits.fastBytesPerSecond) return false
+    const isSeederFast = this.#speed.bytesPerSecond >= crowdLimits.fastBytesPerSecond
+    return !isSeederFast && this.#helperCount() > 0
+  }
 
+  /** The number of peers to which the seeder could refer. It is counted again once the cache has expired. */
+  #helperCount(): number {
     const nowMs = this.#deps.clock.monotonicMs()
     if (nowMs >= this.#helperAvailability.untilMs)
       this.#helperAvailability = { count: this.#deps.helpersFor(this.peer).length, untilMs: nowMs + reviewMs }
-    return this.#helperAvailability.count > 0
+
+    return this.#helperAvailability.count
+  }
+
+  #pauseReferrals(): void {
+    this.#helperAvailability = { count: 0, untilMs: this.#deps.clock.monotonicMs() + crowdTimes.silentMs }
   }
 
   #askSeeder(requests: Request[], question: 'want' | 'share'): void {
@@ -228,8 +242,9 @@ export class CrowdSupplier implements Supplier {
     helper.close()
     this.#deps.log.debug(`stopped fetching blocks from the helper ${helper.peer}: ${reason}`)
 
-    // A helper that waits for another one may serve other fetchers well.
-    this.#seeder.refuse(this.#deps.crowd.refuse(tag, { isSlow: !helper.isWaiting }))
+    // A helper that is itself waiting for the block is not at fault, so it is not reported to the seeder as slow.
+    const refusal = this.#deps.crowd.refuse(tag, { isSlow: !helper.isWaiting })
+    this.#seeder.refuse(refusal)
     this.#askAgain(helper.owed)
   }
 
@@ -259,17 +274,18 @@ export class CrowdSupplier implements Supplier {
     else if (verdict === 'refuse') this.#refuseSlowHelper(oldestReferral.tag)
   }
 
-  /** Whether the seeder is sending to this peer. Asking it for more would then gain nothing. */
+  /** True if the seeder has owed this peer its next block for a while. Asking it for more would then gain nothing. */
   #isSeederBusy(): boolean {
     if (this.#seederRequests.length === 0) return false
-    return this.#deps.clock.monotonicMs() - this.#busySinceMs > crowdTimes.checkMs
+
+    const waitedMs = this.#deps.clock.monotonicMs() - this.#busySinceMs
+    return waitedMs > crowdTimes.checkMs
   }
 
   #refuseSlowHelper(tag: number): void {
     // If the seeder can send a whole window in less time than it takes to judge another helper, pause the referrals.
-    const isSeederFast = this.#speed.msFor(exchangeLimits.fetchWindowBytes) < crowdTimes.slackMs
-    if (isSeederFast)
-      this.#helperAvailability = { count: 0, untilMs: this.#deps.clock.monotonicMs() + crowdTimes.silentMs }
+    const windowMs = this.#speed.msFor(exchangeLimits.fetchWindowBytes)
+    if (windowMs < crowdTimes.slackMs) this.#pauseReferrals()
 
     this.#refuseHelper(tag, 'it is slower than the seeder')
   }

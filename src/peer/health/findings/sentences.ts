@@ -37,6 +37,10 @@ const lapseTexts: Record<Lapse['how'], string> = {
 
 const aloneText = 'on this machine alone, and would be lost if its disk failed'
 
+/** True if a sentence speaks for all related findings, and false if it describes only its own. */
+const isSummary = ({ findings }: Context): boolean => findings.length > 0
+
+/** The sentence for each cause. causes.ts has the details that each finding carries. */
 const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => string } = {
   excluded: ({ trouble }) => trouble.what,
   unmet: () => unmetText,
@@ -45,6 +49,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   unopened: ({ folder, why }) => `the folder ${folder} cannot be opened: ${why}`,
   failing: ({ folder, why }) => `in the folder ${folder} ${why}`,
   onlyStorage: ({ folder }) => `the folder ${folder} is ${aloneText}`,
+  // This machine's copy does not count, because the folder is lean or partial here, or has no directory.
   sparse({ folder, copies: { copies, hasDirectory } }) {
     const amount = copies === 0 ? 'no proven copy' : 'only one proven copy'
     const text = `the folder ${folder} has ${amount}`
@@ -53,7 +58,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
     return `${text}: the files on this machine do not count, because editing a file here overwrites its only local copy`
   },
   onlyMachine({ folder }, context) {
-    const subject = context.findings.length > 0 ? allFolders(context.facts) : `the folder ${folder} is`
+    const subject = isSummary(context) ? allFolders(context.facts) : `the folder ${folder} is`
     return `${subject} ${aloneText}${othersAloneSuffix(context)}`
   },
   uncounted({ folder }, { facts }) {
@@ -98,8 +103,8 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   doubt: ({ doubt }) => doubts[doubt],
   staged: ({ mount }) => stagedIn(mount),
   sleepers(_, { facts }) {
-    const names = facts.folders.filter(({ is }) => is === 'alone' || is === 'awaited').map(({ name }) => name)
-    const subject = names.length > 0 ? newContentIn(names) : 'some content'
+    const atRisk = facts.folders.filter(({ is: state }) => state === 'alone' || state === 'awaited')
+    const subject = atRisk.length > 0 ? newContentIn(atRisk.map(({ name }) => name)) : 'some content'
     return `${subject} is on one machine alone until another machine is online`
   },
   unconnected: () => 'new content is on this machine alone until another machine is online',
@@ -107,8 +112,9 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
     if (finding.copies.awaitsKeys)
       return `${finding.folder} was made private, and changes stay here until its keys arrive; if they do not, run '${commands.folderGrant()}' on a machine that can read the folder`
 
-    const isCopied = withSameCause(finding, context).some(({ copies }) => !copies.why)
-    const activity = isCopied ? 'copied to other machines' : 'checked for changes'
+    // A folder has a `why` if it waits for something other than copies, such as the scan of its directory.
+    const isAnyBeingCopied = withSameCause(finding, context).some(({ copies }) => !copies.why)
+    const activity = isAnyBeingCopied ? 'copied to other machines' : 'checked for changes'
     return `${foldersSubject(finding, context)} being ${activity}`
   },
   awaited(finding, context) {
@@ -167,19 +173,21 @@ export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): 
   return `${subject} cannot be read from any machine that is online: ${named.join(', ')}${more}`
 }
 
-/** How many pins have too few copies, and why. */
+/** How many pins have too few copies, and why. A `noun` other than the default is used for pins and folders alike. */
 export function waitingText({ pins, folders = 0, reasons }: Shortage, noun = 'pin'): string {
-  // `pins` includes the folders. They are named separately, unless the caller gives one noun for all.
-  const kinds: string[] = []
-  const namesFolders = noun === 'pin'
-  const nounCount = namesFolders ? pins - folders : pins
-  if (nounCount > 0) kinds.push(counted(nounCount, noun))
-  if (namesFolders && folders > 0) kinds.push(counted(folders, 'folder'))
-
+  // `pins` includes the folders.
+  const subject = noun === 'pin' ? pinsAndFolders(pins - folders, folders) : countedIfAny(pins, noun)
   const verb = pins === 1 ? 'has' : 'have'
   const why = reasons.map((reason) => (reasons.length > 1 ? `${reason.pins} of them: ${reason.why}` : reason.why))
 
-  return `${kinds.join(' and ')} ${verb} fewer copies than wanted, and no more can be made for now (${why.join(' · ')})`
+  return `${subject} ${verb} fewer copies than wanted, and no more can be made for now (${why.join(' · ')})`
+}
+
+const countedIfAny = (count: number, noun: string): string => (count > 0 ? counted(count, noun) : '')
+
+/** For example `2 pins and 1 folder`, or `2 pins` if there are no folders. */
+function pinsAndFolders(pins: number, folders: number): string {
+  return [countedIfAny(pins, 'pin'), countedIfAny(folders, 'folder')].filter(Boolean).join(' and ')
 }
 
 type KeyFinding = Finding<'kitOutdated' | 'keyUnprinted'>
@@ -233,10 +241,10 @@ function awaitedPrefix({ findings }: Context): string {
 }
 
 /** A suffix that counts the pins, and the folders not open here, that also have only one copy. */
-function othersAloneSuffix({ facts: { waiting }, findings }: Context): string {
-  if (findings.length === 0) return ''
+function othersAloneSuffix(context: Context): string {
+  if (!isSummary(context)) return ''
 
-  const single = waiting?.reasons.filter(({ copies }) => copies === 1) ?? []
+  const single = context.facts.waiting?.reasons.filter(({ copies }) => copies === 1) ?? []
   const count = pinsIn(single)
   if (count === 0) return ''
 

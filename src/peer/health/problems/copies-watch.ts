@@ -28,10 +28,12 @@ export class CopiesWatch extends WakeableWorker {
   readonly #deps: CopiesWatchDeps
   /** The monotonic time of the next check. */
   #dueMs = Number.POSITIVE_INFINITY
-  /** Counts the checks since the last event that found something open. The delay grows with it. */
+  /** How many checks have failed or found too few copies since the last `checkSoon`. The delay grows with it. */
   #unsettledCheckCount = 0
-  /** The last check found nothing to do, and no event has come since it began. An idle peer then stops checking. */
-  #isCalm = false
+  /** True if `checkSoon` was called after the last check began. */
+  #hasNewEvent = false
+  /** True if the last check found nothing to do, and there has been no event since it began. */
+  #mayPauseWhileIdle = false
 
   constructor(deps: CopiesWatchDeps) {
     super()
@@ -44,31 +46,31 @@ export class CopiesWatch extends WakeableWorker {
 
   checkSoon(): void {
     this.#unsettledCheckCount = 0
-    this.#isCalm = false
+    this.#hasNewEvent = true
+    this.#mayPauseWhileIdle = false
     this.#dueMs = Math.min(this.#dueMs, this.#deps.clock.monotonicMs() + this.#firstDelayMs)
     this.wake()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, check } = this.#deps
-    const { copiesMostMs: mostMs } = problemLimits
 
     if (clock.monotonicMs() >= this.#dueMs) {
-      // Clear the due time. If it is set again when the check ends, `checkSoon` was called meanwhile.
       this.#dueMs = Number.POSITIVE_INFINITY
+      this.#hasNewEvent = false
 
       // A check can fail when members connect or disconnect during it. It is then simply repeated.
       const isCalm = await withDeadline(clock, problemLimits.lookMs, this.name, check, { signal }).catch(() => false)
-      const hasNewEvent = this.#dueMs !== Number.POSITIVE_INFINITY
-      this.#isCalm = isCalm && !hasNewEvent
+      this.#mayPauseWhileIdle = isCalm && !this.#hasNewEvent
       if (!isCalm) this.#unsettledCheckCount++
 
+      // An event during the check may have set an earlier time already.
       const delayMs = this.#delayAfterCheckMs(isCalm)
       this.#dueMs = Math.min(this.#dueMs, clock.monotonicMs() + delayMs)
     }
 
-    const waitMs = Math.min(this.#dueMs - clock.monotonicMs(), mostMs)
-    return whileActive(waitMs, { unless: !this.#isCalm })
+    const waitMs = Math.min(this.#dueMs - clock.monotonicMs(), problemLimits.copiesMostMs)
+    return this.#mayPauseWhileIdle ? whileActive(waitMs) : { next: 'later', delayMs: waitMs }
   }
 
   /** The usual delay, shortened if necessary so that a check runs just before a finding becomes a problem. */
@@ -81,8 +83,10 @@ export class CopiesWatch extends WakeableWorker {
     return Math.min(usualMs, beforeProblemMs)
   }
 
+  /** The delay between an event and its check. In a small cluster it is at most the setting `alerts.after`. */
   get #firstDelayMs(): number {
     const { config, members } = this.#deps
-    return soon(problemLimits.copiesFirstMs, config()) * Math.max(1, members() / householdMembers)
+    const smallClusterMs = soon(problemLimits.copiesFirstMs, config())
+    return smallClusterMs * Math.max(1, members() / householdMembers)
   }
 }
