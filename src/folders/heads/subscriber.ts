@@ -1,7 +1,11 @@
-// Follows the heads that other machines publish for a folder, and merges (*joins*) their states into this machine's.
-// A *head* names a machine's latest state (`root`). In a private folder it also names the last state that can be
-// fetched (`grouped`). Heads arrive as notifications, and are listed now and then in case one was missed. If a head's
-// state cannot be fetched, the fallback is the states that members keep for the folder's replication.
+// Follows the heads that other machines publish for a folder, and merges their states into this machine's. A *head*
+// names a machine's latest state (`root`). In a private folder it also names the last state that others can fetch
+// (`grouped`). Heads arrive as notifications, and are listed now and then in case one was missed.
+//
+// The worker merges in the background (`step`), and a caller that needs the latest state now uses `catchUp`. If a
+// head's state cannot be fetched, both fall back on the folder's replication:
+// - *kept* states are those that its pins and groups name;
+// - *held* states are the last ones that its holders have received completely, which may be older.
 
 import type { CID } from 'multiformats/cid'
 import { SharedWork, withDeadline } from '../../base/abort.ts'
@@ -81,6 +85,7 @@ export class HeadSubscriber extends WakeableWorker {
   readonly #deps: Deps
   readonly #folder: Folder
   readonly #heads: Map<PeerId, Head>
+  /** All IDs under which the folder has been shared. */
   readonly #ids: ReadonlySet<string>
   /** By machine, the last state that was merged. */
   readonly #mergedRoots = new Map<PeerId, string>()
@@ -95,12 +100,17 @@ export class HeadSubscriber extends WakeableWorker {
   readonly #mergedMidScan = new Set<PeerId>()
   /** Merges in progress, by state. */
   readonly #runningMerges = new Map<string, SharedWork<void>>()
-  readonly #earlier: EarlierStates
-  /** When `#joinKept` last ran. */
+  /** States that this machine has published itself. After a rollback of its disk, they have writes that it lacks. */
+  readonly #ownEarlierStates: EarlierStates
+  /** When `#mergeKept` last ran. */
   #keptMergedAtMs = Number.NEGATIVE_INFINITY
-  #isListingDue = false
-  /** True once `Writers.confirm` was called, which requires a listing by the worker itself. */
+  /** True once the worker has listed and merged the states of all members, and has called `Writers.confirm`. */
   #isConfirmed = false
+  /** Why a merge failed in the worker's last round. */
+  #failure: string | undefined
+
+  // The remaining fields decide when the worker reads the heads again (`#duePoll`).
+  #isListingDue = false
   /** When the worker last read any heads, and when it last listed them all. */
   #askedAtMs = Number.NEGATIVE_INFINITY
   #listedAtMs = Number.NEGATIVE_INFINITY
@@ -109,7 +119,6 @@ export class HeadSubscriber extends WakeableWorker {
    * have been missed only if the count has changed since.
    */
   #listedEvents: number | undefined
-  #failure: string | undefined
 
   constructor(deps: Deps, folder: Folder, heads: Map<PeerId, Head>, ids: ReadonlySet<string>) {
     super()
@@ -118,7 +127,7 @@ export class HeadSubscriber extends WakeableWorker {
     this.#folder = folder
     this.#heads = heads
     this.#ids = ids
-    this.#earlier = new EarlierStates(deps)
+    this.#ownEarlierStates = new EarlierStates(deps)
   }
 
   status(): string {
@@ -165,16 +174,19 @@ export class HeadSubscriber extends WakeableWorker {
     this.wake()
   }
 
-  /** Reads the heads and the retention period. Returns false if too few members answered to rely on them. */
+  /**
+   * Reads the heads and the retention period. Returns false if too few members answered to rely on them. It calls
+   * `wake` for each head that it records, and adds the members that did not answer to `unreached`.
+   */
   async refresh(signal: AbortSignal, wake = this.wake, unreached = new Set<PeerId>()): Promise<boolean> {
-    const { records, membership, clock } = this.#deps
+    const { records, membership } = this.#deps
     const events = this.#folder.activity?.parentEvents
 
     let ownHead: Head | undefined
     const unlistedPeers = new Set(this.#heads.keys())
     let doubt: Error | undefined
     for (const id of this.#ids) {
-      const listed = await records.heads(id, { signal, unreached, onAny: (head) => this.#noteOwn(head) })
+      const listed = await records.heads(id, { signal, unreached, onAny: (head) => this.#noteIfOwn(head) })
       if (listed instanceof Inconclusive) doubt = listed.error
       for (const head of acceptPartial(listed)) {
         unlistedPeers.delete(head.peer)
@@ -185,8 +197,7 @@ export class HeadSubscriber extends WakeableWorker {
     this.doubt = doubt
     this.hasListedAll ||= doubt === undefined
 
-    this.isOwnHeadWrong =
-      !ownHead?.root.equals(this.#folder.state.cid) || ownHead.atMs > clock.nowMs() + times.folderClockSlackMs
+    this.isOwnHeadWrong = !this.#isOwnHeadRight(ownHead)
 
     // Drop a head that was not listed only if its machine has closed the folder. It may just be unreachable.
     for (const peer of unlistedPeers) {
@@ -196,14 +207,30 @@ export class HeadSubscriber extends WakeableWorker {
     }
 
     await this.#folder.retention.refresh(this.#ids, { signal })
-    if (this.#isConfirmed && unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
+
+    // The worker needs a listing of its own to confirm the writer IDs. After that, any caller's listing replaces one.
+    if (this.#isConfirmed) this.#noteListing(events, unreached)
     return doubt === undefined
   }
 
-  #noteOwn({ peer, root, grouped }: Head): void {
+  #isOwnHeadRight(head: Head | undefined): boolean {
+    if (!head?.root.equals(this.#folder.state.cid)) return false
+
+    const isInFuture = head.atMs > this.#deps.clock.nowMs() + times.folderClockSlackMs
+    return !isInFuture
+  }
+
+  /** If a listing reached all online members, no head from before `events` can have been missed. */
+  #noteListing(events: number | undefined, unreached: ReadonlySet<PeerId>): void {
+    const hasReachedAllOnline = unreached.values().every((peer) => this.#isAway(peer))
+    if (hasReachedAllOnline) this.#listedEvents = events
+  }
+
+  /** Queues the state of a head for merging if this machine has published it. */
+  #noteIfOwn({ peer, root, grouped }: Head): void {
     const { access, isPrivate } = this.#folder
     const state = isPrivate ? grouped : root
-    if (state && peer === this.#deps.membership.self && access === 'write') this.#earlier.note(state)
+    if (state && peer === this.#deps.membership.self && access === 'write') this.#ownEarlierStates.note(state)
   }
 
   /**
@@ -214,7 +241,7 @@ export class HeadSubscriber extends WakeableWorker {
     const { membership } = this.#deps
     const { state } = this.#folder
 
-    // If the heads cannot be listed, continue with the local state.
+    // If the listing fails, continue with the local state. Reporting this machine as unreached marks that as a gap.
     const silent = new Set<PeerId>()
     await this.refresh(signal, this.wake, silent).catch((error: unknown) => {
       if (signal.aborted || !state.cid) throw error
@@ -229,7 +256,7 @@ export class HeadSubscriber extends WakeableWorker {
       if (this.#hasMerged(peer, root)) continue
       if (isAway && state.cid && this.#wasUnavailable(head)) continue
 
-      if (await this.#tryJoin(root, { isAway, signal })) {
+      if (await this.#tryMerge(root, { isAway, signal })) {
         this.#noteMerged(head)
       } else {
         this.#unavailable.set(peer, root.toString())
@@ -247,7 +274,7 @@ export class HeadSubscriber extends WakeableWorker {
     const { state, options } = this.#folder
     const kept = await this.#deps.records.kept(this.#ids, { signal }).then(acceptPartial, () => [])
     const held = await this.#heldStates(signal)
-    for (const root of [...held, ...kept]) await this.#tryJoin(root, { isAway: true, signal })
+    for (const root of [...held, ...kept]) await this.#tryMerge(root, { isAway: true, signal })
 
     const isEmptyEverywhere = heads.length === 0 && kept.length === 0
     if (state.cid || isEmptyEverywhere) return
@@ -262,18 +289,18 @@ export class HeadSubscriber extends WakeableWorker {
   }
 
   /** Merges a state, and returns false if that fails. The search for an offline machine's state is cut short. */
-  #tryJoin(root: CID, { isAway, signal }: { isAway: boolean; signal: AbortSignal }): Promise<boolean> {
+  #tryMerge(root: CID, { isAway, signal }: { isAway: boolean; signal: AbortSignal }): Promise<boolean> {
     const { clock, log } = this.#deps
     const { state, options } = this.#folder
-    const join = (signal: AbortSignal): Promise<void> => this.#join(root, signal)
+    const merge = (signal: AbortSignal): Promise<void> => this.#merge(root, signal)
 
     // Without a state a long search is worthwhile, unless the read will fail as inconclusive anyway.
     const isBrief = isAway && (state.cid || this.doubt)
-    const joining = isBrief
-      ? withDeadline(clock, folderLimits.absentHeadMs, 'fetching a state', join, { signal })
-      : join(signal)
+    const merging = isBrief
+      ? withDeadline(clock, folderLimits.absentHeadMs, 'fetching a state', merge, { signal })
+      : merge(signal)
 
-    return joining.then(
+    return merging.then(
       () => true,
       (error: unknown) => {
         signal.throwIfAborted()
@@ -301,14 +328,7 @@ export class HeadSubscriber extends WakeableWorker {
     const { clock } = this.#deps
     const gaps = await this.catchUp(signal)
 
-    // Wait for a machine while it is at work, its newest state is missing here, and it has grouped no further state.
-    const isAwaited = ({ peer, root, grouped, acceptsPushes, isScanning }: Head): boolean => {
-      const isWorking = acceptsPushes === true && !isScanning && !this.#isAway(peer)
-      if (!isWorking || this.#folder.state.remote.has(root)) return false
-
-      const groupedNow = this.#heads.get(peer)?.grouped
-      return grouped!.equals(groupedNow)
-    }
+    const isAwaited = (head: Head): boolean => this.#isStillGrouping(head)
     const awaited = this.#folder.others.filter(isUngrouped).filter(isAwaited)
 
     const untilMs = clock.monotonicMs() + folderLimits.copiesStalledMs
@@ -317,8 +337,20 @@ export class HeadSubscriber extends WakeableWorker {
     return awaited.length > 0 ? await this.catchUp(signal) : gaps
   }
 
+  /**
+   * True while the machine that published this ungrouped head is expected to make its state fetchable soon. That ends
+   * when the state arrives here, or when a newer head of the machine names another grouped state.
+   */
+  #isStillGrouping({ peer, root, grouped, acceptsPushes, isScanning }: Head): boolean {
+    const isWorking = acceptsPushes === true && !isScanning && !this.#isAway(peer)
+    if (!isWorking || this.#folder.state.remote.has(root)) return false
+
+    const groupedNow = this.#heads.get(peer)?.grouped
+    return grouped!.equals(groupedNow)
+  }
+
   /** Merges a state. Callers that ask for the same state at the same time share one merge. */
-  #join(root: CID, signal: AbortSignal): Promise<void> {
+  #merge(root: CID, signal: AbortSignal): Promise<void> {
     const key = root.toString()
     const running = this.#runningMerges.get(key)
     const isRunning = running !== undefined && !running.isOver
@@ -351,14 +383,16 @@ export class HeadSubscriber extends WakeableWorker {
       return whileActive(folderLimits.headsEveryMs)
     }
 
-    const result = await this.#joinAll(signal)
+    const result = await this.#mergeRound(signal)
     if (arrival.isComplete) return result
 
     const isExpected = this.#folder.others.length > 0 || (await this.#mayBeKept(signal))
     if (arrival.afterRound({ hasState: state.cid !== undefined, isExpected })) return result
 
-    // List the heads again only if none is known. Each listed head wakes this worker, which would then loop forever.
+    // The first state is still missing. List the heads again only if none is known: each listed head wakes this worker,
+    // which would then loop forever.
     this.#isListingDue ||= this.#heads.size === 0
+    // Let the next round try the kept states again without the usual pause.
     this.#keptMergedAtMs = Number.NEGATIVE_INFINITY
     return { next: 'later', delayMs: isExpected ? folderLimits.retryMs : folderLimits.firstStateMs }
   }
@@ -371,12 +405,21 @@ export class HeadSubscriber extends WakeableWorker {
 
   /** False while a machine seems to be behind. A notification may have been missed, so polls are more frequent. */
   get #isCalm(): boolean {
-    const { arrival, others, state } = this.#folder
-    if (this.#failure || (!arrival.isComplete && this.#formerDueMs.size > 0)) return false
+    const { arrival, others } = this.#folder
+    const awaitsFormerMember = !arrival.isComplete && this.#formerDueMs.size > 0
+    if (this.#failure || awaitsFormerMember) return false
 
-    const isInStep = ({ root, files, acceptsPushes }: Head): boolean =>
-      files === 0 && (acceptsPushes !== undefined || `${root}` === state.root)
-    return others.every((head) => head.keeps === 'nothing' || isInStep(head))
+    return others.every((head) => this.#isInStep(head))
+  }
+
+  /** True unless a head shows that its machine lacks files, or has another state than this one. */
+  #isInStep({ keeps, root, files: missingFiles, acceptsPushes }: Head): boolean {
+    if (keeps === 'nothing') return true
+    if (missingFiles !== 0) return false
+
+    // Since potluck 0.4.0, which added `acceptsPushes`, a machine may delay its head. Another root then means nothing.
+    const mayDelayHead = acceptsPushes !== undefined
+    return mayDelayHead || `${root}` === this.#folder.state.root
   }
 
   /** Whether it is time to list all heads, or to read a single one as a sample. */
@@ -390,8 +433,10 @@ export class HeadSubscriber extends WakeableWorker {
     const mayHaveMissed = !activity || activity.parentEvents !== this.#listedEvents
     if (!mayHaveMissed || sinceMs < folderLimits.headsEveryMs) return undefined
 
+    // Among many machines a full listing is costly, so a folder that may lag only samples between listings.
     const hasListedLately = nowMs - this.#listedAtMs < listingIntervalMs(others.length)
-    return mayLag && isCrowd(others.length) && hasListedLately ? 'sample' : 'listing'
+    const isSampleEnough = mayLag && isCrowd(others.length) && hasListedLately
+    return isSampleEnough ? 'sample' : 'listing'
   }
 
   /** Reads the head of a random machine. If this one has missed a state, that one has probably merged it. */
@@ -421,7 +466,7 @@ export class HeadSubscriber extends WakeableWorker {
     const unreached = new Set<PeerId>()
     await this.refresh(signal, onHead, unreached)
 
-    if (unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
+    this.#noteListing(events, unreached)
     if (hasReceivedHead) this.wake()
     this.#askedAtMs = this.#deps.clock.monotonicMs()
     this.#listedAtMs = this.#askedAtMs
@@ -429,7 +474,7 @@ export class HeadSubscriber extends WakeableWorker {
   }
 
   /** One round: polls for heads if that is due, merges what is new, and says when the next round is due. */
-  async #joinAll(signal: AbortSignal): Promise<StepResult> {
+  async #mergeRound(signal: AbortSignal): Promise<StepResult> {
     const poll = this.#duePoll()
     if (poll === 'sample') await this.#sample(signal)
     const unreached = poll === 'listing' ? await this.#list(signal) : undefined
@@ -441,7 +486,7 @@ export class HeadSubscriber extends WakeableWorker {
       if (!this.#isMergeDue(head)) continue
 
       try {
-        await this.#join(head.root, signal)
+        await this.#merge(head.root, signal)
         this.#noteMerged(head)
       } catch (error) {
         signal.throwIfAborted()
@@ -449,8 +494,9 @@ export class HeadSubscriber extends WakeableWorker {
       }
     }
 
-    if (this.#failure || this.#heads.size === 0 || !this.#folder.state.cid) await this.#joinKept(signal)
-    await this.#earlier.merge(this.#folder.state, signal)
+    const needsFallback = this.#failure || this.#heads.size === 0 || !this.#folder.state.cid
+    if (needsFallback) await this.#mergeKept(signal)
+    await this.#ownEarlierStates.merge(this.#folder.state, signal)
 
     // Every member's state is merged, so this machine knows all writes that were made under its writer IDs.
     if (unreached?.size === 0 && this.#hasMergedAll()) {
@@ -482,7 +528,7 @@ export class HeadSubscriber extends WakeableWorker {
     const askInMs = this.#askedAtMs + folderLimits.headsEveryMs - this.#deps.clock.monotonicMs()
     const calmMs = askInMs > 0 ? askInMs : folderLimits.headsEveryMs
     const delayMs = this.#isCalm ? calmMs : folderLimits.retryMs
-    return whileActive(delayMs, { unless: !this.#earlier.areMerged })
+    return whileActive(delayMs, { unless: !this.#ownEarlierStates.areMerged })
   }
 
   /**
@@ -496,10 +542,10 @@ export class HeadSubscriber extends WakeableWorker {
     // An ungrouped state of a private folder counts as unmerged. It cannot be merged until it is added to the groups,
     // and may contain edits that this machine has pushed.
     const hasUngrouped = this.#folder.others.some(isUngrouped)
-    return isComplete && !hasUngrouped && !this.#failure && this.#earlier.areMerged
+    return isComplete && !hasUngrouped && !this.#failure && this.#ownEarlierStates.areMerged
   }
 
-  /** The states that the holders keep. Empty unless an offline machine's newest state is still unmerged. */
+  /** The held states. Empty unless an offline machine's newest state is still unmerged. */
   async #heldStates(signal: AbortSignal): Promise<CID[]> {
     const { state, replication } = this.#folder
     const heads = this.#headsInOrder()
@@ -516,8 +562,8 @@ export class HeadSubscriber extends WakeableWorker {
     return held ?? []
   }
 
-  /** Merges the states that members keep. They survive when a writer is lost or all machines have closed the folder. */
-  async #joinKept(signal: AbortSignal): Promise<void> {
+  /** Merges the held and kept states. They survive when a writer is lost or all machines have closed the folder. */
+  async #mergeKept(signal: AbortSignal): Promise<void> {
     const { records, clock, log } = this.#deps
     // Limit how often this runs: each unavailable state costs a full search, which delays merging new heads.
     if (clock.monotonicMs() - this.#keptMergedAtMs < folderLimits.headsEveryMs) return
@@ -525,7 +571,7 @@ export class HeadSubscriber extends WakeableWorker {
     const held = await this.#heldStates(signal)
     const kept = acceptPartial(await records.kept(this.#ids, { signal }))
     for (const root of [...held, ...kept]) {
-      await this.#join(root, signal).catch((error: unknown) => {
+      await this.#merge(root, signal).catch((error: unknown) => {
         signal.throwIfAborted()
         log.debug(`the folder state that members store cannot be fetched now: ${sentenceOf(error)}`)
       })

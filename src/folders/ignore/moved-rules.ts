@@ -7,6 +7,16 @@ import { exampleOf, type SyncthingRule, syncthingMatcher } from './syncthing.ts'
 
 export type LocalEntry = Pick<MovedPath, 'path' | 'isFolder'>
 
+/**
+ * One rule as a string, so that sets can compare rules. It is a line of one of potluck's ignore files, or
+ * `syncthingMark` followed by the JSON of a Syncthing rule.
+ */
+type Rule = string
+const syncthingMark = '\0'
+
+/** In the result of `rulesText`, this separates potluck's own rules from Syncthing's. */
+const syncthingSeparator = '\0'
+
 /** A version of an ignore file that has lost some rules with a directory, and gained others. */
 interface Replacement {
   matchesRemoved: Ignores
@@ -28,18 +38,21 @@ export class MovedRules {
     this.#ignoredBefore = before === undefined ? (path) => path.includes('/') : ignoring(before)
     this.#ignoresNow = ignoring(after)
 
-    const present = new Set(rulesWithDirectory(after).flat())
-    if (before === undefined) this.#addReplacement(this.#ignoredBefore, present)
+    const newRules = new Set(rulesWithDirectory(after).flat())
+    if (before === undefined) this.#addReplacement(this.#ignoredBefore, newRules)
 
     // Compare each file separately. While an edit is being synchronized, `before` has both of its versions.
     for (const file of rulesWithDirectory(before ?? '')) {
-      const rules = new Set(file)
-      const removed = rules.difference(present)
-      if (removed.size > 0) this.#addReplacement(matcherOfRules(removed), present.difference(rules))
+      const oldRules = new Set(file)
+      const removed = oldRules.difference(newRules)
+      if (removed.size === 0) continue
+
+      const added = newRules.difference(oldRules)
+      this.#addReplacement(matcherOfRules(removed), added)
     }
   }
 
-  #addReplacement(matchesRemoved: Ignores, added: ReadonlySet<string>): void {
+  #addReplacement(matchesRemoved: Ignores, added: ReadonlySet<Rule>): void {
     if (added.size === 0) return
 
     const named = new Set([...added].flatMap(directoriesOf))
@@ -56,7 +69,11 @@ export class MovedRules {
     return this.#replacements.flatMap(({ directories }) => directories)
   }
 
-  /** New origins for the paths that are `listed` already. */
+  /**
+   * A `listed` path stays ignored because a rule matches its `origin`, another path of the same file. If that rule was
+   * updated, this returns the entry again with each origin that the new rule matches. For example, `/old/key` becoming
+   * `/new/key` turns the origin `old/key` into `new/key`.
+   */
   originsFor(listed: readonly MovedPath[]): MovedPath[] {
     return listed.flatMap((entry) => {
       const origins = this.targetsOf(entry.origin, entry.isFolder).filter((origin) => origin !== entry.path)
@@ -96,28 +113,26 @@ export class MovedRules {
   }
 }
 
-/**
- * The rules of each file that name a directory and are not negated. A rule of Syncthing is given as a NUL character
- * followed by its JSON.
- */
-function rulesWithDirectory(text: string): string[][] {
-  const [own = '', syncthing = '[]'] = text.split('\0')
+/** For each file in `text`, the rules that name a directory and are not negated with `!`. */
+function rulesWithDirectory(text: string): Rule[][] {
+  const [own = '', syncthing = '[]'] = text.split(syncthingSeparator)
 
   // An empty line separates potluck's own files.
   const files = own.split('\n\n').map((file) => file.split('\n').filter((rule) => !rule.startsWith('!')))
 
+  // Only Syncthing's negated rules have `keepsBelow`.
   const syncthingRules: SyncthingRule[] = JSON.parse(syncthing)
   const notNegated = syncthingRules.filter(({ keepsBelow }) => keepsBelow === undefined)
-  files.push(notNegated.map((rule) => `\0${JSON.stringify(rule)}`))
+  files.push(notNegated.map((rule) => syncthingMark + JSON.stringify(rule)))
 
   return files.map((rules) => rules.filter((rule) => directoriesOf(rule).length > 0))
 }
 
-function syncthingRuleIn(rule: string): SyncthingRule | undefined {
-  return rule.startsWith('\0') ? JSON.parse(rule.slice(1)) : undefined
+function syncthingRuleIn(rule: Rule): SyncthingRule | undefined {
+  return rule.startsWith(syncthingMark) ? JSON.parse(rule.slice(syncthingMark.length)) : undefined
 }
 
-function matcherOfRules(rules: ReadonlySet<string>): Ignores {
+function matcherOfRules(rules: ReadonlySet<Rule>): Ignores {
   const ownRules: string[] = []
   const syncthingRules: SyncthingRule[] = []
   for (const rule of rules) {
@@ -132,11 +147,8 @@ function matcherOfRules(rules: ReadonlySet<string>): Ignores {
   return (path, isFolder) => matchesOwn(isFolder ? `${path}/` : path) || matchesSyncthing(path, isFolder)
 }
 
-/**
- * An example of a matching path for each directory level of a rule. In it, `*` and `?` stand for themselves, and a set
- * such as `[ab]` is replaced by its first character.
- */
-function directoriesOf(rule: string): string[] {
+/** The directories that a rule names: `a` and `a/b` for `/a/b/key`. A pattern gives one example that it matches. */
+function directoriesOf(rule: Rule): string[] {
   const syncthing = syncthingRuleIn(rule)
   const path = syncthing ? exampleOf(syncthing) : exampleOfOwn(rule)
 
@@ -144,10 +156,11 @@ function directoriesOf(rule: string): string[] {
   return Array.from(innerSlashes, ({ index }) => path.slice(0, index))
 }
 
-/** A path that a rule of potluck's own syntax matches. */
+/** A path that a rule of potluck's own syntax matches: `a/*.key` for `/[ab]/*.key`. Wildcards match themselves. */
 function exampleOfOwn(rule: string): string {
-  const anchors = /^\/?(\*\*\/)*|\/\s*$/g
-  const escapesAndSets = /\\(.)|\[(.)[^\]]*\]/g
+  // Remove a leading `/`, any leading `**/` and a trailing `/`.
+  const bare = rule.replace(/^\/?(\*\*\/)*|\/\s*$/g, '')
 
-  return rule.replace(anchors, '').replace(escapesAndSets, '$1$2')
+  // Replace the escape `\x` with `x`, and the set `[ab]` with `a`.
+  return bare.replace(/\\(.)|\[(.)[^\]]*\]/g, '$1$2')
 }

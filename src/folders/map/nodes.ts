@@ -4,6 +4,9 @@
 //
 // A row holds everything known about one name. A node has either rows, or up to 16 children (`parts`), one for each
 // next hexadecimal digit of the hash. A parameter `at` is the hash prefix of a node, and is empty for the root.
+//
+// A `Summary` lets a search skip a subtree, for example by the time of its latest change. A `Form` is a revision of the
+// folder's format: from form 2 on, a node stores the summaries of its children.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
@@ -24,17 +27,27 @@ import type { Difference, Directory, Form, NamedRow, Node, Part, Row, Summary } 
 /** The new row of each changed name; undefined removes the row. */
 export type RowChanges = ReadonlyMap<string, Row | undefined>
 
-interface Change {
+interface HashedName {
   name: string
   /** Hexadecimal digits of the hash: one for each level. */
   digits: string
+}
+
+interface Change extends HashedName {
   row: Row | undefined
+}
+
+/** A path to look up, and the names that it consists of. */
+interface SoughtPath {
+  path: string
+  names: string[]
 }
 
 /** A decoded node with its hash prefix `at`, the only position in a tree at which it is valid. */
 interface CachedNode {
   node: Node
   at: string
+  /** The estimated memory of the decoded node, by which the cache is limited. */
   weight: number
 }
 
@@ -180,25 +193,26 @@ export class Nodes {
   /** Looks up the rows of several names, reading each block only once. */
   async rowsOf(root: CID | undefined, names: Iterable<string>, from = ''): Promise<Map<string, Row>> {
     const found = new Map<string, Row>()
-    const find = async (cid: CID | undefined, sought: Pick<Change, 'name' | 'digits'>[], at: string) => {
-      if (!cid || sought.length === 0) return
+    const sought = Array.from(names, (name) => ({ name, digits: digitsOf(name) }))
+    await this.#findRows(root, sought, from, found)
+    return found
+  }
 
-      const { rows, parts = [] } = await this.node(cid, at)
-      if (!rows) {
-        for (const [digit, inPart] of byDigit(sought, at.length))
-          await find(parts[digit]?.cid, inPart, below(at, digit))
-        return
-      }
+  /** Adds the rows of the `sought` names in a subtree to `found`. */
+  async #findRows(cid: CID | undefined, sought: HashedName[], at: string, found: Map<string, Row>): Promise<void> {
+    if (!cid || sought.length === 0) return
 
-      const wanted = new Set(sought.map(({ name }) => name))
-      for (const [name, row] of rows) {
-        if (wanted.has(name)) found.set(name, row)
-      }
+    const { rows, parts = [] } = await this.node(cid, at)
+    if (!rows) {
+      for (const [digit, inPart] of byDigit(sought, at.length))
+        await this.#findRows(parts[digit]?.cid, inPart, below(at, digit), found)
+      return
     }
 
-    const all = Array.from(names, (name) => ({ name, digits: digitsOf(name) }))
-    await find(root, all, from)
-    return found
+    const wanted = new Set(sought.map(({ name }) => name))
+    for (const [name, row] of rows) {
+      if (wanted.has(name)) found.set(name, row)
+    }
   }
 
   /** The visible item at a path. */
@@ -211,31 +225,36 @@ export class Nodes {
   /** The visible item at each of these paths. */
   async shownAtAll(top: Directory | undefined, paths: readonly string[]): Promise<Map<string, Shown>> {
     const found = new Map<string, Shown>()
-    const find = async (
-      directory: Directory | undefined,
-      sought: { path: string; names: string[] }[],
-      level: number,
-    ) => {
-      if (!directory) return
-
-      const byName = Map.groupBy(sought, ({ names }) => names[level]!)
-      const items = await this.related.shown(directory, byName.keys())
-      const shownByName = new Map(items.map((shown) => [shown.name, shown]))
-      const isHere = ({ names }: { names: string[] }) => names.length === level + 1
-
-      for (const [name, group] of byName) {
-        const shown = shownByName.get(name)
-        if (!shown) continue
-
-        for (const { path } of group.filter(isHere)) found.set(path, shown)
-        const deeper = group.filter((other) => !isHere(other))
-        if (deeper.length > 0) await find(shown.below, deeper, level + 1)
-      }
-    }
-
-    const all = paths.map((path) => ({ path, names: path.split('/') }))
-    await find(top, all, 0)
+    const sought = paths.map((path) => ({ path, names: path.split('/') }))
+    await this.#findShown(top, sought, 0, found)
     return found
+  }
+
+  /** Adds the items at the `sought` paths to `found`. The first `level` names of each path lead to `directory`. */
+  async #findShown(
+    directory: Directory | undefined,
+    sought: SoughtPath[],
+    level: number,
+    found: Map<string, Shown>,
+  ): Promise<void> {
+    if (!directory) return
+
+    const pathsByName = Map.groupBy(sought, ({ names }) => names[level]!)
+    const items = await this.related.shown(directory, pathsByName.keys())
+    const shownByName = new Map(items.map((shown) => [shown.name, shown]))
+
+    for (const [name, paths] of pathsByName) {
+      const shown = shownByName.get(name)
+      if (!shown) continue
+
+      const deeper: SoughtPath[] = []
+      for (const candidate of paths) {
+        const endsHere = candidate.names.length === level + 1
+        if (endsHere) found.set(candidate.path, shown)
+        else deeper.push(candidate)
+      }
+      if (deeper.length > 0) await this.#findShown(shown.below, deeper, level + 1, found)
+    }
   }
 
   /** The tree after some names have changed; undefined when none is left. */
@@ -253,18 +272,23 @@ export class Nodes {
       const isSame = one && other ? one.equals(other) : one === other
       if (isSame) continue
 
-      const left = one && (await this.node(one, at))
-      const right = other && (await this.node(other, at))
+      const oneNode = one && (await this.node(one, at))
+      const otherNode = other && (await this.node(other, at))
       // If either side is a leaf, compare its rows with the whole other side. Otherwise compare child by child.
-      if (left?.rows) {
-        yield* this.#differencesFrom(left.rows, other, at)
-      } else if (right?.rows) {
-        for await (const swapped of this.#differencesFrom(right.rows, one, at)) {
-          yield swapped.map(([name, theirs, own]) => [name, own, theirs])
+      if (oneNode?.rows) {
+        yield* this.#differencesFromLeaf(oneNode.rows, other, at)
+      } else if (otherNode?.rows) {
+        // The leaf's row comes first in each result, so swap the two rows back.
+        for await (const swapped of this.#differencesFromLeaf(otherNode.rows, one, at)) {
+          yield swapped.map(([name, otherRow, oneRow]) => [name, oneRow, otherRow])
         }
       } else {
         for (let digit = 0; digit < mapLimits.nodeParts; digit++) {
-          waiting.push({ one: left?.parts?.[digit]?.cid, other: right?.parts?.[digit]?.cid, at: below(at, digit) })
+          waiting.push({
+            one: oneNode?.parts?.[digit]?.cid,
+            other: otherNode?.parts?.[digit]?.cid,
+            at: below(at, digit),
+          })
         }
       }
     }
@@ -274,34 +298,36 @@ export class Nodes {
   async *differencesIn(one: CID | undefined, other: CID | undefined, at = ''): AsyncGenerator<readonly Difference[]> {
     if (!other || one?.equals(other)) return
 
-    const left = one && (await this.node(one, at))
-    const right = await this.node(other, at)
-    if (left?.parts && right.parts) {
-      for (const [digit, part] of right.parts.entries())
-        yield* this.differencesIn(left.parts[digit]?.cid, part?.cid, below(at, digit))
+    const oneNode = one && (await this.node(one, at))
+    const otherNode = await this.node(other, at)
+    if (oneNode?.parts && otherNode.parts) {
+      for (const [digit, part] of otherNode.parts.entries())
+        yield* this.differencesIn(oneNode.parts[digit]?.cid, part?.cid, below(at, digit))
       return
     }
 
-    for await (const rows of this.groups(other, at)) {
-      const own = await this.rowsOf(one, new Map(rows).keys(), at)
-      const all = rows.map(([name, row]): Difference => [name, own.get(name), row])
-      yield all.filter(([, mine, theirs]) => !mine || !isSameRow(mine, theirs!))
+    for await (const otherRows of this.groups(other, at)) {
+      const names = otherRows.map(([name]) => name)
+      const oneRows = await this.rowsOf(one, names, at)
+
+      const pairs = otherRows.map(([name, otherRow]): Difference => [name, oneRows.get(name), otherRow])
+      yield pairs.filter(([, oneRow, otherRow]) => !oneRow || !isSameRow(oneRow, otherRow!))
     }
   }
 
-  /** The differences from a tree that is a single node. */
-  async *#differencesFrom(
-    rows: NonNullable<Node['rows']>,
-    other: CID | undefined,
+  /** The differences between the rows of a leaf and a whole subtree. */
+  async *#differencesFromLeaf(
+    leafRows: NonNullable<Node['rows']>,
+    subtree: CID | undefined,
     at: string,
   ): AsyncGenerator<readonly Difference[]> {
-    const unmatched = new Map(rows)
-    for await (const group of this.groups(other, at)) {
+    const unmatched = new Map(leafRows)
+    for await (const group of this.groups(subtree, at)) {
       const differing: Difference[] = []
       for (const [name, row] of group) {
-        const own = unmatched.get(name)
+        const leafRow = unmatched.get(name)
         unmatched.delete(name)
-        if (!own || !isSameRow(own, row)) differing.push([name, own, row])
+        if (!leafRow || !isSameRow(leafRow, row)) differing.push([name, leafRow, row])
       }
       yield differing
     }
@@ -311,15 +337,7 @@ export class Nodes {
   /** Applies changes to the subtree at a hash prefix. Returns the new subtree, or undefined if it is empty. */
   async #change(cid: CID | undefined, changes: Change[], at: string, form: Form): Promise<Part | undefined> {
     const node = cid && (await this.node(cid, at))
-    if (!node?.parts) {
-      const rows = new Map(node?.rows)
-      const changed: WeighedRow[] = []
-      for (const { name, digits, row } of changes) {
-        rows.delete(name)
-        if (row && !isEmpty(row)) changed.push({ name, digits, row, weight: weightOf(name, row), count: 1 })
-      }
-      return await this.#build(changed.concat(Array.from(rows, weighed)), at, form)
-    }
+    if (!node?.parts) return await this.#build(rowsAfter(node, changes), at, form)
 
     const parts: (Part | undefined)[] = [...node.parts]
     for (const [digit, inPart] of byDigit(changes, at.length))
@@ -348,6 +366,7 @@ export class Nodes {
     return await this.#save({ rows: undefined, parts }, at, rows, form)
   }
 
+  /** Writes a node, and returns the entry that its parent needs. `contents`: the rows or parts below the node. */
   async #save(node: Node, at: string, contents: readonly Weight[], form: Form): Promise<Part> {
     const block = Block.of(codecs.dagCbor, nodes.encode(node))
     await this.put(block)
@@ -360,6 +379,17 @@ export class Nodes {
   }
 }
 
+/** The rows of a leaf after the changes. */
+function rowsAfter(leaf: Node | undefined, changes: readonly Change[]): WeighedRow[] {
+  const unchanged = new Map(leaf?.rows)
+  const changed: WeighedRow[] = []
+  for (const { name, digits, row } of changes) {
+    unchanged.delete(name)
+    if (row && !isEmpty(row)) changed.push({ name, digits, row, weight: weightOf(name, row), count: 1 })
+  }
+  return changed.concat(Array.from(unchanged, weighed))
+}
+
 /** Memory that a block takes besides its bytes, mostly for its CID. */
 const blockOverheadBytes = 1024
 
@@ -368,7 +398,7 @@ function decodedBytes(bytes: Uint8Array): number {
   return 10 * bytes.byteLength
 }
 
-/** The encoded size of some rows, and their number. */
+/** The encoded size of some rows, and their number. These decide when a node is split. */
 interface Weight {
   weight: number
   count: number
@@ -413,7 +443,7 @@ function sumOf(rows: readonly Weight[]): Weight {
   return { weight, count }
 }
 
-function byDigit<T extends Pick<Change, 'digits'>>(changes: readonly T[], level: number): Map<number, T[]> {
+function byDigit<T extends HashedName>(changes: readonly T[], level: number): Map<number, T[]> {
   return Map.groupBy(changes, ({ digits }) => digitAt(digits, level))
 }
 

@@ -7,24 +7,29 @@ import { minuteMs } from '../../base/quantities.ts'
 import { mapLimits } from './limits.ts'
 import type { Dot, Entry, Version } from './types.ts'
 
+/** This many of a file's latest versions are always kept. */
+const latestCount = mapLimits.versionsLast
+/** The most versions that are kept beyond the latest ones. */
+const olderMax = mapLimits.versionsMax
+
 /** The intervals at whose boundaries the current version is kept, in order of priority when a row is full. */
 const boundaries = [
-  { everyMs: 24 * 60 * minuteMs, most: 366 },
-  { everyMs: 60 * minuteMs, most: mapLimits.versionsMax },
-  { everyMs: minuteMs, most: 120 },
+  { everyMs: 24 * 60 * minuteMs, versionsMax: 366 },
+  { everyMs: 60 * minuteMs, versionsMax: olderMax },
+  { everyMs: minuteMs, versionsMax: 120 },
 ]
 
 /** Keeps the last versions and, within the limits, those that were current at the start of a day, hour or minute. */
 export function thinned(newestFirst: readonly Version[], live: readonly Entry[] = []): Version[] {
-  const kept = new Set(newestFirst.slice(0, mapLimits.versionsLast))
+  const kept = new Set(newestFirst.slice(0, latestCount))
   if (kept.size === newestFirst.length) return [...kept]
 
   for (const version of lastWritten(newestFirst, live)) kept.add(version)
 
-  const keptMax = mapLimits.versionsLast + mapLimits.versionsMax
-  for (const { everyMs, most } of boundaries) {
+  const keptMax = latestCount + olderMax
+  for (const { everyMs, versionsMax } of boundaries) {
     const atBoundaries = newestFirst.filter((version) => spansBoundary(version, everyMs))
-    for (const version of atBoundaries.slice(0, most)) {
+    for (const version of atBoundaries.slice(0, versionsMax)) {
       if (kept.size < keptMax) kept.add(version)
     }
   }
@@ -37,13 +42,16 @@ function spansBoundary({ atMs, untilMs }: Version, everyMs: number): boolean {
   return firstBoundaryMs < untilMs
 }
 
-/** The last versions by the order of the writes, which a clock that was set back does not change. */
+/**
+ * The latest versions in the order of the writes, since a clock that was set back makes new versions look old. They are
+ * the predecessors of the `live` entries, and then those of the file's last deletion.
+ */
 function lastWritten(past: readonly Version[], live: readonly Entry[]): Version[] {
   const order = new WriteOrder(past, live)
   const beforeLive = order.chainTo(live.map(({ dot }) => dot))
 
-  // Deletions by different writers have no order. Thinning has already shortened the chains of older deletions, so
-  // assume that the longest chain belongs to the latest one.
+  // Nothing says which of two writers deleted the file last. Earlier thinning has removed versions from before the
+  // older deletion, which shortens its chain of predecessors. So take the deletion with the longest chain.
   let beforeDeletion: Version[] = []
   for (const deletion of order.lastDeletions()) {
     const chain = order.chainTo([deletion])
@@ -51,7 +59,7 @@ function lastWritten(past: readonly Version[], live: readonly Entry[]): Version[
   }
 
   const versions = new Set([...beforeLive, ...beforeDeletion])
-  return [...versions].slice(0, mapLimits.versionsLast)
+  return [...versions].slice(0, latestCount)
 }
 
 const keyOf = ({ writer, count }: Dot): string => `${writer}.${count}`
@@ -72,8 +80,12 @@ class WriteOrder {
 
   /** The last deletion of each writer that has made one. */
   lastDeletions(): Dot[] {
-    const writers = new Set(this.#deletions.map(({ writer }) => writer))
-    return Array.from(writers, (writer) => this.#deletionBefore({ writer, count: Number.POSITIVE_INFINITY })!)
+    const lastByWriter = new Map<string, Dot>()
+    for (const deletion of this.#deletions) {
+      const last = lastByWriter.get(deletion.writer)
+      if (!last || deletion.count > last.count) lastByWriter.set(deletion.writer, deletion)
+    }
+    return [...lastByWriter.values()]
   }
 
   /** The last versions that led to these changes, the latest first. */
@@ -81,10 +93,10 @@ class WriteOrder {
     const chain = new Set(changes.flatMap((change) => this.#versionsBefore(change)))
     // The loop also visits the versions that it adds.
     for (const { dot } of chain) {
-      if (chain.size >= mapLimits.versionsLast) break
+      if (chain.size >= latestCount) break
       for (const earlier of this.#versionsBefore(dot)) chain.add(earlier)
     }
-    return [...chain].slice(0, mapLimits.versionsLast)
+    return [...chain].slice(0, latestCount)
   }
 
   #versionsBefore(change: Dot): Version[] {
@@ -106,7 +118,11 @@ class WriteOrder {
   }
 }
 
-/** True if thinning may have dropped a version that was current at this time. */
+/**
+ * True if thinning may have dropped a version that was current at this time. The latest versions are always kept, so
+ * nothing is missing if fewer than that many have ended since.
+ */
 export function mayBeThinned(past: readonly Version[], atMs: number): boolean {
-  return past.filter(({ untilMs }) => untilMs > atMs).length >= mapLimits.versionsLast
+  const endedSince = past.filter(({ untilMs }) => untilMs > atMs)
+  return endedSince.length >= latestCount
 }

@@ -1,6 +1,9 @@
-// One private folder on a machine that has its keys. It runs an ordinary `Folders` instance with a single folder, on
-// dependencies that hide and encrypt: its own view of the store, its own fetcher and records, and the pins of the
-// vault (the instance of records and pins that has only encrypted content).
+// One private folder on a machine that has its keys. It runs an ordinary `Folders` instance with a single folder, and
+// gives it dependencies that keep the content private:
+// - `store` keeps the plaintext blocks under *hidden* names, so that nothing else can find them by their CIDs;
+// - `sealing` encrypts (*seals*) and decrypts blocks, and maps plaintext CIDs to sealed ones;
+// - `fetcher` fetches sealed blocks and decrypts them;
+// - `records` and the pins use the vault, the instance of records and pins that has only encrypted content.
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { chore, runWorkers, type Worker } from '../../base/worker.ts'
@@ -48,6 +51,7 @@ export interface PrivateFolderDeps
     | 'requireDirectory'
   > {
   store: Store
+  /** Views of `store` and `store.readable` that derive sealed blocks from the stored plaintext. */
   sealed: { store: BlockStore; readable: BlockStore }
   /** The table that all folders share. */
   table: Table
@@ -68,6 +72,7 @@ export interface Space {
   readonly fetcher: Fetcher
 }
 
+/** The row with the random secret from which this machine derives the hidden names. */
 const secretRow = 'secret'
 const secretBytes = 16
 
@@ -82,8 +87,8 @@ export class PrivateFolder implements Space, AsyncDisposable {
   readonly #table: Table
   readonly #scope = new Scope()
   #opened: { folders: Folders; access: ReturnType<typeof levelIn> } | undefined
-  /** Set while this machine has no access. */
-  #holdRefusal: Disposable | undefined
+  /** Set while this machine has no access. Until disposed, it stops the fetches of a preferred holder of the folder. */
+  #preferredFetchBlock: Disposable | undefined
 
   private constructor(deps: PrivateFolderDeps, { id, name }: { id: string; name: string }, table: Table) {
     const { store, exchange, pins, membership, keys, records, ledger, linksOf, clock, log } = deps
@@ -94,11 +99,16 @@ export class PrivateFolder implements Space, AsyncDisposable {
 
     const { pool } = pins
     const { aliases } = store
-    const hidden = new HiddenStore(store, deps.sealed, table.get(secretRow)!)
+    this.store = new HiddenStore(store, deps.sealed, table.get(secretRow)!)
+
     const names = prefixed(table, 'names/')
-    const sealing = new FolderSealing({ store: hidden, table: names, fetcher: exchange, aliases, pool, keys, log }, id)
-    this.store = hidden
+    const sealing = new FolderSealing(
+      { store: this.store, table: names, fetcher: exchange, aliases, pool, keys, log },
+      id,
+    )
     this.sealing = this.#scope.use(sealing)
+
+    // `held`: sealed blocks that this machine stores as a holder need not be fetched.
     this.fetcher = new DecryptingFetcher({ exchange, sealing, held: store, groups: pool.groups, linksOf })
 
     const heads = prefixed(table, 'heads/')
@@ -108,7 +118,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
     )
 
     runWorkers(this.#scope, deps, [this.#sweeper()])
-    this.#scope.defer(() => this.#holdRefusal?.[Symbol.dispose]())
+    this.#scope.defer(() => this.#preferredFetchBlock?.[Symbol.dispose]())
     this.#scope.defer(() => this.#opened?.folders[Symbol.asyncDispose]())
   }
 
@@ -116,11 +126,13 @@ export class PrivateFolder implements Space, AsyncDisposable {
     const table = privateTable(deps.table, folder.id)
     if (!table.get(secretRow)) await table.write([{ put: secretRow, value: deps.random.bytes(secretBytes) }])
 
-    await using scope = new Scope()
-    const opened = scope.use(new PrivateFolder(deps, folder, table))
+    await using closeOnFailure = new Scope()
+    const opened = closeOnFailure.use(new PrivateFolder(deps, folder, table))
     await opened.follow()
     runWorkers(opened.#scope, deps, [new RejectedChanges(opened)])
-    scope.move()
+
+    // From here on, the caller closes the folder.
+    closeOnFailure.move()
     return opened
   }
 
@@ -137,7 +149,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
     return levelIn(this.#deps.ledger.state, this.id, this.#deps.membership.self)
   }
 
-  /** Opens the folder again if this machine's access has changed. Calls must not overlap. */
+  /** Follows this machine's access: opens the folder, and reopens it after a change. Calls must not overlap. */
   async follow(): Promise<void> {
     const { pins, openDisk, log } = this.#deps
     const { access, store, fetcher, records } = this
@@ -177,8 +189,8 @@ export class PrivateFolder implements Space, AsyncDisposable {
 
     this.fetcher.refuse(refusal)
 
-    this.#holdRefusal?.[Symbol.dispose]()
-    this.#holdRefusal = refusal && this.#deps.pins.pool.refuseAsPreferred(this.id, refusal)
+    this.#preferredFetchBlock?.[Symbol.dispose]()
+    this.#preferredFetchBlock = refusal && this.#deps.pins.pool.refuseAsPreferred(this.id, refusal)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -188,11 +200,14 @@ export class PrivateFolder implements Space, AsyncDisposable {
   /** Rejects a write that began before the folder was made private, and so has put its content into the plain store. */
   async #requireContent(puts: readonly Put[], options: Abortable): Promise<void> {
     const contents = puts.flatMap(({ item }) => (item && item.type !== 'folder' ? [item.cid] : []))
-    const plain = contents.filter((cid) => this.#deps.store.has(cid) && !this.store.readable.has(cid))
-    if (plain.length === 0) return
+    const plainStore = this.#deps.store
+    const hiddenStore = this.store
+    const onlyPlain = contents.filter((cid) => plainStore.has(cid) && !hiddenStore.readable.has(cid))
+    if (onlyPlain.length === 0) return
 
-    const sealedNames = await this.sealing.namesOf(plain, options)
-    if (sealedNames.every(({ length }) => length > 0)) return
+    // Content that has a sealed CID is part of the private folder already.
+    const sealedCidsOfEach = await this.sealing.namesOf(onlyPlain, options)
+    if (sealedCidsOfEach.every((sealedCids) => sealedCids.length > 0)) return
 
     const why = `the folder '${this.name}' was made private during this write; try again`
     throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })

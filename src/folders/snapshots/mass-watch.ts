@@ -1,9 +1,12 @@
 // Watches a folder for mass deletions and rewrites, and keeps the state before one. It compares successive states, so
 // it sees changes from disks, S3, WebDAV and other machines alike, and it needs no correct clock for those made here.
 //
-// Each check has two steps. `#examine` adds the files lost between the queued states to a window of recent losses, with
-// a *checkpoint*: a state from before them. If they are many, `#judge` measures them exactly. They remain a *suspicion*
-// while they may be a move, and otherwise become a reported mass change with a snapshot of the checkpoint.
+// A check has two steps:
+// 1. `#examine` compares the queued states. It adds the deleted and rewritten files to a window of recent losses,
+//    together with a *checkpoint*: a state from before those losses.
+// 2. If the window has many losses, `#judge` measures them exactly. A move arrives as deletions first and additions
+//    later, so they remain a *suspicion* while they may be a move. Otherwise the mass change is reported, and the
+//    checkpoint is kept as a snapshot.
 import * as historyAdvice from '../../advice/history.ts'
 import { logged, loggedUnlessAborted } from '../../base/failures.ts'
 import { Turns } from '../../base/turns.ts'
@@ -12,7 +15,7 @@ import { hasSeen, keyOfDot } from '../map/entries.ts'
 import { includes } from '../map/join.ts'
 import type { Put } from '../map/put.ts'
 import { idOf, snapshotsOf } from '../map/snapshots.ts'
-import type { Dot, State, Vector, Version } from '../map/types.ts'
+import type { State, Vector, Version } from '../map/types.ts'
 import { isOwnWriter } from '../state/writers.ts'
 import { type Differing, filesOf } from './compare.ts'
 import { belongsTo, type Extent, extended, firstExtent, type MassSnapshot } from './extent.ts'
@@ -36,11 +39,34 @@ interface Suspicion {
   isOwn: boolean
 }
 
-/** The files lost since a checkpoint. `lost` has the keys of the writes that had created them. */
+/** The files lost since a checkpoint. */
 interface Measurement {
   loss: Measured
+  /** The paths whose earlier content was purged, with their current content. The snapshot gets that instead. */
   purged: Put[]
+  /** The keys of the writes that had created the lost files. */
   lost: Set<string>
+}
+
+/** A mass change that has a snapshot already, and may be continuing. */
+interface ReportedChange {
+  /** The writes that its snapshot includes. */
+  vector: Vector
+  /** Until when, by the writers' clocks, a loss belongs to this change. */
+  extent: Extent
+  /** The monotonic times at which it was reported, and at which its last loss was seen. */
+  sinceMs: number
+  lastMs: number
+}
+
+/** The circumstances of a measurement. */
+interface Circumstances {
+  /** The result of the previous measurement of these losses. */
+  previous: Suspicion | undefined
+  /** True if `measureMs` have passed since then. */
+  isRepeatDue: boolean
+  /** See `check`. */
+  isComplete: boolean
 }
 
 export class MassWatch extends WakeableWorker implements AsyncDisposable {
@@ -54,10 +80,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   /** The last examined state, followed by the states that have yet to be examined. */
   #states: Stored[]
   #isLoaded = false
-  /**
-   * The reported mass change, which may be continuing. `vector` covers the writes in its snapshot. Times are monotonic.
-   */
-  #reported: { vector: Vector; extent: Extent; sinceMs: number; lastMs: number } | undefined
+  #reported: ReportedChange | undefined
   #suspicion: Suspicion | undefined
   #hasNewLosses = false
   /**
@@ -104,13 +127,26 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     this.#isWaiting = pauseMs > 0
     if (this.#isWaiting) return { next: 'later', delayMs: pauseMs }
 
-    const isResting = clock.monotonicMs() - this.#changedMs >= massLimits.pauseMs
-    if (isResting) await this.#reports.current({ signal })
+    const isQuiet = clock.monotonicMs() - this.#changedMs >= massLimits.pauseMs
+    if (isQuiet) await this.#detectUndo(signal)
     await this.check(signal)
 
-    const isBusy = this.#suspicion || (!isResting && !this.#snapshots.isEmpty)
-    const idleMs = this.#window.checkpoints.length > 0 ? massLimits.windowMs / 4 : massLimits.continuesMs
-    return { next: 'later', delayMs: isBusy ? massLimits.pauseMs : idleMs }
+    return { next: 'later', delayMs: this.#nextStepMs({ isQuiet }) }
+  }
+
+  #nextStepMs({ isQuiet }: { isQuiet: boolean }): number {
+    // A change of a folder with snapshots may be an undo, which `step` looks for once the folder is quiet.
+    const mayBeUndoing = !isQuiet && !this.#snapshots.isEmpty
+    if (this.#suspicion || mayBeUndoing) return massLimits.pauseMs
+
+    // Every change wakes the worker, so these steps only let checkpoints and reported changes expire.
+    const hasCheckpoints = this.#window.checkpoints.length > 0
+    return hasCheckpoints ? massLimits.windowMs / 4 : massLimits.continuesMs
+  }
+
+  /** Measures the reported mass changes again. If one has been undone, `onUndone` sets `#undoneIn`. */
+  #detectUndo(signal: AbortSignal): Promise<unknown> {
+    return this.#reports.current({ signal })
   }
 
   /** Examines the changes so far. `isComplete`: the disk was just scanned, so no move of this machine is half done. */
@@ -173,6 +209,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     this.#isLoaded = true
   }
 
+  /** Adds the losses between the queued states to the window, and stores its checkpoints. */
   async #examine(): Promise<void> {
     const { clock } = this.#deps
     const states = this.#takeStates()
@@ -205,26 +242,20 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   /** Adds the losses between two states to the reported mass change if they continue it, otherwise to the window. */
   async #compare(before: Stored, now: State): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs()
-    const earlierIds = massSnapshots(before.state).map(idOf)
-    const noticed = massSnapshots(now).findLast((snapshot) => !earlierIds.includes(idOf(snapshot)))
-    if (noticed) this.#noteReported(before.state.vector, firstExtent(noticed))
-    if (isPurge(before.state, now) && this.#window.losses < massLimits.smallFilesLeast) this.#window.checkpoints = []
+    this.#noteNewSnapshot(before.state, now)
+
+    // Checkpoints would keep purged content in the store, so drop them unless their losses could be a mass change.
+    const hasFewLosses = this.#window.losses < massLimits.smallFilesLeast
+    if (isPurge(before.state, now) && hasFewLosses) this.#window.checkpoints = []
 
     // Treat a failure as no losses: garbage collection may have deleted the earlier state.
     const onFailure = (error: unknown): Version[] => {
       logged(this.#deps.log, 'look for mass changes')(error)
       return []
     }
-    const ended = await endedBetween(this.#folder.state.nodes, { before: before.state.top, now: now.top }).catch(
-      onFailure,
-    )
-
-    if (this.#reported) {
-      const { vector, extent } = this.#reported
-      const lostAtMs = ended.filter(({ dot }) => hasSeen(vector, dot)).map(({ untilMs }) => untilMs)
-      this.#reported.extent = extended(extent, lostAtMs)
-      if (ended.some((version) => this.#isReported(version))) this.#reported.lastMs = nowMs
-    }
+    const tops = { before: before.state.top, now: now.top }
+    const ended = await endedBetween(this.#folder.state.nodes, tops).catch(onFailure)
+    if (this.#reported) this.#extendReported(this.#reported, ended, nowMs)
 
     const lost = ended.filter((version) => this.#isNewLoss(version)).map(({ dot }) => dot)
     if (lost.length === 0) return
@@ -232,9 +263,26 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     this.#hasNewLosses = true
   }
 
+  /** If `now` has gained the snapshot of a mass change, this or another machine has reported that change. */
+  #noteNewSnapshot(before: State, now: State): void {
+    const earlierIds = massSnapshots(before).map(idOf)
+    const added = massSnapshots(now).findLast((snapshot) => !earlierIds.includes(idOf(snapshot)))
+    if (added) this.#noteReported(before.vector, firstExtent(added))
+  }
+
+  /** Prolongs the reported change if more files of its snapshot were lost without a long pause. */
+  #extendReported(reported: ReportedChange, ended: readonly Version[], nowMs: number): void {
+    const inSnapshot = ended.filter(({ dot }) => hasSeen(reported.vector, dot))
+    const lostAtMs = inSnapshot.map(({ untilMs }) => untilMs)
+    reported.extent = extended(reported.extent, lostAtMs)
+
+    if (ended.some((version) => this.#isReported(version))) reported.lastMs = nowMs
+  }
+
   /** Measures the recent losses if they may be a mass change, and keeps the state before them if they are one. */
   async #judge(signal: AbortSignal, isComplete: boolean): Promise<void> {
-    if (this.#hasNewLosses && this.#window.start) await this.#reports.current({ signal })
+    // The new losses may be the undo of an earlier mass change. If so, examine the states again from the undo on.
+    if (this.#hasNewLosses && this.#window.start) await this.#detectUndo(signal)
     if (this.#undoneIn) await this.#examine()
 
     const start = this.#checkpointToMeasure()
@@ -242,14 +290,15 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     if (!start) return
 
     // After a first measurement, wait until the next is due or the change has ended.
-    const lastSuspicion = this.#suspicion
-    const isOver = (isOwn: boolean): boolean => (isComplete && isOwn) || this.#isAtRest(isOwn)
-    const isLate = lastSuspicion !== undefined && nowMs - lastSuspicion.atMs >= massLimits.measureMs
-    if (lastSuspicion && !isLate && !isOver(lastSuspicion.isOwn)) return
+    const previous = this.#suspicion
+    const isRepeatDue = previous !== undefined && nowMs - previous.atMs >= massLimits.measureMs
+    if (previous && !isRepeatDue && !this.#hasEnded({ isOwn: previous.isOwn, isComplete })) return
 
-    // Record the suspicion before measuring, so that a failed measurement is retried.
-    this.#suspicion = lastSuspicion ?? { atMs: nowMs, moved: 0, isOwn: true }
-    if (!lastSuspicion) await this.#refreshRemovals(signal)
+    if (!previous) {
+      // Record the suspicion before measuring, so that a failed measurement is retried.
+      this.#suspicion = { atMs: nowMs, moved: 0, isOwn: true }
+      await this.#refreshRemovals(signal)
+    }
 
     const measurement = await this.#measure(start, signal)
     const { loss } = measurement
@@ -257,13 +306,28 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     if (lostOf(loss) - loss.restored < threshold) return this.#dropSuspicion(start, measurement)
 
     const isOwn = isOwnWriter(this.#folder.options, loss.writer)
-    const hasStalled = isLate && loss.moved <= lastSuspicion.moved && !(isOwn && this.#isDiskBusy)
     this.#suspicion = { atMs: nowMs, moved: loss.moved, isOwn }
 
-    // Report the change once it is clearly no move, has ended or has stalled. Another machine's ongoing change waits
-    // for a second measurement, so that its author reports it first and it usually gets only one snapshot.
-    const isConfirmed = isNoMove(loss, threshold) && (isOwn || lastSuspicion !== undefined)
-    if (isConfirmed || isOver(isOwn) || hasStalled) await this.#report(start, measurement, signal)
+    const isReportDue = this.#isReportDue({ loss, threshold, isOwn }, { previous, isRepeatDue, isComplete })
+    if (isReportDue) await this.#report(start, measurement, signal)
+  }
+
+  /** True once losses above the threshold cannot be an unfinished move: they are of another kind, or it is too late. */
+  #isReportDue(
+    { loss, threshold, isOwn }: { loss: Measured; threshold: number; isOwn: boolean },
+    { previous, isRepeatDue, isComplete }: Circumstances,
+  ): boolean {
+    // Another machine's ongoing change waits for a second measurement. Its author then reports it first, so that it
+    // usually gets only one snapshot.
+    const mayReportEarly = isOwn || previous !== undefined
+    if (mayReportEarly && isNoMove(loss, threshold)) return true
+
+    if (this.#hasEnded({ isOwn, isComplete })) return true
+
+    // In a folder that keeps changing, a move has stalled if no further file has turned up under a new name.
+    if (!previous || !isRepeatDue) return false
+    const mayStillBeScanned = isOwn && this.#isDiskBusy
+    return loss.moved <= previous.moved && !mayStillBeScanned
   }
 
   /** The checkpoint before the recent losses, if they are new or still suspected. Without one, a suspicion ends. */
@@ -282,10 +346,16 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     return this.#snapshots.removals.refresh({ signal }).catch(onFailure)
   }
 
-  /** Too few files are really lost. Forgets those of the checkpoint's files that were only moved or restored. */
+  /** Called if too few files are really lost. Takes the files that were only moved or restored out of the window. */
   #dropSuspicion(start: Checkpoint, { loss, lost }: Measurement): void {
-    const isStillLost = (dot: Dot): boolean => loss.restored === 0 && lost.has(keyOfDot(dot))
-    this.#window.retain((dot) => !hasSeen(start.state.vector, dot) || isStillLost(dot))
+    const wasAnyRestored = loss.restored > 0
+
+    this.#window.retain((dot) => {
+      // The measurement says nothing about files that were written after the checkpoint.
+      if (!hasSeen(start.state.vector, dot)) return true
+      // After a restore, none of the checkpoint's losses is kept.
+      return !wasAnyRestored && lost.has(keyOfDot(dot))
+    })
     this.#suspicion = undefined
   }
 
@@ -301,25 +371,31 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
       `${lostOf(loss)} files of the folder '${this.#folder.options.name}' were deleted or rewritten; ${historyAdvice.undoMassChange}`,
     )
 
-    // Examine the states that arrived meanwhile. Then start afresh, with the extent that they have added.
+    // Changes that arrived while the snapshot was taken may prolong this mass change. Add them to its extent, and then
+    // clear the window again.
     await this.#examine()
     this.#noteReported(start.state.vector, this.#reported!.extent)
   }
 
-  /** Measures the losses since a checkpoint. `purged` and `lost` are collected as each lost file is counted. */
+  /** Measures the losses since a checkpoint. */
   async #measure(start: Checkpoint, signal: AbortSignal): Promise<Measurement> {
     const { nodes, state } = this.#folder.state
     const purged: Put[] = []
     const lost = new Set<string>()
 
-    const counts = (version: Version | undefined, { path, now }: Differing): boolean => {
-      if (!version && now?.purged.length) purged.push({ names: path.split('/'), item: filesOf(now)[0]?.item })
-      const isCounted = version !== undefined && this.#isNewLoss(version)
-      if (isCounted && lost.size < massLimits.lossesMax) lost.add(keyOfDot(version.dot))
-      return isCounted
+    // `measureLoss` asks whether each lost file counts. `version` is undefined if it has expired or was purged.
+    const collectAndCount = (version: Version | undefined, { path, now }: Differing): boolean => {
+      if (!version) {
+        if (now?.purged.length) purged.push({ names: path.split('/'), item: filesOf(now)[0]?.item })
+        return false
+      }
+      if (!this.#isNewLoss(version)) return false
+
+      if (lost.size < massLimits.lossesMax) lost.add(keyOfDot(version.dot))
+      return true
     }
 
-    const how = { counts, signal, copiedSinceMs: this.#deps.clock.nowMs() - massLimits.copiedMs }
+    const how = { counts: collectAndCount, signal, copiedSinceMs: this.#deps.clock.nowMs() - massLimits.copiedMs }
     const loss = await measureLoss({ ...this.#deps, nodes }, { before: start.state.top, now: state.top }, how)
     return { loss, purged, lost }
   }
@@ -345,6 +421,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     return reported !== undefined && hasSeen(reported.vector, version.dot) && belongsTo(reported.extent, version)
   }
 
+  /** Makes this the reported mass change. The losses so far belong to it, so the window starts empty. */
   #noteReported(vector: Vector, extent: Extent): void {
     const nowMs = this.#deps.clock.monotonicMs()
     this.#reported = { vector, extent, sinceMs: nowMs, lastMs: nowMs }
@@ -352,7 +429,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     this.#suspicion = undefined
   }
 
-  #continues({ sinceMs, lastMs }: { sinceMs: number; lastMs: number }): boolean {
+  #continues({ sinceMs, lastMs }: ReportedChange): boolean {
     const nowMs = this.#deps.clock.monotonicMs()
     return nowMs - lastMs < massLimits.windowMs && nowMs - sinceMs < massLimits.continuesMs
   }
@@ -362,9 +439,13 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     return state === 'scanning' || Boolean(pending)
   }
 
-  #isAtRest(isOwn: boolean): boolean {
+  /** True if no further part of the change is expected. `isOwn`: it was made on this machine. */
+  #hasEnded({ isOwn, isComplete }: { isOwn: boolean; isComplete: boolean }): boolean {
+    if (isOwn && isComplete) return true
+
     const quietMs = this.#deps.clock.monotonicMs() - this.#changedMs
-    return isOwn ? quietMs >= massLimits.pauseMs && !this.#isDiskBusy : quietMs >= massLimits.remoteQuietMs
+    if (!isOwn) return quietMs >= massLimits.remoteQuietMs
+    return quietMs >= massLimits.pauseMs && !this.#isDiskBusy
   }
 
   #keepCheckpoints(): Promise<void> {
@@ -381,10 +462,7 @@ function isNoMove({ rewritten, deleted, added }: Measured, threshold: number): b
   return rewritten + Math.min(deleted, added) >= threshold
 }
 
-/**
- * Detects a purge, which changes rows without adding a write. This matters because the checkpoints would otherwise keep
- * the purged map nodes in the store.
- */
+/** Detects a purge, which changes rows without adding a write. */
 function isPurge(before: State, now: State): boolean {
   const isSameOtherwise = before.form === now.form && before.forgottenMs === now.forgottenMs && includes(before, now)
   if (!isSameOtherwise) return false

@@ -1,5 +1,8 @@
-// The snapshots of one open folder: listing, taking and removing them, and setting their schedule.
-// Callers check that this machine may write to the folder.
+// The snapshots of one open folder: listing, taking and removing them, and setting their schedule. Callers check that
+// this machine may write to the folder.
+//
+// A *shared* snapshot is an entry in the folder's state, so every machine has it. It is removed by adding its ID to a
+// replicated record, the *removals*. A *local* snapshot exists only on this machine.
 import * as historyAdvice from '../../advice/history.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -22,7 +25,7 @@ import { Removals } from './removals.ts'
 import { type Counts, duePeriods, periods, scheduleOf, schedulesOf } from './schedule.ts'
 import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 
-/** `isLocal`: only this machine keeps it. */
+/** A snapshot as `list` returns it. `isLocal`: only this machine keeps it. */
 export type Kept = Listed & { isLocal: boolean }
 
 type Signaled = { signal: AbortSignal }
@@ -46,11 +49,16 @@ export class FolderSnapshots {
   }
 
   get isEmpty(): boolean {
-    return !this.#folder.state.state.snapshots && !this.local.hasSnapshots
+    return !this.#storedState.snapshots && !this.local.hasSnapshots
+  }
+
+  /** The folder's state, which may still have snapshots whose removal has not been applied. */
+  get #storedState(): State {
+    return this.#folder.state.state
   }
 
   get #current(): State {
-    return this.withoutRemoved(this.#folder.state.state)
+    return this.withoutRemoved(this.#storedState)
   }
 
   /** The state without its removed snapshots. A locked snapshot stays until its lock has ended. */
@@ -84,7 +92,7 @@ export class FolderSnapshots {
 
   /** Reads the removals and applies them. If the record cannot be read, the cached removals apply. */
   async refresh(options: Abortable & { repairs?: boolean }): Promise<void> {
-    if (!this.#folder.state.state.snapshots) return
+    if (!this.#storedState.snapshots) return
     await this.removals
       .refresh(options)
       .catch(loggedUnlessAborted(this.#deps.log, 'read the removals of snapshots', options.signal))
@@ -117,8 +125,8 @@ export class FolderSnapshots {
       }))
     }, options)
 
-    // Copy unproven content into the store again, since a file may have been saved after the first pass.
-    await this.#copyUnprovenIfPossible(options)
+    // Secure the content again, since a file may have been saved after the first pass.
+    await this.#secureContentOrWarn(options)
     return findListed(await this.list(), label)
   }
 
@@ -145,7 +153,7 @@ export class FolderSnapshots {
       return next
     }, options)
 
-    await this.#copyUnprovenIfPossible(options)
+    await this.#secureContentOrWarn(options)
   }
 
   /**
@@ -157,23 +165,24 @@ export class FolderSnapshots {
     facts: { loss: Loss; atMs: number; purged: readonly Put[] },
     options: Abortable,
   ): Promise<void> {
-    const { state: shared } = this.#folder
-    const isFull = listed(snapshotsOf(this.#current)).filter(isMassChange).length >= massLimits.keptMax
-    const isShared = !isFull && this.#folder.access === 'write' && (await this.#upgrade(options))
+    const sharedCount = listed(snapshotsOf(this.#current)).filter(isMassChange).length
+    const hasRoom = sharedCount < massLimits.keptMax
+    const canShare = hasRoom && this.#folder.access === 'write' && (await this.#upgrade(options))
 
-    await shared.update(async (deps, state, author) => {
-      const upgraded = await upgradeState(deps, before, state.form)
-      const withoutPurged = await putState(deps, upgraded, facts.purged, author)
-      const top = await withoutVersions({ ...deps, form: withoutPurged.form }, withoutPurged.top)
-      if (!top) return state
+    await this.#folder.state.update(async (mapDeps, current, author) => {
+      // Derive the snapshot's tree from `before`: in the current format, without purged content or earlier versions.
+      const upgraded = await upgradeState(mapDeps, before, current.form)
+      const withoutPurged = await putState(mapDeps, upgraded, facts.purged, author)
+      const top = await withoutVersions({ ...mapDeps, form: withoutPurged.form }, withoutPurged.top)
+      if (!top) return current
 
       const { loss, atMs } = facts
       const label = automaticLabel('massChange', author.nowMs)
       const make = (dot: Dot): Snapshot => ({ kind: 'massChange', dot, label, atMs, top, loss })
-      if (isShared) return addSnapshotEntry(state, author, make)
+      if (canShare) return addSnapshotEntry(current, author, make)
 
-      await this.#addLocal(make, { writerId: author.writer, blocks: deps.writer })
-      return state
+      await this.#addLocal(make, { writerId: author.writer, blocks: mapDeps.writer })
+      return current
     }, options)
   }
 
@@ -238,9 +247,11 @@ export class FolderSnapshots {
     const replaced = schedulesOf(this.#current)
     const next = { monthly: wanted.monthly ?? present.monthly, yearly: wanted.yearly ?? present.yearly }
 
+    const isUnchanged = periods.every((period) => next[period] === present[period])
+    if (isUnchanged) return
+
     const isLower = periods.some((period) => next[period] < present[period])
     if (isLower) this.#requireRight('lowerSchedule')
-    else if (periods.every((period) => next[period] === present[period])) return
 
     await this.#folder.state.requireForm3('a schedule of snapshots', options)
     await this.#folder.state.update(
@@ -263,11 +274,16 @@ export class FolderSnapshots {
   async holding(names: readonly string[], options: Abortable): Promise<string[]> {
     const { nodes, state } = this.#folder.state
     const found: string[] = []
+    const assumeContent = (): boolean => {
+      options.signal?.throwIfAborted()
+      return true
+    }
+
     for (const { name } of await this.list()) {
-      const hasContent = await this.open(name, options)
+      const mayHaveContent = await this.open(name, options)
         .then(({ top }) => hasOtherContent(nodes, { before: top, now: state.top }, names))
-        .catch(() => options.signal?.throwIfAborted())
-      if (hasContent !== false) found.push(name)
+        .catch(assumeContent)
+      if (mayHaveContent) found.push(name)
     }
     return found
   }
@@ -277,8 +293,8 @@ export class FolderSnapshots {
   }
 
   async #applyRemovals(options: Abortable): Promise<void> {
-    const { state: shared } = this.#folder
-    if (this.#current !== shared.state) await shared.update(async (_, state) => this.withoutRemoved(state), options)
+    const hasRemoved = this.#current !== this.#storedState
+    if (hasRemoved) await this.#folder.state.update(async (_, state) => this.withoutRemoved(state), options)
   }
 
   /** Upgrades the state to the form that can hold snapshots. False if a member's potluck is too old for that. */
@@ -301,7 +317,7 @@ export class FolderSnapshots {
     throw new FoldersError('VERSION_UNAVAILABLE', why)
   }
 
-  async #copyUnprovenIfPossible({ signal }: Signaled): Promise<void> {
+  async #secureContentOrWarn({ signal }: Signaled): Promise<void> {
     await this.#folder.replication.secureContent(signal).catch((error: unknown) => {
       signal.throwIfAborted()
       const what = `the files of a new snapshot of the folder '${this.#folder.options.name}' could not all be copied into the store; until other machines have them, editing one can destroy its content in the snapshot`

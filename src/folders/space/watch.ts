@@ -1,6 +1,9 @@
 // Keeps current files synchronizing when earlier versions fill the store's disk. The folder then becomes *lean* on this
-// machine (kept only as files, without a copy in the store) until there is room again; `isShort` marks such a folder.
-// As with any lean folder, its blocks are released only after other machines have proven their copies.
+// machine (kept only as files, without a copy in the store) until there is room again. As with any lean folder, its
+// blocks are released only after other machines have proven their copies.
+//
+// The option `isShort` marks a folder that this worker, and not the user, has made lean. `headroom.refused` has the
+// folders whose last request for space was refused, with the bytes that they asked for.
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -24,6 +27,8 @@ interface Sizes {
   currentBytes: number
   historyBytes: number
 }
+
+const collectionPauseMaxMs = 6 * folderLimits.spaceRecheckMs
 
 /**
  * True if the history is large enough to justify becoming lean, which also gives up a copy of the current files. Pure.
@@ -55,7 +60,7 @@ export class SpaceWatch implements Worker {
    * them grows with it.
    */
   #collectionCount = 0
-  #isIdle = true
+  #isAnyFolderWaiting = false
 
   constructor(folders: Folders, { headroom, log }: { headroom: Headroom; log: Log }) {
     this.#folders = folders
@@ -64,9 +69,9 @@ export class SpaceWatch implements Worker {
   }
 
   onWork(wake: () => void): void {
-    // Wake this worker only if it is idle. While a folder waits for space, it polls anyway.
+    // A new refusal wakes this worker, unless it already polls for a folder that waits for space.
     this.#headroom.refusals.add(() => {
-      if (this.#isIdle) wake()
+      if (!this.#isAnyFolderWaiting) wake()
     })
   }
 
@@ -91,16 +96,17 @@ export class SpaceWatch implements Worker {
       })
     }
 
-    this.#isIdle = ids.isDisjointFrom(refused)
-    if (!this.#isIdle) return { next: 'later', delayMs: times.fullDiskPollMs }
-    if (!this.#folders.all().some(({ options }) => options.isShort))
-      return { next: 'later', delayMs: folderLimits.spaceRecheckMs }
+    this.#isAnyFolderWaiting = !ids.isDisjointFrom(refused)
+    if (this.#isAnyFolderWaiting) return { next: 'later', delayMs: times.fullDiskPollMs }
+
+    const hasMadeAnyLean = this.#folders.all().some(({ options }) => options.isShort)
+    if (!hasMadeAnyLean) return { next: 'later', delayMs: folderLimits.spaceRecheckMs }
 
     // Request garbage collection repeatedly: blocks are released group by group as proofs arrive, and a disk that
     // still has its reserve does not trigger one itself.
     this.#headroom.collect()
     this.#collectionCount++
-    const waits = { firstMs: times.collectSoonMs, mostMs: 6 * folderLimits.spaceRecheckMs }
+    const waits = { firstMs: times.collectSoonMs, mostMs: collectionPauseMaxMs }
     return { next: 'later', delayMs: backOffMs(this.#collectionCount, waits) }
   }
 
@@ -114,8 +120,9 @@ export class SpaceWatch implements Worker {
     signal: AbortSignal,
   ): Promise<boolean> {
     const { failure, missing, pending, state: diskState } = disk.status()
-    const isSettled = diskState !== 'scanning' && !pending && failure === undefined && missing.files === 0
-    if (state.roots.keeps !== 'all' || isSettled) {
+    const hasCaughtUp = diskState !== 'scanning' && !pending && failure === undefined && missing.files === 0
+    const keepsAllInStore = state.roots.keeps === 'all'
+    if (!keepsAllInStore || hasCaughtUp) {
       this.#headroom.refused.delete(id)
       this.#spareBytesAtRetry.delete(id)
       return true
@@ -123,33 +130,36 @@ export class SpaceWatch implements Worker {
 
     const neededBytes = this.#headroom.refused.get(id)!
     const triedBytes = this.#spareBytesAtRetry.get(id) ?? 0
-    if (spareBytes < neededBytes || spareBytes < triedBytes + limits.blockBytesMax) return false
+    const hasMoreRoom = spareBytes >= triedBytes + limits.blockBytesMax
+    if (spareBytes < neededBytes || !hasMoreRoom) return false
 
     this.#spareBytesAtRetry.set(id, spareBytes)
     await disk.scan({ signal })
     return true
   }
 
-  /** Retries a folder that was refused space, and switches it to lean or back if that is called for. */
+  /**
+   * First retries a folder that was refused space. If there is no room for that, or no need, it decides whether the
+   * folder must become lean, or can stop being lean.
+   */
   async #check(folder: OpenFolder, signal: AbortSignal): Promise<void> {
-    const { name, id, isShort } = folder.options
+    const { name, id, isShort: wasMadeLean } = folder.options
     const { refused } = this.#headroom
     const space = await this.#headroom.space()
     if (refused.has(id) && (await this.#retryIfRoom(folder, spareOf(space), signal))) return
 
     const currentBytes = folder.state.state.top?.bytes ?? 0
     // Measuring the history is costly, so skip it if not even the current files fit.
-    if (isShort && !fitsAgain({ currentBytes, historyBytes: 0 }, space)) return
+    if (wasMadeLean && !fitsAgain({ currentBytes, historyBytes: 0 }, space)) return
 
     const history = await historyOfFolder(folder, { signal })
     const sizes = { currentBytes, historyBytes: history.bytes }
-    if (isShort) {
-      if (fitsAgain(sizes, space)) await this.#folders.configure(name, { lean: false, isShort: false }, { signal })
-      return
-    }
 
-    if (!isHistoryToBlame(sizes, space)) return
-    if (await folder.replication.isOnAnotherMachine()) await this.#makeLean(name, signal)
+    if (wasMadeLean) {
+      if (fitsAgain(sizes, space)) await this.#folders.configure(name, { lean: false, isShort: false }, { signal })
+    } else if (isHistoryToBlame(sizes, space) && (await folder.replication.isOnAnotherMachine())) {
+      await this.#makeLean(name, signal)
+    }
   }
 
   async #makeLean(name: string, signal: AbortSignal): Promise<void> {

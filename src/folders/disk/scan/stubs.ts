@@ -1,7 +1,13 @@
-// When iCloud evicts a file from the disk, it leaves a small stub with another name in its place. This module tracks
-// those stubs, and reports the files whose content the folder lacks. It also withholds the deletion of a file whose
-// stub has moved: the file cannot be read at its new path, so sharing only the deletion would remove all its copies.
-// fs/inspector.ts protects files whose stubs have not moved.
+// When iCloud evicts `a.jpg` from the disk, it leaves a small *stub* named `.a.jpg.icloud` in its place. This module
+// tracks those stubs, and reports the files whose content the folder lacks. Unless it is called `stubPath`, a path here
+// is that of the evicted file.
+//
+// If the user moves a stub, a scan sees a deleted file, and cannot read it at its new path. Sharing only the deletion
+// would remove all copies of the file, so the deletion is *withheld*. fs/inspector.ts protects files whose stubs have
+// not moved.
+//
+// The index has an entry for each synchronized path (`index.get`), and a queue of the folder's changes that have yet to
+// be applied to the disk (`index.wanted`).
 
 import type { Clock } from '../../../base/clock.ts'
 import type { Turns } from '../../../base/turns.ts'
@@ -34,13 +40,14 @@ interface StubsDeps {
  */
 const recentMs = 600_000
 
+/** What identifies an evicted file without its inode: its size in bytes, or its name if the stub gives no size. */
+type Clue = number | string
+
 interface Stub extends Pick<FileStat, 'inode' | 'changedMs'> {
   /** When it was first seen. */
   atMs: number
-  /**
-   * The size of the evicted file, or its name if the size is unknown. Undefined if an earlier run has seen the stub.
-   */
-  clue: number | string | undefined
+  /** Undefined if an earlier run has seen the stub. */
+  clue: Clue | undefined
 }
 
 /** The stubs of unindexed files, by what may connect them to a missing path. The latest of each name or clue wins. */
@@ -70,6 +77,7 @@ export class Stubs {
     const { latestStubMs } = deps.index
     this.#latestMs = { atStart: latestStubMs, saved: latestStubMs, current: latestStubMs }
 
+    // A path that has left the index is only marked as unsaved, so that the next `save` deletes its row.
     for (const [path, inode] of deps.index.stubs()) {
       if (deps.index.get(path)) this.#stubInodes.set(path, inode)
       else this.#unsaved.add(path)
@@ -105,16 +113,15 @@ export class Stubs {
     this.#latestMs.saved = latestStubMs
   }
 
-  /** Records the current stat of a stub. */
-  async note(stub: string, diskStat: FileStat | Error | undefined): Promise<void> {
+  /**
+   * Records a stub that a scan has seen, or forgets one that no longer counts. For an indexed file it remembers the
+   * stub's inode. A file that is not in the index cannot be shared while it is evicted, and is reported as a problem.
+   */
+  async note(stubPath: string, diskStat: FileStat | Error | undefined): Promise<void> {
     const { index, root, reports, exclusions, clock } = this.#deps
-    const path = evictedBy(stub)!
+    const path = evictedBy(stubPath)!
 
-    // Skip a stub that came from another machine. Potluck 0.4 shared stubs as files, so they are also on machines that
-    // cannot download from iCloud.
-    const isReceived =
-      !index.get(path) && (index.get(stub)?.receivedAtMs !== undefined || index.wanted(stub) !== undefined)
-    const isIrrelevant = isReceived || exclusions.has(path, false)
+    const isIrrelevant = this.#isFromOtherMachine(stubPath, path) || exclusions.has(path, false)
     const isFile = diskStat !== undefined && !(diskStat instanceof Error) && diskStat.kind === 'file'
     if (!isFile || isIrrelevant || (await root.has(path))) {
       const wasTracked = this.unindexed.delete(path)
@@ -129,11 +136,19 @@ export class Stubs {
 
     const firstSighting = this.unindexed.get(path) ?? {
       atMs: clock.monotonicMs(),
-      clue: await this.#clueOf(stub, diskStat),
+      clue: await this.#clueOf(stubPath, diskStat),
     }
     this.unindexed.set(path, { ...firstSighting, inode: diskStat.inode, changedMs: diskStat.changedMs })
     this.#latestMs.current = Math.max(this.#latestMs.current, diskStat.changedMs)
     reports.problems.set(path, 'its content is only in iCloud; it is shared once you download it in Finder')
+  }
+
+  /** Potluck 0.4 shared stubs as files, so they are also on machines that cannot download from iCloud. */
+  #isFromOtherMachine(stubPath: string, path: string): boolean {
+    const { index } = this.#deps
+    if (index.get(path)) return false
+
+    return index.get(stubPath)?.receivedAtMs !== undefined || index.wanted(stubPath) !== undefined
   }
 
   /** Leaves out the missing paths whose stubs may be elsewhere in the folder now. */
@@ -213,12 +228,15 @@ export class Stubs {
     if (!this.#withheldDeletions.values().some((path) => index.wanted(path))) return
 
     await turns.run(async () => {
-      const pathByInode = new Map(this.unindexed.entries().map(([path, { inode }]) => [inode, path]))
-      pathByInode.delete(undefined)
+      const pathByInode = new Map<Stub['inode'], string>()
+      for (const [path, { inode }] of this.unindexed.entries()) {
+        if (inode !== undefined) pathByInode.set(inode, path)
+      }
 
       const movedEntries = this.#movedEntries(pathByInode)
       if (movedEntries.size === 0) return
 
+      // Index each file at its new path, and take that path off the queue (`done`), so that nothing is written there.
       await index.write([...movedEntries.values()].flatMap((entry) => [{ entry }, { done: entry.path }]))
       for (const [inode, path] of pathByInode) {
         if (!movedEntries.has(path)) continue
@@ -253,10 +271,12 @@ export class Stubs {
     const isRemovalQueued = removal !== undefined && !removal.item
     if (!entry || !isRemovalQueued || !pathByInode.has(inode)) return undefined
 
-    // The contents of a package share its stub.
-    let evicted = from
-    while (this.#stubInodes.get(parentOf(evicted)) === inode) evicted = parentOf(evicted)
-    const path = pathByInode.get(inode) + from.slice(evicted.length)
+    // What iCloud evicted may be a package that contains `from`. If `a.pages` has moved to `docs/a.pages`, then
+    // `a.pages/data` is at `docs/a.pages/data`.
+    let evictedRoot = from
+    while (this.#stubInodes.get(parentOf(evictedRoot)) === inode) evictedRoot = parentOf(evictedRoot)
+    const pathInPackage = from.slice(evictedRoot.length)
+    const path = pathByInode.get(inode) + pathInPackage
 
     const { item, tag } = index.wanted(path) ?? {}
     if (!item || !isSameItem(entry.item, item) || index.get(path)) return undefined
@@ -273,12 +293,12 @@ export class Stubs {
     this.#withheldDeletions.delete(path)
   }
 
-  async #clueOf(stub: string, { changedMs }: FileStat): Promise<Stub['clue']> {
+  async #clueOf(stubPath: string, { changedMs }: FileStat): Promise<Clue | undefined> {
     const { files, root } = this.#deps
     if (changedMs <= this.#latestMs.atStart) return undefined
 
-    // Without a size, the name serves as the clue.
-    const sizeBytes = await files.read(root.at(stub), stubBytesMax).then(evictedSize, () => undefined)
-    return sizeBytes || nameOf(evictedBy(stub)!)
+    // If the size cannot be read, the name serves as the clue.
+    const sizeBytes = await files.read(root.at(stubPath), stubBytesMax).then(evictedSize, () => undefined)
+    return sizeBytes || nameOf(evictedBy(stubPath)!)
   }
 }
