@@ -1,6 +1,9 @@
-// Which pins and folders of the cluster have too few copies and get no more now, and why. Each coordinator counts its
-// own, and the member that asks adds them up. Reasons carry their cause and copies as data; the sentence is only for
-// people. A *set* is the groups of one folder or large pin, and counts as one pin.
+// Finds the cluster's *waiting* pins and folders: those that have too few copies and cannot get more now. Each
+// coordinator counts its own, and the member that asks adds them up. A `Reason` has its cause and copies as data; its
+// sentence, `why`, is only for people.
+//
+// A folder or large pin is replicated as several *groups* of blocks. Together they are a *set*, which counts as one
+// pin. `pin.group` marks the record of one group, and `pin.set` marks a pin that was split into groups.
 
 import type { PinInfo } from '../../api/pins.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -20,52 +23,76 @@ import { causeOf, hasPossibleCopies, joinOnOneSite, untrackedText } from './verd
 
 type ShortageDeps = Context & { coordinator: Coordinator; list: () => AsyncIterable<PinInfo> }
 
-/** Why the pins and groups that this peer coordinates lack copies, in the order of `combine`. */
+type LocalDeps = Pick<ReportDeps, 'coordinator' | 'presence'>
+
+/** Why the pins and groups that this peer coordinates lack copies, worst first. `except` lists sets to leave out. */
 export function waitingHere(
-  deps: Pick<ReportDeps, 'coordinator' | 'presence'> & { pinSets: { untracked: ReadonlySet<string> } },
+  deps: LocalDeps & { pinSets: { untracked: ReadonlySet<string> } },
   except: readonly string[] = [],
 ): { pins: number; reasons: Reason[]; isCopying: boolean } {
+  // Begin with the split pins that have a group on which no coordinator has reported.
   const found: Reason[] = []
   for (const key of deps.pinSets.untracked) {
     const set = deps.coordinator.get(key)?.pin.set
     if (set) found.push({ why: untrackedText, cause: 'failing', copies: 0, down: [key], pins: 0, sets: [set.id] })
   }
 
-  // In a cluster with fewer members than `copies` every pin has too few copies. Pins that are on all possible members
-  // are sampled separately, so that they do not hide the endangered ones.
-  const sampled = { onAll: 0, others: 0 }
+  const sample = new ShortPinSample()
   let isCopying = false
 
   for (const [tracked, count] of deps.coordinator.counted()) {
     const { key, pin } = tracked
-    if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.coordinator.isShort(tracked)) continue
+    if (!needsCopies(pin) || !deps.coordinator.isShort(tracked)) continue
     if (pin.group && except.includes(setOfKey(key))) continue
 
     const onlineCopies = countOnlineCopies(deps, tracked)
-    const isOnAll = hasPossibleCopies(onlineCopies, copiesOf(pin), deps.coordinator.possibleFor(pin))
+    const hasAllPossible = hasPossibleCopies(onlineCopies, copiesOf(pin), deps.coordinator.possibleFor(pin))
     // A count above 1 stands for many similar pins that are not in memory. Those are never left out.
-    if (count === 1) {
-      const sample = isOnAll ? 'onAll' : 'others'
-      if (sampled[sample] >= pinLimits.sampledForReasons) continue
-      sampled[sample]++
-    }
+    if (count === 1 && !sample.admit({ hasAllPossible })) continue
 
-    const { why, cause, copiesWithAway: copies, holders = [] } = reportOn(deps, key) ?? {}
-    isCopying ||= why === undefined && !isOnAll
-    if (why === undefined) continue
-
-    const down = holders.some(({ state }) => state === 'held') ? [] : [key]
-    if (pin.group) found.push({ why, cause, copies, down, pins: 0, sets: [setOfKey(key)] })
-    else found.push({ why, cause, copies, down, pins: count, sets: [] })
+    const reason = reasonFor(deps, tracked, count)
+    if (reason) found.push(reason)
+    else if (!hasAllPossible) isCopying = true
   }
 
   return { pins: found.reduce((sum, { pins }) => sum + pins, 0), reasons: combine(found), isCopying }
 }
 
-function countOnlineCopies(
-  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
-  tracked: TrackedPin,
-): number {
+function needsCopies(pin: TrackedPin['pin']): boolean {
+  const isEmptyGroup = pin.group?.blocks === 0
+  return isWanted(pin) && !isEmptyGroup
+}
+
+/**
+ * Limits how many pins are examined. In a cluster with fewer members than `copies`, every pin has too few copies. Pins
+ * that have all possible copies therefore have a separate limit, so that they do not crowd out the endangered ones.
+ */
+class ShortPinSample {
+  readonly #counts = { withAllPossible: 0, endangered: 0 }
+
+  admit({ hasAllPossible }: { hasAllPossible: boolean }): boolean {
+    const kind = hasAllPossible ? 'withAllPossible' : 'endangered'
+    if (this.#counts[kind] >= pinLimits.sampledForReasons) return false
+
+    this.#counts[kind]++
+    return true
+  }
+}
+
+/** Why a pin or group gets no more copies. Undefined if its report names no obstacle. */
+function reasonFor(deps: LocalDeps, { key, pin }: TrackedPin, count: number): Reason | undefined {
+  const { why, cause, copiesWithAway: copies, holders = [] } = reportOn(deps, key) ?? {}
+  if (why === undefined) return undefined
+
+  // Content is *down* if no online member has a complete copy.
+  const hasOnlineCopy = holders.some(({ state }) => state === 'held')
+  const down = hasOnlineCopy ? [] : [key]
+
+  if (pin.group) return { why, cause, copies, down, pins: 0, sets: [setOfKey(key)] }
+  return { why, cause, copies, down, pins: count, sets: [] }
+}
+
+function countOnlineCopies({ coordinator, presence }: LocalDeps, tracked: TrackedPin): number {
   return tracked.pin.holders.filter((peer) => coordinator.confirms(tracked, peer) && presence.seesPeer(peer)).length
 }
 
@@ -77,7 +104,8 @@ export function backlogHere(deps: Context & { coordinator: Coordinator; holder: 
   const sets = new Set<string>()
   for (const [tracked, count] of coordinator.counted()) {
     const { key, pin } = tracked
-    if (!isWanted(pin) || pin.set || pin.group?.blocks === 0) continue
+    // A pin that was split is counted through its groups.
+    if (!needsCopies(pin) || pin.set) continue
 
     const copyCount = countOnlineCopies(deps, tracked)
     if (copyCount >= copiesOf(pin) || hasPossibleCopies(copyCount, copiesOf(pin), coordinator.possibleFor(pin)))
@@ -224,6 +252,7 @@ function combine(reasons: readonly Reason[]): Reason[] {
   const combined = Array.from(byText, ([why, same]) => sumOf(why, same))
 
   const weight = ({ pins, sets = [] }: Reason): number => pins + sets.length
+  // Two or more copies, and an unknown number, all rank alike.
   const copiesUpToTwo = ({ copies = 2 }: Reason): number => Math.min(copies, 2)
   // For the same number of copies, lack of room or a failure comes before the milder causes.
   const mildness = ({ cause }: Reason): number => (cause === 'members' || cause === 'away' ? 1 : 0)
@@ -274,6 +303,7 @@ async function withCauses(
   return reasons
 }
 
+/** Names the pins and folders to which these keys of pins and groups belong. */
 async function namesOf(deps: ReportDeps, keys: string[], signal: AbortSignal | undefined): Promise<Shortage['down']> {
   if (keys.length === 0) return undefined
 
@@ -283,8 +313,11 @@ async function namesOf(deps: ReportDeps, keys: string[], signal: AbortSignal | u
   for (const [key, report] of await askCoordinators(deps, keys, { signal })) {
     const { cid, group, series, label } = decodePinOf(key, report.pin)
     const isOfFolder = isFolderState({ series }) || (group && !isOfPin(key))
+    // The `subject` of a pin's group is the root of that pin.
+    const pinRoot = group ? group.subject : cid
+
     if (isOfFolder) folders.add(label?.name ?? cid)
-    else if (!group || group.subject) pins.add(group?.subject ?? cid)
+    else if (pinRoot) pins.add(pinRoot)
   }
 
   return { pins: [...pins].slice(0, pinLimits.namedDown), folders: [...folders] }

@@ -1,17 +1,17 @@
-// Issues this store's dots. A *dot* identifies one write: it is a store ID and a count. Counts are reserved in ranges,
-// and a range is durable before its first count is used. After a crash, counting resumes past the range, so no count is
-// issued twice. The store's ID is created with its table. In a dot it has the form `STORE~GENERATION.RUN`, where the
-// generation is left out while it is 0.
+// Issues this store's dots. A *dot* identifies one write, and consists of an ID and a count. Counts are reserved in
+// ranges, and a range is durable before its first count is used. After a crash, counting resumes past the range, so no
+// count is issued twice.
 //
-// A dot can reach other peers before its write is durable here, so a crash can make this store lose a write that they
-// hold. A later count under the same ID would claim to have seen that write, and a merge would drop it as replaced. So
-// dots issued after a crash or a failed commit use a new ID, which implies nothing about earlier dots. This costs one
-// more entry in the version vector of each key that is written both before and after.
+// A dot implies that its writer has seen the lower counts of the same ID. If this store loses a write that other peers
+// have already received, and then goes on under the same ID, a merge drops that write as replaced. To avoid that, the
+// ID has three parts, `STORE~GENERATION.RUN`:
+// - STORE is random, and is created with the table.
+// - GENERATION grows after a crash, a failed commit or the hand-off of a partition. It is left out while it is 0.
+// - RUN is random for each run of the peer, because a rolled-back table looks like one that was closed cleanly.
 //
-// A table that was rolled back is indistinguishable from one that was closed cleanly, so every run of the peer also
-// uses its own ID. The number of such IDs per key is limited. At the limit, a run picks one of the key's earlier IDs at
-// random and advances its count to the wall clock. If a run that the rollback erased had picked the same ID, the new
-// write then replaces that run's write instead of being lost.
+// Each ID takes an entry in the version vector of every key that it writes, so the runs per key are limited. At the
+// limit, a run reuses one of the key's earlier IDs, and first advances its count to the wall clock. If a run that was
+// rolled back had reused the same ID, the new write then replaces that run's write instead of being lost.
 import type { Clock } from '../../base/clock.ts'
 import { handledElsewhere } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
@@ -27,17 +27,17 @@ import type { Dot, SiblingSet, StoreId, Vector } from './version.ts'
 
 const storeIdBytes = 8
 
-const counted = row('count of dots', {
+const counterShape = row('count of dots', {
   reserved: count('count of dots'),
   losses: count('count of dots'),
   /** True after a clean shutdown; false while reserved counts may still be issued. */
   isClean: flag,
 })
-type Counted = TypeOf<typeof counted>
-const nothingYet: Counted = { reserved: 0, losses: 0, isClean: true }
+type Counter = TypeOf<typeof counterShape>
+const newCounter: Counter = { reserved: 0, losses: 0, isClean: true }
 
 const storeRows = message(storeId, { refuse: invalid })
-const countRows = message(counted, { refuse: invalid })
+const countRows = message(counterShape, { refuse: invalid })
 const generations = message(count('generation'), { refuse: invalid })
 
 export interface DotsDeps {
@@ -69,66 +69,69 @@ export class Dots {
   /** `#losses` as it is on disk. */
   #storedLosses: number
   #isClosed = false
-  readonly #jumps: SleepWatch
+  /** A jump of the clock starts a new run, because the machine may have been restored from a VM snapshot. */
+  readonly #clockJumps: SleepWatch
   #run: Run | undefined
 
-  private constructor(deps: DotsDeps, store: StoreId, { reserved, losses, isClean }: Counted) {
+  private constructor(deps: DotsDeps, store: StoreId, { reserved, losses, isClean }: Counter) {
     this.store = store
     this.#deps = deps
-    this.#jumps = new SleepWatch(deps.clock, runLimits.jumpMs)
+    this.#clockJumps = new SleepWatch(deps.clock, runLimits.jumpMs)
     this.#lastCount = reserved
     this.#reservedCount = reserved
     this.#losses = isClean ? losses : losses + 1
     this.#storedLosses = losses
-    for (const [row, value] of deps.table.range(generationRows))
-      this.#generations.set(partitionOfGenerationRow(row), generations.decode(value))
+    for (const [key, value] of deps.table.range(generationRows))
+      this.#generations.set(partitionOfGenerationRow(key), generations.decode(value))
   }
 
   static async open(deps: DotsDeps): Promise<Dots> {
-    const row = deps.table.get(storeRow)
-    const reserved = deps.table.get(countRow)
-    if (row) {
-      const counted = reserved ? countRows.decode(reserved) : nothingYet
-      return new Dots(deps, storeRows.decode(row), counted)
+    const storedId = deps.table.get(storeRow)
+    const storedCounter = deps.table.get(countRow)
+    if (storedId) {
+      const counter = storedCounter ? countRows.decode(storedCounter) : newCounter
+      return new Dots(deps, storeRows.decode(storedId), counter)
     }
 
     const store = Buffer.from(deps.random.bytes(storeIdBytes)).toString('base64url')
     await deps.table.write([{ put: storeRow, value: storeRows.encode(store) }])
-    return new Dots(deps, store, nothingYet)
+    return new Dots(deps, store, newCounter)
   }
 
   /** A new dot for a write on top of `set`. Throws RING_CHANGED once closed, and the table's write errors. */
   async next(partition: number, set: SiblingSet): Promise<Dot> {
     this.#requireOpen()
     const run = this.#currentRun()
-
-    // Before reusing the ID of an earlier run, move past every count that a rolled-back run can have issued.
-    if (!run.hasSkipped && !hasRoom(set.seen, this.#dotIn(partition, set).store)) {
-      run.hasSkipped = true
-      this.#lastCount = Math.max(this.#lastCount, Math.round(this.#deps.clock.nowMs()))
-    }
+    this.#skipAheadBeforeReuse(run, partition, set)
 
     // Wait until a count is reserved, and every loss is on disk.
     while (this.#lastCount >= this.#reservedCount || this.#storedLosses !== this.#losses) {
       await this.#reserve()
       this.#requireOpen()
     }
-    // This only reserves ahead. The write that needs the dots tries again, and reports the error.
+
+    // Reserve the next range early. If that fails, the write that needs the range tries again and reports the error.
     const isRunningLow = this.#reservedCount - this.#lastCount < recordLimits.dotsReserved / 2
     if (isRunningLow) this.#reserve().catch(handledElsewhere)
 
-    const { store, count } = this.#dotIn(partition, set)
+    const dot = this.#nextDotWithoutRun(partition, set)
     this.#lastCount++
-
-    const ownId = `${store}.${run.id}`
-    const chosenId = idFor(set.seen, store, run)
-    // If the key's version already has this count or a higher one for a reused ID, use this run's own ID instead. Only
-    // a rolled-back run or a forged version can cause that.
-    const isTaken = chosenId !== ownId && (set.seen.get(chosenId) ?? 0) >= count
-    return { store: isTaken ? ownId : chosenId, count }
+    return withRun(dot, run, set.seen)
   }
 
-  #dotIn(partition: number, set: SiblingSet): Dot {
+  /** Before a run first reuses an earlier run's ID, moves past every count that a rolled-back run can have issued. */
+  #skipAheadBeforeReuse(run: Run, partition: number, set: SiblingSet): void {
+    if (run.hasSkipped) return
+
+    const generationId = this.#nextDotWithoutRun(partition, set).store
+    if (hasRoom(set.seen, generationId)) return
+
+    run.hasSkipped = true
+    this.#lastCount = Math.max(this.#lastCount, Math.round(this.#deps.clock.nowMs()))
+  }
+
+  /** The next count with the ID `STORE~GENERATION`. This does not use up the count. */
+  #nextDotWithoutRun(partition: number, set: SiblingSet): Dot {
     // Both terms only grow, so an increase in either gives a generation that this partition has not used.
     const generation = (this.#generations.get(partition) ?? 0) + this.#losses
     return this.#deps.rules.nextDot({ store: this.store, generation, lastCount: this.#lastCount, set })
@@ -136,7 +139,7 @@ export class Dots {
 
   #currentRun(): Run {
     const { random } = this.#deps
-    if (this.#jumps.take()) this.#run = undefined
+    if (this.#clockJumps.take()) this.#run = undefined
     this.#run ??= { id: Buffer.from(random.bytes(4)).toString('base64url'), draw: random.unit(), hasSkipped: false }
     return this.#run
   }
@@ -150,7 +153,12 @@ export class Dots {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#reserving?.catch(handledElsewhere)
-    if (this.#lastCount === this.#reservedCount || this.#storedLosses !== this.#losses) return
+
+    // Without unused counts there is nothing to give back. With a loss that is not on disk, the shutdown is not clean.
+    const hasUnusedCounts = this.#lastCount !== this.#reservedCount
+    const hasUnstoredLoss = this.#storedLosses !== this.#losses
+    if (!hasUnusedCounts || hasUnstoredLoss) return
+
     await this.#storeCounts({ reserved: this.#lastCount, losses: this.#losses, isClean: true })
   }
 
@@ -195,28 +203,34 @@ export class Dots {
     this.#storedLosses = losses
   }
 
-  async #storeCounts(counted: Counted): Promise<void> {
-    await this.#deps.table.write([{ put: countRow, value: countRows.encode(counted) }])
+  async #storeCounts(counter: Counter): Promise<void> {
+    await this.#deps.table.write([{ put: countRow, value: countRows.encode(counter) }])
   }
 }
 
-/** The IDs in a key's version vector that belong to runs of `store`, which names one generation of a store. */
-function runsIn(seen: Vector, store: StoreId): StoreId[] {
-  return [...seen.keys()].filter((id) => id.startsWith(`${store}.`))
+/** Completes the ID of a dot with a run: this one, or an earlier one if the key's version vector is full. */
+function withRun({ store: generationId, count }: Dot, run: Run, seen: Vector): Dot {
+  const ownId = `${generationId}.${run.id}`
+  if (seen.has(ownId) || hasRoom(seen, generationId)) return { store: ownId, count }
+
+  const earlierIds = runsIn(seen, generationId).sort()
+  const reusedId = earlierIds[Math.floor(run.draw * earlierIds.length)]
+  if (reusedId === undefined) return { store: ownId, count }
+
+  // Only a rolled-back run or a forged version can have reached this count under the reused ID.
+  const isTaken = (seen.get(reusedId) ?? 0) >= count
+  return { store: isTaken ? ownId : reusedId, count }
 }
 
-/** True if a key's version vector can take the ID of another run of `store`. */
-function hasRoom(seen: Vector, store: StoreId): boolean {
+/** The IDs in a key's version vector that begin with `generationId`, which has the form `STORE~GENERATION`. */
+function runsIn(seen: Vector, generationId: StoreId): StoreId[] {
+  return [...seen.keys()].filter((id) => id.startsWith(`${generationId}.`))
+}
+
+/** True if a key's version vector can take the ID of another run of this generation. */
+function hasRoom(seen: Vector, generationId: StoreId): boolean {
   if (seen.size >= runLimits.idsMax) return false
-  return seen.size < runLimits.ownIdsMax || runsIn(seen, store).length < runLimits.ownIdsMax
-}
-
-function idFor(seen: Vector, store: StoreId, { id, draw }: Run): StoreId {
-  const ownId = `${store}.${id}`
-  if (seen.has(ownId) || hasRoom(seen, store)) return ownId
-
-  const earlier = runsIn(seen, store).sort()
-  return earlier[Math.floor(draw * earlier.length)] ?? ownId
+  return seen.size < runLimits.ownIdsMax || runsIn(seen, generationId).length < runLimits.ownIdsMax
 }
 
 /** Gives the store a new ID when it is next opened. For a copied table, whose original may have issued more dots. */

@@ -1,6 +1,11 @@
-// Keeps a folder's groups in step with its state on this machine. After each change, all blocks of the new state are
-// looked up in the groups, and this machine appends those that it wrote. A state is *covered* once all its blocks are
-// in groups. If a change's author does not append its blocks in time, another machine *adopts* (appends) them.
+// Keeps a folder's groups in step with its state on this machine. A *group* is a bounded list of blocks that is
+// replicated as a unit. A state is *covered* once all its blocks are in groups.
+//
+// After each change, this machine looks up the blocks of the new state in the groups. For those that are missing, it
+// takes one of three roles (`roleInCover`):
+// - `author`: it made the change, and appends the blocks;
+// - `check`: it waits for the author to append them;
+// - `adopt`: the author has not appended them in time, so it fetches and appends them itself.
 //
 // The machines that sync the folder have ranks. The one of rank 0, the *keeper*, adopts first and does the upkeep that
 // only one machine should do.
@@ -20,16 +25,17 @@ import { type Cover, coverState } from './coverage.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LiveSet } from './live-set.ts'
 import { declareMissing, keepUnproven } from './maintenance.ts'
-import { type Role, roleChange, withPlacement } from './placement.ts'
+import { type Role as HolderRole, roleChange, withPlacement } from './placement.ts'
 import { type Placement, sortedPeers } from './record.ts'
 import { Upkeep } from './upkeep.ts'
 
-const roles: Record<Keeps, Role> = { all: 'preferred', files: 'excluded', nothing: 'ordinary' }
+/** Whether groups are placed on a machine, by how much of the folder it stores anyway. */
+const holderRoles: Record<Keeps, HolderRole> = { all: 'preferred', files: 'excluded', nothing: 'ordinary' }
 
 /** Reasons for this machine to append blocks that it did not write in this process. */
 interface CoverFacts {
   /** The state may have ungrouped writes of this machine's previous process. */
-  isAuthor: boolean
+  hasLeftoverWrites: boolean
   /** A missing block has turned up, so adoption does not wait. */
   isRecovering: boolean
 }
@@ -42,8 +48,8 @@ export class Grouping extends WakeableWorker {
   readonly #deps: FolderDeps
   readonly #set: LiveSet
   readonly #upkeep: Upkeep
-  /** The value of `state.authored` when the state was last covered. */
-  #authored = 0
+  /** How many states this machine had created (`state.authored`) when the state was last covered. */
+  #authoredWhenCovered = 0
   /** Set while the state is not covered. */
   #uncovered: UncoveredPeriod | undefined
   #appendedAtMs = Number.NEGATIVE_INFINITY
@@ -55,13 +61,13 @@ export class Grouping extends WakeableWorker {
   #isDamaged = false
   /** A state that this machine groups in place of its author. */
   #standsInFor: CID | undefined
-  /** True once `state.adapt` has run in this process. */
+  /** True once `state.adapt` has upgraded the state's format and roots in this process. */
   #isAdapted = false
   /**
    * True while a folder that is still held as ungrouped pins cannot get its first groups, because a holder is offline
    * or a member needs an upgrade.
    */
-  #isDeferred: boolean
+  #isFirstGroupingBlocked: boolean
   /** True once this process has covered a state. Until then, writes of the previous process may be ungrouped. */
   #hasCovered = false
   /** Newly appended blocks that are only in the user's files. */
@@ -76,7 +82,7 @@ export class Grouping extends WakeableWorker {
     this.#deps = deps
     this.#set = set
 
-    this.#isDeferred = folder.state.roots.whole !== undefined
+    this.#isFirstGroupingBlocked = folder.state.roots.whole !== undefined
     this.covered = new Listeners(deps.log, 'the groups of a folder')
     this.#upkeep = new Upkeep(folder, deps, set)
 
@@ -87,12 +93,15 @@ export class Grouping extends WakeableWorker {
     }
   }
 
+  /** False while the folder is replicated only by pins of whole states, as older versions of potluck do it. */
   get isActive(): boolean {
+    // A private folder is always replicated in groups.
     if (this.#set.isSealed) return true
 
     const isUpgraded = this.#deps.upgrades.pending().length === 0
-    if (isUpgraded && !this.#isDeferred) return true
+    if (isUpgraded && !this.#isFirstGroupingBlocked) return true
 
+    // There is no waiting once groups exist, or if this machine does not store whole states.
     return this.#set.records.size > 0 || this.#folder.state.roots.keeps !== 'all'
   }
 
@@ -146,14 +155,14 @@ export class Grouping extends WakeableWorker {
     if (!this.isLoaded) await this.#folder.refresh(signal)
     if (clock.monotonicMs() - this.#refreshedAtMs >= groupTimes.alignMs) await this.#refresh(signal)
 
-    this.#isDeferred = await this.#awaitsHolder(signal)
+    this.#isFirstGroupingBlocked = await this.#awaitsHolder(signal)
     if (!this.isActive) return groupTimes.appendEveryMs
 
     await this.#syncGroups(signal)
     if (this.#folder.access === 'write') return await this.#workAsWriter(signal)
 
-    const checkMs = await this.#cover({ isAuthor: false, isRecovering: false }, signal)
-    return checkMs ?? groupTimes.maintainMs
+    const retryMs = await this.#cover({ hasLeftoverWrites: false, isRecovering: false }, signal)
+    return retryMs ?? groupTimes.maintainMs
   }
 
   /** Brings this machine's view of the groups up to date, and its role in their records. */
@@ -177,24 +186,26 @@ export class Grouping extends WakeableWorker {
     await this.#dropDestroyed(signal)
     const isRecovering = await this.#upkeep.recover(signal)
 
-    // List the written roots while no change of the folder is in progress. A write stores its root before its state, so
-    // the list could otherwise have a root that the state does not include yet.
+    // The *written* roots protect this machine's own writes from garbage collection. List them between two changes of
+    // the folder: a write stores its root before its state, so the list could otherwise be ahead of the state.
     const hasWritten = state.roots.written().size > 0
     const written = hasWritten ? await state.between(async () => state.roots.written()) : new Map()
 
-    const isAuthor = written.size > 0 && !this.#hasCovered
-    const coverMs = await this.#cover({ isAuthor, isRecovering }, signal)
-    const isCovered = coverMs === undefined
+    const hasLeftoverWrites = written.size > 0 && !this.#hasCovered
+    const retryMs = await this.#cover({ hasLeftoverWrites, isRecovering }, signal)
+    const isCovered = retryMs === undefined
     this.#hasCovered ||= isCovered
 
+    // Once the writes are in groups, only their blocks that no holder has proven need protection.
     if (isCovered && written.size > 0 && this.#set.isCurrent) {
       await keepUnproven(this.#set, written.values(), { signal })
       await state.roots.releaseWritten([...written.keys()])
     }
 
-    const upkeepMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
-    const syncMs = this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs
-    return Math.min(coverMs ?? upkeepMs, upkeepMs, syncMs)
+    let delayMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
+    if (!isCovered) delayMs = Math.min(delayMs, retryMs)
+    if (!this.#set.isCurrent) delayMs = Math.min(delayMs, groupTimes.adoptMs)
+    return delayMs
   }
 
   /**
@@ -246,14 +257,14 @@ export class Grouping extends WakeableWorker {
     if (!isCovered) return this.#scheduleRetry(plan)
 
     this.#uncovered = undefined
-    this.#authored = authored
+    this.#authoredWhenCovered = authored
     this.covered.emit()
-    await this.#upkeep.covered(state, before, plan.isOwn, signal)
+    await this.#upkeep.covered(state, before, plan.hasOwnChanges, signal)
     return undefined
   }
 
   /** Notes that the state `cid` is not covered, and decides what this machine does about it now. */
-  #planCover(cid: CID, { isAuthor, isRecovering }: CoverFacts): CoverPlan {
+  #planCover(cid: CID, { hasLeftoverWrites, isRecovering }: CoverFacts): CoverPlan {
     const { clock } = this.#deps
     const { state, access, others, delaysGroups } = this.#folder
 
@@ -263,25 +274,25 @@ export class Grouping extends WakeableWorker {
     const patienceMs = groupTimes.adoptMs * (1 + this.#rank())
     const adoptAtMs = period.adoptAtMs(patienceMs)
 
-    const isDelayed = delaysGroups && this.#set.covered !== undefined
-    const isOwn = state.authored > this.#authored
+    const awaitsCheckpoint = delaysGroups && this.#set.covered !== undefined
+    const hasOwnChanges = state.authored > this.#authoredWhenCovered
     const isAlone = others.length === 0
     const role = roleInCover({
-      mayAppend: access === 'write' && !isDelayed,
+      mayAppend: access === 'write' && !awaitsCheckpoint,
       isAdoptionDue: isRecovering || nowMs >= adoptAtMs,
-      actsAsAuthor: isOwn || isAuthor || isAlone || cid === this.#standsInFor,
+      actsAsAuthor: hasOwnChanges || hasLeftoverWrites || isAlone || cid === this.#standsInFor,
     })
 
-    // Appending is urgent for a change that is not a commit, and in a private folder.
+    // A committed change is already on a majority of machines, so appending it is urgent only in a private folder.
     period.isUrgent ||= !state.isCommitted || this.#set.isSealed
     const appendEveryMs = period.isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs
 
-    return { role, isOwn, isDelayed, period, nowMs, patienceMs, adoptAtMs, appendEveryMs }
+    return { role, hasOwnChanges, awaitsCheckpoint, period, nowMs, patienceMs, adoptAtMs, appendEveryMs }
   }
 
   /** Call if the state is still not covered. Returns the milliseconds until the next attempt. */
-  #scheduleRetry({ role, isDelayed, period, patienceMs, adoptAtMs }: CoverPlan): number {
-    if (isDelayed) {
+  #scheduleRetry({ role, awaitsCheckpoint, period, patienceMs, adoptAtMs }: CoverPlan): number {
+    if (awaitsCheckpoint) {
       // The author will not append before the next checkpoint, so do not start the wait for adoption yet. The
       // checkpoint wakes this worker.
       this.#uncovered = undefined
@@ -294,6 +305,7 @@ export class Grouping extends WakeableWorker {
     return Math.max(groupTimes.appendEveryMs, waitMs)
   }
 
+  /** The options and callbacks that `coverState` needs. */
   #coverOf(cid: CID, state: OpaqueState, role: Cover['role'], signal: AbortSignal): Cover {
     const { options, others, state: shared } = this.#folder
     const announces = this.#folder.access === 'write' && this.#deps.hooks.locks.mayHave(state)
@@ -316,13 +328,14 @@ export class Grouping extends WakeableWorker {
     }
   }
 
+  /** Chooses the machines for a new group. `holding`: those that hold some of the folder already. */
   async #placement(holding: ReadonlySet<PeerId>, signal: AbortSignal): Promise<Placement> {
     const { options, others, state } = this.#folder
     const { membership, groups, hooks } = this.#deps
 
     const machines = [{ peer: membership.self, keeps: state.roots.keeps }, ...others]
-    const withRole = (role: Role): PeerId[] => {
-      const matching = machines.filter(({ keeps = 'all' }) => roles[keeps] === role)
+    const withRole = (role: HolderRole): PeerId[] => {
+      const matching = machines.filter(({ keeps = 'all' }) => holderRoles[keeps] === role)
       return sortedPeers(matching.map(({ peer }) => peer))
     }
     const preferred = withRole('preferred')
@@ -351,7 +364,7 @@ export class Grouping extends WakeableWorker {
       const { kind, placement } = pin.group
       const hasGrown = kind === 'index' && setBytes > 1.25 * placement.setBytes + groups.bytesMax
 
-      const role = roleChange(placement, membership.self, roles[roots.keeps])
+      const role = roleChange(placement, membership.self, holderRoles[roots.keeps])
       if (!isKeeper) return withPlacement(pin, role)
 
       return withPlacement(pin, { ...role, copies: hooks.copies(), ...(hasGrown && { setBytes }) })
@@ -389,9 +402,12 @@ export class Grouping extends WakeableWorker {
     const order = (peer: PeerId, keeps: Keeps = 'all'): string => `${Number(keeps !== 'all')} ${peer}`
     const own = order(membership.self, this.#folder.state.roots.keeps)
 
-    const working = this.#folder.others.filter(
-      ({ peer, keeps, trouble, grouped }) => keeps && !trouble && grouped !== null && presence.awayMs(peer) === 0,
-    )
+    // `keeps` is absent if a machine's potluck predates groups. `grouped` is null if it has no state of a private
+    // folder in groups yet.
+    const working = this.#folder.others.filter(({ peer, keeps, trouble, grouped }) => {
+      const canGroup = keeps !== undefined && grouped !== null
+      return canGroup && !trouble && presence.awayMs(peer) === 0
+    })
     return working.filter(({ peer, keeps }) => order(peer, keeps) < own).length
   }
 }
@@ -400,9 +416,9 @@ export class Grouping extends WakeableWorker {
 interface CoverPlan {
   role: Cover['role']
   /** True if this machine has changed the folder since it was last covered. */
-  isOwn: boolean
-  /** True if the folder's latest edits need not be grouped before its next checkpoint. */
-  isDelayed: boolean
+  hasOwnChanges: boolean
+  /** True if the latest edits were sent directly to the holders. They are grouped later, at the next *checkpoint*. */
+  awaitsCheckpoint: boolean
   period: UncoveredPeriod
   nowMs: number
   /** How long the groups must be quiet before this machine adopts. It grows with the machine's rank. */
@@ -443,6 +459,7 @@ class UncoveredPeriod {
     const uncoveredMs = this.#clock.monotonicMs() - this.#sinceMs
     const waitMs = Math.min(groupTimes.adoptMostMs, uncoveredMs / 2)
 
+    // `adoptAtMs` adds `patienceMs` to the start of the wait, so move the start back by that much.
     const nextAdoptionMs = this.#clock.monotonicMs() + waitMs
     this.#quietSinceMs = nextAdoptionMs - patienceMs
     return waitMs
