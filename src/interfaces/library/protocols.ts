@@ -65,6 +65,7 @@ export class Protocols {
       },
       [Symbol.asyncDispose]: (): Promise<void> => {
         registration[Symbol.dispose]()
+        // This empty turn is queued behind the removal, so it ends once the handler is removed.
         return this.#turns.run(id, async () => {})
       },
     }
@@ -147,6 +148,7 @@ function requireId(id: unknown): void {
 }
 
 function streamOf(online: Online, channel: Channel): ProtocolStream {
+  // A lost connection must not look like the end of the data, and an application may pause reading for any time.
   channel.resetUnlessClosed?.()
   channel.followReader?.()
 
@@ -167,6 +169,7 @@ interface OpenStream {
 
 function readableOf({ online, channel, drop }: OpenStream): ProtocolStream['readable'] {
   let isCancelled = false
+  // A channel allows one read at a time, so `cancel` takes over a read that `pull` has begun.
   let pendingRead: ReturnType<Channel['read']> | undefined
 
   const source: UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> = {
@@ -190,10 +193,11 @@ function readableOf({ online, channel, drop }: OpenStream): ProtocolStream['read
     cancel() {
       isCancelled = true
 
-      const next = pendingRead ?? channel.read()
-      next.then((pieces) => {
+      const dropIfData = (pieces: Uint8Array[] | undefined): void => {
         if (pieces) drop()
-      }, drop)
+      }
+      const nextRead = pendingRead ?? channel.read()
+      nextRead.then(dropIfData, drop)
     },
   }
 
@@ -204,8 +208,11 @@ function writableOf({ online, channel, drop }: OpenStream): ProtocolStream['writ
   return new WritableStream<Uint8Array | string>({
     start(controller) {
       channel.gone.addEventListener('abort', () => controller.error(channel.gone.reason))
+
       // Use the signal, because the sink's `abort` method would be called only after a pending write has finished.
-      controller.signal.addEventListener('abort', () => queueMicrotask(() => drop(controller.signal.reason)))
+      // `drop` errors this controller through the listener above, so it waits until the abort event is over.
+      const dropAfterEvent = (): void => queueMicrotask(() => drop(controller.signal.reason))
+      controller.signal.addEventListener('abort', dropAfterEvent)
     },
 
     async write(chunk) {

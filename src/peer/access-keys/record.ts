@@ -35,6 +35,7 @@ const stored = map('access key', {
   /** Names of plain folders, and IDs of private ones. */
   folders: maybe(list('list of folders', text('folder', limits.recordKeyBytesMax), keyLimits.foldersMax)),
   isReadOnly: flag,
+  /** The key belongs to a paired device, and works only on the machine that made it. */
   isDevice: maybe(flag),
   /** An append-only key has `isReadOnly` set too, so that older releases treat it as read-only. */
   isAppendOnly: maybe(flag),
@@ -84,8 +85,9 @@ export interface Grant {
 }
 
 /**
- * The ID for a folder that a key creates, which keeps the first half of `randomId`. Every member can tell from it that
- * the folder belongs to the key, so a client can delete its bucket and create it again.
+ * The ID for a folder that a key creates: the first 8 characters of `randomId` as a salt, and a hash of that salt and
+ * the key's ID. Every member can tell from it that the folder belongs to the key, so a client can delete its bucket and
+ * create it again.
  */
 export function ownFolderId(keyId: string, randomId: string): string {
   const salt = randomId.slice(0, 8)
@@ -98,7 +100,9 @@ export function ownFolderId(keyId: string, randomId: string): string {
 export function isBoundTo({ id, plainIds }: Pick<Grant, 'id' | 'plainIds'>, folderIds: readonly string[]): boolean {
   if (!plainIds) return true
 
-  return folderIds.some((folderId) => plainIds.includes(folderId) || folderId === ownFolderId(id, folderId))
+  // A folder's ID begins with its salt, so deriving the ID from itself gives the same ID if this key created it.
+  const wasCreatedByKey = (folderId: string): boolean => folderId === ownFolderId(id, folderId)
+  return folderIds.some((folderId) => plainIds.includes(folderId) || wasCreatedByKey(folderId))
 }
 
 /** The ID is derived from the secret, so that a key's record can be found from a bearer token alone. */
@@ -144,7 +148,11 @@ export const refusals = {
 }
 export type Refusal = keyof typeof refusals
 
-/** Decrypts the secret. `isExposed`: a former reader of one of the key's private folders may know it too. */
+/**
+ * Decrypts the secret. `isExposed`: a former reader of one of the key's private folders may know it too. The result is
+ * `unreadable` if this machine cannot get through the folders' layers, and `damaged` if what is inside does not match
+ * the key's ID.
+ */
 export function secretOf(
   rights: Rights,
   { id, key }: Known,
@@ -152,6 +160,8 @@ export function secretOf(
   const { state, keys, envelopes, self, hasDeparted } = rights
   const departedAdmins = key.handedOverBy?.filter((peer) => hasDeparted?.(peer)) ?? []
   const privateIds = key.folders?.filter(isPrivateId) ?? []
+
+  // Becomes undefined if a layer fails to decrypt.
   let secret: Uint8Array | undefined = key.secret
   let isExposed = false
 
@@ -185,13 +195,18 @@ function isKnownToOthers(
 
 /** Those of `departedAdmins` whose access was not revoked, plus their recovery keys and the keys of their kits. */
 function withRecoveryKeys(state: State, folder: string, departedAdmins: readonly PeerId[]): PeerId[] {
-  const machines = departedAdmins.filter((peer) => state.folders.get(folder)?.readers.get(peer)?.level !== 'none')
-  const isListed = (peer: PeerId): boolean => machines.includes(peer)
+  const folderRights = state.folders.get(folder)
+  const admins = departedAdmins.filter((peer) => folderRights?.readers.get(peer)?.level !== 'none')
+  const entitled = [...admins]
 
-  const recovery = [...(state.folders.get(folder)?.recovery ?? [])].filter(([, owner]) => isListed(owner))
-  const kits = [...state.kits.values()].filter(({ isRevoked, sponsors }) => !isRevoked && sponsors.some(isListed))
+  for (const [recoveryKey, maker] of folderRights?.recovery ?? []) {
+    if (admins.includes(maker)) entitled.push(recoveryKey)
+  }
+  for (const { key, isRevoked, sponsors } of state.kits.values()) {
+    if (!isRevoked && sponsors.some((sponsor) => admins.includes(sponsor))) entitled.push(key)
+  }
 
-  return [...machines, ...recovery.map(([key]) => key), ...kits.map(({ key }) => key)]
+  return entitled
 }
 
 /** The grant, or why the key does not work on this machine. */
@@ -199,7 +214,8 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
   const { state, self } = rights
   const { id, key, maker } = known
 
-  if ((roleIn(state, maker) ?? 'storage') === 'storage') return 'makerDemoted'
+  const makerRole = roleIn(state, maker)
+  if (makerRole === undefined || makerRole === 'storage') return 'makerDemoted'
   if (key.isAdmin && maker !== self) return 'adminElsewhere'
   const isLostToMaker = (folder: string): boolean => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'
   if (key.folders?.some(isLostToMaker)) return 'makerRevoked'
@@ -230,6 +246,7 @@ export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isA
 export function hasAdminRights(state: State, { key, maker, atMs }: Known): boolean {
   if (roleIn(state, maker) !== 'admin') return false
   if (key.isReadOnly || key.isDevice || key.isKept) return false
+  // Only its maker can decrypt an admin key. Any other key qualifies only if it is not limited to some folders.
   if (key.isAdmin) return true
   if (key.folders) return false
 
@@ -237,8 +254,8 @@ export function hasAdminRights(state: State, { key, maker, atMs }: Known): boole
   for (const { standing, memberUntilMs } of state.machines?.values() ?? []) {
     if (standing === 'admin') continue
 
-    const lostMembershipEarlier = standing !== 'member' && memberUntilMs < atMs
-    if (!lostMembershipEarlier) return false
+    const mayHaveReadSecret = standing === 'member' || memberUntilMs >= atMs
+    if (mayHaveReadSecret) return false
   }
   return true
 }

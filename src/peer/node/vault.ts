@@ -1,8 +1,11 @@
-// The vault: a second instance of records and pins, for the encrypted groups of private folders. Storage machines take
-// part only in this instance. In a cluster of up to `ownersMax`, every member that offers space owns every record, so
-// any of them can coordinate a repair or serve a recovery. The vault is opened when the ledger gets its first
-// statement, so it costs nothing in a cluster without roles or private folders. The ledger is the signed history of
-// roles and folder keys. A sealed block is an encrypted one.
+// The vault is a second instance of records and pins, which replicates the encrypted (*sealed*) blocks of private
+// folders. Storage machines take part only in this instance.
+//
+// In a cluster of up to `ownersMax` machines, every member that offers space stores every record of the vault. Any of
+// them can therefore coordinate a repair or serve a recovery.
+//
+// The *ledger* is the signed history of roles and folder keys. The vault is opened when the ledger gets its first
+// statement, so it costs nothing in a cluster without roles or private folders.
 import { sentenceOf } from '../../base/errors.ts'
 import { handledElsewhere } from '../../base/failures.ts'
 import { Scope } from '../../base/scope.ts'
@@ -36,11 +39,14 @@ export type StoragePorts = Pick<
 
 export interface VaultDeps extends Omit<ClusterPorts, 'rules' | 'tables'> {
   ledger: Ledger
+  /** The members that take part in the vault, and their rights. */
   circle: Circle
   fetcher: Fetcher
   store: PinsDeps['store']
+  /** Views of the store with only sealed blocks. `readable` adds those whose content is only in the user's files. */
   sealed: Record<'store' | 'readable', SealedBlocks>
   storage: StoragePorts
+  /** The vault keeps its rows in `members`, under `vaultPrefix`. `pins` is the table of the unencrypted pins. */
   tables: Record<'members' | 'pins', TransactionalTable>
 }
 
@@ -64,6 +70,8 @@ export class VaultOpener implements AsyncDisposable {
     this.#stopListening = deps.ledger.onChange(() => {
       this.need().catch((error: unknown) => deps.log.warn(`private folders are not available: ${sentenceOf(error)}`))
     })
+
+    // The sender of a statement relies on this machine once it has answered, so the answer waits for the vault to open.
     deps.ledger.whenApplied = async () => {
       await this.#opening?.catch(handledElsewhere)
     }
@@ -111,6 +119,7 @@ export class VaultOpener implements AsyncDisposable {
     await using scope = new Scope()
     const openCalls = vaultCalls(this.#deps)
 
+    // `isAvailableOnly`: the vault uses no strict operations, so it elects no voters.
     const recordsOptions = { copies: ownersMax, isInvited: this.#settings.isInvited, isAvailableOnly: true }
     const records = scope.use(await openRecords(recordsDepsOf(this.#deps, openCalls), recordsOptions))
 
@@ -160,12 +169,14 @@ function pinsDepsOf(deps: VaultDeps, records: Records, openCalls: OpenCalls): Pi
     store: sealedStore(deps),
     readable: sealed.readable,
     table: prefixed(tables.members, `${vaultPrefix}pins/`),
+    // The unencrypted pins know the software versions of members that the vault has never met.
     readableTable: tables.pins,
     lockTable: storage.lockTable && prefixed(storage.lockTable, vaultPrefix),
     roots: noRoots,
     fetcher,
     membership: circle.membership,
     rights: circle.rights,
+    // A majority of the storage machines may repair copies, even without a majority of the whole cluster.
     standby: (peer) => ledger.roleOf(peer) === 'storage',
     records,
     openCalls,
@@ -205,7 +216,11 @@ function sealedStore({ store, sealed }: VaultDeps): PinsDeps['store'] {
     writer: (lease) => blocks.writer(lease),
     onLost: (listener) => store.onLost(listener),
     countHeld: (begin) => store.countHeld(begin),
-    heldSizeOf: (cid) => store.heldSizeOf(blocks.sourceOf(cid)?.hidden ?? cid),
+    heldSizeOf: (cid) => {
+      // A reader stores the plaintext of a sealed block, under a hidden CID, and derives the ciphertext from it.
+      const storedCid = blocks.sourceOf(cid)?.hidden ?? cid
+      return store.heldSizeOf(storedCid)
+    },
     get hasLosses() {
       return store.hasLosses
     },

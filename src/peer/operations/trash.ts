@@ -8,7 +8,7 @@ import type { PinInfo, pinOperations } from '../../api/pins.ts'
 import { acceptPartial, Inconclusive, untilGap } from '../../core/inconclusive.ts'
 import { timeOf } from '../../core/units.ts'
 import { ambiguousName, typedIdOf } from '../../folders/registry/namesakes.ts'
-import type { Ended } from '../../folders/registry/records.ts'
+import type { Ended as RemovedFolder } from '../../folders/registry/records.ts'
 import { restorableMs } from '../../folders/registry/trash.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import type { Online } from '../node/online.ts'
@@ -27,7 +27,7 @@ export interface TrashDeps {
 
 type Options<Name extends keyof typeof pinOperations> = OptionsOf<(typeof pinOperations)[Name]> & KeyOptions
 
-/** A caller with an access key sees no folders in the trash. Its unpinning does not end a holder's retention period. */
+/** A caller with an access key (`isByKey`) can neither see nor restore removed folders. */
 export function peerTrash(deps: TrashDeps): Pick<Peer, 'pinRemove' | 'pinList' | 'pinRestore'> {
   return {
     pinRemove: (ref, options = {}) => removePin(deps, ref, options),
@@ -47,29 +47,35 @@ function removePin(
     const components = online()?.components
     if (!force && components) await requireUnnamed(components, cid, { signal })
 
-    return await unpinContent(pinning(), cid, { now, isAutomatic: options.isByKey === true, signal })
+    // An unpin by an access key counts as automatic, so that it does not end the holders' retention period.
+    const isAutomatic = options.isByKey === true
+    return await unpinContent(pinning(), cid, { now, isAutomatic, signal })
   })
 }
 
+/** If too few members answer, this yields what was found and then throws, unless `partial` is set. */
 function listPinsAndFolders(
   { operations, pinning, online }: TrashDeps,
   { removed, partial, ...options }: Options<'pinList'>,
 ): AsyncGenerator<PinInfo> {
   return operations.stream(options, async function* (signal) {
-    const folderListing = removed ? await removedFolders(online())?.list({ signal }) : undefined
+    const folderListing = removed ? await folderTrash(online())?.list({ signal }) : undefined
     const folders = acceptPartial(folderListing) ?? []
+    let incompleteError: unknown = folderListing instanceof Inconclusive ? folderListing.error : undefined
+
     if (!options.isByKey) {
       for (const folder of folders) yield { ...asPin(folder), expires: timeOf(folder.atMs + restorableMs(folder)) }
     }
 
     const folderStates = new Set(folders.flatMap(({ states }) => states))
-    const listingErrors: unknown[] = folderListing instanceof Inconclusive ? [folderListing.error] : []
-    const pins = untilGap(listPins(pinning(), { removed, signal }), (gap) => listingErrors.push(gap))
+    const pins = untilGap(listPins(pinning(), { removed, signal }), (error) => {
+      incompleteError = error
+    })
     for await (const pin of pins) {
       if (!folderStates.has(pin.cid)) yield pin
     }
 
-    if (listingErrors.length > 0 && !partial) throw listingErrors.at(-1)
+    if (incompleteError && !partial) throw incompleteError
   })
 }
 
@@ -80,7 +86,7 @@ function restore(
   options: Options<'pinRestore'>,
 ): Promise<PinInfo> {
   return operations.run(options, async (signal) => {
-    const trash = options.isByKey ? undefined : removedFolders(online())
+    const trash = options.isByKey ? undefined : folderTrash(online())
     const folders = acceptPartial(await trash?.list({ signal })) ?? []
     const folder = folderMeant(folders, ref)
 
@@ -96,7 +102,8 @@ function restore(
   })
 }
 
-function removedFolders(online: Online | undefined) {
+/** Undefined unless this machine is online and a member. */
+function folderTrash(online: Online | undefined) {
   return online?.components.members.standing === 'member' ? online.folders?.ended : undefined
 }
 
@@ -104,17 +111,18 @@ function removedFolders(online: Online | undefined) {
  * Finds a removed folder; the latest if several had the name. Throws FOLDER_EXISTS if both a private and a plain folder
  * had it.
  */
-function folderMeant(all: readonly Ended[], ref: string): Ended | undefined {
+function folderMeant(all: readonly RemovedFolder[], ref: string): RemovedFolder | undefined {
   const named = all.filter(({ name }) => name === ref.normalize('NFC'))
 
   const namesakes = named.map(({ ids }) => ({ id: ids[0]! }))
   const kinds = new Set(namesakes.map(({ id }) => isPrivateId(id)))
   if (kinds.size > 1) throw ambiguousName(ref, namesakes)
 
-  const hasIdOrState = ({ ids, states }: Ended): boolean => ids.map(typedIdOf).includes(ref) || states.includes(ref)
+  const hasIdOrState = ({ ids, states }: RemovedFolder): boolean =>
+    ids.map(typedIdOf).includes(ref) || states.includes(ref)
   return named[0] ?? all.find(hasIdOrState)
 }
 
-function asPin({ name, states }: Ended): PinInfo {
+function asPin({ name, states }: RemovedFolder): PinInfo {
   return { ...unpinnedInfo(states[0]!), label: name }
 }

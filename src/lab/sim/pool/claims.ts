@@ -1,6 +1,6 @@
-// Requests the status of the folder or of a pin, and compares the number of copies that it reports (here, a "claim")
-// with the disks. A correct claim is recorded as a guarantee: its blocks may disappear only if that many copies are
-// lost.
+// Checks that a status never reports more copies than exist. Each `of…` method requests a status, and compares the
+// number of copies in it (a *claim*) with the simulator's `ledger`, which knows every copy on the disks and every loss.
+// A correct claim is recorded as a *guarantee*: its blocks may disappear only if that many copies are lost.
 
 import type { CID } from 'multiformats/cid'
 import type { PinInfo, Replication } from '../../../api/pins.ts'
@@ -22,6 +22,7 @@ type ReportedReplication = { state: string; copies: number; wanted: number; lost
 /** The guarantee for a block: it may be lost only after `losses` of its copies have been lost in the run. */
 export interface Promised {
   losses: number
+  /** The sentence that describes the claim from which the guarantee follows. */
   claim: string
 }
 
@@ -61,6 +62,7 @@ export class Claims {
     for (const name of [checker, afterDamageChecker, verdictChecker]) deps.judged.add(name, 0)
   }
 
+  /** The guarantee that `owner` has for a block, if any. */
   promised(owner: string, cid: CID): Promised | undefined {
     return this.#guarantees.get(owner)?.get(keyOfBlock(cid))
   }
@@ -70,6 +72,7 @@ export class Claims {
     this.#guarantees.delete(name)
   }
 
+  /** Checks the status of a pin and returns it. Undefined if the cluster has no such pin. */
   async ofPin(peer: Peer, { name, root, blocks }: Dag): Promise<PinInfo | undefined> {
     const cids = blocks.map(({ cid }) => cid)
     const before = this.#holdersByBlock(cids)
@@ -89,6 +92,7 @@ export class Claims {
     return info
   }
 
+  /** Checks the replication that the folder's status reports, and returns it. */
   ofFolder(peer: Peer, folder: OpenFolder): Promise<Replication> {
     return this.#checkFolderClaim(peer, folder, async () => {
       const [status] = await Array.fromAsync(programOf(peer).peer.folders.status(folder.options.name))
@@ -109,9 +113,12 @@ export class Claims {
 
   /** Checks a claim about the current files only, for responses that do not report lost versions. */
   async ofCurrent(peer: Peer, folder: OpenFolder, ask: () => Promise<{ said: string; copies: number }>): Promise<void> {
-    const about = { wanted: programOf(peer).peer.settings.copies, lost: { versions: Number.POSITIVE_INFINITY } }
+    const wanted = programOf(peer).peer.settings.copies
+    // Such a response promises nothing about earlier versions, so any number of them may be lost.
+    const lost = { versions: Number.POSITIVE_INFINITY }
+
     await this.#checkFolderClaim(peer, folder, () =>
-      ask().then(({ said, copies }) => ({ ...about, state: said, copies })),
+      ask().then(({ said, copies }) => ({ wanted, lost, state: said, copies })),
     )
   }
 
@@ -137,7 +144,8 @@ export class Claims {
     const sentence = `${peer.name} claims ${copies} copies of the folder (${status.state}) at ${seconds(history.nowMs)}`
     const claim = { sentence, copies, wanted: status.wanted, before }
     ledger.update()
-    const candidates = await Promise.all(roots.map((root) => this.#claimedIn(root, claim, status.lost?.versions ?? 0)))
+    const lostVersions = status.lost?.versions ?? 0
+    const candidates = await Promise.all(roots.map((root) => this.#claimedIn(root, claim, lostVersions)))
     const candidateBlocks = candidates.map(({ blocks }) => blocks)
     if (this.#judge(claim, candidateBlocks)) this.#guaranteeState(firstState, candidates[0]!.files, claim)
     return status
@@ -159,8 +167,10 @@ export class Claims {
     const blocks = dags.blocksOf(root)
     const files = await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])
 
+    // If the reported losses do not explain the files that lack copies, leave nothing out, so that the check fails.
     const shortFiles = files.filter(({ cid }) => this.#lacksCopies(cid, claim))
-    if (shortFiles.length > lostVersions || shortFiles.some(({ isCurrent }) => isCurrent)) return { blocks, files }
+    const areReportedAsLost = shortFiles.length <= lostVersions && shortFiles.every(({ isCurrent }) => !isCurrent)
+    if (!areReportedAsLost) return { blocks, files }
 
     // If the status reports any lost version, guarantee only current files. The lost version cannot be identified for
     // certain, since `#countableHolders` may still include its missing copies.
@@ -183,6 +193,12 @@ export class Claims {
     return new Set([...ledger.holdersOf(cid), ...(before.get(keyOfBlock(cid)) ?? []), ...ledger.excusedFor(cid)])
   }
 
+  /** How many copies of a block were lost in this run, apart from losses that may still be undetected. */
+  #noticedLosses(cid: CID): number {
+    const { ledger } = this.#deps
+    return ledger.count(cid) - ledger.excusedFor(cid).length
+  }
+
   #lacksCopies(cid: CID, claim: Claim): boolean {
     return this.#countableHolders(cid, claim).size < claim.copies
   }
@@ -192,9 +208,9 @@ export class Claims {
    * about. It suffices that all blocks of one candidate have the claimed copies.
    */
   #judge(claim: Claim, candidates: CID[][]): boolean {
-    const { ledger, judged } = this.#deps
+    const { judged } = this.#deps
     const firstCandidate = candidates[0]!
-    const wasDamaged = firstCandidate.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)
+    const wasDamaged = firstCandidate.some((cid) => this.#noticedLosses(cid) > 0)
     if (wasDamaged) judged.add(afterDamageChecker)
 
     const isCorrect = candidates.some((cids) => cids.every((cid) => !this.#lacksCopies(cid, claim)))
@@ -208,20 +224,18 @@ export class Claims {
     return `${claim.sentence}, but ${this.#deps.dags.nameOf(shortBlock)} is on ${where}`
   }
 
-  #recordGuarantees(owner: string, cids: readonly CID[], { copies, wanted, sentence: claim }: Claim): void {
-    const { ledger } = this.#deps
+  #recordGuarantees(owner: string, cids: readonly CID[], { copies, wanted, sentence }: Claim): void {
     const guarantees = this.#guarantees.get(owner) ?? new Map<string, Promised>()
     this.#guarantees.set(owner, guarantees)
 
     for (const cid of cids) {
       // Add the guaranteed copies to the losses so far. Leave out losses that may still be undetected, since the claim
       // may have counted those copies.
-      const noticedLosses = ledger.count(cid) - ledger.excusedFor(cid).length
-      const losses = noticedLosses + Math.min(copies, wanted)
+      const losses = this.#noticedLosses(cid) + Math.min(copies, wanted)
 
       const key = keyOfBlock(cid)
       const earlierLosses = guarantees.get(key)?.losses ?? 0
-      if (losses > earlierLosses) guarantees.set(key, { losses, claim })
+      if (losses > earlierLosses) guarantees.set(key, { losses, claim: sentence })
     }
   }
 }

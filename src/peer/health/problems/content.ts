@@ -1,6 +1,11 @@
-// Turns lasting findings about content into problems. A finding is a reason why content is not safe now; a problem is a
-// condition that needs a person. Each candidate is tracked as a `Lack`, which counts how long the finding has lasted.
-// These are pure functions.
+// Decides when unsafe content needs a person's attention. These are pure functions.
+//
+// A *finding* says why content is not safe right now, for example that a folder has only one copy. Most findings pass
+// by themselves. So each is first tracked as a `Lack`, which counts how long it has lasted. When the allowed time is
+// over, the lack's `Problem` is reported.
+//
+// A problem has two texts (a `Trouble`): `what` is wrong, and how to `mend` it. Its `outside` has the same two texts
+// without private names, for alerts and other members.
 
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -24,12 +29,18 @@ export interface Lack {
 export interface Patience {
   /** How long a machine may be offline before that is a problem. */
   allowedMs(peer: PeerId): number
+  /** The least time for which files may be unreadable. */
   lostMs: number
   /** How long a private folder may have no printed recovery kit or key. This leaves time to finish the setup. */
   keylessMs: number
 }
 
+/** A lack that was just found, before it is matched with an earlier one. */
 type Candidate = Pick<Lack, 'problem' | 'allowedMs'>
+
+const hasUnreadableFiles = (finding: Finding): finding is Finding<'unreadable' | 'asleep'> =>
+  'lost' in finding && finding.lost.files > 0
+const isAboutOffSite = (finding: Finding): boolean => 'lack' in finding
 
 export const isDue = ({ lastedMs, allowedMs }: Lack): boolean => lastedMs >= allowedMs
 
@@ -41,7 +52,8 @@ export function dueInMs(lacks: readonly Lack[]): number {
 
 /** Adds elapsed time to each confirmed lack, but at most one check interval: the lack may have ended unnoticed. */
 export function lacksAfter(before: readonly Lack[], passedMs: number): Lack[] {
-  const watchedMs = Math.min(passedMs, problemLimits.copiesMostMs)
+  const checkIntervalMaxMs = problemLimits.copiesMostMs
+  const watchedMs = Math.min(passedMs, checkIntervalMaxMs)
   return before.map((lack) => (lack.isConfirmed ? { ...lack, lastedMs: lack.lastedMs + watchedMs } : lack))
 }
 
@@ -70,21 +82,22 @@ export function lacksWith(before: readonly Lack[], facts: SafetyFacts, patience:
 
 /** Whether the facts prove that a lack which was not found again has ended. */
 function isOver({ problem }: Lack, { waiting, folders, isOffline }: SafetyFacts): boolean {
-  const isIncomplete = isOffline || waiting?.doubt || waiting?.isPartial || folders.some(({ is }) => is === 'unknown')
+  const hasUnknownFolder = (): boolean => folders.some((folder) => folder.is === 'unknown')
+  const isIncomplete = isOffline || waiting?.doubt || waiting?.isPartial || hasUnknownFolder()
   if (!isIncomplete) return true
 
   // With incomplete evidence, only a folder that is known to be safe ends its own lack.
-  return problem.id.startsWith('content/') && folders.some(({ name, is }) => name === problem.folder && is === 'safe')
+  const isAboutFolder = problem.id.startsWith('content/')
+  return isAboutFolder && folders.some((folder) => folder.name === problem.folder && folder.is === 'safe')
 }
 
 function candidatesIn(facts: SafetyFacts, patience: Patience): Candidate[] {
   const findings = findingsOf(facts)
-  const all = copyProblems(findings, facts).map((problem): Candidate => {
-    return { problem, allowedMs: problemLimits.lackingMs }
-  })
+  const all: Candidate[] = []
 
+  for (const problem of copyProblems(findings, facts)) all.push({ problem, allowedMs: problemLimits.lackingMs })
   for (const finding of findings) {
-    if ('lost' in finding && finding.lost.files > 0) all.push(unreadableCandidate(finding, facts, patience))
+    if (hasUnreadableFiles(finding)) all.push(unreadableCandidate(finding, facts, patience))
   }
   for (const finding of findings) {
     const problem = endedProtectionProblem(finding, facts)
@@ -104,12 +117,13 @@ function copyProblems(findings: readonly Finding[], facts: SafetyFacts): Problem
   // One problem for all missing off-site copies, since the cause is usually the same. It skips folders that are already
   // reported for too few copies.
   const isReported = (finding: Finding): boolean => problems.some(({ folder }) => folder === finding.folder)
-  const offSite = findings.find((finding) => 'lack' in finding && !isReported(finding))
+  const offSite = findings.find((finding) => isAboutOffSite(finding) && !isReported(finding))
   if (offSite) problems.push(offSiteProblem(troubleOf(offSite, facts)))
 
   return problems
 }
 
+/** The two texts for this finding alone. With an empty list of `findings`, the sentence mentions no related ones. */
 function troubleOf(finding: Finding, facts: SafetyFacts): Trouble {
   const mend = adviceFor(finding, facts)?.text ?? 'keep the machines on until copying has finished'
   return { what: sentenceOfFinding(finding, { facts, findings: [] }), mend }
@@ -137,33 +151,34 @@ function unreadableCandidate(
 
 function tooFewCopiesProblem(finding: Finding, facts: SafetyFacts): Problem | undefined {
   if (finding.cause === 'pinsShort' || finding.cause === 'pinsSingle') return pinCopiesProblem(finding, facts)
-  if ('copies' in finding && !('lost' in finding)) return folderCopiesProblem(finding, facts)
-  return undefined
+
+  const isAboutFolderCopies = 'copies' in finding && !('lost' in finding)
+  return isAboutFolderCopies ? folderCopiesProblem(finding, facts) : undefined
 }
 
 function pinCopiesProblem(finding: Finding, facts: SafetyFacts): Problem {
   // The details quote other members and may contain private names, so alerts get only the summary and the remedy.
   const details = troubleOf(finding, facts)
-  const what = 'some pins or folders have had too few copies for more than a day'
-  return { id: 'content', kind: 'copies', ...details, what: `${what}: ${details.what}`, outside: { ...details, what } }
+  const summary = 'some pins or folders have had too few copies for more than a day'
+  const outside = { what: summary, mend: details.mend }
+  return { id: 'content', kind: 'copies', what: `${summary}: ${details.what}`, mend: details.mend, outside }
 }
 
 function folderCopiesProblem(finding: Finding<CopiesCause>, facts: SafetyFacts): Problem | undefined {
-  const { name, is, copies, why } = finding.copies
+  const { name, is: state, copies, why } = finding.copies
 
   // Absent machines are reported separately, so copies that cannot be counted without them add no problem.
-  if (is === 'unknown' && facts.isStorerAway) return undefined
-  if (is === 'safe' || is === 'lost') return undefined
-  if (is === 'copying' && copies > 1) return undefined
+  if (state === 'unknown' && facts.isStorerAway) return undefined
+  if (state === 'safe' || state === 'lost') return undefined
+  if (state === 'copying' && copies > 1) return undefined
 
   const summary = (label: string): string => `${label} has had too few copies for more than a day`
   const reason = why === undefined ? '' : ` (${why})`
   const what = summary(`the folder ${name}`) + reason
-  return {
-    id: `content/${name}`,
-    kind: 'copies',
-    ...inFolder(finding.copies, { ...troubleOf(finding, facts), what }, summary),
-  }
+  const { mend } = troubleOf(finding, facts)
+
+  const texts = inFolder(finding.copies, { what, mend }, summary)
+  return { id: `content/${name}`, kind: 'copies', ...texts }
 }
 
 function offSiteProblem({ what: details, mend }: Trouble): Problem {
@@ -176,6 +191,7 @@ function keylessProblems(findings: readonly Finding[], facts: SafetyFacts): Prob
   const finding = findings.find(({ cause }) => cause === 'keyUnprinted')
   if (!finding) return []
 
+  // Given all findings, the sentence also covers the other folders at the same risk.
   const what = sentenceOfFinding(finding, { facts, findings })
   const { mend } = troubleOf(finding, facts)
   const outside = { what: 'a private folder has no printed recovery kit or key', mend }
