@@ -7,11 +7,12 @@
 // may soon have no other copy. A block in a clone (a copy-on-write copy of a user's file) replaces any other copy,
 // because it takes no extra space.
 //
-// A block passes through these stages, keyed by the text of its multihash: `#writing` (large blocks only), `#queued`,
+// A block passes through these stages, keyed by the text of its multihash: `#writing` (large blocks only), `#queue`,
 // and `#committing`. The first failure is permanent, and every later call throws it.
 //
 // To *touch* a stored block is to give it the catalog's current generation, by which the writer's lease protects it
-// from garbage collection. A *location* is a place in a user's file that contains a block.
+// from garbage collection. A *location* is a place in a user's file that contains a block. A *pack* is a file of small
+// blocks, which is used only if the store has added disks.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
@@ -37,7 +38,26 @@ import { packsOf } from './rewrite.ts'
 interface WaitingLocation {
   key: Uint8Array
   reference: BlockReference
+  /** Why the location is kept: one of `uses`. */
   use: number
+}
+
+/** What waits for the next commit. */
+class Queue {
+  readonly blocks = new Map<string, PendingBlock>()
+  readonly locations: WaitingLocation[] = []
+  /** The bytes of `blocks` that are in memory. */
+  memoryBytes = 0
+  /** The bytes of `blocks` that are in written files. Bounding them limits what a crash loses of a long fetch. */
+  fileBytes = 0
+
+  get isEmpty(): boolean {
+    return this.blocks.size === 0 && this.locations.length === 0
+  }
+
+  get hasEnoughBlocks(): boolean {
+    return this.memoryBytes >= commitBytes || this.fileBytes >= commitFileBytes || this.blocks.size >= commitBlocks
+  }
 }
 
 /** The work of one commit. */
@@ -46,8 +66,8 @@ interface Batch {
   readonly locations: readonly WaitingLocation[]
   /** The bytes of `blocks` that are in memory. */
   readonly bytes: number
-  /** The caller's rows, which go into the same transaction. */
-  readonly rows: PreparedRows | undefined
+  /** Writes the caller's rows, in the same transaction. */
+  readonly writeRows: PreparedRows | undefined
   /** Where the commit has put those small blocks that go into packs. */
   readonly packed: Map<PendingBlock & { kind: 'inline' }, Packed>
   /** What the commit has added to the lease's `newBytes`. */
@@ -82,29 +102,29 @@ export class StoreWriter implements BlockWriter {
   readonly #files: SpreadFiles
   readonly #reader: Reader
   readonly #references: WriterDeps['references']
-  /** Files that have changed since their earlier locations were recorded. */
-  readonly #changedPaths = new Set<string>()
-  #locations: WaitingLocation[] = []
   readonly #leased: WriterDeps['leased']
   readonly #onCloned: (() => void) | undefined
+
+  /** Files that have changed since their earlier locations were recorded. */
+  readonly #changedPaths = new Set<string>()
   /** The clones that this writer has created. */
   readonly #clones: FileName[] = []
   /** The tags of the disks with blocks that this writer has written or touched. */
   readonly #diskTags = new Set<string>()
-  #queued = new Map<string, PendingBlock>()
-  #queuedBytes = 0
-  /** Bytes in written files that await their commit. Bounding them limits what a crash loses of a long fetch. */
-  #queuedFileBytes = 0
-  /** The bytes of accepted blocks that are still in memory. */
-  #memoryBytes = 0
-  /** The number of accepted blocks and locations that are not committed yet. */
-  #uncommittedCount = 0
-  readonly #fileWrites = new Set<Promise<void>>()
-  /** Blocks whose files are being written. */
+
+  /** Blocks whose files are being written, and those writes. */
   readonly #writing = new Set<string>()
+  readonly #fileWrites = new Set<Promise<void>>()
+  #queue = new Queue()
   /** The blocks of commits that are still running. */
   readonly #committing = new Map<string, PendingBlock>()
   #lastCommit: Promise<void> = Promise.resolve()
+
+  /**
+   * Totals over all three stages, which make callers wait when they reach their limits. Each accepted block and each
+   * location counts as one item until its commit has ended.
+   */
+  readonly #backlog = { items: 0, memoryBytes: 0 }
   #failure: Error | undefined
   /** Resolves when a file write or a commit ends, which may make room for further blocks. */
   #progress = Promise.withResolvers<void>()
@@ -135,19 +155,22 @@ export class StoreWriter implements BlockWriter {
     if (this.#isPending(textOf(key), { mayRefer: false })) return
 
     const sizeBytes = block.bytes.byteLength
-    this.#memoryBytes += sizeBytes
-    this.#uncommittedCount++
+    this.#backlog.memoryBytes += sizeBytes
+    this.#backlog.items++
 
+    // In a store with added disks, DAG nodes are marked to stay in the catalog instead of going into a pack or file.
     const isNode = this.#files.isSpread && staysInCatalog(block)
     const isInline = isNode || sizeBytes <= limits.inlineBytesMax
     if (isInline) this.#enqueue({ kind: 'inline', key, bytes: block.lasting().bytes, isNode }, sizeBytes)
     else this.#startFile(key, block)
   }
 
+  /** Stores a block as a reference to a user's file. The location is kept while the catalog lists the block. */
   async putReference({ cid }: Block, reference: BlockReference, options: Abortable = {}): Promise<void> {
     await this.#refer(cid, reference, uses.listed, options)
   }
 
+  /** Records only where a block can be found. The location is kept while the file still matches. */
   async putLocation(cid: CID, reference: BlockReference, options: Abortable = {}): Promise<void> {
     await this.#refer(cid, reference, uses.lasting, options)
   }
@@ -159,14 +182,15 @@ export class StoreWriter implements BlockWriter {
     if (impliedBytes(cid)) return
 
     const key = cid.multihash.bytes
-    this.#uncommittedCount++
-    this.#locations.push({ key, reference, use })
+    this.#backlog.items++
+    this.#queue.locations.push({ key, reference, use })
 
-    if (use === uses.listed && !this.#isPending(textOf(key), { mayRefer: true })) {
-      this.#uncommittedCount++
-      this.#enqueue({ kind: 'reference', key, sizeBytes: reference.length }, 0)
+    const needsEntry = use === uses.listed && !this.#isPending(textOf(key), { mayRefer: true })
+    if (needsEntry) {
+      this.#backlog.items++
+      this.#enqueue({ kind: 'reference', key, sizeBytes: reference.length })
     }
-    if (this.#locations.length >= commitBlocks) this.#commit()
+    if (this.#queue.locations.length >= commitBlocks) this.#commit()
   }
 
   async clone(path: string): Promise<Clone | undefined> {
@@ -184,8 +208,8 @@ export class StoreWriter implements BlockWriter {
     const key = cid.multihash.bytes
     if (this.#isPending(textOf(key), { mayRefer: false })) return
 
-    this.#uncommittedCount++
-    this.#enqueue({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset }, 0)
+    this.#backlog.items++
+    this.#enqueue({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset })
   }
 
   touch(cid: CID): boolean {
@@ -201,12 +225,12 @@ export class StoreWriter implements BlockWriter {
     if ('fileId' in entry) this.#diskTags.add(tagOf(entry.fileId))
 
     // There is nothing to record if the block is protected already, or if a touch of it is waiting for the next commit.
-    if (this.#isAlreadyProtected(entry) || this.#queued.has(name)) return true
+    if (this.#isAlreadyProtected(entry) || this.#queue.blocks.has(name)) return true
 
-    this.#uncommittedCount++
+    this.#backlog.items++
     // The new generation takes effect with the commit. Until then, protect the block explicitly.
     this.#catalog.protect(name)
-    this.#enqueue({ kind: 'touch', key }, 0)
+    this.#enqueue({ kind: 'touch', key })
     return true
   }
 
@@ -236,10 +260,14 @@ export class StoreWriter implements BlockWriter {
       .catch(logged(this.#log, 'remove outdated block locations'))
     if (this.#clones.length === 0) return
 
-    const isEmpty = ({ fileId }: FileName) => !this.#catalog.clones.has(fileId)
-    await this.#files.removeUnused(this.#clones.filter(isEmpty))
+    await this.#files.removeUnused(this.#withoutListedBlocks(this.#clones))
     this.#files.settle(this.#clones)
     this.#onCloned?.()
+  }
+
+  /** Those of these clones or packs in which the catalog lists no block. `catalog.clones` indexes both kinds. */
+  #withoutListedBlocks(files: readonly FileName[]): FileName[] {
+    return files.filter(({ fileId }) => !this.#catalog.clones.has(fileId))
   }
 
   get #hasLostDisk(): boolean {
@@ -253,6 +281,8 @@ export class StoreWriter implements BlockWriter {
     const current = this.#catalog.generation
     if (generation < current) return false
     if (!this.#leased.isHeld) return true
+
+    // This writer holds blocks for the cluster, so a write of this generation must also have marked the block as held.
     return held?.isLeased === true && held.generation >= current
   }
 
@@ -284,11 +314,12 @@ export class StoreWriter implements BlockWriter {
   /** True if this writer is writing the block or has queued it. With `mayRefer`, a queued reference counts too. */
   #isPending(name: string, { mayRefer }: { mayRefer: boolean }): boolean {
     if (this.#writing.has(name)) return true
-    return providesBlock(this.#queued.get(name), mayRefer) || providesBlock(this.#committing.get(name), mayRefer)
+    return providesBlock(this.#queue.blocks.get(name), mayRefer) || providesBlock(this.#committing.get(name), mayRefer)
   }
 
   #isFull(): boolean {
-    return this.#memoryBytes >= storeLimits.writeBytesMax || this.#uncommittedCount >= storeLimits.writeBlocksMax
+    const { memoryBytes, items } = this.#backlog
+    return memoryBytes >= storeLimits.writeBytesMax || items >= storeLimits.writeBlocksMax
   }
 
   async #waitForRoom({ signal }: Abortable): Promise<void> {
@@ -309,12 +340,12 @@ export class StoreWriter implements BlockWriter {
       .then(
         // The bytes are on the disk, so they no longer count as memory; the block still waits for its commit.
         (fileId) => {
-          this.#memoryBytes -= bytes.byteLength
-          this.#enqueue({ kind: 'file', key, sizeBytes: bytes.byteLength, fileId }, 0)
+          this.#backlog.memoryBytes -= bytes.byteLength
+          this.#enqueue({ kind: 'file', key, sizeBytes: bytes.byteLength, fileId })
         },
         (error) => {
-          this.#memoryBytes -= bytes.byteLength
-          this.#uncommittedCount--
+          this.#backlog.memoryBytes -= bytes.byteLength
+          this.#backlog.items--
           this.#fail(error)
         },
       )
@@ -328,37 +359,33 @@ export class StoreWriter implements BlockWriter {
   }
 
   /** Adds a block to the next commit. `memoryBytes` is the memory that it takes until then. */
-  #enqueue(pending: PendingBlock, memoryBytes: number): void {
+  #enqueue(pending: PendingBlock, memoryBytes = 0): void {
+    const queue = this.#queue
     const name = textOf(pending.key)
-    const replaced = this.#queued.get(name)
-    if (replaced) this.#uncommittedCount--
+    const replaced = queue.blocks.get(name)
+    if (replaced) this.#backlog.items--
     if (replaced?.kind === 'touch') this.#catalog.unprotect(name)
 
-    this.#queued.set(name, pending)
-    this.#queuedBytes += memoryBytes
-    if (pending.kind === 'file') this.#queuedFileBytes += pending.sizeBytes
+    queue.blocks.set(name, pending)
+    queue.memoryBytes += memoryBytes
+    if (pending.kind === 'file') queue.fileBytes += pending.sizeBytes
 
-    const isBatchFull =
-      this.#queuedBytes >= commitBytes || this.#queuedFileBytes >= commitFileBytes || this.#queued.size >= commitBlocks
-    if (isBatchFull) this.#commit()
+    if (queue.hasEnoughBlocks) this.#commit()
   }
 
   // Commits run in sequence. Each covers the blocks that are waiting at the time of this call.
-  #commit(rows?: PreparedRows): void {
-    if (!rows && this.#queued.size === 0 && this.#locations.length === 0) return
+  #commit(writeRows?: PreparedRows): void {
+    if (!writeRows && this.#queue.isEmpty) return
 
     const batch: Batch = {
-      blocks: [...this.#queued.values()],
-      locations: this.#locations,
-      bytes: this.#queuedBytes,
-      rows,
+      blocks: [...this.#queue.blocks.values()],
+      locations: this.#queue.locations,
+      bytes: this.#queue.memoryBytes,
+      writeRows,
       packed: new Map(),
       newBytes: 0,
     }
-    this.#locations = []
-    this.#queued = new Map()
-    this.#queuedBytes = 0
-    this.#queuedFileBytes = 0
+    this.#queue = new Queue()
 
     for (const pending of batch.blocks) {
       if (pending.kind !== 'touch') this.#committing.set(textOf(pending.key), pending)
@@ -380,18 +407,18 @@ export class StoreWriter implements BlockWriter {
       const written = [...files, ...clonesOf(blocks), ...packsOf(packed)]
       for (const { fileId } of written) this.#diskTags.add(tagOf(fileId))
       await this.#files.syncShards(written)
-      if (batch.rows && this.#hasLostDisk) throw diskGone()
+      if (batch.writeRows && this.#hasLostDisk) throw diskGone()
 
       unneeded = await this.#catalog.change(() => this.#listBatch(batch))
     } catch (error) {
       this.#leased.newBytes -= batch.newBytes
       this.#fail(error)
     }
-    this.#memoryBytes -= batch.bytes
-    this.#uncommittedCount -= blocks.length + locations.length
+    this.#backlog.memoryBytes -= batch.bytes
+    this.#backlog.items -= blocks.length + locations.length
 
     const packs = packsOf(packed)
-    const emptyPacks = packs.filter(({ fileId }) => !this.#catalog.clones.has(fileId))
+    const emptyPacks = this.#withoutListedBlocks(packs)
     await this.#files.removeUnused([...unneeded, ...emptyPacks])
     // The search for orphaned files need no longer skip these.
     this.#files.settle([...files, ...packs])
@@ -416,7 +443,7 @@ export class StoreWriter implements BlockWriter {
 
     batch.newBytes = catalog.counts.heldBytes - heldBefore
     this.#leased.newBytes += batch.newBytes
-    batch.rows?.()
+    batch.writeRows?.()
     return unneeded
   }
 

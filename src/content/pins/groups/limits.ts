@@ -1,6 +1,9 @@
 // The limits and times of groups, each with its reason. A *group* is a bounded list of blocks that is replicated as a
 // unit. Its *manifest* stores that list as a tree: a root, *shelves* below it, and *pages* of entries below those.
 // The sizes of a manifest's nodes are part of the stored format (docs/internals/formats.md).
+//
+// The members that store a group are its *holders*. Its *coordinator* audits them, and a holder has *proven* its copy
+// once it has passed an audit. A block is *retired* when its folder no longer needs it, and is released later.
 
 import { hourMs, MiB } from '../../../base/quantities.ts'
 
@@ -12,7 +15,7 @@ export const groupLimits = {
   bytesMin: 2 * MiB,
   /** A group is at most 1/N of the median member's capacity (or `bytesMin`), so that little space is left unusable. */
   partsOfMember: 16,
-  /** A root that extends an earlier pin (../series.ts) is not divided into groups until it is as large as this many. */
+  /** A root that extends an earlier pin (../series.ts) stays undivided while it would fit in this many full groups. */
   groupsPerSeries: 16,
   /** Entries per manifest page, and pages per shelf. An append rewrites one of each, about 3.5 KB with the root. */
   fanOut: 32,
@@ -32,7 +35,7 @@ export const groupLimits = {
   balancedMembersMax: 32,
   /** Blocks in one question about which of them a member has. */
   blocksProbed: 4_096,
-  /** Ungrouped blocks that are looked for and fetched together. */
+  /** How many blocks a machine looks for and fetches at a time when it groups blocks that it does not have. */
   blocksAdopted: 256,
   /**
    * A machine that already has the plaintext of appended blocks encrypts them itself if the append is at most this
@@ -41,9 +44,11 @@ export const groupLimits = {
   resealedBytesMax: 16 * 2 ** 20,
   /** The most groups in one pin, which is enough for a petabyte. */
   groupsMax: 1_048_576,
-  /** Sealed CIDs that are indexed for one plaintext block. Honest writers make at most one for each key. */
+  /** The most encrypted CIDs that are indexed for one plaintext block. Honest writers make at most one for each key. */
   namesMax: 64,
+  /** The longest ID of a set of groups. */
   idCharactersMax: 96,
+  /** The size limit of a manifest's `basis`, which identifies the folder's state when blocks were last appended. */
   basisBytesMax: MiB,
   /** Records that are written at a time. */
   writesAtOnce: 16,
@@ -88,7 +93,7 @@ export const groupTimes = {
   recentCopiesMs: 10_000,
   /** How long a member may take to report its free space. A slower member is assumed to have room. */
   roomMs: 1_000,
-  /** How long members may take to confirm the groups of an earlier run. After that a new group is begun. */
+  /** How long members may take to list the groups from before this peer started. After that a new group is begun. */
   confirmMs: 1_000,
   /**
    * After a clock jump this large, groups are confirmed again: the machine may have been restored from a VM snapshot.

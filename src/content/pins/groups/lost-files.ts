@@ -1,5 +1,8 @@
 // Finds out whether a folder has lost blocks, and which files they belong to. Naming the files walks the whole map, so
 // a result is cached briefly. The result of a slow search is cached for longer, even if the folder changes.
+//
+// A folder's blocks are replicated in groups. A group's manifest also has a `missing` section, for blocks of the folder
+// that could not be found.
 
 import type { CID } from 'multiformats/cid'
 import type { LostFiles } from '../../../api/pins.ts'
@@ -21,11 +24,13 @@ export interface Found {
   isOutdated: boolean
 }
 
-/**
- * A slow search is cached so that searching takes about this fraction of the time, however often the status is asked
- * for. In that calculation, a search's duration is capped at `adoptMs`.
- */
+/** How long a result is reused while nothing changes. */
+const unchangedMs = groupTimes.adoptMs
+
+/** The result of a slow search is reused for so long that searching takes about this fraction of the time. */
 const timeShare = 1 / 20
+/** A longer search counts as having taken this long, which bounds the age of a reused result. */
+const countedSearchMsMax = groupTimes.adoptMs
 
 /** A search that takes longer than this counts as slow. */
 const slowSearchMs = 50
@@ -48,24 +53,28 @@ export class LostFileFinder {
     if (damaged.length === 0) return { lost: undefined, isOutdated: false }
 
     // A cached result stays valid while the folder's state, the online members and the damaged groups are the same.
-    const here = groups.here()
+    const onlineMembers = groups.here()
     const { cid: root } = this.#folder.state
     const damage = damaged.map((state) => `${state.pin?.cid} ${isDown(state)}`)
-    const signature = [root, ...here, ...damage].join()
+    const signature = [root, ...onlineMembers, ...damage].join()
     const atMs = clock.monotonicMs()
     const cached = this.#cached(signature, atMs)
     if (cached) return cached
 
+    // `losses` is undefined if every block is available.
     const losses = await lossesOf(this.#set.deps, states, options)
-    const missing = this.#set.ungrouped()
-    const absent = await losses?.absent(missing)
-    const reappeared = new Set(missing.map(keyOfBlock)).difference(new Set(absent?.map(keyOfBlock)))
+
+    // A block that is listed as missing may have become available again.
+    const listedAsMissing = this.#set.ungrouped()
+    const stillUnavailable = await losses?.absent(listedAsMissing)
+    const reappeared = new Set(listedAsMissing.map(keyOfBlock)).difference(new Set(stillUnavailable?.map(keyOfBlock)))
+
     const found = {
       lost: losses && (await this.#hooks.lostFiles(losses, options)),
       isOutdated: reappeared.size > 0 && (await this.#mayNeed(root, reappeared, options)),
     }
 
-    const tookMs = Math.min(groupTimes.adoptMs, clock.monotonicMs() - atMs)
+    const tookMs = Math.min(countedSearchMsMax, clock.monotonicMs() - atMs)
     this.#last = { signature, found, atMs, tookMs }
     return found
   }
@@ -75,10 +84,12 @@ export class LostFileFinder {
     const last = this.#last
     if (!last) return undefined
 
+    const ageMs = nowMs - last.atMs
     const isSame = last.signature === signature
-    const whileSameMs = isSame ? groupTimes.adoptMs : 0
-    const afterSlowMs = last.tookMs > slowSearchMs ? last.tookMs / timeShare : 0
-    if (nowMs - last.atMs >= Math.max(whileSameMs, afterSlowMs)) return undefined
+    if (isSame && ageMs < unchangedMs) return { ...last.found }
+
+    const isTooSoonToSearch = last.tookMs > slowSearchMs && ageMs < last.tookMs / timeShare
+    if (!isTooSoonToSearch) return undefined
 
     return { ...last.found, isOutdated: last.found.isOutdated || !isSame }
   }

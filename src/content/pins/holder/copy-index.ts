@@ -1,9 +1,12 @@
-// The copies on this machine as they are looked up and counted. It writes nothing; holdings.ts extends it with that.
-// A copy is a *replica*, which is held for the cluster, or an *own* copy of what was pinned here. An incomplete replica
-// is also called *open*.
+// Looks up and counts the copies on this machine. It writes nothing; its subclass in holdings.ts does that.
+// A copy is a *replica*, which is stored for the cluster, or an *own* copy of what was pinned here. A replica is:
+// - *held* if it is complete;
+// - *open* if it is incomplete;
+// - *broken* if it is open but was complete before.
 //
-// Beyond a limit, complete copies of ungrouped pins are *dormant*: only their rows exist. Asking for one by its key
-// loads it, and both copies of a key are loaded and unloaded together.
+// Each copy has a row in a table. Beyond a limit, complete copies of ungrouped pins are *dormant*: only their rows
+// exist. Asking for one by its key loads it, and both copies of a key are loaded and unloaded together. Copies become
+// dormant only once the table's index is complete (`rows.isStored`).
 
 import { CID } from 'multiformats/cid'
 import { partitionOf } from '../../../core/keyspace.ts'
@@ -54,6 +57,7 @@ export type CopyIndexDeps = Pick<PinsDeps, 'roots'> & {
 export abstract class CopyIndex {
   /** Every write of a copy's row goes through it. The caller must run it as a worker. */
   readonly rows: SummarizedTable
+  /** Chooses which keys stay in memory. */
   readonly residency: Residency
   readonly #deps: CopyIndexDeps
   protected readonly replicas = new Map<string, Replica>()
@@ -174,6 +178,7 @@ export abstract class CopyIndex {
   *dormantTrash(): Generator<{ key: string; endMs: number }> {
     if (!this.#hasDormant) return
 
+    // The index lists the rows that cannot be dormant under `atStartMs`. Any later time is the end of a trash period.
     for (const { row, dueMs } of this.rows.due(atStartMs + 1)) {
       const key = keyOfRow(row)
       if (this.isDormant(key)) yield { key, endMs: dueMs }
@@ -187,13 +192,13 @@ export abstract class CopyIndex {
     const kinds = hasOwn ? [copyKinds.held, copyKinds.own] : [copyKinds.held]
     const digests = this.rows.tally.digestsOf(kinds, partitions)
 
-    // The row of a damaged replica may still say that it is complete, as on a disk that refuses writes. So overwrite
+    // The row of a broken replica may still say that it is complete, as on a disk that refuses writes. So overwrite
     // the digest of its partition with a value that matches nothing.
-    const damaged = this.#incomplete.values().filter(({ pin, wasHeld }) => wasHeld && !pin.group)
-    const damagedKeys = [...damaged.map(({ key }) => key), ...this.#brokenDormantKeys]
-    const damagedPartitions = new Set(damagedKeys.map((key) => partitionOf(key)))
+    const broken = this.#incomplete.values().filter(({ pin, wasHeld }) => wasHeld && !pin.group)
+    const brokenKeys = [...broken.map(({ key }) => key), ...this.#brokenDormantKeys]
+    const brokenPartitions = new Set(brokenKeys.map((key) => partitionOf(key)))
     for (const [index, partition] of partitions.entries()) {
-      if (damagedPartitions.has(partition)) digests.fill(0xff, index * digestBytes, (index + 1) * digestBytes)
+      if (brokenPartitions.has(partition)) digests.fill(0xff, index * digestBytes, (index + 1) * digestBytes)
     }
 
     return digests
@@ -214,7 +219,7 @@ export abstract class CopyIndex {
 
   /** Lets the copies beyond the limit become dormant. */
   trim(): void {
-    this.residency.trim((key) => this.#unload(key))
+    this.residency.trim((key) => this.#unload(key) !== 'notYet')
   }
 
   /** False once the replica has been released, even if its key has a new replica. */
@@ -230,7 +235,7 @@ export abstract class CopyIndex {
 
   /** False if the own copy has been released or pinned again since `pin` was read. */
   isOwn(key: string, pin: Pin | undefined): boolean {
-    return requestIds(this.peek(key).own) === requestIds(pin)
+    return hasSameRequests(this.peek(key).own, pin)
   }
 
   /** The keys of the own copies in memory. */
@@ -269,23 +274,22 @@ export abstract class CopyIndex {
   }
 
   /**
-   * Returns false if the key must stay in memory for now: its rows are being written, or a write of them has failed.
+   * Makes the copies of a key dormant if it can. `ineligible`: they must stay in memory until they change. `notYet`:
+   * their rows are being written, or a write of them has failed.
    */
-  #unload(key: string): boolean {
+  #unload(key: string): 'unloaded' | 'ineligible' | 'notYet' {
     const replica = this.replicas.get(key)
     const own = this.own.get(key)
-
-    // A copy that cannot be dormant stays in memory, but need not be asked about again until it changes.
-    if (replica && !mayReplicaBeDormant(replica)) return true
-    if (own && !mayOwnBeDormant(own)) return true
+    if (replica && !mayReplicaBeDormant(replica)) return 'ineligible'
+    if (own && !mayOwnBeDormant(own)) return 'ineligible'
 
     const hasCopy = replica !== undefined || own !== undefined
-    if (this.isBeingWritten(key) || (hasCopy && !this.rows.isStored)) return false
+    if (this.isBeingWritten(key) || (hasCopy && !this.rows.isStored)) return 'notYet'
 
     const stored = this.#rowsOf(key)
-    const isReplicaStored = requestIds(stored.replica?.pin) === requestIds(replica?.pin)
-    const isOwnStored = requestIds(stored.own) === requestIds(own)
-    if (!isReplicaStored || !isOwnStored || stored.replica?.isHeld === false) return false
+    const isReplicaStored = hasSameRequests(stored.replica?.pin, replica?.pin)
+    const isOwnStored = hasSameRequests(stored.own, own)
+    if (!isReplicaStored || !isOwnStored || stored.replica?.isHeld === false) return 'notYet'
 
     if (hasCopy) this.#hasDormant = true
     this.own.delete(key)
@@ -294,7 +298,7 @@ export abstract class CopyIndex {
       this.replicas.delete(key)
       this.#countDormant(stored.replica.pin.sizeBytes, 1)
     }
-    return true
+    return 'unloaded'
   }
 
   #countDormant(sizeBytes: number, sign: 1 | -1): void {
@@ -336,6 +340,7 @@ export abstract class CopyIndex {
   }
 
   protected remove(replica: Replica): void {
+    // Callers may still have the object, and must see that it is no longer held.
     this.change(replica, { isHeld: false })
     this.#count(replica, -1)
     this.replicas.delete(replica.key)
@@ -364,11 +369,17 @@ export abstract class CopyIndex {
     }
     if (isPreferred) return
 
-    const isWhole = isHeld || verified !== undefined
-    if (isWhole) this.#bytes.held += sign * sizeBytes
+    // A group that is fetching a newer manifest still counts as held, because its verified one is complete.
+    const countsAsHeld = isHeld || verified !== undefined
+    if (countsAsHeld) this.#bytes.held += sign * sizeBytes
     else this.#bytes.open += sign * sizeBytes
-    if (wasHeld && !isWhole) this.#bytes.broken += sign * sizeBytes
+    if (wasHeld && !countsAsHeld) this.#bytes.broken += sign * sizeBytes
   }
+}
+
+/** True if both pins were made by the same pin requests, or both are absent. */
+function hasSameRequests(a: Pin | undefined, b: Pin | undefined): boolean {
+  return requestIds(a) === requestIds(b)
 }
 
 function requestIds(pin: Pin | undefined): string | undefined {
