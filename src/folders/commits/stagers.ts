@@ -11,7 +11,7 @@ import { PinsError } from '../../content/pins/errors.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockWriter, Calls, Membership } from '../../core/ports.ts'
-import { below, type Nodes } from '../map/nodes.ts'
+import { below as digitsOfPart, type Nodes } from '../map/nodes.ts'
 import type { Directory } from '../map/types.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { type StageRequest, type Staging, stageAnswers, stageRequests } from './staging.ts'
@@ -25,11 +25,26 @@ export interface StagersDeps {
   slowUntilMs: Map<PeerId, number>
   staging: Staging
   calls: Calls
-  /** Members that accept blocks inside a staging request. Such blocks bypass the bandwidth limits. */
+  /** Members that accept blocks inside a staging request, which bypasses their bandwidth limits. */
   unlimited: Set<PeerId>
   isUploadLimited: () => boolean
   clock: Clock
   random: Random
+}
+
+/** A node of a directory's map. A large directory is a tree of such nodes, called parts. */
+interface MapNode {
+  cid: CID
+  /** The node's position in its directory's tree; empty for the root. */
+  digits: string
+  /** The node at the same position in the earlier map. */
+  old: CID | undefined
+  /** The root of the whole earlier directory, in which subdirectories are looked up. */
+  oldRoot: CID | undefined
+}
+
+function rootNode(cid: CID, oldRoot: CID | undefined): MapNode {
+  return { cid, digits: '', old: oldRoot, oldRoot }
 }
 
 /** The map nodes of `now` that `before` lacks. UnixFS directories are omitted, since a merge rebuilds them. */
@@ -39,9 +54,7 @@ export async function nodesSince(
   before: Directory | undefined,
 ): Promise<CID[]> {
   const found: CID[] = []
-  // A large directory is split into parts, which `digits` locates. `old` is the same part of the earlier map, and
-  // `oldRoot` the whole earlier directory, in which subdirectories are looked up.
-  const visit = async (cid: CID, old: CID | undefined, digits: string, oldRoot: CID | undefined): Promise<void> => {
+  const visit = async ({ cid, digits, old, oldRoot }: MapNode): Promise<void> => {
     if (old?.equals(cid)) return
     found.push(cid)
 
@@ -50,7 +63,10 @@ export async function nodesSince(
     // Garbage collection may have deleted nodes of the earlier map. Everything below such a node then counts as new.
     const oldNode = comparesParts ? await nodes.node(old, digits).catch(() => undefined) : undefined
     for (const [digit, part] of parts.entries()) {
-      if (part) await visit(part.cid, oldNode?.parts?.[digit]?.cid, below(digits, digit), oldRoot)
+      if (!part) continue
+
+      const oldPart = oldNode?.parts?.[digit]
+      await visit({ cid: part.cid, digits: digitsOfPart(digits, digit), old: oldPart?.cid, oldRoot })
     }
 
     const directories = new Map<string, CID>()
@@ -60,11 +76,11 @@ export async function nodesSince(
     const oldRows = await nodes.rowsOf(oldRoot, directories.keys()).catch(useFallback)
     for (const [name, names] of directories) {
       const oldNames = oldRows?.get(name)?.below?.names
-      await visit(names, oldNames, '', oldNames)
+      await visit(rootNode(names, oldNames))
     }
   }
 
-  if (now) await visit(now.names, before?.names, '', before?.names)
+  if (now) await visit(rootNode(now.names, before?.names))
   return found
 }
 
@@ -78,7 +94,7 @@ interface Wanted extends Abortable {
   holders: ReadonlySet<PeerId>
   /** Buffers the blocks that are not in this machine's store yet. */
   writer: BlockWriter
-  /** Flushes `writer`, so that other members can fetch its blocks. */
+  /** Flushes `writer`, so that other members can fetch its blocks. It may be called repeatedly. */
   store: () => Promise<unknown>
 }
 
@@ -88,10 +104,14 @@ interface Wanted extends Abortable {
  */
 export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, staging, copies } = deps
-  const isOnlyStager = wanted.count === 1 && wanted.voters?.has(membership.self)
-  const needsSecondCopy = isOnlyStager && copies() > 1
-  const isVoter = wanted.voters?.has(membership.self) ?? true
-  const stagesItself = storageMembersIn(membership).includes(membership.self) && isVoter
+  const { self } = membership
+
+  // If this machine is a majority by itself, a non-voter is asked for a second copy.
+  const isMajorityAlone = wanted.count === 1 && wanted.voters?.has(self)
+  const needsSecondCopy = isMajorityAlone && copies() > 1
+
+  const isVoter = wanted.voters === undefined || wanted.voters.has(self)
+  const stagesItself = storageMembersIn(membership).includes(self) && isVoter
 
   const onVoters = new StagingRound(deps, request, wanted).run()
   const onSecond = needsSecondCopy ? stageSecondCopy(deps, request, wanted) : []
@@ -99,8 +119,9 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
   const storing = stagesItself ? undefined : wanted.store()
   const [staged, second] = await Promise.all([onVoters, onSecond, storing])
 
+  // Whoever has staged them, this machine stores and keeps the blocks. If it is not a stager, it reserves no space.
   await wanted.store()
-  if (!staged.includes(membership.self)) await staging.keep({ ...request, contentBytes: 0 })
+  if (!staged.includes(self)) await staging.keep({ ...request, contentBytes: 0 })
   return [...staged, ...second]
 }
 
@@ -122,6 +143,7 @@ async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted:
     const timeoutMs = untilMs - clock.monotonicMs()
     if (timeoutMs <= 0 || signal?.aborted) break
 
+    // The call's own timeout is longer than any deadline here, so that the deadline is what ends a slow call.
     const stage = (signal: AbortSignal): Promise<string | undefined> =>
       stageAt(deps, peer, request, { writer, store, signal, timeoutMs: 2 * mostMs })
     try {
@@ -245,8 +267,11 @@ async function stageAt(
 ): Promise<string | undefined> {
   if (peer === membership.self) return await staging.stage(request, peer, { ...options, writer }).finally(store)
 
-  const blocks = unlimited.has(peer) && !isUploadLimited() ? request.blocks : []
+  // Send the blocks with the request if possible. Otherwise the member fetches them, so they must be stored first.
+  const maySendBlocks = unlimited.has(peer) && !isUploadLimited()
+  const blocks = maySendBlocks ? request.blocks : []
   if (blocks.length === 0) await store()
+
   const encoded = stageRequests.encode({ ...request, blocks })
   const answer = stageAnswers.decode(await calls.call(peer, encoded, options))
 

@@ -5,6 +5,10 @@
 // This class connects the parts and runs their workers. The index has the last known state of each path. A "pass" is
 // one step of the scanner. The "baseline" is the first comparison of existing files with the folder, and "asides" are
 // replaced or deleted files that are kept for a while.
+//
+// `state.root` identifies the folder's current shared state, and `state.done` the last one that the puller has applied.
+// There are two locks: `#passes` keeps whole passes apart, and `turns` keeps scanning and writing apart.
+// A worker that returns `whileActive` sleeps while the folder is idle, unless it still has work.
 
 import * as syncAdvice from '../../advice/sync.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -83,7 +87,7 @@ export class Disk implements FolderDisk {
     const isFirstOpening = !index.opening
     const rootStat = isFirstOpening ? await deps.files.stat(options.path) : undefined
     const hasSelectionGrown = () => !new Selection(index.selection.tracked).includes(new Selection(options.only))
-    const needsBaseline = rootStat || hasSelectionGrown()
+    const needsBaseline = rootStat !== undefined || hasSelectionGrown()
     if (needsBaseline) await Baseline.request(deps, options)
 
     if (isLean(options)) await index.setLean(true)
@@ -101,6 +105,7 @@ export class Disk implements FolderDisk {
     this.#mode = options.mode
     this.#activity = options.activity
 
+    // The parts call each other through callbacks. Those run only after construction, so they may use later parts.
     const onChanged = (path: string): void => this.#watchQueue.suspect(path)
     const onDamaged = (path: string): void => {
       deps.log.warn(`'${root.at(path)}' did not reach the disk intact, and is written again`)
@@ -115,9 +120,24 @@ export class Disk implements FolderDisk {
     })
     this.#asides = new Asides(parts, options)
     this.#rehash = new Rehash({ ...parts, onChanged })
+    this.#puller = this.#createPuller(onChanged)
+    this.#deselection = this.#createDeselection()
 
-    const applyDeps = { ...parts, onUnrecorded: () => this.#startOver() }
-    this.#puller = new Puller({
+    this.#baseline = new Baseline(parts, options)
+    this.#root = root
+    this.#exclusions = exclusions
+
+    this.#watchQueue = new WatchQueue(deps, root.path, () => this.#scheduleCheck())
+    this.#scheduler = this.#createScheduler(options)
+
+    this.#unsubscribe = this.#subscribe()
+    this.workers = this.#workers(options)
+  }
+
+  #createPuller(onChanged: (path: string) => void): Puller {
+    const applyDeps = { ...this.#deps, onUnrecorded: () => this.#startOver() }
+
+    return new Puller({
       ...applyDeps,
       placer: new Placer({ ...applyDeps, underWay: () => this.#puller.underWay }),
       setAside: this.#asides,
@@ -125,13 +145,15 @@ export class Disk implements FolderDisk {
       isScanned: () => this.#scheduler.isScanned,
       onFree: () => this.#wakePuller(),
     })
+  }
 
-    this.#deselection = new Deselection({
-      ...parts,
+  #createDeselection(): Deselection {
+    return new Deselection({
+      ...this.#deps,
       hasReported: (isRelevant) => {
         if (!this.#scheduler.isScanned) return false
 
-        const unreported = [...this.#scanner.again.keys(), ...parts.deletions.delayed]
+        const unreported = [...this.#scanner.again.keys(), ...this.#deps.deletions.delayed]
         return !unreported.some(isRelevant)
       },
       onProgress: () => {
@@ -139,27 +161,21 @@ export class Disk implements FolderDisk {
         this.#wakeScanner()
       },
     })
+  }
 
-    this.#baseline = new Baseline(parts, options)
-    this.#root = root
-    this.#exclusions = exclusions
-
-    this.#watchQueue = new WatchQueue(deps, root.path, () => this.#scheduleCheck())
-    this.#scheduler = new ScanScheduler({
-      ...parts,
+  #createScheduler({ scansAlways, activity }: DiskOptions): ScanScheduler {
+    return new ScanScheduler({
+      ...this.#deps,
       scanner: this.#scanner,
       watchQueue: this.#watchQueue,
-      scansAlways: options.scansAlways,
-      activity: options.activity,
+      scansAlways,
+      activity,
       onChecked: (paths) => {
         // After a check of single paths, wake the puller only if one of them has a postponed write to retry. Most
         // events come from the puller's own writes, and each wake-up makes it go through its whole queue.
         if (!paths || this.#puller.retryScanned(paths)) this.#wakePuller()
       },
     })
-
-    this.#unsubscribe = this.#subscribe()
-    this.workers = this.#workers(options)
   }
 
   #subscribe(): () => void {
@@ -234,14 +250,18 @@ export class Disk implements FolderDisk {
     return this.#exclusions.isDeselecting ? [...all, deselector] : all
   }
 
+  /** True while files are being fetched to be written, or are about to be. */
   get isFetching(): boolean {
     if (this.#mode === 'send' || this.#pauseReason !== undefined) return false
     return this.#isWriting || this.#puller.underWay > 0 || this.#deps.state.done !== this.#deps.state.root
   }
 
+  /** True while files remain to be written or removed. A file that has failed counts only while it is being retried. */
   get #hasWrites(): boolean {
     const { done, root } = this.#deps.state
-    if (this.#mode === 'send' || root === '') return false
+    const isNeverEdited = root === ''
+    if (this.#mode === 'send' || isNeverEdited) return false
+
     return done !== root || this.#exclusions.areNew || this.#puller.isBusy || this.#puller.isTrying
   }
 
@@ -388,6 +408,7 @@ export class Disk implements FolderDisk {
     this.#cancelCheck?.()
 
     this.#closing.abort(new DOMException('the folder is being closed', 'AbortError'))
+    // Wait for a running pass, and stop the watcher again, since that pass may have restarted it.
     await this.#passes.run(async () => this.#watchQueue.stop())
     await this.#puller[Symbol.asyncDispose]()
     await this.#rehash.close().catch(logged(this.#deps.log, 'store the progress of file checks'))
@@ -436,21 +457,17 @@ export class Disk implements FolderDisk {
     signal.throwIfAborted()
     const { volumes, damage, rollbackDetector, turns } = this.#deps
     const rootStat = await this.#root.require()
-    const { fingerprint } = rootStat
 
-    // Recover first: finish interrupted directory moves, and check whether the disk was rolled back or lost writes.
+    // The recovery has three steps. First finish interrupted directory moves, and then check whether the disk was
+    // rolled back or has lost writes.
     if (!this.#isRecovered) await turns.run(() => this.#puller.directoryMoves.finish())
     if (!this.#isRecovered)
       await turns.run(() => rollbackDetector.beforeWriting(rootStat).then(() => damage.suspect(rootStat)))
 
     await volumes.at('', rootStat)
-    if (fingerprint !== this.#rootFingerprint && this.#rootFingerprint !== undefined) {
-      // The root is now a different directory, but the watcher is still attached to the previous one.
-      this.#watchQueue.stop()
-      this.#scheduler.requestScan()
-    }
-    this.#rootFingerprint = fingerprint
+    this.#noteRootFingerprint(rootStat.fingerprint)
 
+    // The last step of the recovery is for the files that were set aside.
     if (!this.#isRecovered) await turns.run(() => this.#asides.recover())
     this.#isRecovered = true
 
@@ -461,7 +478,18 @@ export class Disk implements FolderDisk {
     if (this.#deps.stubs.isUnsaved) await this.#deps.stubs.save()
     if (this.#mode === 'send') await this.#exclusions.settled()
 
-    return whileActive(delayMs, { unless: !this.#scheduler.mayPause })
+    const hasWorkLeft = !this.#scheduler.mayPause
+    return whileActive(delayMs, { unless: hasWorkLeft })
+  }
+
+  #noteRootFingerprint(fingerprint: string): void {
+    const isReplaced = this.#rootFingerprint !== undefined && fingerprint !== this.#rootFingerprint
+    if (isReplaced) {
+      // The watcher is still attached to the previous directory.
+      this.#watchQueue.stop()
+      this.#scheduler.requestScan()
+    }
+    this.#rootFingerprint = fingerprint
   }
 
   async #write(signal: AbortSignal): Promise<StepResult> {

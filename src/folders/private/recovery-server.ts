@@ -1,6 +1,13 @@
 // Sends a private folder's ciphertext to a visitor: a peer that has proven possession of a recovery key or kit. Serving
 // needs no folder key, so a storage machine can do it alone. Missing blocks are fetched from other members, if any are
-// left. The *ledger* is the signed history of a cluster's readers and keys, and consists of *statements*.
+// left.
+//
+// - A *recovery key* opens one folder. A *kit* is a recovery key for several.
+// - The *ledger* is the signed history of a cluster's readers and keys, and consists of *statements*.
+// - A folder's blocks are replicated in *groups*. Blocks of recent changes may still be *ungrouped*.
+// - A *head* is the record in which a machine announces its state of a folder.
+// - A *label* is the header of an encrypted block: its encrypted hash, which identifies it.
+// - A *survey* reports what this machine holds of each folder, without sending the content.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -100,19 +107,22 @@ export async function serveKit(allDeps: RecoveryServerDeps, channel: Channel, ac
     return undefined
   }
   const deps = depsForVisitor(allDeps, kitIn)
-  const { ledger, isMember } = deps
-  const kit = kitIn(ledger)
-  const isRevoked = kit?.isRevoked === true
-  const ids = isRevoked ? rescuedFolderIds(deps) : servedFolderIds(deps)
-  const servesOnlyLocked = isRevoked || !isMember
-  if (!kit || (servesOnlyLocked && ids.length === 0)) return await send(channel, { kind: 'refused', isRevoked })
+  const kit = kitIn(deps.ledger)
 
-  const idsOpenedByKit = foldersOpenedBy([...ledger.all()], channel.peer).intersection(new Set(ids))
+  // A revoked kit, and any kit on a machine outside the cluster, gets only locked folders. There may be none.
+  const isRevoked = kit?.isRevoked === true
+  const servedIds = isRevoked ? rescuedFolderIds(deps) : servedFolderIds(deps)
+  const servesOnlyLocked = isRevoked || !deps.isMember
+  const hasNothingToServe = servesOnlyLocked && servedIds.length === 0
+  if (!kit || hasNothingToServe) return await send(channel, { kind: 'refused', isRevoked })
+
+  // A kit may fetch only a folder that it can decrypt.
+  const idsOpenedByKit = foldersOpenedBy([...deps.ledger.all()], channel.peer).intersection(new Set(servedIds))
   if (folder !== undefined && !idsOpenedByKit.has(folder))
     return await send(channel, { kind: 'refused', isRevoked: false })
 
   accept()
-  if (folder === undefined) await sendSurvey(deps, channel, { ids, idsOpenedByKit, isDrill })
+  if (folder === undefined) await sendSurvey(deps, channel, { ids: servedIds, idsOpenedByKit, isDrill })
   else await sendFolder(deps, channel, folder)
 }
 
@@ -190,13 +200,14 @@ async function sendKeys(
 
 const noRecords = { kind: 'records', definitions: [], retentions: [], reads: [], isRemoved: false } as const
 
+/** Tells the visitor which ungrouped states and commits this machine has, in an otherwise empty `records` frame. */
 function sendLabels({ folders }: RecoveryServerDeps, channel: Channel, labels: Uint8Array[]): Promise<void> {
   return send(channel, { ...noRecords, ungrouped: { peer: folders!.deps.membership.self, labels } })
 }
 
 /**
  * Sends one folder: the statement that created it, its keys, its records, the blocks of its groups, and last the
- * blocks that are in no group yet (*ungrouped*).
+ * ungrouped blocks.
  */
 async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string): Promise<void> {
   const options = { signal: channel.gone }
@@ -209,7 +220,8 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
   await sendKeys(deps, channel, id, keyIds)
   const ungrouped = await sendRecords(deps, channel, id, options)
 
-  // If the visitor cannot decrypt a block, send only its label (its header), to show that something is missing.
+  // `isLast` marks the last block of a group. `lockedMs` is the time at which a locked state was received.
+  // If the visitor cannot decrypt a block, send only its label, to show that something is missing.
   const sendBlock = (bytes: Uint8Array, isLast = false, lockedMs?: number): Promise<void> => {
     ungrouped?.noteSent(bytes)
     const sealed = keyIds.has(keyIdIn(bytes)) ? bytes : bytes.subarray(0, labelBytes)
@@ -217,7 +229,8 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
   }
 
   const { pool } = deps.pins
-  if (!ungrouped) {
+  const servesOnlyLocked = ungrouped === undefined
+  if (servesOnlyLocked) {
     await pool.readLocked(id, sendBlock, options)
     // Report a missing block, so that the visitor does not mistake the locked data for the complete folder.
     return await send(channel, { kind: 'end', absent: 1 })
@@ -225,6 +238,7 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
 
   const absent = await pool.readAll(id, sendBlock, { ...options, staged: ungrouped.manifests })
 
+  // `state` is this machine's own state of the folder, if the groups may lack some of it.
   const { state } = ungrouped
   const labels = await ungrouped.labels(state, options)
   if (state) {
@@ -244,10 +258,15 @@ function valuesOf({ siblings }: Found, author?: PeerId): Uint8Array[] {
 }
 
 /**
- * Sends a folder's settings and heads. Returns the data that is here but not in the groups yet; undefined if this
- * machine serves only locked data.
+ * Sends a folder's settings and heads. Returns the source of the folder's ungrouped blocks, which depends on those
+ * heads. A machine that serves only locked data has no records: it sends an empty frame, and returns undefined.
  */
-async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: string, options: Abortable) {
+async function sendRecords(
+  deps: RecoveryServerDeps,
+  channel: Channel,
+  id: string,
+  options: Abortable,
+): Promise<Ungrouped | undefined> {
   const { records, ledger, isMember, folders } = deps
   if (!isMember || !folders) {
     await send(channel, { ...noRecords, ungrouped: undefined })

@@ -1,4 +1,7 @@
 // Counts the files that were deleted or rewritten between two states. Content that has only moved is no loss.
+//
+// `differingFiles` walks two states side by side, and asks the callback `enters` whether to descend into a directory.
+// For each path it yields the entries that have disappeared (`gone`) and those that have appeared (`come`).
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -42,8 +45,12 @@ export const lostOf = ({ deleted, rewritten }: Loss): number => deleted + rewrit
 /** How many lost files make a mass change in a folder of this size. Pure. */
 export function massThreshold(files: number): number {
   const { share, filesLeast, filesMost, smallFilesLeast } = massLimits
-  const ofLarge = Math.min(filesMost, Math.max(filesLeast, Math.ceil(files * share)))
-  return Math.min(ofLarge, Math.max(smallFilesLeast, Math.ceil(files / 2)))
+  const shareOfFiles = Math.ceil(files * share)
+  const usualThreshold = Math.min(filesMost, Math.max(filesLeast, shareOfFiles))
+
+  // A small folder may never reach the usual threshold, so losing half of its files counts too.
+  const smallFolderThreshold = Math.max(smallFilesLeast, Math.ceil(files / 2))
+  return Math.min(usualThreshold, smallFolderThreshold)
 }
 
 /** Excludes `.git`, since git packs and deletes its own files in bulk. */
@@ -53,34 +60,40 @@ export function versionOf({ dot }: FileEntry, row: Row | undefined): Version | u
   return row?.past.find((version) => isSameDot(version.dot, dot))
 }
 
+/** False for a directory in which no file can have ended: it had no files before, or keeps no earlier versions now. */
+function mayHaveEnded(name: string, before: Directory | undefined, now: Directory | undefined): boolean {
+  const hadFiles = Boolean(before?.files)
+  const hasEarlierVersions = now?.oldestMs !== undefined
+  return isWatched(name) && hadFiles && hasEarlierVersions
+}
+
 /**
  * The versions of the files that were replaced, deleted or moved between two states. Large directories that were moved
  * as a whole are left out. It costs little if files were only added.
  */
 export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise<Version[]> {
   const ended: Version[] = []
-  const mayHaveEnded: Pair['enters'] = (name, before, now) =>
-    isWatched(name) && !!before?.files && now?.oldestMs !== undefined
   const collect = async (pair: Pair): Promise<void> => {
     for await (const files of differingFiles(nodes, pair)) {
       if (ended.length >= massLimits.lossesMax) break
-      for (const { gone, now } of files) ended.push(...gone.flatMap((entry) => versionOf(entry, now) ?? []))
+      for (const file of files) ended.push(...file.gone.flatMap((entry) => versionOf(entry, file.now) ?? []))
     }
   }
 
-  // Leave out a moved directory only if it is large enough for a mass change. The files of smaller ones are still
-  // reported, since they may be deleted next, a few at a time.
-  const filesLeast = massThreshold(before?.files ?? 0)
+  // First collect from everything but the large directories that were emptied, which may only have been moved. Smaller
+  // ones are collected even if they were moved, since their files may be deleted next, a few at a time.
+  const largeFiles = massThreshold(before?.files ?? 0)
   const emptied: Pair[] = []
-  // Besides steering the walk, this sets the emptied directories aside.
-  const enters: Pair['enters'] = (name, before, now) => {
-    if (!mayHaveEnded(name, before, now)) return false
-    const isEmptied = now!.files === 0 && before!.files >= filesLeast
-    if (isEmptied) emptied.push({ before, now, enters: mayHaveEnded })
-    return !isEmptied
-  }
+  const enterOrPostpone: Pair['enters'] = (name, directoryBefore, directoryNow) => {
+    if (!mayHaveEnded(name, directoryBefore, directoryNow)) return false
 
-  if (enters('', before, now)) await collect({ before, now, enters })
+    const isLargeAndEmptied = directoryNow!.files === 0 && directoryBefore!.files >= largeFiles
+    if (isLargeAndEmptied) emptied.push({ before: directoryBefore, now: directoryNow, enters: mayHaveEnded })
+    return !isLargeAndEmptied
+  }
+  if (enterOrPostpone('', before, now)) await collect({ before, now, enters: enterOrPostpone })
+
+  // Then collect from those of the postponed directories that were not moved.
   for (const pair of await withoutMoved(nodes, emptied, { before, now })) await collect(pair)
   return ended
 }
@@ -92,18 +105,21 @@ export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise
 async function withoutMoved(nodes: Nodes, emptied: Pair[], whole: Pair): Promise<Pair[]> {
   if (emptied.length === 0) return emptied
 
-  const byContent = Map.groupBy(emptied, ({ before }) => `${before!.unixfsRoot}`)
-  const enters: Pair['enters'] = (name, before, now) => {
+  const unmatched = Map.groupBy(emptied, ({ before }) => `${before!.unixfsRoot}`)
+  const matchOrEnter: Pair['enters'] = (name, before, now) => {
     if (!isWatched(name) || !now?.files) return false
-    // A new directory removes one emptied directory with its content from `byContent`, and is then not entered.
-    const source = before?.files ? undefined : byContent.get(`${now.unixfsRoot}`)?.pop()
-    return source === undefined
+
+    const isNew = !before?.files
+    if (!isNew) return true
+
+    const movedFrom = unmatched.get(`${now.unixfsRoot}`)?.pop()
+    return movedFrom === undefined
   }
 
-  for await (const _ of differingFiles(nodes, { ...whole, enters })) {
-    // The walk is needed only for its calls of `enters`.
+  for await (const _ of differingFiles(nodes, { ...whole, enters: matchOrEnter })) {
+    // The walk only serves to call `matchOrEnter` for each changed directory.
   }
-  return [...byContent.values()].flat()
+  return [...unmatched.values()].flat()
 }
 
 /** Throws if a node cannot be read. */
@@ -136,8 +152,13 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
 
         const hasReappeared = decrement(gainedCounts, entry)
         const isMoved = hasReappeared || (isDeleted && (await deletions.hasCopy(entry)))
-        if (isMoved) tally.noteMove()
-        else if (how.counts?.(version, file) !== false) tally.noteLoss(isDeleted ? 'deleted' : 'rewritten', version)
+        if (isMoved) {
+          tally.noteMove()
+          continue
+        }
+
+        const isExempt = how.counts?.(version, file) === false
+        if (!isExempt) tally.noteLoss(isDeleted ? 'deleted' : 'rewritten', version)
       }
     }
   }
@@ -195,7 +216,7 @@ class DeletedCopies {
     increment(this.#deletedCounts, item.cid)
   }
 
-  /** True if a copy is left for the file, which must be the last one added. */
+  /** True if the file's content has at least as many recent copies as deletions so far. Call `add` for it first. */
   async hasCopy({ item }: FileEntry): Promise<boolean> {
     this.#copyCounts ??= await this.#countCopies()
     return this.#deletedCounts.get(item.cid)! <= (this.#copyCounts.get(item.cid) ?? 0)

@@ -1,8 +1,9 @@
 // The queries that a folder's disk (`FolderDisk`) makes of the shared state before it reports local changes: the
 // folder's ignore files, and the versions that a path has had.
 //
-// The state's map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A tag
-// identifies a version by the writes (dots) that made it.
+// The state's map has one row for each name, with its current entries (`live`), its earlier versions (`past`), and the
+// contents of a directory of that name (`below`). A tag identifies a version by the writes (dots) that made it.
+// `nodes.shownAtAll` returns the item that users see at each of several paths.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -17,7 +18,7 @@ import { folderLimits } from '../limits.ts'
 import { machineOfCopy, mayBeCopyName, originalOf } from '../map/conflict-names.ts'
 import { hasSeen, machineOf } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
-import { shownIn } from '../map/shown.ts'
+import { type Shown, shownIn } from '../map/shown.ts'
 import { parseTag, tagOf } from '../map/tags.ts'
 import type { Directory, Entry, Row, State, Version } from '../map/types.ts'
 import { markerName } from '../objects/keys.ts'
@@ -77,6 +78,8 @@ export class StateLookup implements SharedLookup {
   async #ruleRowsIn({ names }: Directory): Promise<ReadonlyMap<string, Row>> {
     const { nodes } = this.#source
     const cached = this.#ruleRows
+
+    // Finding the conflict copies takes a pass over the whole top directory. Skip it if there is no ignore file.
     if (!cached) {
       const ruleFiles = await nodes.rowsOf(names, ruleFileNames)
       if (ruleFiles.size === 0) return new Map()
@@ -85,8 +88,9 @@ export class StateLookup implements SharedLookup {
     const rowsUpdatedFrom = async (from: typeof cached): Promise<Map<string, Row>> => {
       const rows = new Map(from?.rows)
       for await (const differences of nodes.differences(from?.names, names)) {
-        for (const [name, , row] of differences) {
-          if (row && ruleFileNames.includes(originalOf(name) ?? name)) rows.set(name, row)
+        for (const [name, _rowBefore, row] of differences) {
+          const isRuleFile = row && ruleFileNames.includes(originalOf(name) ?? name)
+          if (isRuleFile) rows.set(name, row)
           else rows.delete(name)
         }
       }
@@ -110,6 +114,7 @@ export class StateLookup implements SharedLookup {
     return saved?.(item.cid) ?? (await readContent(this.#source, item, options))
   }
 
+  /** The current and earlier versions of each of these names in a directory. */
   async versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>> {
     const { nodes, state } = this.#source
     const path = directory === '' ? [] : directory.split('/')
@@ -119,17 +124,10 @@ export class StateLookup implements SharedLookup {
       below = row?.below
     }
 
-    // A conflict copy is stored in the row of its original until one of the two is edited.
-    const rowNames = (name: string): string[] => [...new Set([name, originalOf(name) ?? name])]
-    const rows = await nodes.rowsOf(below?.names, new Set(names.flatMap(rowNames)))
-    const copies = await nodes.shownAtAll(below, names.filter(mayBeCopyName))
+    const rows = await nodes.rowsOf(below?.names, new Set(names.flatMap(rowNamesOf)))
+    const conflictCopies = await nodes.shownAtAll(below, names.filter(mayBeCopyName))
 
-    const versions = (name: string): PathVersion[] => {
-      const copy = copies.get(name)
-      const shown = copy ? [{ item: copy.item, tag: tagOf(copy), isCurrent: true }] : []
-      return [...shown, ...rowNames(name).flatMap((row) => versionsOf(row, rows.get(row), name))]
-    }
-    return new Map(names.map((name) => [name, versions(name)]))
+    return new Map(names.map((name) => [name, versionsOfName(name, rows, conflictCopies.get(name))]))
   }
 
   async markerDeletions(directories: readonly string[]): Promise<Edit[]> {
@@ -153,15 +151,33 @@ export class StateLookup implements SharedLookup {
   }
 }
 
-function versionsOf(rowName: string, row: Row | undefined, name: string): PathVersion[] {
+/** The rows that may have versions of a name. A conflict copy is in its original's row until one of them is edited. */
+function rowNamesOf(name: string): string[] {
+  return [...new Set([name, originalOf(name) ?? name])]
+}
+
+/** `conflictCopy` is the item that is shown under the name, if the name has the form of a conflict copy's. */
+function versionsOfName(name: string, rows: ReadonlyMap<string, Row>, conflictCopy: Shown | undefined): PathVersion[] {
+  const shown = conflictCopy ? [{ item: conflictCopy.item, tag: tagOf(conflictCopy), isCurrent: true }] : []
+  const inRows = rowNamesOf(name).flatMap((rowName) =>
+    versionsInRow(rowName, rows.get(rowName), { isOwnRow: rowName === name }),
+  )
+  return [...shown, ...inRows]
+}
+
+/** `isOwnRow` is false for the row of a conflict copy's original, whose entries are not current for the copy. */
+function versionsInRow(rowName: string, row: Row | undefined, { isOwnRow }: { isOwnRow: boolean }): PathVersion[] {
   if (!row) return []
 
-  const versions = [...row.live, ...row.past].map((entry: Entry | Version, index) => ({
+  const describe = (entry: Entry | Version, { isCurrent }: { isCurrent: boolean }): PathVersion => ({
     item: entry.item,
     tag: tagOf({ entries: [entry], row: rowName }),
-    isCurrent: index < row.live.length && rowName === name,
+    isCurrent,
     ended: 'by' in entry && entry.by ? { machine: machineOf(entry.by), atMs: entry.untilMs } : undefined,
-  }))
+  })
+  const live = row.live.map((entry) => describe(entry, { isCurrent: isOwnRow }))
+  const past = row.past.map((version) => describe(version, { isCurrent: false }))
+  const versions = [...live, ...past]
   if (!row.below) return versions
 
   // Add a version for the directory, which can exist through its contents alone, without an entry of its own.
@@ -192,8 +208,10 @@ export async function currentAt(
 
 /** The shared ignore rules of a state. If they cannot be read in time, every path counts as ignored. */
 export async function readRules(source: Source, clock: Clock, options: Abortable): Promise<Ignores> {
+  // `ruleFiles` does not use the folder's ID, and here it need not wait for the folder's file list to arrive.
   const read = (signal: AbortSignal): Promise<SharedRuleFile[]> =>
     new StateLookup(source, '', { isComplete: true }).ruleFiles({ signal })
+
   try {
     const files = await withDeadline(clock, folderLimits.rulesWaitMs, 'reading the ignore rules', read, options)
     const rules = files.map(({ content }) => {

@@ -17,6 +17,14 @@ import type { FileStat, UserFiles } from './user-files.ts'
 /** The most entries that are examined to recognize a directory. */
 const examinedMax = 1_000
 
+/** What makes it easier for a directory to be recognized by its contents. */
+interface Leniency {
+  /** A path that exists but differs from its index entry does not count as missing. */
+  acceptsChanged: boolean
+  /** The directory has the same fingerprint and device as before. */
+  hasSameIdentity: boolean
+}
+
 export const silentText = (path: string): string => `the disk of '${path}' does not answer`
 
 export class Root {
@@ -52,11 +60,11 @@ export class Root {
   /** Throws FOLDER_PAUSED, with the reason, if the root is missing or is a different directory. */
   async require(): Promise<FileStat> {
     const diskStat = await this.#files.stat(this.path).catch((error: unknown) => {
-      this.isAway('')
+      this.#verified.delete('')
       throw new FoldersError('FOLDER_PAUSED', `${sentenceOf(error)}; is its disk connected?`)
     })
     if (diskStat?.kind !== 'folder') {
-      this.isAway('')
+      this.#verified.delete('')
       throw new FoldersError(
         'FOLDER_PAUSED',
         `'${this.path}' is not there; is its disk connected? ${syncAdvice.relocateOrRestore}`,
@@ -85,15 +93,15 @@ export class Root {
     diskStat: FileStat,
   ): Promise<boolean> {
     const hasSameFingerprint = before?.fingerprint === diskStat.fingerprint
-    const hasFingerprint = diskStat.fingerprint !== ''
-    const isWeak = hasFingerprint && diskStat.isFingerprintWeak === true
-    const isConclusive = hasFingerprint && !isWeak
-    if (hasSameFingerprint && (isConclusive || this.#verified.has(path))) return true
+    const strength = fingerprintStrengthOf(diskStat)
+    if (hasSameFingerprint && (strength === 'strong' || this.#verified.has(path))) return true
 
     // The identity does not decide, so look for indexed files in the directory.
     this.#verified.delete(path)
-    const looksSame = hasSameFingerprint && before.device === diskStat.device
-    const hasIndexed = await this.#hasIndexed(path, { byName: isWeak, looksSame })
+    const hasIndexed = await this.#hasIndexed(path, {
+      acceptsChanged: strength === 'weak',
+      hasSameIdentity: hasSameFingerprint && before.device === diskStat.device,
+    })
     const isRecognized = hasIndexed || (diskStat.isFingerprintWeak && (await this.#hasRenamed(path)))
     if (!isRecognized) return false
 
@@ -124,12 +132,10 @@ export class Root {
   }
 
   /**
-   * True if at least one indexed file below `top` is on disk, or no indexed entry is missing. Finding a directory is
-   * not enough, since many disks have the same directory names. With `looksSame` (same fingerprint and device), it is
-   * also true if only directories were indexed; otherwise removing the last empty ones would pause the folder forever.
-   * With `byName`, a path that exists does not count as missing even if it differs from its entry.
+   * True if at least one indexed file below `top` is on disk unchanged, or if no indexed entry is missing. Finding one
+   * directory is not enough, since many disks have the same directory names.
    */
-  async #hasIndexed(top: string, { byName, looksSame }: { byName: boolean; looksSame: boolean }): Promise<boolean> {
+  async #hasIndexed(top: string, { acceptsChanged, hasSameIdentity }: Leniency): Promise<boolean> {
     const folders = [top]
     let examined = 0
     let missing = 0
@@ -146,16 +152,18 @@ export class Root {
           continue
         }
 
-        // A mount point is verified separately.
-        if (isMount && byName) continue
+        // A mount point is verified separately, so its existence is enough where changed entries are accepted.
+        if (isMount && acceptsChanged) continue
 
         if (diskStat.kind === 'folder' && stat.kind === 'folder') folders.push(path)
         else if (stat.kind !== 'folder' && isAlike(stat, diskStat)) return true
-        else if (!byName) missing++
+        else if (!acceptsChanged) missing++
       }
     }
+    if (missing === 0) return true
 
-    return missing === 0 || (looksSame && this.#hadOnlyFolders(top))
+    // Without this exception, removing the last empty directories would pause the folder forever.
+    return hasSameIdentity && this.#hadOnlyFolders(top)
   }
 
   #hadOnlyFolders(top: string): boolean {
@@ -188,8 +196,9 @@ export class Root {
         const diskStat = found[at]
         if (!diskStat || diskStat instanceof Error) continue
 
-        const namesake = entries.find(({ path }) => nameOf(path) === name)
-        const candidates = namesake ? [namesake] : entries
+        // Compare with the indexed entry of this name. If there is none, any entry may have been renamed to it.
+        const sameName = entries.find(({ path }) => nameOf(path) === name)
+        const candidates = sameName ? [sameName] : entries
         for (const { path, stat } of candidates) {
           const areDirectories = stat.kind === 'folder' && diskStat.kind === 'folder'
           if (areDirectories && pairs.length < examinedMax) pairs.push({ folder: path, place: join(place, name) })
@@ -200,6 +209,11 @@ export class Root {
 
     return false
   }
+}
+
+function fingerprintStrengthOf({ fingerprint, isFingerprintWeak }: FileStat): 'none' | 'weak' | 'strong' {
+  if (fingerprint === '') return 'none'
+  return isFingerprintWeak === true ? 'weak' : 'strong'
 }
 
 /** Unlike `isAlike`, allows no time zone shift. Among many raw photos of one size, some would match by chance. */

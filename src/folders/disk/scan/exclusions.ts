@@ -2,8 +2,19 @@
 // ignore file names, on this disk or in the shared state. Changes there are not reported, and remote changes are not
 // written there. The same holds for unselected paths, if this machine keeps only part of the folder.
 //
-// A "moved path" is ignored although no rule matches it, because a rule matched it before its directory was moved
-// (ignore/keeper.ts). "Set-aside" files are those that remote changes have replaced or deleted.
+// "Set-aside" files are those that remote changes have replaced or deleted.
+//
+// Moving a directory must not expose its ignored files. If the rule `/old/key` exists and `old` is renamed to `new`,
+// then `new/key` is "held back": it becomes a "moved path", which is ignored while a rule matches its "origin",
+// `old/key`. ignore/keeper.ts maintains these paths.
+//
+// The predicates differ in which reasons for an exclusion they consider:
+//
+//                          rules   moved paths   system files   selection
+//   has                      x          x             x             x
+//   ignores                  x          x             x
+//   ignoresWithoutMoves      x                        x
+//   matchesRule              x          x
 
 import { dirname, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -60,6 +71,13 @@ export interface ExclusionsDeps {
  */
 const secondHome = /(^|\/)\.potluck-friend\d*(\/|$)/
 
+/** The last rules that were read from an ignore file that is not shared. */
+interface UnsharedRules {
+  rules: unknown
+  /** Set once the file is found to be deleted. Returns true when the delay of deletions has ended. */
+  haveDeletionsSettled?: () => boolean
+}
+
 export class Exclusions {
   readonly #deps: ExclusionsDeps
   readonly #reads = new Turns()
@@ -72,14 +90,16 @@ export class Exclusions {
   readonly shortenedFiles = new Set<string>()
   /** All rules in force, as one text (see `rulesText`). Undefined until the rules have been read. */
   #rulesText: string | undefined
-  #ignores = ignoring('')
+  #matchesRulesText = ignoring('')
+  /** Finds the paths to hold back, and stores them in `#movedPaths`. */
   readonly #keeper: IgnoreKeeper
   readonly #newLocalTree: () => LocalTree
   readonly #movedPaths: MovedPaths
+  /** Updates the origins of moved paths when their directories are moved again. */
   readonly #origins: MovedOrigins
   #systemFiles: SystemFiles | undefined
-  /** By file name, the last rules read from ignore files that are not shared. */
-  readonly #lastUnsharedRules = new Map<string, { rules: unknown; haveEnded?: () => boolean }>()
+  /** By file name. */
+  readonly #lastUnsharedRules = new Map<string, UnsharedRules>()
   /** The paths to which remote changes are written. */
   readonly selected: Selection
   #tracked: Selection
@@ -111,7 +131,9 @@ export class Exclusions {
   }
 
   get warnings(): Warning[] {
-    const heldBack = this.#movedPaths.paths.filter((path) => !this.#ignores(path, true)).take(diskLimits.problemsShown)
+    const heldBack = this.#movedPaths.paths
+      .filter((path) => !this.#matchesRulesText(path, true))
+      .take(diskLimits.problemsShown)
     const warnings = Array.from(heldBack, (path): Warning => ({ path, losses: ['ignored before'] }))
 
     // `rulesText` puts a NUL character before the rules of Syncthing.
@@ -159,20 +181,27 @@ export class Exclusions {
   #matchesRuleItself(path: string, isFolder: boolean): boolean {
     const { root, home } = this.#deps
     const isInHome = `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)
-    return isAsidePath(path) || isInHome || secondHome.test(path) || this.#ignores(path, isFolder)
+    return isAsidePath(path) || isInHome || secondHome.test(path) || this.#matchesRulesText(path, isFolder)
   }
 
   /** Keeps the ignored files of renamed directories ignored; true if the exclusions changed. Needs the `turns` lock. */
   async follow(renamed: Renamed): Promise<boolean> {
     const pathsBefore = [...this.#movedPaths.paths]
-    const hasChanged = await keepIgnored({ ...this.#deps, keeper: this.#keeper, ignores: this.#ignores }, renamed)
+    const hasChanged = await keepIgnored(
+      { ...this.#deps, keeper: this.#keeper, ignores: this.#matchesRulesText },
+      renamed,
+    )
     if (!hasChanged) return false
 
     this.needsScan ||= pathsBefore.some((path) => !this.#movedPaths.has(path))
-    // 'moved' equals no hash of rules, so it forces a full comparison of the directory with the state.
-    await this.#deps.index.write([{ rules: 'moved' }])
+    await this.#requestFullComparison()
     await this.#forgetExcluded()
     return true
+  }
+
+  /** Makes `areNew` true, by storing a value that equals no hash of rules. */
+  #requestFullComparison(): Promise<void> {
+    return this.#deps.index.write([{ rules: 'moved' }])
   }
 
   /** Checks whether new entries were ignored before a move; true if it holds any back. Needs the `turns` lock. */
@@ -189,20 +218,23 @@ export class Exclusions {
 
     const dependsOnRules = ({ path, origin, isFolder }: MovedPath): boolean =>
       !isNeverShared(path) &&
-      (this.#ignores(path, isFolder) || this.#movedPaths.has(path) || this.#ignores(origin, isFolder))
+      (this.#matchesRulesText(path, isFolder) || this.#movedPaths.has(path) || this.#matchesRulesText(origin, isFolder))
     const added = all.filter((movedPath) => dependsOnRules(movedPath) && !this.#movedPaths.includes(movedPath))
     if (await this.#movedPaths.update(added)) this.#origins.isDue = true
   }
 
   /** Undoes `keepLeftBehind` for paths whose entries have moved away, so that shared files can use them. */
   async releaseVacated(paths: readonly string[]): Promise<void> {
-    const { index, turns } = this.#deps
+    const { turns } = this.#deps
     const vacated = new Set(paths.filter((path) => this.#movedPaths.has(path)))
     if (vacated.size === 0) return
 
     await turns.run(async () => {
-      if (vacated.values().some((path) => !this.#ignores(path, true))) await index.write([{ rules: 'moved' }])
-      await this.#movedPaths.update([], ({ path }) => !vacated.has(path))
+      const includesAnyAgain = vacated.values().some((path) => !this.#matchesRulesText(path, true))
+      if (includesAnyAgain) await this.#requestFullComparison()
+
+      const shouldStay = ({ path }: MovedPath): boolean => !vacated.has(path)
+      await this.#movedPaths.update([], shouldStay)
     })
   }
 
@@ -232,28 +264,31 @@ export class Exclusions {
       text = await this.#readOnce(options)
     }
 
+    // Bring the origins up to date first: new rules may name the directories to which the origins have moved.
     if (text !== this.#rulesText || this.#origins.isDue) await this.#deps.turns.run(() => this.#origins.follow())
     if (text === this.#rulesText) {
-      if (this.#keeper.needsSearch) await this.#deps.turns.run(() => this.#search())
+      if (this.#keeper.needsSearch) await this.#deps.turns.run(() => this.#searchSkippedDirectories())
       return
     }
 
     // The rules have changed.
     await this.#requireNotEvicted()
     await this.#deps.turns.run(async () => {
+      // Hold back the paths that the new rules would expose. That may add origins, which are then followed too.
       await this.#keeper.setRules(text, this.#newLocalTree())
-      await this.#search()
+      await this.#searchSkippedDirectories()
       await this.#origins.follow()
 
       this.#rulesText = text
-      this.#ignores = ignoring(text)
+      this.#matchesRulesText = ignoring(text)
       this.#systemFiles &&= new SystemFiles(text)
       this.needsScan = true
       if (this.areNew) await this.#forgetExcluded()
     })
   }
 
-  async #search(): Promise<void> {
+  /** Looks for paths to hold back in the directories that could not be searched earlier. */
+  async #searchSkippedDirectories(): Promise<void> {
     await this.#keeper.search(this.#newLocalTree())
     await this.#keeper.save()
   }
@@ -263,6 +298,7 @@ export class Exclusions {
     if (this.areNew) await this.#deps.index.write([{ rules: hashOfRules(this.#rulesText!) }])
   }
 
+  /** Reads every ignore file, both on this disk and in the shared state, and returns all rules as one text. */
   async #readOnce(options: Abortable): Promise<string> {
     const { files, root, index } = this.#deps
     const sharedRuleFiles = await this.#readShared(options)
@@ -273,16 +309,17 @@ export class Exclusions {
     const rules: string[] = []
     for (const [at, name] of names.entries()) {
       const path = root.at(name)
-      const item = index.get(name)?.item
-      const syncedCid = item?.type === 'folder' ? undefined : item?.cid
+      const indexedItem = index.get(name)?.item
+      const syncedCid = indexedItem?.type === 'folder' ? undefined : indexedItem?.cid
+
       const stat = stats[at]
       if (!(stat instanceof Error) && stat?.kind === 'link')
         throw unreadableRules(path, 'it is a symbolic link; replace it with a file')
-      const read = stat && (await this.#readLocal(path))
+      const contentOnDisk = stat && (await this.#readLocal(path))
 
-      const isShared = sharedFiles.has(name) || item !== undefined
+      const isShared = sharedFiles.has(name) || indexedItem !== undefined
       if (isShared) this.#lastUnsharedRules.delete(name)
-      const local = isShared ? read : this.#orRecentlyDeleted(name, read)
+      const local = isShared ? contentOnDisk : this.#orRecentlyDeleted(name, contentOnDisk)
 
       const versions = rulesInForce({ path, local, synced: syncedCid, shared: sharedFiles.get(name) })
       if (onlyDeletesRules(versions)) this.shortenedFiles.add(name)
@@ -299,14 +336,19 @@ export class Exclusions {
    * settled. A move of the whole folder may delete an ignore file before the files that it hides.
    */
   #orRecentlyDeleted<T>(name: string, rules: T | undefined): T | undefined {
-    const lastRules = this.#lastUnsharedRules.get(name)
-    if (rules !== undefined) this.#lastUnsharedRules.set(name, { rules })
-    else if (lastRules) {
-      lastRules.haveEnded ??= this.#deps.expectDeletions()
-      if (lastRules.haveEnded()) this.#lastUnsharedRules.delete(name)
+    if (rules !== undefined) {
+      this.#lastUnsharedRules.set(name, { rules })
+      return rules
     }
 
-    return this.#lastUnsharedRules.get(name)?.rules as T | undefined
+    const last = this.#lastUnsharedRules.get(name)
+    if (!last) return undefined
+
+    last.haveDeletionsSettled ??= this.#deps.expectDeletions()
+    if (!last.haveDeletionsSettled()) return last.rules as T
+
+    this.#lastUnsharedRules.delete(name)
+    return undefined
   }
 
   /** Throws if an unindexed ignore file is only in iCloud. The rules of an indexed file are in the shared state. */

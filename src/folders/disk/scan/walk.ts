@@ -1,8 +1,9 @@
 // One pass over a folder, or over some paths of it, by listing and `stat` alone. It yields the paths that may have
 // changed, judging by the index, which has the last known state of each path.
 //
-// An entry's tag identifies its shared version. A "leftover" is a directory that is still on disk although another
-// machine has deleted or moved it. A "stub" is the file that iCloud leaves in place of an evicted one.
+// An entry's tag identifies its shared version. An indexed directory without a tag is "unversioned". It is usually a
+// "leftover": a directory that is still on disk although another machine has deleted or moved it. A "stub" is the file
+// that iCloud leaves in place of an evicted one.
 
 import * as syncAdvice from '../../../advice/sync.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -66,11 +67,10 @@ export class Walk {
   readonly #options: WalkOptions
   /** The number of files visited. */
   files = 0
-  /**
-   * Which paths given to `at` have been searched. The watcher reports every level of a new tree, but one search is
-   * enough.
-   */
-  #isSearched = new Map<string, boolean>()
+  /** The paths given to `at`. */
+  #reported = new Set<string>()
+  /** Those that were searched recursively. The watcher reports every level of a new tree, but once is enough. */
+  #searched = new Set<string>()
 
   constructor(deps: WalkDeps, mounts: { has(path: string): boolean }, options: WalkOptions = {}) {
     this.#options = options
@@ -87,7 +87,8 @@ export class Walk {
     const { files, root, exclusions } = this.#deps
     const { tracked } = exclusions
     const all = [...new Set(Array.from(paths, (path) => tracked.unselectedRoot(path) ?? path))]
-    this.#isSearched = new Map(all.map((path) => [path, false]))
+    this.#reported = new Set(all)
+    this.#searched = new Set()
 
     for (const group of chunksOf(all, statsAtOnce)) {
       const stats = await files.statAll(group.map((path) => root.at(path)))
@@ -102,8 +103,8 @@ export class Walk {
         if (diskStat && exclusions.isSystemFile(path, diskStat.kind === 'folder'))
           await exclusions.sharedSystemFiles.recognize(path, diskStat)
 
-        yield* this.#databaseOf(path)
-        yield* this.#differingFrom(path, diskStat)
+        yield* this.#databaseOfJournal(path)
+        yield* this.#differingAtReported(path, diskStat)
       }
     }
   }
@@ -123,8 +124,11 @@ export class Walk {
     return new Set(inspected.filter((each) => !isInaccessible(each) && !each.diskStat).map(({ path }) => path))
   }
 
-  /** Yields the changes at one reported path, and in it if it is a changed directory. */
-  async *#differingFrom(path: string, diskStat: FileStat | undefined): AsyncGenerator<string> {
+  /**
+   * Yields the changes at one path that the watcher has reported, and in it if it is a changed directory. Unlike
+   * `#differingAmong`, it compares inodes too, and does not enter an unchanged directory.
+   */
+  async *#differingAtReported(path: string, diskStat: FileStat | undefined): AsyncGenerator<string> {
     const { index, exclusions } = this.#deps
     if (!exclusions.tracked.has(path)) return await this.#reportUnselected(path, diskStat)
 
@@ -155,12 +159,12 @@ export class Walk {
   /** Yields the changed paths in a directory, recursively if `isDeep`. New subdirectories are always searched. */
   async *#differingIn(folder: string, { isDeep }: { isDeep: boolean }): AsyncGenerator<string> {
     const { index, exclusions, reports } = this.#deps
-    if (this.#isSearched.get(folder)) return
+    if (this.#searched.has(folder)) return
 
     // The indexed names are removed from this set, which leaves the new ones.
     const names = await this.#namesIn(folder)
     if (!names) return
-    if (isDeep && this.#isSearched.has(folder)) this.#isSearched.set(folder, true)
+    if (isDeep && this.#reported.has(folder)) this.#searched.add(folder)
 
     // Unchanged entries are not retained, because a directory may be very large.
     const gone: IndexedPath[] = []
@@ -179,10 +183,7 @@ export class Walk {
     const added = names.size > folderLimits.editsAtOnce ? inTreeOrder(names) : [...names]
     names.clear()
 
-    // Take the names off the end of the reversed list, so that their memory is freed as the walk goes on.
-    added.reverse()
-    while (added.length > 0) {
-      const group = added.splice(-statsAtOnce).reverse()
+    for (const group of drainInGroups(added)) {
       const unindexed = group.map((name) => ({ path: pathIn(folder, name) }))
       yield* this.#differingAmong(unindexed, { isDeep })
     }
@@ -216,7 +217,7 @@ export class Walk {
     listed: readonly (IndexEntry | { path: string; item?: undefined })[],
     { isDeep }: { isDeep: boolean },
   ): AsyncGenerator<string> {
-    const { files, root, exclusions, storage, reports } = this.#deps
+    const { files, root, exclusions, reports } = this.#deps
     await this.#options.makeWay?.()
     const stats = await files.statAll(listed.map(({ path }) => root.at(path)))
 
@@ -228,7 +229,7 @@ export class Walk {
       const isFolder = diskStat?.kind === 'folder'
 
       // Journals, stubs, system files and unselected paths matter even if they are excluded.
-      if (databaseOf(path) !== undefined) yield* this.#databaseOf(path)
+      if (databaseOf(path) !== undefined) yield* this.#databaseOfJournal(path)
       if (evictedBy(path)) await this.#deps.stubs.note(path, statOrError)
       if (!entry && diskStat && exclusions.isSystemFile(path, isFolder))
         await exclusions.sharedSystemFiles.recognize(path, diskStat)
@@ -246,25 +247,35 @@ export class Walk {
       if (isNewMount) yield path
       if (diskStat?.kind === 'other') reports.problems.set(path, specialReason)
 
-      // The cases are: a directory, something in place of an indexed directory, an unchanged file, and a changed file.
-      const isFileOrLink = diskStat?.kind === 'file' || diskStat?.kind === 'link'
       if (isFolder) {
         if (isUnversioned(entry, diskStat)) this.#deps.leftovers.note(path)
 
+        // A directory that has a shared version is compared with its entry. Any other may have to be shared now.
         const isChanged = entry?.tag ? !isUntouched(entry.stat, diskStat) : await this.#shouldShare(path, diskStat)
         if (isChanged) yield path
 
         const needsSearch = isDeep || entry?.item.type !== 'folder'
         if (needsSearch && (await this.#mayEnter(path, entry))) yield* this.#differingIn(path, { isDeep: true })
       } else if (entry?.item.type === 'folder') {
+        // An indexed directory has vanished, or something else has taken its place.
         yield* this.#allIndexed(indexedPathOf(entry))
-      } else if (isFileOrLink && entry && isUntouched(entry.stat, diskStat)) {
-        if (this.#options.checksStorage) storage.check(storage.at(path, entry.item, entry.stat))
-        if (entry.losses?.includes('early date')) yield path
-      } else if (entry || isFileOrLink) {
+      } else if (this.#checkFile(path, entry, diskStat) === 'differs') {
         yield path
       }
     }
+  }
+
+  /** Compares a path that is a directory neither on disk nor in the index. Also applies `checksStorage` to it. */
+  #checkFile(path: string, entry: IndexEntry | undefined, diskStat: FileStat | undefined): 'same' | 'differs' {
+    const { storage } = this.#deps
+    const isFileOrLink = diskStat?.kind === 'file' || diskStat?.kind === 'link'
+    if (!entry) return isFileOrLink ? 'differs' : 'same'
+    if (!isFileOrLink || !isUntouched(entry.stat, diskStat)) return 'differs'
+
+    if (this.#options.checksStorage) storage.check(storage.at(path, entry.item, entry.stat))
+
+    // A date before 1970 could not be shared when the file was read. The scanner checks whether it now can.
+    return entry.losses?.includes('early date') ? 'differs' : 'same'
   }
 
   async #reportUnselected(path: string, diskStat: FileStat | Error | undefined): Promise<void> {
@@ -311,8 +322,8 @@ export class Walk {
     const isEmpty = listed.names.length + listed.misnamed.length === 0
     if (isEmpty && isLeftover) this.#deps.leftovers.note(folder, { isEmpty: true })
 
-    const hasOnlySystemFiles = listed.names.every((name) => exclusions.isSystemFile(pathIn(folder, name), false))
-    if (hasOnlySystemFiles) return !isLeftover
+    const isEmptyButForSystemFiles = listed.names.every((name) => exclusions.isSystemFile(pathIn(folder, name), false))
+    if (isEmptyButForSystemFiles) return !isLeftover
 
     for (const name of listed.names) {
       const path = pathIn(folder, name)
@@ -335,7 +346,7 @@ export class Walk {
   }
 
   /** Yields the database of a SQLite journal, even of an ignored one, since a commit may change only the journal. */
-  *#databaseOf(path: string): Generator<string> {
+  *#databaseOfJournal(path: string): Generator<string> {
     const database = databaseOf(path)
     if (database !== undefined && this.#deps.index.get(database)?.item.type === 'file') yield database
   }
@@ -349,6 +360,13 @@ export class Walk {
     if (isInaccessible(inspected!)) reports.problems.set(inspected.path, inspected.why)
     return !isInaccessible(inspected!)
   }
+}
+
+/** Yields the names in order, `statsAtOnce` at a time, and empties the list so that their memory is freed early. */
+function* drainInGroups(names: string[]): Generator<string[]> {
+  // Removing from the end of a list is cheap, so work on the reversed list.
+  names.reverse()
+  while (names.length > 0) yield names.splice(-statsAtOnce).reverse()
 }
 
 /**
