@@ -162,7 +162,7 @@ export class AccessKeys implements PeerKeys {
     const entry = await this.#cachedLookup(id)
     if (entry) {
       const grant = this.#grantOf(entry)
-      return typeof grant === 'string' ? 'refused' : grant
+      return isRefusal(grant) ? 'refused' : grant
     }
 
     const { siblings } = await this.#read(id)
@@ -207,17 +207,17 @@ export class AccessKeys implements PeerKeys {
         )
 
       const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, entry)
-      if (typeof secret === 'string')
+      if (isRefusal(secret))
         throw invalid(`the key '${key.name}' cannot be taken over by this machine: ${refusals[secret]}`)
 
-      // This machine becomes the key's creator, and the key must not gain its rights. So make the key read-only unless
-      // the original creator had write access to all of the key's private folders.
-      const mayWrite = (folder: string): boolean =>
-        !isPrivateId(folder) || ledger.state.folders.get(folder)?.readers.get(maker)?.level === 'write'
-      const wouldGainRights = key.folders?.every(mayWrite) === false
+      // A key gets its write access from its maker, and must not gain any when this machine becomes the maker.
+      const wasUnwritable = (folder: string): boolean =>
+        isPrivateId(folder) && ledger.state.folders.get(folder)?.readers.get(maker)?.level !== 'write'
+      const wouldGainRights = key.folders?.some(wasUnwritable)
       const narrowed = wouldGainRights ? { isReadOnly: true, isAppendOnly: false } : {}
 
-      // Let the private folders record their forgotten readers first. If they did so later, the key would end again.
+      // Forgotten machines are dropped from the key's earlier makers. First run a step of the private folders' worker,
+      // which records their forgotten readers. If it did that later, the key would end again.
       if (key.handedOverBy) await this.#deps.needFolders().private.step()
       const handedOverBy = key.handedOverBy?.filter((peer) => !members.isForgotten(peer))
 
@@ -247,7 +247,10 @@ export class AccessKeys implements PeerKeys {
     )
   }
 
-  /** Becomes the maker of a working key, for a leaving admin. False if the key's rights would change. */
+  /**
+   * Becomes the maker of a working key in place of `from`, an admin that is leaving. False if the key's rights would
+   * change.
+   */
   readonly inherit = (id: string, from: PeerId, options: Abortable): Promise<boolean> =>
     this.#deps.operations.run(options, async (signal) => {
       const { records, ledger, members } = this.#deps.needMember()
@@ -256,7 +259,7 @@ export class AccessKeys implements PeerKeys {
       if (!entry || !mayBeKept(entry.key)) return false
 
       const grant = this.#grantOf(entry)
-      if (typeof grant === 'string') return false
+      if (isRefusal(grant)) return false
 
       const { key, maker } = await withPlainIds(this.#deps.needFolders, entry, { signal })
       const levelDiffers = (folder: string): boolean =>
@@ -264,6 +267,7 @@ export class AccessKeys implements PeerKeys {
       const wouldChangeRights = !onlyReads(key) && key.folders?.filter(isPrivateId).some(levelDiffers)
       if (wouldChangeRights) return false
 
+      // List `from` among the earlier makers, so that its departure does not end the key.
       const earlier = key.handedOverBy?.filter((peer) => peer !== from) ?? []
       const terms = { ...key, isKept: true, handedOverBy: [...earlier, from].slice(-limits.membersMax) }
       // With the context, a concurrent removal of the key stays in force.
@@ -301,7 +305,7 @@ export class AccessKeys implements PeerKeys {
 
   #endingOf(entry: Known): keyof typeof endings | undefined {
     const grant = this.#grantOf(entry)
-    return typeof grant === 'string' && grant in endings ? (grant as keyof typeof endings) : undefined
+    return isRefusal(grant) && grant in endings ? (grant as keyof typeof endings) : undefined
   }
 
   /**
@@ -318,7 +322,7 @@ export class AccessKeys implements PeerKeys {
     if (!entry || entry.key.isDevice) return undefined
 
     const grant = this.#grantOf(entry)
-    return typeof grant === 'string' ? undefined : grant
+    return isRefusal(grant) ? undefined : grant
   }
 
   /**
@@ -352,6 +356,7 @@ export class AccessKeys implements PeerKeys {
     const { clock } = this.#deps
     let isOver = false
     let cancelCheck: () => void
+    let stopListening: (() => void) | undefined
 
     const scheduleCheck = (): void => {
       cancelCheck = clock.timer(keyLimits.recheckMs, () => void check())
@@ -370,7 +375,7 @@ export class AccessKeys implements PeerKeys {
     }
 
     scheduleCheck()
-    const stopListening = this.#onLeft(() => {
+    stopListening = this.#onLeft(() => {
       stop()
       end()
     })
@@ -386,7 +391,10 @@ export class AccessKeys implements PeerKeys {
     }
   }
 
-  /** A request must not outlast the membership: a watch would report all names of the cluster as removed. */
+  /**
+   * Calls `listener` when this machine leaves its cluster. Requests must end then, or a running watch would report all
+   * names of the cluster as removed.
+   */
   #onLeft(listener: () => void): (() => void) | undefined {
     try {
       const { members } = this.#deps.needMember()
@@ -481,17 +489,19 @@ export class AccessKeys implements PeerKeys {
     return named(all, name)
   }
 
-  /** The key's grant, or a string that says why the key does not work here. */
+  /** The key's grant, or why the key does not work here. */
   #grantOf(entry: Known): Grant | Refusal {
     const { key, maker } = entry
     const { ledger, keys, envelopes, members } = this.#deps.needMember()
     if (members.isForgotten(maker) || members.member(maker)?.state === 'left') return 'makerGone'
     if (ledger.roleOf(members.self) === 'storage') return 'storage'
 
-    // Without roles, the ledger may still list a forgotten machine as a reader.
+    // A forgotten machine that once held the key still knows its secret. `grantOf` may miss that: in a cluster without
+    // roles, the ledger may still list the machine as a reader.
     const isExposed = key.folders?.some(isPrivateId) && key.handedOverBy?.some((peer) => members.isForgotten(peer))
     if (isExposed) return 'exposed'
 
+    // A machine has departed if it is leaving or has left by itself, as opposed to being forgotten.
     const hasDeparted = (peer: PeerId): boolean =>
       !members.isForgotten(peer) && members.member(peer)?.state !== 'joined'
     return grantOf({ state: ledger.state, keys, envelopes, self: members.self, hasDeparted }, entry)
@@ -502,7 +512,7 @@ export class AccessKeys implements PeerKeys {
     const grant = this.#grantOf(entry)
     const folders = this.#folderNames(key)
     const made = timeOf(atMs)
-    const countsAsAdmin = typeof grant !== 'string' && grant.isAdmin && !key.isDevice
+    const countsAsAdmin = !isRefusal(grant) && grant.isAdmin && !key.isDevice
 
     const info = {
       name: key.name,
@@ -518,7 +528,7 @@ export class AccessKeys implements PeerKeys {
       ...(key.isDevice && { device: true }),
     }
 
-    return typeof grant === 'string' ? { ...info, problem: refusals[grant] } : info
+    return isRefusal(grant) ? { ...info, problem: refusals[grant] } : info
   }
 
   async #checkedInfoOf(entry: Known, options: Abortable): Promise<KeyInfo> {
@@ -541,6 +551,7 @@ export class AccessKeys implements PeerKeys {
     name: string,
     { folders, readOnly, signal }: { folders: readonly string[] | undefined; readOnly: boolean; signal: AbortSignal },
   ): Promise<KeyTerms> {
+    // On a machine that is not a member, fail with that error before checking the arguments.
     this.#deps.needMember()
 
     if (typeof name !== 'string' || !isMachineName(name) || isKeyId(name))
@@ -563,6 +574,7 @@ export class AccessKeys implements PeerKeys {
   ): Promise<KeyInfo & { secret: string }> {
     const { records, keys, envelopes, members } = this.#deps.needMember()
 
+    // Encrypt the secret in layers: for this machine if it is an admin key, and then with each private folder's key.
     let sealed: Uint8Array = Buffer.from(secret)
     if (terms.isAdmin) sealed = envelopes.seal(members.self, sealed, adminKeyContext)
     const privateIds = terms.folders?.filter(isPrivateId) ?? []
@@ -587,6 +599,10 @@ export class AccessKeys implements PeerKeys {
     const info = this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() })
     return { ...info, secret }
   }
+}
+
+function isRefusal(result: object | Refusal): result is Refusal {
+  return typeof result === 'string'
 }
 
 /** Whether another machine can take the key over. Admin and device keys work only on the machine that made them. */

@@ -1,7 +1,8 @@
 // Turns the changed paths of a mount (see `Place` in inode.ts) into one atomic change of the folder, called a commit
 // here. Only their net effect counts, so an editor's temporary files and renames leave no trace. Pure.
 //
-// A "local file" stays on this machine. `before` is the tag of the folder's version that a change replaces.
+// A "local file" stays on this machine. `before` is the tag of the folder's version that a change replaces, or null if
+// the folder has nothing at that path.
 import { isDiscarded } from '../../folders/map/renames.ts'
 import type { Content, Inode, Place } from './inode.ts'
 import { parentOf } from './paths.ts'
@@ -23,9 +24,10 @@ export interface BatchEntry extends Pick<Place, 'path' | 'before' | 'changes' | 
   isBeside?: true | undefined
 }
 
-export function isReady({ changes, inode }: Place): boolean {
+/** True if a place has uncommitted changes, and is either deleted or has content from a writer that closed it. */
+export function isReady({ changes: changeCount, inode }: Place): boolean {
   const isComplete = !inode || (inode.closed !== undefined && !inode.failed)
-  return changes > 0 && isComplete
+  return changeCount > 0 && isComplete
 }
 
 export function lacksContent({ now, stored, local }: BatchEntry): boolean {
@@ -59,6 +61,14 @@ interface Renames {
   targets: ReadonlyMap<string, string>
 }
 
+/**
+ * The changes that commit a batch. Each entry is classified in two ways:
+ * - It is *moved* if it was renamed and takes its history with it. Its change then names its origin in `from`.
+ * - It is *distinct* if it is unrelated to what its path had before, and so is not an edit of that.
+ *
+ * Suppose that `a/x` exists. After `mv a b; mkdir a; touch a/x`, the entries `b` and `b/x` are moved, and the new `a`
+ * and `a/x` are distinct.
+ */
 export function changesOf(batch: readonly BatchEntry[]): Change[] {
   const byPath = new Map(batch.map((entry) => [entry.path, entry]))
   const renamed = batch.filter((entry) => isRenamed(entry, byPath))
@@ -102,14 +112,20 @@ function hasUnrelatedEntry(entry: BatchEntry, isMoved: boolean, renames: Renames
   const hasDirectoryLeft = renames.targets.has(entry.path)
   if (entry.now?.type === 'folder') return isMoved || hasDirectoryLeft
 
-  return isVacated(entry, renames) && !hasDirectoryLeft
+  return hasLeftWithParent(entry, renames) && !hasDirectoryLeft
 }
 
 /** True if the path's former entry has left with its directory, and another directory has replaced that one. */
-function isVacated({ path, origin }: BatchEntry, { byPath, targets }: Renames): boolean {
+function hasLeftWithParent({ path, origin }: BatchEntry, { byPath, targets }: Renames): boolean {
   const parent = parentOf(path)
-  const to = targets.get(parent)
-  if (to === undefined || isDiscarded(parent, to) || origin?.path === path) return false
+  const movedTo = targets.get(parent)
+  if (movedTo === undefined) return false
+
+  // If the directory went into the trash or got a backup name, the files in its replacement continue their history.
+  if (isDiscarded(parent, movedTo)) return false
+
+  const isStillFormerEntry = origin?.path === path
+  if (isStillFormerEntry) return false
 
   return byPath.get(parent)?.now?.type === 'folder'
 }
@@ -118,10 +134,15 @@ function isVacated({ path, origin }: BatchEntry, { byPath, targets }: Renames): 
 function isMove({ path, before, now, origin, stored }: BatchEntry, renames: Renames): boolean {
   if (now?.type === 'folder') return true
 
+  // If the old path has been filled again, as by an editor that keeps a backup, the history stays there.
   const source = renames.byPath.get(origin!.path)!
-  if (source.now && !isVacated(source, renames)) return false
+  if (source.now && !hasLeftWithParent(source, renames)) return false
 
   const movesWithDirectory = renames.targets.get(parentOf(source.path)) === parentOf(path)
+  if (movesWithDirectory) return true
+
   // A file that is renamed by itself over another continues the history of the replaced file, so it is not a move.
-  return movesWithDirectory || (before === null && origin!.cid === stored?.cid)
+  const replacesNothing = before === null
+  const hasSameContent = origin!.cid === stored?.cid
+  return replacesNothing && hasSameContent
 }

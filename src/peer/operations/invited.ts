@@ -37,6 +37,7 @@ export async function invitation(inviter: Inviter, options: InviteOptions, clock
   const { members, ledger } = components
   const { hub = false } = options
 
+  // Check that this machine can invite.
   requireMayGrant(options)
   const { once, expiresMs } = validityOf(options, clock)
   // On a forgotten machine, `requireMember` throws the error that explains its state.
@@ -45,6 +46,7 @@ export async function invitation(inviter: Inviter, options: InviteOptions, clock
   const secrets = host.secrets()
   if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invite: anybody may connect')
 
+  // Gather what both kinds of invite contain.
   const { addresses, further, advice } = addressesToOffer(inviter, { hub })
   const zone = options.zone === undefined ? undefined : (parseSetting('zone', options.zone, 'invite') as string)
   const warning = zone && zoneWarning(zone, members.members())
@@ -54,9 +56,11 @@ export async function invitation(inviter: Inviter, options: InviteOptions, clock
   if (hub && (hasTerms || zone !== undefined))
     throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, a zone, an expiry or a single use')
 
-  // Check the secret too: it still shows that roles are in use if this machine has lost its ledger.
+  // The secret still shows that roles are in use if this machine has lost its ledger.
   const usesRoles = ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
   const needsTicket = !hub && (hasTerms || usesRoles)
+
+  // Without `access`, as on a hub, this machine cannot issue tickets.
   if (!needsTicket || !access) return { line: inviteLine(secrets, { hub, addresses, further, zone }), ...notes }
 
   const role = parseRole(options.role ?? 'admin')
@@ -70,10 +74,12 @@ export async function invitation(inviter: Inviter, options: InviteOptions, clock
 
 /** An invite that grants folders can be used only once, and expires soon unless an expiry is given. */
 function validityOf(options: InviteOptions, clock: Clock): { once: boolean; expiresMs: number | undefined } {
-  const { folders, once, expiresMs } = options
-  if (folders === undefined) return { once: once ?? false, expiresMs: expiresMs ?? undefined }
+  const { folders, once } = options
+  // A request in JSON may have null here.
+  const expiresMs = options.expiresMs ?? undefined
+  if (folders === undefined) return { once: once ?? false, expiresMs }
 
-  return { once: true, expiresMs: expiresMs ?? (folders && Math.round(clock.nowMs()) + ticketLimits.grantingMs) }
+  return { once: true, expiresMs: expiresMs ?? Math.round(clock.nowMs()) + ticketLimits.grantingMs }
 }
 
 /** This machine's `addresses`, the `further` ones of other members, and advice on where they work. */
@@ -82,6 +88,7 @@ function addressesToOffer({ host, components }: Inviter, { hub }: { hub: boolean
   // Leave out other members' addresses for a hub, because it trusts every machine in its invite.
   const further = hub ? [] : furtherAddresses(addresses, otherLiveMembers(components.members))
 
+  // Judge by what the invite will contain: its rendezvous addresses are only those in `further`.
   const directAddresses = addresses.filter((address) => !isRendezvous(address))
   const advice = adviceOn([...directAddresses, ...further], host.status().rendezvous, { hub })
   return { addresses, further, advice }
@@ -96,7 +103,8 @@ async function issueTicket(
   terms: Terms,
   { folders: foldersAsked, signal }: InviteOptions,
 ): Promise<Invited> {
-  const granted = foldersAsked && folders && (await foldersToGrant(folders, foldersAsked, { signal }))
+  const grantsFolders = foldersAsked && folders
+  const granted = grantsFolders ? await foldersToGrant(folders, foldersAsked, { signal }) : undefined
   const folderIds = granted?.map(({ id }) => id)
   const { line, rotated } = await access.tickets.issue({ ...terms, folders: folderIds }, { signal })
 
@@ -125,6 +133,7 @@ function requireAddress(addresses: readonly string[]): void {
   )
 }
 
+/** Advice for an invite that will not work from everywhere. Rendezvous addresses are useless while that is blocked. */
 function adviceOn(
   addresses: readonly string[],
   { state }: RendezvousStatus,

@@ -1,5 +1,7 @@
 // The operations on a folder's snapshots, and the reports of mass changes: many files deleted or rewritten at once,
 // which triggers an automatic snapshot. The logic and the permission checks are in src/folders/snapshots.
+//
+// `folder.kept` has an open folder's components for snapshots. The type `Kept` is one snapshot with its name.
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../../advice/commands.ts'
@@ -51,13 +53,16 @@ async function takeSnapshot(
 ): ReturnType<Methods['snapshot']> {
   // Refuse an invalid label before doing any work.
   parseLabel(label)
+
+  // `lockMs` is a point in time, not a duration.
   const lockedUntilMs = lockMs === undefined ? undefined : Number(lockMs)
 
   const unshared = await catchUp(needFolders(), name, signal)
   const { folder, taken } = await needFolders().write(name, signal, async (folder) => {
-    // Require the whole file list only while another machine is on its first scan. What a first scan on this machine
-    // has not reached yet is reported in `unshared`.
-    if (folder.firstScanner) await folder.completeness.require(signal)
+    // While another machine scans its files for the first time, the folder may lack some of them: throw
+    // FOLDER_INCOMPLETE in that case. Files that this machine has not scanned yet are only reported, in `unshared`.
+    const isFirstScanElsewhere = folder.firstScanner !== undefined
+    if (isFirstScanElsewhere) await folder.completeness.require(signal)
 
     return { folder, taken: await folder.kept.snapshots.take(label, { lockedUntilMs, signal }) }
   })
@@ -84,11 +89,11 @@ async function* listSnapshots({ needFolders, clock }: Deps, name: string, signal
 
   // A view is a folder that is opened only for this read. It runs no workers that would keep it up to date.
   if (folder.options.isView) await snapshots.refresh({ signal })
-  const { lost } = folder.options.isView ? {} : await folder.replication.status({ signal })
+  const status = folder.options.isView ? undefined : await folder.replication.status({ signal })
 
-  for (const kept of await snapshots.list()) {
-    const lostFiles = lost ? await lostFilesIn(folder, kept, { clock, signal }) : 0
-    yield { ...shownSnapshot(kept), ...(lostFiles > 0 && { lostFiles }) }
+  for (const snapshot of await snapshots.list()) {
+    const lostFiles = status?.lost ? await lostFilesIn(folder, snapshot, { clock, signal }) : 0
+    yield { ...shownSnapshot(snapshot), ...(lostFiles > 0 && { lostFiles }) }
   }
 }
 
@@ -103,14 +108,14 @@ async function removeSnapshots(
     await snapshots.refresh({ signal })
     const chosen = choose(await snapshots.list())
     await snapshots.remove(chosen, { signal })
-    return { name: options.name, removed: chosen.map((kept) => kept.name) }
+    return { name: options.name, removed: chosen.map((snapshot) => snapshot.name) }
   }
 
   // A read-only machine can still dismiss its own local reports of mass changes.
   const openFolder = needFolders().get(name)
   if (openFolder?.access === 'read') {
     const chosen = choose(await openFolder.kept.snapshots.list())
-    if (chosen.every((kept) => kept.isLocal)) return await removeChosen(openFolder)
+    if (chosen.every((snapshot) => snapshot.isLocal)) return await removeChosen(openFolder)
   }
 
   return await needFolders().write(name, signal, removeChosen)
@@ -143,6 +148,7 @@ async function announceLock(
   }
 }
 
+/** How many of a snapshot's files lack blocks. All of them count if the snapshot's top directory is unavailable. */
 async function lostFilesIn(
   { state, replication }: OpenFolder,
   { snapshot }: Kept,
@@ -186,13 +192,17 @@ function requireSnapshotCount(period: string, count: number | undefined, most: n
   throw new NodeError('REQUEST_INVALID', `the number of ${period} snapshots must be a whole number from 0 to ${most}`)
 }
 
-/** Throws ROLE_REFUSED and UPGRADE_NEEDED. */
+/**
+ * Sets how many monthly and yearly snapshots are kept, if either number is given, and returns the new schedule. Throws
+ * ROLE_REFUSED and UPGRADE_NEEDED.
+ */
 export async function scheduleIfAsked(
   folders: AllFolders,
   name: string,
   { keepMonthly, keepYearly, signal }: Schedule & { signal: AbortSignal },
 ): Promise<Schedule> {
-  if ((keepMonthly ?? keepYearly) === undefined) return {}
+  const isAsked = (keepMonthly ?? keepYearly) !== undefined
+  if (!isAsked) return {}
 
   await catchUp(folders, name, signal)
 
@@ -227,7 +237,8 @@ export async function snapshotsStatusOf(
   }
 }
 
-export async function massChangesOf({ kept, options }: OpenFolder, { signal }: Abortable): Promise<MassChange[]> {
+export async function massChangesOf(folder: OpenFolder, { signal }: Abortable): Promise<MassChange[]> {
+  const { options } = folder
   const shown = ({ kept: { name, snapshot, isLocal }, loss, isDeletion }: Report): MassChange => ({
     snapshot: name,
     at: timeOf(snapshot.atMs),
@@ -240,7 +251,8 @@ export async function massChangesOf({ kept, options }: OpenFolder, { signal }: A
     ...(isLocal && { local: true }),
   })
 
-  return (await kept.reports.current({ signal })).map(shown)
+  const reports = await folder.kept.reports.current({ signal })
+  return reports.map(shown)
 }
 
 export function shownSnapshot({
