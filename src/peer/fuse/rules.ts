@@ -1,15 +1,19 @@
 // Decides which changes of a mount stay on this machine, by the same ignore rules as in a shared directory, and finds
 // the local files that are no longer ignored. A new rule applies as soon as it is saved.
 //
-// "Local files" stay on this machine. A "moved path" is ignored although no rule matches it, because a rule matched it
-// before its directory was moved. The `IgnoreKeeper` maintains their list.
+// A "local file" is one that stays on this machine, and a "shared" one is in the folder. A "moved path" is ignored
+// although no rule matches it: with the rule `/old/key`, the file `new/key` stays ignored after `old` was renamed to
+// `new`. The path that the rule does match is called its origin. `IgnoreKeeper` maintains the list of moved paths.
+//
+// In a `BatchEntry`, `now` is the entry after the change (absent for a deletion), `origin` is where a rename took it
+// from, and `before` is the folder's version that the change replaces (null if there is none).
 
 import { readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 import { limits } from '../../core/limits.ts'
-import { IgnoreKeeper, type LocalTree } from '../../folders/ignore/keeper.ts'
+import { IgnoreKeeper, type InferRules, type LocalTree } from '../../folders/ignore/keeper.ts'
 import { ignoring, isNeverShared, rulesText } from '../../folders/ignore/left-out.ts'
 import type { MovedPath, MovedPaths } from '../../folders/ignore/moved-paths.ts'
 import type { MovedRules } from '../../folders/ignore/moved-rules.ts'
@@ -43,6 +47,9 @@ interface RulesDeps {
   contents: ContentReader
   databases: MountDatabases
 }
+
+/** The path of the mount's top directory. */
+const top = ''
 
 /** The path with each conflict copy's name replaced by that of its original. */
 const originalPathOf = (path: string): string => path.replace(/[^/]+/g, (name) => originalOf(name) ?? name)
@@ -87,12 +94,15 @@ export class Rules {
   constructor(deps: RulesDeps, directory: string) {
     this.#deps = deps
 
+    // The keeper stores the rules of the last run. If they lack a checksum, it asks this function whether to trust
+    // them. Undefined means that the last rules are unknown.
     const hadLocalFiles = deps.local.mayExist
-    // A record without a checksum is trusted only if the mount is new, or the rules have not changed.
-    this.#keeper = new IgnoreKeeper(recordsIn(directory), (recorded, present) => {
-      const isNew = recorded === '' && !hadLocalFiles
-      return isNew || recorded === present ? recorded : undefined
-    })
+    const inferLastRules: InferRules = (storedRules, presentRules) => {
+      const isNewMount = storedRules === '' && !hadLocalFiles
+      return isNewMount || storedRules === presentRules ? storedRules : undefined
+    }
+
+    this.#keeper = new IgnoreKeeper(recordsIn(directory), inferLastRules)
     this.#movedPaths = this.#keeper.moved
   }
 
@@ -103,10 +113,11 @@ export class Rules {
   async read(): Promise<string | undefined> {
     const { peer, overlay, local } = this.#deps
 
+    // Rule files that were changed in this mount, or exist only here.
     const ownRules: string[] = []
     for (const name of ruleFileNames) {
-      const isHere = overlay.changed.has(overlay.placeAt(name)!) || local.entryAt(name)
-      if (isHere && (await overlay.find(name)))
+      const isChangedOrLocal = overlay.changed.has(overlay.placeAt(name)!) || local.entryAt(name)
+      if (isChangedOrLocal && (await overlay.find(name)))
         ownRules.push(await this.#parse(name, async () => parseRules(await this.#bytesOf(name))))
     }
 
@@ -114,11 +125,10 @@ export class Rules {
     const readSyncthing = () => readSyncthingRules((name) => this.#bytesOf(name), platform.name)
     const syncthing = hasSyncthingRules ? await this.#parse(syncthingRulesName, readSyncthing) : undefined
 
-    // A string is the reason for a failure.
-    const shared = await peer.rules().catch(sentenceOf)
-    if (typeof shared === 'string') return shared
+    const sharedRulesOrReason = await peer.rules().catch(sentenceOf)
+    if (typeof sharedRulesOrReason === 'string') return sharedRulesOrReason
 
-    const text = rulesText([...ownRules, ...shared], syncthing)
+    const text = rulesText([...ownRules, ...sharedRulesOrReason], syncthing)
 
     if (text !== this.#rulesText || !this.#isRead) await this.#keeper.setRules(text, this.#localTree())
     if (this.#keeper.needsSearch) await this.#keeper.search(this.#localTree())
@@ -139,26 +149,28 @@ export class Rules {
     this.#systemFiles = systemFiles
   }
 
-  /** The local files, and those that are staged now. */
+  /** What the keeper searches for moved paths: the local files, and the staged ones (written, but not shared yet). */
   #localTree(): LocalTree {
     const { local, overlay } = this.#deps
     const written = [...overlay.changed].filter(({ inode }) => inode).map(({ path }) => path)
-    const staged = Map.groupBy(withAncestors(written), parentOf)
+    const stagedByDirectory = Map.groupBy(withAncestors(written), parentOf)
+    const isFolder = (path: string): boolean =>
+      stagedByDirectory.has(path) || (overlay.placeAt(path)?.inode ?? local.entryAt(path))?.type === 'folder'
 
     const list: LocalTree['list'] = async (directory) => {
-      const paths = new Set(staged.get(directory))
+      const paths = new Set(stagedByDirectory.get(directory))
       for (const name of local.namesIn(directory)) paths.add(childOf(directory, name))
-      return Array.from(paths, (path) => ({
-        path,
-        isFolder: staged.has(path) || (overlay.placeAt(path)?.inode ?? local.entryAt(path))?.type === 'folder',
-      }))
+      return Array.from(paths, (path) => ({ path, isFolder: isFolder(path) }))
     }
 
-    return { list, isShared: this.#isShared, suspects: async (rules) => (this.#hasEscaped(rules) ? [''] : []) }
+    // The keeper asks this if its list of moved paths may have been lost. One sign of that makes it search everything.
+    const suspects: LocalTree['suspects'] = async (rules) => (this.#mayHaveMovedPaths(rules, top) ? [top] : [])
+
+    return { list, isShared: this.#isShared, suspects }
   }
 
-  /** True if a file has stayed on this machine that the rules match only in another directory. */
-  #hasEscaped(rules: MovedRules, directory = ''): boolean {
+  /** True if no rule matches some local file below `directory`, but one would if the file were in another directory. */
+  #mayHaveMovedPaths(rules: MovedRules, directory: string): boolean {
     const { local } = this.#deps
 
     return local.namesIn(directory).some((name) => {
@@ -166,15 +178,17 @@ export class Rules {
       const isFolder = local.entryAt(path)?.type === 'folder'
       if (this.#systemFiles.has(path, isFolder) || isFragment(path)) return false
 
-      if (isFolder) return !rules.skips(path) && this.#hasEscaped(rules, path)
+      if (isFolder) return !rules.skips(path) && this.#mayHaveMovedPaths(rules, path)
       return rules.targetsOf(path, false).length > 0
     })
   }
 
   readonly #isShared = async (path: string): Promise<boolean> => {
     const { local, entries } = this.#deps
+    // A local directory does not count, because the folder may have the same directory.
+    const isLocalFileOrLink = local.entryAt(path)?.local !== undefined
 
-    return !local.entryAt(path)?.local && Boolean(await entries.lookup(path))
+    return !isLocalFileOrLink && Boolean(await entries.lookup(path))
   }
 
   /** A conflict copy of an ignored file is ignored too, because it may contain the same secrets. */
@@ -192,39 +206,55 @@ export class Rules {
    * old and new places of the directory's contents.
    */
   async keepIgnored(moves: readonly (readonly [Place, Place])[]): Promise<void> {
-    if (!this.#isRead && this.#deps.local.mayExist)
-      await this.read().catch(loggedByPeer(this.#deps.peer, 'read the ignore rules of a mount'))
-    // If the rules are still unknown, all local files are searched once they can be read.
-    if (!this.#isRead && this.#deps.local.mayExist) await this.#keeper.searchLater([''])
+    const needsRules = (): boolean => !this.#isRead && this.#deps.local.mayExist
+    if (needsRules()) await this.read().catch(loggedByPeer(this.#deps.peer, 'read the ignore rules of a mount'))
+    // If reading failed, all local files are searched once the rules can be read.
+    if (needsRules()) await this.#keeper.searchLater([top])
+
+    // No move can escape rules that match by name alone.
     if (!this.#movedPaths.mayApply) return
 
     const escaping: MovedPath[] = []
     const sharedTargets = new Set<string>()
-    for (const [{ path, before, inode }, target] of moves) {
-      const isShared = before !== null && !this.#deps.local.entryAt(path)
+    for (const [source, target] of moves) {
+      const isShared = source.before !== null && !this.#deps.local.entryAt(source.path)
       if (isShared) {
         sharedTargets.add(target.path)
-      } else if (!this.ignores(parentOf(path), true)) {
-        const movedPath = this.#movedPaths.after(path, target.path, inode!.type === 'folder')
-        if (movedPath) escaping.push(movedPath)
+        continue
       }
+
+      // The contents of an ignored directory need no entries of their own.
+      if (this.ignores(parentOf(source.path), true)) continue
+
+      const movedPath = this.#movedPaths.after(source.path, target.path, source.inode!.type === 'folder')
+      if (movedPath) escaping.push(movedPath)
     }
 
     // A path to which a shared entry moves must not stay ignored because of an earlier move.
-    await this.#movedPaths.update(escaping, ({ path }) => !sharedTargets.has(path))
+    const shouldStay = ({ path }: MovedPath): boolean => !sharedTargets.has(path)
+    await this.#movedPaths.update(escaping, shouldStay)
   }
 
-  /** Keeps local entries that have yet to move ignored, even if their rules match only their targets. */
-  async keepLeftBehind(targets: ReadonlyMap<string, string>): Promise<void> {
-    const added = [...targets]
-      .map(([path, origin]) => ({ path, origin, isFolder: this.#deps.local.entryAt(path)?.type === 'folder' }))
-      .filter(({ path, origin, isFolder }) => this.ignores(path, isFolder) || this.matches(origin, isFolder))
-    await this.#movedPaths.update(added.filter((entry) => !this.#movedPaths.includes(entry)))
+  /**
+   * Keeps local files ignored while they wait to follow a directory that was moved in the folder. For example,
+   * `old/key` is about to move to `new/key`, and the rule already says `/new/key`.
+   */
+  async keepLeftBehind(targetsByPath: ReadonlyMap<string, string>): Promise<void> {
+    const added: MovedPath[] = []
+    for (const [path, target] of targetsByPath) {
+      const isFolder = this.#deps.local.entryAt(path)?.type === 'folder'
+      const movedPath = { path, origin: target, isFolder }
+      const isIgnored = this.ignores(path, isFolder) || this.matches(target, isFolder)
+      if (isIgnored && !this.#movedPaths.includes(movedPath)) added.push(movedPath)
+    }
+
+    await this.#movedPaths.update(added)
   }
 
   /** Undoes `keepLeftBehind` for paths whose entries are gone, so that shared files can use them. */
   async releaseVacated(paths: ReadonlySet<string>): Promise<void> {
-    await this.#movedPaths.update([], ({ path }) => !paths.has(path))
+    const shouldStay = ({ path }: MovedPath): boolean => !paths.has(path)
+    await this.#movedPaths.update([], shouldStay)
   }
 
   /** True if a changed entry must stay on this machine. */
@@ -287,16 +317,24 @@ export class Rules {
     this.#scannedRulesText = undefined
   }
 
-  /** Returns the local paths that are no longer ignored and should be shared. Scans only if the rules have changed. */
+  /**
+   * Returns the local paths that are no longer ignored and should be shared. It also refills `stranded`, and undoes
+   * `keepDeletions` for paths that are no longer ignored. Does nothing unless the rules have changed.
+   */
   async released(): Promise<string[]> {
     const { local, removed, overlay } = this.#deps
     if (this.#scannedRulesText === this.#rulesText) return []
 
-    if (await removed.update([], this.#mayIgnore)) overlay.noteCommit()
-    const isFrozen = local.mayExist && (await overlay.find(''))?.isFrozen
+    // Keep hiding only the deleted paths that are still ignored. If others reappear, cached lookups are outdated.
+    const hasReappeared = await removed.update([], this.#mayIgnore)
+    if (hasReappeared) overlay.noteCommit()
+
+    // A "frozen" entry is read-only, so a local file there cannot be shared.
+    const isMountFrozen = local.mayExist && (await overlay.find(top))?.isFrozen
 
     const found: string[] = []
-    const directories = ['']
+    // The loop also visits the directories that it appends.
+    const directories = [top]
     this.stranded.clear()
     for (const directory of directories) {
       for (const name of local.namesIn(directory)) {
@@ -305,7 +343,7 @@ export class Rules {
         if (this.ignores(path, isFolder) || this.#systemFiles.has(path, isFolder)) continue
 
         if (isFolder && local.namesIn(path).length > 0) directories.push(path)
-        else if (isFragment(path) || isFrozen || (await overlay.find(path))?.isFrozen) this.stranded.add(path)
+        else if (isFragment(path) || isMountFrozen || (await overlay.find(path))?.isFrozen) this.stranded.add(path)
         else found.push(path)
       }
     }
@@ -314,7 +352,10 @@ export class Rules {
     return found
   }
 
-  /** The value of `Pending.local`. */
+  /**
+   * The first few local paths that the user may expect to be shared: the `stranded` ones, and as `heldBack` those that
+   * are ignored only because of a move. Undefined if the mount has no local files.
+   */
   get report(): Pending['local'] {
     const { local } = this.#deps
     for (const path of this.stranded) {
@@ -323,10 +364,8 @@ export class Rules {
     if (!local.mayExist) return undefined
 
     const stranded = this.stranded.values().take(mountLimits.pathsNamed).toArray()
-    const unmatched = this.#movedPaths.paths.filter(
-      (path) => this.#isRead && !this.matches(path, true) && local.entryAt(path),
-    )
-    const heldBack = unmatched.take(mountLimits.pathsNamed).toArray()
+    const isHeldBack = (path: string) => this.#isRead && !this.matches(path, true) && local.entryAt(path)
+    const heldBack = this.#movedPaths.paths.filter(isHeldBack).take(mountLimits.pathsNamed).toArray()
 
     return heldBack.length > 0 ? { stranded, heldBack } : { stranded }
   }

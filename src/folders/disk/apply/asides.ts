@@ -1,11 +1,15 @@
-// Manages set-aside files: those that a remote change replaced or deleted. If a program still writes to one, it returns
-// as a conflict copy. A remotely renamed file is moved from here to its new path. The rest are kept until enough
-// machines have proven a copy, or, if the store has their content, until `replacedMs` has passed or their space is
-// needed.
+// Manages set-aside files. When a change from another machine replaces or deletes a file, the placer (placer.ts) moves
+// the old file to a hidden place. One of three things then happens to it:
 //
-// The index records the last known state of each path on disk, and each set-aside file under a random name (`file`).
-// A "late write" is a write to a file after it was set aside.
+// - If the change was part of a rename, `reuse` moves the file to its new path.
+// - If a program still had it open and wrote to it (a "late write"), `tidy` shares it as a conflict copy.
+// - Otherwise `tidy` deletes it, once its content is safe elsewhere (see `#discard`).
+//
+// The index has an entry with the last known state of each path, and an `Aside` for each set-aside file. In both, `tag`
+// identifies the file's version. `Aside.file` is the file's random name, and a `place` is a path on the disk.
+// A file is "deselected" if the user no longer wants its path on this machine.
 
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -31,12 +35,20 @@ import type { FoundAside } from './aside-places.ts'
 /** The coarsest step of a disk's modification times, that of FAT. */
 const coarsestTimeStepMs = 2_000
 
+/** How far setting a file aside had got before a crash, and what the index and the disk have at its old path. */
+interface Interruption {
+  wasMoved: boolean
+  wasEntryUpdated: boolean
+  entry: IndexEntry | undefined
+  diskStat: FileStat | undefined
+}
+
 export class Asides {
   readonly #deps: DiskParts
   readonly #mode: DiskOptions['mode']
-  readonly #passed: DiskOptions['passed']
-  /** All set-aside files, by their random names. */
-  readonly #byName = new Map<string, { sizeBytes: number; dueAtMs: number; keys: string[] }>()
+  readonly #passedTime: DiskOptions['passed']
+  /** All set-aside files, by their random names. `reuseKeys` are the keys under which `#reusable` lists the file. */
+  readonly #byName = new Map<string, { sizeBytes: number; dueAtMs: number; reuseKeys: string[] }>()
   /** The names of files that a rename can reuse, by `reuseKeysOf`. */
   readonly #reusable = new Map<string, Set<string>>()
   /** The names of the files that `reuse` is moving. */
@@ -52,7 +64,7 @@ export class Asides {
   constructor(deps: DiskParts, { mode, passed }: Pick<DiskOptions, 'mode' | 'passed'>) {
     this.#deps = deps
     this.#mode = mode
-    this.#passed = passed
+    this.#passedTime = passed
 
     for (const aside of deps.index.asides()) this.#add(aside)
     deps.index.onWrite((change) => {
@@ -79,62 +91,82 @@ export class Asides {
     return Math.max(0, Math.ceil(this.#tidyAtMs - this.#deps.clock.monotonicMs()))
   }
 
-  /** Call before the first scan, so that a file set aside just before a crash is not reported as deleted. */
+  /**
+   * Makes the index agree with the disk after a crash. Setting a file aside has three steps: the index records an
+   * `Aside`, the file is moved, and the index updates the entry of its path. A crash can come between any two, and a
+   * power cut can undo the move. Call this before the first scan, which would report a set-aside file as deleted.
+   */
   async recover(): Promise<void> {
     const { files, index, root, places, storage } = this.#deps
     this.#possiblyDamaged = new Set(this.#byName.keys())
 
     for (const aside of index.asides()) {
+      // An incoming version that never reached its path is deleted. The old file has not been set aside then.
       const found = await places.find(aside)
-      const isStaged = found !== undefined && (await this.#isStaged(aside, found))
-      if (isStaged) await places.remove(found.place)
+      const isIncoming = found !== undefined && (await this.#isIncomingVersion(aside, found))
+      if (isIncoming) await places.remove(found.place)
 
-      const isSetAside = found !== undefined && !isStaged
-      if (isSetAside) storage.check(storedAside(aside, found.place))
+      const wasMoved = found !== undefined && !isIncoming
+      if (wasMoved) storage.check(storedAside(aside, found.place))
 
       const entry = index.get(aside.path)
-      const hasIndexMovedOn = entry?.tag !== aside.tag
-      if (isSetAside && hasIndexMovedOn) continue
+      const wasEntryUpdated = entry?.tag !== aside.tag
+      if (wasMoved && wasEntryUpdated) continue
 
-      // A path that cannot be examined is dropped from the index, so it cannot count as deleted.
+      // A path that cannot be examined counts as empty.
       const diskStat = await files.stat(root.at(aside.path)).catch(() => undefined)
-      const changes: IndexChange[] = []
-      if (!isSetAside) changes.push({ dropped: aside.file })
-      else if (!diskStat) changes.push({ forget: aside.path })
-      if (hasIndexMovedOn) changes.push(...this.#redoLostReplacement(aside, entry, diskStat))
-
+      const changes = this.#repairsFor(aside, { wasMoved, wasEntryUpdated, entry, diskStat })
       if (changes.length > 0) await index.write(changes)
     }
   }
 
+  /** The index changes for a file that was not set aside completely. `entry` and `diskStat` describe its old path. */
+  #repairsFor(aside: Aside, { wasMoved, wasEntryUpdated, entry, diskStat }: Interruption): IndexChange[] {
+    // Only the entry is outdated. If its path is empty, forget it, so that a scan sees no deletion.
+    if (wasMoved) return diskStat ? [] : [{ forget: aside.path }]
+
+    // No file is in the hidden place, so the `Aside` describes nothing.
+    const dropAside = { dropped: aside.file }
+    if (!wasEntryUpdated) return [dropAside]
+
+    return [dropAside, ...this.#redoLostReplacement(aside, entry, diskStat)]
+  }
+
   /**
-   * The index may have recorded a replacement that the disk lost in a crash, so that the old file is back at its path.
-   * If so, returns the changes that index it and queue the replacement again, or a scan would take it for a user's
-   * edit.
+   * If a power cut has undone a replacement, the old file is back at its path, and a scan would take it for a user's
+   * edit. In that case, returns the changes that index the old file again and queue the replacement once more.
    */
   #redoLostReplacement(aside: Aside, entry: IndexEntry | undefined, diskStat: FileStat | undefined): IndexChange[] {
     const { path, tag, cid, stat, mtimeMs = 0 } = aside
     if (!cid || diskStat?.kind !== 'file' || !isUntouched(stat, diskStat)) return []
 
     const { sizeBytes, mode } = diskStat
+    // An `Aside` does not record `dagBytes`, the size of the file's blocks.
     const item = { type: 'file', cid, sizeBytes, dagBytes: 0, mode, mtimeMs } as const
     const wanted = this.#deps.index.wanted(path) ?? { path, item: entry?.item, tag: entry?.tag }
     return [{ entry: { path, tag, item, stat: diskStat, isMount: false } }, { wanted }]
   }
 
   /**
-   * True if the file in the set-aside location is really the incoming version, whole or damaged. That happens if a
-   * crash came before it was swapped with the old file.
+   * True if the file in the hidden place is really the incoming version, whole or damaged. That happens if a crash came
+   * before it was swapped with the old file.
    */
-  async #isStaged({ path, stat }: Aside, { place, diskStat }: FoundAside): Promise<boolean> {
-    const { index, damage } = this.#deps
-    const { item } = index.wanted(path) ?? index.get(path) ?? {}
-    if (hasSameBytes(stat, diskStat) || item?.type !== diskStat.kind) return false
-    if (item.type !== 'file') return item.type === 'link'
+  async #isIncomingVersion({ path, stat }: Aside, { place, diskStat }: FoundAside): Promise<boolean> {
+    const { index } = this.#deps
+    const { item: incoming } = index.wanted(path) ?? index.get(path) ?? {}
+    const isOldFile = hasSameBytes(stat, diskStat)
+    if (isOldFile || incoming?.type !== diskStat.kind) return false
+    if (incoming.type !== 'file') return incoming.type === 'link'
 
-    const isAlike =
-      Math.abs(diskStat.mtimeMs - item.mtimeMs) < coarsestTimeStepMs && diskStat.sizeBytes <= item.sizeBytes
-    return isAlike && (await damage.isRemnant(place, item.cid, true).catch(() => false))
+    const hasSameTime = Math.abs(diskStat.mtimeMs - incoming.mtimeMs) < coarsestTimeStepMs
+    const mayBeRemnant = hasSameTime && diskStat.sizeBytes <= incoming.sizeBytes
+    return mayBeRemnant && (await this.#isRemnant(place, incoming.cid))
+  }
+
+  /** True if a file is what a power cut can leave of `content`: each sector is intact or zeros. False if unreadable. */
+  #isRemnant(place: string, content: CID): Promise<boolean> {
+    const allowsIntactSectors = true
+    return this.#deps.damage.isRemnant(place, content, allowsIntactSectors).catch(() => false)
   }
 
   /** The name of a set-aside file with the wanted content and modification time. */
@@ -145,8 +177,8 @@ export class Asides {
       .find(Boolean)
   }
 
-  /** Calls `place` to move a matching file to the wanted path. False if none was moved. Each file is tried once. */
-  async reuse(wanted: Wanted, place: (from: string, file: string) => Promise<boolean>): Promise<boolean> {
+  /** Calls `move` to move a matching file to the wanted path. False if none was moved. Each file is tried once. */
+  async reuse(wanted: Wanted, move: (from: string, file: string) => Promise<boolean>): Promise<boolean> {
     const { index, places } = this.#deps
     const file = this.sourceOf(wanted)
     const aside = file && !this.#beingReused.has(file) ? index.aside(file) : undefined
@@ -163,7 +195,7 @@ export class Asides {
       const isDamaged = this.#possiblyDamaged.has(aside.file) && !(await this.#isIntact(aside, found.place, {}))
       if (isDamaged) return false
 
-      return await place(found.place, aside.file)
+      return await move(found.place, aside.file)
     } finally {
       this.#beingReused.delete(aside.file)
     }
@@ -181,16 +213,19 @@ export class Asides {
     const countBefore = this.#byName.size
     // The next run is scheduled when this one ends. A file that is deselected meanwhile can make it due at once.
     this.#tidyAtMs = Number.POSITIVE_INFINITY
-    using _ = { [Symbol.dispose]: () => this.#scheduleTidy(beganMs) }
 
-    const due = this.#byName
-      .entries()
-      .filter(([, { dueAtMs }]) => needsSpace || clock.nowMs() >= dueAtMs)
-      .map(([file]) => index.aside(file))
-      .filter((aside) => aside !== undefined)
+    try {
+      const due = this.#byName
+        .entries()
+        .filter(([, { dueAtMs }]) => needsSpace || clock.nowMs() >= dueAtMs)
+        .map(([file]) => index.aside(file))
+        .filter((aside) => aside !== undefined)
 
-    for (const group of chunksOf(due, folderLimits.editsAtOnce)) await this.#tidyGroup(group, { signal, needsSpace })
-    return this.#byName.size < countBefore
+      for (const group of chunksOf(due, folderLimits.editsAtOnce)) await this.#tidyGroup(group, { signal, needsSpace })
+      return this.#byName.size < countBefore
+    } finally {
+      this.#scheduleTidy(beganMs)
+    }
   }
 
   /** Deletes the files that may go, and drops them from the index together with those that are gone already. */
@@ -222,19 +257,26 @@ export class Asides {
   }
 
   /**
-   * Schedules the next `tidy`. The pause grows with its cost: after a large deletion, many files may stay for a week.
+   * Schedules the next `tidy`. The pause is a multiple of the time that this one took, because after a large deletion
+   * many files may have to be checked for a week. It is shorter while a user waits for the space of deselected files.
    */
   #scheduleTidy(beganMs: number): void {
     const tookMs = this.#deps.clock.monotonicMs() - beganMs
-    const pauseMs =
-      this.#deselected.size > 0
-        ? Math.max(diskLimits.scanMs, diskLimits.deselectedPauseFactor * tookMs)
-        : Math.max(diskLimits.scanWatchedMs, diskLimits.rehashPauseFactor * tookMs)
-    const atMs = beganMs + Math.min(folderLimits.leftEveryMs, pauseMs)
+    const isUserWaiting = this.#deselected.size > 0
+    const shortestPauseMs = isUserWaiting ? diskLimits.scanMs : diskLimits.scanWatchedMs
+    const longestPauseMs = folderLimits.leftEveryMs
+    const pauseFactor = isUserWaiting ? diskLimits.deselectedPauseFactor : diskLimits.rehashPauseFactor
+
+    const pauseMs = Math.max(shortestPauseMs, pauseFactor * tookMs)
+    const atMs = beganMs + Math.min(longestPauseMs, pauseMs)
     this.#tidyAtMs = Math.min(this.#tidyAtMs, atMs)
   }
 
-  /** Deletes a set-aside file. False if it must be kept. */
+  /**
+   * Deletes a set-aside file, after sharing any late write to it. Returns false if the file must be kept. It may go if:
+   * - other machines have proven copies of the folder's state from when the file was set aside (`aside.root`), or
+   * - this machine's store has a copy, and the file has expired or its space is needed.
+   */
   async #discard(
     aside: Aside,
     { place, diskStat }: FoundAside,
@@ -242,11 +284,11 @@ export class Asides {
   ): Promise<boolean> {
     const { places, index, state, store, storage, turns } = this.#deps
 
-    // A file may go once enough machines have proven a copy (`isSafe`). It may go without that proof if it has expired,
-    // or if space is needed and the store has its content, unless the store may lack copies of the folder's files.
-    const isExpired = aside.atMs <= this.#passed.expiredBeforeMs(diskLimits.replacedMs)
-    const isUnneeded = isExpired || (needsSpace && aside.cid !== undefined && store.has(aside.cid))
-    const mayDelete = (isUnneeded && !storage.mayLackCopies) || (await state.isSafe(aside.root))
+    const isExpired = aside.atMs <= this.#passedTime.expiredBeforeMs(diskLimits.replacedMs)
+    const mayRelyOnStore = isExpired || (needsSpace && aside.cid !== undefined && store.has(aside.cid))
+    // In lean mode the store only refers to the user's files, and so may lack a copy.
+    const isStoreCopyEnough = mayRelyOnStore && !storage.mayLackCopies
+    const mayDelete = isStoreCopyEnough || (await state.isSafe(aside.root))
 
     // A file that must stay is examined only if its stat suggests a late write.
     if (!mayDelete && hasSameBytes(aside.stat, diskStat)) return false
@@ -256,6 +298,7 @@ export class Asides {
     try {
       if (await this.#hasLateWrite(aside, place, diskStat, { signal })) {
         this.#deselected.delete(aside.file)
+        // A folder that syncs in only one direction does not share the write, so this file stays its only copy.
         if (this.#mode !== 'both') return false
         await this.#shareLateWrite(aside, place, diskStat, { signal })
       } else if (!mayDelete) {
@@ -294,15 +337,18 @@ export class Asides {
 
     // Ignore a file with hard links, since anything written to it survives under its other names.
     if (diskStat.kind !== 'file' || diskStat.unsent?.includes('hard links')) return false
-    if (!cid || stat.journal !== undefined || diskStat.isPlaceholder) return !hasSameBytes(stat, diskStat)
+
+    // Hashing does not help if no CID was recorded, or for a database, whose shared content includes its write-ahead
+    // log. Reading a cloud placeholder would download it. For these files, the stat decides.
+    const cannotHash = !cid || stat.journal !== undefined || diskStat.isPlaceholder
+    if (cannotHash) return !hasSameBytes(stat, diskStat)
     if (await this.#isIntact(aside, place, options)) return false
 
     // A file that was only damaged by a power cut contains no new data, so it does not count as a late write.
     const mayBeRemnant = this.#possiblyDamaged.has(aside.file) && diskStat.sizeBytes <= stat.sizeBytes
     if (!mayBeRemnant) return true
 
-    const isRemnant = await this.#deps.damage.isRemnant(place, cid, true).catch(() => false)
-    return !isRemnant
+    return !(await this.#isRemnant(place, cid))
   }
 
   async #isIntact({ cid }: Aside, place: string, { signal }: Abortable): Promise<boolean> {
@@ -332,8 +378,8 @@ export class Asides {
 
     // A database that had a write-ahead log cannot be reused: without the log, it differs from the shared content.
     const isReusable = aside.mtimeMs !== undefined && stat.journal === undefined
-    const keys = isReusable ? reuseKeysOf(aside) : []
-    for (const key of keys) {
+    const reuseKeys = isReusable ? reuseKeysOf(aside) : []
+    for (const key of reuseKeys) {
       const sameContent = this.#reusable.get(key) ?? new Set<string>()
       this.#reusable.set(key, sameContent.add(file))
     }
@@ -346,18 +392,21 @@ export class Asides {
     }
 
     const dueAtMs = isDeselected ? 0 : aside.atMs + diskLimits.lateWriteMs
-    this.#byName.set(file, { sizeBytes: stat.sizeBytes, dueAtMs, keys })
+    this.#byName.set(file, { sizeBytes: stat.sizeBytes, dueAtMs, reuseKeys })
     this.#bytes += stat.sizeBytes
   }
 
   /** Keeps `reuse` from choosing a file. */
   #preventReuse(file: string): void {
-    const keys = this.#byName.get(file)?.keys.splice(0) ?? []
-    for (const key of keys) {
+    const known = this.#byName.get(file)
+    if (!known) return
+
+    for (const key of known.reuseKeys) {
       const sameContent = this.#reusable.get(key)
       sameContent?.delete(file)
       if (sameContent?.size === 0) this.#reusable.delete(key)
     }
+    known.reuseKeys = []
   }
 
   #drop(file: string): void {

@@ -1,8 +1,9 @@
-// When a directory is moved, a file in it may no longer match its ignore rule. Such a "moved path" stays ignored as
-// long as a rule matches its "origin", usually its path before the move (ignore/moved-paths.ts).
+// Keeps a file ignored when its directory is moved several times before its ignore rule is updated.
 //
-// This module follows origins through later moves of their directories, so that a path stays ignored if its rule is
-// updated only after several moves. An extra origin never causes a file to be shared.
+// With the rule `/a/key`, moving `a` to `b` turns the file into `b/key`, which no rule matches. It stays ignored as a
+// "moved path" with the "origin" `a/key`, for as long as a rule matches one of its origins (ignore/moved-paths.ts).
+// If the folder's history shows that an origin's directory was moved, say `a` to `c`, this module adds `c/key` as a
+// further origin, because the rule may be changed to that. An extra origin never causes a file to be shared.
 import type { MovedPath, MovedPaths } from '../../ignore/moved-paths.ts'
 import { withAncestors } from '../../map/moved-directories.ts'
 import type { FolderState } from '../../types.ts'
@@ -34,6 +35,7 @@ export class MovedOrigins {
   /** Adds the present paths of moved origins as further origins. Call it under the `turns` lock. */
   async follow(): Promise<void> {
     const { all } = this.#moved
+    // The history may have a name in either Unicode normal form, so ask for both.
     const spellings = all.flatMap(({ origin }) => [origin, origin.normalize(), origin.normalize('NFD')])
     const directories = [...withAncestors(spellings.map(parentOf))]
 
@@ -43,8 +45,9 @@ export class MovedOrigins {
 
     const followed = all.flatMap((movedPath) => withMovedOrigins(movedPath, movesBySource))
 
-    const isNew = (movedPath: MovedPath) => movedPath.origin !== movedPath.path && !this.#moved.includes(movedPath)
-    await this.#moved.update(followed.filter(isNew))
+    const isOwnOrigin = ({ path, origin }: MovedPath): boolean => origin === path
+    const added = followed.filter((movedPath) => !isOwnOrigin(movedPath) && !this.#moved.includes(movedPath))
+    await this.#moved.update(added)
 
     this.#directories = withAncestors(this.#moved.all.map(({ origin }) => parentOf(origin).normalize()))
     this.isDue = false
@@ -63,9 +66,12 @@ function withMovedOrigins(
   const followed: MovedPath[] = []
   for (const directory of withAncestors([parentOf(movedPath.origin)])) {
     const pathBelow = movedPath.origin.slice(directory.length)
-    // Skip directories above the one that was first moved, which records its own moves. Directories that were moved
-    // into each other would otherwise yield longer origins on every call.
-    if (!movedPath.path.endsWith(pathBelow)) continue
+
+    // Follow only directories below which the path and its origin are the same. For the path `x/b/key` with the origin
+    // `x/a/key`, that is `x/a` but not `x`: the history of `x/a` has its moves. Without this limit, directories that
+    // were moved into each other would yield longer origins on every call.
+    const isSameBelow = movedPath.path.endsWith(pathBelow)
+    if (!isSameBelow) continue
 
     const moves = movesBySource.get(directory.normalize()) ?? []
     for (const { to } of moves) followed.push({ ...movedPath, origin: to + pathBelow })
