@@ -1,6 +1,9 @@
-// The verdict on a pin or folder, from the coordinators' reports on its parts (its groups, or the ungrouped pin
-// itself). Pure. The least-replicated part decides, and a part that nobody reports on has no copy. safety/ derives
-// tolerated losses and permitted deletions from the same reports.
+// Judges how well a pin or folder is replicated. Pure.
+//
+// Content is replicated in parts: its *groups* of blocks, or a whole ungrouped pin. Each part has a *coordinator*, the
+// member that audits its copies and reports the state of each holder. The state `held` means a proven copy. The
+// least-replicated part decides the verdict, and a part that nobody reports on has no copy. safety/ derives tolerated
+// losses and permitted deletions from the same reports.
 import type { PinInfo, PlaceInfo, Replication } from '../../api/pins.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -20,9 +23,20 @@ export interface GroupState {
   isBehind?: boolean
 }
 
+/** The online members with a proven copy. */
 export function holdersOf({ report }: Pick<GroupState, 'report'>): PeerId[] {
   const held = report?.holders.filter(({ state }) => state === 'held') ?? []
   return held.map(({ peer }) => peer)
+}
+
+/** Like `holdersOf`, but includes the offline members whose copies still count. */
+function holdersWithAway(group: Pick<GroupState, 'report'>): PeerId[] {
+  return [...holdersOf(group), ...(group.report?.absent ?? [])]
+}
+
+/** An empty group needs no copies. */
+function isEmpty({ pin }: GroupState): boolean {
+  return pin?.group.blocks === 0
 }
 
 /** The members that have proven any of the parts. */
@@ -35,9 +49,8 @@ export function toleratedBy(
   states: readonly Pick<GroupState, 'report'>[],
   zoneOf: ZoneOf,
 ): Pick<Replication, 'tolerates'> {
-  const all = states.map((state) => [...holdersOf(state), ...(state.report?.absent ?? [])])
   const now = toleranceOf(states.map(holdersOf), zoneOf)
-  const withAway = toleranceOf(all, zoneOf)
+  const withAway = toleranceOf(states.map(holdersWithAway), zoneOf)
   return now && withAway ? { tolerates: { now, withAway } } : {}
 }
 
@@ -64,6 +77,7 @@ export function isUntracked({ report, isBehind }: GroupState): boolean {
 export const untrackedText =
   'the number of copies is unknown for some data, because no online machine reports where that data is stored; start any machines that are off'
 
+/** True while a copy is being made, or the coordinator has yet to report on the newest revision. */
 export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBehind'>): boolean {
   const isWorking = (holder: ReportedHolder): boolean =>
     holder.state === 'fetching' || holder.state === 'asked' || isUndecided(holder)
@@ -92,43 +106,53 @@ function isPlaced({ report }: Pick<GroupState, 'report'>): boolean {
 }
 
 /** True if all copies of the group are in one zone, and a copy in another zone is being made. */
-function awaitsZone(state: GroupState, zoneOf: ZoneOf): boolean {
-  const zones = new Set([...holdersOf(state), ...(state.report?.absent ?? [])].map(zoneOf))
-  const adds = ({ peer, state }: ReportedHolder): boolean =>
+function awaitsZone(group: GroupState, zoneOf: ZoneOf): boolean {
+  const zones = new Set(holdersWithAway(group).map(zoneOf))
+  const isCopyingToNewZone = ({ peer, state }: ReportedHolder): boolean =>
     (state === 'fetching' || state === 'asked') && !zones.has(zoneOf(peer))
-  return zones.size < 2 && state.report?.holders.some(adds) === true
+  return zones.size < 2 && group.report?.holders.some(isCopyingToNewZone) === true
 }
 
 /** True if no online member has proven a copy of the group, and that is not merely because the group is new. */
-export function isDown(state: GroupState): boolean {
-  const { pin, report, isBehind } = state
-  if (isBehind || holdersOf(state).length > 0 || pin?.group.blocks === 0) return false
-  if (!report || pin?.proven?.length) return true
-  if (report.holders.length === 0) return report.cause === 'room'
+export function isDown(group: GroupState): boolean {
+  const { pin, report, isBehind } = group
+  if (isBehind || holdersOf(group).length > 0 || isEmpty(group)) return false
+  if (!report) return true
 
-  return report.holders.some(({ state }) => state === 'failing') || !isMoving(state)
+  const hadProvenCopies = Boolean(pin?.proven?.length)
+  if (hadProvenCopies) return true
+
+  // The group is new. It is down only if its first copy is stuck: no member has room, one fails, or none is copying.
+  if (report.holders.length === 0) return report.cause === 'room'
+  return report.holders.some(({ state }) => state === 'failing') || !isMoving(group)
 }
 
+function needsMoreCopies(group: GroupState, wanted: number, zoneOf: ZoneOf): boolean {
+  if (!isReplicated(group)) return true
+
+  // A single copy is not enough if more are wanted, even if no member could store a second.
+  const leastSafeCount = Math.min(2, wanted)
+  return holdersOf(group).length < leastSafeCount || awaitsZone(group, zoneOf)
+}
+
+/** The verdict on content that consists of `all` these groups, and should have `wanted` copies. */
 export function summarize(all: readonly GroupState[], wanted: number, zoneOf: ZoneOf = () => ''): Replication {
-  const states = all.filter(({ pin }) => pin?.group.blocks !== 0)
+  const groups = all.filter((group) => !isEmpty(group))
   const counts = {
     wanted,
-    ...countCopies(states),
+    ...countCopies(groups),
     groups: all.length,
-    ...toleratedBy(states, zoneOf),
+    ...toleratedBy(groups, zoneOf),
   }
 
-  if (states.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
+  if (groups.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
 
-  // A single copy is safe only if just one is wanted. That holds even if no member could store a second.
-  const shortGroups = states.filter(
-    (state) => !isReplicated(state) || holdersOf(state).length < Math.min(2, wanted) || awaitsZone(state, zoneOf),
-  )
-  if (shortGroups.length === 0 && states.length > 0) return { ...counts, state: 'safe' }
+  const shortGroups = groups.filter((group) => needsMoreCopies(group, wanted, zoneOf))
+  if (shortGroups.length === 0 && groups.length > 0) return { ...counts, state: 'safe' }
 
   // Of the groups that make no progress, report the one with the fewest copies.
   const [blocked] = shortGroups
-    .filter((state) => !isMoving(state))
+    .filter((group) => !isMoving(group))
     .sort((a, b) => holdersOf(a).length - holdersOf(b).length)
   if (!blocked) return { ...counts, state: 'copying' }
 
@@ -137,7 +161,10 @@ export function summarize(all: readonly GroupState[], wanted: number, zoneOf: Zo
   return { ...counts, state: 'waiting', ...(why !== undefined && { why: why + kept }), ...(cause && { cause }) }
 }
 
-/** The copies of the content as a whole. `holders` lists only the members that hold every group. */
+/**
+ * The copies of the content as a whole, which are those of the group that has the fewest (`spreadOf`). `holders` lists
+ * only the members that hold every group.
+ */
 function countCopies(states: readonly GroupState[]): { copies: number; copiesWithAway: number; holders: PeerId[] } {
   const [firstHolders = [], ...otherHolders] = states.map(holdersOf)
   const copies = spreadOf([firstHolders, ...otherHolders])
@@ -181,12 +208,13 @@ export function whileScanning(verdict: Replication, { isHere, isElsewhere, failu
 export function withRecentCopies(verdict: Replication, states: readonly GroupState[], recent: Parts): Replication {
   const doubtedPlaces = placesOf(states).filter(({ state }) => state === 'failing' || state === 'away')
   const doubted = new Set(doubtedPlaces.map(({ peerId }) => peerId))
-  const trusted = recent.map((peers) => peers.filter((peer) => !doubted.has(peer)))
+  const recentHolders = recent.map((peers) => peers.filter((peer) => !doubted.has(peer)))
 
-  const settled = states.filter((state) => state.pin?.group.blocks !== 0 && !isMoving(state) && isPlaced(state))
-  const parts = [...trusted, ...settled.map(holdersOf)]
+  // A group that is no longer being copied still limits the count, by its reported holders.
+  const settledGroups = states.filter((group) => !isEmpty(group) && !isMoving(group) && isPlaced(group))
+  const fewestCopies = spreadOf([...recentHolders, ...settledGroups.map(holdersOf)])
 
-  const copies = Math.max(verdict.copies, spreadOf(parts))
+  const copies = Math.max(verdict.copies, fewestCopies)
   return { ...verdict, copies, copiesWithAway: Math.max(verdict.copiesWithAway, copies) }
 }
 
@@ -212,12 +240,13 @@ function worseOf(a: ReportedHolder, b: ReportedHolder): ReportedHolder {
   return worstFirst.indexOf(b.state) < worstFirst.indexOf(a.state) ? b : a
 }
 
-/** Infers the cause from a pin's status, for a coordinator that did not report one. */
+/** Infers from a pin's status why it lacks copies, for a coordinator that did not report the cause. */
 export function causeOf(
   { places, held, open = 0, size }: PinInfo,
   largestRoom = Number.POSITIVE_INFINITY,
 ): Pick<Reason, 'cause' | 'copies'> {
   const count = (wanted: string): number => places.filter(({ state }) => state === wanted).length
+  // `open` counts the machines that have a shared folder open without being among its holders.
   const online = held + open
   const copies = online === 0 ? 0 : online + count('away')
 
@@ -229,8 +258,9 @@ export function causeOf(
 }
 
 /**
- * Merges reports of content that is at one site. A set appears once, with its most urgent cause. Ungrouped pins, and
- * sets that do not fit into a message, are counted instead of listed.
+ * Merges reports of content whose copies are all at one site (a zone that is a separate location). A *set*, the groups
+ * of one folder or large pin, appears once, with its most urgent cause. Ungrouped pins, and sets that do not fit into a
+ * message, are counted instead of listed.
  */
 export function joinOnOneSite(all: readonly OnOneSite[]): OnOneSite[] {
   const urgency = ({ cause }: OnOneSite): number => siteCauses.indexOf(cause)

@@ -1,7 +1,10 @@
-// Which partitions this store has received in full. An owner that is still waiting for a partition cannot say that a
-// key in it does not exist. The store has caught up with a ring once every other member that may hold records has
-// finished its hand-off (hand-off.ts) and has compared its records with this store's.
-// The *ring* assigns *partitions* (ranges of key hashes) to owners. A *hand-off* moves records after it has changed.
+// Tracks which partitions this store has received in full. An owner that is still waiting for a partition cannot say
+// that a key in it does not exist.
+//
+// The *ring* assigns *partitions* (ranges of key hashes) to `copies` owners each. It is computed from a *view*, the
+// list of members, whose hash is its *epoch*. After the ring has changed, each member moves records to their new owners
+// in a *hand-off* (hand-off.ts). This store has *caught up* with a ring once every other member that may hold records
+// has finished its hand-off and has then compared its records with this store's.
 
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -23,7 +26,7 @@ import { coverageRow, firstRecordsRow } from './rows.ts'
 import { copies, voterId } from './strict/layout.ts'
 import type { LayoutStore } from './strict/layout-store.ts'
 import { electorateOf, recordOwners, recordOwnersIn } from './strict/voting.ts'
-import { expect } from './sync.ts'
+import { expect as requireAnswer } from './sync.ts'
 
 const rows = message(row('coverage', { id: voterId, members: ring, copies }), { refuse: invalid })
 
@@ -39,8 +42,8 @@ export class PartitionCoverage {
   readonly #deps: CoverageDeps
   /** The last ring that this store caught up with. */
   #caughtUpRing: { view: View; copies: number } | undefined
-  /** The last result of `hasAll`, which may look at every partition, and the rings for which it holds. */
-  #hasAllCache = { rings: '', isTrue: false }
+  /** The last result of `hasAll`, which may look at every partition. `key` identifies the rings for which it holds. */
+  #hasAllCache = { key: '', isTrue: false }
 
   constructor(deps: CoverageDeps) {
     this.#deps = deps
@@ -59,11 +62,13 @@ export class PartitionCoverage {
     return this.#caughtUpRing === undefined
   }
 
-  /** True while a machine that was invited has not compared its records with any established member. */
+  /** True while a new machine that was invited has not compared its records with any member that has caught up. */
   get isEmpty(): boolean {
-    const { formation, clusterTable } = this.#deps
+    if (!this.isNew) return false
 
-    return this.isNew && formation.expected > 1 && !clusterTable.get(firstRecordsRow)
+    const { formation, clusterTable } = this.#deps
+    const expectsOtherMembers = formation.expected > 1
+    return expectsOtherMembers && !clusterTable.get(firstRecordsRow)
   }
 
   async markReceived(): Promise<void> {
@@ -76,20 +81,23 @@ export class PartitionCoverage {
   }
 
   /**
-   * True if this store owns every partition, and already did when it last caught up. One that has never caught up
-   * counts only among at most `copies` voters, where a single absent member would otherwise keep it waiting.
+   * True if this store owns every partition, and already did when it last caught up.
+   *
+   * A store that has never caught up qualifies only in a small cluster, with at most `copies` voters. Catching up needs
+   * every member, so a single absent one would otherwise keep it waiting.
    */
   get hasAll(): boolean {
     if (this.isEmpty) return false
 
     const { epoch, view, copies } = this.#deps.rings
-    const base = this.#caughtUpRing
-    const rings = [epoch, copies, base?.view.epoch, base?.copies].join()
+    const caughtUp = this.#caughtUpRing
+    const key = [epoch, copies, caughtUp?.view.epoch, caughtUp?.copies].join()
 
-    if (this.#hasAllCache.rings !== rings) {
+    if (this.#hasAllCache.key !== key) {
       const voters = electorateOf(view).members.filter(({ capacity }) => capacity > 0)
-      const hadAll = base ? this.#ownsAllIn(base.view, base.copies) : voters.length <= copies
-      this.#hasAllCache = { rings, isTrue: hadAll && this.#ownsAllIn(view, copies) }
+      const isSmallCluster = voters.length <= copies
+      const hadAll = caughtUp ? this.#ownsAllIn(caughtUp.view, caughtUp.copies) : isSmallCluster
+      this.#hasAllCache = { key, isTrue: hadAll && this.#ownsAllIn(view, copies) }
     }
     return this.#hasAllCache.isTrue
   }
@@ -106,26 +114,27 @@ export class PartitionCoverage {
   /** True if this store has received the partition in full: it has owned it in every ring since it last caught up. */
   has(partition: number): boolean {
     const { rings, membership } = this.#deps
-    const base = this.#caughtUpRing
-    if (!base || !rings.isOwner(partition)) return false
+    const caughtUp = this.#caughtUpRing
+    if (!caughtUp || !rings.isOwner(partition)) return false
     if (this.isCurrent) return true
 
     // If `copies` was lowered, catch up first: a quorum of the fewer owners may include none that acknowledged an
     // earlier write.
-    if (ringOf(base.view).owners(partition, base.copies).length > rings.copies) return false
+    const earlierOwners = ringOf(caughtUp.view).owners(partition, caughtUp.copies)
+    if (earlierOwners.length > rings.copies) return false
     // A store that was alone knows nothing about the records of the members it has met since.
-    if (base.view.members.length === 1) return false
+    if (caughtUp.view.members.length === 1) return false
 
-    const views = [base.view, ...rings.earlier]
-    return views.every((view) => recordOwners(view, partition, base.copies).includes(membership.self))
+    const views = [caughtUp.view, ...rings.earlier]
+    return views.every((view) => recordOwners(view, partition, caughtUp.copies).includes(membership.self))
   }
 
   async markCurrent(): Promise<void> {
     const { membership, rings, layouts, clusterTable } = this.#deps
-    const base = { view: membership.view(), copies: rings.copies }
-    const value = rows.encode({ id: layouts.id, members: base.view.members, copies: base.copies })
+    const current = { view: membership.view(), copies: rings.copies }
+    const value = rows.encode({ id: layouts.id, members: current.view.members, copies: current.copies })
     await clusterTable.write([{ put: coverageRow, value }])
-    this.#caughtUpRing = base
+    this.#caughtUpRing = current
   }
 }
 
@@ -149,16 +158,16 @@ type CatchUpDeps = CoverageDeps & {
 
 /** How far this store has caught up with one ring. */
 interface Progress {
-  readonly ring: string
-  /** The members with which this store has compared its records at all. */
-  readonly heard: Set<PeerId>
+  readonly ringKey: string
+  /** The members with which this store has compared its records at least once. */
+  readonly comparedOnce: Set<PeerId>
   /** The members with which it has compared them after their hand-off ended. */
-  readonly compared: Set<PeerId>
+  readonly finished: Set<PeerId>
   attempts: number
 }
 
-function newProgress(ring: string): Progress {
-  return { ring, heard: new Set(), compared: new Set(), attempts: 0 }
+function newProgress(ringKey: string): Progress {
+  return { ringKey, comparedOnce: new Set(), finished: new Set(), attempts: 0 }
 }
 
 export class CatchUpWorker extends WakeableWorker {
@@ -183,13 +192,18 @@ export class CatchUpWorker extends WakeableWorker {
   }
 
   get membersToCompare(): number {
-    const { membership, rings, coverage } = this.#deps
-    if (coverage.isCurrent || !rings.stays) return 0
+    const { membership, coverage } = this.#deps
+    if (coverage.isCurrent || this.#isLeaving) return 0
 
-    const { ring, heard } = this.#progress
-    const isHeard = (peer: PeerId): boolean => ring === this.#currentRingKey && heard.has(peer)
+    const { ringKey, comparedOnce } = this.#progress
+    const isCompared = (peer: PeerId): boolean => ringKey === this.#currentRingKey && comparedOnce.has(peer)
     const liveSources = this.#sources.filter((peer) => membership.member(peer)?.liveness !== 'dead')
-    return liveSources.filter((peer) => !isHeard(peer)).length
+    return liveSources.filter((peer) => !isCompared(peer)).length
+  }
+
+  /** True if this peer is leaving the cluster, or has left it. */
+  get #isLeaving(): boolean {
+    return !this.#deps.rings.stays
   }
 
   get #currentRingKey(): string {
@@ -211,45 +225,53 @@ export class CatchUpWorker extends WakeableWorker {
     }
 
     // An empty fetch only asks for the member's state.
-    const { isNew } = expect(await peers.ask(peer, { type: 'fetch', keys: [] }, { signal }), 'records')
+    const { isNew } = requireAnswer(await peers.ask(peer, { type: 'fetch', keys: [] }, { signal }), 'records')
     await antiEntropy.compareWith(peer, signal)
     if (!isNew) await coverage.markReceived()
   }
 
+  /** True if a member's `copies` setting is so low that it compares only some of the partitions that this peer owns. */
+  #comparesTooFew(memberCopies: number | undefined): boolean {
+    if (memberCopies === undefined) return false
+
+    // A small cluster has fewer owners for each partition than `copies` asks for.
+    const { rings } = this.#deps
+    const ownerCount = Math.min(rings.copies, rings.owners(0).length)
+    return memberCopies < ownerCount
+  }
+
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { membership, rings, layouts, coverage, peers, antiEntropy, log } = this.#deps
-    if (coverage.isCurrent || layouts.lacksCluster || !rings.stays)
+    const { membership, layouts, coverage, peers, antiEntropy, log } = this.#deps
+    if (coverage.isCurrent || layouts.lacksCluster || this.#isLeaving)
       return { next: 'later', delayMs: strictTimes.retry.mostMs }
 
-    if (this.#progress.ring !== this.#currentRingKey) this.#progress = newProgress(this.#currentRingKey)
-    const { ring, compared, heard } = this.#progress
-    const sources = this.#sources.filter((peer) => !compared.has(peer))
+    if (this.#progress.ringKey !== this.#currentRingKey) this.#progress = newProgress(this.#currentRingKey)
+    const { ringKey, finished, comparedOnce } = this.#progress
+    const sources = this.#sources.filter((peer) => !finished.has(peer))
 
     for (const peer of sources) {
       if (membership.member(peer)?.liveness === 'dead') continue
 
       try {
-        if (!heard.has(peer) || coverage.isEmpty) await this.#compareFirst(peer, signal)
-        heard.add(peer)
+        if (!comparedOnce.has(peer) || coverage.isEmpty) await this.#compareFirst(peer, signal)
+        comparedOnce.add(peer)
 
-        const handOff = expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done')
+        const handOff = requireAnswer(await peers.ask(peer, { type: 'settled' }, { signal }), 'done')
         if (!handOff.isDone) continue
 
-        // Do not count a member with a lower `copies` setting as done: it compares only some of the partitions that
-        // this peer owns.
-        const { copies } = expect(await peers.ask(peer, { type: 'hashes', ranges: [] }, { signal }), 'hashes')
-        const hasFewerCopies = copies !== undefined && copies < Math.min(rings.copies, rings.owners(0).length)
-        if (hasFewerCopies) continue
+        // A request for no hashes only asks for the member's `copies` setting.
+        const { copies } = requireAnswer(await peers.ask(peer, { type: 'hashes', ranges: [] }, { signal }), 'hashes')
+        if (this.#comparesTooFew(copies)) continue
 
         await antiEntropy.compareWith(peer, signal)
-        compared.add(peer)
+        finished.add(peer)
       } catch (error) {
         log.debug(`could not compare records with ${peer}: ${sentenceOf(error)}`)
       }
-      if (signal.aborted || ring !== this.#currentRingKey) return { next: 'now' }
+      if (signal.aborted || ringKey !== this.#currentRingKey) return { next: 'now' }
     }
 
-    if (sources.every((peer) => compared.has(peer))) await coverage.markCurrent()
+    if (sources.every((peer) => finished.has(peer))) await coverage.markCurrent()
     this.#progress.attempts++
     return { next: 'later', delayMs: backOffMs(this.#progress.attempts, strictTimes.retry) }
   }

@@ -1,5 +1,10 @@
 // Purges a folder's versions, checks its locks, and collects the evidence against which an admin's restore verifies the
-// history (map/tampering.ts). A snapshot here is not a user's, but a holder's note of which state it had at a time.
+// history (map/tampering.ts).
+//
+// A folder is replicated in parts called groups, and a holder is a machine that stores one. A snapshot here is not a
+// user's, but a holder's note that from `sinceMs` until at least `knownMs`, the group `key` belonged to the folder
+// state with the CID `subject`. Its source says who reported that state. `sources` lists them, the most trusted first:
+// an admin, a storage machine, a member that another machine confirmed (`members`), and a single `member`.
 
 import type { CID } from 'multiformats/cid'
 import * as historyAdvice from '../../advice/history.ts'
@@ -66,13 +71,15 @@ export class FolderHistory {
     const mayBeLocked = announced.includes(true) || (open !== undefined && mayHaveLocks(open.state.state))
     if (!mayBeLocked) return
 
-    using handle = await this.#folders.read(name, signal, { isKnown: async ({ options }) => options.isPaused === true })
+    // A paused folder is judged by its state on this machine, without asking the others.
+    const isPaused: ViewOptions['isKnown'] = async ({ options }) => options.isPaused === true
+    using handle = await this.#folders.read(name, signal, { isKnown: isPaused })
     const { nodes, state } = handle.folder.state
     const { now } = pins.pool.locks
-    // `releaseAllLocks` ends every lock except compliance locks, so call it only if the state has no other kind.
-    let mayRelease = true
+
+    let hasGovernanceLockOrHold = false
     for await (const lock of stateLocksSince(nodes, undefined, state)) {
-      if (isReleasableMode(lock)) mayRelease = false
+      if (isReleasableMode(lock)) hasGovernanceLockOrHold = true
       if (isInForce(lock, now))
         throw new FoldersError(
           'LOCKED',
@@ -80,7 +87,9 @@ export class FolderHistory {
         )
     }
 
-    if (!mayRelease) return
+    // `releaseAllLocks` makes the holders end all governance locks and legal holds. That is right only if every one of
+    // them has been lifted, so that the state lists none.
+    if (hasGovernanceLockOrHold) return
     for (const id of ids) await pins.history.releaseAllLocks(id, { signal })
   }
 
@@ -114,35 +123,36 @@ export class FolderHistory {
     atMs: number,
     { signal }: Abortable,
   ): Promise<Evidence | undefined> {
-    const holdsAll = folder.state.roots.keeps === 'all' && !folder.options.isPaused
+    const keepsWholeFolder = folder.state.roots.keeps === 'all' && !folder.options.isPaused
     const states: State[] = []
-    const coveredKeys = new Set<string>()
+    const seenGroups = new Set<string>()
     const isReadableBySubject = new Map<string, boolean>()
     // The latest time up to which the sources read so far are known to have had the current state.
     let knownMs = Number.NEGATIVE_INFINITY
 
     for (const source of sources) {
-      // Once the time up to `atMs` is accounted for, a further source only supplies the missing groups.
-      const isCurrent = knownMs >= atMs - folderLimits.snapshotLagMs
-      if (isCurrent && (holdsAll || source === 'member')) break
+      let snapshots = found.filter((snapshot) => snapshot.source === source)
 
-      let usable = found.filter((snapshot) => snapshot.source === source)
-      if (isCurrent) usable = usable.filter(({ key }) => !coveredKeys.has(key))
-
-      // A snapshot's `subject` is the CID of its state. Only the source's newest readable state advances `knownMs`.
-      let newestSubject: string | undefined
-      for (const snapshot of newestOf(usable)) {
-        const { key, subject } = snapshot
-        coveredKeys.add(key)
-
-        const isReadable =
-          isReadableBySubject.get(subject) ?? (await this.#addStateOf(folder, snapshot, states, signal))
-        isReadableBySubject.set(subject, isReadable)
-        if (!isReadable) continue
-
-        newestSubject ??= subject
-        if (subject === newestSubject) knownMs = Math.max(knownMs, snapshot.knownMs)
+      // Once the more trusted sources reach `atMs`, this one only supplies the groups that they lack. Even that is
+      // skipped if this machine keeps the whole folder, or if the source is a single member.
+      const hasReachedTime = knownMs >= atMs - folderLimits.snapshotLagMs
+      if (hasReachedTime) {
+        if (keepsWholeFolder || source === 'member') break
+        snapshots = snapshots.filter(({ key }) => !seenGroups.has(key))
       }
+
+      const readable: Found[] = []
+      for (const snapshot of newestOf(snapshots)) {
+        seenGroups.add(snapshot.key)
+
+        // Several groups may name the same state, which is read only once.
+        const isReadable =
+          isReadableBySubject.get(snapshot.subject) ?? (await this.#readStateInto(states, folder, snapshot, signal))
+        isReadableBySubject.set(snapshot.subject, isReadable)
+        if (isReadable) readable.push(snapshot)
+      }
+
+      knownMs = Math.max(knownMs, newestStateKnownMs(readable))
     }
 
     return states.length > 0 ? { states, completeMs: knownMs - folderLimits.snapshotLagMs } : undefined
@@ -164,21 +174,21 @@ export class FolderHistory {
     )
 
     for (const snapshot of inOrder.slice(0, folderLimits.snapshotsRead)) {
-      const isReadable = await this.#addStateOf(folder, snapshot, states, signal)
+      const isReadable = await this.#readStateInto(states, folder, snapshot, signal)
       if (isReadable) return { states, completeMs: atMs - folderLimits.snapshotLagMs }
     }
     return undefined
   }
 
-  /** Adds the state of a snapshot to the others, unless one of them includes it. False if it cannot be read. */
-  async #addStateOf(
+  /** Appends a snapshot's state to `states`, unless one of them includes it. False if it cannot be read. */
+  async #readStateInto(
+    states: State[],
     folder: OpenFolder,
     { id, subject, manifests }: Found,
-    states: State[],
     signal: AbortSignal | undefined,
   ): Promise<boolean> {
     const { pins, store, log } = this.#deps
-    const { state: shared, options } = folder
+    const { state: liveState, options } = folder
     const cid = parseCid(subject)
 
     try {
@@ -190,10 +200,10 @@ export class FolderHistory {
 
       using set = pins.pool.open(id)
       const root = await set.stateOf(cid, manifests, { signal })
-      const state = await readState(shared.reader, root, { signal })
+      const state = await readState(liveState.reader, root, { signal })
       if (states.some((other) => includes(other, state))) return true
 
-      await fetchMap({ reader: shared, store, nodes: shared.nodes }, state.top, { signal })
+      await fetchMap({ reader: liveState, store, nodes: liveState.nodes }, state.top, { signal })
       states.push(state)
       return true
     } catch (error) {
@@ -204,6 +214,12 @@ export class FolderHistory {
       return false
     }
   }
+}
+
+/** Until when the state of the newest snapshot is known to have been current. -Infinity without snapshots. */
+function newestStateKnownMs(newestFirst: readonly Found[]): number {
+  const ofNewestState = newestFirst.filter(({ subject }) => subject === newestFirst[0]!.subject)
+  return Math.max(...ofNewestState.map(({ knownMs }) => knownMs))
 }
 
 /** The snapshots that are worth reading, newest first. */

@@ -1,5 +1,8 @@
-// A notice in a group's record asks the holders to keep the group's present manifest for a period. Pure.
-// Any member can alter a record, so a notice binds a holder only through what that holder has stored (locks.ts).
+// Creates, compares and merges lock notices. Pure.
+//
+// A group's record can contain *notices*. Each asks the group's holders to keep its present manifest (its list of
+// blocks) for a time. Any member can alter a record, so each holder stores the locks that it has accepted (locks.ts).
+// Removing a notice from the record does not end them.
 import { count, flag, list, row, type TypeOf, word } from '../../../core/shapes.ts'
 import { times } from '../../../core/times.ts'
 import { lockModes, type Term } from '../retention.ts'
@@ -7,10 +10,12 @@ import { lockLimits, lockTimes } from './limits.ts'
 
 export const notice = row('lock', {
   mode: word('mode', lockModes),
+  /** The lock's period. It ends only when both this period and the date `untilMs` have passed. */
   forMs: count('period'),
   untilMs: count('time'),
-  /** Higher than the serial of every notice that the author knew for the group. */
+  /** Higher than the serial of every notice that the author knew for the group. 0 for an inherited notice. */
   serial: count('serial'),
+  /** The group's revision when the notice was issued. */
   revision: count('revision'),
   /** The notice has run out or was released. Holders that have not stored it yet disregard it. */
   isOver: flag,
@@ -21,9 +26,12 @@ export const notices = list('list of locks', notice, lockModes.length * lockLimi
 /** The *slack*: how much longer than its period holders keep a manifest, so that one notice covers later locks too. */
 export const slackOf = (forMs: number): number =>
   Math.min(lockTimes.slackMostMs, Math.floor(forMs * lockLimits.slackShare))
+
 export const idOfNotice = ({ mode, serial, revision, forMs, untilMs }: Notice): string =>
   `${mode} ${serial} ${revision} ${forMs} ${untilMs}`
+
 export const inForce = (all: readonly Notice[] = []): Notice[] => all.filter(({ isOver }) => !isOver)
+
 export const lastSerial = (all: readonly Notice[] = []): number => Math.max(0, ...all.map(({ serial }) => serial))
 
 /** True if `a` has the mode of `b`, was issued no earlier, and locks for at least as long. */
@@ -56,13 +64,17 @@ export function noticeOf(term: Term, group: { revision: number; locks?: readonly
   return { mode: term.mode, forMs, untilMs: term.untilMs, serial, revision: group.revision, isOver: false }
 }
 
-/** True if holders that got a notice `ageMs` ago keep its manifest long enough for a lock that begins now. */
-export function suffices(given: Term, ageMs: number, term: Term): boolean {
-  const slackMs = slackOf(given.forMs)
-  // Even a notice with a much longer period must be no older than the new lock's slack, because a holder's `lock.max`
-  // may have shortened that period.
-  const isLongEnough = ageMs <= slackOf(term.forMs) && ageMs + term.forMs <= given.forMs + slackMs
-  return given.mode === term.mode && isLongEnough && term.untilMs <= given.untilMs + slackMs
+/** True if a notice that holders got `ageMs` ago also covers the lock `wanted`, which begins now. */
+export function suffices(existing: Term, ageMs: number, wanted: Term): boolean {
+  const slackMs = slackOf(existing.forMs)
+  const coversPeriod = ageMs + wanted.forMs <= existing.forMs + slackMs
+  const coversDate = wanted.untilMs <= existing.untilMs + slackMs
+
+  // Even a notice with a much longer period must be recent, because a holder's setting `lock.max` may have shortened
+  // it.
+  const isRecent = ageMs <= slackOf(wanted.forMs)
+
+  return existing.mode === wanted.mode && coversPeriod && coversDate && isRecent
 }
 
 /**
@@ -73,6 +85,8 @@ export function inherited(all: readonly Notice[] | undefined, nowMs: number): No
   const issued = inForce(all).filter(({ serial }) => serial > 0)
 
   return issued.map((old) => {
+    // A date that has passed, or is 0 as for a legal hold, does not tell how much of the period is left. Keep all of
+    // it.
     const leftMs = Math.ceil(old.untilMs - nowMs)
     const forMs = old.untilMs > nowMs ? Math.min(old.forMs, leftMs) : old.forMs
     return { ...old, forMs, serial: 0, revision: 0 }

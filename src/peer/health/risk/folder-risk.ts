@@ -2,6 +2,9 @@
 // proven. A folder's blocks are replicated in groups; index groups hold its file list. Each group, block and file gets
 // a level: `proven`, `unknown` or `loss`, in rising order. The folder is walked only if its groups are incomplete or
 // not all proven.
+//
+// `check` describes the machines that are assumed to be lost. It has the abort signal too, so it is also passed to
+// calls as their options.
 
 import type { CID } from 'multiformats/cid'
 import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
@@ -34,7 +37,8 @@ export interface FolderCheck extends Check {
   hasOutdatedMembers: boolean
 }
 
-type Judged = GroupState & Exposure
+/** A group with its level, and the obstacles that keep it from being proven. */
+type RatedGroup = GroupState & Exposure
 
 /** Reports a directory whose scan failed or has not finished. Files that a scan skips have their own findings. */
 export function scanRisk(folder: OpenFolder, { unscanned }: Remainder): RiskFinding[] {
@@ -52,13 +56,17 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
   const { cid, state } = folder.state
   if (folder.replication.pushes.awaitsCheckpoint) await folder.replication.requestCheckpoint(check)
 
-  const { states, isComplete } =
+  // `patience` is set if the check may wait for copies that are on their way.
+  const { states: reportedGroups, isComplete } =
     cid && check.patience
       ? await surveyPatiently(folder, state, check, check.patience)
       : await folder.replication.set.survey(check)
 
+  // This machine may have blocks of any group, unless it has opened the folder only temporarily, to read it.
   const involved = folder.options.isView ? [] : [check.self]
-  const groups = states.map((group): Judged => ({ ...group, ...exposureOfState(group, check, { involved }) }))
+  const groups = reportedGroups.map(
+    (group): RatedGroup => ({ ...group, ...exposureOfState(group, check, { involved }) }),
+  )
   const overall = worstOf(groups)
 
   // These cases need no walk: the folder has no state here, cannot be checked, or is proven as a whole.
@@ -77,7 +85,7 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
 interface Survey {
   cid: CID
   state: State
-  groups: Judged[]
+  groups: RatedGroup[]
   overall: Exposure
 }
 
@@ -91,13 +99,14 @@ async function riskByFile(
   // A file is no safer than the file list: if that is lost, no file can be found.
   const listLevel = safestIndexLevel(groups) ?? levelOf(cid)
   const obstacles = distinct([...overall.obstacles, ...leanMachines(folder, check)])
-  const lastSeenMs = lastSeenOf(folder, overall.obstacles, check)
+  const lastSeenMs = othersOfflineSinceMs(folder, overall.obstacles, check)
 
   const files = new RiskTally('files')
   const versions = new RiskTally('versions')
   for await (const entry of keptIn(folder.state.nodes, state, new Breaks(check.clock), check)) {
     const blockLevel = listLevel === levels.loss ? listLevel : await levelOfContent(folder, entry.cid, levelOf, check)
     const worstLevel = Math.max(listLevel, blockLevel) as Level
+    // `unknown` becomes `loss` if the file was written after all other machines had gone offline.
     const level = levelOfWrite(worstLevel, { atMs: entry.atMs, lastSeenMs })
 
     const tally = entry.isCurrent ? files : versions
@@ -114,7 +123,7 @@ async function riskByFile(
 }
 
 /** Undefined if the folder has no index groups. */
-function safestIndexLevel(groups: readonly Judged[]): Level | undefined {
+function safestIndexLevel(groups: readonly RatedGroup[]): Level | undefined {
   const indexLevels = groups.filter(({ pin }) => pin?.group.kind === 'index').map(({ level }) => level)
   return indexLevels.length > 0 ? (Math.min(...indexLevels) as Level) : undefined
 }
@@ -127,12 +136,12 @@ async function surveyPatiently(
   folder: OpenFolder,
   state: State,
   check: Check,
-  patience: Patience,
+  pollUntil: Patience,
 ): Promise<{ states: GroupState[]; isComplete: boolean }> {
   const { set } = folder.replication
   await set.load(check)
 
-  const isGrouped = await patience(async () => {
+  const isGrouped = await pollUntil(async () => {
     for (const root of await set.groupedStates(check)) {
       const grouped = await readState(folder.state.reader, root, check)
       if (includes(grouped, state)) return true
@@ -141,24 +150,28 @@ async function surveyPatiently(
   })
 
   const survey = await set.survey(check)
-  const states = new Map(survey.states.map((group) => [group.key, group]))
+  const groupsByKey = new Map(survey.states.map((group) => [group.key, group]))
   const isAwaited = (group: GroupState | undefined): boolean =>
     group !== undefined && group.pin?.group.blocks !== 0 && isAwaitingCopy(group, check.self)
 
-  await patience(async () => {
+  await pollUntil(async () => {
     for (const fresh of await set.states(check)) {
-      if (isAwaited(states.get(fresh.key))) states.set(fresh.key, fresh)
+      if (isAwaited(groupsByKey.get(fresh.key))) groupsByKey.set(fresh.key, fresh)
     }
-    return !states.values().some(isAwaited)
+    return !groupsByKey.values().some(isAwaited)
   })
 
-  return { states: [...states.values()], isComplete: survey.isComplete || (isGrouped && survey.isIntact) }
+  // The survey is incomplete if a newer write is in no group yet. It is enough that the groups cover `state`, provided
+  // that the survey has missed no group and none lacks blocks (`isIntact`).
+  const coversState = isGrouped && survey.isIntact
+  return { states: [...groupsByKey.values()], isComplete: survey.isComplete || coversState }
 }
 
 /** Returns a function that gives a block's risk level: the level of the safest group that lists the block. */
-async function blockLevels(folder: OpenFolder, groups: Judged[], check: Check): Promise<(cid: CID) => Level> {
+async function blockLevels(folder: OpenFolder, groups: RatedGroup[], check: Check): Promise<(cid: CID) => Level> {
   const groupedBlocks = await folder.replication.set.levels(groups, check)
   const isAboutThisMachine = isOnlyThisMachine(check)
+  // A block in no group is not replicated. That is a certain loss only for this machine, and if all groups are known.
   const levelIfUngrouped = isAboutThisMachine && groupedBlocks.isComplete ? levels.loss : levels.unknown
 
   return (cid) => {
@@ -183,13 +196,16 @@ async function levelOfContent(
   const seen = new Seen()
   let worst: number = levels.proven
 
+  // A block that cannot be read is no error here, unless the check was aborted.
+  const ignoreUnlessAborted = (): void => signal.throwIfAborted()
+
   for (let cid = toVisit.pop(); cid && worst < levels.loss; cid = toVisit.pop()) {
     worst = Math.max(worst, levelOf(cid))
     if (cid.code === codecs.raw || !seen.add(cid)) continue
 
     // Probe first, because fetching a block that no member has would wait until the timeout.
     const isAbsent = !impliedBytes(cid) && (await replication.set.probe([cid], { signal })).absent.length > 0
-    const block = isAbsent ? undefined : await state.reader.get(cid, { signal }).catch(() => signal.throwIfAborted())
+    const block = isAbsent ? undefined : await state.reader.get(cid, { signal }).catch(ignoreUnlessAborted)
     if (block) toVisit.push(...linksOf(block))
     else worst = Math.max(worst, levels.unknown)
   }
@@ -206,12 +222,13 @@ function leanMachines({ others, self, state }: OpenFolder, { targets }: Check): 
 }
 
 /**
- * When the last other machine that could have a copy went offline. Infinite if one is online, if the time is unknown,
- * or if the report is not about this machine alone.
+ * When the last other machine that could have a copy went offline. Returns Infinity, so that no write counts as later,
+ * if one is online, if the time is unknown, or if the report is not about this machine alone.
  */
-function lastSeenOf({ others }: OpenFolder, obstacles: readonly Obstacle[], check: FolderCheck): number {
+function othersOfflineSinceMs({ others }: OpenFolder, obstacles: readonly Obstacle[], check: FolderCheck): number {
   if (!isOnlyThisMachine(check) || obstacles.some(({ peerId }) => !peerId)) return Number.POSITIVE_INFINITY
 
+  // A holder that is `full` had no room, and so has no copy.
   const assigned = obstacles.filter(({ reason }) => reason !== 'full').map(({ peerId }) => peerId!)
   const candidates = [...assigned, ...others.map(({ peer }) => peer)]
   const awayMs = Math.min(...candidates.map(check.awayMs))

@@ -70,9 +70,11 @@ export function lockedOf(components: Components, ids: readonly string[]): { lock
   const sets = lockedHere(components).filter(({ id }) => ids.includes(id))
   if (sets.length === 0) return {}
 
-  // Merging in this order keeps the latest `until`, and every flag that one of the sets has.
+  // A later set overwrites the fields of an earlier one, so sort the latest `until` last. A flag such as `hold` is
+  // either true or absent, so the merged object has it if any set does.
   sets.sort((a, b) => ((a.until ?? '') < (b.until ?? '') ? -1 : 1))
-  const { id: _id, name: _name, ...locked } = Object.assign({}, ...sets) as LockedFolderInfo
+  const merged: LockedFolderInfo = Object.assign({}, ...sets)
+  const { id: _id, name: _name, ...locked } = merged
   const size = sets.reduce((sum, set) => sum + set.size, 0)
 
   return { locked: { ...locked, size } }
@@ -107,23 +109,25 @@ function nothingLocked(name: string): FoldersError {
 /** Restores to `output`. Uses locked states if asked to, or if the live folder fails or has lost locked content. */
 export async function restoreCopy(deps: LockedDeps, name: string, request: Request): Promise<RestoredFolder> {
   const lockedCopies = lockedFolders(deps.needOnline().components, deps.store, name, request)
-  const fromFolder = async (): Promise<RestoredFolder> =>
+  const restoreLive = async (): Promise<RestoredFolder> =>
     await restoreTo({ ...deps, folders: deps.needFolders() }, name, request)
 
   if (request.locked) return await restoreLocked(deps, lockedCopies, name, request)
-  if (lockedCopies.length === 0) return await fromFolder()
+  if (lockedCopies.length === 0) return await restoreLive()
 
-  // Try the live folder first, and fall back on the locked states.
-  let failure: unknown
+  let liveError: unknown
   try {
-    if (!(await isTampered(deps, lockedCopies, name, request))) return await fromFolder()
+    const hasLostData = await hasLostLockedData(deps, lockedCopies, name, request)
+    if (!hasLostData) return await restoreLive()
   } catch (error) {
+    // These errors would stop a restore from the locked states too.
     if (request.signal.aborted || codeOf(error) === 'TARGET_EXISTS') throw error
-    failure = error
+    liveError = error
   }
 
-  return await restoreLocked(deps, lockedCopies, name, request).catch((error: unknown) => {
-    throw clearerError(failure, error)
+  // The live folder has lost locked data or has failed, so fall back on the locked states.
+  return await restoreLocked(deps, lockedCopies, name, request).catch((lockedError: unknown) => {
+    throw clearerError(liveError, lockedError)
   })
 }
 
@@ -135,44 +139,55 @@ function clearerError(liveError: unknown, lockedError: unknown): unknown {
 }
 
 /** Whether the live folder has lost the requested snapshot or content although it was locked. */
-async function isTampered(
+async function hasLostLockedData(
   deps: LockedDeps,
   lockedCopies: readonly LockedFolder[],
   name: string,
-  { atMs, snapshot, signal }: Request,
+  { atMs, snapshot: label, signal }: Request,
 ): Promise<boolean> {
   using handle = await deps.needFolders().read(name, signal)
-  const { state, kept: liveKept } = handle.folder
+  const { state: live, kept: liveKept } = handle.folder
 
-  if (snapshot !== undefined) {
+  // A snapshot was requested: is it still locked, but missing from the live folder?
+  if (label !== undefined) {
     const liveSnapshotIds = new Set((await liveKept.snapshots.list()).flatMap(({ ids }) => ids))
     const lockedSnapshots = (await Promise.all(lockedCopies.map((folder) => folder.snapshots()))).flat()
-    const isMissing = (entry: (typeof lockedSnapshots)[number]): boolean =>
-      liveKept.snapshots.isLocked(entry.snapshot) && !liveSnapshotIds.has(entry.ids[0]!)
 
-    return lockedSnapshots.some((entry) => entry.snapshot.label === snapshot && isMissing(entry))
+    return lockedSnapshots.some(({ snapshot, ids: [ownId] }) => {
+      return snapshot.label === label && liveKept.snapshots.isLocked(snapshot) && !liveSnapshotIds.has(ownId!)
+    })
   }
 
-  const found = await stateAt(lockedCopies, atMs)
-  if (!found) return false
+  // A time was requested: does the live state lack something that was locked in the state of that time?
+  const locked = await stateAt(lockedCopies, atMs)
+  if (!locked) return false
 
-  // Compare the locked state with the live one. Their blocks are read from the locked data, or else from the folder.
-  const get: LockedFolder['get'] = (cid) => found.folder.get(cid).catch(() => state.reader.get(cid, { signal }))
+  // The blocks of both states are read from the locked data, or else from the live folder.
+  const get: LockedFolder['get'] = (cid) => locked.folder.get(cid).catch(() => live.reader.get(cid, { signal }))
   const nodes = new Nodes({ reader: { get }, writer: discardingWriter }, { signal })
-  return await hasBrokenLock(nodes, found.state, state.state, deps.needOnline().components.pins.pool.locks.now)
+  return await hasBrokenLock(nodes, locked.state, live.state, deps.needOnline().components.pins.pool.locks.now)
 }
 
+/** A locked `state`, the time `seenMs` at which it reached this machine, and its folder. */
+type LockedState = Seen & { folder: LockedFolder }
+
 /** The locked state at `atMs`. If several folders had the name, uses the newest that this machine had seen by then. */
-async function stateAt(
-  lockedCopies: readonly LockedFolder[],
-  atMs: number,
-): Promise<(Seen & { folder: LockedFolder }) | undefined> {
+async function stateAt(lockedCopies: readonly LockedFolder[], atMs: number): Promise<LockedState | undefined> {
   const firstMs = ({ states }: LockedFolder): number => states[0]?.seenMs ?? lastDateMs
   const inOrder = lockedCopies.toSorted((a, b) => firstMs(a) - firstMs(b))
   const folder = inOrder.findLast((candidate) => firstMs(candidate) <= atMs) ?? inOrder[0]
 
   const seen = await folder?.at(atMs)
   return folder && seen && { ...seen, folder }
+}
+
+interface LockedContent {
+  folder: LockedFolder
+  /** The directory to restore. */
+  top: Directory | undefined
+  seenMs: number
+  /** The steps of the restore that have a gap in their history. Only a restore by time has any. */
+  steps: RestoreStep[]
 }
 
 /**
@@ -183,20 +198,22 @@ export async function lockedContent(
   lockedCopies: readonly LockedFolder[],
   name: string,
   { atMs, snapshot: label, names }: Pick<Request, 'atMs' | 'snapshot' | 'names'>,
-): Promise<{ folder: LockedFolder; top: Directory | undefined; seenMs: number; steps: RestoreStep[] }> {
-  const steps: RestoreStep[] = []
+): Promise<LockedContent> {
+  // Without locked copies, a label gets the same error as a time.
   if (label === undefined || lockedCopies.length === 0) {
     const found = await stateAt(lockedCopies, atMs)
     if (!found) throw nothingLocked(name)
 
-    const top = await found.folder.contentAt(found, names, { atMs, allows: collectingGaps(steps) })
-    return { ...found, top, steps }
+    // `contentAt` passes each step to `allows`, which appends those with a gap to this list.
+    const stepsWithGaps: RestoreStep[] = []
+    const top = await found.folder.contentAt(found, names, { atMs, allows: collectingGaps(stepsWithGaps) })
+    return { ...found, top, steps: stepsWithGaps }
   }
 
   for (const folder of lockedCopies) {
     const labelled = folder.states.find((state) => labelOfState(state) === label)
     const seen = labelled && (await folder.read(labelled))
-    if (seen) return { folder, top: seen.state.top, seenMs: seen.seenMs, steps }
+    if (seen) return { folder, top: seen.state.top, seenMs: seen.seenMs, steps: [] }
   }
 
   const lists = await Promise.all(
@@ -204,7 +221,7 @@ export async function lockedContent(
   )
   const { folder, snapshot } = findUnambiguous(lists.flat(), label, { name, lockedCopies })
 
-  return { folder, top: snapshot.top, seenMs: snapshot.atMs, steps }
+  return { folder, top: snapshot.top, seenMs: snapshot.atMs, steps: [] }
 }
 
 type LockedSnapshot = Awaited<ReturnType<LockedFolder['snapshots']>>[number] & { folder: LockedFolder }
