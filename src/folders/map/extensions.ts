@@ -1,11 +1,20 @@
 // Carries a file's `extension`, the bytes of metadata that S3 stores with it, over to later edits. The metadata
 // describes the content, so it stays when another writer renames the file or changes its mode or time.
+//
+// The folder's map has a *row* for each name, with an entry for each of its current (`live`) and earlier (`past`)
+// versions. A *dot* identifies the write that made an entry. A *tag* names a version by its row and dots (tags.ts).
 import type { Edit } from '../types.ts'
 import { isSameContent, keyOfDot } from './entries.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import { parseTag } from './tags.ts'
 import type { State, StoredItem } from './types.ts'
+
+/** The version that an edit replaces or renames. */
+interface Predecessor {
+  rowPath: string
+  dots: ReadonlySet<string>
+}
 
 /** Copies each missing extension from the entry that the edit replaces or renames, if the content is the same. */
 export async function withExtensions(
@@ -16,32 +25,31 @@ export async function withExtensions(
   // Form 1, the first revision of the format, has no extensions.
   if (form === 1) return edits
 
-  const sources = edits.map(sourceOf)
-  const paths = sources.flatMap((source) => source?.path ?? [])
-  const rows = await rowsAt(nodes, top, paths)
+  const predecessorByEdit = new Map(edits.map((edit) => [edit, predecessorOf(edit)]))
+  const rowPaths = edits.flatMap((edit) => predecessorByEdit.get(edit)?.rowPath ?? [])
+  const rows = await rowsAt(nodes, top, rowPaths)
 
-  return edits.map((edit, at) => {
-    const source = sources[at]
-    const { now } = edit
-    const row = source && rows.get(source.path)
-    if (!row || !now) return edit
+  return edits.map((edit) => {
+    const predecessor = predecessorByEdit.get(edit)
+    const newItem = edit.now
+    const row = predecessor && rows.get(predecessor.rowPath)
+    if (!row || !newItem) return edit
 
-    const entry = [...row.live, ...row.past].find(
-      ({ dot, item }) => item.extension && source.dots.has(keyOfDot(dot)) && isSameContent(item, now),
-    )
-    const extension = entry?.item.extension
-    return extension ? { ...edit, now: { ...now, extension } } : edit
+    const entries = [...row.live, ...row.past].filter(({ dot }) => predecessor.dots.has(keyOfDot(dot)))
+    const donor = entries.find(({ item }) => item.extension && isSameContent(item, newItem))
+    const extension = donor?.item.extension
+    return extension ? { ...edit, now: { ...newItem, extension } } : edit
   })
 }
 
-/** The row and the writes (dots) of the version that an edit continues. Undefined if the edit needs no extension. */
-function sourceOf({ path, before, from, now }: Edit): { path: string; dots: ReadonlySet<string> } | undefined {
-  const tag = from?.tag ?? before
-  if (tag === undefined || now?.type !== 'file' || (now as StoredItem).extension) return undefined
+/** Undefined if the edit has no predecessor, does not write a file, or has an extension already. */
+function predecessorOf({ path, before: replacedTag, from: renamedFrom, now: newItem }: Edit): Predecessor | undefined {
+  const tag = renamedFrom?.tag ?? replacedTag
+  if (tag === undefined || newItem?.type !== 'file' || (newItem as StoredItem).extension) return undefined
 
-  // The tag names the entry's row, which differs from the shown name for a conflict copy.
-  const { row, dots } = parseTag(tag)
-  const shownPath = from?.path ?? path
+  // Take the name from the tag, because a conflict copy is shown under a name other than that of its row.
+  const { row: rowName, dots } = parseTag(tag)
+  const shownPath = renamedFrom?.path ?? path
   const directoryPrefix = shownPath.slice(0, shownPath.lastIndexOf('/') + 1)
-  return { path: directoryPrefix + row, dots }
+  return { rowPath: directoryPrefix + rowName, dots }
 }

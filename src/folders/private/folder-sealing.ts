@@ -1,6 +1,10 @@
-// Encrypts (*seals*) and decrypts the blocks of one private folder, and connects its plaintext CIDs with the sealed
-// ones in its groups. Every such block gets an alias (sealed CID to stored plaintext), so that the store can recreate
-// its ciphertext. A sealed block's *name* is its CID; its *label* is its header, the encrypted hash of the plaintext.
+// Encrypts (*seals*) and decrypts (*opens*) the blocks of one private folder.
+//
+// Other machines replicate the sealed blocks, which the folder's groups list by their sealed CIDs. A sealed block
+// begins with a *label*, the encrypted hash of its plaintext, so a reader can tell its plaintext CID from the label.
+//
+// This machine stores the plaintext, under a *hidden* CID that outsiders cannot derive (hidden-store.ts). An *alias*
+// maps each sealed CID to that hidden CID and a key, so that the store can recreate the sealed block on request.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -56,15 +60,20 @@ export class FolderSealing implements Sealing, Disposable {
     const sealed: (Entry | undefined)[] = []
 
     await eachOf(entries.entries(), privateLimits.blocksAtOnce, async ([at, { cid }]) => {
+      // With `isPassing`, the bytes may be in a borrowed buffer, which is released below.
       const plain = await store.readable.get(cid, { signal, isPassing: true }).catch(missingBlock)
       try {
         signal?.throwIfAborted()
         if (!plain) return
 
         const key = await keys.current(this.#id)
-        const { cid: name, label } = key.nameOf(plain.bytes, cid.multihash.digest)
-        aliases.add(name, { hidden: store.hide(cid), keyId: key.id })
-        sealed[at] = { cid: name, sizeBytes: plain.bytes.byteLength + sealingBytes, label: new Uint8Array(label) }
+        const { cid: encryptedCid, label } = key.nameOf(plain.bytes, cid.multihash.digest)
+        aliases.add(encryptedCid, { hidden: store.hide(cid), keyId: key.id })
+        sealed[at] = {
+          cid: encryptedCid,
+          sizeBytes: plain.bytes.byteLength + sealingBytes,
+          label: new Uint8Array(label),
+        }
       } finally {
         plain?.memory?.release()
       }
@@ -74,6 +83,10 @@ export class FolderSealing implements Sealing, Disposable {
     return sealed.filter((entry) => entry !== undefined)
   }
 
+  /**
+   * Group entries for blocks that no machine has. Their real sealed CIDs cannot be computed without the content, so
+   * each entry gets a stand-in CID, the hash of its label. The label still identifies the plaintext.
+   */
   async placeholders(entries: readonly Entry[]): Promise<Entry[]> {
     const key = await this.#deps.keys.current(this.#id)
     return entries.map(({ cid: { multihash } }) => {
@@ -83,11 +96,13 @@ export class FolderSealing implements Sealing, Disposable {
     })
   }
 
+  /** The plaintext CID for a label, always with the raw codec. Undefined if this machine lacks the key. */
   plainOf({ label }: Pick<Entry, 'label'>): CID | undefined {
     const digest = label && this.#deps.keys.keyFor(this.#id, label)?.digestIn(label)
     return digest && plainCid(digest)
   }
 
+  /** The sealed CIDs of each of these plaintext blocks. */
   namesOf(blocks: readonly CID[], options: Abortable): Promise<CID[][]> {
     return this.index.namesOf(blocks, options)
   }
@@ -100,7 +115,10 @@ export class FolderSealing implements Sealing, Disposable {
     const { keys, aliases, store } = this.#deps
     const key = keys.keyFor(this.#id, sealed.bytes)
     const opened = key?.open(sealed.bytes)
-    if (!key || !opened || !plainCid(opened.digest, cid.code).equals(cid.toV1())) return undefined
+    if (!key || !opened) return undefined
+
+    const actualCid = plainCid(opened.digest, cid.code)
+    if (!actualCid.equals(cid.toV1())) return undefined
 
     aliases.add(sealed.cid, { hidden: store.hide(plainCid(opened.digest)), keyId: key.id })
 
@@ -126,7 +144,10 @@ export class FolderSealing implements Sealing, Disposable {
     return this.#deps.keys.open(this.#id, sealed)
   }
 
-  /** The plaintext CID of the sealed state `subject`. The manifests in `earlier` are added to the index on the way. */
+  /**
+   * The plaintext CID of the folder state whose sealed CID is `subject`. It also adds the manifests (the groups' lists
+   * of blocks) in `earlier` to the index of sealed CIDs.
+   */
   async stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID> {
     const { fetcher, pool } = this.#deps
     await using session = fetcher.session(subject, undefined, { ...options, hints: pool.groups.reachable() })
@@ -139,9 +160,12 @@ export class FolderSealing implements Sealing, Disposable {
         .catch(loggedUnlessAborted(this.#deps.log, 'read a manifest', options.signal))
     }
 
+    // A sealed block begins with its label, so the whole block can be passed as one.
     const block = absent.includes(subject) ? undefined : await session.get(subject, options)
-    const plain = block && this.plainOf({ label: block.bytes })
-    if (!plain) throw invalid('a state that cannot be read')
-    return plainCid(plain.multihash.digest, codecs.dagCbor)
+    const rawCid = block && this.plainOf({ label: block.bytes })
+    if (!rawCid) throw invalid('a state that cannot be read')
+
+    // A label does not record the codec. That of a state is DAG-CBOR.
+    return plainCid(rawCid.multihash.digest, codecs.dagCbor)
   }
 }

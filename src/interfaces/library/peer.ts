@@ -21,44 +21,52 @@ export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<
   const { follow, unpinned } = local
   const protocols = new Protocols({ needOnline, follow, clock, log })
 
+  // The operations that the library implements differently from `local`, or that only the library has.
   const peer = exposeAll(local, calls, {
     addAll: (directory: AsyncIterable<MemoryEntry>, options: AddAllOptions) => local.add({ directory }, options),
-    // Each chunk is copied for the application before the next is read, so the store can reuse its memory.
+    // `isPassing` lets the store reuse a chunk's memory, which is safe because the application gets a copy of each.
+    // With 'rehashed', every block is verified, even one that was verified a moment ago.
     cat: (ref: string, options: CatOptions) => local.cat(ref, { ...options, isPassing: 'rehashed' }),
     dag: { put: local.dag.putValue.bind(local.dag), get: local.dag.getValue.bind(local.dag) },
     blockstore: new Blocks({ store, readable, environment, operations, needOnline, unpinned, peer: local }),
     topics: new Topics({ needOnline, follow }),
     protocols,
+    // With `check`, this only tests whether the peer may stop. `shutDown` is added at the end of this function.
     stop(options: Parameters<Peer['stop']>[0]) {
       if (options?.check) return local.stop(options)
-      return peer.shutDown().then(() => ({ pid: process.pid }))
+      return peer.shutDown().then(stopResult)
     },
   })
 
+  // `exposeAll` makes asynchronous calls, so the synchronous methods `handle` and `identity` get only this check.
   const whileOpen = <T>(work: () => T): T => {
     calls.requireOpen()
     return work()
   }
 
   peer.protocols.handle = (id, handler) => whileOpen(() => protocols.handle(id, handler))
-  addBytesToPairs(peer.blockstore)
+  addBytesToListings(peer.blockstore)
   addUndocumented(peer, local, calls)
   Object.defineProperty(peer, 'settings', { enumerable: true, get: () => structuredClone(local.settings) })
 
-  const { stop } = peer
+  // Every exposed call fails once the peer is closed, but `stop` may be called twice, like `close`.
+  const exposedStop = peer.stop
+  const repeatableStop: Peer['stop'] = (...given) => {
+    if (calls.isClosed) return close().then(stopResult)
+    return exposedStop(...given)
+  }
+
   return Object.assign(peer, {
     identity: () => whileOpen(() => local.identity()),
     ended: local.ended,
-    // Like `close`, it may be called twice.
-    stop: (...given: Parameters<typeof stop>) => {
-      if (calls.isClosed) return close().then(() => ({ pid: process.pid }))
-      return stop(...given)
-    },
+    stop: repeatableStop,
     close,
     shutDown: close,
     [Symbol.asyncDispose]: close,
   })
 }
+
+const stopResult = (): { pid: number } => ({ pid: process.pid })
 
 /**
  * Wraps every operation as a library call. Methods in `overrides` replace those of `local`; their results share no
@@ -68,28 +76,42 @@ function exposeAll(local: LocalPeer, calls: Calls, overrides: Group): Peer {
   const peer: Group = {}
 
   for (const { name, operation } of listOperations(libraryOperations)) {
+    // `name` is the path of a method, such as ['dag', 'put'] for `peer.dag.put`.
+    const groupPath = name.slice(0, -1)
+    const methodName = name.at(-1)!
+
     const isOverridden = Object.hasOwn(overrides, name[0]!)
-
-    // Descend to the operation's group, such as `folders`, in the new peer and in the implementation.
-    let group = peer
-    let owner = isOverridden ? overrides : (local as unknown as Group)
-    for (const key of name.slice(0, -1)) {
-      group[key] ??= {}
-      group = group[key] as Group
-      owner = owner[key] as Group
-    }
-
-    const key = name.at(-1)!
-    const method: Method = (...given) => (owner[key] as Method)(...given)
+    const implementation = groupAt(isOverridden ? overrides : (local as unknown as Group), groupPath)
+    const method: Method = (...given) => (implementation[methodName] as Method)(...given)
     const copy = isOverridden ? (result: unknown) => result : structuredClone
-    group[key] = calls.expose(operation, method, copy)
+
+    createGroupAt(peer, groupPath)[methodName] = calls.expose(operation, method, copy)
   }
 
   return peer as unknown as Peer
 }
 
-/** The wrapped `getMany` and `getAll` yield only CIDs. This makes them yield each with its bytes. */
-function addBytesToPairs(blockstore: Peer['blockstore']): void {
+function groupAt(root: Group, path: readonly string[]): Group {
+  let group = root
+  for (const key of path) group = group[key] as Group
+  return group
+}
+
+/** Like `groupAt`, but creates the groups that are missing. */
+function createGroupAt(root: Group, path: readonly string[]): Group {
+  let group = root
+  for (const key of path) {
+    group[key] ??= {}
+    group = group[key] as Group
+  }
+  return group
+}
+
+/**
+ * Makes `getMany` and `getAll` yield `{ cid, bytes }`, as their public types say. `Blocks` yields only the CIDs,
+ * because reading a block's bytes is a library call of its own.
+ */
+function addBytesToListings(blockstore: Peer['blockstore']): void {
   const { get, getMany, getAll } = blockstore
 
   async function* withBytes(

@@ -18,19 +18,22 @@ import { placeOf, to } from '../place.js'
 import { agoText, momentText, sizeText } from '../words.js'
 import { LinkButton } from './links.js'
 
-/** `children` are the buttons that change the file. */
-export function Viewer({ name, path, entries, entry, isReadOnly, onClose, children }) {
-  const file = [...path, entry.name].join('/')
+/**
+ * Shows `entry`, one of the `entries` of a directory. `name` is the folder's name, and `path` lists the names that lead
+ * to the directory. `children` are the buttons that change the file.
+ */
+export function Viewer({ name: folderName, path: directory, entries, entry, isReadOnly, onClose, children }) {
+  const filePath = [...directory, entry.name].join('/')
   const device = useDevice()
   const mayChange = !isReadOnly && !device?.isReadOnly
 
   // The earlier version that the user has chosen is stored with its file, so that it does not apply to the next file.
-  const [chosen, choose] = useState()
-  const setOld = (version) => choose({ file, version })
-  const oldVersion = chosen?.file === file ? chosen.version : undefined
-  const shownFile = { folder: name, path: file, name: entry.name, cid: oldVersion?.cid ?? entry.cid }
+  const [selection, setSelection] = useState()
+  const selectVersion = (version) => setSelection({ filePath, version })
+  const oldVersion = selection?.filePath === filePath ? selection.version : undefined
+  const shownFile = { folder: folderName, path: filePath, name: entry.name, cid: oldVersion?.cid ?? entry.cid }
 
-  const { previous, next, step } = useNeighbours({ name, path, entries, entry })
+  const { previous, next, step } = useNeighbours({ folderName, directory, entries, entry })
   const swipe = useSwipe(step)
 
   return html`
@@ -44,13 +47,13 @@ export function Viewer({ name, path, entries, entry, isReadOnly, onClose, childr
             <button aria-label="Next" disabled=${!next} onClick=${() => step(1)}><${Icon} name="right" /></button>
           </div>
         </div>
-        <aside key=${file}>
+        <aside key=${filePath}>
           <div class="buttons">
             <a class="button main" href=${addressOf(shownFile, { download: true })} download><${Icon} name="download" />Download</a>
-            ${!device && html`<${LinkButton} linkTo=${`${name}/${file}`} name=${entry.name} />`}
+            ${!device && html`<${LinkButton} linkTo=${`${folderName}/${filePath}`} name=${entry.name} />`}
             ${mayChange && children}
           </div>
-          <${Versions} name=${name} file=${file} entry=${entry} oldVersion=${oldVersion} show=${setOld} mayRestore=${mayChange} />
+          <${Versions} folderName=${folderName} filePath=${filePath} entry=${entry} oldVersion=${oldVersion} selectVersion=${selectVersion} mayRestore=${mayChange} />
         </aside>
       </div>
     <//>
@@ -61,7 +64,7 @@ export function Viewer({ name, path, entries, entry, isReadOnly, onClose, childr
  * Returns the `previous` and `next` files, and preloads their previews. `step(-1)` and `step(1)` open those files, as
  * do the arrow keys.
  */
-function useNeighbours({ name, path, entries, entry }) {
+function useNeighbours({ folderName, directory, entries, entry }) {
   const files = entries.filter(({ type }) => type !== 'folder')
   const index = files.findIndex((file) => file.name === entry.name)
   const previous = index < 0 ? undefined : files[index - 1]
@@ -73,11 +76,11 @@ function useNeighbours({ name, path, entries, entry }) {
 
     const { query } = placeOf(location.hash)
     query.set('file', target.name)
-    location.replace(`${to('folders', name, ...path)}?${query}`)
+    location.replace(`${to('folders', folderName, ...directory)}?${query}`)
   }
 
   useArrowKeys(step)
-  usePreloading(name, path, [next, previous])
+  usePreloading(folderName, directory, [next, previous])
   return { previous, next, step }
 }
 
@@ -99,11 +102,11 @@ function useArrowKeys(step) {
 }
 
 /** Loads the large thumbnails of these entries into the browser's cache. An entry may be undefined. */
-function usePreloading(name, path, entries) {
+function usePreloading(folderName, directory, entries) {
   const addresses = []
   for (const entry of entries) {
     if (!entry || !isPreviewedAsThumbnail(entry.name)) continue
-    const address = thumbnailAddress({ name, path, entry }, 'large')
+    const address = thumbnailAddress({ name: folderName, path: directory, entry }, 'large')
     if (address) addresses.push(address)
   }
 
@@ -118,16 +121,20 @@ function usePreloading(name, path, entries) {
 
 const versionsShown = 100
 
-function Versions({ name, file, entry, oldVersion, show, mayRestore }) {
+/** Lists a file's versions. `selectVersion(undefined)` selects the current one. */
+function Versions({ folderName, filePath, entry, oldVersion, selectVersion, mayRestore }) {
   const now = useNow()
-  const [changes, receiver] = useNewest([])
+  const [changes, beginRequest] = useNewest([])
   useEffect(() => {
-    ask('folder/versions', { name, file, most: versionsShown }).then(receiver(), sayWrong)
-  }, [file, entry.cid])
+    const answer = ask('folder/versions', { name: folderName, file: filePath, most: versionsShown })
+    // Answers can arrive out of order. This setter ignores one that is older than the answer that is shown.
+    const setChanges = beginRequest()
+    answer.then(setChanges, sayWrong)
+  }, [filePath, entry.cid])
 
   const restore = async ({ at }) => {
-    await ask('folder/restore', { name: await exactName(name), file, atMs: new Date(at).getTime() })
-    show(undefined)
+    await ask('folder/restore', { name: await exactName(folderName), file: filePath, atMs: new Date(at).getTime() })
+    selectVersion(undefined)
     say(`${entry.name} was restored to the version of ${momentText(at)}`)
   }
 
@@ -137,7 +144,7 @@ function Versions({ name, file, entry, oldVersion, show, mayRestore }) {
 
     return html`
       <li key=${`${version.at} ${version.cid}`}>
-        <button class="row" aria-pressed=${isShown} onClick=${() => show(isNow ? undefined : version)}>
+        <button class="row" aria-pressed=${isShown} onClick=${() => selectVersion(isNow ? undefined : version)}>
           <span class="name">
             ${isNow ? 'Now' : agoText(version.at, now)}<small>${sizeText(version.size)}, by ${version.machine}</small>
           </span>
@@ -149,18 +156,21 @@ function Versions({ name, file, entry, oldVersion, show, mayRestore }) {
 
   return html`
     <h3>Versions</h3>
-    <ul class="versions">${restorableVersions(changes, file, entry.cid).map(row)}</ul>
+    <ul class="versions">${restorableVersions(changes, filePath, entry.cid).map(row)}</ul>
   `
 }
 
-function restorableVersions(changes, file, currentCid) {
+/** `changes` is sorted newest first. A change whose `cid` is null is a deletion. */
+function restorableVersions(changes, filePath, currentCid) {
   const trusted = changes.filter(({ suspect }) => !suspect)
+  const wasPathTakenAt = (time) => {
+    const lastChange = trusted.find(({ path, at }) => path === filePath && at <= time)
+    return Boolean(lastChange?.cid)
+  }
 
   // Hide a version from before a rename if a different file had the current path at that time: a restore would bring
   // back the wrong file.
-  // `changes` is sorted newest first, so this finds the last change of the path up to the version's time.
-  const wasPathTaken = (version) => trusted.find(({ path, at }) => path === file && at <= version.at)?.cid
-  const isRestorable = (version) => version.path === file || !wasPathTaken(version)
+  const isRestorable = (version) => version.path === filePath || !wasPathTakenAt(version.at)
   const restorable = trusted.filter((version) => version.cid !== null && isRestorable(version))
 
   // List the current version first, even if a version that lost a conflict is newer.
