@@ -24,10 +24,12 @@ export interface Attendance {
 }
 
 interface Circumstances {
+  /** The number of members that a write goes to. */
   copies: number
   silent: ReadonlySet<PeerId>
-  /** The silent members that are often off and have no vote. Writes do not rely on them. */
+  /** The silent members that are often off and have no vote. Writes do not rely on them, so they are not counted. */
   asleep: ReadonlySet<PeerId>
+  /** The members that answered, but have no records yet. */
   empty: ReadonlySet<PeerId>
   /** True if a copy of some records may have been lost, and not replaced yet. */
   mayLackCopy: boolean
@@ -50,17 +52,22 @@ export function mayHide(
   const answeringOwners = owners.filter((peer) => !silent.has(peer))
   if (answeringOwners.length === 0) return owners.length > 0
 
-  // If a copy may be lost, count on one fewer, but only with more than two copies. A new member looks like one that has
-  // lost its disk, and replacing a single dead machine must not stop all listings.
-  const certainCopies = mayLackCopy && copies > 2 ? copies - 1 : copies
-  // `asleep` is a subset of `silent`. Its members count in neither test, because writes do not rely on them.
   const silentAwakeCount = silent.size - asleep.size
-  if (silentAwakeCount < certainCopies) return false
+  if (silentAwakeCount < certainCopiesOf({ copies, mayLackCopy })) return false
 
   // An empty member has answered, but would lack the record in any case, so its answer proves nothing.
   const awakeOwners = owners.filter((peer) => !asleep.has(peer))
   const witnesses = answeringOwners.filter((peer) => !empty.has(peer))
   return witnesses.length < majorityOf(awakeOwners.length)
+}
+
+/**
+ * The number of copies that every record is assumed to have: one fewer if a copy may be lost, but not down to one.
+ * Otherwise a single dead machine would make all listings fail while it is being replaced, because its new replacement
+ * looks like a member that has lost its disk.
+ */
+function certainCopiesOf({ copies, mayLackCopy }: Pick<Circumstances, 'copies' | 'mayLackCopy'>): number {
+  return mayLackCopy && copies > 2 ? copies - 1 : copies
 }
 
 interface Question {
@@ -76,7 +83,7 @@ interface Question {
  * Matches the key prefixes that select records by the random ID of a folder or of its groups: `group/ID`, and
  * `folder-KIND/ID` for any kind but `ended`.
  */
-const ofOneFolder = /^(group|folder-(?!ended)\w+)\/./
+const prefixOfOneFolder = /^(group|folder-(?!ended)\w+)\/./
 
 interface SilenceDeps {
   membership: Membership
@@ -97,18 +104,22 @@ export class SilenceJudge {
   }
 
   /**
-   * The error for a read of one partition, or of all, if it is inconclusive. `unknown` says what cannot be known. A
-   * member that owns every record relies on its replica, so that a small cluster works offline.
+   * The error for a read of one partition, or of all, if it is inconclusive. A member that owns every record relies on
+   * its replica, so that a small cluster works offline.
    */
-  doubt(attendance: Attendance, { unknown, partition, prefix = '' }: Question): Error | undefined {
+  doubt(attendance: Attendance, { unknown: whatIsUnknown, partition, prefix = '' }: Question): Error | undefined {
     const { membership, coverage, formation, labels, log } = this.#deps
     const ErrorClass = partition === undefined ? RecordsError : ExistenceUnknown
+    const errorFor = (why: string) =>
+      new ErrorClass('QUORUM_UNAVAILABLE', `${whatIsUnknown}: ${why}`, { retryable: true })
 
-    // Members that this one has not heard of yet may have any record, except of a folder that has never left here.
+    // `shortfall` is a message that is set while this member has met fewer members than it expects. The others may have
+    // any record. The exception is a folder's records while this member knows no other: that folder exists only here.
     const { shortfall } = formation
-    const isOwnFolder = (): boolean => ofOneFolder.test(prefix) && membership.members().length === 1
-    if (shortfall && !isOwnFolder())
-      return new ErrorClass('QUORUM_UNAVAILABLE', `${unknown}: ${shortfall}`, { retryable: true })
+    if (shortfall) {
+      const isFolderOnlyHere = prefixOfOneFolder.test(prefix) && membership.members().length === 1
+      if (!isFolderOnlyHere) return errorFor(shortfall)
+    }
 
     const { silent, established } = attendance
     if (silent.length === 0) return undefined
@@ -119,9 +130,7 @@ export class SilenceJudge {
 
     const cause = `${labels.list(silent)} did not answer`
     log.debug(`a read of records is inconclusive: ${cause}`)
-    return new ErrorClass('QUORUM_UNAVAILABLE', `${unknown}: ${cause}; ${quorumAdvice.awaitOrForget}`, {
-      retryable: true,
-    })
+    return errorFor(`${cause}; ${quorumAdvice.awaitOrForget}`)
   }
 
   /** True if the silent members may hide a record in this partition, or in any if `partition` is undefined. */
@@ -137,6 +146,9 @@ export class SilenceJudge {
       empty: new Set(empty),
       mayLackCopy,
     }
+
+    // A ring assigns the partitions to owners. After members have joined or left, records may remain with the owners of
+    // `rings.earlier`, so a partition can have several groups of owners.
     const hides = (at: number): boolean => rings.groups(at).some((owners) => mayHide(owners, circumstances))
     if (partition !== undefined) return hides(partition)
 

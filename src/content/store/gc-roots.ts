@@ -54,7 +54,7 @@ export class GcRoots extends NamedRoots {
   replaced = 0
   /** Changes of any root since the store was opened. */
   changes = 0
-  /** The named roots that have been set since `takeLate` was last called. */
+  /** The named roots set since the last call of `takeLate`. A running garbage collection may have missed them. */
   readonly #lateRoots = new Map<string, Root>()
   readonly #guards = new Set<Guard>()
 
@@ -122,34 +122,36 @@ export class GcRoots extends NamedRoots {
     const releasedRoots = existingRoots.filter(({ stays }) => !stays)
     requirePermitted(releasedRoots, reason)
 
-    // When a group's new revision supersedes the old one, the guards also check roots that stay unchanged: the revision
-    // can still end a lock, or replace the root of an incomplete copy that is kept beside the manifest.
-    const isNewRevision = reason.kind === 'superseded' && reason.by
-    const guardDecisions = this.#callGuards(isNewRevision ? existingRoots : releasedRoots, reason)
+    // Guards normally see only released roots. If a newer revision of the content takes over (`reason.by`), they see
+    // all edited roots: even where the CID stays the same, that revision may end a lock or replace an incomplete copy.
+    const isNewRevision = reason.kind === 'superseded' && reason.by !== undefined
+    const guardedRoots = isNewRevision ? existingRoots : releasedRoots
+    const guardDecisions = this.#callGuards(guardedRoots, reason)
     // Wait only if a guard returned a promise, so that all other changes are applied in the order of their calls.
     if (guardDecisions.length > 0) await Promise.all(guardDecisions)
 
-    this.#noteLate(edits)
-
-    // The rows of the copy log are written in the same transaction as the roots.
+    this.#rememberForCollection(edits)
     const releases = logEventsOf(releasedRoots, reason, subject)
-    const logRows = this.log.prepare(releases)
+    const writeLogRows = this.log.prepare(releases)
 
-    const work = (): void => {
-      // Note the roots again: a collection that began while the writer was syncing files has cleared `#lateRoots`.
-      if (writer) this.#noteLate(edits)
+    // The roots, the caller's rows and the rows of the copy log are written together.
+    const transaction = (): void => {
+      // A collection that began while the writer was syncing files has cleared `#lateRoots`, so add the roots again.
+      if (writer) this.#rememberForCollection(edits)
       for (const edit of edits) this.#apply(edit, { keepsOtherVersion })
       rows?.()
-      logRows()
+      writeLogRows()
     }
 
     if (isDeferred) {
+      // The writer's blocks are committed now, and the roots later.
       if (writer) await writer.flush({})
-      await this.#catalog.defer(work, edits.length + releases.length)
+      await this.#catalog.defer(transaction, edits.length + releases.length)
     } else if (writer) {
-      await writer.flush({ rows: work })
+      // The roots are committed together with the writer's last blocks.
+      await writer.flush({ rows: transaction })
     } else {
-      await this.#catalog.change(work)
+      await this.#catalog.change(transaction)
     }
 
     this.#countChange(releasedRoots)
@@ -183,7 +185,9 @@ export class GcRoots extends NamedRoots {
       return
     }
 
-    const wholeKind = keepsOtherVersion && this.#hasOtherVersion(name) ? kinds.bothVersions : kinds.dag
+    // With `keepsOtherVersion`, pinning a CIDv1 whose CIDv0 is pinned (or the reverse) leaves both versions pinned.
+    const hasBothVersions = keepsOtherVersion && this.#hasOtherVersion(name)
+    const wholeKind = hasBothVersions ? kinds.bothVersions : kinds.dag
     const kind = metadataOnly ? kinds.metadata : wholeKind
     void pins.put(keyOf(name), encodePin(root, kind, this.#clock.nowMs()))
   }
@@ -196,7 +200,7 @@ export class GcRoots extends NamedRoots {
   }
 
   /** Remembers the named roots that these edits set, for a running collection to get from `takeLate`. */
-  #noteLate(edits: readonly RootEdit[]): void {
+  #rememberForCollection(edits: readonly RootEdit[]): void {
     for (const { name, root, metadataOnly } of edits) {
       if (typeof name !== 'string') continue
       if (!root) {

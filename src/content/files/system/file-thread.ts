@@ -53,8 +53,13 @@ export interface Failed {
 }
 
 /**
- * The result for one file of a task. `undefined`: there is no such file. `true`: it was written. `false`: the target of
- * a move exists. A number: the end offset of its content in the returned `bytes`. Checks answer with a boolean.
+ * The result for one file of a task. `Failed` reports an error. Otherwise the result depends on the task:
+ * - `look`: the file's description; undefined if there is no such file.
+ * - `check use`, `check locks`: whether the file is in use, or locked.
+ * - `sync`: true or undefined, which both mean success.
+ * - `read`: the end offset of the content in the returned `bytes`; undefined if `read` below declines the file.
+ * - `write`: true.
+ * - `move`: as for `look`, at the new path; false if the target exists and must not be replaced.
  */
 export type Result = Described | Failed | boolean | number | undefined
 
@@ -107,6 +112,7 @@ function fill(descriptor: number, { mode, mtimeMs }: NewSmallFile, bytes: Uint8A
     setAttribute(() => fs.fchmodSync(descriptor, mode))
 
   if (mtimeMs === undefined) return
+  // Node.js takes a negative number of seconds as "now", so a time before 1970 is passed as a Date.
   const time = mtimeMs < 0 ? new Date(mtimeMs) : mtimeMs / 1_000
   setAttribute(() => fs.futimesSync(descriptor, time, time))
 }
@@ -214,20 +220,22 @@ function syncWithOneFlush(paths: readonly string[]): Result[] {
   const fsync = plainSync()
   if (!fsync) return []
 
-  using keptOpen = new DisposableStack()
+  using closedAfterFlush = new DisposableStack()
   const firstOnDevice = new Map<number, { at: number; descriptor: number }>()
+
   const results = mapCatching(paths, (path, at) => {
-    using descriptorOwner = new DisposableStack()
-    const descriptor = descriptorOwner.adopt(fs.openSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK), fs.closeSync)
+    using closedAfterFile = new DisposableStack()
+    const descriptor = closedAfterFile.adopt(fs.openSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK), fs.closeSync)
     const { dev } = fs.fstatSync(descriptor)
 
-    if (!firstOnDevice.has(dev)) {
-      firstOnDevice.set(dev, { at, descriptor })
-      // Keep this descriptor open for the flush below.
-      keptOpen.use(descriptorOwner.move())
-    } else if (fsync(descriptor) !== 0) {
-      throw new Error('fsync failed')
+    if (firstOnDevice.has(dev)) {
+      if (fsync(descriptor) !== 0) throw new Error('fsync failed')
+      return true
     }
+
+    // The first file of a device stays open for the flush below, which also decides its result.
+    firstOnDevice.set(dev, { at, descriptor })
+    closedAfterFlush.use(closedAfterFile.move())
     return true
   })
 
@@ -235,6 +243,7 @@ function syncWithOneFlush(paths: readonly string[]): Result[] {
   return results
 }
 
+/** On macOS, the `fsync` of Node.js also flushes the drive's cache. Returns undefined on success. */
 function flushDrive(descriptor: number): Failed | undefined {
   try {
     fs.fsyncSync(descriptor)

@@ -119,18 +119,22 @@ export class LocalGroups extends WakeableWorker {
     writer?: BlockWriter,
   ): Promise<void> {
     await this.#turns.run(key, async () => {
-      const before = this.#all.get(key)
-      const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
       const { custody } = this.#deps
+      const before = this.#all.get(key)
+      const marksPending = flags.isPending === true
+      const wasPending = before?.isPending ?? false
+      const group = { pin, isMine: flags.isMine, isPending: marksPending || wasPending }
       // An append only adds blocks, so the new manifest keeps everything that the old one kept.
-      const isExtension = flags.isPending === true && pin.group.rewrites === 0
+      const isExtension = marksPending && pin.group.rewrites === 0
 
-      // Flush first if custody or locks may read the new manifest.
-      if (!isExtension || custody.tracks(key)) await writer?.flush()
-      if (flags.isPending && custody.tracks(key)) await custody.observe(key, pin)
+      // `#write` stores the manifest's blocks together with the root. Store them sooner if they may be read before
+      // that: by the check that no locked content is dropped, or by `custody`, which keeps a history of some records.
+      const mayBeReadFirst = !isExtension || custody.tracks(key)
+      if (mayBeReadFirst) await writer?.flush()
+      if (marksPending && custody.tracks(key)) await custody.observe(key, pin)
 
       await this.#write(key, group, { kind: 'superseded', by: CID.parse(pin.cid), isExtension }, writer)
-      if (flags.isPending) this.#writtenBytes += Math.max(0, pin.sizeBytes - (before?.pin.sizeBytes ?? 0))
+      if (marksPending) this.#writtenBytes += Math.max(0, pin.sizeBytes - (before?.pin.sizeBytes ?? 0))
     })
   }
 
@@ -184,30 +188,35 @@ export class LocalGroups extends WakeableWorker {
   /** Releases the pending groups among `keys` that holders have proven. Returns the states of those still pending. */
   async releaseProven(keys: readonly string[], options: Abortable): Promise<GroupState[]> {
     const { groups } = this.#deps
+
+    // Ask the cluster about the pending groups. Remember them as they are now, since they may change meanwhile.
     const pendingKeys = keys.filter((key) => this.#pending.has(key))
     const askedGroups = new Map(pendingKeys.map((key) => [key, this.#all.get(key)!]))
-    const pins = new Map(Array.from(askedGroups, ([key, { pin }]) => [key, pin]))
-    const states = await groups.states(pins, options)
+    const localPins = new Map(Array.from(askedGroups, ([key, { pin }]) => [key, pin]))
+    const states = await groups.states(localPins, options)
 
-    // By key, the holders whose proven copies justify dropping the local one.
-    const cases = states.map((state) => ({ ...byHolders(state), key: state.key }))
-    const justified = await groups.justified(cases, options)
-    const proofs = new Map(justified.map(({ key, provers }) => [key, provers]))
+    // Find the groups whose holders have proven enough copies to justify dropping the local one.
+    const candidates = states.map((state) => ({ ...byHolders(state), key: state.key }))
+    const justified = await groups.justified(candidates, options)
+    const proversByKey = new Map(justified.map(({ key, provers }) => [key, provers]))
 
-    for (const { key, pin, report } of states) {
+    for (const { key, pin: clusterPin, report } of states) {
       const local = askedGroups.get(key)!
-      if (pin && !isWanted(pin)) this.#unwanted.add(key)
+      if (clusterPin && !isWanted(clusterPin)) this.#unwanted.add(key)
       else this.#unwanted.delete(key)
 
       if (!report) {
         // No coordinator reports on this revision, so publish it again. The process may have ended, or the network
         // failed, between writing the group and publishing it.
         await groups.publish(key, local.pin, options)
-      } else if (pin?.pinRequests.length === 0) {
+      } else if (clusterPin?.pinRequests.length === 0) {
         // Nobody asks for the content any more, so no proof is needed.
         await this.#release(key, local, { kind: 'ended' })
-      } else if (pin && proofs.has(key) && (await this.#hasNoOnlyCopy(pin, options))) {
-        await this.#release(key, local, { kind: 'proven', root: CID.parse(pin.cid), provers: proofs.get(key)! })
+      } else if (clusterPin && proversByKey.has(key)) {
+        if (await this.#mayHaveOnlyCopy(clusterPin, options)) continue
+
+        const provers = proversByKey.get(key)!
+        await this.#release(key, local, { kind: 'proven', root: CID.parse(clusterPin.cid), provers })
       }
     }
 
@@ -227,15 +236,15 @@ export class LocalGroups extends WakeableWorker {
   }
 
   /**
-   * False if this machine has a block that the manifest lists as missing, or the manifest is unavailable. Holders do
-   * not prove missing blocks, so the local copy of such a block may be the only one.
+   * True if this machine may have the only copy of one of the group's blocks. Holders do not prove the blocks that the
+   * manifest lists as missing, so that is the case if such a block is here, or if the manifest is unavailable.
    */
-  async #hasNoOnlyCopy(pin: GroupPin, options: Abortable): Promise<boolean> {
+  async #mayHaveOnlyCopy(pin: GroupPin, options: Abortable): Promise<boolean> {
     const { groups, readable } = this.#deps
-    if (pin.group.missing === 0) return true
+    if (pin.group.missing === 0) return false
 
     const contents = await groups.withManifest(pin, (reader, root) => readManifest(reader, root, options), options)
-    return contents?.missing.every(({ cid }) => !readable.has(cid)) === true
+    return !contents || contents.missing.some(({ cid }) => readable.has(cid))
   }
 
   /** Stops keeping a group's blocks, unless it has changed since it was `checked`. A folder's manifest stays. */

@@ -1,9 +1,10 @@
 // Compares the copies on this machine with their records, and executes what decide.ts returns. A copy is either a
-// *replica*, held for the cluster, or an *own* copy of what was pinned here. An *orphan* is a copy that has no record
-// after this machine's long absence.
+// *replica*, held for the cluster, or an *own* copy of what was pinned here. After this machine's long absence, a copy
+// is *unconfirmed* until its record has been seen again, and an *orphan* if it turns out to have none.
 //
 // A copy is checked when a coordinator releases it, when no coordinator has asked for it lately, and after a member was
-// lost. A release message alone deletes nothing. dormant-copies.ts finds the copies to check that are not in memory.
+// lost. A release message alone deletes nothing. dormant-copies.ts finds the *dormant* copies to check: those that are
+// not in memory.
 //
 // This worker also writes records for roots that have none, as after an import without a running peer.
 
@@ -56,8 +57,12 @@ export interface ReconcilerDeps extends HandoverDeps {
 
 interface Check {
   key: string
-  /** When a coordinator had last asked for the replica. A later request cancels its release. */
+  /**
+   * The time of the last request for the replica, as of when this check was queued. The replica is released only if
+   * that time is still the same.
+   */
   askedAtMs: number | undefined
+  /** An admin's decision on an orphan. */
   ruling?: Ruling
 }
 
@@ -65,8 +70,21 @@ type Copies = LocalCopies & { replica: Replica | undefined }
 
 const ended: Reason = { kind: 'ended' }
 
-/** This check releases no replica that was requested recently: the record may not list this machine as a holder yet. */
-const unasked = (key: string): Check => ({ key, askedAtMs: undefined })
+/**
+ * A check that assumes that no coordinator has asked for the replica. If one has, the replica is not released: the
+ * record may not list this machine as a holder yet.
+ */
+const checkAssumingNoRequest = (key: string): Check => ({ key, askedAtMs: undefined })
+
+/**
+ * How often the periodic check runs, and for how long no coordinator must have asked for a replica for it to be
+ * included. Both are short while this machine is leaving, which would otherwise have to wait for that check: a holder
+ * that was removed while it was offline is never notified.
+ */
+function scheduleOf({ isLeaving }: { isLeaving: boolean }): { checkEveryMs: number; unaskedForMs: number } {
+  if (isLeaving) return { checkEveryMs: pinTimes.proofRetryMs, unaskedForMs: pinTimes.proofRetryMs }
+  return { checkEveryMs: pinTimes.pinsReconcileEveryMs, unaskedForMs: times.pinsConfirmedMs }
+}
 
 export class Reconciler extends WakeableWorker {
   readonly name = 'comparing what is here with the pins'
@@ -136,26 +154,30 @@ export class Reconciler extends WakeableWorker {
     const { clock, membership } = this.#deps
     const nowMs = clock.monotonicMs()
     this.orphans.detectAbsence()
+
+    // First the checks that were queued.
     await this.#checkAll(this.#takeDue(nowMs), { signal })
 
+    // Then the periodic check of the copies in memory.
     const isLeaving = membership.member(membership.self)?.state === 'leaving'
-    // A holder that was removed while it was offline is never notified, and leaving would wait for the periodic check.
-    const everyMs = isLeaving ? pinTimes.proofRetryMs : pinTimes.pinsReconcileEveryMs
-    const unaskedMs = isLeaving ? pinTimes.proofRetryMs : times.pinsConfirmedMs
-    if (nowMs - this.#checkedAtMs >= everyMs) {
+    const { checkEveryMs, unaskedForMs } = scheduleOf({ isLeaving })
+    if (nowMs - this.#checkedAtMs >= checkEveryMs) {
       this.#checkedAtMs = nowMs
       await this.#registerAll(signal)
-      await this.#checkAll(this.#unaskedSince(nowMs - unaskedMs), { signal })
+      await this.#checkAll(this.#unaskedSince(nowMs - unaskedForMs), { signal })
     }
 
+    // Some time after a member was lost, the copies that no coordinator has asked for since.
     if (this.#lossAtMs !== undefined && nowMs - this.#lossAtMs >= times.recheckAfterMs) {
       const checks = this.#unaskedSince(this.#lossAtMs)
       this.#lossAtMs = undefined
       await this.#checkAll(checks, { signal })
     }
 
-    const dormant = await this.#dormant.next({ everyMs: unaskedMs, backlog: this.#retries.size, signal })
-    await this.#checkAll(dormant.map(unasked), { signal })
+    // Last, the next portion of the dormant copies.
+    const dormantKeys = await this.#dormant.next({ everyMs: unaskedForMs, backlog: this.#retries.size, signal })
+    await this.#checkAll(dormantKeys.map(checkAssumingNoRequest), { signal })
+
     await this.orphans.store()
     if (this.#due.size > 0) return { next: 'now' }
 
@@ -209,7 +231,7 @@ export class Reconciler extends WakeableWorker {
       ...this.orphans.unconfirmed.values().filter((key) => !holdings.isDormant(key)),
     ]
 
-    const checks = new Map<string, Check>(alwaysChecked.map((key) => [key, unasked(key)]))
+    const checks = new Map<string, Check>(alwaysChecked.map((key) => [key, checkAssumingNoRequest(key)]))
     for (const { key } of [...holdings.all()]) {
       const check = this.#checkOf(key)
       if (check.askedAtMs === undefined || check.askedAtMs < sinceMs) checks.set(key, check)
@@ -218,10 +240,16 @@ export class Reconciler extends WakeableWorker {
     return [...checks.values()]
   }
 
+  /**
+   * Writes a record for each local pin that has none. The table row `registeredRow` has the time at which all local
+   * pins last had one. Pinning locally deletes that row.
+   */
   async #registerAll(signal: AbortSignal): Promise<void> {
     const { holdings, roots, table, clock, register, log } = this.#deps
-    const registered = table.get(registeredRow)
-    const isRecent = registered && Math.abs(clock.nowMs() - Number(decode(registered))) < pinTimes.reviewEveryMs
+
+    // With more copies than fit in memory, skip the pass over all pins if a recent one was complete.
+    const lastPass = table.get(registeredRow)
+    const isRecent = lastPass && Math.abs(clock.nowMs() - Number(decode(lastPass))) < pinTimes.reviewEveryMs
     if (holdings.hasDormant && isRecent) return
 
     const breaks = new Breaks(clock)
@@ -238,9 +266,11 @@ export class Reconciler extends WakeableWorker {
       }
     }
 
-    // The row must not be written while older versions of potluck can open this store, because they would not delete it
-    // when they pin locally. They refuse the store once its summary is stored.
-    if (this.#unregisteredCount > 0 || !holdings.rows.isStored) return
+    if (this.#unregisteredCount > 0) return
+
+    // Older versions of potluck would not delete `registeredRow` when they pin locally. So write it only once they
+    // refuse to open this store, which they do when the summary of its rows is stored.
+    if (!holdings.rows.isStored) return
 
     const value = encode(Math.max(0, Math.round(clock.nowMs())))
     await table.write([{ put: registeredRow, value }], { isDeferred: true })
@@ -325,14 +355,13 @@ export class Reconciler extends WakeableWorker {
     if (decision.action !== 'release') return
 
     // Without `provenFor`, no audit is needed: the copy is no longer wanted, or the other local copy keeps the root.
-    const reason = decision.provenFor
-      ? await reasonToRelease(this.#deps, decision.provenFor, report, { signal })
-      : ended
+    const { provenFor } = decision
+    const reason = provenFor ? await reasonToRelease(this.#deps, provenFor, report, { signal }) : ended
 
-    // A release without an audit may rely on the other local copy. If a copy has gone meanwhile, check again later.
-    const isOtherGone = this.#hasLostCopy(key, copies)
-    const isSafe = decision.provenFor || !isOtherGone
-    if (reason && isSafe) await this.#release(check, copies, decision, reason)
+    // A release without an audit may rely on the other local copy, so it is outdated if a copy has gone meanwhile.
+    const hasLostCopy = this.#hasLostCopy(key, copies)
+    const isOutdated = hasLostCopy && !provenFor
+    if (reason && !isOutdated) await this.#release(check, copies, decision, reason)
     else this.#retry(check)
   }
 
