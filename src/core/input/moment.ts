@@ -24,6 +24,7 @@ const weekdays = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.spli
  */
 export function parseMoment(text: string, direction: Direction, nowMs: number): number {
   const value = normalizeValue(text)
+  // Try a duration first. Anything else must be a date or a time of day, or the result is NaN, as with `Date.parse`.
   const atMs = relativeMoment(value, direction, nowMs) ?? absoluteMoment(value, direction, nowMs)
   if (Number.isNaN(atMs) || atMs > lastDateMs) {
     const examples = direction === 'past' ? '10m, 2 days ago, yesterday' : '12h, 30d, tomorrow'
@@ -34,6 +35,7 @@ export function parseMoment(text: string, direction: Direction, nowMs: number): 
   return Math.max(0, Math.round(atMs))
 }
 
+/** Undefined if the value is neither `now` nor a duration. */
 function relativeMoment(value: string, direction: Direction, nowMs: number): number | undefined {
   if (value === 'now') return nowMs
 
@@ -52,12 +54,12 @@ function isAmbiguousDuration(duration: string): boolean {
   return /^\d+,\d{3} ?[a-z]*$/.test(duration) || /^\d+y ?\d+m$/.test(duration)
 }
 
-/** `2 days` for `2 days ago`, `2.days.ago`, `-2 days` or `last 2 days`. `last week` gives `1 week`. */
+/** The plain duration in a phrase about the past. */
 function pastDurationIn(value: string): string {
-  const lastBeforeUnit = /^last (?=[a-z])/
-  const signOfPast = /^-|^last |(?<=[a-z])[ .]ago$/
-  const dotBeforeUnit = /(?<=\d)\.(?=[a-z])/
-  return value.replace(lastBeforeUnit, '1 ').replace(signOfPast, '').replace(dotBeforeUnit, ' ')
+  return value
+    .replace(/^last (?=[a-z])/, '1 ') // `last week` becomes `1 week`.
+    .replace(/^-|^last |(?<=[a-z])[ .]ago$/, '') // `-2 days`, `last 2 days` and `2 days ago` become `2 days`.
+    .replace(/(?<=\d)\.(?=[a-z])/, ' ') // `2.days`, from git's `2.days.ago`, becomes `2 days`.
 }
 
 /** `2 days` for `in 2 days`, `+2 days` or `2 days from now`. */
@@ -68,14 +70,14 @@ function futureDurationIn(value: string): string {
 const timeOfDayParts = [
   // What separates the time from a date, if there is one: ` at `, a space, or a `t` or `_` after a digit.
   /(?:^|,? at |,? |(?<=\d)[t_])/,
-  // The hours. A colon, a.m. or p.m. must follow, or the number could be a day.
-  /(\d\d?)(?=:| ?[ap]\.?m)/,
-  // The minutes and the seconds.
-  /(?::(\d\d)(?::(\d\d(?:\.\d+)?))?)?/,
-  // The `a` or `p` of a.m. or p.m.
-  /(?: ?([ap])\.?m\.?)?/,
-  // The time zone.
-  /(?: ?(z|utc|gmt|[+-]\d\d:?\d\d))?$/,
+  // A colon, a.m. or p.m. must follow the hours, or the number could be a day.
+  /(?<hours>\d\d?)(?=:| ?[ap]\.?m)/,
+  // Optionally `:30`, `:30:05` or `:30:05.250`.
+  /(?::(?<minutes>\d\d)(?::(?<seconds>\d\d(?:\.\d+)?))?)?/,
+  // Optionally `am` or `p.m.`, of which only the first letter is captured.
+  /(?: ?(?<meridiem>[ap])\.?m\.?)?/,
+  // Optionally `utc` or `+02:00`.
+  /(?: ?(?<zone>z|utc|gmt|[+-]\d\d:?\d\d))?$/,
 ]
 /** Matches a time at the end of a value, such as ` 18:00`, ` at 6 p.m.` or `t18:00:05+02:00`. */
 const timeOfDay = new RegExp(timeOfDayParts.map(({ source }) => source).join(''))
@@ -122,8 +124,9 @@ function onlyExistingDay(readings: Day[], typed: string): Day | undefined {
   return day
 }
 
+/** `time` is a match of `timeOfDay`. NaN if there is no such time, as with `13 p.m.` */
 function atTime(day: Day, time: RegExpExecArray): number {
-  const [, hours, minutes = '00', seconds = '00', meridiem, zone = ''] = time
+  const { hours, minutes = '00', seconds = '00', meridiem, zone = '' } = time.groups!
 
   let hour = Number(hours)
   if (meridiem && hour > 12) return Number.NaN
@@ -141,8 +144,8 @@ function dayReadings(date: string, direction: Direction, nowMs: number): Day[] {
   if (offset !== undefined) return [dayAfter(nowMs, offset)]
 
   // 2026-12-24
-  const yearFirst = /^(\d{4})([-/.:])(\d\d?)\2(\d\d?)$/.exec(date)
-  if (yearFirst) return [{ year: Number(yearFirst[1]), month: Number(yearFirst[3]), day: Number(yearFirst[4]) }]
+  const yearFirst = /^(?<year>\d{4})(?<separator>[-/.:])(?<month>\d\d?)\k<separator>(?<day>\d\d?)$/.exec(date)?.groups
+  if (yearFirst) return [{ year: Number(yearFirst.year), month: Number(yearFirst.month), day: Number(yearFirst.day) }]
 
   const dayOf = (typedYear: string | undefined, month: number, day: number): Day => {
     const year = typedYear ? fullYear(typedYear) : nearestYear({ month, day }, direction, nowMs)
@@ -150,8 +153,8 @@ function dayReadings(date: string, direction: Direction, nowMs: number): Day[] {
   }
 
   // 24.12.2026
-  const dotted = /^(\d\d?)\. ?(\d\d?)\. ?(\d{4}|\d\d)?$/.exec(date)
-  if (dotted) return [dayOf(dotted[3], Number(dotted[2]), Number(dotted[1]))]
+  const dotted = /^(?<day>\d\d?)\. ?(?<month>\d\d?)\. ?(?<year>\d{4}|\d\d)?$/.exec(date)?.groups
+  if (dotted) return [dayOf(dotted.year, Number(dotted.month), Number(dotted.day))]
 
   // 24/12/2026 or 12/24/2026
   const slashed = /^(\d\d?)\/(\d\d?)(?:\/(\d{4}|\d\d))?$/.exec(date)

@@ -2,8 +2,11 @@
 // totals of everything below. Reads and writes are normally proportional to the rows that change, and the result
 // depends only on the rows and the form (format revision).
 //
+// Two fields of a `Directory` need explaining: `names` is the root CID of the tree of rows, and `odd` counts the
+// conflict copies that have no row of their own.
+//
 // A row is "entangled" if it has a conflict, or if a conflict copy could have its name. The names under which such rows
-// are shown depend on each other. `odd` counts a directory's conflict copies that have no row of their own.
+// are shown depend on each other.
 import type { CID } from 'multiformats/cid'
 import { changeDirectoryLinks, putDirectory } from '../../content/files/unixfs/change-directory.ts'
 import { type PackedLink, packed } from '../../content/files/unixfs/dag-pb.ts'
@@ -88,17 +91,25 @@ export class DirectoryUpdate {
 
     const { nodes } = this.#deps
     const original = this.#original
-    const names = this.#rowsRoot
-    if (!names) return undefined
+    const rowsRoot = this.#rowsRoot
+    if (!rowsRoot) return undefined
 
-    const unixfs = await this.#patch(names)
-    const { cid, tsize, totals } = unixfs ? { ...unixfs, totals: this.#totals } : await rebuild(this.#deps, names)
+    // Patch the UnixFS directory if possible. Otherwise rebuild it, which also counts the totals again.
+    let unixfs = await this.#patch(rowsRoot)
+    let totals = this.#totals
+    if (!unixfs) {
+      const rebuilt = await rebuild(this.#deps, rowsRoot)
+      unixfs = rebuilt.unixfs
+      totals = rebuilt.totals
+    }
 
+    // Read the summary from the tree only if it does not follow from the changed rows.
     const derivedSummary = summaryAfter(original ?? emptySummary, this.#removedSummary, this.#addedSummary)
-    const { copies, oldestMs, latestMs } = derivedSummary ?? (await nodes.summaryOf({ cid: names }))
+    const { copies, oldestMs, latestMs } = derivedSummary ?? (await nodes.summaryOf({ cid: rowsRoot }))
 
+    const { cid: unixfsRoot, tsize: unixfsBytes } = unixfs
     const { items, files, bytes, odd } = totals
-    return { names, unixfsRoot: cid, unixfsBytes: tsize, items, files, bytes, copies, odd, oldestMs, latestMs }
+    return { names: rowsRoot, unixfsRoot, unixfsBytes, items, files, bytes, copies, odd, oldestMs, latestMs }
   }
 
   async #write(): Promise<void> {
@@ -107,9 +118,13 @@ export class DirectoryUpdate {
     if (batch.length === 0) return
     this.#batch = []
 
-    const removed = batch.flatMap(([name, row]): NamedRow[] => (row ? [[name, row]] : []))
-    const added = batch.map(([name, , row]): NamedRow => [name, row!])
-    const before = this.#tree()
+    const removed: NamedRow[] = []
+    const added: NamedRow[] = []
+    for (const [name, oldRow, newRow] of batch) {
+      if (oldRow) removed.push([name, oldRow])
+      added.push([name, newRow!])
+    }
+    const treeBefore = this.#tree()
 
     this.#isSaturated ||= this.#totals.bytes === Number.MAX_SAFE_INTEGER
     this.#rowsRoot = await nodes.change(this.#rowsRoot, new Map(added), form)
@@ -119,9 +134,14 @@ export class DirectoryUpdate {
 
     if (this.#deps.isBucketTree) return
 
-    // Link each name that is now shown differently. A name that is no longer shown gets no link.
-    for await (const changes of nodes.related.changes(before, this.#tree(), [batch])) {
-      for (const [name, , shown] of changes) this.#links.set(name, shown && (await linkTo(this.#deps, shown)))
+    // One changed row can affect several names, such as those of its conflict copies. Link each affected name to what
+    // it shows now. A name that shows nothing any more gets no link.
+    const affectedNames = nodes.related.changes(treeBefore, this.#tree(), [batch])
+    for await (const changes of affectedNames) {
+      for (const [name, _shownBefore, shown] of changes) {
+        const link = shown && (await linkTo(this.#deps, shown))
+        this.#links.set(name, link)
+      }
     }
   }
 
@@ -130,13 +150,13 @@ export class DirectoryUpdate {
   }
 
   /** Applies the changed links to the UnixFS directory. Undefined if it has to be rebuilt from all rows. */
-  async #patch(names: CID): Promise<Part | undefined> {
+  async #patch(rowsRoot: CID): Promise<Part | undefined> {
     const { nodes, form, isBucketTree } = this.#deps
     if (isBucketTree) return { cid: noBytes, tsize: 0, sizeBytes: 0 }
 
     const deps = { profile: profiles[form], reader: { get: (cid: CID) => nodes.getLocal(cid) }, writer: nodes }
     if (!this.#original) return await putDirectory(deps, [...this.#links.values()].filter(isDefined))
-    if (this.#isSaturated || (await nodes.count(names)) <= mapLimits.rebuiltRowsMax) return undefined
+    if (this.#isSaturated || (await nodes.count(rowsRoot)) <= mapLimits.rebuiltRowsMax) return undefined
 
     // Fall back to a rebuild on any error, since a block of the old UnixFS directory may be lost or corrupt. An error
     // with another cause will recur in the rebuild.
@@ -145,7 +165,7 @@ export class DirectoryUpdate {
 }
 
 /** The UnixFS directory and the totals, computed from all rows. */
-async function rebuild(deps: UpdateDeps, names: CID): Promise<Part & { totals: Totals }> {
+async function rebuild(deps: UpdateDeps, rowsRoot: CID): Promise<{ unixfs: Part; totals: Totals }> {
   const { nodes, form } = deps
   const links = new Map<string, PackedLink>()
   const entangled: NamedRow[] = []
@@ -155,7 +175,7 @@ async function rebuild(deps: UpdateDeps, names: CID): Promise<Part & { totals: T
     for (const shown of shownIn(rows)) links.set(shown.name, await linkTo(deps, shown))
   }
 
-  for await (const rows of nodes.groups(names)) {
+  for await (const rows of nodes.groups(rowsRoot)) {
     totals = addTotals(totals, rows, 1)
     entangled.push(...rows.filter((row) => isEntangled(...row)))
     await addLinks(rows.filter((row) => !isEntangled(...row)))
@@ -163,8 +183,8 @@ async function rebuild(deps: UpdateDeps, names: CID): Promise<Part & { totals: T
 
   await addLinks(entangled.sort(([a], [b]) => (a < b ? -1 : 1)))
 
-  const directory = await putDirectory({ profile: profiles[form], writer: nodes }, [...links.values()])
-  return { ...directory, totals }
+  const unixfs = await putDirectory({ profile: profiles[form], writer: nodes }, [...links.values()])
+  return { unixfs, totals }
 }
 
 async function linkTo({ nodes, form }: UpdateDeps, { name, item, below }: Shown): Promise<PackedLink> {

@@ -1,5 +1,7 @@
 // Tracks a folder's recent losses (deleted or rewritten files), each with a checkpoint: a state from before the loss.
 // Decides which checkpoint a mass deletion or rewrite began with. Pure; times are monotonic.
+//
+// A `Dot` is the ID of one write to a file. A state's `vector` says which writes that state has seen.
 import type { CID } from 'multiformats/cid'
 import { hasSeen } from '../map/entries.ts'
 import type { Dot, State } from '../map/types.ts'
@@ -50,18 +52,21 @@ export class LossWindow {
   }
 
   /**
-   * The checkpoint at which a mass change began: the one that has lost the most files, if they are enough for a mass
-   * change. If a few losses came long before the rest, they count as ordinary edits, and a later checkpoint is chosen.
+   * The checkpoint at which a mass change began: the latest one that has lost the most files, if they are enough for a
+   * mass change.
+   *
+   * If a few losses came long before the rest, they count as ordinary edits. For example, after 3 deletions, a long
+   * pause and 100 more deletions, the start is the checkpoint before the 100, although the earlier one has lost 103.
    */
   get start(): Checkpoint | undefined {
     const lostCounts = this.#lostCounts
     const mostLost = Math.max(...lostCounts)
 
     return this.checkpoints.findLast((checkpoint, at) => {
-      // A checkpoint after a long pause may have lost a few files less than the maximum: two, or a tenth.
-      const toleratedCount = this.#followsLongPause(at) ? Math.max(2, mostLost / 10) : 0
+      const toleratedShortfall = this.#followsLongPause(at) ? Math.max(2, mostLost / 10) : 0
       const lostCount = lostCounts[at]!
-      return lostCount >= mostLost - toleratedCount && lostCount >= massThreshold(filesIn(checkpoint))
+      const hasLostMost = lostCount >= mostLost - toleratedShortfall
+      return hasLostMost && lostCount >= massThreshold(filesIn(checkpoint))
     })
   }
 
@@ -80,12 +85,13 @@ export class LossWindow {
     return isRecent && Math.max(...this.#lostCounts) >= massLimits.buildingFiles
   }
 
-  /** How many of its files each checkpoint has lost. */
+  /** For each checkpoint, how many of its files have been lost since. A file that was written later is not its own. */
   get #lostCounts(): number[] {
-    const all = this.checkpoints
-    return all.map(({ state }, at) => {
-      const countKnown = (lost: Dot[]): number => lost.filter((dot) => hasSeen(state.vector, dot)).length
-      return all.slice(at).reduce((sum, { lost }) => sum + countKnown(lost), 0)
+    return this.checkpoints.map(({ state }, at) => {
+      let count = 0
+      for (const { lost } of this.checkpoints.slice(at))
+        count += lost.filter((dot) => hasSeen(state.vector, dot)).length
+      return count
     })
   }
 
@@ -100,21 +106,31 @@ export class LossWindow {
   #thin(): void {
     const all = this.checkpoints
 
-    // The first and the last checkpoint are not candidates, so `costs[0]` belongs to `all[1]`.
-    const costs = all.slice(1, -1).map((_, at) => this.#costOfMerging(at + 1))
-    const lowestCost = Math.min(...costs)
-    if (!Number.isFinite(lowestCost)) {
+    // The first and the last checkpoint are never merged into their predecessors.
+    let cheapestAt: number | undefined
+    let lowestCost = Number.POSITIVE_INFINITY
+    for (let at = 1; at < all.length - 1; at++) {
+      const cost = this.#costOfMerging(at)
+      if (cost < lowestCost) {
+        cheapestAt = at
+        lowestCost = cost
+      }
+    }
+
+    if (cheapestAt === undefined) {
       // No merge is allowed, so drop the oldest checkpoint.
       all.shift()
       return
     }
 
-    const at = costs.indexOf(lowestCost) + 1
-    const [dropped] = all.splice(at, 1)
-    extend(all[at - 1]!, dropped!)
+    const [dropped] = all.splice(cheapestAt, 1)
+    extend(all[cheapestAt - 1]!, dropped!)
   }
 
-  /** The cost of merging a checkpoint into its predecessor. The merged one may span at most a quarter of the window. */
+  /**
+   * The cost of merging a checkpoint into its predecessor: the pause between them, with each added file counted as a
+   * further pause of `checkpointMs`. Infinite if the merged one would span more than a quarter of the window.
+   */
   #costOfMerging(at: number): number {
     const before = this.checkpoints[at - 1]!
     const checkpoint = this.checkpoints[at]!

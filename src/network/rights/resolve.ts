@@ -2,15 +2,17 @@
 // its parents the newest ones that its author knew. Machines that have the same statements have the same state,
 // whatever the order in which they got them. Pure, apart from the map that it keeps.
 //
-// A "restriction" is a statement that takes a right away. It applies before concurrent statements, except for
-// higher-ranking restrictions and their ancestors, so a demoted machine gains nothing by backdating. Of two admins who
-// demote each other, the longer-standing one stays.
+// Two statements are concurrent if neither is an ancestor of the other. A "restriction" is a statement that takes a
+// right away. Restrictions are applied as early as possible, so a demoted machine gains nothing by signing a statement
+// with old parents. Concurrent restrictions are applied by priority: of two admins who demote each other, the
+// longer-standing one stays.
 import { apply, emptyState, type Priority, priorityOf, type Refusal, roleIn, type State } from './state.ts'
 import type { Statement } from './statement.ts'
 
 interface Node {
   statement: Statement
   parents: Node[]
+  /** The length of the longest chain of ancestors. */
   depth: number
   /** Set for a restriction: a statement that takes a right away. */
   priority: Priority | undefined
@@ -71,9 +73,9 @@ export class Graph {
     // A string is the reason for a refusal.
     if (typeof after === 'string') return after
 
-    // Accept a further `found` statement only from a founder or a current admin. Before `found` introduces roles,
-    // everybody is an admin, so a restricted member could otherwise sign one that omits the first from its ancestors.
-    if (statement.content.kind === 'found' && !this.#isFounder(statement.author)) return 'no admin'
+    // A `found` statement introduces roles, and until then everybody is an admin. A restricted member could use that
+    // by signing a second one whose ancestors omit the first. So the author is also checked against the whole graph.
+    if (statement.content.kind === 'found' && !this.#mayFound(statement.author)) return 'no admin'
 
     const node = { statement, parents, depth, priority: priorityOf(before, statement), after }
     this.#nodes.set(statement.id, node)
@@ -83,7 +85,8 @@ export class Graph {
     return undefined
   }
 
-  #isFounder(peer: Statement['author']): boolean {
+  /** Anybody may make the first `found` statement. A further one needs an original admin or a current one. */
+  #mayFound(peer: Statement['author']): boolean {
     const foundings = this.statements()
       .map(({ content }) => content)
       .filter((content) => content.kind === 'found')
@@ -106,21 +109,26 @@ function stateAfter(heads: readonly Node[]): State {
   return state
 }
 
-/** Statements that have yet to be ordered: a restriction and its ancestors, or the whole graph. */
+/** One call of `place` in the description of `applicationOrder`. */
 interface Frame {
+  /** The statements to place. */
   ancestors: Node[]
-  /** The restrictions among `ancestors`, with the highest priority last. */
+  /** The restrictions among `ancestors` that are still to be handled. The last one has the highest priority. */
   restrictions: Node[]
-  /** The restriction that follows `ancestors`. Undefined for the whole graph. */
-  last: Node | undefined
+  /** The restriction that this frame was started for, which is placed after `ancestors`. Undefined at the top level. */
+  startedFor: Node | undefined
 }
 
 /**
- * The order of applying statements: parents first, and restrictions as early as `priority` allows. Each frame first
- * places its restrictions, the highest priority first and each after its own ancestors, and then the rest by depth.
+ * The order of applying statements: parents first, and restrictions as early as possible. In recursive form:
+ *
+ *     place(statements):
+ *       for each restriction among them, the highest priority first:
+ *         place(its ancestors), and then append the restriction
+ *       append the remaining statements by depth
  *
  * For example, let A be the parent of both B and C, and let R, a restriction, be a child of C. By depth alone, B would
- * come before R. Here a frame for R places A, C and R, and only then does the frame of the whole graph place B.
+ * come before R. Here the order is A, C, R, B.
  */
 function applicationOrder(heads: readonly Node[]): Set<Node> {
   const order = new Set<Node>()
@@ -142,16 +150,17 @@ function applicationOrder(heads: readonly Node[]): Set<Node> {
 }
 
 /** A frame for `parents` and their ancestors, as far as they are not placed yet. */
-function frameOf(parents: readonly Node[], last: Node | undefined, placed: ReadonlySet<Node>): Frame {
+function frameOf(parents: readonly Node[], startedFor: Node | undefined, placed: ReadonlySet<Node>): Frame {
   const ancestors = ancestry(parents, placed)
-  const restrictions = ancestors.filter(({ priority }) => priority).sort((a, b) => byPriority(b, a))
-  return { ancestors, restrictions, last }
+  const restrictions = ancestors.filter(({ priority }) => priority)
+  restrictions.sort(highestPriorityFirst).reverse()
+  return { ancestors, restrictions, startedFor }
 }
 
 /** Finishes a frame whose restrictions are placed. Adding a node that is in `order` already does not move it. */
-function placeRest({ ancestors, last }: Frame, order: Set<Node>): void {
+function placeRest({ ancestors, startedFor }: Frame, order: Set<Node>): void {
   for (const node of ancestors.sort(byDepth)) order.add(node)
-  if (last) order.add(last)
+  if (startedFor) order.add(startedFor)
 }
 
 /** The nodes and all their ancestors, without those in `except`. */
@@ -169,7 +178,7 @@ function byDepth(a: Node, b: Node): number {
   return a.statement.id < b.statement.id ? -1 : 1
 }
 
-function byPriority(a: Node, b: Node): number {
+function highestPriorityFirst(a: Node, b: Node): number {
   const first = a.priority!
   const second = b.priority!
   return first.rank - second.rank || first.seniority - second.seniority || byDepth(a, b)

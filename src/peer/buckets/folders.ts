@@ -1,6 +1,10 @@
 // The folders of the cluster as a client with an access key may use them. Protocol adapters such as S3 and WebDAV reach
 // folders through this class, which checks the key's rights. A folder that is not open on this machine is opened
-// without a directory. A *grant* is what one access key allows. It *covers* the folders that the key can read.
+// without a directory.
+//
+// A *grant* is what one access key allows. It *covers* the folders that it lists: private ones by ID, and plain ones by
+// name. A name can be used again after its folder was removed, so a key is also *bound* to the IDs of the plain folders
+// that it was made for. It can read a plain folder only if both hold.
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -97,7 +101,7 @@ export class ServedFolders {
 
     const names = new Set<string>()
     for (const { name, ids } of folders) {
-      if (coversFolder(grant, name, ids)) names.add(name)
+      if (mayRead(grant, name, ids)) names.add(name)
     }
     return [...names].sort()
   }
@@ -122,19 +126,19 @@ export class ServedFolders {
     const open = this.#deps.needFolders().all()
     const namesakes = open.filter((folder) => folder.options.name === name && folder.isPrivate === isPrivate)
 
-    return namesakes.length > 0 && namesakes.every(({ ids }) => coversFolder(grant, name, ids))
+    return namesakes.length > 0 && namesakes.every(({ ids }) => mayRead(grant, name, ids))
   }
 
   /**
-   * Returns the folder if it is already open here and `grant` covers it. Without a grant, only a plain folder is
+   * Returns the folder if it is already open here and the key can read it. Without a grant, only a plain folder is
    * returned. Asks no other machine.
    */
   ifOpen(grant: Grant | undefined, name: string): OpenFolder | undefined {
     const folder = this.#deps.needFolders().get(name)
     if (!folder) return undefined
 
-    const isCovered = grant ? coversFolder(grant, folder.options.name, folder.ids) : !folder.isPrivate
-    return isCovered ? folder : undefined
+    const isAllowed = grant ? mayRead(grant, folder.options.name, folder.ids) : !folder.isPrivate
+    return isAllowed ? folder : undefined
   }
 
   /**
@@ -171,11 +175,11 @@ export class ServedFolders {
   /** Throws ROLE_REFUSED if the key was made for another folder of this name. */
   async #requireBound(grant: Grant, folder: OpenFolder, options: Abortable): Promise<void> {
     const { id, name } = folder.options
-    if (coversFolder(grant, name, folder.ids)) return
+    if (mayRead(grant, name, folder.ids)) return
 
-    // Just after a start, a merged folder does not know its other IDs yet.
+    // A folder that was merged with others of its name has their IDs too. Just after a start, only its record has them.
     const record = folder.isPrivate ? undefined : await this.#deps.needFolders().plainRecord(name, options)
-    if (record?.ids.includes(id) && coversFolder(grant, name, record.ids)) return
+    if (record?.ids.includes(id) && mayRead(grant, name, record.ids)) return
 
     throw refused(
       `this key was made for an earlier folder '${name}'; '${commands.keyCreateWithFolderFlag()}' creates a key for the present one`,
@@ -207,12 +211,13 @@ export class ServedFolders {
     // A user can create a folder offline, but a client expects every member to see it at once. So require a majority,
     // both before and after creating it.
     await this.#deps.needFolders().requireMajority(name, options)
-    if (grant.folders) await this.#createFor(grant, name, options)
+    if (grant.folders) await this.#createBound(grant, name, options)
     else await this.#deps.folders.create(name, options)
     await this.#deps.needFolders().requireMajority(name, options)
   }
 
-  async #createFor(grant: Grant, name: string, { signal }: Abortable): Promise<void> {
+  /** For a key that is limited to some folders: creates one with an ID from which all members see that it is bound. */
+  async #createBound(grant: Grant, name: string, { signal }: Abortable): Promise<void> {
     const { needFolders, random } = this.#deps
     const id = ownFolderId(grant.id, Buffer.from(random.bytes(12)).toString('base64url'))
 
@@ -230,8 +235,10 @@ export class ServedFolders {
 
     // Protect the versions for their retention period: the trash expires sooner than most such periods, and a full
     // machine empties it.
-    const hasVersions = Number.isFinite(oldestEndMs(folder.state.state)) || folder.state.state.snapshots
-    const sparedMs = hasVersions ? Math.min(folder.retention.keepMs, Number.MAX_SAFE_INTEGER) : undefined
+    const { state } = folder.state
+    const hasEarlierVersions = Number.isFinite(oldestEndMs(state))
+    const hasHistory = hasEarlierVersions || state.snapshots
+    const sparedMs = hasHistory ? Math.min(folder.retention.keepMs, Number.MAX_SAFE_INTEGER) : undefined
     await this.#deps.needFolders().end(name, { signal, sparedMs })
   }
 
@@ -297,10 +304,12 @@ async function* withFirstBytes(firstBytes: Uint8Array, rest: AsyncIterator<Uint8
   }
 }
 
-function coversFolder(grant: Grant, name: string, ids: readonly string[]): boolean {
+/** Whether the key can read the folder with this name and these IDs. */
+function mayRead(grant: Grant, name: string, ids: readonly string[]): boolean {
   const privateId = ids.find(isPrivateId)
+  if (privateId) return covers(grant, privateId)
 
-  return privateId ? covers(grant, privateId) : covers(grant, name) && isBoundTo(grant, ids)
+  return covers(grant, name) && isBoundTo(grant, ids)
 }
 
 /** Whether the grant lists `folder`, which is the ID of a private folder or the name of a plain one. */
@@ -315,9 +324,12 @@ function requireUse(grant: Grant, folder: string, use: Use, name: string): void 
       `this key has no access to the folder '${name}'; '${commands.keyCreateWithFolderFlag()}' creates a key with access`,
     )
 
-  const isWritable = !grant.isReadOnly && grant.folders?.get(folder) !== false
+  // `grant.folders` maps each folder to whether it is writable.
+  const isFolderReadOnly = grant.folders?.get(folder) === false
+  const isWritable = !grant.isReadOnly && !isFolderReadOnly
   if (use !== 'write' || isWritable) return
 
+  // Outside S3, the grant of an append-only key is also marked as read-only.
   const why = grant.isAppendOnly && grant.isReadOnly ? onlyOverS3 : 'this key can only read'
   throw refused(why)
 }

@@ -2,8 +2,8 @@
 // mount's ignored files in it too. A file whose new path is taken stays for good, and any other waits until it can
 // move. Each step is a rename to a free path, so after a crash a move is done exactly if its source is gone.
 //
-// `due.targets` is the durable list of the moves that remain. A plan has rounds of moves whose targets are free, and
-// cycles of entries that want each other's paths.
+// Ignored files are *local*: they stay on this machine. `due.targets` is the durable list of their moves that remain. A
+// plan has rounds of moves whose targets are free, and cycles of entries that want each other's paths.
 import type { Clock } from '../../base/clock.ts'
 import { conflictName } from '../../folders/map/conflict-names.ts'
 import { withAncestors } from '../../folders/map/moved-directories.ts'
@@ -62,14 +62,16 @@ export class LocalMoves {
 
     await due.update()
     await this.#saveProgress()
+    // An ignore rule may match only a file's new path. Keep the file ignored at its old path until it has moved.
     await rules.keepLeftBehind(due.targets)
 
-    if (targetsOf(this.#plan()).size > 0) {
+    const firstPlan = this.#planAndDropBlocked()
+    if (targetsOf(firstPlan).size > 0) {
       // After a crash, an obsolete journal record would overwrite the file that has moved to its path.
       await journal.compact()
 
       // Plan again, since a program may have opened a file meanwhile.
-      const plan = this.#plan()
+      const plan = this.#planAndDropBlocked()
       await overlay.whileMoving(targetsOf(plan), () => this.#carryOut(plan))
     }
 
@@ -77,21 +79,24 @@ export class LocalMoves {
   }
 
   /**
-   * Call it before a batch changes local files. Where the batch itself moves a directory, it moves the local files too,
-   * and they must not follow a second time.
+   * Call it before a batch (the changes that programs have made in the mount) is committed. If a program has moved a
+   * directory, the batch moves its local files too, and they must not follow a second time.
    */
   async noteBatch(batch: readonly BatchEntry[]): Promise<void> {
     const { due, journal } = this.#deps
-    const changed = batch.filter(({ path, origin }) => origin?.path !== path)
-    const hasForgottenDirectory = due.forget(changed.map(({ path }) => path))
 
-    // A swap overwrites local files whose bytes then exist only in staged files.
+    // These paths no longer have what the folder has there: something was created, deleted or moved to them.
+    const replaced = batch.filter(({ path, origin }) => origin?.path !== path)
+    const hasForgottenDirectory = due.forget(replaced.map(({ path }) => path))
+
+    // If two directories have swapped paths, the batch overwrites the local files of each. Their bytes then exist only
+    // in the journal's copies, so make those durable first.
     if (hasForgottenDirectory && batch.some(({ local }) => local)) await journal.sync()
     await due.save()
   }
 
-  /** Returns the moves that can be made now, and gives up those whose targets are taken. */
-  #plan(): MoveOrder {
+  /** Returns the moves that can be made now. Gives up those whose targets are taken, and updates `isWaiting`. */
+  #planAndDropBlocked(): MoveOrder {
     const { due } = this.#deps
     const plan = planMoves(Array.from(due.targets, ([path, target]) => this.#observe({ path, target })))
 
@@ -106,6 +111,7 @@ export class LocalMoves {
   #observe({ path, target }: FollowerMove): Follower {
     const { local, overlay, rules } = this.#deps
     const type = local.entryAt(path)?.type
+    // A companion is a file that SQLite would pair with this one: a journal, or a journal's database.
     const companions = companionsOf({ path, target })
 
     return {
@@ -143,13 +149,14 @@ export class LocalMoves {
   }
 
   /**
-   * Renames the first entry of each cycle to a conflict copy of its target, which the target's rule excludes too.
-   * Returns the moves that remain.
+   * Turns each cycle into a chain, and returns the moves that remain. To swap `a` and `b`, it renames `a` to a
+   * temporary path. Then `b` can move to `a`, and the temporary path to `b`. That path has the name of a conflict copy
+   * of `b`, so that the rule that ignores `b` ignores it too.
    */
   async #breakCycles(cycles: MoveOrder['cycles']): Promise<FollowerMove[]> {
     const { clock, due, local, rules } = this.#deps
 
-    // Record the second half of each detour before its first half is made, so that it survives a crash.
+    // Save the move out of each temporary path before anything is moved there, so that it is finished after a crash.
     const temporaryPaths = new Map<FollowerMove, string>()
     for (const cycle of cycles) {
       const first = cycle[0]!
@@ -176,6 +183,7 @@ export class LocalMoves {
     const gone = [...due.targets.keys()].filter((path) => !local.entryAt(path))
 
     await local.sync()
+    // The old paths need not stay ignored any longer, so shared files can use them again.
     await rules.releaseVacated(new Set(gone.filter((path) => !overlay.isInUse(path))))
 
     for (const path of gone) due.targets.delete(path)

@@ -59,10 +59,13 @@ export async function noteKitStored({ components }: Peer, kit: string, isStored:
 /** True if a kit was made with `preview` and has not been confirmed. Undefined if its record cannot be read. */
 export async function isKitUnstored(online: Peer, kit: string, options: Abortable): Promise<boolean | undefined> {
   const flags = await readValues(online, storedKey(kit), flagFormat, options)
-  return flags && flags.length > 0 && !flags.includes(true)
+  if (!flags) return undefined
+
+  // A kit that was made without `preview` has no such record.
+  return flags.length > 0 && !flags.includes(true)
 }
 
-/** The concurrent values of a record. Undefined if it cannot be read. */
+/** The concurrent values of a record: none if there is no such record. Undefined if it cannot be read. */
 async function readValues<T>(
   { components: { ledger, members, records } }: Peer,
   key: string,
@@ -93,27 +96,28 @@ export async function recoverabilityOf(
   folder: string,
   { targets, signal }: Abortable & { targets: ReadonlySet<PeerId> },
 ): Promise<Pick<RiskFinding, 'severity' | 'kits' | 'paper'>> {
-  const shownByReader = await keyShownFlags(online, folder, { signal })
-  const isKeyShown = shownByReader.some((flags) => flags?.includes(true))
-  const isKeyUnrecorded = shownByReader.some((flags) => flags?.length === 0)
-
+  const keyStates = (await readShownRecords(online, folder, { signal })).map(keyStateOf)
   const { reaching, unrecorded, storedCount, hasUnreadRecord } = await storedKitsOf(online, folder, { targets, signal })
   const kits = [...reaching, ...unrecorded]
 
   // From the best case to the worst: known to be usable, unknown, assumed to be usable, and lost.
   const usable = { severity: 'access', ...(kits.length > 0 && { kits }) } as const
-  if (reaching.length > 0 || isKeyShown) return usable
-  if (hasUnreadRecord || shownByReader.includes(undefined)) return { severity: 'unknown' }
-  if (kits.length > 0 || isKeyUnrecorded) return { ...usable, paper: 'unrecorded' }
+  if (reaching.length > 0 || keyStates.includes('shown')) return usable
+  if (hasUnreadRecord || keyStates.includes('unreadable')) return { severity: 'unknown' }
+  if (kits.length > 0 || keyStates.includes('unrecorded')) return { ...usable, paper: 'unrecorded' }
 
   return { severity: 'loss', paper: storedCount > 0 ? 'outdated' : 'unprinted' }
 }
 
-/**
- * For each machine that has a recovery key of the folder and still reads it, the values of its record of whether the
- * key was shown. An entry is empty if there is no such record, and undefined if the record cannot be read.
- */
-function keyShownFlags(online: Peer, folder: string, options: Abortable): Promise<(boolean[] | undefined)[]> {
+/** What one machine's record says about its recovery key. `flags` is the result of `readValues`. */
+function keyStateOf(flags: boolean[] | undefined): 'unreadable' | 'unrecorded' | 'shown' | 'not shown' {
+  if (!flags) return 'unreadable'
+  if (flags.length === 0) return 'unrecorded'
+  return flags.includes(true) ? 'shown' : 'not shown'
+}
+
+/** For each machine that has a recovery key of the folder and still reads it, its record of whether it was shown. */
+function readShownRecords(online: Peer, folder: string, options: Abortable): Promise<(boolean[] | undefined)[]> {
   const { state } = online.components.ledger
   const owners = [...new Set(state.folders.get(folder)?.recovery.values())]
   const readers = owners.filter((peer) => levelIn(state, folder, peer) !== 'none')
@@ -138,6 +142,8 @@ async function storedKitsOf(
 ): Promise<StoredKits> {
   const leadsToSurvivor = survivorTest(online, targets)
   const kitsWithKey = kitsOpening(online.components.ledger.state, folder)
+
+  // Leave out the kits that were not stored (true), and those of which that is unknown (undefined).
   const unstoredFlags = await Promise.all(kitsWithKey.map((id) => isKitUnstored(online, id, { signal })))
   const storedIds = kitsWithKey.filter((_, at) => unstoredFlags[at] === false)
 
@@ -193,13 +199,14 @@ export async function paperFindings(online: PeerWithFolders, { signal }: Abortab
     const readers = presentPeers.filter((peer) => levelIn(ledger.state, id, peer) !== 'none')
     if (readers.length === 0) continue
 
-    // The loss to assume is that of this zone if it has all readers, and otherwise that of one reader. It matters only
-    // if it leaves no reader.
+    // Assume the loss of this zone if it has all readers, and otherwise that of one reader.
     const areAllLostTogether = readers.every((peer) => lostTogether.includes(peer))
     const lost = areAllLostTogether ? lostTogether : readers.slice(0, 1)
+
     // Skip the folder if no machine would survive: the lack of copies is then the more important finding.
     if (lost.length >= presentPeers.length) continue
-    if (!ledger.soleReaderOf(...lost).includes(id)) continue
+    const leavesNoReader = ledger.soleReaderOf(...lost).includes(id)
+    if (!leavesNoReader) continue
 
     const { paper, severity } = await recoverabilityOf(online, id, { targets: new Set(lost), signal })
     if (severity === 'unknown') isInDoubt = true
@@ -223,17 +230,26 @@ async function findingFor(
   { isOutdated, signal }: Abortable & { isOutdated: boolean },
 ): Promise<PaperFinding | undefined> {
   // Only a reader reports an outdated kit, because it may know addresses of a holder that this machine does not.
-  const otherReader = readers.includes(online.components.members.self) ? undefined : readers[0]
-  if (isOutdated && otherReader) return undefined
+  const isReader = readers.includes(online.components.members.self)
+  if (isOutdated && !isReader) return undefined
 
   const openName = online.folders?.all().find(({ options }) => options.id === id)?.options.name
-  const folder = otherReader ? undefined : (openName ?? online.components.keys.nameOf(id))
+  const folder = isReader ? (openName ?? online.components.keys.nameOf(id)) : undefined
+  // A folder that is not open here may have been removed.
   if (openName === undefined && !(await isKept(online, id, { signal }))) return undefined
 
-  const reader = otherReader && { peer: otherReader, name: online.machines.names.get(otherReader) ?? otherReader }
-  const cause = isOutdated ? 'kitOutdated' : 'keyUnprinted'
-  const affected = isOutdated ? lost : readers
-  return { cause, folder, reader, loss: affected.length > 1 ? 'zone' : 'machine' }
+  // A machine that cannot read the folder names one of its readers instead of the folder.
+  const reader = isReader ? undefined : withName(online, readers[0]!)
+  if (isOutdated) return { cause: 'kitOutdated', folder, reader, loss: extentOf(lost) }
+  return { cause: 'keyUnprinted', folder, reader, loss: extentOf(readers) }
+}
+
+function withName({ machines }: PeerWithFolders, peer: PeerId): { peer: PeerId; name: string } {
+  return { peer, name: machines.names.get(peer) ?? peer }
+}
+
+function extentOf(lost: readonly PeerId[]): 'zone' | 'machine' {
+  return lost.length > 1 ? 'zone' : 'machine'
 }
 
 /**

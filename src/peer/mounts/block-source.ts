@@ -1,7 +1,8 @@
 // Supplies the blocks of one mounted folder from the local store, or fetches them into the cache.
 //
 // A fetch starts in a session that all fetches share, so that on a slow link a block that waits behind others does not
-// count as stalled. If that session fails, the fetch tries again in one of its own.
+// count as stalled. If the fetch fails there, it tries again in a session of its own, and later fetches get a new
+// shared session. The shared session stays open until the source is idle. Any other closes when its last fetch ends.
 //
 // A timer *ticks* while the source is in use, and a fetch fails after some ticks without data. A *patient* fetch waits
 // longer, because a machine that stores the blocks (a *holder*) was connected and may only have paused.
@@ -15,9 +16,11 @@ import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { ExchangeError } from '../../network/exchange/errors.ts'
 import { readLimits } from '../fuse/read-limits.ts'
 
-/** A fetch of one block. `quietTicks` counts ticks without data; `isPatient` selects the longer timeout. */
+/** A fetch of one block that is in progress. */
 export interface Wait {
+  /** Ticks since the session of this fetch last received data. */
   quietTicks: number
+  /** Selects the longer timeout. */
   isPatient: boolean
   controller: AbortController
 }
@@ -41,6 +44,7 @@ interface ActiveSession {
   session: FetchSession
   /** Aborted when the session closes, which also stops any lookup of a private block's sealed CID. */
   ended: AbortController
+  /** The fetches that are using this session. */
   waits: Set<Wait>
 }
 
@@ -50,11 +54,12 @@ export class BlockSource implements AsyncDisposable {
   readonly #lease: Lease
   /** Writes no blocks. It is only used to mark blocks as recently read. */
   readonly #writer: BlockWriter
-  readonly #waits = new Set<Wait>()
+  /** The fetches in progress, of all requests and in all sessions. */
+  readonly #allWaits = new Set<Wait>()
   readonly #pendingCleanups = new Set<Promise<unknown>>()
   #sharedSession: ActiveSession | undefined
   /** Ticks since any fetch received data. */
-  #quietTicks = 0
+  #ticksWithoutAnyData = 0
   /** Ticks since the last fetch ended. */
   #idleTicks = 0
   #cancelTick: (() => void) | undefined
@@ -74,10 +79,10 @@ export class BlockSource implements AsyncDisposable {
 
   /** Whether one of the request's fetches is stalled. Without a request, whether all fetches are. */
   isStalled(request?: Request): boolean {
-    if (!request) return this.#quietTicks >= readLimits.stalledTicks
+    if (!request) return this.#ticksWithoutAnyData >= readLimits.stalledTicks
 
     const isWaitStalled = ({ quietTicks }: Wait): boolean =>
-      Math.max(quietTicks, this.#quietTicks) >= readLimits.stalledTicks
+      Math.max(quietTicks, this.#ticksWithoutAnyData) >= readLimits.stalledTicks
     return request.waits.values().some(isWaitStalled)
   }
 
@@ -91,6 +96,7 @@ export class BlockSource implements AsyncDisposable {
     if (!this.#isClosed) this.#cancelTick ??= this.#clock.timer(readLimits.tickMs, () => this.#tick())
   }
 
+  /** Returns a block that the caller may keep. */
   get(cid: CID, request: Request): Promise<Block> {
     return this.use(cid, request, (block) => block.lasting())
   }
@@ -108,9 +114,12 @@ export class BlockSource implements AsyncDisposable {
 
   /** Reads a block from the local store. Undefined if it is missing or unreadable. Throws TIMED_OUT. */
   async #readStored(cid: CID, { signal }: Request): Promise<Block | undefined> {
-    const { readable = this.#folder.store } = this.#folder.store
+    // `readable` also has the blocks that exist only in the user's files.
+    const { store } = this.#folder
+    const readable = store.readable ?? store
     if (!readable.has(cid)) return undefined
 
+    // With `isPassing`, the block may come in a borrowed buffer, its `memory`, which must be released after use.
     const reading = readable.get(cid, { signal, isPassing: true }).catch(missingBlock)
     try {
       return await withDeadline(this.#clock, readLimits.diskMs, 'reading a stored block', () => reading, { signal })
@@ -129,7 +138,7 @@ export class BlockSource implements AsyncDisposable {
     const wait = { quietTicks: 0, isPatient: this.#deservesPatience(), controller }
     const isAboutToSleep = this.#clock.monotonicMs() < this.#sleepsUntilMs
     if (isAboutToSleep) controller.abort(noAnswerError())
-    this.#waits.add(wait)
+    this.#allWaits.add(wait)
     request.waits.add(wait)
 
     try {
@@ -142,16 +151,16 @@ export class BlockSource implements AsyncDisposable {
       return await this.#fetchAlone(cid, wait, work)
     } finally {
       detach()
-      this.#waits.delete(wait)
+      this.#allWaits.delete(wait)
       request.waits.delete(wait)
-      if (this.#waits.size === 0) this.#quietTicks = 0
+      if (this.#allWaits.size === 0) this.#ticksWithoutAnyData = 0
       this.#idleTicks = 0
     }
   }
 
   /** A new fetch is patient if a holder is connected, or if another fetch is already waiting patiently for one. */
   #deservesPatience(): boolean {
-    const isOtherWaiting = this.#waits.values().some((other) => other.isPatient && other.quietTicks > 0)
+    const isOtherWaiting = this.#allWaits.values().some((other) => other.isPatient && other.quietTicks > 0)
     return isOtherWaiting || this.#patience?.hasHolder() === true
   }
 
@@ -185,7 +194,7 @@ export class BlockSource implements AsyncDisposable {
   #openSession(cid: CID): ActiveSession {
     const waits = new Set<Wait>()
     const onMoving = (): void => {
-      this.#quietTicks = 0
+      this.#ticksWithoutAnyData = 0
       for (const wait of waits) wait.quietTicks = 0
     }
 
@@ -200,24 +209,28 @@ export class BlockSource implements AsyncDisposable {
       found = work(block)
     }
 
+    const isShared = (): boolean => active === this.#sharedSession
+
     active.waits.add(wait)
     try {
-      await abortable(active.session.use!(cid, keep, { signal, skipsLacking: active === this.#sharedSession }), signal)
+      // With `skipsLacking`, the fetch fails as soon as all peers of the session turn out to lack the block.
+      const fetching = active.session.use!(cid, keep, { signal, skipsLacking: isShared() })
+      await abortable(fetching, signal)
       return found!
     } catch (error) {
-      // Drop the failed session, so that a new one retries the peers that it has given up on.
-      if (this.#sharedSession === active) this.#sharedSession = undefined
+      // Stop sharing the failed session, so that a new one retries the peers that it has given up on.
+      if (isShared()) this.#sharedSession = undefined
       throw error
     } finally {
       active.waits.delete(wait)
-      if (this.#sharedSession !== active && active.waits.size === 0) this.#closeSession(active)
+      if (!isShared() && active.waits.size === 0) this.#closeSession(active)
     }
   }
 
   #tick(): void {
     this.#cancelTick = undefined
-    if (this.#waits.size > 0) {
-      this.#quietTicks++
+    if (this.#allWaits.size > 0) {
+      this.#ticksWithoutAnyData++
     } else {
       this.#idleTicks++
       if (this.#idleTicks * readLimits.tickMs >= readLimits.idleMs) {
@@ -226,14 +239,14 @@ export class BlockSource implements AsyncDisposable {
       }
     }
 
-    for (const wait of this.#waits) wait.quietTicks++
+    for (const wait of this.#allWaits) wait.quietTicks++
     this.#abortOverdueFetches()
     this.#cancelTick = this.#clock.timer(readLimits.tickMs, () => this.#tick())
   }
 
   /** Spares the patient fetches until their longer timeout, as long as this machine has a network. */
   #abortOverdueFetches(): void {
-    const overdueWaits = [...this.#waits].filter(({ quietTicks }) => quietTicks >= readLimits.failedTicks)
+    const overdueWaits = [...this.#allWaits].filter(({ quietTicks }) => quietTicks >= readLimits.failedTicks)
     if (overdueWaits.length === 0) return
 
     const mayWait = this.#patience?.isOnline()
@@ -249,7 +262,7 @@ export class BlockSource implements AsyncDisposable {
 
   #failBeforeSleep(): void {
     this.#sleepsUntilMs = this.#clock.monotonicMs() + readLimits.suspendMs
-    for (const { controller } of this.#waits) controller.abort(noAnswerError())
+    for (const { controller } of this.#allWaits) controller.abort(noAnswerError())
   }
 
   #releaseIdleResources(): void {

@@ -1,6 +1,10 @@
 // Resolves a REF: a CID, a folder, a name, an IPNS name or a pin label, optionally followed by a path. A name may
 // contain slashes, so in `team/list/intro` the longest prefix that is a name wins, and the rest is a path below it.
-// A lookup is in doubt if members that did not answer ("silent" members) may know a match that takes precedence.
+//
+// Members that do not answer ("silent" members) can affect a lookup in two ways:
+// - Nobody who answered knows a folder, name or label, but a silent member might. That is a *doubt*, usually an
+//   `ExistenceUnknown` error. The search goes on, but its result is accepted only if that content is stored here.
+// - Too few members answered to read a name's current value. See `PrefixSearch.#quorumError`.
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -49,21 +53,24 @@ export async function resolveRef(
   const normalized = normalizeRef(text)
   if (normalized !== text && resolvers && isName(text)) {
     // Text like `example.org/ipfs/CID` is both a URL and a valid name. If such a name exists, it takes precedence.
-    const match = await namedRef(text, resolvers, options).catch((error: unknown) => {
+    const match = await findNamed(text, resolvers, options).catch((error: unknown) => {
       if (!(error instanceof ExistenceUnknown)) throw error
     })
     if (match) return match
   }
 
-  // Follow DNSLinks and IPNS names until the path is a CID or, on the first hop only, a name of this cluster.
+  // Follow DNSLinks and IPNS names until the path is something else.
   let path = normalized
   for (let hops = 0; hops <= limits.ipnsDepthMax; hops++) {
     path = throughDnslink(path, options.dnslinks)
 
     const ipns = parseIpnsRef(path)
-    if (!ipns && hops === 0) return await refOrName(path, resolvers, options)
-    // An IPNS record may come from a stranger, so its value is never resolved as a name of this cluster.
-    if (!ipns) return contentRef(path, text)
+    if (!ipns) {
+      // An IPNS record may come from a stranger, so its value is never resolved as a name of this cluster.
+      const isFromIpnsRecord = hops > 0
+      if (isFromIpnsRecord) return parseIpnsValue(path, text)
+      return await resolveCidOrName(path, resolvers, options)
+    }
 
     if (!resolvers)
       throw new NodeError('NO_PEER', `an IPNS name needs a running peer: start one with '${commands.start()}'`)
@@ -99,16 +106,16 @@ export async function publishable(
   return [`/ipns/${formatIpnsName(ipns.peer)}`, ...ipns.path].join('/')
 }
 
-/** Tries the text as a CID first. If it is none, its shape decides what else it may be, and which error fits. */
-async function refOrName(text: string, resolvers: NameResolvers | undefined, options: Abortable): Promise<Ref> {
+async function resolveCidOrName(text: string, resolvers: NameResolvers | undefined, options: Abortable): Promise<Ref> {
   try {
     return parseRef(text)
   } catch (cidError) {
-    return await refOfNonCid({ text, cidError }, resolvers, options)
+    return await resolveNonCid({ text, cidError }, resolvers, options)
   }
 }
 
-async function refOfNonCid(
+/** The shape of the text decides what it may be. `cidError` says why it is not a CID. */
+async function resolveNonCid(
   { text, cidError }: { text: string; cidError: unknown },
   resolvers: NameResolvers | undefined,
   options: Abortable,
@@ -124,7 +131,7 @@ async function refOfNonCid(
     // Still try it as a name: a folder called `baffin` also starts like a CID.
     if (!resolvers || !isName(trimmed)) throw cidError
 
-    const match = await namedRef(trimmed, resolvers, options).catch(unlessUnavailable)
+    const match = await findNamed(trimmed, resolvers, options).catch(ignoreUnlessUnavailable)
     if (match) return match
     throw cidError
   }
@@ -141,7 +148,7 @@ async function refOfNonCid(
     throw new NodeError('NO_PEER', why, { cause: cidError })
   }
 
-  const match = await namedRef(trimmed, resolvers, options)
+  const match = await findNamed(trimmed, resolvers, options)
   if (match) return match
 
   throw new NodeError(
@@ -151,7 +158,7 @@ async function refOfNonCid(
 }
 
 /** For the lookup of what is probably a mistyped CID: ignores its failure, unless that failure may hide a match. */
-function unlessUnavailable(error: unknown): undefined {
+function ignoreUnlessUnavailable(error: unknown): undefined {
   if (isUnanswered(error) || codeOf(error) === 'FOLDER_INCOMPLETE') throw error
   return undefined
 }
@@ -171,7 +178,7 @@ async function searchWithDoubts(
 }
 
 /** The folder, name or pin that the text starts with, if there is one. */
-function namedRef(trimmed: string, resolvers: NameResolvers, options: Abortable): Promise<MatchedRef | undefined> {
+function findNamed(trimmed: string, resolvers: NameResolvers, options: Abortable): Promise<MatchedRef | undefined> {
   return searchWithDoubts(resolvers, (doubts) => new PrefixSearch(resolvers, doubts, options).longestMatch(trimmed))
 }
 
@@ -216,17 +223,20 @@ class PrefixSearch {
     return await resolvePinLabel(text, this.#resolvers, this.#doubts, this.#options)
   }
 
-  /** Reads a name. Without a quorum, it asks one owner instead, only to learn whether the search can go on. */
+  /** Reads a name. Undefined if it is in doubt whether the name exists. */
   #readName(name: string): Promise<{ value: string | null } | undefined> {
     const { names } = this.#resolvers
 
-    const reading = names.get(name, this.#options).catch((error: unknown) => {
-      if (codeOf(error) !== 'QUORUM_UNAVAILABLE' || error instanceof ExistenceUnknown) throw error
+    // Without a quorum, ask a single member. Its answer is used only to learn whether the search can go on.
+    const retryWithoutQuorum = (error: unknown) => {
+      const lacksQuorum = codeOf(error) === 'QUORUM_UNAVAILABLE' && !(error instanceof ExistenceUnknown)
+      if (!lacksQuorum) throw error
 
       this.#quorumError = error
       return names.get(name, { ...this.#options, r: 'one' })
-    })
-    return reading.catch(this.#noteDoubt)
+    }
+
+    return names.get(name, this.#options).catch(retryWithoutQuorum).catch(this.#noteDoubt)
   }
 
   #parseTarget(name: string, target: string): Ref {
@@ -276,7 +286,8 @@ function isIpnsRef(text: string): boolean {
   }
 }
 
-function contentRef(path: string, text: string): Ref {
+/** Parses the path that an IPNS record points to. `text` is the REF that led there. */
+function parseIpnsValue(path: string, text: string): Ref {
   try {
     return parseRef(path)
   } catch (error) {

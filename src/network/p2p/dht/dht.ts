@@ -66,6 +66,7 @@ export class Libp2pDht implements Dht {
   readonly #foundIn = new Lru<PeerId, Set<DhtNetwork>>(networkLimits.dhtServersRemembered)
 
   readonly #autoDialer: AutoDialer
+  /** Once this is true, no lookup waits for a first server any more. */
   #hasJoined = false
   /** The servers that the last `getValues` found. A value is read before it is replaced, so `putValue` reuses them. */
   #lastRead: { key: Uint8Array; servers: PeerInfo[]; untilMs: number } | undefined
@@ -98,9 +99,9 @@ export class Libp2pDht implements Dht {
     return this.#networks.reduce((sum, { kad }) => sum + kad.routingTable.size, 0)
   }
 
-  /** Resolves when lookups may start. Returns undefined if they need not wait. */
+  /** Polls until lookups may start. Returns undefined instead of a promise if they need not wait. */
   joining({ signal }: Abortable): Promise<void> | undefined {
-    if (!this.#isJoining()) return undefined
+    if (!this.#checkJoining()) return undefined
     return sleep(this.#clock, joinPollMs, signal).then(() => this.joining({ signal }))
   }
 
@@ -247,34 +248,30 @@ export class Libp2pDht implements Dht {
     return [...storedValues.filter((value) => value !== undefined), ...remote.flat()]
   }
 
-  /**
-   * Whether lookups should still wait for a first server. They wait while the first dials are under way, and for a
-   * limited time for a connected server, which enters the routing table only after identify and a ping.
-   */
-  #isJoining(): boolean {
+  /** Returns whether lookups should still wait for a first server. Sets `#hasJoined` if they never need to again. */
+  #checkJoining(): boolean {
     if (this.#hasJoined) return false
 
-    // Wait for a bootstrap peer: a local peer that answers sooner may know nothing of the wider network.
+    // Wait for a bootstrap peer, if any: a local peer that answers sooner may know nothing of the wider network.
     const bootstrap = new Set(this.#autoDialer.bootstrapPeers())
     const isAwaited = (peer: PeerId): boolean => bootstrap.size === 0 || bootstrap.has(peer)
 
-    const contacts = this.#networks.flatMap(({ kad }) => [...kad.routingTable.kb.toIterable()])
-    if (contacts.some(({ peerId }) => isAwaited(plainPeerId(peerId)))) {
-      this.#hasJoined = true
-      return false
-    }
+    const knownServers = this.#networks.flatMap(({ kad }) => [...kad.routingTable.kb.toIterable()])
+    this.#hasJoined = knownServers.some(({ peerId }) => isAwaited(plainPeerId(peerId)))
+    if (this.#hasJoined) return false
 
     if (this.#autoDialer.isFirstDialPending) return true
 
+    // A connected server enters the routing table only after identify and a ping. Give it a limited time for that.
     const isServerArriving = this.#network.connected().some((other) => isAwaited(other.peer) && this.#mayServe(other))
-    if (!isServerArriving) {
-      // Nobody is worth waiting for. With some other server in the table, that stays so for good.
-      this.#hasJoined = contacts.length > 0
-      return false
+    if (isServerArriving) {
+      this.#joinUntilMs ??= this.#clock.monotonicMs() + networkTimes.dialAddressMs
+      return this.#clock.monotonicMs() < this.#joinUntilMs
     }
 
-    this.#joinUntilMs ??= this.#clock.monotonicMs() + networkTimes.dialAddressMs
-    return this.#clock.monotonicMs() < this.#joinUntilMs
+    // No awaited server is on its way. Settle for any other server. If there is none, the next lookup checks again.
+    this.#hasJoined = knownServers.length > 0
+    return false
   }
 
   /** Whether a connected peer serves one of the DHTs, or has not been identified yet. */
@@ -350,7 +347,8 @@ export class Libp2pDht implements Dht {
 
       for (const batch of chunksOf(multihashes, networkLimits.dhtBatchKeys)) {
         const messages = batch.map((multihash) => addProviderMessage(multihash, entry))
-        // The answer to a FIND_NODE lists up to 20 servers, and costs more than a small batch.
+        // A PING is the cheapest request that gets an answer, but a public server may refuse it. Such a server gets a
+        // FIND_NODE, whose answer lists up to 20 servers.
         const request = protocol === privateDhtProtocol ? pingMessage() : findNodeMessage(batch[0]!)
 
         const sendBatch = async (signal: AbortSignal): Promise<void> => {

@@ -3,7 +3,10 @@
 // each relay with a backoff of its own. The addresses and times that a relay claims are accepted within limits.
 //
 // Strangers' relays limit the data and duration of a connection. A "content relay" is one that the user has chosen and
-// that has no such limits.
+// that has no such limits. Relays are chosen in this order:
+// 1. Preferred relays: those that the user has chosen, and the `bridges`.
+// 2. Relays with a public address, up to `relaysWanted`, and only while this peer has no content relay.
+// 3. Relays in the local network, if places remain. They are replaced when public ones become available.
 
 import type { Connection } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -72,8 +75,8 @@ export class Reservations extends WakeableWorker {
   readonly name = 'keeping reservations at relays'
   readonly #deps: ReservationsDeps
   readonly #refusals = new Lru<PeerId, Refusal>(networkLimits.relayReservationsMax)
-  /** Relays with data or time limits. They are not asked again while this peer has a chosen, unlimited relay. */
-  readonly #setAside = new Set<PeerId>()
+  /** The limited relays that were dropped in favour of a content relay. Cleared when there is none any more. */
+  readonly #droppedAsLimited = new Set<PeerId>()
   #lastFailure: string | undefined
 
   constructor(deps: ReservationsDeps) {
@@ -144,13 +147,10 @@ export class Reservations extends WakeableWorker {
 
   #dropSurplusLocalRelays(): void {
     const surplus = Math.max(0, this.#deps.reservations.size - networkLimits.relaysWanted)
-    for (const relay of this.#localRelays().slice(0, surplus)) this.#drop(relay)
+    for (const relay of this.#replaceableRelays().slice(0, surplus)) this.#drop(relay)
   }
 
-  /**
-   * The relays to request reservations from. Chosen relays and `bridges` come first. Others are added only if this peer
-   * needs a relay and has no content relay.
-   */
+  /** The relays to request new reservations from. */
   #relaysToAsk(nowMs: number): PeerId[] {
     const { reservations, isChosen, isNeeded } = this.#deps
     const bridges = this.#deps.bridges?.() ?? []
@@ -160,22 +160,25 @@ export class Reservations extends WakeableWorker {
       isPreferred(candidate) ? 'preferred' : 'others',
     )
 
-    if (!isNeeded() || this.#hasContentRelay())
-      return preferred.map(({ peer }) => peer).filter((peer) => !this.#setAside.has(peer))
+    const wantsOthers = isNeeded() && !this.#hasContentRelay()
+    if (!wantsOthers) {
+      // Do not ask a limited relay again, only to drop it again.
+      return preferred.map(({ peer }) => peer).filter((peer) => !this.#droppedAsLimited.has(peer))
+    }
 
-    const missingCount = networkLimits.relaysWanted - reservations.size - preferred.length
-    return [...preferred, ...this.#chooseAmong(others, missingCount)].map(({ peer }) => peer)
+    const freePlaces = Math.max(0, networkLimits.relaysWanted - reservations.size - preferred.length)
+    return [...preferred, ...this.#chooseAmong(others, freePlaces)].map(({ peer }) => peer)
   }
 
   /**
-   * Public relays are preferred, because peers elsewhere can reach them. So they fill the missing places first, and one
-   * more is asked for each local relay in use, to replace it. Local candidates get the places that remain.
+   * Public relays fill the free places first, because peers elsewhere can reach them. One more is asked for each local
+   * relay in use, to replace it. Local candidates get the places that remain.
    */
-  #chooseAmong(candidates: readonly Candidate[], missingCount: number): Candidate[] {
-    const publicWanted = Math.max(0, missingCount) + this.#localRelays().length
+  #chooseAmong(candidates: readonly Candidate[], freePlaces: number): Candidate[] {
+    const publicWanted = freePlaces + this.#replaceableRelays().length
     const publicOnes = candidates.filter(({ isLocal }) => !isLocal).slice(0, publicWanted)
 
-    const localWanted = Math.max(0, missingCount - publicOnes.length)
+    const localWanted = Math.max(0, freePlaces - publicOnes.length)
     const localOnes = candidates.filter(({ isLocal }) => isLocal).slice(0, localWanted)
 
     return [...publicOnes, ...localOnes]
@@ -189,14 +192,14 @@ export class Reservations extends WakeableWorker {
   /** Drops limited relays while a chosen, unlimited one exists, because peers use whichever relay answers first. */
   #preferContentRelays(): void {
     if (!this.#hasContentRelay()) {
-      this.#setAside.clear()
+      this.#droppedAsLimited.clear()
       return
     }
 
     for (const { relay, isLimited } of this.#deps.reservations.values()) {
       if (!isLimited) continue
 
-      this.#setAside.add(relay)
+      this.#droppedAsLimited.add(relay)
       this.#drop(relay)
     }
   }
@@ -217,13 +220,13 @@ export class Reservations extends WakeableWorker {
     return candidates.sort((a, b) => a.sortKey - b.sortKey)
   }
 
-  /** The current relays that have only local addresses, except chosen hubs and `bridges`. */
-  #localRelays(): PeerId[] {
+  /** The relays in use that a public one should replace: those with only local addresses, unless preferred. */
+  #replaceableRelays(): PeerId[] {
     const { reservations, isChosen, bridges } = this.#deps
-    const isPreferred = (relay: PeerId) => isChosen?.(relay) || bridges?.().includes(relay)
+    const isChosenOrBridge = (relay: PeerId) => isChosen?.(relay) || bridges?.().includes(relay)
 
     const local = [...reservations].filter(([, { addresses }]) => addresses.every(isLocalAddress))
-    return local.map(([relay]) => relay).filter((relay) => !isPreferred(relay))
+    return local.map(([relay]) => relay).filter((relay) => !isChosenOrBridge(relay))
   }
 
   #directConnections(): Connection[] {

@@ -1,7 +1,9 @@
 // Restores a folder or a path in it: plans the restore, checks that the content is available, and then changes the
 // folder or writes a copy. src/folders/map/past.ts determines the content of each path at the given time.
-// A restore has one step for each path, with the entries that are `coming` and `going`. The callback `allows` sees each
-// step and may refuse it; with `dryRun`, it also serves to collect the steps without changing anything.
+//
+// `state.restore` makes one *step* for each path, with the entries that it adds (`coming`) and those that it ends
+// (`going`). It shows each step to the callback `allows`, which may refuse it. That callback is also the only way to
+// see the steps, so several functions here pass one that collects them.
 
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -31,10 +33,12 @@ import { countWritten } from './left-out.ts'
 import { fileLimits } from './limits.ts'
 
 export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'deletedOnly' | 'undo'> {
+  /** The path to restore, split at its slashes. Empty for the whole folder. */
   names: string[]
   /** Ignored with `snapshot`. */
   atMs: number
   snapshot?: string | undefined
+  /** With the snapshot of a mass change (such as the deletion of many files): undo only that change. */
   affectedOnly?: boolean | undefined
   dryRun?: boolean | undefined
   skipUnavailable?: boolean | undefined
@@ -61,8 +65,10 @@ export async function restoreInPlace(
 
   const committed = await folders.write(typedName, signal, (folder) => commitRestore(folders, folder, request))
   const { folder, topBefore, report } = committed
-  // Only a dry run reports the single changes.
-  const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
+
+  // Only a dry run lists the individual changes.
+  const { changes: _changes, ...summary } = report
+  const restored = { ...placeOf(folder, names), ...summary }
 
   const isDirectoryGone = names.length === 0 && (await folder.disk.wasRemoved?.())
   if (isDirectoryGone) {
@@ -89,7 +95,7 @@ async function preview(folders: AllFolders, typedName: string, request: RestoreR
 
   const restoreOptions = await optionsOf(folders, handle.folder, request)
   const { report } = await plan(handle.folder, names, atMs, restoreOptions)
-  return { ...placeOf(handle.folder, names), ...report, ...keptOf(restoreOptions) }
+  return { ...placeOf(handle.folder, names), ...report, ...keptPathsOf(restoreOptions) }
 }
 
 /** Changes the folder's state; its directory follows in the background. `topBefore` is the tree before the change. */
@@ -98,18 +104,18 @@ async function commitRestore(folders: AllFolders, folder: OpenFolder, request: R
   const { state } = writable(folder)
 
   const restoreOptions = await optionsOf(folders, folder, request)
-  const { report, skipped: unavailablePaths } = await plan(folder, names, atMs, restoreOptions)
+  const { report, unavailablePaths } = await plan(folder, names, atMs, restoreOptions)
   if (unavailablePaths.size > 0 && !skipUnavailable) throw unavailable([...unavailablePaths])
 
   const topBefore = state.state.top
   const files = await state.restore(names, atMs, {
     ...restoreOptions,
-    allows: (step) => !unavailablePaths.has(step.path) && (restoreOptions.allows?.(step) ?? true),
+    allows: (step) => !unavailablePaths.has(step.path) && isAllowed(step, restoreOptions),
   })
 
-  // Count the reports of mass changes again, since this restore may have undone one.
+  // `folder.kept` has the snapshots and the reports of mass changes. Refresh those: this restore may have undone one.
   await folder.kept.reports.current({ signal, isFresh: true })
-  return { folder, topBefore, report: { ...report, ...keptOf(restoreOptions), files } }
+  return { folder, topBefore, report: { ...report, ...keptPathsOf(restoreOptions), files } }
 }
 
 /** Writes a removed directory again. Reopening resets the index, so missing files do not count as deleted. */
@@ -148,7 +154,12 @@ export function collectingGaps(gaps: RestoreStep[]): (step: RestoreStep) => bool
   }
 }
 
-function keptOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {
+function isAllowed(step: RestoreStep, restoreOptions: RestoreOptions): boolean {
+  return restoreOptions.allows?.(step) ?? true
+}
+
+/** The part of a report about the paths that undoing a mass change leaves alone, because they have changed since. */
+function keptPathsOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {
   return kept.length > 0 ? { kept: { files: kept.length, paths: truncated(kept) } } : {}
 }
 
@@ -171,15 +182,16 @@ export async function restoreTo(
   }
   const write = (top: Directory): ReturnType<typeof writeDirectory> => writeDirectory(source, top, request)
 
-  const steps: RestoreStep[] = []
+  const stepsWithGaps: RestoreStep[] = []
   const options = await optionsOf(folders, handle.folder, request)
-  const restoreOptions = { ...options, deletedOnly: false, omitsUnknown: true, allows: collectingGaps(steps) }
-  const writing = restoreOptions.source
-    ? write(restoreOptions.source)
-    : state.withTreeAt(names, atMs, write, restoreOptions)
+  const restoreOptions = { ...options, deletedOnly: false, omitsUnknown: true, allows: collectingGaps(stepsWithGaps) }
+
+  // A snapshot has its tree already. For a point in time, the tree must be built first.
+  const snapshotTree = restoreOptions.source
+  const writing = snapshotTree ? write(snapshotTree) : state.withTreeAt(names, atMs, write, restoreOptions)
   const { path, files } = await writing
 
-  return { name, path, files, ...gapsOf(steps) }
+  return { name, path, files, ...gapsOf(stepsWithGaps) }
 }
 
 interface ContentSource {
@@ -226,10 +238,11 @@ async function optionsForSnapshot(
   const isUndo = affectedOnly && snapshot.kind === 'massChange'
   const undo = isUndo ? await planUndo({ nodes, top: state.top }, snapshot, all) : undefined
 
-  // `moves` maps paths in the snapshot to where they have been moved since. A path that contains such a destination can
-  // be restored even if the snapshot lacks it.
+  // `undo.moves` maps paths in the snapshot to where they are now. After a move of `a` to `b/c`, both `b` and `b/c`
+  // can be restored even if the snapshot lacks them, but `a` cannot.
   const path = names.join('/')
-  const hasMoveTarget = undo?.moves.values().some((to) => `${to}/`.startsWith(`${path}/`))
+  const isAtOrBelowPath = (other: string): boolean => other === path || other.startsWith(`${path}/`)
+  const hasMoveTarget = undo?.moves.values().some(isAtOrBelowPath)
   if (!hasMoveTarget && undo?.moves.has(path))
     throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${path}' has been moved; restore '${undo.moves.get(path)}' instead`)
 
@@ -237,6 +250,7 @@ async function optionsForSnapshot(
   if (mustExist && !(await nodes.shownAt(source, names)))
     throw new FoldersError('FOLDER_PATH_UNKNOWN', `the snapshot '${label}' has nothing at '${path}'`)
 
+  // `undo` adds the options that limit the restore to the mass change, such as `allows`.
   return { source, ...undo, deletedOnly, protectsRules, signal }
 }
 
@@ -260,47 +274,48 @@ async function renamedSince(
   atMs: number,
   restoreOptions: RestoreOptions,
 ): Promise<Set<string>> {
+  // Collect the files that would be restored, each with the write (`by`) that removed it from its path. Only an
+  // earlier version of a file has that field.
   const departures: { path: string; by: Dot; atMs: number }[] = []
-  const allows = ({ path, coming }: RestoreStep): boolean => {
+  const collectDepartures = ({ path, coming }: RestoreStep): boolean => {
     for (const { by, untilMs } of coming as Version[]) {
       if (by) departures.push({ path, by, atMs: untilMs })
     }
     return true
   }
+  await state.restore(names, atMs, { ...restoreOptions, dryRun: true, allows: collectDepartures })
 
-  await state.restore(names, atMs, { ...restoreOptions, dryRun: true, allows })
+  // Those that have a destination were renamed.
   const found = await destinationsOf(state.nodes, state.state.top, departures)
   return new Set(found.keys().map(({ path }) => path))
 }
 
-/** Computes a restore without applying it. `skipped` has the paths whose content no reachable machine has. */
+/** Computes a restore without applying it. `unavailablePaths` are those whose content no reachable machine has. */
 async function plan(
   { state, replication }: OpenFolder,
   names: readonly string[],
   atMs: number,
   restoreOptions: RestoreOptions & ChangeOptions,
-): Promise<{ report: Report; skipped: Set<string> }> {
+): Promise<{ report: Report; unavailablePaths: Set<string> }> {
   const steps: RestoreStep[] = []
-  const allows = (step: RestoreStep): boolean => {
-    const isAllowed = restoreOptions.allows?.(step) ?? true
-    if (isAllowed) steps.push(step)
-    return isAllowed
+  const collectAllowed = (step: RestoreStep): boolean => {
+    if (!isAllowed(step, restoreOptions)) return false
+    steps.push(step)
+    return true
   }
-  const files = await state.restore(names, atMs, { ...restoreOptions, dryRun: true, allows })
+  const files = await state.restore(names, atMs, { ...restoreOptions, dryRun: true, allows: collectAllowed })
 
   const absent = async (blocks: readonly CID[]): Promise<CID[]> =>
     (await replication.set.probe(blocks, restoreOptions)).absent
   const incomplete = incompleteFiles({ reader: state.reader, absent }, incomingContent(steps), restoreOptions)
-  const skipped = new Set<string>()
-  for await (const { path } of incomplete) skipped.add(path)
+  const unavailablePaths = new Set<string>()
+  for await (const { path } of incomplete) unavailablePaths.add(path)
 
-  const unavailableReport = skipped.size > 0 && {
-    unavailable: { files: skipped.size, paths: truncated([...skipped].sort()) },
-  }
-  return {
-    report: { files, changes: truncated(fileChangesOf(steps)), ...gapsOf(steps), ...unavailableReport },
-    skipped,
-  }
+  const report: Report = { files, changes: truncated(fileChangesOf(steps)), ...gapsOf(steps) }
+  if (unavailablePaths.size > 0)
+    report.unavailable = { files: unavailablePaths.size, paths: truncated([...unavailablePaths].sort()) }
+
+  return { report, unavailablePaths }
 }
 
 async function* incomingContent(steps: readonly RestoreStep[]): AsyncGenerator<{ path: string; cid: CID }> {

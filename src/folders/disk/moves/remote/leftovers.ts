@@ -28,8 +28,8 @@ interface LeftoversDeps {
 }
 
 /**
- * True for an indexed directory that has no version tag and is still the same directory on disk. It is a leftover
- * unless the folder's state has a directory at that path.
+ * True for an indexed directory that has no version tag. It is a leftover unless the folder's state has a directory at
+ * that path. If `diskStat` is given, it must also still be the same directory on disk.
  */
 export function isUnversioned(entry: IndexEntry | undefined, diskStat = entry?.stat): boolean {
   return entry?.item.type === 'folder' && entry.tag === undefined && entry.stat.fingerprint === diskStat?.fingerprint
@@ -67,13 +67,20 @@ export class Leftovers {
 
   /** Schedules a directory without a version for `tidy`, unless it is non-empty and was already fully handled. */
   note(path: string, { isEmpty = false } = {}): void {
-    const hasNothingStaying = this.#stayingByLeftover.get(path)?.length === 0
-    if (isEmpty || !hasNothingStaying) this.#due.add(path)
+    const staying = this.#stayingByLeftover.get(path)
+    const wasFullyHandled = staying !== undefined && staying.length === 0
+    if (isEmpty || !wasFullyHandled) this.#due.add(path)
   }
 
-  /** Filters out the changes that would share a leftover or its ignored files. Call it under the `turns` lock. */
+  /**
+   * Filters out the local changes that would share a leftover or its ignored files. Call it under the `turns` lock.
+   *
+   * For example, another machine has moved `a` to `b`, and the rule `a/*.log` has become `b/*.log`. A scan here then
+   * finds `a` and `a/x.log`, and both look like additions by the user.
+   */
   async screen(changed: Inspected[]): Promise<Inspected[]> {
     const { destinations } = this.#deps
+    // An addition is on the disk, but has no version in the folder.
     const added = changed.filter(({ entry, diskStat }) => diskStat && entry?.tag === undefined)
     if (added.length === 0) return changed
 
@@ -85,6 +92,7 @@ export class Leftovers {
     directories.delete('')
     const currentPaths = await destinations.locate([...directories])
 
+    // Drop the additions that would be ignored at the new path of their directory.
     const isIgnored = (addition: Inspected): boolean => {
       const ancestor = indexedAncestors.get(parentOf(addition.path))!
       return this.#isIgnoredAfterMove(addition, ancestor, currentPaths.get(ancestor))
@@ -93,12 +101,15 @@ export class Leftovers {
     const unignored = changed.filter((inspected) => !ignored.has(inspected))
     if (pullerDirectories.size === 0) return unignored
 
-    // A directory of the puller is shared only if the user has added something to it, or the folder still has it.
+    // Drop the puller's directories, unless the user has added something to them or the folder still has them.
     const userAdditions = added.filter((inspected) => !pullerDirectories.has(inspected.path) && !ignored.has(inspected))
     const filledByUser = withAncestors(userAdditions.map(({ path }) => path))
-    return unignored.filter(
-      ({ path }) => !pullerDirectories.has(path) || filledByUser.has(path) || currentPaths.get(path) === path,
-    )
+    return unignored.filter(({ path }) => {
+      if (!pullerDirectories.has(path)) return true
+
+      const isStillInFolder = currentPaths.get(path) === path
+      return filledByUser.has(path) || isStillInFolder
+    })
   }
 
   /** True for a directory that the user did not add: the puller has made it, or has left it over. */
@@ -134,8 +145,8 @@ export class Leftovers {
 
     const empty: string[] = []
     for (const inspected of await inspector.at(departed)) {
-      if (isInaccessible(inspected) || !inspected.diskStat || !isUnversioned(inspected.entry, inspected.diskStat))
-        continue
+      if (isInaccessible(inspected) || !inspected.diskStat) continue
+      if (!isUnversioned(inspected.entry, inspected.diskStat)) continue
 
       const { path } = inspected
       const to = currentPaths.get(path)
@@ -174,12 +185,14 @@ export class Leftovers {
     const { index, followers } = this.#deps
     const found = await followers.find(new Map([[from, to]]))
 
+    // The search skips indexed paths. Schedule those that are leftovers too, unless their files are known to be stuck.
     for (const path of found.indexed) {
       const hasStayingFiles = Boolean(this.#stayingByLeftover.get(path)?.length)
       if (isUnversioned(index.get(path)) && !hasStayingFiles) this.#due.add(path)
     }
 
-    // `screen` keeps the entries from being shared only until another directory takes the leftover's path.
+    // Keep the entries ignored at their old paths. `screen` is not enough for that: it stops filtering them out if the
+    // folder gets another directory at the leftover's path.
     await followers.hold(found)
     return await followers.move(found, makeDirectory)
   }
