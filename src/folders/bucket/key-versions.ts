@@ -1,9 +1,14 @@
-// The S3 versions of one key in one state, and the puts that change them. The folder's file, if it exists, is the
-// latest version; the bucket tree (tree.ts) describes each version. If the file was changed outside S3, versions and a
-// delete marker are *implied* by its history in the map, and the next change through S3 stores them.
+// The S3 versions of one key in one state of a folder, and the writes (*puts*) that change them.
 //
-// A *put* is one write to the map or to the bucket tree. A *row* holds the `live` and `past` entries of one name. The
-// *null version* is the one that was written while versioning was off or suspended; S3 shows its ID as `null`.
+// A state has two trees. The *map* has the folder's files, and the key's file there is its latest version. The *bucket
+// tree* (tree.ts) stores a description of each version. In both, a *row* holds the current (`live`) and earlier
+// (`past`) entries of one name. A *note* is an entry of the bucket tree that has only metadata.
+//
+// A change outside S3 updates only the map. For example, S3 writes A, and then a user saves B and C on a disk. The
+// bucket tree stores only A, so the versions B and C are *implied* from the file's history in the map. They are listed
+// like stored versions, and the next change through S3 stores them.
+//
+// The *null version* is the one that was written while versioning was off or suspended; S3 shows its ID as `null`.
 import { sha256Text } from '../../core/block.ts'
 import { emptyRow, isSuspect } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
@@ -29,8 +34,12 @@ export function versionOf(id: string, entry: Entry | undefined): KeyVersion | un
 }
 
 /** The version as a file item of the folder's map; undefined for a delete marker. */
-export function fileOf({ isMarker, extension, content: { extension: _, ...file } }: KeyVersion): FileItem | undefined {
-  return isMarker ? undefined : { ...file, ...(extension && { extension }) }
+export function fileOf(version: KeyVersion): FileItem | undefined {
+  if (version.isMarker) return undefined
+
+  // In the bucket tree, an item's `extension` holds the encoded version. In the map, it holds the file's S3 metadata.
+  const { extension: _encodedVersion, ...file } = version.content
+  return version.extension ? { ...file, extension: version.extension } : file
 }
 
 export function infoOf(version: KeyVersion): (ObjectInfo & Annotated) | DeleteMarker {
@@ -54,11 +63,13 @@ export class KeyVersions {
   /** The newest version. Without versioning it is the only one, and never a delete marker. */
   latest: KeyVersion | undefined
   readonly #nodes: Nodes
+  /** The key's directory in the bucket tree, which has its stored versions. */
   #directory: Directory | undefined
-  /** The newest stored version, if `latest` is implied. */
+  /** The newest stored version, with the time of its replacement, if an implied version has replaced it. */
   #displaced: KeyVersion | undefined
-  /** Versions that the file's row implies but the bucket tree does not store yet, newest first. */
+  /** The implied versions, newest first. If there are any, the first is `latest`. */
   #implied: KeyVersion[] = []
+  /** The number with which the ID of the next version begins. */
   #nextNumber = 0
   /** True if the bucket tree stores tags for the key itself, as it does without versioning. */
   #hasTags = false
@@ -81,20 +92,25 @@ export class KeyVersions {
   /** Makes the folder's file, if there is one, the latest version. */
   async #readFile({ bucket }: State): Promise<void> {
     const { row } = this.place
-    const note = bucket && decoded(tagRecords, await noteIn(this.#nodes, bucket, this.#tagsPath))
-    this.#hasTags = note !== undefined
+    const tagsNote = bucket && decoded(tagRecords, await noteIn(this.#nodes, bucket, this.#tagsPath))
+    this.#hasTags = tagsNote !== undefined
 
     const object = objectIn(this.key, row)
     if (!object) return
 
-    const { cid, mtimeMs, versionId, writtenMs } = object
-    const found = row?.live.find(({ item }) => item.type === 'file' && item.cid.equals(cid))?.item
-    const item = found?.type === 'file' ? found : { ...noContent, mtimeMs }
-    const file = this.#version(versionId, item, writtenMs)
-    const version = { ...file, extension: object.extension, content: { ...file.content, cid, mtimeMs } }
-
-    this.latest = note && note.of === identityOf(version) ? { ...version, tags: note.tags } : version
+    // The tags apply only to the content for which they were set.
+    const version = this.#versionOfFile(object)
+    const areTagsValid = tagsNote && tagsNote.of === identityOf(version)
+    this.latest = areTagsValid ? { ...version, tags: tagsNote.tags } : version
     this.#implied = [this.latest]
+  }
+
+  /** The version for the key's current object. The map's item adds what an object lacks, such as the file's mode. */
+  #versionOfFile({ cid, mtimeMs, versionId, writtenMs, extension }: ObjectInfo): KeyVersion {
+    const entry = this.place.row?.live.find(({ item }) => item.type === 'file' && item.cid.equals(cid))
+    const item = entry?.item.type === 'file' ? entry.item : noContent
+
+    return { ...this.#version(versionId, item, writtenMs), extension, content: { ...item, cid, mtimeMs } }
   }
 
   /** Reads the newest stored version, and implies further ones if the folder's file no longer matches it. */
@@ -103,13 +119,19 @@ export class KeyVersions {
     const keyRow = await this.#nodes.row(state.bucket?.names, nameOfKey(this.key))
     this.#directory = keyRow?.below
     const newest = await firstOf(this.#stored())
-    const highestRow = await firstOf(versionRows(this.#nodes, this.#directory, { withDeleted: true }))
-    this.#nextNumber = highestRow ? numberOf(highestRow[0]) + 1 : 0
 
+    // Deleted versions count for the numbering too.
+    const highestRow = await firstOf(versionRows(this.#nodes, this.#directory, { withDeleted: true }))
+    const [highestId] = highestRow ?? []
+    this.#nextNumber = highestId === undefined ? 0 : numberOf(highestId) + 1
+
+    // Start again from the stored versions, and imply only what they lack.
     this.#implied = []
     this.latest = newest
-    const isUpToDate = file ? isSameFile(file, newest) : !this.place.row && !newest
-    if (isUpToDate) return
+    if (file && isSameFile(file, newest)) return
+
+    const isUnknownKey = !file && !this.place.row && !newest
+    if (isUnknownKey) return
 
     // The file was changed or deleted outside S3.
     this.#implyContents(file, await versionedSinceMs(this.#nodes, state))
@@ -117,13 +139,16 @@ export class KeyVersions {
   }
 
   /** Implies a version for each content that the file has had since its last stored one, ending with `file`. */
-  #implyContents(file: KeyVersion | undefined, versionedMs: number): void {
-    const unstored = this.#endedSince(this.#directory?.latestMs ?? versionedMs)
+  #implyContents(file: KeyVersion | undefined, versioningBeganMs: number): void {
+    const lastStoredMs = this.#directory?.latestMs ?? versioningBeganMs
+    const unstored = this.#endedSince(lastStoredMs)
     if (file) unstored.push(file)
 
     for (const version of unstored) {
       if (isSameFile(version, this.latest)) continue
-      const isNull = !this.latest && version.writtenMs <= versionedMs
+
+      // The first version is the null version if it was written before versioning began.
+      const isNull = !this.latest && version.writtenMs <= versioningBeganMs
       this.#imply({ ...version, isNull })
     }
   }
@@ -133,22 +158,27 @@ export class KeyVersions {
     const { current } = this
     if (!current) return
 
-    // If the time of the deletion was purged or has expired, use the latest possible time.
+    // If the time of the deletion is no longer known, use the latest possible time. That is the time of the map's last
+    // change or, if the whole row has expired, the time up to which versions have expired.
     const { row } = this.place
-    const latestPossibleMs = Math.max(current.writtenMs, row ? top!.latestMs : forgottenMs)
+    const boundMs = row ? top!.latestMs : forgottenMs
+    const latestPossibleMs = Math.max(current.writtenMs, boundMs)
     const deletedMs = row?.past[0]?.untilMs ?? latestPossibleMs
     this.#imply(this.#version(current.id, undefined, deletedMs))
   }
 
   /** The earlier versions of the file since its last change through S3, oldest first. */
   #endedSince(sinceMs: number): KeyVersion[] {
-    const { past = [] } = this.place.row ?? {}
-    const end = past.findIndex(({ untilMs, by }) => untilMs <= sinceMs || (by && isCommit(by)))
-    const ended = end < 0 ? past : past.slice(0, end)
+    // `past` is newest first. An entry ended at `untilMs`, through the write `by`. A commit is a write through S3.
+    const past = this.place.row?.past ?? []
+    const firstCovered = past.findIndex(({ untilMs, by }) => untilMs <= sinceMs || (by && isCommit(by)))
+    const ended = firstCovered < 0 ? past : past.slice(0, firstCovered)
 
     const versions: KeyVersion[] = []
     for (const entry of ended.toReversed()) {
+      // A suspect entry is content that changed on a disk without an edit. It was never current.
       if (!entry.by || isSuspect(entry) || entry.item.type !== 'file') continue
+
       const object = objectIn(this.key, { ...emptyRow, live: [entry] })
       if (object) versions.push(this.#version(object.versionId, entry.item, entry.atMs))
     }
@@ -157,9 +187,12 @@ export class KeyVersions {
 
   /** Makes `version` the latest, and marks the previous latest version, implied or stored, as replaced. */
   #imply(version: KeyVersion): void {
-    const before = this.latest && replaced(this.latest, version.writtenMs)
-    if (this.#implied.length > 0) this.#implied[0] = before!
-    else this.#displaced = before
+    if (this.latest) {
+      const previous = replaced(this.latest, version.writtenMs)
+      const isPreviousImplied = this.#implied.length > 0
+      if (isPreviousImplied) this.#implied[0] = previous
+      else this.#displaced = previous
+    }
 
     this.latest = { ...version, id: idFor(this.#nextNumber++, version.id) }
     this.#implied.unshift(this.latest)
@@ -172,16 +205,17 @@ export class KeyVersions {
 
   /** Lists the versions that are older than the ID `after`, newest first. That version need not exist any more. */
   async *all(after?: string): AsyncGenerator<KeyVersion> {
-    let id = after
+    let afterId = after
     if (after === 'null') {
-      const nullVersion = await this.find(after)
-      id = nullVersion?.id
+      const nullVersion = await this.find('null')
+      afterId = nullVersion?.id
     }
 
-    const boundId = id !== undefined && isId(id) ? id : undefined
-    const before = boundId === undefined ? undefined : pathOfId(boundId)
+    // Without a valid ID, all versions are listed. IDs, and their paths in the bucket tree, sort from old to new.
+    const boundId = afterId !== undefined && isId(afterId) ? afterId : undefined
+    const boundPath = boundId === undefined ? undefined : pathOfId(boundId)
     yield* this.#implied.filter((version) => boundId === undefined || version.id < boundId)
-    yield* this.#stored(before)
+    yield* this.#stored(boundPath)
   }
 
   /** Finds the version with this ID, or the latest version if no ID is given. */

@@ -23,8 +23,12 @@ export interface Repair {
  * Files whose conflict copies can be deleted: caches, scratch files and differently compressed copies of one object.
  * The folder keeps the deleted copy as a version.
  */
-const expendable =
-  /^(index|(ORIG|FETCH)_HEAD|AUTO_MERGE|(COMMIT|TAG)_EDITMSG|gc\.log|info\/refs|objects\/([0-9a-f]{2}\/\w+|info\/(packs|commit-graph.*)|pack\/multi-pack-index))$/
+const expendable = [
+  /^(index|ORIG_HEAD|FETCH_HEAD|AUTO_MERGE|COMMIT_EDITMSG|TAG_EDITMSG|gc\.log|info\/refs)$/,
+  /^objects\/[0-9a-f]{2}\/\w+$/,
+  /^objects\/info\/(packs|commit-graph.*)$/,
+  /^objects\/pack\/multi-pack-index$/,
+]
 
 /** Plans one round of repairs; repeat until there are no edits. Throws if a block cannot be fetched. */
 export async function planRepair(repository: Repository): Promise<Repair> {
@@ -54,7 +58,9 @@ class Plan implements Repair {
     if (role === 'HEAD' || role.startsWith('refs/')) {
       const id = await this.#repository.target(copy)
       const ref = role === 'HEAD' ? 'refs/heads/detached' : original
-      isResolved = !id || this.#addConflictRef(ref, id, copy)
+      // A symbolic ref has no object ID, so there is nothing to keep.
+      if (id) isResolved = this.#addConflictRef(ref, id, copy)
+      else isResolved = true
     } else if (role.startsWith('logs/')) {
       // Keep the losing reflog under a name that git accepts, since older stashes are reachable only through a reflog.
       const path = conflictRefName(original, copy.machine, sha256Text(copy.item.cid.toString(), 'hex'))
@@ -62,7 +68,7 @@ class Plan implements Repair {
       if (isResolved && role === 'logs/refs/stash') await this.#keepStash(copy)
     } else if (role === 'packed-refs') {
       isResolved = await this.#unpack(copy)
-    } else if (expendable.test(role)) {
+    } else if (expendable.some((pattern) => pattern.test(role))) {
       const winner = await this.#repository.file(original)
       isResolved = winner !== undefined
     }
@@ -92,27 +98,34 @@ class Plan implements Repair {
     const winner = await repository.file('packed-refs')
     if (Math.max(copy.item.sizeBytes, winner?.item.sizeBytes ?? 0) > folderLimits.gitFileBytesMax) return false
 
-    const packedRefs = await repository.packedRefs(winner)
+    const winningRefs = await repository.packedRefs(winner)
     const losingRefs = await repository.packedRefs(copy)
-    const differing = [...losingRefs].filter(([ref, id]) => packedRefs.get(ref) !== id)
-    if (!differing.every(([ref, id]) => isPath(ref) && isPath(conflictRefName(ref, copy.machine, id)))) return false
+    const differing = [...losingRefs].filter(([ref, id]) => winningRefs.get(ref) !== id)
+    const areUsable = differing.every(([ref, id]) => isPath(ref) && isPath(conflictRefName(ref, copy.machine, id)))
+    if (!areUsable) return false
 
-    for (const [ref, id] of differing) {
+    for (const [ref, losingId] of differing) {
+      // A loose ref keeps its name. The losing value is dropped only if the ref has moved on from it.
       const loose = await repository.file(ref)
-      const current = loose ? await repository.target(loose) : packedRefs.get(ref)
+      if (loose) {
+        const looseId = await repository.target(loose)
+        const isOutdated = looseId !== undefined && (await repository.hasMoved(ref, losingId, looseId))
+        if (!isOutdated) this.#addConflictRef(ref, losingId, copy)
+        continue
+      }
 
-      // Skip a ref that has moved on from the losing value. If the current value is packed too, skip it only if there
-      // is no evidence of a move in the opposite direction.
-      const isOutdated = current !== undefined && (await repository.hasMoved(ref, id, current))
-      const isSuperseded = isOutdated && (loose !== undefined || !(await repository.hasMoved(ref, current, id)))
-      if (isSuperseded) continue
+      const winningId = winningRefs.get(ref)
+      if (winningId === undefined) {
+        this.#addRef(ref, losingId, copy)
+        continue
+      }
 
-      // The losing value gets the ref's own name if no loose ref has it, and the packed one is absent or older.
-      let takesName = !loose && !current
-      if (!loose && current && !isOutdated) takesName = await repository.hasMoved(ref, current, id)
-
-      if (takesName) this.#addRef(ref, id, copy)
-      else this.#addConflictRef(ref, id, copy)
+      // Both values are packed. The newer one gets the name. If there is evidence for neither order, or for both, keep
+      // both values.
+      const isOlder = await repository.hasMoved(ref, losingId, winningId)
+      const isNewer = await repository.hasMoved(ref, winningId, losingId)
+      if (isOlder === isNewer) this.#addConflictRef(ref, losingId, copy)
+      else if (isNewer) this.#addRef(ref, losingId, copy)
     }
     return true
   }
@@ -124,28 +137,31 @@ class Plan implements Repair {
    */
   async rescueShadowedRefs(): Promise<void> {
     const repository = this.#repository
-    const file = await repository.file('packed-refs')
-    if (!file) return
+    const packedFile = await repository.file('packed-refs')
+    if (!packedFile) return
 
-    const all = await repository.filesBelow('refs')
-    const refs = all.filter(({ path }) => !path.startsWith('refs/remotes/'))
-    const ofOtherWriters = refs.filter(({ writer }) => writer !== file.writer)
+    const looseRefs = await repository.filesBelow('refs')
+    const localRefs = looseRefs.filter(({ path }) => !path.startsWith('refs/remotes/'))
+    const ofOtherWriters = localRefs.filter(({ writer }) => writer !== packedFile.writer)
     if (ofOtherWriters.length === 0) return
 
-    const packedRefs = await repository.packedRefs(file)
-    const conflictRefs = Map.groupBy(refs, ({ path }) => originalOf(path))
+    const packedRefs = await repository.packedRefs(packedFile)
+    const conflictRefsByOriginal = Map.groupBy(localRefs, ({ path }) => originalOf(path))
     for (const loose of ofOtherWriters) {
-      const id = packedRefs.get(loose.path)
-      if (!id) continue
-      const tips = [loose, ...(conflictRefs.get(loose.path) ?? [])]
-      if (await this.#isSuperseded(loose.path, id, tips)) continue
+      const ref = loose.path
+      const packedId = packedRefs.get(ref)
+      if (!packedId) continue
+
+      const conflictRefs = conflictRefsByOriginal.get(ref) ?? []
+      if (await this.#isSuperseded(ref, packedId, [loose, ...conflictRefs])) continue
 
       // A conflict ref that someone has deleted stays deleted.
-      const name = conflictRefName(loose.path, file.machine, id)
-      if (!packedRefs.has(name) && !(await repository.hasHad(name))) this.#addConflictRef(loose.path, id, file)
+      const name = conflictRefName(ref, packedFile.machine, packedId)
+      if (!packedRefs.has(name) && !(await repository.hasHad(name))) this.#addConflictRef(ref, packedId, packedFile)
     }
   }
 
+  /** True if `ref` has moved on from `id` to the target of any of the loose refs `tips`. */
   async #isSuperseded(ref: string, id: string, tips: readonly GitFile[]): Promise<boolean> {
     for (const tip of tips) {
       const target = await this.#repository.target(tip)
@@ -158,6 +174,7 @@ class Plan implements Repair {
     return this.#addRef(conflictRefName(ref, source.machine, id), id, source, source.atMs)
   }
 
+  /** Adds a loose ref. `copyOfMs` marks it as a conflict copy of content that was written at that time. */
   #addRef(path: string, id: string, source: GitFile, copyOfMs?: number): boolean {
     const block = Block.of(codecs.raw, Buffer.from(`${id}\n`))
     const sizeBytes = block.bytes.byteLength

@@ -54,22 +54,24 @@ interface Content {
 
 /**
  * Every file and version of a state, and then the content that only its S3 versions or its snapshots have. An
- * unreadable snapshot counts as one version.
+ * unreadable snapshot counts as one version. `breaks` lets the long loops yield to the event loop.
  */
 export async function* keptIn(nodes: Nodes, state: State, breaks: Breaks, options: Abortable): AsyncGenerator<Content> {
   yield* versionsIn(nodes, state.top, breaks, options)
 
+  // The S3 versions whose content the file's own row does not have.
   for await (const { path, entry } of versionPeriodsOf(nodes, state)) {
     await breaks.due(options)
     const { item, atMs } = entry
-    const rows = await rowsAt(nodes, state.top, [path])
+    const rowsByPath = await rowsAt(nodes, state.top, [path])
     if (item.type !== 'file') continue
 
-    const row = rows.get(path)
+    const row = rowsByPath.get(path)
     const isInRow = row !== undefined && contentsOf(row).some((cid) => cid.equals(item.cid))
     if (!isInRow) yield { cid: item.cid, path, sizeBytes: item.sizeBytes, atMs, isCurrent: false }
   }
 
+  // The content that only snapshots have. Several snapshots may have the same file, which is listed once.
   const seen = new Set<string>()
   for (const { top, label, atMs } of snapshotsOf(state)) {
     try {
@@ -88,7 +90,10 @@ export async function* keptIn(nodes: Nodes, state: State, breaks: Breaks, option
   }
 }
 
-/** The files of a snapshot whose content is neither current nor a version at the same path. */
+/**
+ * The files of a snapshot whose content is neither current nor a version at the same path in `now`. Each comes with its
+ * `entry` in the snapshot, and with the row that its path has in `now` (`present`).
+ */
 export async function* onlyIn(
   nodes: Nodes,
   snapshot: Directory,
@@ -98,23 +103,17 @@ export async function* onlyIn(
   if (snapshot.unixfsRoot.equals(now?.unixfsRoot)) return
 
   for await (const rows of nodes.differences(snapshot.names, now?.names)) {
-    for (const [name, row, present] of rows) {
-      const knownCids = present ? contentsOf(present) : []
-      for (const entry of row?.live ?? []) {
+    for (const [name, snapshotRow, presentRow] of rows) {
+      const path = pathPrefix + name
+      const presentCids = presentRow ? contentsOf(presentRow) : []
+
+      for (const entry of snapshotRow?.live ?? []) {
         const { item, atMs } = entry
-        if (item.type === 'folder' || knownCids.some((cid) => cid.equals(item.cid))) continue
-        yield {
-          cid: item.cid,
-          path: pathPrefix + name,
-          sizeBytes: item.sizeBytes,
-          atMs,
-          isCurrent: false,
-          entry,
-          present,
-        }
+        if (item.type === 'folder' || presentCids.some((cid) => cid.equals(item.cid))) continue
+        yield { cid: item.cid, path, sizeBytes: item.sizeBytes, atMs, isCurrent: false, entry, present: presentRow }
       }
 
-      if (row?.below) yield* onlyIn(nodes, row.below, present?.below, `${pathPrefix}${name}/`)
+      if (snapshotRow?.below) yield* onlyIn(nodes, snapshotRow.below, presentRow?.below, `${path}/`)
     }
   }
 }
@@ -130,12 +129,16 @@ export async function* versionsIn(
   for await (const rows of nodes.groups(directory?.names)) {
     for (const [name, { live, past, below }] of rows) {
       await breaks.due(options)
-      for (const [at, { item, atMs }] of [...live, ...past].entries()) {
+      const path = pathPrefix + name
+
+      for (const [index, { item, atMs }] of [...live, ...past].entries()) {
         if (item.type === 'folder') continue
-        yield { cid: item.cid, path: pathPrefix + name, sizeBytes: item.sizeBytes, atMs, isCurrent: at < live.length }
+
+        const isCurrent = index < live.length
+        yield { cid: item.cid, path, sizeBytes: item.sizeBytes, atMs, isCurrent }
       }
 
-      if (below) yield* versionsIn(nodes, below, breaks, options, `${pathPrefix}${name}/`)
+      if (below) yield* versionsIn(nodes, below, breaks, options, `${path}/`)
     }
   }
 }

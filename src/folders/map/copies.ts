@@ -22,9 +22,13 @@ const lastLists = new WeakMap<Nodes, { top: Directory; most: number; copies: rea
 /** The conflict copies, sorted by path. If there are more than `most`, it is unspecified which are returned. */
 export async function conflictCopiesIn(nodes: Nodes, top: Directory, most: number): Promise<ConflictCopy[]> {
   const last = lastLists.get(nodes)
-  // Search again if the comparison fails, since garbage collection may have deleted the earlier state.
-  const isValid = last?.most === most && !(await mayDiffer(nodes, last.top, top).catch(() => true))
-  const copies = isValid ? last.copies : sortedByPath(await search(nodes, top, '', most))
+  let copies: readonly ConflictCopy[] | undefined
+  if (last?.most === most) {
+    // The comparison fails if garbage collection has deleted the earlier state. That counts as a change.
+    const mayHaveChanged = await mayDiffer(nodes, last.top, top).catch(() => true)
+    if (!mayHaveChanged) copies = last.copies
+  }
+  copies ??= sortedByPath(await search(nodes, top, '', most))
 
   lastLists.set(nodes, { top, most, copies })
   return [...copies]
@@ -37,32 +41,41 @@ function sortedByPath(copies: ConflictCopy[]): ConflictCopy[] {
 async function search(nodes: Nodes, directory: Directory, path: string, most: number): Promise<ConflictCopy[]> {
   const namesWithCopies = new Set<string>()
   const found: ConflictCopy[] = []
+  // Each of `namesWithCopies` will add at least one copy to `found`.
+  const remainingCount = (): number => most - found.length - namesWithCopies.size
 
   // Collect the names that have conflict copies here, and the copies in subdirectories, until there are enough.
   for await (const rows of nodes.groupsWhere(directory.names, ({ copies }) => copies > 0)) {
     for (const [name, row] of rows) {
-      if (hasCopy([name, row]) && found.length + namesWithCopies.size < most) namesWithCopies.add(name)
-      const remainingCount = most - found.length - namesWithCopies.size
-      if (row.below?.copies && remainingCount > 0)
-        found.push(...(await search(nodes, row.below, `${path}${name}/`, remainingCount)))
+      if (hasCopy([name, row]) && remainingCount() > 0) namesWithCopies.add(name)
+
+      if (row.below?.copies && remainingCount() > 0) {
+        const copiesBelow = await search(nodes, row.below, `${path}${name}/`, remainingCount())
+        found.push(...copiesBelow)
+      }
     }
-    if (found.length + namesWithCopies.size >= most) break
+    if (remainingCount() <= 0) break
   }
 
-  // Find the names under which this directory's copies are shown. `row` is the name of the row that each comes from.
-  for (const { name, row, entries, isCopy } of await nodes.related.shown(directory, namesWithCopies)) {
-    const [first] = entries
-    if (isCopy && first && namesWithCopies.has(row))
-      found.push({ path: path + name, machine: machineOfCopy(name) ?? machineOf(first.dot), atMs: first.atMs })
+  // Find the names under which this directory's own copies are shown.
+  const shown = await nodes.related.shown(directory, namesWithCopies)
+  for (const { name, row: originalName, entries, isCopy } of shown) {
+    const [entry] = entries
+    if (!isCopy || !entry || !namesWithCopies.has(originalName)) continue
+
+    found.push({ path: path + name, machine: machineOfCopy(name) ?? machineOf(entry.dot), atMs: entry.atMs })
   }
   return found.slice(0, most)
 }
 
 /** False only if both directories have the same conflict copies. */
 async function mayDiffer(nodes: Nodes, before: Directory | undefined, now: Directory | undefined): Promise<boolean> {
-  if (before?.copies !== now?.copies) return Boolean(before?.copies || now?.copies)
-  if (!before?.copies || !now) return false
+  const countBefore = before?.copies ?? 0
+  const countNow = now?.copies ?? 0
+  if (countBefore !== countNow) return true
+  if (!before || !now || countNow === 0) return false
 
+  // A row is entangled if it has a conflict, or if a conflict copy could compete for its name.
   const mayAffectCopies = (name: string, row: Row | undefined) =>
     row && (isEntangled(name, row) || hasCopy([name, row]))
   for await (const rows of nodes.differences(before.names, now.names)) {

@@ -1,5 +1,6 @@
 // Grants and revokes access to a private folder, and adds recovery keys. Each change is recorded as a statement in the
 // ledger (the signed history of readers and keys); then the folder's keys are distributed or rotated to match.
+// The statement is sent to the other machines (`ledger.links.push`) only after that, as the last step.
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
@@ -16,14 +17,19 @@ interface AccessDeps {
 export interface Reader {
   peer: PeerId
   access: 'write' | 'read'
-  /** The machine has printed a recovery key, or created or confirmed a kit. */
+  /**
+   * The machine has printed a recovery key for this folder, or has created or confirmed a *kit*: a printed page that
+   * restores all private folders that its maker can read.
+   */
   hasRecoveryKey: boolean
 }
 
 export function readersOf({ ledger: { state } }: Pick<AccessDeps, 'ledger'>, folder: string): Reader[] {
   const validKits = [...state.kits.values()].filter((kit) => !kit.isRevoked)
-  const sponsors = validKits.flatMap((kit) => kit.sponsors)
-  const recoveryKeyOwners = new Set([...(state.folders.get(folder)?.recovery.values() ?? []), ...sponsors])
+  // A kit's sponsors are its maker and the machines that have confirmed it.
+  const kitSponsors = validKits.flatMap((kit) => kit.sponsors)
+  const keyOwners = state.folders.get(folder)?.recovery.values() ?? []
+  const recoveryKeyOwners = new Set([...keyOwners, ...kitSponsors])
 
   return readersIn(state, folder).map((peer) => ({
     peer,
@@ -41,7 +47,9 @@ export async function setAccess(
   const { id, name } = folder
   const before = ledger.state.folders.get(id)?.readers.get(peer)
   const hasLevel = (before?.level ?? 'none') === level
-  if (hasLevel && (level === 'none' || !before?.isLost)) return false
+  // A machine that was reported lost keeps its level but gets no keys, so granting the same level again is a change.
+  const restoresLostMachine = level !== 'none' && before?.isLost
+  if (hasLevel && !restoresLostMachine) return false
 
   const content = { kind: 'access', folder: id, peer, level } as const
   ledger.requireValid(content)
@@ -66,7 +74,10 @@ export async function setAccess(
 async function takeOverState(folder: PrivateFolder, name: string, signal: AbortSignal): Promise<void> {
   const open = await folder.folders.attach(name, signal)
   if (open.options.isPaused) return
-  if (await open.takeOver(signal)) return
+
+  const isTakenOver = await open.takeOver(signal)
+  if (isTakenOver) return
+
   const why = `the file list of the folder '${name}' has not arrived on this machine yet; try again later`
   throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
 }

@@ -1,6 +1,10 @@
-// The plain and the private folders of this machine behind one set of names. A name means the folder that is open here,
-// or else the only one of that name that this machine knows; a folder can also be named by its ID. One `Folders`
-// instance (a *set*) manages all plain folders, and each private folder has its own. *Namesakes* share a name.
+// Gives access to the plain and the private folders of this machine by name or ID.
+//
+// One `Folders` instance (a *set*) manages all plain folders, and each private folder has a set of its own. Most
+// methods here find the right set (`#route`), and pass the call on to it.
+//
+// Names are unique among the plain folders, but a private folder may have the name of any other: they are *namesakes*.
+// A name then means the folder that is open here, or else the only one of that name that this machine knows.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -57,14 +61,14 @@ export class AllFolders implements AsyncDisposable {
   }
 
   get(name: string): OpenFolder | undefined {
-    const route = this.#openRoute(name)
+    const route = this.#routeToOpen(name)
     return route?.folders.get(route.name)
   }
 
   /** The UnixFS root of a folder that is open here, from its local state alone. */
   localUnixfsRoot(name: string): { root: CID; space: PrivateFolder | undefined } | undefined {
     const root = this.get(name)?.state.state.top?.unixfsRoot
-    return root && { root, space: this.#openRoute(name)?.private }
+    return root && { root, space: this.#routeToOpen(name)?.private }
   }
 
   /** Throws FOLDER_UNKNOWN. */
@@ -72,23 +76,34 @@ export class AllFolders implements AsyncDisposable {
     return this.get(name) ?? this.plain.need(name)
   }
 
-  readonly read: Folders['read'] = (name, signal, options) =>
-    this.#delegate(name, { signal }, 'read', [signal, options])
-  readonly requireNotClosed: Folders['requireNotClosed'] = (name, options) =>
-    this.#delegate(name, options, 'requireNotClosed', [options])
-  readonly attach: Folders['attach'] = async (name, signal) => {
-    const route = await this.#route(name, { signal })
+  readonly read: Folders['read'] = (nameOrId, signal, options) =>
+    this.#withRoute(nameOrId, { signal }, ({ folders, name }) => folders.read(name, signal, options))
+
+  readonly requireNotClosed: Folders['requireNotClosed'] = (nameOrId, options) =>
+    this.#withRoute(nameOrId, options, ({ folders, name }) => folders.requireNotClosed(name, options))
+
+  readonly attach: Folders['attach'] = async (nameOrId, signal) => {
+    const route = await this.#route(nameOrId, { signal })
     this.#requireNameStays(route)
     return await route.folders.attach(route.name, signal)
   }
+
   readonly convertedNames: FolderRecords['convertedNames'] = (options) => this.#records.convertedNames(options)
-  readonly configure: Folders['configure'] = (name, changes, options = {}) =>
-    this.#delegate(name, options, 'configure', [changes, options])
-  readonly relocate: Folders['relocate'] = (name, ...rest) => this.#delegate(name, {}, 'relocate', rest)
-  readonly unixfsRoot: Folders['unixfsRoot'] = (name, options = {}) =>
-    this.#delegate(name, options, 'unixfsRoot', [options])
-  readonly top: Folders['top'] = (name, options = {}) => this.#delegate(name, options, 'top', [options])
-  readonly close: Folders['close'] = (name, options) => this.#delegate(name, {}, 'close', [options])
+
+  readonly configure: Folders['configure'] = (nameOrId, changes, options = {}) =>
+    this.#withRoute(nameOrId, options, ({ folders, name }) => folders.configure(name, changes, options))
+
+  readonly relocate: Folders['relocate'] = (nameOrId, ...rest) =>
+    this.#withRoute(nameOrId, {}, ({ folders, name }) => folders.relocate(name, ...rest))
+
+  readonly unixfsRoot: Folders['unixfsRoot'] = (nameOrId, options = {}) =>
+    this.#withRoute(nameOrId, options, ({ folders, name }) => folders.unixfsRoot(name, options))
+
+  readonly top: Folders['top'] = (nameOrId, options = {}) =>
+    this.#withRoute(nameOrId, options, ({ folders, name }) => folders.top(name, options))
+
+  readonly close: Folders['close'] = (nameOrId, options) =>
+    this.#withRoute(nameOrId, {}, ({ folders, name }) => folders.close(name, options))
 
   async write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T> {
     const route = await this.#writable(name, { signal })
@@ -199,7 +214,9 @@ export class AllFolders implements AsyncDisposable {
 
       // A folder of this name may be open already. That is fine if it is this very folder and has no directory yet.
       const taken = this.get(name)?.options
-      if (taken && (taken.path !== undefined || !folders.get(name))) {
+      const isOpenInThisSet = folders.get(name) !== undefined
+      const mayGetDirectory = isOpenInThisSet && taken?.path === undefined
+      if (taken && !mayGetDirectory) {
         const namesakes = await this.#namesakes(name, request)
         if (namesakes.length > 1) throw takenByNamesake(name, taken)
       }
@@ -243,15 +260,9 @@ export class AllFolders implements AsyncDisposable {
     await this.plain[Symbol.asyncDispose]()
   }
 
-  /** Resolves a name or ID, and calls `method` of its set with the folder's name followed by `rest`. */
-  async #delegate<K extends 'read' | 'requireNotClosed' | 'configure' | 'relocate' | 'unixfsRoot' | 'top' | 'close'>(
-    nameOrId: string,
-    options: Abortable,
-    method: K,
-    rest: unknown[],
-  ): Promise<Awaited<ReturnType<Folders[K]>>> {
-    const { folders, name } = await this.#route(nameOrId, options)
-    return await Reflect.apply(folders[method], folders, [name, ...rest])
+  async #withRoute<T>(nameOrId: string, options: Abortable, call: (route: Route) => Promise<T>): Promise<T> {
+    const route = await this.#route(nameOrId, options)
+    return await call(route)
   }
 
   async #readableSets(): Promise<Folders[]> {
@@ -275,7 +286,10 @@ export class AllFolders implements AsyncDisposable {
 
     const withId = all.find(({ ids }) => id !== undefined && ids.includes(id))
     const found = withId ?? all.find(({ name }) => name === nameOrId.normalize('NFC'))
-    return found ?? mapRead(read, () => undefined)
+    if (found) return found
+
+    // The folder's absence is only as certain as the listing is.
+    return mapRead(read, () => undefined)
   }
 
   /** All folders of this name, if one of them is private. Otherwise empty, because plain names are unique. */
@@ -297,41 +311,56 @@ export class AllFolders implements AsyncDisposable {
    * the writes to that name.
    */
   #requireNameStays({ folders, name }: Route): void {
-    const open = folders === this.plain && !folders.get(name) && this.get(name)
-    if (open && open.options.path === undefined) throw takenByNamesake(name, open.options)
+    const isUnopenedPlain = folders === this.plain && !folders.get(name)
+    if (!isUnopenedPlain) return
+
+    // A private folder with a directory would keep the name (see `#routeToOpen`).
+    const openPrivate = this.get(name)
+    if (openPrivate && openPrivate.options.path === undefined) throw takenByNamesake(name, openPrivate.options)
   }
 
   /**
    * Resolves a name or ID among the open folders. Of several with one name, a folder with a directory is preferred. If
    * that does not decide, the plain folder wins, because clients with access keys ask for it by name.
    */
-  #openRoute(name: string): Route | undefined {
-    const id = plainIdIn(name)
-    const plain = id === undefined ? undefined : this.plain.all().find(({ ids }) => ids.includes(id))
-    if (plain) return { folders: this.plain, name: plain.options.name }
-
-    const named = this.private.all().filter((folder) => {
-      const openName = folder.id === name ? folder.name : name
-      return folder.folders.get(openName) !== undefined
-    })
-    const routes = named.map(routeTo)
-    if (this.plain.get(name)) routes.unshift({ folders: this.plain, name })
-
-    return routes.find((route) => route.folders.get(route.name)?.options.path !== undefined) ?? routes[0]
-  }
-
-  /** Throws FOLDER_EXISTS for an ambiguous name, and ROLE_REFUSED if this machine may no longer read the folder. */
-  async #route(name: string, options: Abortable): Promise<Route> {
-    const privateFolders = await this.private.current()
-    const plain = { folders: this.plain, name }
-    if (plainIdIn(name)) {
-      const plainNameOfId = this.#openRoute(name)?.name ?? (await this.plainName(name, options))
-      if (plainNameOfId && plainNameOfId !== name) return { ...plain, name: plainNameOfId }
+  #routeToOpen(nameOrId: string): Route | undefined {
+    const plainId = plainIdIn(nameOrId)
+    if (plainId !== undefined) {
+      const plain = this.plain.all().find(({ ids }) => ids.includes(plainId))
+      if (plain) return { folders: this.plain, name: plain.options.name }
     }
 
-    const named = privateFolders.filter((folder) => folder.id === name || folder.name === name.normalize('NFC'))
-    if (named.length === 0) return plain
-    return this.#openRoute(name) ?? (await this.#routeToUnopened(name, named, options))
+    const isOpenMatch = (folder: PrivateFolder): boolean => {
+      if (folder.id === nameOrId) return folder.folders.get(folder.name) !== undefined
+      return folder.folders.get(nameOrId) !== undefined
+    }
+    const routes = this.private.all().filter(isOpenMatch).map(routeTo)
+    if (this.plain.get(nameOrId)) routes.unshift({ folders: this.plain, name: nameOrId })
+
+    const withDirectory = routes.find(({ folders, name }) => folders.get(name)?.options.path !== undefined)
+    return withDirectory ?? routes[0]
+  }
+
+  /**
+   * Resolves a name or ID, whether or not the folder is open. Throws FOLDER_EXISTS for an ambiguous name, and
+   * ROLE_REFUSED if this machine may no longer read the folder.
+   */
+  async #route(nameOrId: string, options: Abortable): Promise<Route> {
+    const privateFolders = await this.private.current()
+
+    // What looks like the ID of a plain folder is translated to that folder's name.
+    if (plainIdIn(nameOrId)) {
+      const name = this.#routeToOpen(nameOrId)?.name ?? (await this.plainName(nameOrId, options))
+      if (name && name !== nameOrId) return { folders: this.plain, name }
+    }
+
+    // If no private folder matches, only a plain one can be meant.
+    const candidates = privateFolders.filter(
+      (folder) => folder.id === nameOrId || folder.name === nameOrId.normalize('NFC'),
+    )
+    if (candidates.length === 0) return { folders: this.plain, name: nameOrId }
+
+    return this.#routeToOpen(nameOrId) ?? (await this.#routeToUnopened(nameOrId, candidates, options))
   }
 
   /** Finds out which folders of a name exist, when none of them is open here. `named` are the private candidates. */
@@ -361,20 +390,25 @@ export class AllFolders implements AsyncDisposable {
     throw new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'`)
   }
 
+  /** Throws FOLDER_EXISTS if the name of a new folder is taken, or its directory overlaps that of an open folder. */
   async #requireNew(request: OpenFolderRequest & Abortable, { isPrivate }: { isPrivate: boolean }): Promise<void> {
     const name = request.name.normalize('NFC')
-    // A folder can be created offline. If its name turns out to be taken, IDs tell the two apart.
-    let exists = isPrivate && acceptPartial(await this.#plainDefinition(name, request)) !== undefined
+
+    // A partial answer is accepted, so that a folder can be created offline. If its name turns out to be taken, IDs
+    // tell the two apart.
+    let exists = false
+    if (isPrivate) exists = acceptPartial(await this.#plainDefinition(name, request)) !== undefined
     for (const folder of await this.private.current()) {
-      if (exists || folder.name !== name || folder.access === 'none') continue
-      exists = acceptPartial(await isDefined(folder, request))
+      if (exists) break
+      if (folder.name === name && folder.access !== 'none') exists = acceptPartial(await isDefined(folder, request))
     }
     if (exists)
       throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already; choose another name with --name`)
 
     // Plain folders are checked against each other by `Folders`, whose errors give better advice.
     for (const open of this.all()) {
-      if (isPrivate || !this.plain.all().includes(open)) requireApart(request, open.options)
+      const areBothPlain = !isPrivate && this.plain.all().includes(open)
+      if (!areBothPlain) requireApart(request, open.options)
     }
   }
 }

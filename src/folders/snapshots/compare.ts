@@ -61,6 +61,15 @@ function kindOfChange(before: Row | undefined, now: Row | undefined): 'added' | 
   return filesOf(now).length === 0 ? 'deleted' : 'changed'
 }
 
+/** The newest deletion that a row records if `what` is a deletion, and otherwise its newest write. */
+function newestLike(what: Change['what'], path: string, row: Row | undefined): Change | undefined {
+  if (!row) return undefined
+
+  const recorded = newestFirst(changesOf(path, row))
+  if (what === 'deleted') return recorded.find((change) => change.what === 'deleted')
+  return recorded.find((change) => change.what !== 'deleted')
+}
+
 /**
  * The changes since a snapshot, sorted by path. A deletion whose version has expired gets the time of the snapshot, and
  * no machine.
@@ -72,20 +81,24 @@ export async function changedSinceSnapshot(
 ): Promise<Change[]> {
   const changes: Change[] = []
   for await (const files of differingFiles(nodes, { before: top, now })) {
-    for (const { path, before, now } of files) {
-      const what = kindOfChange(before, now)
-      const recordedChanges = now ? newestFirst(changesOf(path, now)) : []
-      // Take the time and machine from the newest recorded change that matches: a deletion, or else any write.
-      const last = recordedChanges.find((change) => (change.what === 'deleted') === (what === 'deleted'))
-      changes.push({ path, atMs, machine: '', cid: undefined, sizeBytes: 0, ...last, what })
+    for (const file of files) {
+      const { path } = file
+      const what = kindOfChange(file.before, file.now)
+      const fallback = { path, atMs, machine: '', cid: undefined, sizeBytes: 0 }
+      const recorded = newestLike(what, path, file.now)
+
+      // The recorded change supplies the details, but `what` is relative to the snapshot.
+      changes.push({ ...fallback, ...recorded, what })
     }
   }
 
   return changes.sort((a, b) => compareTexts(a.path, b.path))
 }
 
-/** True if `before` has content at or below a path that `now` does not have there. */
-export async function hasOtherContent(nodes: Nodes, { before, now }: Pair, names: readonly string[]): Promise<boolean> {
+/** True if `pair.before` has content at or below the path `names` that `pair.now` does not have there. */
+export async function hasOtherContent(nodes: Nodes, pair: Pair, names: readonly string[]): Promise<boolean> {
+  // Descend to the path in both trees, and compare the files at the path itself.
+  let { before, now } = pair
   for (const [level, name] of names.entries()) {
     const rowBefore = await nodes.row(before?.names, name)
     const rowNow = await nodes.row(now?.names, name)
@@ -96,7 +109,8 @@ export async function hasOtherContent(nodes: Nodes, { before, now }: Pair, names
     now = rowNow?.below
   }
 
-  const enters: Pair['enters'] = (_, before) => before !== undefined
+  // Compare what is below the path. A directory that is new cannot have lost content, so it is not read.
+  const enters: Pair['enters'] = (_name, directoryBefore) => directoryBefore !== undefined
   for await (const files of differingFiles(nodes, { before, now, enters })) {
     if (files.some(({ gone }) => gone.length > 0)) return true
   }

@@ -1,6 +1,8 @@
-// Which snapshots have been removed. States are not signed, so a removal is a record that only admins can write, and
-// every machine applies it to its own state. What a machine has read is cached on disk, together with its
-// *observations*: when it first saw each snapshot, and whether the mass change after it has been undone.
+// Tracks which snapshots of a folder have been removed. A folder's states are not signed, so the removals are listed in
+// a record that only admins can write, and every machine applies them to its own state.
+//
+// Each machine caches that record on disk, together with its own *observations* of the snapshots. A *mass change* is
+// the deletion or rewriting of many files; the state before one is kept as a snapshot.
 
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
@@ -22,22 +24,31 @@ export interface RemovalsDeps {
   table: Table
 }
 
-const id = text('ID', mapLimits.snapshotIdDigits)
-const removal = {
+const snapshotId = text('ID', mapLimits.snapshotIdDigits)
+
+// The replicated record.
+const recordFields = {
   /** The IDs of the removed snapshots, in the order of their removal. */
-  removed: list('list of IDs', id, snapshotLimits.removalsMax),
-  /** When a mass change was last dismissed, by that admin's clock. */
+  removed: list('list of IDs', snapshotId, snapshotLimits.removalsMax),
+  /** When an admin last dismissed the report of a mass change, by that admin's clock. */
   dismissedMs: count('time'),
 }
-const recordValues = message(map('removals', removal), { bytesMax: limits.recordValueBytesMax, refuse: invalid })
-type Removal = ReturnType<typeof recordValues.decode>
+const recordCodec = message(map('removals', recordFields), { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+type RecordValue = ReturnType<typeof recordCodec.decode>
 
-/** `sinceMs`: the elapsed time by `PassedTime` when this machine first saw the snapshot. */
-const observation = row('observation', { id, sinceMs: count('time'), isUndone: flag })
+const observation = row('observation', {
+  id: snapshotId,
+  /** When this machine first saw the snapshot, on its count of elapsed time (`PassedTime`) and not the wall clock. */
+  sinceMs: count('time'),
+  /** The mass change after the snapshot has been undone. */
+  isUndone: flag,
+})
 export type Observation = TypeOf<typeof observation>
-const observed = list('list of snapshots', observation, Number.POSITIVE_INFINITY)
-const rows = message(row('snapshots', { ...removal, observed }), { refuse: invalid })
-type Row = ReturnType<typeof rows.decode>
+
+// The local cache: the record's fields and the observations.
+const cacheFields = { ...recordFields, observed: list('list of snapshots', observation, Number.POSITIVE_INFINITY) }
+const cacheCodec = message(row('snapshots', cacheFields), { refuse: invalid })
+type Cache = ReturnType<typeof cacheCodec.decode>
 
 const recordPrefix = 'folder-snapshots/'
 export const snapshotsKey = (folderId: string): string => `snapshots/${folderId}`
@@ -46,7 +57,7 @@ export class Removals {
   readonly #deps: RemovalsDeps
   readonly #folder: { options: { id: string; isView?: boolean | undefined }; ids: readonly string[] }
   readonly #turns = new Turns()
-  #row: Row
+  #cache: Cache
   #removed: ReadonlySet<string>
 
   constructor(
@@ -56,8 +67,8 @@ export class Removals {
     this.#deps = deps
     this.#folder = folder
     const cached = deps.table.get(snapshotsKey(folder.options.id))
-    this.#row = cached ? rows.decode(cached) : { removed: [], dismissedMs: 0, observed: [] }
-    this.#removed = new Set(this.#row.removed)
+    this.#cache = cached ? cacheCodec.decode(cached) : { removed: [], dismissedMs: 0, observed: [] }
+    this.#removed = new Set(this.#cache.removed)
   }
 
   get removed(): ReadonlySet<string> {
@@ -65,11 +76,11 @@ export class Removals {
   }
 
   get dismissedMs(): number {
-    return this.#row.dismissedMs
+    return this.#cache.dismissedMs
   }
 
   get observed(): readonly Observation[] {
-    return this.#row.observed
+    return this.#cache.observed
   }
 
   get mayRemove(): boolean {
@@ -89,12 +100,14 @@ export class Removals {
     return this.#turns.run(async () => {
       const stored = await this.#read(options)
       const published = new Set(stored.flatMap(({ removed }) => removed))
-      const hasChanged =
-        stored.some(({ dismissedMs }) => dismissedMs > this.dismissedMs) || !published.isSubsetOf(this.#removed)
-      if (hasChanged) await this.#save(merged([this.#row, ...stored]))
+      const hasLaterDismissal = stored.some(({ dismissedMs }) => dismissedMs > this.dismissedMs)
+      const hasNewRemovals = !published.isSubsetOf(this.#removed)
+      if (hasLaterDismissal || hasNewRemovals) await this.#save(merged([this.#cache, ...stored]))
 
-      const isLacking = published.size < snapshotLimits.removalsMax && !this.#removed.isSubsetOf(published)
-      if (repairs && isLacking && this.mayRemove) await this.#publish(this.#row, options)
+      // A full record lacks old removals because it has dropped them, which needs no repair.
+      const isRecordFull = published.size >= snapshotLimits.removalsMax
+      const needsRepair = !isRecordFull && !this.#removed.isSubsetOf(published)
+      if (repairs && needsRepair && this.mayRemove) await this.#publish(this.#cache, options)
     })
   }
 
@@ -105,7 +118,7 @@ export class Removals {
   ): Promise<void> {
     return this.#turns.run(async () => {
       const stored = await this.#read(options)
-      const all = merged([this.#row, ...stored, { removed: ids, dismissedMs: 0 }])
+      const all = merged([this.#cache, ...stored, { removed: ids, dismissedMs: 0 }])
       const next = { ...all, dismissedMs: dismissedMs ?? all.dismissedMs }
       await this.#publish(next, options)
       await this.#save(next)
@@ -120,15 +133,15 @@ export class Removals {
   }
 
   /** Reads the removals that current admins have written. Former admins are ignored: they could backdate a write. */
-  async #read(options: Abortable): Promise<Removal[]> {
+  async #read(options: Abortable): Promise<RecordValue[]> {
     const { records, rights = equalRights } = this.#deps
     const found = await Promise.all(this.#folder.ids.map((id) => records.access.get(recordPrefix + id, options)))
     const siblings = found.flatMap((read) => acceptPartial(read).siblings)
 
-    const removals: Removal[] = []
+    const removals: RecordValue[] = []
     for (const { value, author } of siblings) {
       try {
-        if (value && may(rights, author, 'removeSnapshot')) removals.push(recordValues.decode(value))
+        if (value && may(rights, author, 'removeSnapshot')) removals.push(recordCodec.decode(value))
       } catch {
         // A malformed value is ignored.
       }
@@ -136,21 +149,21 @@ export class Removals {
     return removals
   }
 
-  async #publish(removal: Removal, options: Abortable): Promise<void> {
+  async #publish(value: RecordValue, options: Abortable): Promise<void> {
     for (const id of this.#folder.ids)
-      await this.#deps.records.access.put(recordPrefix + id, recordValues.encode(removal), options)
+      await this.#deps.records.access.put(recordPrefix + id, recordCodec.encode(value), options)
   }
 
-  async #save(change: Partial<Row>): Promise<void> {
+  async #save(change: Partial<Cache>): Promise<void> {
     const { id, isView } = this.#folder.options
-    const next = { ...this.#row, ...change }
-    if (!isView) await this.#deps.table.write([{ put: snapshotsKey(id), value: rows.encode(next) }])
-    this.#row = next
+    const next = { ...this.#cache, ...change }
+    if (!isView) await this.#deps.table.write([{ put: snapshotsKey(id), value: cacheCodec.encode(next) }])
+    this.#cache = next
     this.#removed = new Set(next.removed)
   }
 }
 
-function merged(all: readonly Removal[]): Removal {
+function merged(all: readonly RecordValue[]): RecordValue {
   return {
     removed: [...new Set(all.flatMap(({ removed }) => removed))].slice(-snapshotLimits.removalsMax),
     dismissedMs: Math.max(...all.map(({ dismissedMs }) => dismissedMs)),

@@ -5,8 +5,12 @@
 // dot for a write that they have replaced. So each run of the process adds a random suffix to its ID, unless all
 // members have confirmed in this run that they know of no later write.
 //
-// An ID consists of the machine's name, `~` and 8 random characters, and up to three optional parts: `=` and the 6
-// characters of the run's suffix, the `WriteKind`, and `-NUMBER` from `unusedWriter`.
+// An ID such as `anna~Xy3_k9Qa=b7Tz0wr-2` has these parts, of which the last three are optional:
+//   anna       the machine's name
+//   ~Xy3_k9Qa  the tail: 8 random characters, which identify the machine even after it is renamed
+//   =b7Tz0w    the run's suffix
+//   r          the `WriteKind`
+//   -2         a number that `unusedWriter` adds if the ID's count is exhausted
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { SleepWatch } from '../../base/sleep.ts'
@@ -28,7 +32,17 @@ type Identity = Pick<OpenFolderOptions, 'writer' | 'author'>
 /** Empty: an edit on the disk. `r`: a change that is not on the disk yet, such as a restore. `s`: a draft. */
 export type WriteKind = '' | 'r' | 's'
 
-/** The random part of a writer ID, which identifies the machine even after it is renamed. */
+const tailPattern = /~[\w-]{8}/.source
+const runPattern = /=[\w-]{6}/.source
+const numberPattern = /-\d+/.source
+
+/** Matches all that follows the tail, and captures the run's suffix and the kind. */
+const afterTail = new RegExp(`^(${runPattern})?([rs]?)(?:${numberPattern})?$`)
+const diskEnding = new RegExp(`${tailPattern}(${runPattern})?(${numberPattern})?$`)
+const commitEnding = new RegExp(`${tailPattern}(${runPattern})?s(${numberPattern})?$`)
+const restoreEnding = new RegExp(`r(${numberPattern})?$`)
+
+/** The tail of this machine's IDs. `author` replaces `writer` if it is set, as after restoring the home directory. */
 const tailOf = ({ writer, author = writer }: Identity): string => author.replace(/^.*~/, '~')
 
 /** Extracts the run's suffix and the `WriteKind` from a writer ID. Undefined for another machine's ID. */
@@ -37,14 +51,16 @@ function parseWriter(identity: Identity, writer: string): { run: string; kind: s
   const at = writer.lastIndexOf(tail)
   if (at < 0) return undefined
 
-  // The three optional parts must be all that follows the random part.
-  const parts = /^(=[\w-]{6})?([rs]?)(?:-\d+)?$/.exec(writer.slice(at + tail.length))
-  return parts ? { run: parts[1] ?? '', kind: parts[2]! } : undefined
+  const match = afterTail.exec(writer.slice(at + tail.length))
+  if (!match) return undefined
+
+  const [, run = '', kind = ''] = match
+  return { run, kind }
 }
 
 /** True if the dot belongs to any machine's commit: a write to a bucket, which began as a draft. */
 export function isCommit({ writer }: Dot): boolean {
-  return /~[\w-]{8}(=[\w-]{6})?s(-\d+)?$/.test(writer)
+  return commitEnding.test(writer)
 }
 
 /** How many changes a state has seen, other than writes to a bucket. */
@@ -58,8 +74,8 @@ export function editsIn(vector: Vector): number {
 
 /** True if the dot belongs to a restore, or to another change that came from neither a directory nor a commit. */
 export function isRestore({ writer }: Dot): boolean {
-  // The second test excludes a disk's writer ID whose random part happens to end in `r`.
-  return /r(-\d+)?$/.test(writer) && !/~[\w-]{8}(=[\w-]{6})?(-\d+)?$/.test(writer)
+  // The random characters of a disk's writer ID may happen to end in `r` too.
+  return restoreEnding.test(writer) && !diskEnding.test(writer)
 }
 
 export function isOwnWriter(identity: Identity, writer: string): boolean {
@@ -89,7 +105,7 @@ export class Writers {
     this.#clockJumps = new SleepWatch(deps.clock, folderLimits.writerJumpMs)
   }
 
-  /** True if the next write needs no new writer ID. */
+  /** True if the next write needs no run's suffix. Reading this also notices clock jumps, which end a confirmation. */
   get isConfirmed(): boolean {
     // After a jump of the clock the machine may have been resumed from a snapshot, so this counts as a new run.
     if (this.#clockJumps.take()) {
@@ -126,8 +142,12 @@ export class Writers {
   /** True if the edit was made on this disk. False if a rollback lost it and another machine sent it back. */
   isFromDisk(dot: Dot): boolean {
     if (!isDiskWriter(this.#identity, dot.writer)) return false
-    const isOfThisRun = dot.count > (this.#countsBefore.get(dot.writer) ?? Number.POSITIVE_INFINITY)
-    return isOfThisRun || (this.#vectorAtOpening !== undefined && hasSeen(this.#vectorAtOpening, dot))
+
+    const countBefore = this.#countsBefore.get(dot.writer)
+    const isOfThisRun = countBefore !== undefined && dot.count > countBefore
+    if (isOfThisRun) return true
+
+    return this.#vectorAtOpening !== undefined && hasSeen(this.#vectorAtOpening, dot)
   }
 
   /**
@@ -138,12 +158,16 @@ export class Writers {
     if (this.#runSuffix !== undefined) return this.#runSuffix
 
     const { random } = this.#deps
-    const runs = [...vector.keys()].flatMap((writer) => parseWriter(this.#identity, writer)?.run ?? [])
-    const hasRoom = runs.length < folderLimits.ownWritersMax && vector.size < folderLimits.writersMax / 2
+    const ownIds = [...vector.keys()].map((writer) => parseWriter(this.#identity, writer))
+    const earlierSuffixes = ownIds.filter((id) => id !== undefined).map(({ run }) => run)
+    const hasRoom = earlierSuffixes.length < folderLimits.ownWritersMax && vector.size < folderLimits.writersMax / 2
 
-    this.#runSuffix = hasRoom
-      ? `=${Buffer.from(random.bytes(4)).toString('base64url')}`
-      : (runs[Math.floor(random.unit() * runs.length)] ?? '')
+    if (hasRoom) {
+      this.#runSuffix = `=${Buffer.from(random.bytes(4)).toString('base64url')}`
+    } else {
+      const index = Math.floor(random.unit() * earlierSuffixes.length)
+      this.#runSuffix = earlierSuffixes[index] ?? ''
+    }
     return this.#runSuffix
   }
 }
@@ -155,5 +179,8 @@ export function writerOf(
   kind: WriteKind,
 ): Omit<Author, 'nowMs'> {
   if (!writers) return { writer: unusedWriter(vector, writer + kind) }
-  return { writer: writers.next(vector, kind), disk: kind === '' ? writers : undefined }
+
+  // An edit on the disk also gets the means to recognize this disk's earlier writes.
+  const isDiskEdit = kind === ''
+  return { writer: writers.next(vector, kind), disk: isDiskEdit ? writers : undefined }
 }

@@ -47,9 +47,10 @@ export class AsidePlaces {
     const { path, file } = aside
     // On a full disk the hidden directory cannot be created, so rename the file to a hidden name instead. Deleting must
     // still work there, since it frees space.
-    const newPlace = await this.moveFrom(this.#deps.root.at(path), aside).catch((error: unknown) =>
-      codeOf(error) === 'DISK_FULL' ? this.#moveBeside(path, file) : Promise.reject(error),
-    )
+    const newPlace = await this.moveFrom(this.#deps.root.at(path), aside).catch((error: unknown) => {
+      if (codeOf(error) === 'DISK_FULL') return this.#moveToHiddenName(path, file)
+      return Promise.reject(error)
+    })
     if (newPlace) return newPlace
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a separate disk`)
   }
@@ -63,26 +64,29 @@ export class AsidePlaces {
     return (await files.rename(from, place)) ? place : undefined
   }
 
-  /** A hidden path in the directory of `aside`, which `find` also checks. */
+  /** The place `.potluck-replaced-FILE` in the directory that the file came from. `find` checks it too. */
   beside({ path, file }: Aside): string {
     return `${this.#hiddenIn(parentOf(path))}-${file}`
   }
 
-  /** Moves a file, under its own path, into a directory `name` that is never cleaned up. Returns that directory. */
+  /** Keeps a file for good as `NAME/PATH`, in a directory that is never cleaned up. Returns the directory `NAME`. */
   async save(path: string, name: string): Promise<string> {
     const { asides } = this.#deps
-    if (await this.#moveBelow(asides, `${name}/${path}`, path)) return `${asides}/${name}`
+    const subpath = `${name}/${path}`
+    if (await this.#moveMakingParents(path, asides, subpath)) return `${asides}/${name}`
 
     const hidden = await this.#makeHidden(path)
-    if (await this.#moveBelow(hidden, `${name}/${path}`, path)) return `${hidden}/${name}`
+    if (await this.#moveMakingParents(path, hidden, subpath)) return `${hidden}/${name}`
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a separate disk`)
   }
 
   /** Moves the file at `path` to `top/subpath`, and makes the directories between. False on another file system. */
-  async #moveBelow(top: string, subpath: string, path: string): Promise<boolean> {
+  async #moveMakingParents(path: string, top: string, subpath: string): Promise<boolean> {
     const { files, root } = this.#deps
-    const folders: string[] = []
-    for (const name of subpath.split('/').slice(0, -1)) folders.push(`${folders.at(-1) ?? top}/${name}`)
+
+    // For `a/b/file`, these are `top/a` and `top/a/b`.
+    const names = subpath.split('/').slice(0, -1)
+    const folders = names.map((_name, level) => [top, ...names.slice(0, level + 1)].join('/'))
     for (const folder of folders) await files.makeFolder(folder)
 
     if (await files.rename(root.at(path), `${top}/${subpath}`)) return true
@@ -95,7 +99,7 @@ export class AsidePlaces {
    * Sets a file aside without creating the hidden directory, by renaming it to `.potluck-replaced-FILE` where that
    * directory would be. Returns the new path, or undefined if it is on another file system.
    */
-  async #moveBeside(path: string, file: string): Promise<string | undefined> {
+  async #moveToHiddenName(path: string, file: string): Promise<string | undefined> {
     const { files, root } = this.#deps
     const place = `${this.#hiddenIn(this.#topOf(path))}-${file}`
     if (!(await files.rename(root.at(path), place))) return undefined
@@ -103,7 +107,9 @@ export class AsidePlaces {
     // No private directory protects the file here, so restrict its mode. Skip hard links, whose names share one mode.
     const diskStat = await files.stat(place)
     const hasLeftDirectory = parentOf(path) !== this.#topOf(path)
-    if (hasLeftDirectory && diskStat?.kind === 'file' && !diskStat.unsent?.includes('hard links'))
+    // `unsent` lists the attributes that a folder cannot share, and hard links are one of them.
+    const isFileWithOneName = diskStat?.kind === 'file' && !diskStat.unsent?.includes('hard links')
+    if (hasLeftDirectory && isFileWithOneName)
       await files.setAttributes(place, { mode: diskStat.mode & 0o700 }).catch(ignoreUnsupportedMode)
 
     return place
@@ -132,10 +138,7 @@ export class AsidePlaces {
       folder = parentOf(folder)
       for (const separator of ['/', '-']) {
         const place = this.#hiddenIn(folder) + separator + file
-        // A directory in this path may have been replaced by a file.
-        const diskStat = await files
-          .stat(place)
-          .catch((error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)))
+        const diskStat = await files.stat(place).catch(ignoreMissingParent)
         if (diskStat) return { place, diskStat }
       }
     }
@@ -165,6 +168,11 @@ export class AsidePlaces {
     while (folder !== '' && !this.#deps.index.get(folder)?.isMount) folder = parentOf(folder)
     return folder
   }
+}
+
+/** A directory on the way to a place may have been replaced by a file. Other errors are passed on. */
+function ignoreMissingParent(error: unknown): Promise<never> | undefined {
+  return codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)
 }
 
 /** Not every disk supports modes. */

@@ -23,7 +23,10 @@ export interface DownloaderDeps extends DiskParts {
 
 type FileItem = Extract<Item, { type: 'file' }>
 
-/** Gets the complete temporary file. It must call `place`, which renames that file, and return the result. */
+/**
+ * The last step of a download, which runs once the temporary file is complete. It finishes storing the file's blocks,
+ * and calls `place` to rename the file. It returns the result of `place`: whether the file was renamed.
+ */
 type Finish = (temporaryPath: string, place: () => Promise<boolean>) => Promise<boolean>
 
 interface ReceiveOptions extends Abortable {
@@ -62,15 +65,17 @@ export class Downloader {
 
     // A failed attempt keeps none of the leaves that it fetched. So before downloading the file again, check that the
     // leaf at which the last attempt failed is available.
-    const failedLeaf = this.#failedLeaves.get(`${item.cid}`)
-    if (failedLeaf) await reader.use(failedLeaf, async () => {}, { signal })
-    this.#failedLeaves.delete(`${item.cid}`)
+    const fileKey = `${item.cid}`
+    const failedLeaf = this.#failedLeaves.get(fileKey)
+    const discardBlock = async (): Promise<void> => {}
+    if (failedLeaf) await reader.use(failedLeaf, discardBlock, { signal })
+    this.#failedLeaves.delete(fileKey)
 
-    const finish: Finish = (_, place) => writer.flush({ signal }).then(place)
+    const finish: Finish = (_temporaryPath, place) => writer.flush({ signal }).then(place)
     try {
       await this.#write(wanted, item, { ...options, reader, finish })
     } finally {
-      if (reader.lacking && !isSmall(item)) this.#failedLeaves.set(`${item.cid}`, reader.lacking)
+      if (reader.lacking && !isSmall(item)) this.#failedLeaves.set(fileKey, reader.lacking)
     }
   }
 
@@ -78,7 +83,7 @@ export class Downloader {
   async #receiveIntoStore(wanted: Wanted, item: FileItem, options: ReceiveOptions): Promise<void> {
     const { state, store, storage } = this.#deps
     const { signal, isRetry } = options
-    using _room = await storage.roomFor(item, state.reader, { signal })
+    using _reservedSpace = await storage.roomFor(item, state.reader, { signal })
 
     // A large file is written as it downloads. A retry fetches all blocks first, because one of them may be unavailable
     // for a long time.
@@ -86,9 +91,10 @@ export class Downloader {
     if (fetchesFirst) await state.fetchDag(item.cid, { signal })
 
     const reader = fetchesFirst ? store : state.reader
-    const finish: Finish = async (path, place) => {
+    const finish: Finish = async (temporaryPath, place) => {
+      // The store must have all blocks of the file before it is placed, so fetch any that are still missing.
       if (!fetchesFirst) await state.fetchDag(item.cid, { signal })
-      return await placeAndClone(this.#deps, { ...item, path }, place)
+      return await placeAndClone(this.#deps, { ...item, path: temporaryPath }, place)
     }
     await this.#write(wanted, item, { ...options, reader, finish })
   }
@@ -100,14 +106,18 @@ export class Downloader {
     const isSynced = !isSmall(item)
     const attributes = { mode: ownersMode(item), mtimeMs: item.mtimeMs, isSynced }
 
-    await files.write(root.at(wanted.path), { reader, cid: item.cid, signal }, attributes, async (path) => {
-      const isPlaced = await finish(path, () => {
+    const onComplete = async (temporaryPath: string): Promise<void> => {
+      const place = (): Promise<boolean> => {
         onWritten()
-        return placer.place(wanted, { path, isSynced })
-      })
+        return placer.place(wanted, { path: temporaryPath, isSynced })
+      }
+      const isPlaced = await finish(temporaryPath, place)
+
       // The temporary file is unused if the path is up to date or another version is wanted.
-      if (!isPlaced) await files.remove(path).catch(logged(this.#deps.log, 'delete a temporary file'))
-    })
+      if (!isPlaced) await files.remove(temporaryPath).catch(logged(this.#deps.log, 'delete a temporary file'))
+    }
+
+    await files.write(root.at(wanted.path), { reader, cid: item.cid, signal }, attributes, onComplete)
   }
 }
 

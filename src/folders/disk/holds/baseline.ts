@@ -2,9 +2,13 @@
 // deleted files would return and old copies would displace current ones. It fills the file index, holds files and makes
 // conflict copies as existing-files.ts decides. It deletes nothing, and can be repeated after a crash.
 //
-// The index has the last known state of each path, and the "closed index" is the one saved when the folder was last
-// closed. A held file is neither shared nor overwritten until the user decides. A leftover is a directory that is still
-// on disk although the folder no longer has it there.
+// - The *index* has the last known state of each path. The *closed index* is the one that was saved when the folder was
+//   last closed.
+// - A *held* file is neither shared nor overwritten until the user decides.
+// - A *leftover* is a directory that is still on disk although the folder no longer has it there.
+// - A *relocation* is a move of the folder to another directory. Either potluck moved the files (the ways `copy` and
+//   `rename`), or the user did and potluck was only told where they are (`find`).
+// - A *fingerprint* identifies a file or directory on its disk.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { logged } from '../../../base/failures.ts'
@@ -55,8 +59,8 @@ interface Evidence {
   usableEntry: IndexEntry | undefined
   /** The closed index describes this directory, and lacks the path. */
   hasAppeared: boolean
-  /** False for a directory that contains something to share. */
-  isAllHeld: boolean
+  /** True for a directory that contains something that will be shared. False for any file. */
+  hasSharedContents: boolean
 }
 
 /** `cid` is undefined if it was not needed, or the file cannot be read. */
@@ -87,8 +91,10 @@ export class Baseline {
     await table.write([{ put: pendingKey(options.id), value: Uint8Array.of(mark) }])
   }
 
+  /** A baseline of a directory that was empty has nothing to compare, and is not shown as pending. */
   get status(): Comparison {
-    return { isPending: this.#pendingMark?.[0] === pendingMarks.hasFiles, conflictCopies: this.#conflictCopies }
+    const hasFilesToCompare = this.#pendingMark?.[0] === pendingMarks.hasFiles
+    return { isPending: hasFilesToCompare, conflictCopies: this.#conflictCopies }
   }
 
   /** Runs the comparison if it is pending. It must finish before anything is scanned. */
@@ -106,10 +112,13 @@ export class Baseline {
       const relocation = relocationOf(table, id)
       const hasSameFingerprint =
         Boolean(closed.opening?.fingerprint) && closed.opening?.fingerprint === index.opening?.fingerprint
-      const isSameRoot = hasSameFingerprint || relocation?.way === 'copy' || relocation?.way === 'rename'
+      const wasMovedByPotluck = relocation?.way === 'copy' || relocation?.way === 'rename'
+      const isSameRoot = hasSameFingerprint || wasMovedByPotluck
       await this.#walk('', { shared, closed, isSameRoot, relocation, signal })
 
       if (closed.hasIgnoreRecords) await index.write([{ hasIgnoreRecords: true }])
+
+      // Remove the pending mark and the relocation.
       await table.write(baselineOver(id))
       await closed.clear()
     })
@@ -126,7 +135,7 @@ export class Baseline {
     return this.#deps.table.get(pendingKey(this.#options.id))
   }
 
-  /** Compares a directory recursively. Returns true if everything in it is held, excluded or a leftover. */
+  /** Compares a directory recursively. Returns true if it contains something that will be shared. */
   async #walk(directory: string, walk: Walk): Promise<boolean> {
     const { files, root, inspector, exclusions, index, held, twins } = this.#deps
     // The scan reports directories that cannot be read.
@@ -145,11 +154,14 @@ export class Baseline {
         if (isInaccessible(inspected) || !this.#isIncluded(inspected)) continue
 
         const { path, entry, diskStat } = inspected
-        const isAllHeld = diskStat!.kind !== 'folder' || (await this.#walk(path, walk))
+        let hasSharedContents = false
+        if (diskStat!.kind === 'folder') hasSharedContents = await this.#walk(path, walk)
+
+        // A path that is already indexed or held needs no decision.
         if (entry || held.has(path)) continue
 
         const retainedVersions = versions.get(nameOf(path))!
-        changes.push(...(await this.#changesFor(inspected, retainedVersions, walk, isAllHeld)))
+        changes.push(...(await this.#changesFor(inspected, { retainedVersions, hasSharedContents }, walk)))
       }
 
       if (changes.length > 0) await index.write(changes)
@@ -158,9 +170,11 @@ export class Baseline {
     if (this.#unsynced.delete(directory))
       await files.sync(root.at(directory)).catch(logged(this.#deps.log, 'flush a directory to its disk'))
 
-    return names
-      .map((name) => pathIn(directory, name))
-      .every((path) => held.has(path) || exclusions.has(path, false) || isUnversioned(index.get(path)))
+    const staysLocal = (path: string): boolean => {
+      const isFolder = false
+      return held.has(path) || exclusions.has(path, isFolder) || isUnversioned(index.get(path))
+    }
+    return names.some((name) => !staysLocal(pathIn(directory, name)))
   }
 
   /** True if something is at the path, and it is neither ignored nor unselected. */
@@ -168,53 +182,48 @@ export class Baseline {
     return diskStat !== undefined && !this.#deps.exclusions.has(path, diskStat.kind === 'folder')
   }
 
-  /**
-   * The index changes for one existing path. The closed index decides if it can, and `#compareWithVersions` otherwise.
-   * `isAllHeld` is the result of `#walk` for a directory, and true for a file.
-   */
+  /** The index changes for one existing path. The closed index decides if it can, and the path's versions otherwise. */
   async #changesFor(
     inspected: Inspected,
-    retainedVersions: PathVersion[],
+    { retainedVersions, hasSharedContents }: Pick<Evidence, 'retainedVersions' | 'hasSharedContents'>,
     walk: Walk,
-    isAllHeld: boolean,
   ): Promise<IndexChange[]> {
     const { path, isMount, isJournal } = inspected
     const diskStat = inspected.diskStat!
     const closedEntry = walk.closed.get(path)
+    const usableEntry = isUsable(closedEntry, diskStat, walk) ? closedEntry : undefined
 
-    // Use the entry from before the folder was closed only if the shared state has seen its write. Otherwise the file's
-    // absence from that state would be mistaken for a deletion.
-    const isUsable =
-      closedEntry?.tag !== undefined && closedEntry.stat.kind === diskStat.kind && walk.shared.hasSeen(closedEntry.tag)
-    const usableEntry = isUsable ? closedEntry : undefined
-
-    const hold = walk.isSameRoot || walk.relocation ? walk.closed.hold(path) : undefined
+    // A file that was held stays held.
+    const hasSameFiles = walk.isSameRoot || walk.relocation !== undefined
+    const hold = hasSameFiles ? walk.closed.hold(path) : undefined
     if (hold) return usableEntry ? [{ hold }, { entry: usableEntry }] : [{ hold }]
 
-    // A leftover (moves/remote/leftovers.ts) remains one. Moving the folder may have changed its fingerprint.
-    const statToMatch = walk.relocation ? closedEntry?.stat : diskStat
-    const wasLeftover = diskStat.kind === 'folder' && isUnversioned(closedEntry, statToMatch)
-    if (wasLeftover && !retainedVersions.some(({ isCurrent }) => isCurrent))
+    // A leftover stays a leftover, unless the folder has something at its path again.
+    if (wasLeftover(closedEntry, diskStat, walk) && !retainedVersions.some(({ isCurrent }) => isCurrent))
       return [{ entry: { ...closedEntry!, stat: diskStat, isMount } }]
 
+    // In the same directory as before, the old entry still applies, unless the path is or was a mount point.
     if (usableEntry && walk.isSameRoot && !usableEntry.isMount && !isMount) {
       const wasMovedUntouched = walk.relocation && isUntouched(usableEntry.stat, diskStat)
-      return wasMovedUntouched ? [{ entry: usableEntry }] : [this.#toBeRead(usableEntry, diskStat)]
+      return wasMovedUntouched ? [{ entry: usableEntry }] : [this.#indexForRereading(usableEntry, diskStat)]
     }
 
     // Keep the old entry of a crash-damaged file even if the root seems to be another directory. On some disks, a power
     // cut changes the fingerprints of directories.
     if (usableEntry && (await this.#deps.damage.isRemnantOf(usableEntry, diskStat)))
-      return [this.#toBeRead(usableEntry)]
+      return [this.#indexForRereading(usableEntry)]
+
+    // Database journals and special files are not compared.
     if (isJournal || diskStat.kind === 'other') return []
 
     const hasAppeared = walk.isSameRoot && !closedEntry
-    return await this.#compareWithVersions(inspected, { retainedVersions, usableEntry, hasAppeared, isAllHeld }, walk)
+    const evidence = { retainedVersions, usableEntry, hasAppeared, hasSharedContents }
+    return await this.#compareWithVersions(inspected, evidence, walk)
   }
 
   /** The index changes for an existing path, judging by which of its known versions it equals. */
   async #compareWithVersions(inspected: Inspected, evidence: Evidence, walk: Walk): Promise<IndexChange[]> {
-    const { retainedVersions, usableEntry, hasAppeared, isAllHeld } = evidence
+    const { retainedVersions, usableEntry, hasAppeared, hasSharedContents } = evidence
     const { path, isMount } = inspected
     const diskStat = inspected.diskStat!
 
@@ -230,41 +239,51 @@ export class Baseline {
     if (fate.is === 'different') return await this.#displace(found, 'different')
 
     const { item, tag } = fate.version
-    const entry = this.#toBeRead({ path, tag, item, stat: diskStat, isMount })
+    const indexAsVersion = this.#indexForRereading({ path, tag, item, stat: diskStat, isMount })
 
     // A file that equals the current version is left to the scan. The exception is a conflict copy that the map stores
-    // in its original's row: the scan would not find that version, so index it here.
-    if (fate.is === 'current') return parseTag(tag).row === nameOf(path) ? [] : [entry]
+    // under its original's name: the scan would not find that version, so index it here.
+    if (fate.is === 'current') {
+      const isStoredUnderOwnName = parseTag(tag).row === nameOf(path)
+      return isStoredUnderOwnName ? [] : [indexAsVersion]
+    }
 
+    // Hold what the folder has deleted, so that it does not return. A directory with something to share has to return.
     if (fate.is === 'deleted') {
-      const shouldHold = isAllHeld && !this.#wasMovedHere(fate.version, walk)
-      return shouldHold ? this.#hold(found, 'deleted') : []
+      if (hasSharedContents || this.#wasMovedHere(fate.version, walk)) return []
+      return this.#hold(found, 'deleted')
     }
 
     // The file equals an outdated version.
     // If the folder was moved here and the file is unchanged since its last sync, index it as that old version. The
     // puller may then replace it, since the history still has its content.
     const isLastSynchronized = usableEntry && usableEntry.item.type !== 'folder' && usableEntry.item.cid.equals(cid)
-    if (walk.relocation && isLastSynchronized && retainedVersions.includes(fate.version)) return [entry]
+    if (walk.relocation && isLastSynchronized && retainedVersions.includes(fate.version)) return [indexAsVersion]
     return await this.#displace(found, 'outdated')
   }
 
   /** True if this machine recently shared the file's deletion only because the user moved the running folder here. */
   #wasMovedHere({ ended }: PathVersion, { relocation }: Walk): boolean {
-    if (relocation?.way !== 'find') return false
+    const wasMovedByUser = relocation?.way === 'find'
+    if (!wasMovedByUser) return false
+
     const isRecent = ended !== undefined && this.#deps.clock.nowMs() - ended.atMs < diskLimits.movedOutMs
     return isRecent && ended.machine === machineOf({ writer: this.#options.id })
   }
 
-  /**
-   * The index changes that hold a file. A receive-only folder reports a local change instead. A send-only folder has no
-   * queue of remote changes, so its index also records the version that accepting the file would replace.
-   */
+  /** The index changes that hold a file. */
   #hold({ path, diskStat, cid, versions, isMount }: Found, reason: HoldReason): IndexChange[] {
     const { mode } = this.#options
+    // A receive-only folder reports a local change instead.
+    if (mode === 'receive') return []
+
     const hold = { path, reason, stat: diskStat, cid }
-    const current = mode === 'send' ? versions.find(({ isCurrent }) => isCurrent) : undefined
-    if (!current) return mode === 'receive' ? [] : [{ hold }]
+    if (mode !== 'send') return [{ hold }]
+
+    // A send-only folder has no queue of remote changes, so also index the version that accepting the file would
+    // replace. `unmatchedStat` matches no real file.
+    const current = versions.find(({ isCurrent }) => isCurrent)
+    if (!current) return [{ hold }]
 
     const { item, tag } = current
     return [{ hold }, { entry: { path, tag, item, stat: { ...unmatchedStat, kind: item.type }, isMount } }]
@@ -324,9 +343,10 @@ export class Baseline {
 
   /**
    * Indexes an entry so that the next scan reads the file, because its blocks may be in no store. Directories are
-   * indexed unchanged, and so is everything in a receive-only folder, whose scans store no blocks.
+   * indexed unchanged, and so is everything in a receive-only folder, whose scans store no blocks. If `diskStat` equals
+   * the entry's stat, the file shows no write, so the scan will not take different content for an edit (bit-rot.ts).
    */
-  #toBeRead(entry: IndexEntry, diskStat?: FileStat): IndexChange {
+  #indexForRereading(entry: IndexEntry, diskStat?: FileStat): IndexChange {
     if (this.#options.mode === 'receive' || entry.stat.kind === 'folder') return { entry }
     return { entry: { ...entry, stat: toBeRead(entry.stat, diskStat) } }
   }
@@ -339,6 +359,23 @@ export class Baseline {
     const { cid } = await files.add(run, root.at(path))
     return cid
   }
+}
+
+/**
+ * An entry of the closed index is used only if the shared state has seen its write. Otherwise the file's absence from
+ * that state would be mistaken for a deletion.
+ */
+function isUsable(closedEntry: IndexEntry | undefined, diskStat: FileStat, { shared }: Walk): boolean {
+  if (closedEntry?.tag === undefined) return false
+  return closedEntry.stat.kind === diskStat.kind && shared.hasSeen(closedEntry.tag)
+}
+
+/** True if the directory on disk is one that the closed index has as a leftover (moves/remote/leftovers.ts). */
+function wasLeftover(closedEntry: IndexEntry | undefined, diskStat: FileStat, { relocation }: Walk): boolean {
+  if (diskStat.kind !== 'folder') return false
+
+  // Moving the folder may have changed the directory's fingerprint, so it is not compared with the disk then.
+  return relocation ? isUnversioned(closedEntry) : isUnversioned(closedEntry, diskStat)
 }
 
 /** An error handler that compares an unreadable file without its hash, unless the baseline was aborted. */

@@ -1,4 +1,7 @@
 // Decides from the times at which paths vanish whether a mass deletion is in progress, and when it has settled. Pure.
+//
+// A single deletion is shared with other machines at once. A *run* is a mass deletion in progress. It begins when
+// several files vanish together, or many in quick succession. Its deletions are shared once they pause for long enough.
 
 export const settleLimits = {
   /** This many deletions within `seriesMs` are a mass deletion, even if they come one at a time. */
@@ -7,26 +10,23 @@ export const settleLimits = {
   seriesMs: 5_000,
   /** Replaces `seriesMs` when `massPaths` or more paths vanish at once, which shows that the disk is fast. */
   fastSeriesMs: 500,
-  /** The shortest pause that ends a run: `fewMs` if it has fewer than `massPaths` paths, and `manyMs` otherwise. */
+  /** The pause that ends a run of fewer than `massPaths` paths. */
   fewMs: 1_500,
+  /** The pause that ends a larger run. `msPerPath` is added for each path, because a large deletion may stall. */
   manyMs: 3_000,
-  /**
-   * A large deletion may stall, so `msPerPath` is added to `manyMs` for each path. The pause that ends a run is also at
-   * least `gapFactor` times the run's longest gap so far, but never more than `pauseMostMs`.
-   */
   msPerPath: 0.5,
+  /** The pause is also at least `gapFactor` times the run's longest gap so far, but never more than `pauseMostMs`. */
   gapFactor: 4,
   pauseMostMs: 15_000,
   /** A deletion that never pauses is shared after this time. */
   delayMostMs: 1_800_000,
 } as const
 
-/** Tracks a run: a series of deletions whose sharing is delayed. All times are monotonic. */
+/** All times are monotonic. */
 export class DeletionPace {
   /** The times of the last `massPaths` deletions. */
   #recentMs: number[] = []
-  /** The current run: when it began, how many paths it has, and the longest gap between two of its deletions. */
-  #run: { sinceMs: number; paths: number; gapMs: number } | undefined
+  #run: { sinceMs: number; pathCount: number; longestGapMs: number } | undefined
 
   /** When the current run of deletions began; undefined while deletions are shared at once. */
   get sinceMs(): number | undefined {
@@ -38,9 +38,9 @@ export class DeletionPace {
     if (!this.#run) return Number.POSITIVE_INFINITY
 
     const { massPaths, fewMs, manyMs, msPerPath, gapFactor, pauseMostMs, delayMostMs } = settleLimits
-    const { sinceMs, paths, gapMs } = this.#run
-    const pauseForPathsMs = paths < massPaths ? fewMs : manyMs + paths * msPerPath
-    const wantedPauseMs = Math.max(pauseForPathsMs, gapFactor * gapMs)
+    const { sinceMs, pathCount, longestGapMs } = this.#run
+    const pauseForPathsMs = pathCount < massPaths ? fewMs : manyMs + pathCount * msPerPath
+    const wantedPauseMs = Math.max(pauseForPathsMs, gapFactor * longestGapMs)
     const pauseMs = Math.min(wantedPauseMs, pauseMostMs)
 
     return Math.min(this.#lastMs + pauseMs, sinceMs + delayMostMs)
@@ -59,13 +59,13 @@ export class DeletionPace {
   note({ paths: pathCount, isBurst }: { paths: number; isBurst: boolean }, nowMs: number): void {
     const { massPaths, seriesMs } = settleLimits
     const earlierMs = this.#recentMs.filter((atMs) => nowMs - atMs <= seriesMs)
-    const pathsInSeries = earlierMs.length + pathCount
+    const recentCount = earlierMs.length + pathCount
 
     if (this.#run) {
-      this.#run.paths += pathCount
-      this.#run.gapMs = Math.max(this.#run.gapMs, nowMs - this.#lastMs)
-    } else if (isBurst || pathsInSeries >= massPaths) {
-      this.#run = { sinceMs: nowMs, paths: pathsInSeries, gapMs: 0 }
+      this.#run.pathCount += pathCount
+      this.#run.longestGapMs = Math.max(this.#run.longestGapMs, nowMs - this.#lastMs)
+    } else if (isBurst || recentCount >= massPaths) {
+      this.#run = { sinceMs: nowMs, pathCount: recentCount, longestGapMs: 0 }
     }
 
     // Remember one time for each path, but only the last `massPaths` times.
@@ -75,7 +75,10 @@ export class DeletionPace {
 
   /** Extends the current run without counting a path, because the program may be deleting ignored files. */
   prolong(nowMs: number): void {
-    if (this.#run) this.#recentMs = [...this.#recentMs.slice(0, -1), nowMs]
+    if (!this.#run) return
+
+    // The pause is measured from the last deletion, so treat that one as having happened now.
+    this.#recentMs = [...this.#recentMs.slice(0, -1), nowMs]
   }
 
   get #lastMs(): number {

@@ -2,7 +2,7 @@
 // simulated disk. There is no network. A machine merges another's state when told to, and reads missing blocks straight
 // from the other stores.
 import type { CID } from 'multiformats/cid'
-import { lineLog, silentLog } from '../../../base/log.ts'
+import { type Log, lineLog, silentLog } from '../../../base/log.ts'
 import { WorkerLoop } from '../../../base/worker.ts'
 import { walkDag } from '../../../content/files/read/dag.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
@@ -43,18 +43,18 @@ export class Engines {
   readonly cluster: Cluster<Engine>
   readonly machines: EngineMachine[]
   readonly log: string[] = []
-  /** Another machine's state of the folder. A starting machine merges it before opening its own directory. */
-  #firstState: CID | undefined
+  /** Set by `start` for `#open`, which the cluster calls: the state of the machine that the starting one joins. */
+  #stateToJoin: CID | undefined
 
   constructor({ seed, personalities, isVerbose }: EnginesOptions) {
-    const log = (name: string): typeof silentLog =>
-      isVerbose ? lineLog('debug', (line) => this.log.push(`${seconds(this.time.nowMs)} ${name} ${line}`)) : silentLog
-    this.cluster = new Cluster({ start: (ports) => this.#open(ports), log }, { seed, zones: 1 })
+    const logFor = (name: string): Log => (isVerbose ? this.#verboseLog(name) : silentLog)
+    this.cluster = new Cluster({ start: (ports) => this.#open(ports), log: logFor }, { seed, zones: 1 })
 
     const writings: Writings = new Map()
     const ports = { clock: new PeerClock(this.time), random: this.cluster.random, log: silentLog }
     this.machines = personalities.map((personality) => ({
       peer: this.cluster.add(),
+      // A plain disk loses no events and honors syncs.
       disk: new UserDisk(ports, writings, { personality, isPlain: personality !== undefined }),
       get folder() {
         return this.peer.run?.program
@@ -70,8 +70,9 @@ export class Engines {
     return this.time.until(work, callLimitMs)
   }
 
+  /** Starts a machine. With `joins`, it merges that machine's state before it opens its own directory. */
   async start({ peer }: EngineMachine, { joins }: { joins?: EngineMachine } = {}): Promise<void> {
-    this.#firstState = joins?.folder?.state.cid
+    this.#stateToJoin = joins?.folder?.state.cid
     await this.call(this.cluster.start(peer))
   }
 
@@ -102,16 +103,22 @@ export class Engines {
     return undefined
   }
 
+  /** A log that appends its lines to `this.log`, with the simulated time and the machine's name. */
+  #verboseLog(name: string): Log {
+    return lineLog('debug', (line) => this.log.push(`${seconds(this.time.nowMs)} ${name} ${line}`))
+  }
+
   async #open(ports: MachinePorts): Promise<Engine> {
     const { name, clock, log } = ports
     const user = this.machines.find(({ peer }) => peer.name === name)!.disk
     user.attach(ports)
 
     const store = await ports.openStore(linksOf, (path) => user.bytesAt(path))
+    // A writer ID is the machine's name, `~` and a part that is normally random.
     const writer = `${name}~1`
     const deps = { store, clock, log, fetcher: this.#fetcherFor(store), sources: () => [], isSafe: async () => true }
     const state = await SharedState.open(deps, { id: 'folder', writer })
-    if (this.#firstState) await state.join(this.#firstState)
+    if (this.#stateToJoin) await state.join(this.#stateToJoin)
 
     const disk = await user.open(
       { state, store, table: ports.table('folders') },
@@ -120,6 +127,7 @@ export class Engines {
         path: user.root,
         mode: 'both',
         shared: new StateLookup(state, 'folder', { isComplete: true }),
+        // Trust the machine's clock for the age of things.
         passed: { expiredBeforeMs: (periodMs) => clock.nowMs() - periodMs },
       },
     )
@@ -147,7 +155,10 @@ export class Engines {
     }
 
     const session: Pick<FetchSession, 'get' | 'fetchAll' | typeof Symbol.asyncDispose> = {
-      get: async (cid) => await keep([await read(cid)]).then(() => store.get(cid)),
+      get: async (cid) => {
+        const block = await read(cid)
+        return await keep([block]).then(() => store.get(cid))
+      },
       fetchAll: (cids) => keep(walkDag({ get: read }, [...cids])),
       [Symbol.asyncDispose]: async () => {},
     }

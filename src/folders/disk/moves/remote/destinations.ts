@@ -16,8 +16,9 @@ type LocateByTag = (directories: readonly TaggedPath[]) => Promise<ReadonlyMap<s
 export class Destinations {
   readonly #deps: DestinationsDeps
   /**
-   * The last version tags of directories whose removal was queued. A directory with ignored files stays on disk, and
-   * its entry loses its tag. Its path may be used again before those files have followed the move.
+   * The version tags of directories whose removal was queued, by path. A directory that contains ignored files is not
+   * removed, but its index entry loses its tag. The tag is kept here, because those files still have to follow the
+   * move, even if another directory takes the path in the meantime.
    */
   readonly #lastTags = new Map<string, string>()
 
@@ -44,17 +45,18 @@ export class Destinations {
     const departed = paths.filter((path) => guesses.get(path) !== path)
     if (departed.length === 0) return guesses
 
-    const byTag = await this.#byTag(departed, (directories) => state.locateDeparted?.(directories))
-    return new Map([...guesses, ...byTag])
+    const exact = await this.#locateByTag(departed, (directories) => state.locateDeparted?.(directories))
+    return new Map([...guesses, ...exact])
   }
 
   /** The present paths of those directories that were moved, and whose old paths other directories have taken. */
   locateReplaced(paths: readonly string[]): Promise<Map<string, string>> {
-    return this.#byTag(paths, (directories) => this.#deps.state.locateReplaced?.(directories))
+    return this.#locateByTag(paths, (directories) => this.#deps.state.locateReplaced?.(directories))
   }
 
   #noteQueued({ path, item }: Wanted): void {
-    if (item) return
+    const isRemoval = !item
+    if (!isRemoval) return
 
     const entry = this.#deps.index.get(path)
     if (entry?.item.type === 'folder' && entry.tag !== undefined) this.#lastTags.set(path, entry.tag)
@@ -64,23 +66,26 @@ export class Destinations {
    * Calls `locate` with each path's tag, and returns the new paths. The shared state and this disk may spell a name in
    * different Unicode forms, so the paths are converted in both directions.
    */
-  async #byTag(paths: readonly string[], locate: LocateByTag): Promise<Map<string, string>> {
+  async #locateByTag(localPaths: readonly string[], locate: LocateByTag): Promise<Map<string, string>> {
     const { index, spellings } = this.#deps
 
     const storedByLocalPath = new Map<string, TaggedPath>()
-    for (const path of paths) {
-      const tag = index.get(path)?.tag ?? this.#lastTags.get(path)
-      // One entry can stand for several spellings in the state. The first of them is used.
-      if (tag !== undefined) storedByLocalPath.set(path, splitTag(path, tag)[0]!)
+    for (const localPath of localPaths) {
+      const tag = index.get(localPath)?.tag ?? this.#lastTags.get(localPath)
+      if (tag === undefined) continue
+
+      // The tag lists the path in each spelling that the shared state has. Use the first.
+      const [stored] = splitTag(localPath, tag)
+      storedByLocalPath.set(localPath, stored!)
     }
 
-    const located = await locate([...storedByLocalPath.values()])
+    const storedTargets = await locate([...storedByLocalPath.values()])
 
-    const targets = new Map<string, string>()
-    for (const [local, { path }] of storedByLocalPath) {
-      const target = located?.get(path)
-      if (target !== undefined) targets.set(local, spellings.local(target))
+    const localTargets = new Map<string, string>()
+    for (const [localPath, stored] of storedByLocalPath) {
+      const storedTarget = storedTargets?.get(stored.path)
+      if (storedTarget !== undefined) localTargets.set(localPath, spellings.local(storedTarget))
     }
-    return targets
+    return localTargets
   }
 }
