@@ -64,6 +64,15 @@ export interface RingMember {
   isStorage?: true
 }
 
+/** All joined members, sorted by PeerId, and their hash, the epoch. Equal epochs mean equal owners. */
+export interface View {
+  readonly epoch: string
+  readonly members: readonly RingMember[]
+}
+
+const isSleeper = ({ sleeps }: RingMember): boolean => Boolean(sleeps)
+const isAlwaysOnWithSpace = ({ sleeps, capacity }: RingMember): boolean => !sleeps && capacity > 0
+
 /** The zone of a machine whose user has named none. */
 export const defaultZone = 'home'
 
@@ -72,8 +81,9 @@ export const defaultZone = 'home'
  * members.
  */
 export function votersOf<T extends RingMember>(members: readonly T[]): readonly T[] {
-  if (!members.some(({ sleeps }) => sleeps)) return members
-  const alwaysOn = members.filter(({ sleeps, capacity }) => !sleeps && capacity > 0)
+  if (!members.some(isSleeper)) return members
+
+  const alwaysOn = members.filter(isAlwaysOnWithSpace)
   return alwaysOn.length > 0 ? alwaysOn : members
 }
 
@@ -87,17 +97,11 @@ const sleepersOfView = new WeakMap<View, ReadonlySet<PeerId>>()
 
 export function sleepersOf(view: View): ReadonlySet<PeerId> {
   if (!sleepersOfView.has(view)) {
-    const sleepers = view.members.filter(({ sleeps }) => sleeps)
+    const sleepers = view.members.filter(isSleeper)
     sleepersOfView.set(view, new Set(sleepers.map(({ peer }) => peer)))
   }
 
   return sleepersOfView.get(view)!
-}
-
-/** All joined members, sorted by PeerId, and their hash, the epoch. Equal epochs mean equal owners. */
-export interface View {
-  readonly epoch: string
-  readonly members: readonly RingMember[]
 }
 
 /**
@@ -106,8 +110,7 @@ export interface View {
  */
 export function epochOf(members: readonly RingMember[]): string {
   const sorted = members.toSorted((a, b) => (a.peer < b.peer ? -1 : 1))
-  // `votersOf` returns the same array unless there are both sleepers and voters that stay on.
-  const isMixed = votersOf(members) !== members
+  const isMixed = members.some(isSleeper) && members.some(isAlwaysOnWithSpace)
   const rows = sorted.map(({ peer, zone, capacity, sleeps }) => {
     const row = [peer, zone, capacity]
     if (isMixed && sleeps) row.push('sleeps')
@@ -132,17 +135,18 @@ export function siteOf({ zone, isStorage }: Placed): string | undefined {
 }
 
 export function sitesOf(members: readonly Placed[]): Set<string> {
-  return new Set(members.flatMap((member) => siteOf(member) ?? []))
+  const sites = members.map(siteOf).filter((site) => site !== undefined)
+  return new Set(sites)
 }
 
-/** Up to `membersFree` members there is no pause. Beyond that it grows with each member, as the cost of asking does. */
-const surveyRest = { membersFree: 6, perMemberMs: 400, mostMs: 10_000 }
+const surveyRest = { membersWithoutPause: 6, perMemberMs: 400, mostMs: 10_000 }
 
 /**
- * The pause of a worker that asks other members whenever the member list changes. Without one, many joins at once cost
- * a number of requests that grows with the cube of the members.
+ * How long a worker pauses between surveys, if it asks the other members whenever the member list changes. Without a
+ * pause, many joins at once cost a number of requests that grows with the cube of the members. A small cluster needs no
+ * pause; in a larger one, the pause grows with each member.
  */
-export function surveyRestMs({ length }: readonly Member[]): number {
-  const surplus = Math.max(0, length - surveyRest.membersFree)
+export function surveyRestMs(members: readonly Member[]): number {
+  const surplus = Math.max(0, members.length - surveyRest.membersWithoutPause)
   return Math.min(surplus * surveyRest.perMemberMs, surveyRest.mostMs)
 }

@@ -1,6 +1,8 @@
-// What the summaries (src/core/summary) say about pins. Pure. The owners of the records count them by *kind*: pins of
-// one kind want as many copies and list the same holders. Each member counts its copies too. Both use the same hashes,
-// so a member and a coordinator agree on a partition if their digests are equal (comparison.ts).
+// Describes pins for the summaries (src/core/summary), which keep a count and a digest for each *kind* of row. Pure.
+//
+// Pins are of one kind if they want the same number of copies and list the same holders. The owners of the pin records
+// summarize the records, and each member summarizes its copies. Both use the same hashes, so a member and a coordinator
+// agree on a partition if their digests are equal (comparison.ts).
 import { Lru } from '../../base/lru.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { RowFacts } from '../../core/summary/summarized-table.ts'
@@ -16,34 +18,39 @@ export interface PinKind {
   readonly state: 'wanted' | 'ending' | 'other'
   readonly copies: number
   readonly holders: readonly PeerId[]
+  /** The holders that have proven their copy. */
   readonly proven: readonly PeerId[]
+  /** The members that are not to be chosen as holders. */
   readonly offloaders: readonly PeerId[]
 }
 
 /**
- * The index of due times lists under this time the pins that must be loaded at the start. The others may be *dormant*:
- * they stay on disk until they need work.
+ * The due time of a pin that must be loaded when the peer starts. Any other pin may be *dormant*: it stays on disk
+ * until it needs work.
  */
 export const atStartMs = 0
 
 const parsedKinds = new Lru<string, PinKind>(pinLimits.kindsKnown)
 
-/** An ended pin keeps its list of proofs, which means nothing when it is pinned again. */
+/** The present holders that have proven their copy. `proven` may also list the holders from before a pin ended. */
 export function provenOf({ holders, proven = [] }: Pin): PeerId[] {
   return proven.filter((peer) => holders.includes(peer))
 }
 
-/** The name of a pin's kind. Its fields are separated by spaces, and its lists by commas; `parseKind` reads it. */
+/** The name of a pin's kind, such as `wanted 2 A,B A C` with peer IDs for the letters. `parseKind` reads it. */
 export function kindOf(pin: Pin): string {
-  if (isWanted(pin))
-    return ['wanted', copiesOf(pin), pin.holders, provenOf(pin), [...offloadersOf(pin)].sort()].join(' ')
+  if (!isWanted(pin)) return pin.pinRequests.length === 0 && pin.holders.length > 0 ? 'ending' : 'other'
 
-  return pin.pinRequests.length === 0 && pin.holders.length > 0 ? 'ending' : 'other'
+  const holders = pin.holders.join(',')
+  const proven = provenOf(pin).join(',')
+  const offloaders = [...offloadersOf(pin)].sort().join(',')
+  return ['wanted', copiesOf(pin), holders, proven, offloaders].join(' ')
 }
 
-/** The kinds of pins in a summary of records. */
+/** The kinds of pins in a summary of records. Other kinds, such as those of `requestedBy`, are left out. */
 export function kindsIn(tally: Tally): PinKind[] {
-  return tally.kinds().flatMap((name) => parsedKinds.get(name) ?? parseKind(name) ?? [])
+  const kinds = tally.kinds().map((name) => parsedKinds.get(name) ?? parseKind(name))
+  return kinds.filter((kind) => kind !== undefined)
 }
 
 function parseKind(name: string): PinKind | undefined {
@@ -56,7 +63,7 @@ function parseKind(name: string): PinKind | undefined {
   return kind
 }
 
-/** Counts the records with a request by this member, for which it keeps an own copy. */
+/** The name of the kind that counts the pins which this member has requested and keeps its own copy of. */
 export const requestedBy = (peer: PeerId): string => `by ${peer}`
 
 /** The kinds whose records list a proven copy on this member. */
@@ -72,7 +79,7 @@ export function replicaDigest(key: string, { pinRequests }: Pin): Uint8Array {
 
 export const ownDigest = (key: string): Uint8Array => digestOf(key)
 
-/** Groups, and pins that have them, are few and need regular attention. */
+/** Large content is divided into groups. Groups, the pins with a `set` of them, and folder states are never dormant. */
 export function mayBeDormant(pin: Pin): boolean {
   return !pin.group && !pin.set && !isFolderState(pin)
 }
@@ -81,11 +88,15 @@ export function mayBeDormant(pin: Pin): boolean {
 export function dueMsOf(pin: Pin): number | undefined {
   if (pin.pinRequests.length === 0) {
     const endedMs = pin.ended.reduce((latest, { atMs }) => Math.max(latest, atMs), 0)
+    // The record may be deleted once more than `removalsKeptMs` has passed.
     return endedMs + times.removalsKeptMs + 1
   }
 
   const endMs = firstEndOf(pin)
-  return Number.isFinite(endMs) ? Math.max(endMs, atStartMs + 1) : undefined
+  if (!Number.isFinite(endMs)) return undefined
+
+  // `atStartMs` has a meaning of its own, so a real time must be later.
+  return Math.max(endMs, atStartMs + 1)
 }
 
 /** What a record adds to the summary's counts and digests (`shares`), and when it needs attention (`dueMs`). */
@@ -94,12 +105,17 @@ function factsOf(record: Pick<PinRecord, 'key' | 'siblings'>): RowFacts {
   const pin = pinOf(record)
   if (!pin) return { shares: [] }
 
-  const shares: Share[] = [{ kind: kindOf(pin), ...(isWanted(pin) && { digest: replicaDigest(key, pin) }) }]
-  const keeping = pin.pinRequests.filter(({ offload }) => !offload)
-  const requesters = new Set(keeping.map(({ by }) => by))
+  const share: Share = { kind: kindOf(pin) }
+  if (isWanted(pin)) share.digest = replicaDigest(key, pin)
+  const shares = [share]
+
+  const requestsWithOwnCopy = pin.pinRequests.filter(({ offload }) => !offload)
+  const requesters = new Set(requestsWithOwnCopy.map(({ by }) => by))
   for (const peer of requesters) shares.push({ kind: requestedBy(peer), digest: ownDigest(key) })
 
-  return { shares, dueMs: siblings.length === 1 && mayBeDormant(pin) ? dueMsOf(pin) : atStartMs }
+  // A record with concurrent values (siblings) is loaded at the start too.
+  const canWait = siblings.length === 1 && mayBeDormant(pin)
+  return { shares, dueMs: canWait ? dueMsOf(pin) : atStartMs }
 }
 
 /** What the records component needs in order to summarize the records of pins. */

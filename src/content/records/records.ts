@@ -2,6 +2,9 @@
 // member. This file is the component's entry point and assembles its parts. A *plain* operation works with whichever
 // members answer, and may leave concurrent values (*siblings*). A *strict* one is linearizable, and needs a majority. A
 // strict *policy* makes all operations below a key prefix strict.
+//
+// A member that takes a write in place of an absent owner is a *stand-in*, and keeps a *hint* to deliver it later. When
+// the ring changes, former owners *hand off* their records. A *layout* says who votes on strict operations.
 
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { copyOf } from '../../base/bytes.ts'
@@ -83,6 +86,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
     fill: async (stamp) => (await transfer?.fill(stamp)) ?? false,
     isDrained: () => handOff?.confirmDrained() === true,
     onIssued: (key, missing = []) => gossip?.announce(key, [...audience.noteWrite(key), ...missing]),
+    // Until the reporter exists, ask for all writes: the empty prefix matches every key.
     watched: () => reporter?.watched ?? { run: '', revision: 0, prefixes: [''] },
   }
   const calls = opening.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
@@ -107,6 +111,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
     announce: (key, recipients) => gossip?.announce(key, recipients),
   })
 
+  // The background workers.
   const hints = new HintDelivery(components)
   const antiEntropy = new AntiEntropyWorker(components)
   handOff = new HandOffWorker(components)
@@ -119,6 +124,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   gossip = opening.use(gossipOf(components, coordinator))
   reporter = reporterOf(components, coordinator)
 
+  // Wake the workers when the members change. `view` is true if the ring's view has changed too.
   opening.defer(
     membership.onChange(({ view }) => {
       if (view) {
@@ -161,7 +167,9 @@ function reporterOf(components: Components, coordinator: QuorumCoordinator): Wat
   const { membership, audience, watchers, peers, rings, clock, random, log } = components
   // An owner's watchers are notified by its replica.
   const refresh = async (key: string, set: Uint8Array | null): Promise<void> => {
-    if (!rings.isOwner(partitionOf(key))) await handleGossip(components, coordinator, [key, set, ''])
+    // No version is given, so the watchers are not assumed to know this write.
+    const version = ''
+    if (!rings.isOwner(partitionOf(key))) await handleGossip(components, coordinator, [key, set, version])
   }
 
   const reporter = new WatchReporter({ membership, audience, watchers, peers, refresh, clock, random, log })
@@ -229,20 +237,23 @@ export class Records implements AsyncDisposable {
   async get(key: string, options: GetOptions = {}): Promise<Concluded<GetResult>> {
     requireKey(key)
     const { coordinator, layouts, strict } = this.#components
-    const { r: level, strict: isStrict = false, ownersOnly = false, amongVoters, signal } = options
+    const { r: level, strict: wantsLinearizable = false, ownersOnly = false, amongVoters, signal } = options
     if (needsSeveral(level)) this.formation.require()
 
+    // To the coordinator, `isStrict` means that stand-ins do not count. It does not make the read linearizable.
     const asked: Asked = { level, isStrict: ownersOnly, signal }
     if (amongVoters) asked.among = 'voters'
     const plainly = () => coordinator.read(key, asked)
     const strictly = () => strict.read(key, { level, isStrict: true, signal })
     const hasPolicy = (): boolean => layouts.policyOf(key) !== undefined
 
+    // Asking for one answer overrides a strict policy: the read is plain, and its result is marked as stale. Without a
+    // policy, the option `strict` takes precedence.
     const isOneEnough = level === 'one' || level === 1
-    const allowsStale = isOneEnough && (!isStrict || hasPolicy())
+    const allowsStale = isOneEnough && (!wantsLinearizable || hasPolicy())
     let outcome: Outcome
     if (allowsStale) outcome = await plainly()
-    else if (isStrict) outcome = await strictly()
+    else if (wantsLinearizable) outcome = await strictly()
     else outcome = await this.#byPolicy(key, plainly, strictly)
 
     const isStale = !outcome.isEnough || (allowsStale && hasPolicy())
@@ -404,18 +415,31 @@ export class Records implements AsyncDisposable {
   /** True when this peer has nothing left to hand over. A leaving member waits for this. */
   drained(): boolean {
     const { handOff, replica, rings, readiness, layoutWorker } = this.#components
-    if (!rings.stays && !layoutWorker.isReleased()) return false
-    if (handOff.toHandOver().length > 0 || this.pendingHints() > 0 || readiness.hasMetNobody) return false
+    const isLeaving = !rings.stays
+    const isNeededAsVoter = isLeaving && !layoutWorker.isReleased()
+    if (isNeededAsVoter) return false
+
+    const hasRecordsForOthers = handOff.toHandOver().length > 0 || this.pendingHints() > 0
+    if (hasRecordsForOthers) return false
+
+    // If an invited peer left before it met a member, no member would learn of that.
+    if (readiness.hasMetNobody) return false
+
+    // A write in progress to a key that others own will have to be handed over too.
     return replica.changing().every((key) => rings.isOwner(partitionOf(key)))
   }
 
   /** False while this peer may still have records to receive from a live member, or to deliver to one. */
   isInformed(): boolean {
     const { membership, replica, rings, handOff, catchUp } = this.#components
-    const away = membership.members().filter(({ state, liveness }) => state !== 'left' && liveness === 'dead')
-    const isHandingOver = away.length === 0 && rings.earlier.length > 0 && handOff.toHandOver().length > 0
-    const hasHints = replica.hints.owners().some((peer) => membership.member(peer)?.liveness === 'alive')
-    return catchUp.hasComparedWithLiveMembers && !isHandingOver && !hasHints
+
+    // A hand-off after a change of the ring counts only while no member is away, since it may be waiting for that one.
+    const isAnyAway = membership.members().some(({ state, liveness }) => state !== 'left' && liveness === 'dead')
+    const isRingChanging = rings.earlier.length > 0
+    const isHandingOver = !isAnyAway && isRingChanging && handOff.toHandOver().length > 0
+
+    const hasDeliverableHints = replica.hints.owners().some((peer) => membership.member(peer)?.liveness === 'alive')
+    return catchUp.hasComparedWithLiveMembers && !isHandingOver && !hasDeliverableHints
   }
 
   /** Asks the other members whether every quorum would be met without this one. Empty if it would. */
@@ -487,13 +511,17 @@ export class Records implements AsyncDisposable {
    */
   async #byPolicy(key: string, plainly: () => Promise<Outcome>, strictly: () => Promise<Outcome>): Promise<Outcome> {
     const { layouts } = this.#components
-    try {
-      if (!layouts.policyOf(key)) {
+    const hasPolicy = (): boolean => layouts.policyOf(key) !== undefined
+
+    if (!hasPolicy()) {
+      // The policy may become known during the plain attempt, whether that succeeds or finds too few members.
+      try {
         const outcome = await plainly()
-        if (!layouts.policyOf(key)) return outcome
+        if (!hasPolicy()) return outcome
+      } catch (error) {
+        const shouldRepeat = isUnavailable(error) && hasPolicy()
+        if (!shouldRepeat) throw error
       }
-    } catch (error) {
-      if (!isUnavailable(error) || !layouts.policyOf(key)) throw error
     }
 
     return await strictly()

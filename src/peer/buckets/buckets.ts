@@ -53,8 +53,10 @@ export function bucketsOf(served: Served, needOnline: () => Online): Buckets {
       const folder = await served.open(grant, name, use, { signal })
 
       const online = needOnline()
-      const mayNeedUpgrade = !folder.state.mayUpgrade() && folder.replication.upgrades.mayLackGroups
-      if (mayNeedUpgrade) await online.components.pins.requireUpgraded('S3', { signal })
+      // S3 needs every member to run a recent version of potluck. Ask the members only if that is not known already.
+      const isKnownToBeSupported = folder.state.mayUpgrade()
+      const mayHaveOutdatedMember = !isKnownToBeSupported && folder.replication.upgrades.mayLackGroups
+      if (mayHaveOutdatedMember) await online.components.pins.requireUpgraded('S3', { signal })
 
       return new FolderBucket(online, folder, grant, options)
     },
@@ -82,8 +84,10 @@ export class FolderBucket extends BucketReads implements Bucket {
     const forwardResult = await forwardedWrite.send(this.signal)
     if (!forwardResult) return await this.writeHere(write)
 
-    // Another member has committed the write. This member's settings are current only if they equal that member's.
-    this.isSynced = forwardResult.configuration === (await configurationOf(this.nodes, this.folder.state.state))
+    // Another member has committed the write. If it has the same bucket settings as this one, later reads in this
+    // request need not synchronize them again (`isSynced`).
+    const ownConfiguration = await configurationOf(this.nodes, this.folder.state.state)
+    this.isSynced = forwardResult.configuration === ownConfiguration
     return forwardResult.latest
   }
 
@@ -116,20 +120,23 @@ export class FolderBucket extends BucketReads implements Bucket {
   deleteVersion: Bucket['deleteVersion'] = async ({ key, versionId, bypasses, check }) => {
     this.#requireMayDelete(key)
 
+    // Each run of the plan sets this, and the last run is the one that counts.
     let deleted: ObjectInfo | DeleteMarker | undefined
     await this.#change({ key, content: undefined }, async (versions) => {
       const version = await versions.find(versionId)
-      const isCurrentMeant = (versionId ?? 'null') === 'null'
-      if (!version && !versions.settings.versioning && !isCurrentMeant)
+      const targetsCurrent = versionId === undefined || versionId === 'null'
+      if (!version && !versions.settings.versioning && !targetsCurrent)
         throw new FoldersError('BUCKET_STATE', 'without versioning, only the current version can be deleted')
 
       deleted = version && infoOf(version)
       const deletedObject = deleted && 'cid' in deleted ? deleted : undefined
       check?.(deletedObject)
 
-      const why = version && protectionOf(version, this.#lockContext(bypasses))
-      if (why) throw new FoldersError('LOCKED', why)
-      return version ? await versions.remove(version) : []
+      if (!version) return []
+
+      const protection = protectionOf(version, this.#lockContext(bypasses))
+      if (protection) throw new FoldersError('LOCKED', protection)
+      return await versions.remove(version)
     })
 
     return deleted
@@ -145,12 +152,15 @@ export class FolderBucket extends BucketReads implements Bucket {
       requireLockEnabled(versions.settings, annotations)
 
       const before = await versions.find(versionId)
-      // A missing version or a delete marker cannot be annotated, and is only reported.
-      const after = before?.isMarker === false ? annotated(before, annotations, this.#lockContext(bypasses)) : before
-      result = after && infoOf(after)
+      if (!before || before.isMarker) {
+        // A missing version or a delete marker cannot be annotated, and is only reported.
+        result = before && infoOf(before)
+        return []
+      }
 
-      if (!after || after === before) return []
-      return versions.update(after)
+      const after = annotated(before, annotations, this.#lockContext(bypasses))
+      result = infoOf(after)
+      return after === before ? [] : versions.update(after)
     })
 
     return result
@@ -173,9 +183,12 @@ export class FolderBucket extends BucketReads implements Bucket {
     if (content && content.byteLength > bucketLimits.documentBytesMax)
       throw new NodeError('REQUEST_INVALID', `a bucket's rules can have at most ${bucketLimits.documentBytesMax} bytes`)
 
-    await this.#changeSettings(content && `a bucket's ${name} configuration`, async () => documentPuts(name, content))
+    // Deleting a document needs no newer format.
+    const feature = content ? `a bucket's ${name} configuration` : undefined
+    await this.#changeSettings(feature, async () => documentPuts(name, content))
   }
 
+  /** `feature` names the setting in the error that is thrown if the folder's format is too old for it. */
   async #changeSettings(feature: string | undefined, decide: Change['decide']): Promise<void> {
     if (this.#grant.isAppendOnly) throw appendOnly("change a bucket's settings")
     if (feature) await this.#requireFormatFor(feature)

@@ -1,7 +1,11 @@
 // Commits the writes that other members forward to this one (forwarding.ts). The sender has checked the client's key.
 // It gains no right by forwarding, since it could commit the same write itself.
-// A bucket's *register* names the *preferred* member, which commits for the others. A *ticket* identifies one forwarded
-// write, and an *era* is the period of the register in which that write may be applied.
+//
+// Each bucket has a *register*, a record that orders its commits. It names the *preferred* member, which commits for
+// the others. Forwarding takes two requests:
+// 1. `offer` asks whether this member is ready. The answer has the register's `era`, a counter whose growth invalidates
+//    pending writes, and the *ticket* (random ID) that the register lists last.
+// 2. `write` carries the object, that era and a new ticket. The register lists the ticket once the write is committed.
 import { Block, codecs } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
@@ -41,22 +45,29 @@ async function answerOffer(
   { online, from, signal }: RequestContext,
 ): Promise<ForwardAnswer> {
   const { preference, view } = online.objects!.committerOf(folder)
-  const cachedRegister = preference.register
-  const isKnownAsPreferred = cachedRegister?.preferred?.peer === folder.self
-  const { era, preferred } = isKnownAsPreferred ? cachedRegister : (await view.sync(signal)).register
 
-  const lastTicket = preferred?.peer === folder.self ? preferred.tickets.at(-1) : undefined
+  // Use the cached register only if it names this member. Otherwise read it afresh.
+  let register = preference.register
+  if (register?.preferred?.peer !== folder.self) register = (await view.sync(signal)).register
+
+  const { era, preferred } = register
+  if (preferred?.peer !== folder.self) return { type: 'unavailable' }
+
+  const lastTicket = preferred.tickets.at(-1)
   if (!lastTicket) return { type: 'unavailable' }
 
-  if (preference.countWrite(from)) {
-    // The sender is about to name itself in the register.
+  // After many writes in a row from one sender, that sender should become the preferred member.
+  const shouldHandOver = preference.countWrite(from)
+  if (shouldHandOver) {
+    // The sender is about to name itself in the register, which makes the cached one outdated.
     preference.register = undefined
     return { type: 'unavailable' }
   }
 
   // The write must replace the edits that the sender has seen, and would conflict with those that are missing here.
   const { nodes, state } = folder.state
-  if (!edits.every(([writer, count]) => hasSeen(state.vector, { writer, count }))) return { type: 'declined' }
+  const hasAllEdits = edits.every(([writer, count]) => hasSeen(state.vector, { writer, count }))
+  if (!hasAllEdits) return { type: 'declined' }
 
   const { current } = await KeyVersions.of(nodes, state, key)
   return { type: 'ready', era, lastTicket, current: current && objectToSend(infoOf(current) as ObjectInfo) }

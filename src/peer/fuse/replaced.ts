@@ -40,7 +40,8 @@ export class ReplacedFiles {
     this.#queuedCheck ??= this.#turns.run(async () => {
       this.#queuedCheck = undefined
       for (const { place } of this.#files.inodes()) {
-        if (place) await this.#check(place).catch(loggedByPeer(this.#deps.peer, 'replace an open file in a mount'))
+        if (!place) continue
+        await this.#renameIfOutdated(place).catch(loggedByPeer(this.#deps.peer, 'replace an open file in a mount'))
       }
     })
     return this.#queuedCheck
@@ -50,21 +51,30 @@ export class ReplacedFiles {
   rename(from: string, to: string): void {
     const request = this.#requestedRename
     if (request?.from !== from || request.to !== to) throw errno('EINVAL')
-    if (!isOnlyRead(request.place) || request.place.holds > 0) throw errno('EBUSY')
 
-    this.#files.unnamed.set(nameOf(to), request.place.inode!)
-    // Make the old version read-only. It no longer has a path, so writes to it would be lost.
-    request.place.inode!.isFrozen = true
-    this.#deps.overlay.drop(request.place)
+    const { place } = request
+    const isUsedByRequest = place.holds > 0
+    if (!isOnlyRead(place) || isUsedByRequest) throw errno('EBUSY')
+
+    // The open file now has only its hidden name. Make it read-only, since writes to it would be lost.
+    const inode = place.inode!
+    this.#files.unnamed.set(nameOf(to), inode)
+    inode.isFrozen = true
+
+    // Forget this mount's own state of the path, so that it shows the folder's version.
+    this.#deps.overlay.drop(place)
   }
 
-  async #check(place: Place): Promise<void> {
-    const { path: from, before } = place
+  async #renameIfOutdated(place: Place): Promise<void> {
+    // `before` is the tag of the folder's version that the open file is based on.
+    const { path: from, before: openedTag } = place
     if (!isOnlyRead(place)) return
 
+    // A `local` entry exists only on this machine, so the folder has no newer version of it.
     const entry = await this.#deps.layers.lookup(from)
-    const isOutdated = !entry?.local && entry?.tag !== before
-    if (!isOutdated || place.before !== before) return
+    const isOutdated = !entry?.local && entry?.tag !== openedTag
+    const hasChangedDuringLookup = place.before !== openedTag
+    if (!isOutdated || hasChangedDuringLookup) return
 
     this.#renameCount++
     const to = childOf(parentOf(from), prefix + this.#renameCount)

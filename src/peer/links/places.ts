@@ -1,4 +1,5 @@
 // Lists the candidate base URLs for this machine's links, and chooses one from the results of probing them. Pure.
+// A URL's *reach* says who can open it: only this `machine`, the local network (`home`), or `everybody`.
 import { isIP } from 'node:net'
 import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
@@ -8,6 +9,7 @@ import { isLocalIp } from '../../network/p2p/ip.ts'
 export interface Place {
   /** `http://192.168.1.7:8101` */
   url: string
+  /** The URL's reach, judging by its host alone. */
   for: LinkInfo['opens']
   /** The address is this machine's own, so a successful local probe says nothing about firewalls. */
   isOwn: boolean
@@ -38,23 +40,22 @@ export interface ProbeResult {
 
 export interface Verdict {
   url: string
+  /** The URL's reach, according to the probes. */
   opens: LinkInfo['opens']
   note: string
 }
 
-export function placesOf({ home, ...surroundings }: Surroundings): Place[] {
+/** The candidates in order of preference: `verdictOf` chooses the first of those that are equally good. */
+export function placesOf(surroundings: Surroundings): Place[] {
   const gatewayCandidates = gatewayPlaces(surroundings)
-  if (home === undefined) return gatewayCandidates
+  if (surroundings.home === undefined) return gatewayCandidates
 
-  const own = surroundings.own.filter(isLocalIp).toSorted((a, b) => unlikelinessOf(a) - unlikelinessOf(b))
-  const homeCandidates = gatewayPlaces({ gateway: home, publicUrl: '', own, told: [] }).filter(
-    (place) => place.for === 'home',
-  )
+  const localIps = surroundings.own.filter(isLocalIp).toSorted((a, b) => unlikelinessOf(a) - unlikelinessOf(b))
+  const homeCandidates = listenerPlaces(surroundings.home, localIps).filter((place) => place.for === 'home')
 
-  // The order matters: among equally good candidates, the first is chosen.
-  return gatewayCandidates[0]!.for === 'machine'
-    ? [...homeCandidates, ...gatewayCandidates]
-    : [...gatewayCandidates, ...homeCandidates]
+  // The gateway is preferred, unless only this machine can reach it.
+  const isGatewayLoopback = gatewayCandidates[0]!.for === 'machine'
+  return isGatewayLoopback ? [...homeCandidates, ...gatewayCandidates] : [...gatewayCandidates, ...homeCandidates]
 }
 
 /**
@@ -70,14 +71,19 @@ function unlikelinessOf(ip: string): number {
 function gatewayPlaces({ gateway, publicUrl, own, told }: Surroundings): Place[] {
   if (publicUrl !== '') return [{ url: publicUrl, for: reachOf(publicUrl), isOwn: own.includes(hostOf(publicUrl)) }]
 
-  const host = hostOf(gateway)
-  if (host !== '0.0.0.0' && host !== '::') return [{ url: gateway, for: reachOf(gateway), isOwn: true }]
+  return listenerPlaces(gateway, own, told)
+}
 
-  const { port } = new URL(gateway)
-  const ips = [...new Set([...own, ...told])].filter((ip) => isIP(ip) === 4 && !ip.startsWith('127.'))
+/** The URL of a listener or, if it listens on all interfaces, one URL for each IPv4 address. Never empty. */
+function listenerPlaces(listenerUrl: string, ownIps: string[], externalIps: string[] = []): Place[] {
+  const host = hostOf(listenerUrl)
+  if (host !== '0.0.0.0' && host !== '::') return [{ url: listenerUrl, for: reachOf(listenerUrl), isOwn: true }]
+
+  const { port } = new URL(listenerUrl)
+  const ips = [...new Set([...ownIps, ...externalIps])].filter((ip) => isIP(ip) === 4 && !ip.startsWith('127.'))
   const places = ips.map((ip) => {
     const url = `http://${ip}:${port}`
-    return { url, for: reachOf(url), isOwn: own.includes(ip) }
+    return { url, for: reachOf(url), isOwn: ownIps.includes(ip) }
   })
 
   return places.length > 0 ? places : [{ url: `http://127.0.0.1:${port}`, for: 'machine', isOwn: true }]
@@ -113,10 +119,13 @@ export function verdictOf(
   probes: readonly ProbeResult[],
   { isHomeOpen = false } = {},
 ): Verdict {
+  // If only a loopback URL works, advise setting `links.home`, unless that listener is open already.
+  const loopbackNote = isHomeOpen ? noHomeAddress : localNetworkAdvice
+
   const verdicts: CountedVerdict[] = []
   for (const place of places) {
     const probesOfPlace = probes.filter((result) => result.place === place)
-    const verdict = verdictAt(place, probesOfPlace)
+    const verdict = verdictAt(place, probesOfPlace, loopbackNote)
     if (verdict) verdicts.push(verdict)
   }
   const [best] = verdicts.toSorted(bestFirst)
@@ -129,8 +138,7 @@ export function verdictOf(
       note: `no machine could open ${url}, not even this one: check that a web server runs there and forwards /link/ to potluck; ${internetAdvice}`,
     }
 
-  const note = isHomeOpen && best.note === localNetworkAdvice ? noHomeAddress : best.note
-  return { url: best.url, opens: best.opens, note }
+  return { url: best.url, opens: best.opens, note: best.note }
 }
 
 interface CountedVerdict extends Verdict {
@@ -145,7 +153,7 @@ function bestFirst(a: CountedVerdict, b: CountedVerdict): number {
 }
 
 /** Who can open one URL, according to its probes. Undefined if none of them succeeded. */
-function verdictAt(place: Place, probes: readonly ProbeResult[]): CountedVerdict | undefined {
+function verdictAt(place: Place, probes: readonly ProbeResult[], loopbackNote: string): CountedVerdict | undefined {
   const successes = probes.filter((result) => result.opened)
   if (successes.length === 0) return undefined
 
@@ -156,7 +164,7 @@ function verdictAt(place: Place, probes: readonly ProbeResult[]): CountedVerdict
     proofs: successesOfOthers.length,
     note,
   })
-  if (place.for === 'machine') return verdict('machine', localNetworkAdvice)
+  if (place.for === 'machine') return verdict('machine', loopbackNote)
 
   const outside = successesOfOthers.find(({ isOutside }) => isOutside)
   // If the address is not this machine's own, even a local probe came in through a router or reverse proxy.

@@ -1,7 +1,11 @@
-// Copies the values that the surviving voters have accepted (their *votes*) into the replicas before a recovery starts
-// a new lineage (chain of layouts). A write with `mayReturnChosen` is acknowledged while it exists only as votes. A
-// single vote cannot show whether it won, so callers that use `mayReturnChosen` erase a losing vote from the voters
-// before they report a failed condition (`Votes.eraseOutvoted`).
+// Saves acknowledged writes before a recovery from a lost majority replaces the voters.
+//
+// A strict write is first accepted by the key's voters, and then copied to the replicas. A *vote* is the value that one
+// voter has accepted. With the option `mayReturnChosen`, a write is acknowledged before the second step, so it may
+// exist only as votes. This file copies the votes of the surviving voters into the replicas.
+//
+// A single vote does not show whether its write won or lost. So callers that use `mayReturnChosen` erase a losing vote
+// from the voters before they report a failed condition (`Votes.eraseOutvoted`).
 import { eachOf } from '../../../base/parallel.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -27,28 +31,38 @@ export async function salvageVotes(
       const { id, accepted, set } = expect(await peers.ask(peer, request), 'register')
 
       // Ignore a restored store or a former owner: it may have a vote that the voters have since erased.
-      const isCurrentVoter = [layout.voters, layout.previous ?? []].some(
-        (voters) => isVoter(voters, peer, id) && ownersOf(voters, partitionOf(key)).includes(peer),
-      )
-      return { accepted: isCurrentVoter ? accepted : null, set: set ? verifiedSet(verifier, key, set) : emptySet }
+      const isVoterAmong = (voters: Layout['voters']): boolean =>
+        isVoter(voters, peer, id) && ownersOf(voters, partitionOf(key)).includes(peer)
+      const isCurrentVoter = isVoterAmong(layout.voters) || isVoterAmong(layout.previous ?? [])
+
+      const vote = isCurrentVoter ? accepted : null
+      const replica = set ? verifiedSet(verifier, key, set) : emptySet
+      return { vote, replica }
     }
     const answers = await Promise.all(survivors.map(ask))
 
-    const latest = highest(answers.map(({ accepted }) => accepted))
-    const replicated = answers.reduce((all, { set }) => merge(all, set), emptySet)
-    const voted = latest ? verifiedSet(verifier, key, latest[1]) : emptySet
+    // Combine what the survivors' replicas have with the vote of the highest ballot.
+    const latestVote = highest(answers.map(({ vote }) => vote))
+    const replicated = answers.reduce((all, { replica }) => merge(all, replica), emptySet)
+    let voted = emptySet
+    if (latestVote) {
+      const [_ballot, encodedSet] = latestVote
+      voted = verifiedSet(verifier, key, encodedSet)
+    }
     const value = withVote(replicated, voted, strictStoreOf(uniqueId(random)))
 
-    // Require only the online owners: the old majority is lost, and the new voters have all just answered.
+    // `awake` requires only the online owners: the old majority is lost, and the new voters have all just answered.
     if (value.siblings.length > 0)
       await coordinator.replicate(key, value, { level: undefined, isStrict: true, among: 'awake', signal: undefined })
   })
 }
 
 /**
- * Adds to `replicated` the writes of `voted` whose dots it has not seen. They get new dots under `store`, an unused ID.
- * If the vote lost, an absent member may have the winning write under the original dot, and merging two writes with one
- * dot would drop both. Pure.
+ * Adds to `replicated` the writes of `voted` that it has not seen. Pure.
+ *
+ * A write is identified by a *dot*: a store's ID and a count. The added writes get new dots under `store`, an unused
+ * ID. If the vote lost, an absent member may have the winning write under the original dot, and merging two writes with
+ * one dot would drop both.
  */
 export function withVote(replicated: SiblingSet, voted: SiblingSet, store: StoreId): SiblingSet {
   const isUnseen = (dot: Dot): boolean => dot.count > (replicated.seen.get(dot.store) ?? 0)

@@ -15,8 +15,11 @@ const replacement = row('replacement', {
   successor: cid,
   /** The old pin's requests before the successor was pinned. Any other request cancels the replacement. */
   requests: list('list of requests', text('request', limits.recordKeyBytesMax), limits.recordValueBytesMax),
+  /** The successor's DAG includes the old root. Only then may the old pin end without going to the trash. */
   isContained: flag,
+  /** The successor was pinned with `offload`, so this machine does not count as a possible holder. */
   isOffloaded: flag,
+  /** The caller used an access key, and so lacks an admin's rights. */
   isByKey: flag,
 })
 export type Replacement = TypeOf<typeof replacement>
@@ -90,11 +93,15 @@ export class PendingReplacements {
     await this.#table.write([{ delete: replacement.old }])
   }
 
-  /** Call before a replaced pin ends. Older pins that have it as their successor then get its successor instead. */
-  async passOn({ old, successor, isContained, isOffloaded }: Replacement): Promise<void> {
-    const earlier = this.#entries.values().filter(({ replacement }) => replacement.successor === old)
+  /** Call before a replaced pin ends. If B ends in favor of C, a pending replacement of A by B becomes one by C. */
+  async passOn(ending: Replacement): Promise<void> {
+    const { successor, isOffloaded } = ending
+    const earlier = [...this.#entries.values()].filter(({ replacement }) => replacement.successor === ending.old)
 
-    for (const { replacement } of earlier.toArray())
-      await this.add({ ...replacement, successor, isOffloaded, isContained: replacement.isContained && isContained })
+    for (const { replacement } of earlier) {
+      // C is known to contain A only if C contains B and B contains A.
+      const isContained = replacement.isContained && ending.isContained
+      await this.add({ ...replacement, successor, isOffloaded, isContained })
+    }
   }
 }

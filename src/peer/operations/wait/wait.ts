@@ -45,6 +45,7 @@ export interface WaitDeps extends Pick<ActivityDeps, 'activities'> {
   findings: (options: Abortable) => Promise<FindingInfo[]>
 }
 
+/** Returns the reasons to go on waiting; none if its work is done. It may report its progress to `onStep`. */
 type Check = (onStep: (reason: WaitReason) => void) => Promise<WaitReason[]>
 type Subject = Pick<WaitReason, 'folder'>
 
@@ -83,7 +84,7 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
 
 /** On a timeout, throws UNSETTLED with the reasons that remain. */
 async function runUntilTimeout(deps: WaitDeps, { folder, timeoutMs, ...options }: WaitOptions): Promise<Settled> {
-  const { signal = new AbortController().signal } = options
+  const { signal: callerSignal = new AbortController().signal } = options
 
   // The run is created inside the deadline, whose signal it needs. It is kept here to report its reasons afterwards.
   let currentRun: WaitRun | undefined
@@ -93,13 +94,14 @@ async function runUntilTimeout(deps: WaitDeps, { folder, timeoutMs, ...options }
   }
 
   try {
-    if (timeoutMs === undefined) return await run(signal)
+    if (timeoutMs === undefined) return await run(callerSignal)
     return await withDeadline(deps.clock, timeoutMs, 'waiting', run, options)
   } catch (error) {
-    if (!isTimeout(error, signal)) throw error
+    if (!isTimeout(error, callerSignal)) throw error
 
-    const limit = timeoutMs === undefined || signal.aborted ? 'in time' : `after ${formatTime(timeoutMs)}`
-    throw unsettled(`not done ${limit}`, currentRun?.reasons ?? [])
+    const isOwnTimeout = timeoutMs !== undefined && !callerSignal.aborted
+    const headline = isOwnTimeout ? `not done after ${formatTime(timeoutMs)}` : 'not done in time'
+    throw unsettled(headline, currentRun?.reasons ?? [])
   }
 }
 
@@ -134,6 +136,11 @@ class WaitRun {
     return all.length > 0 ? all : [{ kind: 'asking' }]
   }
 
+  /** Read this only while no check is being polled: the checks that still have reasons are then the blocked ones. */
+  get #isBlocked(): boolean {
+    return this.#reasonsByCheck.size > 0
+  }
+
   async run(name: string | undefined): Promise<Settled> {
     const sinceMs = this.#deps.clock.monotonicMs()
     await this.#poll(() => this.#memberReasons(sinceMs))
@@ -141,7 +148,7 @@ class WaitRun {
 
     const settled =
       name === undefined ? await this.#awaitEverything() : { folders: await this.#awaitNamed(name), pins: 0 }
-    if (this.#reasonsByCheck.size > 0) throw unsettled('cannot finish', this.reasons)
+    if (this.#isBlocked) throw unsettled('cannot finish', this.reasons)
 
     return settled
   }
@@ -186,7 +193,7 @@ class WaitRun {
     const [settled] = await Promise.all([foldersDone, pinsDone])
 
     // Run this only if nothing else is blocked, because it would repeat the reasons of the pins.
-    if (this.#reasonsByCheck.size === 0) await this.#awaitOtherContent(openFolders, { isStorage })
+    if (!this.#isBlocked) await this.#awaitOtherContent(openFolders, { isStorage })
 
     return { folders: settled.flat(), pins: pins.count }
   }
@@ -196,8 +203,12 @@ class WaitRun {
     const { components } = this.#online
     const except = openFolders.flatMap(({ ids }) => ids)
 
+    // A storage machine keeps no plain content. The vault has the encrypted content, and exists only with a ledger.
     const pools = isStorage ? [] : [components.pins]
-    if (!components.ledger.isEmpty) pools.push((await components.openVault()).pins)
+    if (!components.ledger.isEmpty) {
+      const vault = await components.openVault()
+      pools.push(vault.pins)
+    }
 
     const cluster = { except, membership: components.members, copies: this.#deps.pinning().copies }
     await Promise.all(pools.map((pool) => this.#poll(() => holdingReasons(pool, cluster, this.#signal))))
@@ -219,13 +230,15 @@ class WaitRun {
 
     if (isAbsolute(typed)) throw new FoldersError('FOLDER_UNKNOWN', `'${typed}' is not the directory of an open folder`)
 
+    // The folder is not open here, so open a temporary view of it. `isKnown` stops `read` from catching up with the
+    // other machines itself, which is left to the check.
     try {
       await folders.requireNotClosed(name, { signal: this.#signal })
       using view = await folders.read(name, this.#signal, { isKnown: async () => true })
       return await this.#awaitFolder(view.folder)
     } catch (error) {
       // If there are reasons to wait, report them instead: a member that did not answer may know the folder.
-      if (this.#reasonsByCheck.size > 0 && codeOf(error) === 'FOLDER_UNKNOWN') return []
+      if (this.#isBlocked && codeOf(error) === 'FOLDER_UNKNOWN') return []
       throw error
     }
   }
@@ -262,18 +275,24 @@ class WaitRun {
     const folders = this.#deps.needFolders()
     const { name, id, isView } = initial.options
     const { conversions } = folders
+
+    // The progress of the check. It is kept between rounds, and replaced if the folder has been reopened.
     let work: FolderWork | undefined
 
     const check: Check = async (onStep) => {
       await folders.private.current()
 
-      // A folder that is being made private first has to move to its private successor, which has another ID.
-      const conversionObstacle = isView ? undefined : await conversions.move(id, this.#signal)
-      if (conversionObstacle) return [{ kind: conversionObstacle.waitingFor === 'access' ? 'arriving' : 'merging' }]
+      // A temporary view stays as it is. Any other folder is looked up each time, because a change of its options or of
+      // this machine's access reopens it.
+      let folder: OpenFolder | undefined = initial
+      if (!isView) {
+        // A folder that is being made private first has to move to its private successor, which has another ID.
+        const obstacle = await conversions.move(id, this.#signal)
+        if (obstacle) return [{ kind: obstacle.waitingFor === 'access' ? 'arriving' : 'merging' }]
 
-      // Look the folder up each time, because a change of its options or of this machine's access reopens it.
-      const currentId = conversions.successorOf(id) ?? id
-      const folder = isView ? initial : folders.all().find(({ options }) => options.id === currentId)
+        const currentId = conversions.successorOf(id) ?? id
+        folder = folders.all().find(({ options }) => options.id === currentId)
+      }
       if (!folder) return []
 
       if (work?.folder !== folder) work = this.#newWork(folder, folders)
