@@ -1,5 +1,9 @@
 // The entry point for pins: content that the members of a cluster keep for each other. Each pin is a record. The first
 // live owner of the record coordinates the pin, the holders listed in it keep a copy, and any member can query it.
+//
+// A pin is *wanted* while its record has a *request* to keep the content. The member that adds a request also keeps an
+// *own copy*, apart from any *replica* that it keeps as a holder. A folder or a large pin is divided into *groups* of
+// blocks, each with a record and holders of its own. Together they are its *set*.
 
 import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
@@ -90,7 +94,7 @@ export class Pins implements AsyncDisposable {
   readonly pool: Pool
   /** Custody: the removed content that holders keep as protection against writers that are not admins. */
   readonly history: CustodyHistory
-  /** Proven time, by which versions, the trash, custody and locks expire. */
+  /** Measures time so that a clock jump cannot make versions, the trash, custody or locks expire early. */
   readonly passed: PassedTime
   /** The background work of coordinating, holding and auditing. The caller must run these. */
   readonly workers: Worker[]
@@ -121,7 +125,7 @@ export class Pins implements AsyncDisposable {
     return { ...(await this.#statusAfter(pin, signal)), ...overruledBy(pin, { copies, endsMs }) }
   }
 
-  /** Writes a record for a root that is kept here already. */
+  /** Writes the record for content that the user pinned while no peer was running. Does nothing for other content. */
   register(cid: CID, { signal }: Abortable): Promise<void> {
     const { holdings, roots } = this.#parts
     const key = pinKey(cid)
@@ -129,6 +133,8 @@ export class Pins implements AsyncDisposable {
     return this.#registering.run(key, async () => {
       if (!roots.has(cid) || !holdings.isUnregistered(key)) return
 
+      // Pin each CID that the user gave: the content may have been pinned as both CIDv0 and CIDv1. `repinned` has them
+      // if this machine already had a copy for the cluster, and otherwise the store does.
       const repinned = holdings.repinned(key)
       const versions = repinned ?? roots.versionsOf?.(cid) ?? [cid]
       const sizeBytes = await this.#parts.measure(cid, { signal })
@@ -143,7 +149,7 @@ export class Pins implements AsyncDisposable {
    * is not pinned. Throws PINS_UNREACHED if that cannot be determined, and ROLE_REFUSED.
    */
   async unpin(cid: CID, options: UnpinOptions = {}): Promise<boolean> {
-    // A request that reached the record only afterwards would revive the pin.
+    // If the content was pinned again while no peer ran, write that request first. Later it would revive the pin.
     if (this.#parts.holdings.repinned(pinKey(cid))) await this.register(cid, options)
 
     return await unpin(this.#parts, cid, options)
@@ -173,10 +179,12 @@ export class Pins implements AsyncDisposable {
     const pin = pinOf(requireConclusive(await records.get(key, options)))
     if (!pin || isWanted(pin)) return false
 
-    // The own copy may have a new request that has not reached the record yet.
     const own = holdings.ownPin(key)
-    const isEnding = own ? !isWanted(mergePins(pin, own)) : holdings.copyUnder(cid) !== undefined
-    return isTrash(pin) || isEnding
+    if (isTrash(pin)) return true
+    if (!own) return holdings.copyUnder(cid) !== undefined
+
+    // The own copy may have a new request that has not reached the record yet.
+    return !isWanted(mergePins(pin, own))
   }
 
   /**
@@ -258,18 +266,23 @@ export class Pins implements AsyncDisposable {
     return holdersOf({ report: reports.get(key) })
   }
 
+  /** Describes a pin from its coordinator's report, or else from its record. Undefined if it is not wanted. */
   async #inspect(cid: CID, { signal }: Abortable): Promise<Inspected | undefined> {
     const { records, pinSets, holdings } = this.#parts
     const key = pinKey(cid)
     const reports = await askCoordinators(this.#parts, [key], { signal })
     const report = reports.get(key)
     const reported = report && decodePinOf(key, report.pin)
+    const ownRequests = holdings.ownPin(key)?.pinRequests ?? []
 
-    // Ignore a report that the pin is not wanted if it lacks a request from this peer. A new request may have reached a
-    // quorum, but not the coordinator yet.
-    const lacksOwnRequest = holdings.ownPin(key)?.pinRequests.some(({ id }) => !hasRequest(reported, id))
-    if (reported && isWanted(reported)) return await this.#describe(reported, report, signal)
-    if (reported && !lacksOwnRequest) return undefined
+    if (reported) {
+      if (isWanted(reported)) return await this.#describe(reported, report, signal)
+
+      // Believe that the pin has ended only if the coordinator knows all of this peer's requests. A new request may be
+      // in the record before it reaches the coordinator.
+      const isReportCurrent = ownRequests.every(({ id }) => hasRequest(reported, id))
+      if (isReportCurrent) return undefined
+    }
 
     // If there is no record, rebuild the pin from its groups: all owners of the record may have been lost.
     const read = await records.get(key, { signal })
@@ -305,18 +318,21 @@ export class Pins implements AsyncDisposable {
    */
   async losses(cid: CID, options: Abortable & { isStalled?: boolean } = {}): Promise<Losses | undefined> {
     const { groups } = this.#parts
-    const { pin, info, states } = (await this.#inspect(cid, options)) ?? {}
-    if (!pin) return undefined
+    const inspected = await this.#inspect(cid, options)
+    if (!inspected) return undefined
 
+    const { pin, info, states } = inspected
     const groupPins = (states ?? []).flatMap((state) => state.pin ?? [])
-    const sources = [pin, ...groupPins]
-    const peers = sources.flatMap(({ holders, pinRequests }) => [...holders, ...pinRequests.map(({ by }) => by)])
+    const peers = [pin, ...groupPins].flatMap(holdersAndRequesters)
 
+    // `probedLosses` asks the members about every block. `lossesOf` uses the groups' states to ask about fewer.
     if (options.isStalled) return probedLosses(groups, peers, options)
     if (states) return await lossesOf(this.#parts, states, options)
 
-    const isNew = info?.state === 'copying' && !pin.proven?.length
-    if (info?.held !== 0 || isNew) return undefined
+    // A pin without groups has lost nothing if some member holds it, or if its first copy is still being made.
+    const hasCopy = info.held !== 0
+    const isNew = info.state === 'copying' && !pin.proven?.length
+    if (hasCopy || isNew) return undefined
 
     return probedLosses(groups, peers, options)
   }
@@ -400,6 +416,8 @@ export class Pins implements AsyncDisposable {
 
       const { info } = inspected
       const stalledMs = wait.stalledMs()
+
+      // Give up if too few members can hold the pin. After a long stall, those that fail to fetch it count as unable.
       const unableStates = stalledMs >= pinTimes.waitFailingMs ? ['full', 'failing'] : ['full']
       const possible = this.#countPossibleHolders(inspected, unableStates)
       if (possible >= count) wait.notePossible()
@@ -410,7 +428,8 @@ export class Pins implements AsyncDisposable {
       const doneBytes = copiedBytes(inspected, count)
       const hasAdvanced = wait.noteBytes(doneBytes)
       const isStalled = !hasAdvanced && info.held === 0
-      if (isStalled && wait.noteStall(stalledMs)) await onStalled?.(info)
+      const isStallReportDue = isStalled && wait.noteStall(stalledMs)
+      if (isStallReportDue) await onStalled?.(info)
       onProgress?.(copyingProgress(inspected, { doneBytes, count }))
 
       const pollMs = info.bytesPerSecond > 0 ? times.pinWaitMs : times.pinWaitMs / 2
@@ -421,19 +440,23 @@ export class Pins implements AsyncDisposable {
   /** How many members could hold the pin: those that are large enough, not excluded, and not in `unableStates`. */
   #countPossibleHolders({ pin, info, states }: Inspected, unableStates: readonly string[]): number {
     const { coordinator } = this.#parts
-    const possibleFor = (pin: Pin, places: readonly Omit<ReportedHolder, 'doneBytes'>[]): number => {
-      const refusing = places.filter((place) => unableStates.includes(place.state) && !isUndecided(place))
-      return coordinator.possibleFor(pin, new Set(refusing.map(({ peer }) => peer)))
+    const countFor = (pinOrGroup: Pin, holders: readonly Omit<ReportedHolder, 'doneBytes'>[]): number => {
+      const unable = holders.filter((holder) => unableStates.includes(holder.state) && !isUndecided(holder))
+      return coordinator.possibleFor(pinOrGroup, new Set(unable.map(({ peer }) => peer)))
     }
 
     if (!states) {
-      const places = info.places.map(({ peerId, state, why }) => ({ peer: peerId, state, why }))
-      return possibleFor(pin, places)
+      const holders = info.places.map(({ peerId, state, why }) => ({ peer: peerId, state, why }))
+      return countFor(pin, holders)
     }
 
-    const possibleOf = ({ pin, report }: GroupState) =>
-      pin ? possibleFor(pin, report?.holders ?? []) : limits.copiesMax
-    return states.reduce<number>((least, state) => Math.min(least, possibleOf(state)), limits.membersMax)
+    // A pin with groups is limited by the group that the fewest members can hold.
+    let fewest: number = limits.membersMax
+    for (const { pin: group, report } of states) {
+      const possible = group ? countFor(group, report?.holders ?? []) : limits.copiesMax
+      fewest = Math.min(fewest, possible)
+    }
+    return fewest
   }
 
   /** The newest few pins with this label, newest first. Falls back to the trash if there are none. */
@@ -448,7 +471,7 @@ export class Pins implements AsyncDisposable {
     const pin = coordinator.get(key)?.pin ?? pinOf(acceptPartial(await records.get(key, { signal })))
     if (!pin) return
 
-    yield* groups.reachable([...pin.holders, ...pin.pinRequests.map(({ by }) => by)])
+    yield* groups.reachable(holdersAndRequesters(pin))
     if (pin.set) yield* groups.reachable(await pinSets.holders(pin.set, { signal }))
   }
 
@@ -534,10 +557,7 @@ export class Pins implements AsyncDisposable {
 
   summary(): PinsSummary {
     const { holdings, room, coordinator } = this.#parts
-    // Folders report their own copies.
-    const wanted = [...coordinator.counted()].filter(
-      ([{ key, pin }]) => isWanted(pin) && !pin.set && (!pin.group || isOfPin(key)),
-    )
+    const wanted = [...coordinator.counted()].filter(([tracked]) => countsInSummary(tracked))
     const short = wanted.filter(([tracked]) => coordinator.isShort(tracked))
 
     const { usedBytes: heldBytes, comingBytes: reservedBytes, capacity } = room
@@ -583,6 +603,20 @@ export class Pins implements AsyncDisposable {
   }
 }
 
+function holdersAndRequesters({ holders, pinRequests }: Pin): PeerId[] {
+  return [...holders, ...pinRequests.map(({ by }) => by)]
+}
+
+function countsInSummary({ key, pin }: TrackedPin): boolean {
+  if (!isWanted(pin)) return false
+  // A large pin is counted through its groups.
+  if (pin.set) return false
+
+  // Folders report their own copies.
+  const isGroupOfFolder = pin.group !== undefined && !isOfPin(key)
+  return !isGroupOfFolder
+}
+
 /** The bytes that have arrived toward `count` copies. All members count for a pin whose groups are spread. */
 function copiedBytes({ pin, info }: Inspected, count: number): number {
   const largestFirst = info.places.map(({ bytes }) => bytes).sort((a, b) => b - a)
@@ -604,6 +638,7 @@ function withSetsAsOne(total: number, groups: readonly { key: string }[]): numbe
   return total - groups.length + sets.size
 }
 
+/** Counts pins. An entry can stand for `count` pins that are alike, of which only one is in memory. */
 function countTracked(all: readonly [TrackedPin, count: number][]): number {
   const total = all.reduce((sum, [, count]) => sum + count, 0)
   const groups = all.map(([tracked]) => tracked).filter(({ pin }) => pin.group)

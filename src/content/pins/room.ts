@@ -2,6 +2,15 @@
 // many versions of a folder take little more space than one. Space is reserved for running fetches, and for lost blocks
 // until they are repaired. Released content counts until garbage collection deletes it; a fetch that needs its space
 // waits for that.
+//
+// The inputs come from two places. The *store* counts each block once: `store.heldBytes` is what it has for the
+// cluster, and `store.lostBytes` is the running total of what it has ever lost of that. The *holdings* add up the sizes
+// of whole replicas (copies of pins), so shared blocks count repeatedly: `holdings.heldBytes` for the complete ones,
+// and `holdings.brokenBytes` for those that were complete and have lost blocks.
+//
+// Of the lost bytes, those that are neither repaired nor written off are *missing*, and their space stays reserved.
+// For example, 10 MB are lost and a fetch brings 4 MB back, so 6 MB are missing. If a check of all replicas then finds
+// none broken, no replica needs those 6 MB, and they are written off.
 
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../../base/bytes.ts'
@@ -52,24 +61,27 @@ export interface Reservation extends Disposable {
   keep(): void
 }
 
+/** The previous process may have left blocks of unfinished fetches. That counts as one release. */
+const releasesAtStart = 1
+
 export class HolderSpace {
   readonly #deps: RoomDeps
   #capacity: number
   /** One entry per running fetch. `needBytes`: what was missing at its start. `leftBytes`: what is still to come. */
   readonly #reservations = new Set<{ lease: Lease; needBytes: number; leftBytes: number }>()
-  /** Counts releases. It starts at 1, because the previous process may have left blocks of unfinished fetches. */
-  #releaseCount = 1
+  /** Counts how often content was released, and so became garbage. */
+  #releaseCount = releasesAtStart
   /**
    * The value of `#releaseCount` when the last completed garbage collection began. If it is lower, there is garbage.
    */
   #collectedReleaseCount = 0
   /** Incremented whenever a pin that was refused may now fit. */
   changes = 0
-  /** The part of `store.lostBytes` that has been repaired or never will be. */
-  #settledBytes: number
+  /** The part of `store.lostBytes` that is repaired or written off, without the repairs of running fetches. */
+  #settledLostBytes: number
   /** The value of `store.lostBytes` when the last check of all replicas ended. */
-  #checkedBytes: number
-  /** The value of `usedBytes` at the last `#noteChange`. */
+  #lostBytesAtLastCheck: number
+  /** The value of `usedBytes` at the last `#recalculate`. */
   #lastUsedBytes = 0
   #isRepairing = false
 
@@ -77,14 +89,9 @@ export class HolderSpace {
     this.#deps = deps
     this.#capacity = capacity
 
-    const { store, holdings } = deps
-    const countedBytes = store.heldBytes ?? 0
-    // The previous process's losses are unknown. Assume the most that can be missing, as if pins shared no blocks.
-    const { heldBytes, brokenBytes, isRechecking } = holdings
-    const mostBytes = isRechecking ? Math.max(0, heldBytes + brokenBytes - countedBytes) : brokenBytes
-
-    this.#checkedBytes = store.lostBytes
-    this.#settledBytes = store.lostBytes - mostBytes
+    const { store } = deps
+    this.#lostBytesAtLastCheck = store.lostBytes
+    this.#settledLostBytes = store.lostBytes - missingBytesAtStart(deps)
   }
 
   /** The bytes that this peer offers to the cluster. */
@@ -103,22 +110,25 @@ export class HolderSpace {
     if (store.heldBytes === undefined) return holdings.heldBytes + holdings.brokenBytes
 
     // Cap at the capacity: a lost block that returned another way, such as by a user's read, still counts as missing.
-    const leftBytes = Math.max(0, this.capacity - store.heldBytes)
+    const unusedBytes = Math.max(0, this.capacity - store.heldBytes)
     const awaitedBytes = Math.max(0, this.#missingBytes - this.#unneededLostBytes)
-    return store.heldBytes + Math.min(leftBytes, awaitedBytes)
+    return store.heldBytes + Math.min(unusedBytes, awaitedBytes)
   }
 
   /** Bytes that were lost and have not come back. */
   get #missingBytes(): number {
-    let bytes = this.#deps.store.lostBytes - this.#settledBytes
+    let bytes = this.#deps.store.lostBytes - this.#settledLostBytes
     for (const reservation of this.#reservations) bytes -= repairedBytes(reservation)
     return bytes
   }
 
-  /** The lost bytes that no replica needs any more. 0 until all replicas have been checked after the latest loss. */
+  /** The missing bytes that no replica needs any more. 0 until all replicas have been checked after the latest loss. */
   get #unneededLostBytes(): number {
     const { store, holdings } = this.#deps
-    if (this.#isRepairing || store.lostBytes !== this.#checkedBytes) return 0
+    const areAllChecked = !this.#isRepairing && store.lostBytes === this.#lostBytesAtLastCheck
+    if (!areAllChecked) return 0
+
+    // The broken replicas cannot lack more than their whole size.
     return Math.max(0, this.#missingBytes - holdings.brokenBytes)
   }
 
@@ -126,8 +136,9 @@ export class HolderSpace {
   set isRepairing(isRepairing: boolean) {
     this.#isRepairing = isRepairing
     if (isRepairing) return
-    this.#checkedBytes = this.#deps.store.lostBytes
-    this.#noteChange()
+
+    this.#lostBytesAtLastCheck = this.#deps.store.lostBytes
+    this.#recalculate()
   }
 
   /** Bytes on their way here, at most: some may turn out to be here already. */
@@ -170,7 +181,8 @@ export class HolderSpace {
 
   /** True if only running fetches are in the way, or if this process has released content that awaits collection. */
   mayFitLater(needBytes: number): boolean {
-    const hasGarbage = this.#releaseCount > Math.max(1, this.#collectedReleaseCount)
+    const hasReleased = this.#releaseCount > releasesAtStart
+    const hasGarbage = hasReleased && this.#releaseCount > this.#collectedReleaseCount
     return hasGarbage || this.usedBytes + needBytes <= this.capacity
   }
 
@@ -198,8 +210,9 @@ export class HolderSpace {
         // The blocks of an unfinished fetch are garbage.
         if (!isKept && needBytes > 0) this.noteReleased()
 
-        this.#settledBytes = Math.min(this.#deps.store.lostBytes, this.#settledBytes + repairedBytes(reservation))
-        this.#noteChange()
+        const settledBytes = this.#settledLostBytes + repairedBytes(reservation)
+        this.#settledLostBytes = Math.min(this.#deps.store.lostBytes, settledBytes)
+        this.#recalculate()
       },
     }
   }
@@ -218,11 +231,13 @@ export class HolderSpace {
   count(): HeldCount {
     const releases = this.#releaseCount
 
-    // Collect the roots of replicas, custody and locks; running fetches count through their leases instead. Leave out
-    // own copies, since this peer may have refused to hold the same content for the cluster.
+    // Collect the roots of replicas, of removed content that is kept for a restore (custody), and of locked content.
+    // Running fetches count through their leases instead. Copies that only this machine's user asked for do not count,
+    // since this peer may have refused to hold the same content for the cluster.
     const held = new Set<string>()
     const { holdings } = this.#deps
     for (const replica of holdings.all()) {
+      // A *preferred* replica is of content that this machine keeps anyway.
       if (replica.isPreferred) continue
       for (const root of holdings.rootsOf(replica)) held.add(nameOf(root))
     }
@@ -233,20 +248,32 @@ export class HolderSpace {
       isHeld: (root) => held.has(nameOf(root)) || holdings.isDormantReplica(root),
       done: () => {
         this.#collectedReleaseCount = releases
-        this.#noteChange()
+        this.#recalculate()
       },
     }
   }
 
-  #noteChange(): void {
-    this.#settledBytes += this.#unneededLostBytes
+  /** Writes off the missing bytes that no replica needs, and counts a change if `usedBytes` has changed. */
+  #recalculate(): void {
+    this.#settledLostBytes += this.#unneededLostBytes
+
     const { usedBytes } = this
     if (usedBytes !== this.#lastUsedBytes) this.changes++
     this.#lastUsedBytes = usedBytes
   }
 }
 
-/** Bytes that had been lost and have come back. */
+/** The previous process's losses are unknown, so this is the most that can be missing, as if pins shared no blocks. */
+function missingBytesAtStart({ store, holdings }: RoomDeps): number {
+  if (!holdings.isRechecking) return holdings.brokenBytes
+
+  // A check of all replicas was interrupted, so those that count as complete may lack blocks too.
+  const expectedBytes = holdings.heldBytes + holdings.brokenBytes
+  const presentBytes = store.heldBytes ?? 0
+  return Math.max(0, expectedBytes - presentBytes)
+}
+
+/** The bytes that a fetch has stored beyond its reservation. They count as lost bytes that have come back. */
 function repairedBytes({ lease, needBytes }: { lease: Lease; needBytes: number }): number {
   return Math.max(0, lease.newBytes - needBytes)
 }

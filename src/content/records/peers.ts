@@ -1,10 +1,15 @@
-// Sends requests to other members. A request is encoded once for all its recipients. If a member has a different ring,
-// the two exchange claims first. If that changes this peer's ring, or the rings still differ, RING_CHANGED is thrown
-// and the caller must plan again. If the member has a later layout, this peer adopts it. A member that is behind is
-// sent this peer's layout only for a request that names a stamp.
+// Sends requests about records to other members. A request is encoded once for all its recipients.
 //
-// The *ring* assigns keys to members, and a *claim* is a member's signed description of itself. The *layout* is the
-// agreed list of voters for strict operations; a later one has a higher *stamp*.
+// Sender and receiver must agree on two things. If they do not, the receiver may answer with its own version, and the
+// request is repeated once:
+//
+// - The *ring* assigns keys to members. It is identified by its *epoch*, a hash of the list of members. That list is
+//   built from *claims*, the members' signed descriptions of themselves. `#call` handles a different ring.
+// - The *layout* is the agreed list of voters for strict operations. It is identified by its *stamp*, and a later
+//   layout has a higher one. `ask` handles a different layout.
+//
+// Every message carries the sender's stamp. Some requests also name a `stamp` of their own, and are served only under
+// exactly that layout.
 
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -26,7 +31,7 @@ export interface PeersDeps {
 
 type AskOptions = Abortable & { timeoutMs?: number }
 
-/** A layout stamp that sorts above all real ones, so that the receiver does not answer with its own layout. */
+/** A sender's stamp that sorts above all real ones, so that the receiver never takes the sender for outdated. */
 const anyLayout = '~'
 
 export class RecordsClient {
@@ -45,15 +50,15 @@ export class RecordsClient {
     const answer = await this.#call(peer, request, layouts.stamp, options)
     if (answer.type !== 'layout') return answer
 
-    // Adopting a layout writes to disk. Ignore a failure unless this is a layout request, so that a full disk does not
-    // make plain reads fail.
+    // The layouts differ. Adopt the member's if it is later. That writes to disk, so ignore a failure unless the
+    // request concerns the layout: a full disk must not make plain reads fail.
     if (answer.layout) {
       await layouts.adopt(answer.layout).catch((error: unknown) => {
         if (isLayoutRequest(request)) throw error
       })
     }
 
-    // A request with a stamp is served only under that layout, so send the layout to a member that is behind.
+    // If the request needs a later layout than the member has, send that layout first.
     if ('stamp' in request) {
       const layout = layouts.require(request.stamp)
       const isPeerBehind = stampOf(answer.layout) < request.stamp
@@ -67,23 +72,31 @@ export class RecordsClient {
     throw layoutChanged()
   }
 
-  async #call(peer: PeerId, request: Request, stamp: string, options: AskOptions): Promise<Answer> {
+  /**
+   * Sends a request. If the rings differ, the two peers exchange claims. Throws RING_CHANGED if that changes this
+   * peer's ring or the rings still differ; the caller must then choose the recipients again.
+   */
+  async #call(peer: PeerId, request: Request, senderStamp: string, options: AskOptions): Promise<Answer> {
     const { membership, rings, layouts, calls } = this.#deps
     const { epoch, copies } = rings
-    const reply = await calls.call(peer, this.#bytesOf(request, epoch, stamp), options)
+    const reply = await calls.call(peer, this.#bytesOf(request, epoch, senderStamp), options)
     const answer = answers.decode(reply)
+
+    // The answer to a layout request shows whether the member's version of potluck is too old to have layouts.
     if (isLayoutRequest(request)) {
-      const isOlderRelease = answer.type === 'refused' && !answer.hasLayouts
-      layouts.noteRelease(peer, isOlderRelease)
+      const isTooOld = answer.type === 'refused' && !answer.hasLayouts
+      layouts.noteRelease(peer, isTooOld)
     }
+
     if (answer.type !== 'epoch') return unlessRefused(answer)
 
+    // The rings differ. The member's claims may show that this peer's ring is the outdated one.
     membership.learn([...answer.claims])
     await rings.update()
     if (rings.epoch !== epoch) throw ringChanged()
 
     // The other member's ring is outdated: repeat the request with this peer's claims.
-    const bytes = requests.encode({ epoch, claims: membership.claims(), request, stamp, copies })
+    const bytes = requests.encode({ epoch, claims: membership.claims(), request, stamp: senderStamp, copies })
     const secondReply = await calls.call(peer, bytes, options)
     const second = unlessRefused(answers.decode(secondReply))
     if (second.type === 'epoch') throw ringChanged()
@@ -100,7 +113,10 @@ export class RecordsClient {
   }
 }
 
-/** The encoded sets in a `kept` or `record` answer. Empty for other types. */
+/**
+ * The encoded *sets* (all concurrent values of one record) in the answer to a read (`record`) or to a write (`kept`).
+ * The answer to a write has null in place of a set that the sender need not learn. Empty for other answers.
+ */
 export function setsOf(answer: Answer): readonly Uint8Array[] {
   if (answer.type === 'record') return answer.set ? [answer.set] : []
   return answer.type === 'kept' ? answer.news.filter((set) => set !== null) : []

@@ -50,19 +50,20 @@ export async function execute(
 
   const byPeer = <T extends { peer: PeerId }>(list: T[]): Map<PeerId, T[]> => Map.groupBy(list, ({ peer }) => peer)
   await Promise.all([
-    ...Array.from(byPeer(asks), ([peer, list]) => ask(round, peer, list)),
-    ...Array.from(byPeer(releases), ([peer, list]) => release(round, peer, list)),
+    ...Array.from(byPeer(asks), ([peer, list]) => askToHold(round, peer, list)),
+    ...Array.from(byPeer(releases), ([peer, list]) => askToRelease(round, peer, list)),
   ])
 
   for (const batch of chunksOf(writes, smallPins.writesAtOnce)) {
-    await Promise.all(batch.map((planned) => write(round, planned)))
+    await Promise.all(batch.map((planned) => writeRecord(round, planned)))
   }
 
   return outcome
 }
 
-async function ask(round: Round, peer: PeerId, list: Asked[]): Promise<void> {
+async function askToHold(round: Round, peer: PeerId, list: Asked[]): Promise<void> {
   const { peers, log, outcome, signal } = round
+  // `others` is the number of other members that hold the pin.
   list.sort((a, b) => a.request.others - b.request.others)
 
   let at = 0
@@ -70,13 +71,13 @@ async function ask(round: Round, peer: PeerId, list: Asked[]): Promise<void> {
     const part = fitIntoMessage(list, at)
     try {
       const question = { kind: 'hold', pins: part.map(({ request }) => request) } as const
-      const answersAtRequest = part.map(({ tracked }) => tracked.answers.get(peer))
+      const knownWhenSent = part.map(({ tracked }) => tracked.answers.get(peer))
       const { progress } = await peers.ask(peer, question, 'progress', { signal })
       outcome.asked.push({ peer, answered: true })
 
       for (const [index, asked] of part.entries()) {
-        const given = progress[index]
-        if (given) applyAnswer(round, asked, given, answersAtRequest[index])
+        const received = progress[index]
+        if (received) applyAnswer(round, asked, { received, knownWhenSent: knownWhenSent[index] })
       }
     } catch (error) {
       if (signal.aborted) return
@@ -95,25 +96,31 @@ async function ask(round: Round, peer: PeerId, list: Asked[]): Promise<void> {
 }
 
 /**
- * Stores a member's answer about one pin. `answerAtRequest` is its last answer at the time when the request was sent.
- * If that has been replaced since, a progress report has *overtaken* this answer.
+ * Stores a member's answer about one pin. Members also send progress reports unasked, and one of those may have arrived
+ * while the request was under way. What is known about the member then differs from `knownWhenSent`.
  */
 function applyAnswer(
   { clock, outcome }: Round,
   { peer, tracked, request }: Asked,
-  given: HolderProgress,
-  answerAtRequest: HolderProgress | undefined,
+  { received, knownWhenSent }: { received: HolderProgress; knownWhenSent: HolderProgress | undefined },
 ): void {
-  const before = tracked.answers.get(peer)
-  const isOvertaken = before !== answerAtRequest
-  const answer = isOvertaken ? reconciledWith(given, before) : given
+  const known = tracked.answers.get(peer)
+  const hasReportedMeanwhile = known !== knownWhenSent
+  const answer = hasReportedMeanwhile ? reconciledWith(received, known) : received
 
   noteAnswer(tracked, peer, answer, clock.monotonicMs(), request.pin)
-  if (!isOvertaken) noteQueued(tracked, peer)
+  // `noteQueued` makes the coordinator expect a report, but one that has just arrived may have been the last.
+  if (!hasReportedMeanwhile) noteQueued(tracked, peer)
 
-  if (answer.state !== before?.state) outcome.changed.add(tracked.key)
-  else if (isWorthAsking(before, clock.monotonicMs())) outcome.refused.add(tracked.key)
-  else if (answer.doneBytes !== before.doneBytes) outcome.isMoving = true
+  if (answer.state !== known?.state) {
+    outcome.changed.add(tracked.key)
+    return
+  }
+
+  // The state is unchanged. If this request was the retry after a failure, the member has thus failed again.
+  const wasRetry = isWorthAsking(known, clock.monotonicMs())
+  if (wasRetry) outcome.refused.add(tracked.key)
+  else if (answer.doneBytes !== known.doneBytes) outcome.isMoving = true
 }
 
 /**
@@ -144,7 +151,7 @@ function fitIntoMessage(list: readonly Asked[], from: number): Asked[] {
   return part
 }
 
-async function release(round: Round, peer: PeerId, list: { tracked: TrackedPin }[]): Promise<void> {
+async function askToRelease(round: Round, peer: PeerId, list: { tracked: TrackedPin }[]): Promise<void> {
   const { peers, clock, log, outcome, signal } = round
   try {
     for (const part of chunksOf(list, pinLimits.perMessage)) {
@@ -161,8 +168,8 @@ async function release(round: Round, peer: PeerId, list: { tracked: TrackedPin }
   }
 }
 
-/** Writes or removes a record, unless it has changed since the decision. */
-async function write(
+/** Writes or removes a record, unless its version (`context`) has changed since the decision. */
+async function writeRecord(
   { records, copyLog, log, outcome, signal }: Round,
   { tracked, write, changes = [], context }: Write,
 ): Promise<void> {

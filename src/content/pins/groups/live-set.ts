@@ -3,8 +3,9 @@
 // indexes their blocks, so that it can tell which blocks of a new state are in no group yet. The *covered* state is the
 // last one whose blocks were all found in groups.
 //
-// An *append* adds blocks to a group, and a *rewrite* may also remove some. coverage.ts decides what to append, and
-// maintenance.ts what to rewrite.
+// A manifest has three sections: the `live` blocks, `retired` ones that are about to be released, and `missing` ones
+// that no machine had. An *append* adds blocks to a group, and a *rewrite* may also remove some. coverage.ts decides
+// what to append, and maintenance.ts what to rewrite. In a private folder the blocks are *sealed* (encrypted).
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -46,7 +47,7 @@ export interface LiveSetDeps extends SetBuilderDeps {
 
 export interface Append extends Abortable {
   kind: Kind
-  /** Identifies the folder's state; see manifest.ts. */
+  /** Identifies the folder state for which the blocks are appended. The manifest stores it. */
   basis: Uint8Array
   /** The root of the folder's state, if all its blocks are in groups after this append. */
   subject?: CID | undefined
@@ -76,7 +77,7 @@ export class LiveSet implements StoredSet {
   readonly records = new Map<string, GroupPin>()
   /** Groups whose record was last found missing, or older than what this machine knows. */
   readonly unrecorded = new Set<string>()
-  /** True once a listing was conclusive. Until then `records` may lack groups, so proofs of them all show nothing. */
+  /** True once enough members have answered a listing of the groups. Until then `records` may lack some. */
   #isListed = false
   readonly #id: string
   readonly #stopWatchingBySet = new Map<string, () => void>()
@@ -88,7 +89,7 @@ export class LiveSet implements StoredSet {
   readonly #tails: Tails
   /** Called when a record shows a new placement, or a manifest that has not been read here. */
   onChange: () => void = () => {}
-  /** Gets each record as it was read, before it is merged. */
+  /** Gets each record as it was read, before it is merged. `isNewVersion`: it came in a notification of a change. */
   onNoted: (key: string, received: GroupPin, isNewVersion: boolean) => void = () => {}
 
   constructor(deps: LiveSetDeps, id: string) {
@@ -109,7 +110,8 @@ export class LiveSet implements StoredSet {
     const { groups, local } = this.deps
     for (const key of local.keys(prefixOfSet(id))) this.records.set(key, local.get(key)!.pin)
 
-    const stop = groups.watch(id, (key, pin) => this.note(key, pin, true))
+    const isNewVersion = true
+    const stop = groups.watch(id, (key, pin) => this.note(key, pin, isNewVersion))
     this.#stopWatchingBySet.set(id, stop)
   }
 
@@ -137,9 +139,13 @@ export class LiveSet implements StoredSet {
 
   /** True while a change that may have removed blocks has not been read: `covered` may not hold any more. */
   get mayHaveShrunk(): boolean {
-    // A group without a record has ended, which removes its blocks as a rewrite does.
-    const mayBeRewritten = (key: string): boolean => (this.records.get(key)?.group.rewrites ?? 1) > 0
-    return [...this.#stale].some((key) => this.deps.local.get(key) && mayBeRewritten(key))
+    return [...this.#stale].some((key) => {
+      if (!this.deps.local.get(key)) return false
+
+      const pin = this.records.get(key)
+      const hasEnded = pin === undefined
+      return hasEnded || pin.group.rewrites > 0
+    })
   }
 
   /** Merges a group's record into `records`, and marks the group as stale if its manifest must be read or dropped. */
@@ -147,22 +153,37 @@ export class LiveSet implements StoredSet {
     const previous = this.records.get(key)
     const pin = (previous ? { ...mergePins(previous, received), holders: received.holders } : received) as GroupPin
 
+    // A group ends when no request to keep it is left.
     const isEnded = pin.pinRequests.length === 0
-    if (!isEnded && compareRevisions(pin, received) > 0) this.unrecorded.add(key)
+    const isReceivedOutdated = !isEnded && compareRevisions(pin, received) > 0
+    if (isReceivedOutdated) this.unrecorded.add(key)
     else this.unrecorded.delete(key)
     this.onNoted(key, received, isNewVersion)
 
-    if (isEnded) this.records.delete(key)
-    else this.records.set(key, pin)
+    if (isEnded) this.#noteEnded(key, pin, previous)
+    else this.#noteActive(key, pin, previous)
+  }
+
+  #noteEnded(key: string, pin: GroupPin, previous: GroupPin | undefined): void {
+    this.records.delete(key)
+
+    const mustDropManifest = this.deps.local.get(key) !== undefined
+    if (mustDropManifest) this.#stale.add(key)
+
+    // The end of a group that was not known here changes nothing.
+    if (!previous) return
+    if (mustDropManifest || hasNewPlacement(pin, previous)) this.onChange()
+  }
+
+  #noteActive(key: string, pin: GroupPin, previous: GroupPin | undefined): void {
+    this.records.set(key, pin)
 
     const local = this.deps.local.get(key)
-    const isStale = isEnded ? local !== undefined : !local || compareRevisions(pin, local.pin) > 0
-    if (isStale) this.#stale.add(key)
+    const mustReadManifest = !local || compareRevisions(pin, local.pin) > 0
+    if (mustReadManifest) this.#stale.add(key)
 
-    const hasNewManifest = isStale && (isEnded || pin.cid !== previous?.cid)
-    const hasNewPlacement = pin.group.placement.stamp !== previous?.group.placement.stamp
-    const isRelevant = previous !== undefined || !isEnded
-    if (isRelevant && (hasNewManifest || hasNewPlacement)) this.onChange()
+    const hasNewManifest = mustReadManifest && pin.cid !== previous?.cid
+    if (hasNewManifest || hasNewPlacement(pin, previous)) this.onChange()
   }
 
   /** Lists the groups again. Returns false if silent members may know of further groups or revisions. */
@@ -188,24 +209,33 @@ export class LiveSet implements StoredSet {
     return this.#isListed || (await this.refresh(options))
   }
 
+  /** Asks each group's coordinator for its copies, and merges the records that they report. */
   async states(options: Abortable): Promise<GroupState[]> {
-    const unpublished = new Set(this.#publishing)
+    const publishingAtStart = new Set(this.#publishing)
     const states = await this.deps.groups.states(new Map(this.records), options)
     for (const { key, pin, report } of states) {
       if (report && pin) this.note(key, pin)
       else this.unrecorded.add(key)
     }
 
-    return states
-      .filter(({ key }) => this.records.has(key))
-      .map((state) => (!state.report && unpublished.has(state.key) ? { ...state, isBehind: true } : state))
+    const active = states.filter(({ key }) => this.records.has(key))
+    return active.map((state) => {
+      // A coordinator cannot report on a record that was still on its way to it.
+      const isBehind = !state.report && publishingAtStart.has(state.key)
+      return isBehind ? { ...state, isBehind: true } : state
+    })
   }
 
+  /**
+   * True if online machines have proven as many copies of every group as are wanted and possible, so that other copies
+   * of the blocks may be deleted.
+   */
   async makesRedundant(options: Abortable): Promise<boolean> {
     if (!(await this.knowsAllGroups(options))) return false
 
     const states = await this.states(options)
-    return await this.deps.groups.areJustified(states.map(byHolders), options)
+    const provenAndNeededCopies = states.map(byHolders)
+    return await this.deps.groups.areJustified(provenAndNeededCopies, options)
   }
 
   /** Blocks in the section `missing`, by group. */
@@ -258,11 +288,15 @@ export class LiveSet implements StoredSet {
     return this.deps.sealing !== undefined
   }
 
-  /** The basis of a manifest that is here. */
+  /** Reads and decrypts the basis (see `Append`) of a manifest that is stored here. */
   async basisOf(manifest: CID, options: Abortable): Promise<Uint8Array> {
     return openBasis(this.deps, await basisOf(this.deps.store, manifest, options))
   }
 
+  /**
+   * The plaintext root of the folder state that a group's record names as its `subject`. `earlier`: manifests that may
+   * list the state's blocks, besides the current ones.
+   */
   async stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID> {
     return (await this.deps.sealing?.stateOf(subject, earlier, options)) ?? subject
   }
@@ -276,9 +310,11 @@ export class LiveSet implements StoredSet {
     const { kind, signal } = how
     const basis = (await sealing?.sealBytes(how.basis)) ?? how.basis
 
-    const repeatedAppend =
-      section === 'live' && !this.isCurrent && (await this.#repeatAppend(entries, { ...how, basis }))
-    if (repeatedAppend) return repeatedAppend
+    // These may be the very blocks that another machine has appended, in a manifest that has not been read here.
+    if (section === 'live' && !this.isCurrent) {
+      const repeated = await this.#repeatAppend(entries, { ...how, basis })
+      if (repeated) return repeated
+    }
 
     // The *tail* is this machine's group that still has room. Without one, a new group is begun.
     const tail = await this.#tails.find(kind, sizeIn(section, entries[0]!), { signal })
@@ -446,14 +482,16 @@ export class LiveSet implements StoredSet {
    */
   async #apply(
     key: string,
-    { added, removed }: Difference,
+    difference: Difference,
     { isChecked, save }: { isChecked: boolean; save: () => Promise<void> },
   ): Promise<void> {
-    const declaredMissing = new Set(added.missing.map(({ cid }) => keyOfBlock(cid)))
-    const isShrunk = removed.missing.length > 0 || removed.live.some(({ cid }) => !declaredMissing.has(keyOfBlock(cid)))
+    const { added, removed } = difference
+    const isShrunk = hasShrunk(difference)
     if (isShrunk && !isChecked) await this.setCovered(undefined)
 
     await save()
+
+    // A dropped index ignores the two updates, and the next `sync` rebuilds it from the manifests.
     if (isShrunk) this.#index.drop()
     this.#index.unlist(key, removed.live)
     this.#index.add(key, added)
@@ -533,6 +571,19 @@ export class LiveSet implements StoredSet {
     const published = await publishing.finally(() => this.#publishing.delete(key))
     this.note(key, published)
   }
+}
+
+/** True if the rule for choosing the group's holders has changed. */
+function hasNewPlacement(pin: GroupPin, previous: GroupPin | undefined): boolean {
+  return pin.group.placement.stamp !== previous?.group.placement.stamp
+}
+
+/** True if a change has removed live or missing blocks. A move from `live` to `missing` is not a removal. */
+function hasShrunk({ added, removed }: Difference): boolean {
+  if (removed.missing.length > 0) return true
+
+  const nowMissing = new Set(added.missing.map(({ cid }) => keyOfBlock(cid)))
+  return removed.live.some(({ cid }) => !nowMissing.has(keyOfBlock(cid)))
 }
 
 /** Only live blocks count toward the size of a group. */

@@ -1,75 +1,54 @@
 // The occasional work on a folder's groups: bringing back missing blocks, rewriting groups that no holder can complete,
-// compacting groups, and ending the ungrouped pins that an older potluck made. This file decides when each task is due
-// and safe, and maintenance.ts rewrites the manifests. `isKeeper` marks the one machine (rank 0 in grouping.ts) that
-// does the shared tasks.
+// compacting groups, and ending the ungrouped (*legacy*) pins that an older potluck made. This file decides when each
+// task is safe, and maintenance.ts rewrites the groups. The *keeper* is the one machine that does the shared tasks.
 //
-// A *compaction* removes unused blocks from the groups' manifests (block lists) in two steps: it *retires* them, and
-// releases them once no writer can rely on them. A *purge* is a user's request to delete old versions for good.
+// A *group* is a set of blocks that is replicated as a unit, and its *manifest* lists them. The manifest also has a
+// *basis*, which identifies the folder state for which blocks were last appended. A *compaction* removes unused blocks
+// from the manifests in two steps: it *retires* them, and releases them once no writer can rely on them.
+// compaction-schedule.ts decides when one is due. A *purge* is a user's request to delete old versions for good.
 
 import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { count, flag, message, row, type TypeOf } from '../../../core/shapes.ts'
 import { times } from '../../../core/times.ts'
-import { PinsError } from '../errors.ts'
 import type { OpaqueState, ReplicatedFolder } from '../folder-set.ts'
 import { type FolderDeps, LockAnnouncer } from '../locks/announcer.ts'
 import { type GroupPin, isTrash, setOfKey } from '../pin.ts'
 import type { GroupState } from '../verdict.ts'
-import { groupLimits, groupTimes } from './limits.ts'
+import { CompactionSchedule, neverCompactedMs, neverGroupedMs } from './compaction-schedule.ts'
+import { groupTimes } from './limits.ts'
 import type { LiveSet } from './live-set.ts'
-import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from './maintenance.ts'
-
-const compaction = row('compaction', {
-  /** True if content was removed from the state since the last compaction. */
-  isDue: flag,
-  /** True if a change on this machine removed that content. */
-  isOwn: flag,
-  /** The size of the index groups after the last compaction. */
-  indexBytes: count('size'),
-  /** The number of blocks in the state at the last compaction. */
-  blocks: count('number of blocks'),
-  /** The wall time of the last compaction. It is 0 at first, and 1 if the folder is grouped but was never compacted. */
-  atMs: count('time'),
-})
-type Compaction = TypeOf<typeof compaction>
-const rows = message(compaction, {
-  refuse: (what) => new PinsError('PIN_INVALID', `invalid compaction record on the disk: ${what}`),
-})
-
-/** The value of `Compaction.atMs` for a folder that is grouped, but was never compacted. */
-const neverCompactedMs = 1
+import {
+  isSettled as areAllProvenOrUnplaceable,
+  declareMissing,
+  isStuck,
+  releaseRetired,
+  retireUnused,
+} from './maintenance.ts'
 
 export class Upkeep {
   readonly locks: LockAnnouncer
   readonly #folder: ReplicatedFolder
   readonly #deps: FolderDeps
   readonly #set: LiveSet
-  /** Monotonic times at which each kind of work is due. */
-  readonly #dueMs = { recover: 0, probe: 0, inspect: 0, compact: 0, legacy: 0, locks: 0 }
+  readonly #schedule: CompactionSchedule
+  /** Monotonic times at which each of the other kinds of work is due. */
+  readonly #dueMs = { recover: 0, probe: 0, inspect: 0, legacy: 0, locks: 0 }
   /** For each group with retired blocks: its manifest, and the monotonic time when that manifest was first seen. */
   readonly #retired = new Map<string, { cid: string; sinceMs: number }>()
   /** By group key, the last manifest whose folder state (`group.subject`) is known to be merged into the local one. */
   readonly #mergedManifests = new Map<string, string>()
-  /** The number of consecutive compactions that skipped some group. */
-  #skippedPasses = 0
-  /** The earliest monotonic time at which a compaction is repeated because it skipped groups. */
-  #retryAtMs = 0
-  #hasLegacy = false
   /** By key, the manifest that a holder has proven according to the last record received. */
   readonly #provenManifests = new Map<string, string>()
-  /** The number of appends to all groups when this process last compacted. */
-  #compactedAppends: number | undefined
+  #hasLegacy = false
   #legacyHolders: Promise<PeerId[]> | undefined
-  /** The time of the latest purge for which a compaction has run. */
-  #compactedPurgeMs: number | undefined
-  #attemptedPurgeMs: number | undefined
 
   constructor(folder: ReplicatedFolder, deps: FolderDeps, set: LiveSet) {
     this.#folder = folder
     this.#deps = deps
     this.#set = set
+    this.#schedule = new CompactionSchedule(deps, set)
     this.locks = new LockAnnouncer(deps, set, folder.options.id)
 
     set.onNoted = (key, { cid, proven, pinRequests }, isNewVersion) => {
@@ -88,26 +67,30 @@ export class Upkeep {
   }
 
   /**
-   * Call when all blocks of a new state are in groups. Schedules a compaction if content was removed since `before`.
+   * Call when all blocks of a new state are in groups. Schedules a compaction if content was removed since the state
+   * `before`. `isOwn`: this machine has changed the folder since then.
    */
   async covered(state: OpaqueState, before: CID | undefined, isOwn: boolean, signal: AbortSignal): Promise<void> {
-    const last = this.#storedCompaction()
-    const isScheduled = last.isOwn || (last.isDue && !isOwn && this.#skippedPasses === 0)
-    if (isScheduled) return
+    const schedule = this.#schedule
+    const stored = schedule.stored()
+    if (schedule.isAlreadyScheduled(stored, { isOwn })) return
 
     if (!before) {
-      // The first grouping leaves no garbage, so only record the size of the index groups. Later, without a state to
-      // compare with, assume that a change made here has removed content.
-      if (last.atMs === 0) await this.#save({ ...last, indexBytes: this.#indexBytes(), atMs: neverCompactedMs })
-      else if (isOwn) await this.#save({ ...last, isDue: true, isOwn })
+      if (stored.atMs === neverGroupedMs) {
+        // The first grouping leaves no garbage, so only record the size of the index groups.
+        await schedule.save({ ...stored, indexBytes: schedule.indexBytes(), atMs: neverCompactedMs })
+      } else if (isOwn) {
+        // There is no state to compare with, so assume that the change has removed content.
+        await schedule.save({ ...stored, isDue: true, isOwn })
+      }
       return
     }
 
     const hasDropped = await this.#deps.hooks.hasDropped(state, before, { signal }).catch(() => true)
     if (!hasDropped) return
 
-    this.#retryAtMs = 0
-    await this.#save({ ...last, isDue: true, isOwn })
+    schedule.endRetryDelay()
+    await schedule.save({ ...stored, isDue: true, isOwn })
   }
 
   /** True if a missing block has turned up. The whole state is then checked again. */
@@ -134,10 +117,10 @@ export class Upkeep {
 
     if (!isFound) return false
 
-    this.#dueMs.recover = nowMs + this.#compactionPauseMs()
+    this.#dueMs.recover = nowMs + this.#schedule.pauseMs()
     await this.#set.setCovered(undefined)
     // The next compaction removes the `missing` entries of blocks that are live again, or no longer needed.
-    await this.#save({ ...this.#storedCompaction(), isDue: true, isOwn: true })
+    await this.#schedule.save({ ...this.#schedule.stored(), isDue: true, isOwn: true })
     return true
   }
 
@@ -150,7 +133,7 @@ export class Upkeep {
   /** True if nothing is due before the next change, or the next batch of checks. */
   isSettled(isKeeper: boolean): boolean {
     const { records, missing, unrecorded } = this.#set
-    const { isOwn, isDue } = this.#storedCompaction()
+    const { isOwn, isDue } = this.#schedule.stored()
     if (missing.size + unrecorded.size > 0) return false
     if (this.#hasLegacy || this.#deps.hooks.purge.dueMs !== undefined) return false
     if (isOwn || (isKeeper && isDue)) return false
@@ -175,8 +158,7 @@ export class Upkeep {
 
     if (isKeeper && nowMs >= this.#dueMs.legacy) await this.#endLegacy(signal)
 
-    const mustCompact = this.#followsPurge(purgeMs) || (nowMs >= this.#dueMs.compact && this.#isCompactionDue(isKeeper))
-    if (mustCompact) {
+    if (this.#schedule.isDue({ purgeMs, isKeeper, nowMs })) {
       await this.#compact(cid, purgeMs, signal)
       return groupTimes.retiredMs
     }
@@ -188,29 +170,27 @@ export class Upkeep {
     return await this.#releaseRetired(isKeeper, signal)
   }
 
-  /** Reviews the locks, but only when no group has retired blocks, which a newly announced lock would keep too. */
+  /**
+   * Compares the holders' retention locks with those of the folder's state. This waits until no group has retired
+   * blocks, because a newly announced lock would keep those too.
+   */
   async #reviewLocks(state: OpaqueState, isPurging: boolean, signal: AbortSignal): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs()
     if (!isPurging && nowMs < this.#dueMs.locks) return
     if (this.#set.records.values().some(({ group }) => group.retired > 0)) return
 
-    this.#dueMs.locks = nowMs + this.#compactionPauseMs()
+    this.#dueMs.locks = nowMs + this.#schedule.pauseMs()
     await this.locks.review(state, { signal })
   }
 
   /**
-   * True if a compaction is due for a purge. The first attempt skips the pause between compactions, which could outlast
-   * the purge request.
+   * Finishes a purge once the purged blocks are in no current manifest. Holders may still keep earlier manifests so
+   * that a removal can be undone (*custody*), so this releases those.
    */
-  #followsPurge(purgeMs: number | undefined): boolean {
-    if (purgeMs === undefined || purgeMs === this.#compactedPurgeMs) return false
-    return purgeMs !== this.#attemptedPurgeMs || this.#deps.clock.monotonicMs() >= this.#dueMs.compact
-  }
-
-  /** Once the purged blocks are in no manifest any more, the holders may free the earlier manifests. */
   async #releaseCustody(purgeMs: number, signal: AbortSignal): Promise<void> {
     const groups = [...this.#set.records]
-    if (purgeMs !== this.#compactedPurgeMs || groups.some(([, { group }]) => group.retired > 0)) return
+    if (!this.#schedule.hasCompactedFor(purgeMs)) return
+    if (groups.some(([, { group }]) => group.retired > 0)) return
 
     for (const id of this.#folder.ids) {
       const current = new Map(groups.filter(([key]) => setOfKey(key) === id))
@@ -228,31 +208,34 @@ export class Upkeep {
     if (isKeeper) await this.#joinSubjects(signal)
 
     const isResponsible = (key: string): boolean => isKeeper || local.get(key)?.isMine === true
-    const unproven = [...this.#set.records].filter(
-      ([key, pin]) => (!this.#hasProof(key, pin) && isResponsible(key)) || this.#set.unrecorded.has(key),
-    )
+    const needsCheck = ([key, pin]: [string, GroupPin]): boolean => {
+      if (!this.#hasProof(key, pin) && isResponsible(key)) return true
+      return this.#set.unrecorded.has(key)
+    }
+    const toCheck = new Map([...this.#set.records].filter(needsCheck))
 
-    const states = await groups.states(new Map(unproven), { signal })
+    const states = await groups.states(toCheck, { signal })
     for (const state of states) {
       await this.#updateRecord(state, signal)
       if (isResponsible(state.key) && isStuck(state)) await declareMissing(this.#set, state.key, { signal })
     }
   }
 
+  /** Takes over the record that a group's coordinator has reported. Without a report, the record may be lost. */
   async #updateRecord({ key, pin, report, isBehind }: GroupState, signal: AbortSignal): Promise<void> {
     if (report && pin) {
       this.#set.note(key, pin)
       return
     }
 
-    // The group's record, or its last revision, may have been lost with its owners, so publish it again. The holders do
-    // that for a proven group.
+    // The record, or its last revision, may have been lost with the members that stored it, so publish it again.
     if (pin && (isBehind || !pin.proven?.length)) {
       const published = await this.#deps.groups.publish(key, pin, { signal })
       this.#set.note(key, published)
       return
     }
 
+    // Nothing is left to do here: either no record is known, or the group is proven and its holders publish it again.
     this.#set.unrecorded.delete(key)
   }
 
@@ -294,14 +277,17 @@ export class Upkeep {
    */
   #isAbandoned({ label }: GroupPin): boolean {
     const awayMs = label ? this.#deps.presence.awayMs(label.by) : 0
-    return this.#isOverdue(label) && (awayMs === 0 || awayMs === Number.POSITIVE_INFINITY)
+    const isWriterOnline = awayMs === 0
+    const hasWriterLeft = awayMs === Number.POSITIVE_INFINITY
+    return this.#isOverdue(label) && (isWriterOnline || hasWriterLeft)
   }
 
-  /** True if an append was so long ago, in proven time, that its writer's state is no longer waited for. */
+  /** True if a group's last append, which its `label` dates, is older than `folderAwayMs`, even if clocks jumped. */
   #isOverdue(label: GroupPin['label']): boolean {
     return !label || label.atMs < this.#deps.passed.expiredBeforeMs(times.folderAwayMs)
   }
 
+  /** Ends the legacy pins once all members support groups, and the groups have the whole state and all their copies. */
   async #endLegacy(signal: AbortSignal): Promise<void> {
     const { upgrades, hooks, clock } = this.#deps
     const { state } = this.#folder
@@ -320,71 +306,29 @@ export class Upkeep {
     if (isAllGrouped) await hooks.legacy.release({ signal })
   }
 
-  #isCompactionDue(isKeeper: boolean): boolean {
-    const { isDue, isOwn, indexBytes, atMs } = this.#storedCompaction()
-    if (Math.abs(this.#deps.clock.nowMs() - atMs) < this.#compactionPauseMs()) return false
-
-    if (isKeeper && this.#isSweepDue(atMs)) return true
-    if (isOwn) return true
-    if (!isKeeper) return false
-    if (isDue && this.#deps.clock.monotonicMs() >= this.#retryAtMs) return true
-
-    const hasIndexGrown = this.#indexBytes() > 2 * indexBytes + groupLimits.indexGarbageBytes
-    return hasIndexGrown
-  }
-
-  /**
-   * True if the daily compaction after appends is due. It finds garbage that no change of state reveals: a machine that
-   * is behind may append content that the others have already dropped, or never had.
-   */
-  #isSweepDue(compactedMs: number): boolean {
-    if (this.#compactedAppends === this.#countAppends()) return false
-
-    const appendTimes = this.#set.records.values().map(({ label }) => label?.atMs ?? 0)
-    const oldestAppendMs = appendTimes.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
-    const wasCompacted = compactedMs > neverCompactedMs
-    const sinceMs = wasCompacted ? compactedMs : oldestAppendMs
-    return this.#deps.clock.nowMs() - sinceMs >= times.folderForgetEveryMs
-  }
-
-  #countAppends(): number {
-    return this.#set.records.values().reduce((sum, { group }) => sum + group.revision, 0)
-  }
-
+  /** The first step of a compaction: retires the blocks that the state `root` does not use. */
   async #compact(root: CID, purgeMs: number | undefined, signal: AbortSignal): Promise<void> {
-    this.#attemptedPurgeMs = purgeMs
-    const { clock } = this.#deps
+    const schedule = this.#schedule
     const { state } = this.#folder.state
-    this.#dueMs.compact = clock.monotonicMs() + this.#compactionPauseMs()
+    schedule.noteBegun(purgeMs)
 
     const mayDeduplicate = await this.#set.makesRedundant({ signal })
-    let isSkipped = false
-    const isIncluded = (basis: Uint8Array, pin: GroupPin): boolean => {
-      const result = this.#deps.hooks.includes(state, basis) || this.#isAbandoned(pin)
-      isSkipped ||= !result
-      return result
+
+    // Skip a group that was appended to for a change which has not been merged here: its new blocks would look unused.
+    let hasSkippedGroups = false
+    const mayCompact = (basis: Uint8Array, pin: GroupPin): boolean => {
+      if (this.#deps.hooks.includes(state, basis) || this.#isAbandoned(pin)) return true
+
+      hasSkippedGroups = true
+      return false
     }
 
-    const appends = this.#countAppends()
-    const blocks = await retireUnused(this.#set, root, { includes: isIncluded, mayDeduplicate, signal })
+    const appends = schedule.countAppends()
+    const blocks = await retireUnused(this.#set, root, { includes: mayCompact, mayDeduplicate, signal })
     if (blocks === undefined) return
 
-    this.#compactedAppends = appends
     this.locks.isReviewDue = true
-    if (!isSkipped) this.#compactedPurgeMs = purgeMs
-
-    // Groups with changes that this machine has not merged are left for a later pass, soon at first and then daily.
-    this.#skippedPasses = isSkipped ? this.#skippedPasses + 1 : 0
-    const backOffMs = this.#compactionPauseMs() * (2 ** this.#skippedPasses - 1)
-    this.#retryAtMs = clock.monotonicMs() + Math.min(times.folderForgetEveryMs, backOffMs)
-
-    await this.#save({
-      isDue: isSkipped,
-      isOwn: false,
-      indexBytes: this.#indexBytes(),
-      blocks,
-      atMs: Math.max(neverCompactedMs, Math.round(clock.nowMs())),
-    })
+    await schedule.save(schedule.noteFinished({ purgeMs, appends, blocks, hasSkippedGroups }))
   }
 
   /** The second step of a compaction, for the groups that have waited long enough. Returns the next step's delay. */
@@ -400,8 +344,10 @@ export class Upkeep {
 
     const mayRelease = due.length > 0 && (await this.#hasMergedAllWriters(signal))
     if (!mayRelease) {
+      // Try again after half the time that has been waited so far, but no later than the periodic checks.
       const backOffMs = Math.max(groupTimes.retiredMs, (nowMs - oldestMs) / 2)
-      return Math.min(backOffMs, groupTimes.alignMs, groupTimes.maintainMs)
+      const periodicCheckMs = Math.min(groupTimes.alignMs, groupTimes.maintainMs)
+      return Math.min(backOffMs, periodicCheckMs)
     }
 
     const unchanged = due.filter(([key, { cid }]) => this.#set.records.get(key)?.cid === cid)
@@ -422,9 +368,13 @@ export class Upkeep {
   }
 
   /**
-   * True if no writer can still rely on a retired block. Such a writer saw the group before the rewrite, and had
-   * appended to an index group by then. So the rewritten groups must reach their holders first, and the records read
-   * after that must show no change that the local state lacks.
+   * True if no writer can still rely on a retired block. A writer that saw a block before it was retired may have used
+   * it in a new state, without appending it again. But that writer has appended the state's nodes to a group of the
+   * kind `index`, so the basis of that group reveals its change. The order of the checks matters:
+   *
+   * 1. The manifests with the retired blocks have reached their holders.
+   * 2. The groups' records are read again.
+   * 3. The local state includes the basis of every index group, and all its blocks are in groups.
    */
   async #hasMergedAllWriters(signal: AbortSignal): Promise<boolean> {
     const { presence } = this.#deps
@@ -434,11 +384,15 @@ export class Upkeep {
     const isAwaited = (peer: PeerId): boolean => presence.awayMs(peer) > 0 && presence.awayMs(peer) < times.folderAwayMs
     if (others.some(({ peer, keeps = 'all' }) => keeps !== 'all' && isAwaited(peer))) return false
 
-    if (!isSettled(await this.#set.states({ signal }))) return false
-    if (!(await this.#set.refresh({ signal }))) return false
+    const states = await this.#set.states({ signal })
+    if (!areAllProvenOrUnplaceable(states)) return false
+
+    const hasAllRecords = await this.#set.refresh({ signal })
+    if (!hasAllRecords) return false
 
     for (const { cid, label, group } of this.#set.records.values()) {
       if (group.kind !== 'index' || this.#isOverdue(label)) continue
+
       const basis = await this.#set
         .basisOf(CID.parse(cid), { signal })
         .catch(logged(this.#deps.log, 'read a manifest', signal))
@@ -446,25 +400,5 @@ export class Upkeep {
     }
 
     return this.#set.isCurrent && this.#set.covered?.equals(state.cid) === true
-  }
-
-  #indexBytes(): number {
-    const indexGroups = this.#set.records.values().filter(({ group }) => group.kind === 'index')
-    return indexGroups.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-  }
-
-  #compactionPauseMs(): number {
-    return Math.max(groupTimes.maintainMs, this.#storedCompaction().blocks * groupTimes.compactMsPerBlock)
-  }
-
-  #storedCompaction(): Compaction {
-    const { table, key } = this.#deps.hooks.compaction
-    const bytes = table.get(key)
-    return bytes ? rows.decode(bytes) : { isDue: false, isOwn: false, indexBytes: 0, blocks: 0, atMs: 0 }
-  }
-
-  async #save(next: Compaction): Promise<void> {
-    const { table, key } = this.#deps.hooks.compaction
-    await table.write([{ put: key, value: rows.encode(next) }])
   }
 }
