@@ -2,47 +2,64 @@
 // host in a URL is never contacted.
 import { unquote } from './text.ts'
 
+/** `CID`, `/ipfs/CID` or `ipfs://CID`, with or without a path. */
 const startsWithCid = /^(\/ipfs\/|ipfs:\/\/)?(Qm|baf)[a-zA-Z0-9]{40,}(\/|$)/
+/** What precedes `ipfs/CID` or `ipns/KEY` in place of the leading slash: `dweb:/`, or nothing. */
+const irregularStart = /^(dweb:\/)?(?=ip[fn]s\/\w{40})/
+const upperCaseCid = /^BAF[A-Z2-7]{40,}/
+const leadingDotSlash = /^(\.\/)+(?=[^/])/
 
-/** Text that is in none of the known forms is returned unchanged. */
+/** Captures the optional scheme, the host, and the path without query and fragment. */
+const urlParts = /^(https?:\/\/)?([^/?#\s]+)([^?#]*)/i
+/** Captures the first two labels of a host such as `CID.ipfs.dweb.link`. */
+const subdomainParts = /^([a-z0-9-]+)\.(ipfs|ipns)\./
+const cidLabel = /^[a-z0-9]{40,}$/
+const cidPath = /^\/ip[fn]s\/\w{40}/
+
+/** Text that is in none of the known forms is returned unchanged, except for a leading `./`. */
 export function normalizeRef(text: string): string {
   // Spaces and quotes in the path below a CID belong to file names.
   if (startsWithCid.test(text)) return text
 
-  // `ipfs/CID` and `dweb:/ipfs/CID` become `/ipfs/CID`, and likewise for IPNS. A CID in upper case is lowered.
   const cleaned = unquote(text)
-    .replace(/^(dweb:\/)?(?=ip[fn]s\/\w{40})/, '/')
-    .replace(/^BAF[A-Z2-7]{40,}/, (cid) => cid.toLowerCase())
-  const becameIpns = cleaned.startsWith('/ipns/') && !text.startsWith('/ipns/')
-  if (startsWithCid.test(cleaned) || becameIpns) return cleaned
+    .replace(irregularStart, '/')
+    .replace(upperCaseCid, (cid) => cid.toLowerCase())
+  if (startsWithCid.test(cleaned)) return cleaned
 
-  // Other text only loses a leading `./`.
-  return gatewayRef(cleaned) ?? text.replace(/^(\.\/)+(?=[^/])/, '')
+  // Use a cleaned IPNS path only if its start needed the cleaning. Otherwise its file names stay as they were typed.
+  const becameIpns = cleaned.startsWith('/ipns/') && !text.startsWith('/ipns/')
+  if (becameIpns) return cleaned
+
+  return gatewayRef(cleaned) ?? text.replace(leadingDotSlash, '')
 }
 
-/** The REF in a gateway's URL, which has it in a subdomain (`CID.ipfs.HOST/path`) or in the path. */
+/** The REF in a gateway's URL, or undefined if the text is not such a URL. */
 function gatewayRef(text: string): string | undefined {
-  const [, scheme, host = '', encoded = ''] = /^(https?:\/\/)?([^/?#\s]+)([^?#]*)/i.exec(text) ?? []
-  const path = percentDecoded(encoded)
+  const [, scheme, host = '', encodedPath = ''] = urlParts.exec(text) ?? []
+  const path = percentDecoded(encodedPath)
+  const [, label = '', namespace] = subdomainParts.exec(host.toLowerCase()) ?? []
 
-  const [, label = '', kind] = /^([a-z0-9-]+)\.(ipfs|ipns)\./.exec(host.toLowerCase()) ?? []
-  // A short label is part of an ordinary host name, as in gateway.ipfs.io.
-  if (kind && /^[a-z0-9]{40,}$/.test(label)) return `/${kind}/${label}${path}`
+  // `CID.ipfs.dweb.link/a` gives `/ipfs/CID/a`. A short label is part of an ordinary host, as in gateway.ipfs.io.
+  if (namespace && cidLabel.test(label)) return `/${namespace}/${label}${path}`
 
+  // `ipfs.io/ipfs/CID` gives `/ipfs/CID`. Text without a scheme could be a path in a folder, so be strict.
   if (!scheme) {
-    // Without a scheme, the text could be a path in a folder. Require a host with a dot or port, and a long CID.
-    const isGatewayUrl = /[.:]/.test(host) && /^\/ip[fn]s\/\w{40}/.test(path)
-    return isGatewayUrl ? path : undefined
+    const hasDotOrPort = /[.:]/.test(host)
+    return hasDotOrPort && cidPath.test(path) ? path : undefined
   }
 
-  if (kind === 'ipns') {
-    // A DNS name in a subdomain has `-` for each dot, and `--` for each dash.
+  // `https://my--site-org.ipns.dweb.link/a` gives `/ipns/my-site.org/a`.
+  if (namespace === 'ipns') {
     const dnsName = label.replace(/--?/g, (dashes) => (dashes === '-' ? '.' : '-'))
     return `/ipns/${dnsName}${path}`
   }
 
-  // `/name/NAME` gives the name. Otherwise take everything from `/ipfs/` or `/ipns/` on.
-  return /^\/name\/(.+)/s.exec(path)?.[1] ?? /\/ip[fn]s\/.+/s.exec(path)?.[0]
+  // `https://HOST/name/NAME` gives `NAME`.
+  const name = /^\/name\/(.+)/s.exec(path)?.[1]
+  if (name !== undefined) return name
+
+  // `https://HOST/prefix/ipfs/CID/a` gives `/ipfs/CID/a`.
+  return /\/ip[fn]s\/.+/s.exec(path)?.[0]
 }
 
 /** Decodes percent escapes. A stray `%` is kept, because browsers show some URLs already decoded. */

@@ -1,7 +1,11 @@
-// Stages commits: provisionally stores their blocks, for this machine and for others. Groups take about a second to
-// prove a change, so a commit is acknowledged once a majority has staged it. A manifest and its blocks are kept until
-// the folder's register (register.ts) stops listing the manifest, or the folder is removed. Manifests that were never
-// committed, and abandoned ones of private folders, expire. (A commit's *manifests* list its blocks.)
+// Stages commits: provisionally stores their blocks, for this machine and for others. A folder's blocks are normally
+// replicated in *groups*, but those take about a second to confirm a change. So a commit is acknowledged as soon as a
+// majority of machines has staged it.
+//
+// A commit's *manifests* list its blocks. The folder's *register* (register.ts) is the record that lists the manifests
+// of the commits whose blocks are not in groups yet. A staged manifest and its blocks are kept until the register stops
+// listing it, or the folder is removed. Manifests that were never committed expire, as do abandoned ones of private
+// folders.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -53,7 +57,14 @@ const bounds = {
 }
 export const stageRequests = message(request, bounds)
 export const stageAnswers = message(
-  row('answer', { noRoom: maybe(sentence('reason', 512)), takesBlocks: flag, receipt: maybe(cid('state')) }),
+  row('answer', {
+    /** Why the blocks were not staged. */
+    noRoom: maybe(sentence('reason', 512)),
+    /** True if later requests to this machine may include `blocks`. */
+    takesBlocks: flag,
+    /** For an `edit`: the new state, if this machine has stored it. */
+    receipt: maybe(cid('state')),
+  }),
   bounds,
 )
 
@@ -68,6 +79,7 @@ export interface StagingDeps extends RegisterDeps {
    * folder has been removed.
    */
   adopt: (id: string, register: Register, signal: AbortSignal) => Promise<boolean>
+  /** Requests a garbage collection. */
   onReleased: () => void
   passed: Pick<PassedTime, 'expiredBeforeMs'>
   clock: Clock
@@ -169,7 +181,9 @@ export class Staging extends WakeableWorker implements Disposable {
     try {
       using lease = store.lease('staging')
       if (from !== membership.self) {
-        if (await this.#storeSentBlocks(stageRequest, lease, { signal })) return undefined
+        const isStaged = await this.#stageFromSentBlocks(stageRequest, lease, { signal })
+        if (isStaged) return undefined
+
         const hints = [{ peer: from, addresses: membership.member(from)?.addresses ?? [] }]
         await using session = fetcher.session(manifests[0]!, lease, { hints, signal })
         await session.fetchAll(manifests, { copiesReferences: true, signal })
@@ -197,7 +211,10 @@ export class Staging extends WakeableWorker implements Disposable {
     const last = this.#cachedRoom
     const nowMs = this.#deps.clock.monotonicMs()
     const isRecent = last?.id === id && nowMs < last.untilMs
-    if (isRecent && last.bytes - this.#takenBytes() - contentBytes >= commitLimits.plentyBytes) return last.bytes
+    if (isRecent) {
+      const leftBytes = last.bytes - this.#takenBytes() - contentBytes
+      if (leftBytes >= commitLimits.plentyBytes) return last.bytes
+    }
 
     const bytes = await this.#deps.freeBytes(id)
     this.#cachedRoom = { id, bytes, untilMs: nowMs + commitTimes.roomMs }
@@ -205,7 +222,7 @@ export class Staging extends WakeableWorker implements Disposable {
   }
 
   /** Stores the blocks sent with a request. If none is missing, it also keeps the manifest and returns true. */
-  async #storeSentBlocks(stageRequest: StageRequest, lease: Lease, options: Abortable): Promise<boolean> {
+  async #stageFromSentBlocks(stageRequest: StageRequest, lease: Lease, options: Abortable): Promise<boolean> {
     const { manifests, blocks } = stageRequest
     if (blocks.length === 0) return false
 
@@ -237,7 +254,9 @@ export class Staging extends WakeableWorker implements Disposable {
     await Promise.all(manifests.map(keepOne))
   }
 
+  /** Marks the staged manifests that the register lists as committed. */
   noteListed(register: Register): void {
+    // The order does not affect the result. Searching from the end finds a writer's newest manifests sooner.
     const listed = manifestsIn(register).reverse()
     this.#noteCommitted((manifest) => listed.some((other) => sameBytes(other.bytes, manifest.bytes)))
   }
@@ -251,8 +270,11 @@ export class Staging extends WakeableWorker implements Disposable {
     // Before the sweep, so that a watch outlasts a short pause between commits.
     this.#endUnusedWatches()
 
-    const { firstMs, mostMs } = commitTimes.sweep
-    const due = [...this.#staged].filter((staged) => this.#ageOf(staged) >= firstMs / 2)
+    const { firstMs: shortestPauseMs, mostMs: longestPauseMs } = commitTimes.sweep
+
+    // Leave the manifests that were staged just now for the next sweep.
+    const minimumAgeMs = shortestPauseMs / 2
+    const due = [...this.#staged].filter((staged) => this.#ageOf(staged) >= minimumAgeMs)
     for (const [id, ofFolder] of Map.groupBy(due, ({ id }) => id)) {
       await this.#sweep(id, ofFolder, signal).catch((error: unknown) => {
         signal.throwIfAborted()
@@ -260,10 +282,10 @@ export class Staging extends WakeableWorker implements Disposable {
       })
     }
 
-    // The older the youngest manifest is, the longer the next sweep can wait.
-    let delayMs: number = mostMs
+    // Pause for a quarter of the youngest manifest's age, so that sweeps become rare once only old ones remain.
+    let delayMs: number = longestPauseMs
     for (const staged of this.#staged) delayMs = Math.min(delayMs, this.#ageOf(staged) / 4)
-    return { next: 'later', delayMs: Math.max(firstMs, delayMs) }
+    return { next: 'later', delayMs: Math.max(shortestPauseMs, delayMs) }
   }
 
   #ageOf({ atMs }: Staged): number {
@@ -278,19 +300,25 @@ export class Staging extends WakeableWorker implements Disposable {
     const { register } = await readRegister(this.#deps, id, { signal })
     this.noteListed(register)
 
-    // A manifest that stays listed for long is an orphan: its writer does not settle it, so this machine takes over.
+    // A manifest that stays listed for long is an orphan: its writer has not moved its blocks into the groups. This
+    // machine then takes over.
     const listed = new Set(manifestsIn(register).map(String))
     const isListed = ({ manifest }: Staged): boolean => listed.has(manifest.toString())
     const hasOrphan = due.some((staged) => isListed(staged) && this.#ageOf(staged) >= commitTimes.orphanMs)
-    const isFolderRemoved = hasOrphan && !(await adopt(id, register, signal))
+    let isFolderRemoved = false
+    if (hasOrphan) {
+      const isAdopted = await adopt(id, register, signal)
+      isFolderRemoved = !isAdopted
+    }
 
-    const slowestMs = Math.max(...due.map(({ contentBytes }) => contentBytes)) / commitLimits.bytesPerMsMin
+    const largestBytes = Math.max(...due.map(({ contentBytes }) => contentBytes))
+    const slowestTransferMs = largestBytes / commitLimits.bytesPerMsMin
     const fateOf = (staged: Staged): Fate => {
       if (isListed(staged)) return this.#fateOfListed(staged, register, isFolderRemoved)
       // It was listed and is not any more, so the groups have its blocks.
       if (committed.has(staged)) return 'grouped'
       // Its commit has failed, or is still transferring content.
-      return this.#hasExpired(staged, commitTimes.uncommittedMs + slowestMs) ? 'expired' : 'stays'
+      return this.#hasExpired(staged, commitTimes.uncommittedMs + slowestTransferMs) ? 'expired' : 'stays'
     }
 
     const { ended = [], grouped = [], expired = [] } = Object.groupBy(due, fateOf)
@@ -300,7 +328,10 @@ export class Staging extends WakeableWorker implements Disposable {
 
     const released = [...ended, ...grouped, ...expired]
     for (const staged of released) this.#staged.delete(staged)
-    if (released.some((staged) => !committed.has(staged))) onReleased()
+
+    // If a manifest is not known to have been committed, its blocks may be in no group, and so may be garbage now.
+    const hasReleasedUncommitted = released.some((staged) => !committed.has(staged))
+    if (hasReleasedUncommitted) onReleased()
   }
 
   /** A listed manifest stays until its folder is removed. That of a private folder also expires when abandoned. */
@@ -313,7 +344,8 @@ export class Staging extends WakeableWorker implements Disposable {
   }
 
   /**
-   * True once the period has passed in monotonic or proven time. A wall-clock jump must not release a running commit.
+   * True once the period has certainly passed: by the monotonic clock or, across restarts, by `passed`. The wall clock
+   * is not enough, because a jump must not release a running commit.
    */
   #hasExpired({ atMs, sinceMs }: Staged, periodMs: number): boolean {
     const { clock, passed } = this.#deps

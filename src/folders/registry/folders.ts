@@ -1,5 +1,8 @@
 // Manages this machine's folders: sharing one, opening one that others share, and closing it. The open folders are
 // recorded in a table, and are reopened when the peer starts.
+//
+// A *definition* is the cluster's record that maps a folder's name to its IDs. A *state* is one version of the whole
+// folder, and its *top* is the root directory. A machine's *head* is the state that it has published.
 
 import type { CID } from 'multiformats/cid'
 import * as folderAdvice from '../../advice/folders.ts'
@@ -85,6 +88,7 @@ export class Folders implements AsyncDisposable {
     this.#closed = new ClosedFolders(deps, this.#turns)
     this.unopened = new UnopenedFolders(deps, { open: this.#open, turns: this.#turns, names: this.#namesWorker })
 
+    // The scope ends these in reverse order, so the workers further down have stopped before the folders are closed.
     runWorkers(this.#scope, deps, [this.#closed])
     this.#scope.defer(() =>
       this.#turns.run(async () => {
@@ -122,9 +126,13 @@ export class Folders implements AsyncDisposable {
     const folder = this.get(name)
     if (folder) return folder
 
+    throw this.#notOpen(name)
+  }
+
+  /** The error for a folder that is not open. Throws FOLDER_PAUSED instead if this machine has failed to open it. */
+  #notOpen(name: string): FoldersError {
     this.unopened.refuse(name)
-    const why = `no folder '${name}' is open here; ${folderAdvice.listOrOpen}`
-    throw new FoldersError('FOLDER_UNKNOWN', why)
+    return new FoldersError('FOLDER_UNKNOWN', `no folder '${name}' is open here; ${folderAdvice.listOrOpen}`)
   }
 
   /** Any folder of the cluster in its newest reachable state. Throws FOLDER_UNKNOWN, FOLDER_PAUSED, UPGRADE_NEEDED. */
@@ -154,8 +162,9 @@ export class Folders implements AsyncDisposable {
 
     // During a rename or a merge, the folder is still open under its former name, so it does not count as closed.
     if (this.all().some(({ options }) => ids.includes(options.id))) return
-    // `need` throws here, since the folder is not open.
-    if (ids.some((id) => keptState(this.#deps.store.pins, id))) this.need(name)
+
+    const wasClosedHere = ids.some((id) => keptState(this.#deps.store.pins, id))
+    if (wasClosedHere && !this.get(name)) throw this.#notOpen(name)
   }
 
   /** Opens a folder without a directory, unless it is open. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED. */
@@ -184,7 +193,7 @@ export class Folders implements AsyncDisposable {
    * Stores other options for a folder that is open here, and applies them. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED.
    */
   async configure(name: string, changes: LocalOptions, options: Abortable = {}): Promise<OpenFolder> {
-    // The dummy path skips the check for folders without a directory, so that only `changes` are checked.
+    // Check only `changes`. Any `path` will do: an undefined one would also require support for folders without one.
     await requireUpgraded(this.#deps.pins, { path: '', ...changes }, options)
     return await this.#exclusively(name, async () => {
       const folder = this.need(name)
@@ -254,8 +263,11 @@ export class Folders implements AsyncDisposable {
     })
     if (!handle) return fallback
 
-    const incompleteError = await handle.folder.completeness.doubt(signal, path)
-    const top = handle.folder.state.state.top ?? fallback
+    // During the first scan the top may lack files, so it must not be returned. Without any top, the caller throws.
+    const { folder } = handle
+    const incompleteError = await folder.completeness.doubt(signal, path)
+    const { state } = folder.state
+    const top = state.top ?? fallback
     if (top && incompleteError) throw incompleteError
     return top
   }
@@ -299,10 +311,19 @@ export class Folders implements AsyncDisposable {
       await requireUpgraded(this.#deps.pins, request, { signal })
       this.#requireFree(request, open)
 
-      // Use a new writer ID, so that the file index starts empty, even after a failed attempt at another path.
+      // Use a new writer ID, so that the file index starts empty, even after a failed attempt at another path. Changes
+      // still count under the earlier ID, the `author`.
       const { name, writer, author = writer } = open.options
-      const next = { ...open.options, ...request, only: request.only, name, author, isPaused: undefined }
-      return await this.#reopen(open, { ...next, writer: newWriter(this.#deps.machine(), this.#deps.random) })
+      return await this.#reopen(open, {
+        ...open.options,
+        ...request,
+        // A request without a selection clears the earlier one.
+        only: request.only,
+        name,
+        author,
+        isPaused: undefined,
+        writer: newWriter(this.#deps.machine(), this.#deps.random),
+      })
     })
   }
 
@@ -335,22 +356,22 @@ export class Folders implements AsyncDisposable {
     this.guard.requireRight('removeFolder')
     const { records } = this.#deps
 
-    // There are three cases. A folder that was withdrawn for a join and not published again has no record to change.
+    // A machine that joins another cluster withdraws its definitions, and publishes them again later. If that is still
+    // pending, only cancel it: the cluster's definition of this name may belong to another folder.
     const wasWithdrawn = await this.names.drop(name)
     const definition = wasWithdrawn ? undefined : await records.get(name, { signal })
+
     let ids: readonly string[] = []
     if (definition && !definition.isEnded) {
-      // The folder is defined in the cluster.
       ids = definition.ids
-    } else if (!wasWithdrawn) {
-      // The folder may be removed already. Removing it again ends the time for which its copies are spared.
-      ids = await this.ended.stopSparing(name, { signal })
-    }
-    if (ids.length === 0 && !this.get(name) && !wasWithdrawn) throw unknownFolder(name)
+      if (ids.length === 0 && !this.get(name)) throw unknownFolder(name)
 
-    if (definition && !definition.isEnded) {
       await this.ended.add(definition, { signal, sparedMs })
       await records.end(name, { signal })
+    } else if (!wasWithdrawn) {
+      // The folder may be removed already. Removing it again ends the grace period in which its copies are kept.
+      ids = await this.ended.stopSparing(name, { signal })
+      if (ids.length === 0 && !this.get(name)) throw unknownFolder(name)
     }
 
     if (this.get(name)) return await this.close(name, { hasEnded: true })
@@ -494,6 +515,7 @@ export class Folders implements AsyncDisposable {
       return opened
     }
 
+    // The new options are stored once: now if they need no preparation, and otherwise with the result of `between`.
     await folder.state.storeRoot()
     if (!between) await this.#deps.table.write([putOpenRow(next)])
 

@@ -36,6 +36,19 @@ interface Access {
   signal: AbortSignal
 }
 
+interface Method {
+  /** Where the method is in `Peer`, such as `['folders', 'read']`. */
+  methodPath: readonly string[]
+  operation: Operation
+}
+
+/** The arguments of one call. For `read('photos', 'a.jpg', { offset: 5 })`, `options` is `{ offset: 5 }`. */
+interface NamedArguments {
+  options: Args
+  /** The options, and the positional arguments by their names: `{ offset: 5, name: 'photos', path: 'a.jpg' }`. */
+  args: Args
+}
+
 type Handler = (access: Access, args: Args) => AsyncIterable<unknown>
 
 /** Operations that are not about one folder, with the arguments that they accept. */
@@ -58,20 +71,18 @@ export function notForDevices(what: string): NodeError {
   return new NodeError('ACCESS_DENIED', `a paired device cannot use ${what}`)
 }
 
-/**
- * Builds an object with the nested methods of `Peer`. Each `name` is a method's path, such as `['folders', 'read']`.
- */
+/** Builds an object with the nested methods of `Peer`, each of which calls `perform`. */
 export function devicePeer(access: Access): Peer {
   const methods: Args = {}
-  for (const { name, operation } of allOperations) {
+  for (const { name: methodPath, operation } of allOperations) {
     let group = methods
-    for (const key of name.slice(0, -1)) {
+    for (const key of methodPath.slice(0, -1)) {
       group[key] ??= {}
       group = group[key] as Args
     }
 
-    group[name.at(-1)!] = (...callArgs: unknown[]) => {
-      const results = perform(access, { name, operation }, callArgs)
+    group[methodPath.at(-1)!] = (...callArgs: unknown[]) => {
+      const results = perform(access, { methodPath, operation }, callArgs)
       return operation.gives === 'one' ? Array.fromAsync(results).then(([result]) => result) : results
     }
   }
@@ -79,19 +90,10 @@ export function devicePeer(access: Access): Peer {
   return methods as unknown as Peer
 }
 
-/**
- * Checks and runs one operation for a device. `callArgs` has every positional argument, then the options. Progress
- * is not reported, since it can name local paths.
- */
-async function* perform(
-  deviceAccess: Access,
-  { name, operation }: (typeof allOperations)[number],
-  callArgs: unknown[],
-): AsyncGenerator {
-  const fields = Object.keys(operation.positional.fields)
-  const positionalArgs = Object.fromEntries(fields.map((field, index) => [field, callArgs[index]]))
-  const { signal: callerSignal, onProgress: _progress, ...options } = (callArgs[fields.length] ?? {}) as Args
-  const args = { ...options, ...positionalArgs }
+/** Checks and runs one operation for a device. */
+async function* perform(deviceAccess: Access, method: Method, callArgs: unknown[]): AsyncGenerator {
+  const { operation } = method
+  const { args, options, callerSignal } = nameArguments(operation, callArgs)
 
   const signals = callerSignal ? [deviceAccess.signal, callerSignal as AbortSignal] : [deviceAccess.signal]
   const signal = AbortSignal.any(signals)
@@ -101,7 +103,7 @@ async function* perform(
     if (!isForDevices(operation)) throw notForDevices(`'${operation.path}'`)
 
     const filteredOperation = filteredOperations[operation.path]
-    if (!filteredOperation) return yield* performOnFolder(access, { name, operation }, { args, options })
+    if (!filteredOperation) return yield* performOnFolder(access, method, { args, options })
 
     requireArguments(args, filteredOperation.args)
     return yield* filteredOperation.run(access, args)
@@ -110,11 +112,23 @@ async function* perform(
   }
 }
 
-/** Runs an operation on one folder, under its rule in the allowlist. `args` has all arguments, including `options`. */
+/**
+ * Names the arguments of a call, so that they can be checked. `callArgs` has every positional argument, then the
+ * options. `onProgress` is dropped, since progress can name local paths.
+ */
+function nameArguments(operation: Operation, callArgs: unknown[]): NamedArguments & { callerSignal: unknown } {
+  const fields = Object.keys(operation.positional.fields)
+  const positionalArgs = Object.fromEntries(fields.map((field, index) => [field, callArgs[index]]))
+  const { signal: callerSignal, onProgress: _progress, ...options } = (callArgs[fields.length] ?? {}) as Args
+
+  return { args: { ...options, ...positionalArgs }, options, callerSignal }
+}
+
+/** Runs an operation on the folder `args.name`, under its rule in the allowlist. */
 async function* performOnFolder(
   access: Access,
-  { name, operation }: (typeof allOperations)[number],
-  { args, options }: { args: Args; options: Args },
+  { methodPath, operation }: Method,
+  { args, options }: NamedArguments,
 ): AsyncGenerator {
   const { signal } = access
   const rule = folderRules[operation.path] as Rule
@@ -125,15 +139,17 @@ async function* performOnFolder(
   // Pass the folder's ID: the error for an ambiguous name would list folders that the device must not learn of.
   if (operation.path === 'folder/restore') args.name = typedIdOf(folder.options.id)
 
+  // Call the real peer, with the positional arguments back in their order. `body` names the one that is an upload.
   const positional = Object.keys(operation.positional.fields).map((field) =>
     field === operation.body ? untilAborted(args[field], signal) : args[field],
   )
   const change: ChangeOptions = { signal, protectsRules: true }
-  const answer = callMethod(access.peer, name, [...positional, { ...options, ...change }])
+  const answer = callMethod(access.peer, methodPath, [...positional, { ...options, ...change }])
 
   // `for await` also awaits the promise of a single result.
-  const results = (operation.gives === 'one' ? [answer] : answer) as AsyncIterable<never>
-  for await (const result of results) yield rule.show ? rule.show(result) : result
+  const results = operation.gives === 'one' ? [answer] : (answer as AsyncIterable<unknown>)
+  // Each rule's `show` expects the result type of its own operation, which is not known here.
+  for await (const result of results) yield rule.show ? rule.show(result as never) : result
 }
 
 /** Calls the method at a path such as `['folders', 'read']`. */
@@ -235,16 +251,16 @@ async function* search(access: Access, { words, most = 200 }: Args): AsyncGenera
   yield* await peer.served.run(access, async (signal) => {
     const found: Match[] = []
     for (const name of await peer.served.names(grant, { signal })) {
-      // One folder that cannot be opened does not fail the search.
+      // Only an abort fails the search. Of a folder that cannot be opened, just the name is searched.
       const folder = await openFolder(access, name, 'read').catch(() => signal.throwIfAborted())
-      const state = folder?.state
-      const top = state?.state.top
+      const shared = folder?.state
+      const top = shared?.state.top
 
       if (matches(name))
         found.push({ kind: 'folder', name, ref: name, folder: name, path: '', size: top?.bytes ?? null })
-      if (!state || !top) continue
+      if (!shared || !top) continue
 
-      for await (const match of matchesInFolder(state.reader, { name, root: top.unixfsRoot }, matches, { signal })) {
+      for await (const match of matchesInFolder(shared.reader, { name, root: top.unixfsRoot }, matches, { signal })) {
         found.push(match)
         if (found.length >= Number(most)) return found.slice(0, Number(most))
       }

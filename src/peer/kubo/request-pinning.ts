@@ -1,6 +1,10 @@
-// Maps each request of the Pinning Service API to one *pin request* of the cluster, which keeps the content pinned. It
-// is tagged with the API request's ID, so that a removal ends only that one. A peer outside a cluster has no pin
-// requests. It keeps the content under a *named root* instead: a name in its store that protects the blocks.
+// Carries out the requests of the Pinning Service API. An *API request* keeps its content in one of two ways:
+//
+// - On a member of a cluster, it adds a *pin request* to the cluster's pin of that content. The pin request is tagged
+//   with the API request's ID, so that removing the API request ends only that one.
+// - Outside a cluster, it makes the *named root* `request/ID`, an entry in the local store that protects the blocks.
+//
+// `store.pins` is local. Its `keep`, `kept` and `release` work on named roots, and its `get` finds an ordinary pin.
 import { CID } from 'multiformats/cid'
 import type { Lease } from '../../core/ports.ts'
 import { clusterPins, holdersPossible, pinContent } from '../operations/pins.ts'
@@ -20,22 +24,28 @@ export async function keepRequested(deps: RpcDeps, request: ServiceRequest, sign
   using lease = deps.store.lease(`pin request ${request.id}`)
   await fetchRequested(deps, request, lease, signal)
 
-  const pinning = deps.pinning()
-  const pins = clusterPins(pinning)
-  if (!pins) {
+  const pinningDeps = deps.pinning()
+  const cluster = clusterPins(pinningDeps)
+  if (!cluster) {
     await deps.store.pins.keep(rootPrefix + request.id, root)
     return await online.components.announcer.announce(root)
   }
 
-  const isPinned = (await pins.status(root, { signal })) !== undefined
   // Content that the user pinned while no peer ran has no pin request yet. Add one, or removing this API request would
   // unpin it.
-  const isUnregistered = !isPinned && online.components.roots.has(root) && !(await pins.isRemoved(root, { signal }))
-  if (isUnregistered) await pinContent(pinning, root, {}, { signal })
+  const isClusterPin = (await cluster.status(root, { signal })) !== undefined
+  const isPinnedOnlyHere = !isClusterPin && online.components.roots.has(root)
+  if (isPinnedOnlyHere) {
+    const isRemoved = await cluster.isRemoved(root, { signal })
+    if (!isRemoved) await pinContent(pinningDeps, root, {}, { signal })
+  }
 
-  await pinContent(pinning, root, { label: isPinned ? undefined : request.pin.name }, { tag: request.id, signal })
+  // An existing pin keeps its label.
+  const label = isClusterPin ? undefined : request.pin.name
+  await pinContent(pinningDeps, root, { label }, { tag: request.id, signal })
 }
 
+/** Fetches the content. Its *origins* are the peers that, according to the client, have it. */
 async function fetchRequested(
   deps: RpcDeps,
   { pin }: ServiceRequest,
@@ -72,15 +82,19 @@ async function isComplete(deps: RpcDeps, root: CID, signal: AbortSignal): Promis
 /** Ends the cluster pin request, or releases the named root, that was made for this API request. */
 export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<void> {
   const root = CID.parse(pin.cid)
-  const { pins: roots } = deps.store
+  const local = deps.store.pins
   await clusterPins(deps.pinning())?.unpin(root, { tag: id, isAutomatic: true, signal })
-  if (!roots.kept(rootPrefix + id)) return
 
-  await roots.release([rootPrefix + id], { kind: 'withdrawn' })
+  const rootName = rootPrefix + id
+  if (!local.kept(rootName)) return
+  await local.release([rootName], { kind: 'withdrawn' })
 
-  const keepsSameRoot = (name: string) => roots.kept(name)?.toV1().equals(root.toV1())
-  const isNeeded = roots.get(root) || roots.names(rootPrefix).some(keepsSameRoot)
-  if (!isNeeded) await deps.needOnline().components.announcer.withdraw(root)
+  // Go on announcing the content if an ordinary pin or another API request keeps it.
+  if (local.get(root)) return
+  const keepsSameContent = (name: string) => local.kept(name)?.toV1().equals(root.toV1())
+  if (local.names(rootPrefix).some(keepsSameContent)) return
+
+  await deps.needOnline().components.announcer.withdraw(root)
 }
 
 /**
@@ -89,23 +103,27 @@ export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceReques
  */
 export async function verdictOfKept(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<Verdict> {
   const root = CID.parse(pin.cid)
-  const pinning = deps.pinning()
+  const pinningDeps = deps.pinning()
 
-  if (deps.store.pins.kept(rootPrefix + id)) {
+  const hasNamedRoot = deps.store.pins.kept(rootPrefix + id)
+  if (hasNamedRoot) {
     if (deps.store.has(root)) return { status: 'pinned', details: 'one copy, on this machine' }
     return { status: 'failed', details: 'the copy on this machine is damaged' }
   }
 
-  const pins = clusterPins(pinning)
-  const info = await pins?.status(root, { signal })
+  const cluster = clusterPins(pinningDeps)
+  const info = await cluster?.status(root, { signal })
   if (info) {
-    const wanted = Math.max(1, Math.min(info.copies, holdersPossible(pinning, undefined)))
+    const possible = holdersPossible(pinningDeps, undefined)
+    const wanted = Math.max(1, Math.min(info.copies, possible))
     const details = `${info.held} of ${wanted} copies are proven`
     if (info.held >= wanted) return { status: 'pinned', details }
     return { status: 'pinning', details: info.why ? `${details}; ${info.why}` : details }
   }
 
-  const isGone = !pins || !deps.store.pins.get(root) || (await pins.isRemoved(root, { signal }))
+  // The cluster reports no such pin. That is taken as temporary if the content is still pinned here and not removed.
+  const isPinnedHere = cluster && deps.store.pins.get(root)
+  const isGone = !isPinnedHere || (await cluster.isRemoved(root, { signal }))
   if (isGone) return { status: 'failed', details: 'the cluster no longer has this pin' }
 
   return { status: 'pinning', details: 'the members that track this pin do not answer' }

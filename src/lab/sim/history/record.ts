@@ -4,6 +4,9 @@
 // - its retention period has passed;
 // - thinning, which limits the number of versions of a file, may drop it.
 //
+// A version *ends* when a change replaces or deletes it. Several machines may end it concurrently. Each event has a
+// *real* time, which only the simulator knows, and a *timestamp* from the machine's own clock, which may be wrong.
+//
 // A dot identifies one write: it is a writer's ID and that writer's count of edits.
 import type { CID } from 'multiformats/cid'
 import { hourMs } from '../../../base/quantities.ts'
@@ -20,14 +23,14 @@ export interface SharedVersion {
   readonly dot: Dot
   /** The version that this one overwrote on the writing machine's disk. */
   readonly replaced: SharedVersion | undefined
-  /** The time just after the write, by the writing machine's clock. Infinite if that clock jumped during the write. */
+  /** The timestamp just after the write. Infinite if the machine's clock jumped during the write. */
   readonly atMs: number
-  /** The true times of the first and the last change that may have replaced or deleted this version. */
+  /** The real times of the first and the last change that may have ended this version. */
   endedMs?: { first: number; last: number }
-  /** The earliest time at which this version may have been replaced or deleted, by the changing machine's clock. */
+  /** The earliest timestamp of a change that may have ended this version. Infinite until there is one. */
   untilMs: number
-  /** The latest timestamp that any machine's clock gave to this version's creation or replacement. */
-  datedMs: number
+  /** The latest timestamp among this version's write and the changes that may have ended it. */
+  latestTimestampMs: number
   wasRolledBack: boolean
 }
 
@@ -55,7 +58,7 @@ export class VersionRecord {
       if (version.path !== path || !isCurrent(version)) continue
       version.endedMs = { first: version.endedMs?.first ?? realMs, last: realMs }
       version.untilMs = Math.min(version.untilMs, clockMs)
-      version.datedMs = Math.max(version.datedMs, clockMs)
+      version.latestTimestampMs = Math.max(version.latestTimestampMs, clockMs)
     }
   }
 
@@ -74,7 +77,13 @@ export class VersionRecord {
     const dot = dots.find((candidate) => machineOf(candidate) === machine && !hasSeen(before, candidate))
     if (!dot) return
 
-    this.all.push({ ...what, dot, untilMs: Number.POSITIVE_INFINITY, datedMs: what.atMs, wasRolledBack: false })
+    this.all.push({
+      ...what,
+      dot,
+      untilMs: Number.POSITIVE_INFINITY,
+      latestTimestampMs: what.atMs,
+      wasRolledBack: false,
+    })
   }
 
   /** The versions named by a file's tag, the string that lists the dots of its writes. */
@@ -112,22 +121,21 @@ export class VersionRecord {
     return this.#countMoreRecent(version, endedMs.first) + restoredCount >= mapLimits.versionsLast
   }
 
-  /**
-   * Counts the replaced versions of the same path that may rank as more recent, because they may have ended later. If
-   * the path's newest version does not descend from `version`, as after a lost conflict, a later timestamp suffices.
-   */
+  /** Counts the other ended versions of the same path that thinning may regard as more recent than `version`. */
   #countMoreRecent(version: SharedVersion, firstEndedMs: number): number {
-    const doTimestampsCount = !this.#isAncestorOfNewest(version)
+    // The newest version does not descend from one that has lost a conflict, for example. Such a version may also be
+    // ranked by timestamps, which can contradict the real order.
+    const isOnSideBranch = !this.#isAncestorOfNewest(version)
 
-    let count = 0
-    for (const other of this.all) {
-      if (other === version || other.path !== version.path || !other.endedMs) continue
+    const mayBeMoreRecent = ({ endedMs, latestTimestampMs }: SharedVersion): boolean => {
+      if (!endedMs) return false
+      if (endedMs.last >= firstEndedMs) return true
 
-      const mayHaveEndedLater = other.endedMs.last >= firstEndedMs
-      const isDatedLater = other.datedMs >= version.untilMs
-      if (mayHaveEndedLater || (doTimestampsCount && isDatedLater)) count++
+      return isOnSideBranch && latestTimestampMs >= version.untilMs
     }
-    return count
+
+    const others = this.all.filter((other) => other !== version && other.path === version.path)
+    return others.filter(mayBeMoreRecent).length
   }
 
   #isAncestorOfNewest(version: SharedVersion): boolean {

@@ -2,6 +2,9 @@
 // that a fault has destroyed. A copy is a durable block in a member's store that matches its hash; a user's file never
 // counts. A loss is "excused", which means that a status may still count the copy, until the cluster has had time to
 // detect it.
+//
+// There are two clocks. *Run time* is the simulated time in which machines have run. *Calendar time* also includes the
+// time that the simulator has skipped, in which no work happens.
 import type { CID } from 'multiformats/cid'
 import { keyOfBlock } from '../../../core/block.ts'
 import { times } from '../../../core/times.ts'
@@ -10,25 +13,19 @@ import type { Cluster } from '../cluster.ts'
 import type { Faults } from '../faults.ts'
 import type { Peer, PeerProgram } from './program.ts'
 
-/** A coordinator queries each holder again after this time, so a detectable loss must be known by then. */
+/** A coordinator queries each holder again after this much calendar time, so it must then know of a detectable loss. */
 const noticeMs = times.pinsConfirmedMs
-/**
- * Extra time after `noticeMs` in which the machines run and can detect a loss, since no work happens during skipped
- * time.
- */
+/** The run time that machines get after `noticeMs` to detect a loss, because `noticeMs` may have been skipped. */
 const catchUpMs = 60_000
 
 interface Loss {
   peer: Peer
   /** `left`: the member left the cluster or released its copy, without a fault. */
   kind: 'destroyed' | 'left'
-  /**
-   * When the loss became detectable, skipped time included. Undefined for corruption that no scrub (`verify`) has read
-   * yet.
-   */
-  sinceMs: number | undefined
-  /** Simulated time until which a status may count the copy. */
-  untilMs: number
+  /** In calendar time. Undefined for corruption that no scrub (`verify`) has read yet. */
+  detectableSinceMs: number | undefined
+  /** In run time. By default it is infinite until `update` sets a limit. */
+  excusedUntilMs: number
 }
 
 interface LedgerDeps {
@@ -62,7 +59,7 @@ export class CopyLedger {
 
   /** Members that have lost their copy of the block, but that a status may still count as holders. */
   excusedFor(cid: CID): Peer[] {
-    const excused = this.#lossesOf(cid).filter(({ untilMs }) => this.#cluster.time.nowMs < untilMs)
+    const excused = this.#lossesOf(cid).filter(({ excusedUntilMs }) => this.#runTimeMs < excusedUntilMs)
     return excused.map(({ peer }) => peer)
   }
 
@@ -76,9 +73,9 @@ export class CopyLedger {
     return this.#lossesOf(cid).filter((loss) => kind === undefined || loss.kind === kind).length
   }
 
-  /** True when no loss is excused any more. */
+  /** True when the cluster should have noticed every loss, so that none is excused any more. */
   get isAllNoticeable(): boolean {
-    return this.#losses.every(({ untilMs }) => untilMs <= this.#cluster.time.nowMs)
+    return this.#losses.every(({ excusedUntilMs }) => excusedUntilMs <= this.#runTimeMs)
   }
 
   /** Corrupts each of these blocks that the member holds, and returns the corrupted ones. */
@@ -86,7 +83,7 @@ export class CopyLedger {
     this.update()
     const held = cids.filter((cid) => peer.disk.blocks.holds(cid))
     peer.disk.blocks.lose(held)
-    this.#addLoss(held, { peer, kind: 'destroyed', sinceMs: undefined })
+    this.#addLoss(held, { peer, kind: 'destroyed', detectableSinceMs: undefined })
     return held
   }
 
@@ -96,7 +93,7 @@ export class CopyLedger {
     const before = peer.disk.blocks.held()
     fault()
     const lost = before.filter((cid) => !peer.disk.blocks.holds(cid))
-    this.#addLoss(lost, { peer, kind: 'destroyed', sinceMs: this.#nowMs })
+    this.#addLoss(lost, { peer, kind: 'destroyed', detectableSinceMs: this.#calendarMs })
     return lost
   }
 
@@ -106,14 +103,14 @@ export class CopyLedger {
    */
   giveUp(peer: Peer, cids: readonly CID[]): void {
     const held = cids.filter((cid) => peer.disk.blocks.holds(cid))
-    this.#addLoss(held, { peer, kind: 'left', sinceMs: this.#nowMs }, this.#cluster.time.nowMs)
+    this.#addLoss(held, { peer, kind: 'left', detectableSinceMs: this.#calendarMs, excusedUntilMs: this.#runTimeMs })
   }
 
   /** Runs a scrub. Corruption that existed when the scrub started counts as detectable once it ends. */
   async scrub(peer: Peer, program: PeerProgram): Promise<void> {
-    const unread = this.#losses.filter((loss) => loss.peer === peer && loss.sinceMs === undefined)
+    const unread = this.#losses.filter((loss) => loss.peer === peer && loss.detectableSinceMs === undefined)
     await program.peer.verify()
-    for (const loss of unread) loss.sinceMs ??= this.#nowMs
+    for (const loss of unread) loss.detectableSinceMs ??= this.#calendarMs
   }
 
   /**
@@ -124,8 +121,10 @@ export class CopyLedger {
     for (const peer of this.#cluster.peers) this.#trackDisk(peer)
 
     for (const loss of this.#losses) {
-      const isDue = loss.sinceMs !== undefined && this.#nowMs - loss.sinceMs >= noticeMs
-      if (isDue) loss.untilMs = Math.min(loss.untilMs, this.#cluster.time.nowMs + catchUpMs)
+      if (loss.detectableSinceMs === undefined) continue
+
+      const isDue = this.#calendarMs - loss.detectableSinceMs >= noticeMs
+      if (isDue) loss.excusedUntilMs = Math.min(loss.excusedUntilMs, this.#runTimeMs + catchUpMs)
     }
   }
 
@@ -141,23 +140,28 @@ export class CopyLedger {
     if (!previousDisk) return
 
     for (const loss of this.#losses) {
-      if (loss.peer === peer) loss.sinceMs ??= this.#nowMs
+      if (loss.peer === peer) loss.detectableSinceMs ??= this.#calendarMs
     }
     const kind = wiped.has(peer.name) ? 'destroyed' : 'left'
-    this.#addLoss(previousDisk.held(), { peer, kind, sinceMs: this.#nowMs })
+    this.#addLoss(previousDisk.held(), { peer, kind, detectableSinceMs: this.#calendarMs })
   }
 
-  get #nowMs(): number {
-    return this.#cluster.time.nowMs + this.#cluster.skippedMs
+  get #runTimeMs(): number {
+    return this.#cluster.time.nowMs
+  }
+
+  get #calendarMs(): number {
+    return this.#runTimeMs + this.#cluster.skippedMs
   }
 
   #lossesOf(cid: CID): readonly Loss[] {
     return this.#lossesByBlock.get(keyOfBlock(cid)) ?? []
   }
 
-  #addLoss(cids: readonly CID[], what: Omit<Loss, 'untilMs'>, untilMs = Number.POSITIVE_INFINITY): void {
+  #addLoss(cids: readonly CID[], what: Omit<Loss, 'excusedUntilMs'> & { excusedUntilMs?: number }): void {
     if (cids.length === 0) return
-    const loss = { ...what, untilMs }
+
+    const loss = { excusedUntilMs: Number.POSITIVE_INFINITY, ...what }
     this.#losses.push(loss)
     for (const cid of cids) this.#lossesByBlock.set(keyOfBlock(cid), [...this.#lossesOf(cid), loss])
   }

@@ -1,5 +1,5 @@
-// Calls `wait` on every member that is not leaving, right after the last edits. When the call returns, the user's files
-// must be shared, the directories must match the reported state, and the reported copies must exist on the disks.
+// Two checks of the `wait` operation. `checkWaitEnds` checks that it does return in a healthy cluster, and `checkWait`
+// that it does not return too early.
 import type { Settled } from '../../../api/wait.ts'
 import { contentsSince } from '../../../folders/map/contents.ts'
 import type { UnsettledError } from '../../../peer/home/errors.ts'
@@ -49,6 +49,10 @@ function excusedKindsOf({ shape, faults }: World, peer: Peer, givenKinds: readon
   return excusedKinds
 }
 
+/**
+ * Makes some last edits, and at once calls `wait` on every member. When a call returns, the user's files must be
+ * shared, the directories must match the reported state, and the reported copies must exist on the disks.
+ */
 export async function checkWait(world: World, judged: Judged): Promise<void> {
   // Skip leaving members, which may be switched off during the call.
   const { gone, leaving } = world.faults
@@ -67,13 +71,14 @@ async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): 
     .peer.wait({ timeoutMs })
     .catch(() => undefined)
 
-  const claimCheck = checkReportedCopies(pool, peer, waiting)
+  // Start this before `wait` returns: the answer may be about any state that the folder has during the call.
+  const copiesCheck = checkReportedCopies(pool, peer, waiting)
 
   const settled = await waiting
   const directoryChecks = users.workloads.map(
     ({ machines }) => settled && machines && checkDirectory(peer, machines, settled, judged),
   )
-  await Promise.all([claimCheck, ...directoryChecks])
+  await Promise.all([copiesCheck, ...directoryChecks])
 }
 
 /** Compares the copies that `wait` reports with the disks. Does nothing unless the machine has the pool's folder. */
@@ -86,31 +91,40 @@ function checkReportedCopies(
   const folder = programOf(peer).folderOf(pool.machines.folder)
   if (!folder) return undefined
 
-  return pool.claims.ofCurrent(peer, folder, async () => {
+  // `said` names the source of the number in a finding.
+  const readReportedCopies = async (): Promise<{ said: string; copies: number }> => {
     const settled = await waiting
     const reported = settled?.folders.find(({ name }) => name === folder.options.name)
     return { said: 'wait', copies: reported?.copies ?? 0 }
-  })
+  }
+  return pool.claims.ofCurrent(peer, folder, readReportedCopies)
 }
 
+/** Checks that a complete, writable directory matches the reported state, and that the user's files are shared. */
 async function checkDirectory(peer: Peer, machines: FolderMachines, settled: Settled, judged: Judged): Promise<void> {
   const folder = programOf(peer).folderOf(machines.folder)
   const reported = settled.folders.find(({ name }) => name === machines.folder.name)
   if (!reported || !folder) return
+
   const isFullDirectory = folder.options.path !== undefined && !folder.options.only
   if (!isFullDirectory || folder.access !== 'write') return
 
+  // Read these before the first `await`, as they are when `wait` returns. `unreported` builds a new map of the user's
+  // files that the program has never reported as shared.
   const { disk } = machines.get(peer.name)
   const { top } = folder.state.state
-  const unshared = disk.unreported
+  const unsharedPathsByCid = disk.unreported
 
   // Compare only if the state is still the reported one: another machine's change may have arrived since.
-  const differences = reported.cid === `${top?.unixfsRoot}` ? await differencesOf(folder, disk) : []
+  const isStillReportedState = reported.cid === `${top?.unixfsRoot}`
+  const differences = isStillReportedState ? await differencesOf(folder, disk) : []
 
-  for await (const cid of contentsSince(folder.state.nodes, undefined, { ...folder.state.state, top })) {
-    unshared.delete(`${cid}`)
+  // A file is shared if the state has its content. Without an earlier state, `contentsSince` lists all content.
+  const stateAtReturn = { ...folder.state.state, top }
+  for await (const cid of contentsSince(folder.state.nodes, undefined, stateAtReturn)) {
+    unsharedPathsByCid.delete(`${cid}`)
   }
-  for (const path of unshared.values()) differences.push(`has not shared ${path}`)
+  for (const path of unsharedPathsByCid.values()) differences.push(`has not shared ${path}`)
 
   const [wrong] = differences
   judged.check(checker, wrong === undefined, `after wait, ${peer.name} ${wrong} in ${reported.name}`)

@@ -29,23 +29,28 @@ export const milliseconds: Shape<number> = {
   },
 }
 
+/** A count. It is encoded, and clamped, in the same way as a time. */
+const clampedCount = milliseconds
+
+/** Any text of a problem: its ID, its folder's name, or a sentence for the user. */
 export const words = sentence('sentence', problemLimits.sentenceCharactersMax)
 /** Accepts any text, because later potluck versions may have more kinds. */
 export const kind = text<ProblemKind>('kind', 40)
 export const isKnownKind = (problem: { kind: ProblemKind }): boolean => problemKinds.includes(problem.kind)
 
-const trouble = { what: words, mend: words }
-const problemFields = { id: words, kind, folder: maybe(words), ...trouble }
+/** `what` says what is wrong, and `mend` what to do about it. */
+const description = { what: words, mend: words }
+const problemFields = { id: words, kind, folder: maybe(words), ...description }
 const problems = list('problems', row('problem', problemFields), problemLimits.problemsMax)
 const ofMembers = <T>(what: string, item: Shape<T>): Shape<readonly T[]> => list(what, item, limits.membersMax)
+
+/** How long a member has been absent, counting only the time in which another member could have noticed that. */
+const watchedMs = milliseconds
 
 const report = row('report', {
   /** The sender's own problems. Undefined right after its start, when they are not known yet. */
   problems: maybe(problems),
-  absences: ofMembers(
-    'absences',
-    row('absence', { peer: peerId, seenAgoMs: maybe(milliseconds), watchedMs: milliseconds }),
-  ),
+  absences: ofMembers('absences', row('absence', { peer: peerId, seenAgoMs: maybe(milliseconds), watchedMs })),
 })
 export type Report = TypeOf<typeof report>
 
@@ -57,22 +62,28 @@ export const reports = message(report, {
 
 /** Content that lacks copies, with how long that has lasted and may last before it is a problem. */
 const lack = row('lack', {
-  problem: row('problem', { ...problemFields, isPrivate: flag, outside: maybe(row('summary', trouble)) }),
+  problem: row('problem', {
+    ...problemFields,
+    isPrivate: flag,
+    /** The description for alerts and for other members, which names no file and no private folder. */
+    outside: maybe(row('summary', description)),
+  }),
   allowedMs: milliseconds,
   lastedMs: milliseconds,
 })
 
 const state = row('monitor', {
-  absences: ofMembers(
-    'absences',
-    row('absence', { peer: peerId, seenAtMs: maybe(milliseconds), watchedMs: milliseconds }),
-  ),
+  absences: ofMembers('absences', row('absence', { peer: peerId, seenAtMs: maybe(milliseconds), watchedMs })),
+  /** How long this machine has run outside its usual network without reaching a member. */
   isolatedMs: milliseconds,
+  /** The IP networks from which this machine last reached other members. */
   networks: list('networks', text('network', 200), Number.POSITIVE_INFINITY),
   lacks: list('lacks', lack, problemLimits.problemsMax),
-  /** Damaged blocks: their number, which uses the same integer encoding as times, and the time since the last one. */
-  rot: row('rot', { blocks: milliseconds, quietMs: milliseconds }),
+  /** The number of damaged blocks that were found recently, and the time since the last one. */
+  rot: row('rot', { blocks: clampedCount, quietMs: milliseconds }),
+  /** The problems that other members have reported about themselves. */
   reported: ofMembers('reports', row('report', { peer: peerId, problems })),
+  /** The IDs of the problems in the previous list, so that a value near a threshold does not make one come and go. */
   listed: list('IDs', words, Number.POSITIVE_INFINITY),
 })
 export type MonitorState = TypeOf<typeof state>

@@ -22,7 +22,9 @@ export class FolderWork {
   readonly #deps: BarrierDeps
   readonly #folders: Pick<AllFolders, 'requireCurrent'>
   readonly #membership: Membership
+  /** Set once all heads are merged. Cleared while another machine is on its first scan. */
   #isMerged = false
+  /** Set once a scan has left no change pending. Cleared by each complete merge. */
   #isScanned = false
   #filesToWriteAtLastCheck = 0
 
@@ -46,18 +48,26 @@ export class FolderWork {
     if (folder.access === 'none') return waitReasonsOf([{ cause: 'revoked', folder: name }])
     if (isPaused) return [{ kind: 'paused' }]
 
-    // Merge. Only a view can go on without being known to the cluster, or before the folder's state has arrived.
+    // Merge.
     if (this.#isMerged && this.#isScannedElsewhere) this.#isMerged = false
     const mergeReasons = this.#isMerged ? [] : await this.#merge(signal, onStep)
-    if (!isView && !folder.isKnown) return [{ kind: 'foreign' }]
-    if (!isView && !folder.arrival.isComplete) return mergeReasons.length > 0 ? mergeReasons : [{ kind: 'arriving' }]
+
+    // The next steps need the cluster to know the folder, and the other machines' state to have arrived.
+    if (!isView) {
+      if (!folder.isKnown) return [{ kind: 'foreign' }]
+      if (!folder.arrival.isComplete) return mergeReasons.length > 0 ? mergeReasons : [{ kind: 'arriving' }]
+    }
 
     // Scan.
     const scanReasons = this.#isScanned ? [] : await this.#scan(signal, onStep)
-    if (!isView && this.#isScanned) await folder.kept.watch.check(signal, { isComplete: true })
+    if (!isView && this.#isScanned) {
+      // If the scan has found a mass change, such as many deleted files, this keeps a snapshot of the state before it.
+      const massChangeWatch = folder.kept.watch
+      await massChangeWatch.check(signal, { isComplete: true })
+    }
     const directoryReasons = scanReasons.length > 0 ? scanReasons : diskReasons(folder.disk.status(), name)
 
-    // Write.
+    // Write. The folder does that by itself, so only report that it is busy.
     const [firstReason] = directoryReasons
     if (firstReason?.kind === 'scanning') return [...mergeReasons, ...directoryReasons]
     if (firstReason?.kind === 'writing') return [...mergeReasons, ...(await this.#whileWriting(firstReason, signal))]
@@ -107,6 +117,7 @@ export class FolderWork {
   async #merge(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     onStep({ kind: 'merging' })
     await this.#folders.requireCurrent(this.folder, signal)
+    // Merge the writes that this machine has forwarded to another.
     await this.folder.lag.end(signal)
 
     const { unreached, unmerged, scanning: knownScanning } = await this.folder.mergeHeads(signal)
@@ -160,7 +171,7 @@ export class FolderWork {
     )
   }
 
-  /** Whether any member can hold a copy. A machine on which the folder is lean or partial is never asked for one. */
+  /** Whether any member can hold a copy. One that keeps the folder only as `files` (lean or partial) is never asked. */
   get #hasHolder(): boolean {
     const { others, state, self } = this.folder
     const machines = [...others, { peer: self, keeps: state.roots.keeps }]
@@ -172,17 +183,19 @@ export class FolderWork {
 
 /** The reasons to wait for a directory: the scan or write in progress, or else its findings. */
 export function diskReasons(disk: DiskStatus, folder: string): WaitReason[] {
+  // The findings are in order of importance: a pause or a failure first, then the changes held for a decision.
   const reasons = waitReasonsOf(diskFindings(folder, disk))
   const { files, bytes, cause, why } = disk.missing
 
-  if (disk.state === 'paused' || disk.failure !== undefined) return reasons.slice(0, 1)
+  const hasStopped = disk.state === 'paused' || disk.failure !== undefined
+  if (hasStopped) return reasons.slice(0, 1)
   if (disk.state === 'scanning') return [{ kind: 'scanning' }]
   if (disk.isWriting && disk.writeError !== undefined) return [failureOf(disk.writeError)]
   if (disk.isWriting) return [{ kind: 'writing', files, bytes }]
 
+  // Files that could not be written come before all findings but the held changes.
   if (cause) {
     const kind = cause === 'full' ? 'full' : 'unwritten'
-    // Changes that are held for a decision stay the first reason.
     const position = disk.held ? 1 : 0
     reasons.splice(position, 0, { kind, files, bytes, why })
   }
