@@ -41,7 +41,10 @@ const timeUnits = unitTable({
   'y|yr|yrs|year|years': 365 * 8.64e7,
 })
 
-/** The value of one number with its unit, or NaN. Throws if the number is ambiguous, such as `1,500`. */
+/**
+ * The value of one number with its unit, or NaN if it is malformed. Throws if the number is ambiguous: `1,500` may be
+ * 1.5 or 1500. `typed` is the user's whole input, for the message.
+ */
 function quantity(
   term: string,
   units: Record<string, number>,
@@ -52,12 +55,13 @@ function quantity(
   const [, number = '', unit = ''] = numberThenUnit.exec(term) ?? []
   if (!Object.hasOwn(units, unit)) return Number.NaN
 
-  const [value = Number.NaN, other] = numberReadings(number)
-  if (other === undefined) return value * units[unit]!
+  const [value, alternative] = numberReadings(number)
+  if (value === undefined) return Number.NaN
+  if (alternative === undefined) return value * units[unit]!
 
   // `unit` is in lowercase. The message repeats it as it was typed.
   const typedUnit = new RegExp(unit, 'i').exec(typed)?.[0] ?? unit
-  throw new CoreError(code, `${quoted(typed)} is ambiguous: write ${value}${typedUnit} or ${other}${typedUnit}`)
+  throw new CoreError(code, `${quoted(typed)} is ambiguous: write ${value}${typedUnit} or ${alternative}${typedUnit}`)
 }
 
 /** Bytes of `10MB`, `1.5GiB` or `1,5 terabytes`. Throws SIZE_INVALID. */
@@ -101,13 +105,16 @@ export function parseTime(text: string): number {
 
 /** True for terms such as `1y` and `6m`. That would mean 6 minutes, although months are probably intended. */
 function hasYearsThenM(terms: readonly string[]): boolean {
+  // The pattern is matched against the terms joined with `|`, such as `1y|6m|3d`.
   const yearsThenM = /\d ?(y|yrs?|years?)\|[\d.]+ ?m(\||$)/
   return yearsThenM.test(terms.join('|'))
 }
 
-/** Splits a duration into terms of a number and a unit, after rewriting words and ISO 8601 into that form. */
+/** Splits a duration into terms of a number and a unit: `two days and 3h30m` gives `2 days`, `3h` and `30m`. */
 function durationTerms(text: string): string[] {
+  // A term ends where a letter is followed by a digit. A comma, a space or `and` may stand between them.
   const betweenTerms = /(?<=[a-z])(?:,? and |,? )?(?=\d)/
+  // The dot of an abbreviation, as in `5 min.`
   const finalDot = /(?<=[a-z])\.$/
 
   const value = withoutIsoSyntax(normalizeValue(text))

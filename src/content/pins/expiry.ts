@@ -34,22 +34,24 @@ export function mayBeRemoved({ membership, presence }: Deps, { ended }: Pin, now
 
 /**
  * True if a majority of voters is online and another member's clock has been read (or no other member is online). Asks
- * up to `most` members for their time if necessary.
+ * up to `askedMax` members for their time if necessary.
  */
 export async function mayEndRequests(
   deps: Deps & Pick<Context, 'peers' | 'time' | 'log'>,
-  most: number,
+  askedMax: number,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { membership, presence, peers, time, log } = deps
   const others = membership.members().filter(({ peer }) => peer !== membership.self && presence.seesPeer(peer))
 
-  const ask = ({ peer }: Member) =>
+  // The answer itself is not needed: `peers.ask` passes the clock reading in every answer to `time`, which sets
+  // `time.hasReading`. So any request will do, and `used` merely asks for the member's used space.
+  const readClockOf = ({ peer }: Member) =>
     peers.ask(peer, { kind: 'used' }, 'noted', { signal }).catch((error: unknown) => {
       log.debug(`${peer} did not say what time it is: ${sentenceOf(error)}`)
     })
 
-  if (!time.hasReading) await abortable(Promise.all(others.slice(0, most).map(ask)), signal)
+  if (!time.hasReading) await abortable(Promise.all(others.slice(0, askedMax).map(readClockOf)), signal)
 
   return presence.seesMajority && (time.hasReading || others.length === 0)
 }

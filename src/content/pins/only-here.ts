@@ -14,11 +14,14 @@ import { askForProof, pickOf, randomSamples } from './proof.ts'
 import { holdersOf, isAwaitingCopy } from './verdict.ts'
 
 export interface OnlyHereOptions extends Abortable {
-  /** Repeats `isDone` for as long as the caller will wait for copies that are on their way. */
+  /**
+   * The caller's polling loop. It calls `isDone` until that returns true, or until the caller stops waiting for the
+   * copies that other members are still fetching.
+   */
   patience: (isDone: () => Promise<boolean>) => Promise<boolean>
 }
 
-/** See `Pins.countOnlyHere`. */
+/** The number of pins and folders that have a copy here which no other member can prove. */
 export async function countOnlyHere(parts: Parts, { patience, signal }: OnlyHereOptions): Promise<number> {
   const census = new CopyCensus(parts, signal)
   await patience(() => census.checkRound())
@@ -64,14 +67,14 @@ class CopyCensus {
 
   async #check(key: string, report: CoordinatorReport | undefined): Promise<void> {
     const pin = report ? decodePinOf(key, report.pin) : this.#localPin(key)
-    const hasContent = pin !== undefined && isWanted(pin) && !pin.set && pin.group?.blocks !== 0
-    if (hasContent && isAwaitingCopy({ report }, this.#parts.self)) {
+    const needsProof = pin !== undefined && needsOtherCopy(pin)
+    if (needsProof && isAwaitingCopy({ report }, this.#parts.self)) {
       this.#awaitedKeys.add(key)
       return
     }
 
     this.#awaitedKeys.delete(key)
-    if (!hasContent) return
+    if (!needsProof) return
 
     const isProven = await this.#isProvenByAny(pin, holdersOf({ report }))
     if (!isProven) this.#unprovenKeys.push(key)
@@ -83,7 +86,10 @@ class CopyCensus {
     for (const peer of holders) {
       if (peer === self || this.#silentPeers.has(peer)) continue
 
-      const samples = await randomSamples(this.#parts, CID.parse(pin.cid), [peer], this.#signal, pickOf(pin, random))
+      const root = CID.parse(pin.cid)
+      // The sample of a group is picked from its list of blocks. For other pins this is undefined.
+      const pickFromGroup = pickOf(pin, random)
+      const samples = await randomSamples(this.#parts, root, [peer], this.#signal, pickFromGroup)
       const verdict = await askForProof(this.#parts, peer, samples, this.#signal)
       if (verdict === 'proven') return true
       if (verdict === 'silent') this.#silentPeers.add(peer)
@@ -91,12 +97,24 @@ class CopyCensus {
     return false
   }
 
+  /** The pin of the replica that is stored for the cluster, if that was ever complete, or else the pin made here. */
   #localPin(key: string): Pin | undefined {
     const { replica, own } = this.#parts.holdings.peek(key)
     return replica?.wasHeld ? replica.pin : own
   }
 }
 
+/** False for a pin that was removed, or has no blocks of its own. */
+function needsOtherCopy(pin: Pin): boolean {
+  if (!isWanted(pin)) return false
+  // The blocks of a large pin are in its set of groups, and each group is checked under its own key.
+  if (pin.set) return false
+
+  const isEmptyGroup = pin.group?.blocks === 0
+  return !isEmptyGroup
+}
+
+/** The keys of the local copies in batches: first those in memory, then those that are only in the table. */
 function* keysHere(holdings: Parts['holdings'], isIncluded: (key: string) => boolean): Generator<string[]> {
   const inMemory = new Set([...holdings.ownKeys(), ...Array.from(holdings.all(), ({ key }) => key)])
 

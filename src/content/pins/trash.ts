@@ -1,6 +1,10 @@
 // The trash: unpinned content that can still be restored. Each pin request is replaced by one that expires after the
 // trash period, with an ID that counts its removals and restores. Members whose potluck predates the trash therefore
 // keep the content just as long, and merging needs no special rule.
+//
+// A request is *active*, or in the trash (`isRemoved`), or has *ended* for good (`withoutRequests`). `isTrash` is true
+// for a pin whose requests are all in the trash. `removed`, `removedVersion`, `removedTag`, `afterExpiry` and
+// `restored` return a changed copy of the pin. Their `trashMs` is the trash period; with 0, requests end at once.
 
 import type { Abortable } from '../../base/abort.ts'
 import { logged } from '../../base/failures.ts'
@@ -23,15 +27,21 @@ import {
   withoutRequests,
 } from './pin.ts'
 
-/** Moves the requests for which `isOver` is true to the trash, where they stay until `untilMs`. */
-function toTrash(pin: Pin, isOver: (pinRequest: PinRequest) => boolean, nowMs: number, untilMs: number): Pin {
-  const expiresMs = Math.max(0, Math.round(untilMs))
-  return withSuccessors(pin, (pinRequest) => !isRemoved(pinRequest) && isOver(pinRequest), nowMs, expiresMs)
+type RequestFilter = (pinRequest: PinRequest) => boolean
+
+/** Moves the selected active requests to the trash, where they stay for `trashMs`. */
+function toTrash(pin: Pin, isSelected: RequestFilter, nowMs: number, trashMs: number): Pin {
+  const expiresMs = Math.max(0, Math.round(nowMs + trashMs))
+  return withSuccessors(pin, (pinRequest) => !isRemoved(pinRequest) && isSelected(pinRequest), nowMs, expiresMs)
+}
+
+function trashOrEnd(pin: Pin, isSelected: RequestFilter, nowMs: number, trashMs: number): Pin {
+  return trashMs > 0 ? toTrash(pin, isSelected, nowMs, trashMs) : withoutRequests(pin, isSelected, nowMs)
 }
 
 /** Moves all requests to the trash for `trashMs`, or ends them if that is 0. */
 export function removed(pin: Pin, nowMs: number, trashMs: number): Pin {
-  return trashMs > 0 ? toTrash(pin, () => true, nowMs, nowMs + trashMs) : withoutRequests(pin, () => true, nowMs)
+  return trashOrEnd(pin, () => true, nowMs, trashMs)
 }
 
 /**
@@ -39,13 +49,17 @@ export function removed(pin: Pin, nowMs: number, trashMs: number): Pin {
  * trash of one version spares the other too.
  */
 export function removedVersion(pin: Pin, version: number, nowMs: number, trashMs: number): Pin {
-  const isSelected = (pinRequest: PinRequest): boolean => cidVersionOf(pin, pinRequest) === version
+  const isOfVersion = (pinRequest: PinRequest): boolean => cidVersionOf(pin, pinRequest) === version
   const active = pin.pinRequests.filter((pinRequest) => !isRemoved(pinRequest))
-  const removable = trashMs > 0 ? active : pin.pinRequests
-  // If no other version is pinned, or nothing of this version can be removed, the whole pin is meant.
-  if (active.every(isSelected) || !removable.some(isSelected)) return removed(pin, nowMs, trashMs)
 
-  return trashMs > 0 ? toTrash(pin, isSelected, nowMs, nowMs + trashMs) : withoutRequests(pin, isSelected, nowMs)
+  const isOtherVersionPinned = !active.every(isOfVersion)
+  if (!isOtherVersionPinned) return removed(pin, nowMs, trashMs)
+
+  // If this version has nothing to remove, the user has named the same content by its other CID, and means all of it.
+  const removable = trashMs > 0 ? active : pin.pinRequests
+  if (!removable.some(isOfVersion)) return removed(pin, nowMs, trashMs)
+
+  return trashOrEnd(pin, isOfVersion, nowMs, trashMs)
 }
 
 /** The part of a pin that can be restored: the requests for each CID version that only the trash has. */
@@ -56,8 +70,8 @@ export function trashOf(pin: Pin): Pin {
 }
 
 /**
- * Removes the request with this tag. It goes to the trash only if it was the last active request, and then replaces any
- * tagged requests there.
+ * Removes the request with this tag, a name that it was given when it was made, such as `public`. It goes to the trash
+ * only if it was the last active request, and then replaces any tagged requests there.
  */
 export function removedTag(pin: Pin, tag: string, nowMs: number, trashMs: number): Pin {
   const isSelected = (pinRequest: PinRequest): boolean => tagOf(pinRequest) === tag && !isRemoved(pinRequest)
@@ -67,7 +81,7 @@ export function removedTag(pin: Pin, tag: string, nowMs: number, trashMs: number
   if (trashMs === 0 || hasOtherActive) return withoutRequests(pin, isSelected, nowMs)
 
   const rest = withoutRequests(pin, (pinRequest) => isRemoved(pinRequest) && tagOf(pinRequest) !== undefined, nowMs)
-  return toTrash(rest, isSelected, nowMs, nowMs + trashMs)
+  return toTrash(rest, isSelected, nowMs, trashMs)
 }
 
 /**
@@ -89,7 +103,7 @@ export function hasEnded(pinRequest: PinRequest, { nowMs, provenMs }: Deadline):
 /** Applies expiry: expired requests go to the trash, and those that have expired in the trash end. */
 export function afterExpiry(pin: Pin, nowMs: number, trashMs: number, provenMs = nowMs): Pin {
   const isOver = (pinRequest: PinRequest) => hasEnded(pinRequest, { nowMs, provenMs })
-  const trashed = trashMs > 0 ? toTrash(pin, isOver, nowMs, nowMs + trashMs) : pin
+  const trashed = trashMs > 0 ? toTrash(pin, isOver, nowMs, trashMs) : pin
   return withoutRequests(trashed, isOver, nowMs)
 }
 
@@ -104,13 +118,7 @@ export function restored(pin: Pin, nowMs: number, version?: number): Pin {
 export async function oldestTrash(deps: Context, needBytes: number, { signal }: Abortable): Promise<Replica[]> {
   const { holdings } = deps
 
-  // Load enough of the dormant trash, which `holdings.all` would not list otherwise.
-  let loadedBytes = 0
-  for (const { key } of holdings.dormantTrash().take(pinLimits.workingMax)) {
-    if (loadedBytes >= needBytes) break
-    loadedBytes += holdings.get(key)?.sizeBytes ?? 0
-  }
-
+  loadDormantTrash(holdings, needBytes)
   const trash = [...holdings.all()].filter(({ pin, wasHeld }) => wasHeld && isTrash(pin))
   trash.sort((a, b) => (endOf(a.pin) ?? 0) - (endOf(b.pin) ?? 0))
 
@@ -124,6 +132,20 @@ export async function oldestTrash(deps: Context, needBytes: number, { signal }: 
     leftBytes -= replica.sizeBytes
   }
   return chosen
+}
+
+/**
+ * A *dormant* replica is only in the table, so `holdings.all` does not list it. This loads those in the trash into
+ * memory, until they add up to `needBytes`.
+ */
+function loadDormantTrash(holdings: Context['holdings'], needBytes: number): void {
+  let loadedBytes = 0
+  for (const { key } of holdings.dormantTrash().take(pinLimits.workingMax)) {
+    if (loadedBytes >= needBytes) break
+
+    const loaded = holdings.get(key)
+    loadedBytes += loaded?.sizeBytes ?? 0
+  }
 }
 
 /**
@@ -149,13 +171,8 @@ async function isStillTrash(
   return false
 }
 
-/** Moves requests into or out of the trash: each ends, and is replaced by one whose ID counts one more turn. */
-function withSuccessors(
-  pin: Pin,
-  isSelected: (pinRequest: PinRequest) => boolean,
-  nowMs: number,
-  expiresMs: number | undefined,
-): Pin {
+/** Moves requests into or out of the trash: each ends, and is replaced by one whose ID counts one more move. */
+function withSuccessors(pin: Pin, isSelected: RequestFilter, nowMs: number, expiresMs: number | undefined): Pin {
   const successors = pin.pinRequests.filter(isSelected).map((pinRequest): PinRequest => {
     const { stem, turns } = turnsOf(pinRequest.id)
     return { ...pinRequest, id: `${stem}.${turns + 1}`, expiresMs }

@@ -2,6 +2,9 @@
 // when asked. For an offline member, it is read from the record that the member wrote when it first ran that version. A
 // member whose level is unknown counts as not upgraded, or *pending*. A member's *incarnation* changes when it
 // restarts. A *form* is a version of the folder format.
+//
+// Known levels are cached in a local table. The synchronous queries ask nobody. The asynchronous ones first
+// ask the members whose cached level is too low, since those may have been upgraded.
 
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -20,6 +23,7 @@ import type { Presence } from './presence.ts'
 
 /** The level that each feature needs. A level includes all lower ones. */
 const levels = { groups: 1, roles: 2, form3: 3, conversion: 4, form4: 5, series: 6 }
+/** The level of this version of potluck. */
 export const poolLevel = levels.series
 /** The key prefix of a member's level record, and of the local row that caches it. */
 const prefix = 'level/'
@@ -47,7 +51,7 @@ export class Upgrades extends WakeableWorker {
   }
 
   onMembersChanged(): void {
-    if (this.pending().length === 0 && this.#unanswered().length === 0) return
+    if (this.pending().length === 0 && this.#possiblyUpgraded().length === 0) return
     this.#attempts = 0
     this.wake()
   }
@@ -72,7 +76,7 @@ export class Upgrades extends WakeableWorker {
 
   /** Members that are not known to support groups. */
   pending(): PeerId[] {
-    return this.#pendingMembers().map(({ peer }) => peer)
+    return this.#membersBelow(levels.groups).map(({ peer }) => peer)
   }
 
   /**
@@ -80,7 +84,7 @@ export class Upgrades extends WakeableWorker {
    * groups. A new member that is slow, or fails before it has answered, then holds up no request.
    */
   get mayLackGroups(): boolean {
-    return this.#pendingMembers().some(({ peer, knowsPresence }) => !knowsPresence || this.isOutdated(peer))
+    return this.#membersBelow(levels.groups).some(({ peer, knowsPresence }) => !knowsPresence || this.isOutdated(peer))
   }
 
   /**
@@ -88,12 +92,14 @@ export class Upgrades extends WakeableWorker {
    * leave it out of its reports.
    */
   get haveSeries(): boolean {
-    return this.#pendingMembers(levels.series).length === 0
+    return this.#membersBelow(levels.series).length === 0
   }
 
   /** Like `pending`, after asking the members that have not answered since their last start. */
   async check({ signal }: Abortable = {}): Promise<PeerId[]> {
-    const unknown = this.#pendingMembers().filter(({ peer, incarnation }) => this.#outdated.get(peer) !== incarnation)
+    const unknown = this.#membersBelow(levels.groups).filter(
+      ({ peer, incarnation }) => this.#outdated.get(peer) !== incarnation,
+    )
     await Promise.all(unknown.map((member) => this.#askPatiently(member, signal)))
     return this.pending()
   }
@@ -124,7 +130,7 @@ export class Upgrades extends WakeableWorker {
    * call this often, so it asks only online members; the worker looks up the others.
    */
   async longNamesRefusal({ signal }: Abortable = {}): Promise<Error | undefined> {
-    const present = this.#unanswered().filter(({ peer }) => this.#deps.presence.seesPeer(peer))
+    const present = this.#possiblyUpgraded().filter(({ peer }) => this.#deps.presence.seesPeer(peer))
     await Promise.all(present.map((member) => this.#askPatiently(member, signal)))
 
     const pending = this.#withoutForm4()
@@ -134,28 +140,28 @@ export class Upgrades extends WakeableWorker {
 
   /** Members that have said since their last start that they support form 3, but not form 4. */
   knownWithoutForm4(): PeerId[] {
-    const unsure = new Set([...this.#unanswered(), ...this.#pendingMembers(levels.form3)].map(({ peer }) => peer))
+    const unsure = new Set([...this.#possiblyUpgraded(), ...this.#membersBelow(levels.form3)].map(({ peer }) => peer))
     return this.#withoutForm4().filter((peer) => !unsure.has(peer))
   }
 
   /** Members not known to support form 4. Storage machines are left out, because they never read a folder's map. */
   #withoutForm4(): PeerId[] {
-    const { rights, readableTable } = this.#deps
+    const { rights } = this.#deps
     const readsMaps = (peer: PeerId): boolean => rights?.roleOf(peer) !== 'storage'
 
-    const pending = this.#pendingMembers(levels.form4).map(({ peer }) => peer)
-    return pending.filter((peer) => readsMaps(peer) && levelOf(readableTable?.get(prefix + peer)) < levels.form4)
+    const pending = this.#membersBelow(levels.form4).map(({ peer }) => peer)
+    return pending.filter((peer) => readsMaps(peer) && this.#levelKnownOutsideVault(peer) < levels.form4)
   }
 
-  /** Members that may have been upgraded since they were last asked. */
-  #unanswered(): Member[] {
-    return this.#pendingMembers(poolLevel).filter(({ peer, incarnation }) => this.#answered.get(peer) !== incarnation)
+  /** Members below this version's level that have not answered since their last start. */
+  #possiblyUpgraded(): Member[] {
+    return this.#membersBelow(poolLevel).filter(({ peer, incarnation }) => this.#answered.get(peer) !== incarnation)
   }
 
   /** Online members that answer that they support groups, but not form 3. */
   async withoutForm3({ signal }: Abortable = {}): Promise<PeerId[]> {
     const { presence } = this.#deps
-    const present = this.#pendingMembers(levels.form3).filter(({ peer }) => presence.seesPeer(peer))
+    const present = this.#membersBelow(levels.form3).filter(({ peer }) => presence.seesPeer(peer))
     await Promise.all(present.map((member) => this.#ask(member, signal)))
     return this.knownWithoutForm3().filter((peer) => presence.seesPeer(peer))
   }
@@ -163,21 +169,21 @@ export class Upgrades extends WakeableWorker {
   /** Like `withoutForm3`, but from the cached levels, and including offline members. */
   knownWithoutForm3(): PeerId[] {
     const isBetween = (level: number): boolean => level >= levels.groups && level < levels.form3
-    const pending = this.#pendingMembers(levels.form3).map(({ peer }) => peer)
+    const pending = this.#membersBelow(levels.form3).map(({ peer }) => peer)
     return pending.filter((peer) => isBetween(levelOf(this.#deps.table.get(prefix + peer))))
   }
 
   /** True unless every member is known to run a version after 0.2.0. */
   get mayLackForm3(): boolean {
-    return this.#pendingMembers(levels.form3).length > 0
+    return this.#membersBelow(levels.form3).length > 0
   }
 
   async #requireLevel(level: number, feature: string, { signal }: Abortable): Promise<void> {
-    await Promise.all(this.#pendingMembers(level).map((member) => this.#askPatiently(member, signal)))
+    await Promise.all(this.#membersBelow(level).map((member) => this.#askPatiently(member, signal)))
 
-    const pending = this.#pendingMembers(level)
+    const pending = this.#membersBelow(level)
       .map(({ peer }) => peer)
-      .filter((peer) => levelOf(this.#deps.readableTable?.get(prefix + peer)) < level)
+      .filter((peer) => this.#levelKnownOutsideVault(peer) < level)
     if (pending.length > 0) throw this.#refusal(feature, pending)
   }
 
@@ -192,22 +198,24 @@ export class Upgrades extends WakeableWorker {
     return new PinsError('UPGRADE_NEEDED', `${why}; try again`)
   }
 
+  /** Updates the cached levels of the other members, and then publishes this member's own. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const { records, membership, table } = this.#deps
-    const due = new Map([...this.#pendingMembers(), ...this.#unanswered()].map((member) => [member.peer, member]))
+    const due = new Map(
+      [...this.#membersBelow(levels.groups), ...this.#possiblyUpgraded()].map((member) => [member.peer, member]),
+    )
 
-    // While the members of a large cluster change, an online one that does not answer is probably still connecting.
-    // Reading its record would ask the owners in every earlier ring.
+    // In a large cluster (`restMs` is 0 in a small one), an online member that does not answer just after a change of
+    // members is probably still connecting. Wait for it, since reading its record then takes many requests.
     const awaitsOnline = this.#attempts === 0 && this.restMs() > 0
     await Promise.all(due.values().map((member) => this.#ask(member, signal, { awaitsOnline })))
 
     // Publish this member's own level once, for the times when it is offline.
     const key = prefix + membership.self
-    const isDue = levelOf(table.get(key)) < poolLevel && membership.member(membership.self) !== undefined
-    // Postpone writing the record while no member could store it. On a storage machine, the ring of unencrypted records
-    // has no such member.
-    const hasOwners = membership.view().members.some(({ capacity }) => capacity > 0)
-    if (isDue && hasOwners) {
+    const mustPublish = levelOf(table.get(key)) < poolLevel && membership.member(membership.self) !== undefined
+    // Wait while no member could store the record. A storage machine sees no such member for unencrypted records.
+    const canBeStored = membership.view().members.some(({ capacity }) => capacity > 0)
+    if (mustPublish && canBeStored) {
       const { siblings, context } = acceptPartial(await abortable(records.get(key, { signal }), signal))
       const level = Uint8Array.of(poolLevel)
       const isRecorded = siblings.some(({ value }) => levelOf(value) >= poolLevel)
@@ -215,18 +223,32 @@ export class Upgrades extends WakeableWorker {
       await table.write([{ put: key, value: level }])
     }
 
+    return this.#nextStep({ isPublishingPostponed: mustPublish && !canBeStored })
+  }
+
+  /** Retries with back-off while something is left to do, and otherwise waits for the longest interval. */
+  #nextStep({ isPublishingPostponed }: { isPublishingPostponed: boolean }): StepResult {
     const waits = { firstMs: groupTimes.upgradesFirstMs, mostMs: groupTimes.upgradesMostMs }
-    const isWaiting = this.pending().length > 0 || (isDue && !hasOwners)
+    const isWaiting = this.pending().length > 0 || isPublishingPostponed
     if (!isWaiting) return { next: 'later', delayMs: waits.mostMs }
 
     this.#attempts++
     return { next: 'later', delayMs: backOffMs(this.#attempts, waits) }
   }
 
-  #pendingMembers(level = levels.groups): Member[] {
+  /** The other members whose cached level is lower than `level`, or unknown. */
+  #membersBelow(level: number): Member[] {
     const { membership, table } = this.#deps
     const others = membership.members().filter(({ peer, state }) => state !== 'left' && peer !== membership.self)
     return others.filter(({ peer }) => levelOf(table.get(prefix + peer)) < level)
+  }
+
+  /**
+   * Encrypted content has its own instance of the pins, the *vault*, which may never have met a member. It then uses
+   * the level that the instance for unencrypted content has cached. Outside the vault this is always 0.
+   */
+  #levelKnownOutsideVault(peer: PeerId): number {
+    return levelOf(this.#deps.readableTable?.get(prefix + peer))
   }
 
   /** Repeats `#ask` briefly, because a member that has just connected refuses requests until its handshake ends. */
@@ -253,6 +275,7 @@ export class Upgrades extends WakeableWorker {
   ): Promise<boolean> {
     const { peers, presence, records, table } = this.#deps
 
+    // The request `used` asks for a member's used space, and the answer also has its level.
     const askMember = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
     const answer = presence.seesPeer(peer) ? await this.#probe(peer, askMember, signal) : undefined
     if (!answer && awaitsOnline && presence.seesPeer(peer)) return false
@@ -265,6 +288,7 @@ export class Upgrades extends WakeableWorker {
     }
     signal?.throwIfAborted()
 
+    // Cache the result. An answer without a level comes from a version that does not support groups.
     if (level > 0) {
       this.#outdated.delete(peer)
       if (level !== levelOf(table.get(prefix + peer)))

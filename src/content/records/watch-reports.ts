@@ -25,7 +25,7 @@ interface ReportDeps {
   audience: Audience
   watchers: Watchers
   peers: RecordsClient
-  /** Notifies the watchers of a key. Without `set`, it reads the key first. */
+  /** Notifies the watchers of a key. `set` has the record's encoded values; if it is null, the key is read first. */
   refresh: (key: string, set: Uint8Array | null) => Promise<void>
   clock: Clock
   random: Random
@@ -57,7 +57,8 @@ export function reportedPrefixes(watched: readonly string[]): string[] {
 export class WatchReporter extends WakeableWorker {
   readonly name = 'reporting watches'
   readonly #deps: ReportDeps
-  readonly #run: string
+  /** A random ID of this run of the peer. Revisions start over with each run. */
+  readonly #runId: string
   readonly #deliveries = new Map<PeerId, Delivery>()
   /** The reported prefixes, each with the revision that added it, and the time of that. */
   #prefixes = new Map<string, { revision: number; sinceMs: number }>()
@@ -66,11 +67,11 @@ export class WatchReporter extends WakeableWorker {
   constructor(deps: ReportDeps) {
     super()
     this.#deps = deps
-    this.#run = Buffer.from(deps.random.bytes(runIdBytes)).toString('base64url')
+    this.#runId = Buffer.from(deps.random.bytes(runIdBytes)).toString('base64url')
   }
 
   get watched(): Watched {
-    return { run: this.#run, revision: this.#revision, prefixes: [...this.#prefixes.keys()] }
+    return { run: this.#runId, revision: this.#revision, prefixes: [...this.#prefixes.keys()] }
   }
 
   status(): string {
@@ -93,9 +94,11 @@ export class WatchReporter extends WakeableWorker {
     const nowMs = clock.monotonicMs()
     let nextMs = Number.POSITIVE_INFINITY
 
-    // A member that returns need not wait for the back-off that its absence has caused.
+    // Cancel the back-off of offline members. They get no reports now, and then get one as soon as they return.
     for (const [peer, delivery] of this.#deliveries) {
-      if (membership.member(peer)?.liveness === 'dead' && Number.isFinite(delivery.dueMs)) delivery.dueMs = nowMs
+      const isOffline = membership.member(peer)?.liveness === 'dead'
+      const isUnderWay = !Number.isFinite(delivery.dueMs)
+      if (isOffline && !isUnderWay) delivery.dueMs = nowMs
     }
 
     for (const { peer } of listeningMembers(membership)) {
@@ -137,22 +140,27 @@ export class WatchReporter extends WakeableWorker {
     // Ask for the writes under the prefixes that are new to this member, since the first of them was added.
     const added = [...this.#prefixes].filter(([, { revision }]) => revision > acknowledged)
     const earliestMs = Math.min(sentMs, ...added.map(([, { sinceMs }]) => sinceMs))
+    // The member counts back from when the request arrives, which may be up to `timeoutMs` from now.
+    const withinMs = Math.ceil(sentMs - earliestMs) + timeoutMs
 
     const request = {
       type: 'watch',
       watched: this.watched,
       added: added.map(([prefix]) => prefix),
-      withinMs: Math.ceil(sentMs - earliestMs) + timeoutMs,
+      withinMs,
     } as const
     const answer = expect(await peers.ask(peer, request, { signal, timeoutMs }), 'watched')
     audience.learn(peer, answer.watched)
+    // If the answer could not list all writes, warn the watchers that they have probably missed some.
     if (answer.more) watchers.gaps.emit('likely')
 
-    // A write happened at least its age before the answer arrived, whatever the two clocks show.
+    // Pass on the writes that may have happened after their prefix was added. They are dated by their age, so the two
+    // machines' clocks need not agree.
     const answeredMs = clock.monotonicMs()
     for (const { key, ageMs, set } of answer.recent) {
       signal.throwIfAborted()
-      const mayBeMissed = added.some(([prefix, { sinceMs }]) => key.startsWith(prefix) && answeredMs - ageMs >= sinceMs)
+      const writtenByMs = answeredMs - ageMs
+      const mayBeMissed = added.some(([prefix, { sinceMs }]) => key.startsWith(prefix) && writtenByMs >= sinceMs)
       if (mayBeMissed) await refresh(key, set)
     }
   }

@@ -5,7 +5,7 @@
 //
 // A block's *key* is its multihash, and its *entry* says where its bytes are (entry.ts). A block is *held* if this
 // machine keeps it for the cluster. A *lease* protects the blocks of a running operation from garbage collection. A
-// disk's *tag* is the first character of the IDs of its files.
+// disk's *tag* is the first character of the IDs of its files. A *clone* is a file that holds many blocks (clones.ts).
 
 import { mkdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -124,6 +124,7 @@ export class Catalog implements AsyncDisposable {
   readonly #diskBytes = new Map<string, number>()
   /** Called after each deferred change, so that `drain` can follow if no commit does. */
   onDeferred = (): void => {}
+  onDrainFailure = (_error: unknown): void => {}
   readonly #database: Environment
   readonly #queue: CommitQueue
   readonly #flush: (() => Promise<void>) | undefined
@@ -185,16 +186,26 @@ export class Catalog implements AsyncDisposable {
     this.generation = this.#meta.get('generation') ?? 1
     this.counts = countsOf((name) => this.#meta.get(name) ?? 0)
 
-    // `heldOf` is the number of blocks when `heldBytes` was last stored, or -1 if that was not known. Any other
-    // difference means that an older potluck has written since. In both cases all held flags are invalidated.
     this.#heldSince = this.#meta.get('heldSince') ?? 0
+    this.knowsHeld = this.#isStoredHeldCountValid()
+    if (!this.knowsHeld) this.#invalidateHeldFlags()
+  }
+
+  /**
+   * Each `change` stores the number of blocks a second time, as `heldOf`. An older potluck, which does not track held
+   * blocks, leaves `heldOf` as it is. So the numbers differ after it has added or removed blocks. `heldOf` is -1 until
+   * the held blocks have been recounted.
+   */
+  #isStoredHeldCountValid(): boolean {
     const { blocks } = this.counts
-    this.knowsHeld = blocks === 0 || this.#meta.get('heldOf') === blocks
-    if (!this.knowsHeld) {
-      this.generation++
-      this.#heldSince = this.generation
-      this.counts.heldBytes = 0
-    }
+    return blocks === 0 || this.#meta.get('heldOf') === blocks
+  }
+
+  /** Starts a new generation, and ignores the `held` flags of all earlier ones. */
+  #invalidateHeldFlags(): void {
+    this.generation++
+    this.#heldSince = this.generation
+    this.counts.heldBytes = 0
   }
 
   #loadDiskBytes(): void {
@@ -321,8 +332,8 @@ export class Catalog implements AsyncDisposable {
   }
 
   /**
-   * Like `change`, for work that only puts and removes table rows. LMDB's writer thread then need not wait for
-   * JavaScript.
+   * Like `change`, for work that only puts and removes table rows. Since such work reads nothing, LMDB's writer
+   * thread can apply it without waiting for JavaScript.
    */
   async changeTables(work: () => void): Promise<void> {
     if (!this.#isFormatCurrent) return await this.change(work)
@@ -351,8 +362,6 @@ export class Catalog implements AsyncDisposable {
     this.pins.defers = defers
   }
 
-  onDrainFailure = (_error: unknown): void => {}
-
   /** Commits the deferred changes. If that fails, they wait for the next commit. */
   async drain(): Promise<void> {
     if (this.#queue.length > 0) await this.changeTables(() => {}).catch(this.onDrainFailure)
@@ -364,6 +373,7 @@ export class Catalog implements AsyncDisposable {
     try {
       const result = await withExitDeferred(transaction)
       isCommitted = true
+      // If the flush fails because the catalog's file is gone, report that instead of the flush's error.
       if (this.#flush) await this.#flush().finally(() => this.home.requireCatalog())
       // The commit is durable, but worthless if the catalog's file has been deleted or replaced.
       this.home.requireCatalog()
@@ -395,8 +405,8 @@ export class Catalog implements AsyncDisposable {
   }
 
   /**
-   * Within `change`: sets an entry and updates the counts. Pass the previous entry as `old` if it is known. Inline
-   * bytes must be stored first.
+   * Within `change`: sets an entry and updates the counts. Inline bytes must be stored first. A caller that knows the
+   * previous entry can save its lookup by passing `{ old }`, or `{ old: undefined }` if there is none.
    */
   set(key: Uint8Array, entry: Entry, { old } = { old: this.listed(key) }): void {
     if (old) this.#count(old, -1)
@@ -405,6 +415,7 @@ export class Catalog implements AsyncDisposable {
 
     void this.#index.put(key, encodeEntry(entry))
 
+    // Release the block's previous place in a clone or in the catalog. The block has only moved, and is not garbage.
     const oldClone = cloneOf(old)
     const newClone = cloneOf(entry)
     if (oldClone !== newClone) {
@@ -479,15 +490,15 @@ export class Catalog implements AsyncDisposable {
     return held !== undefined && held.generation >= this.#heldSince
   }
 
-  /** Protects a block from garbage collection. Calls are counted, and each needs a matching `unprotect`. */
-  protect(name: string): void {
-    this.#protectionCounts.set(name, (this.#protectionCounts.get(name) ?? 0) + 1)
+  /** Protects a block from garbage collection, until a matching call of `unprotect`. `keyText` is `textOf(key)`. */
+  protect(keyText: string): void {
+    this.#protectionCounts.set(keyText, (this.#protectionCounts.get(keyText) ?? 0) + 1)
   }
 
-  unprotect(name: string): void {
-    const left = (this.#protectionCounts.get(name) ?? 0) - 1
-    if (left > 0) this.#protectionCounts.set(name, left)
-    else this.#protectionCounts.delete(name)
+  unprotect(keyText: string): void {
+    const left = (this.#protectionCounts.get(keyText) ?? 0) - 1
+    if (left > 0) this.#protectionCounts.set(keyText, left)
+    else this.#protectionCounts.delete(keyText)
   }
 
   isProtected(key: Uint8Array): boolean {
@@ -504,7 +515,7 @@ function rangeAfter(after: Uint8Array | undefined, limit: number) {
   return after ? { start: after, exclusiveStart: true, limit } : { limit }
 }
 
-/** The ID of the clone or pack that holds a block, if any. */
+/** The ID of the clone that holds a block, if any. */
 function cloneOf(entry: Entry | undefined): string | undefined {
   return entry?.kind === 'cloned' ? entry.fileId : undefined
 }

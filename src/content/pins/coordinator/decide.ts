@@ -2,6 +2,9 @@
 // write into the pin's record. This file has no side effects; coordinator.ts executes the decision. plan.ts chooses the
 // holders. Members that should hold the pin are its *targets*. A pin is *settled* when nothing is left to do for it.
 // *Small* pins (small-pins.ts) are fetched in batches: a member queues them, and reports when it has the copies.
+//
+// A *refresh* repeats the request to the holders of a pin that has its copies, so that they know that the copies are
+// still needed. `isSplit` means that the record has concurrent values, which the next write merges into one.
 
 import type { CopyEvent } from '../../../core/copy-log.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -56,6 +59,9 @@ export interface Decision {
   timers?: Timers
 }
 
+/** A member may stay silent this much longer for each millisecond that a small pin is known to have been queued. */
+const silencePerQueuedMs = 10
+
 export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
   const { pin, answers, released } = tracked
   const { deadline, presence } = input
@@ -100,20 +106,18 @@ function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
   const plan = planFor(input, tracked, { nowMs })
   const toAdd = [...plan.toAdd, ...toRetry(tracked, input)]
 
-  // Once the pin has all the copies that it can get, its holders are only asked again from time to time.
-  const targetCount = plan.target.length
-  const hasCopies = plan.isHeld && (targetCount >= copiesOf(pin) || targetCount >= possibleHolders(input, pin))
-  const sinceSettledMs = nowMs - (tracked.settledAtMs ?? Number.NEGATIVE_INFINITY)
-  const refreshes = hasCopies && sinceSettledMs > times.pinsConfirmedMs
+  const hasCopies = hasAllPossibleCopies(pin, plan, input)
+  const lastRefreshMs = tracked.settledAtMs ?? Number.NEGATIVE_INFINITY
+  const isRefreshDue = hasCopies && nowMs - lastRefreshMs > times.pinsConfirmedMs
 
   const { write, unrecordedAtMs } = nextRecord(tracked, plan, input)
   const standing = (peer: PeerId): Standing => standingOf(input, tracked, peer, { nowMs })
 
   const onlinePeers = [...new Set([...toAdd, ...pin.holders])].filter((peer) => presence.seesPeer(peer))
-  const toAsk = onlinePeers.filter((peer) => !maySkipRequest(tracked, peer, input, { refreshes }))
-  const ask = requestsTo(toAsk, tracked, { nowMs, refreshes })
+  const toAsk = onlinePeers.filter((peer) => needsRequest(tracked, peer, input, { isRefreshDue }))
+  const ask = requestsTo(toAsk, tracked, nowMs)
   // Asking all members about a small pin counts as a refresh too.
-  const asksAll = isSmall(pin) && ask.size === onlinePeers.length
+  const isRefreshed = isRefreshDue || (isSmall(pin) && ask.size === onlinePeers.length)
 
   return {
     isSettled: hasCopies && toAdd.length === 0 && plan.toRemove.length === 0,
@@ -122,8 +126,14 @@ function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
     write,
     changes: write && holderChanges(tracked, write, { plan, standing }),
     needsAudit: onlinePeers.some((peer) => awaitsAudit(tracked, peer)),
-    timers: { unrecordedAtMs, settledAtMs: refreshes || asksAll ? nowMs : tracked.settledAtMs },
+    timers: { unrecordedAtMs, settledAtMs: isRefreshed ? nowMs : tracked.settledAtMs },
   }
+}
+
+/** True if the targets hold the pin, and there are as many as it asks for, or as the cluster can provide. */
+function hasAllPossibleCopies(pin: Pin, plan: Plan, input: DecisionInput): boolean {
+  const targetCount = plan.target.length
+  return plan.isHeld && (targetCount >= copiesOf(pin) || targetCount >= possibleHolders(input, pin))
 }
 
 /**
@@ -149,14 +159,23 @@ function surplusOf(
   })
 }
 
-function maySkipRequest(
+/** True if a holder or target should be sent a request to hold the pin now. */
+function needsRequest(
   tracked: TrackedPin,
   peer: PeerId,
   input: DecisionInput,
-  { refreshes }: { refreshes: boolean },
+  { isRefreshDue }: { isRefreshDue: boolean },
 ): boolean {
-  if (awaitsRecord(tracked, peer, input.nowMs) && !refreshes) return true
-  return isReportExpected(tracked, peer, input)
+  const { nowMs } = input
+  if (isReportExpected(tracked, peer, input) || awaitsAudit(tracked, peer)) return false
+
+  const answer = tracked.answers.get(peer)
+  const hasJustAnswered = answer !== undefined && nowMs - answer.atMs < pinTimes.unsettledMs / 2
+  if (hasJustAnswered) return false
+  if (isRefreshDue) return true
+
+  const isConfirmedHolder = tracked.pin.holders.includes(peer) && isConfirmed(tracked, peer, nowMs)
+  return !isConfirmedHolder && !awaitsRecord(tracked, peer, nowMs)
 }
 
 /** True for a member that has confirmed its copy of a small pin whose record lists no holders yet. */
@@ -172,33 +191,27 @@ function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues
   const answer = answers.get(peer)
   const queue = queues?.get(peer)
   if (!answer?.isQueued) return false
-  const { atMs, advancedAtMs } = answer
+  const { atMs: answeredAtMs, advancedAtMs: queuedAtMs } = answer
+  const sinceAnswerMs = nowMs - answeredAtMs
 
-  // The member has reported on pins that it accepted later, so the report on this pin may have been lost. Wait for it
-  // only until `silenceMs` after the last answer about this pin.
-  if (queue && queue.acceptedAtMs > atMs) return nowMs - atMs < smallPins.silenceMs
+  // If the member has reported on pins that it accepted later, the report on this pin may have been lost.
+  const isOvertaken = queue !== undefined && queue.acceptedAtMs > answeredAtMs
+  if (isOvertaken) return sinceAnswerMs < smallPins.silenceMs
 
   // Wait longer for a member that has confirmed that the pin is still queued: it is slow, and no report was lost.
-  const queuedMs = Math.max(0, atMs - advancedAtMs)
-  const silenceMs = smallPins.silenceMs + 10 * queuedMs
-  const heardAtMs = Math.max(atMs, queue?.reportedAtMs ?? atMs)
-  return nowMs - heardAtMs < silenceMs && nowMs - atMs < smallPins.answerCountsMs
+  const queuedForMs = Math.max(0, answeredAtMs - queuedAtMs)
+  const allowedSilenceMs = smallPins.silenceMs + silencePerQueuedMs * queuedForMs
+  const lastHeardAtMs = Math.max(answeredAtMs, queue?.reportedAtMs ?? answeredAtMs)
+  return nowMs - lastHeardAtMs < allowedSilenceMs && sinceAnswerMs < smallPins.answerCountsMs
 }
 
+/** True if the member reports a copy that has not had its first audit yet. */
 function awaitsAudit({ answers }: TrackedPin, peer: PeerId): boolean {
   const answer = answers.get(peer)
   return answer?.awaitsProof === true && answer.failedAudits === 0
 }
 
-/**
- * Builds hold requests for the members that need one. With `refreshes`, confirmed holders get one too, so that they
- * know that their copies are still needed.
- */
-function requestsTo(
-  peers: readonly PeerId[],
-  tracked: TrackedPin,
-  { nowMs, refreshes }: { nowMs: number; refreshes: boolean },
-): Map<PeerId, HoldRequest> {
+function requestsTo(peers: readonly PeerId[], tracked: TrackedPin, nowMs: number): Map<PeerId, HoldRequest> {
   const { key, pin, answers } = tracked
   const confirmed = pin.holders.filter((peer) => isConfirmed(tracked, peer, nowMs))
   const requests = new Map<PeerId, HoldRequest>()
@@ -206,15 +219,12 @@ function requestsTo(
 
   for (const peer of peers) {
     const answer = answers.get(peer)
-    const isRecent = answer !== undefined && nowMs - answer.atMs < pinTimes.unsettledMs / 2
-    const isDone = confirmed.includes(peer) && !refreshes
-    if (isRecent || isDone || awaitsAudit(tracked, peer)) continue
+    const sources = [...confirmed, ...pin.pinRequests.map(({ by }) => by)].slice(0, pinLimits.sourcesMax)
+    const hasFailedAudit = answer?.state === 'held' && answer.failedAudits > 0
+    const otherCopies = confirmed.filter((other) => other !== peer).length
 
-    const from = [...confirmed, ...pin.pinRequests.map(({ by }) => by)].slice(0, pinLimits.sourcesMax)
-    const again = answer?.state === 'held' && answer.failedAudits > 0
-    const others = confirmed.filter((other) => other !== peer).length
     encoded ??= encodePin(pin)
-    requests.set(peer, { key, pin: encoded, others, from, again })
+    requests.set(peer, { key, pin: encoded, others: otherCopies, from: sources, again: hasFailedAudit })
   }
 
   return requests
@@ -244,15 +254,17 @@ function nextRecord(
   const isRecorded = proven.join() === (pin.proven ?? []).join()
   const unrecordedAtMs = isRecorded ? undefined : (tracked.unrecordedAtMs ?? nowMs)
 
-  // New proofs are batched into one write. A proof that has become invalid is removed at once.
-  const isRefuted = pin.proven?.some((peer) => !proven.includes(peer))
-  const isDue =
-    unrecordedAtMs !== undefined && (plan.isHeld || isRefuted || nowMs - unrecordedAtMs >= pinTimes.unsettledMs)
+  // New proofs are batched: they wait until all targets hold the pin, or for `unsettledMs`. A proof that has become
+  // invalid is removed at once.
+  const hasInvalidProof = pin.proven?.some((peer) => !proven.includes(peer))
+  const mustWriteProofs =
+    unrecordedAtMs !== undefined && (plan.isHeld || hasInvalidProof || nowMs - unrecordedAtMs >= pinTimes.unsettledMs)
 
   const hasNewHolders = accepted.length > 0 && !mayDelayHolders(tracked, plan, accepted)
-  const isChanged = hasNewHolders || plan.toRemove.length > 0 || isSplit
+  const mustWriteHolders = hasNewHolders || plan.toRemove.length > 0 || isSplit
 
-  return { write: isChanged || isDue ? { ...pin, holders, proven } : undefined, unrecordedAtMs }
+  const write = mustWriteHolders || mustWriteProofs ? { ...pin, holders, proven } : undefined
+  return { write, unrecordedAtMs }
 }
 
 /** While a target has a new small pin queued, the holders are recorded later, in one write with their proofs. */

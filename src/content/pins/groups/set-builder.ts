@@ -38,7 +38,7 @@ export interface SetOptions extends Abortable {
   offload: boolean
   /** Members that have offloaded the content earlier. They get none of the groups. */
   offloaders?: ReadonlySet<PeerId> | undefined
-  /** Default: the set's ID. */
+  /** Seeds the order in which members are asked to hold the groups. Default: the set's ID. */
   series?: string
   /** The size of all the content, as far as it is known by now. */
   setBytes: () => number
@@ -59,8 +59,12 @@ export class SetBuilder {
     index: { entries: [], bytes: 0 },
   }
   #groupCount = 0
-  /** Where the groups go. It is chosen once, so that all groups go to the same members. */
+  /**
+   * The members to ask first, and those that have no room for all the content (`crowded`). They are chosen once, so
+   * that all groups go to the same members.
+   */
   #places: Pick<Placement, 'first' | 'crowded'> | undefined
+  /** When the lifetime of the groups' temporary pin requests last began. */
   #renewedAtMs: number
   /** The total size of the distinct blocks added so far. */
   sizeBytes = 0
@@ -99,8 +103,8 @@ export class SetBuilder {
   }
 
   /**
-   * Publishes the open group of a kind, if it has blocks. It encrypts nothing. The blocks must be durable and leased;
-   * afterwards the group keeps them.
+   * Publishes the open group of a kind, if it has blocks. The blocks must be durable and protected by a lease.
+   * Afterwards the group protects them from garbage collection.
    */
   async seal(kind: Kind): Promise<void> {
     const { groups, local, store } = this.#deps
@@ -108,6 +112,7 @@ export class SetBuilder {
     const { entries } = this.#openGroups[kind]
     if (entries.length === 0) return
 
+    // The lifetime of the temporary requests begins with the first group.
     if (this.#groupCount === 0) this.#renewedAtMs = this.#deps.time.nowMs()
     this.#openGroups[kind] = { entries: [], bytes: 0 }
 
@@ -202,10 +207,14 @@ export class SetBuilder {
     const except = offloading.map(({ by }) => by)
     this.#places ??= await groups.places({ setBytes, copies, holding: new Set(holders), except }, this.#options)
 
+    // `stamp` counts later changes of the placement. `copies: 0` means as many as the pin requests ask for.
     return { stamp: 0, series, setBytes, ...this.#places, preferred: [], excluded: [], copies: 0 }
   }
 
-  /** This machine's temporary request, and one that excludes each other offloader until the pin's requests arrive. */
+  /**
+   * The temporary requests of a group. One is this machine's own. There is one more in the name of each other member
+   * that has offloaded the content, because a request with `offload` keeps its member from being chosen as a holder.
+   */
   #pinRequests(): PinRequest[] {
     const { self, time } = this.#deps
     const { copies, offload, offloaders = [] } = this.#options
@@ -228,6 +237,7 @@ export class SetBuilder {
       this.#options,
     )
 
+    // The renewal may have come too late, so check the previous time before replacing it.
     this.requireUnexpired()
     this.#renewedAtMs = atMs
   }

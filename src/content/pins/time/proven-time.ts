@@ -1,6 +1,9 @@
 // *Proven time* is elapsed time that a jump of one machine's clock cannot advance. Versions, the trash, custody and
 // locks expire by it. Its state is a *reckoning*, and reckoning.ts has the decisions. This class keeps that state on
 // disk, and reads the clocks of other members (*witnesses*), which must confirm any gap such as a stop or a sleep.
+//
+// Three clocks are used: this machine's wall clock (`clock.nowMs`), its monotonic clock, which measures how long the
+// peer has run, and cluster time (`time.nowMs`), the median of the members' wall clocks.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { abortable } from '../../../base/abort.ts'
@@ -24,6 +27,12 @@ type Deps = Pick<PinsDeps, 'clock' | 'table' | 'membership' | 'log'> & {
 
 const row = 'passed-time'
 
+/** How far a member's wall clock is ahead of the local monotonic clock. */
+interface ClockOffset {
+  peer: PeerId
+  offsetMs: number
+}
+
 export class ProvenTime extends WakeableWorker implements PassedTime {
   readonly name = 'measuring time'
   readonly #deps: Deps
@@ -43,17 +52,20 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
   }
 
   get elapsedMs(): number {
-    return this.#advance().elapsedMs
+    return this.#countUpToNow().elapsedMs
   }
 
   get elapsedAtMostMs(): number {
-    const reckoning = this.#advance()
+    const reckoning = this.#countUpToNow()
     return reckoning.elapsedMs + unprovenMs(reckoning, this.#deps.clock.nowMs())
   }
 
   expiredBeforeMs(periodMs: number): number {
     const { time, clock } = this.#deps
-    return expiredBeforeMs(this.#advance(), periodMs, Math.min(time.nowMs(), clock.nowMs()))
+    const reckoning = this.#countUpToNow()
+    // Use the earlier of the two times, so that nothing expires because only one of them is ahead.
+    const earlierNowMs = Math.min(time.nowMs(), clock.nowMs())
+    return expiredBeforeMs(reckoning, periodMs, earlierNowMs)
   }
 
   onMembersChanged(): void {
@@ -69,38 +81,46 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, membership } = this.#deps
+    const { membership } = this.#deps
     const witnesses = this.#witnesses()
     const isAlone = membership.members().every(({ peer, state }) => peer === membership.self || state === 'left')
 
     if (this.#isComparisonDue(witnesses)) {
       const answers = await abortable(Promise.all(witnesses.map((peer) => this.#readClockOf(peer, signal))), signal)
       const offsets = answers.filter((answer) => answer !== undefined)
-
-      const before = this.#advance()
-      const wallMs = clock.nowMs()
-      const nowMs = clock.monotonicMs()
-      if (offsets.length > 0 || isAlone) {
-        const readings = offsets.map(({ peer, offsetMs }) => [peer, nowMs + offsetMs] as const)
-        this.#reckoning = compared(before, wallMs, readings)
-        this.#comparedAtMs = nowMs
-      }
+      this.#compareClocks(offsets, { isAlone })
     }
 
-    if (isWorthStoring(this.#advance(), this.#stored)) await this.store()
+    if (isWorthStoring(this.#countUpToNow(), this.#stored)) await this.store()
 
     const isWaiting = witnesses.length > 0 && this.#isComparisonDue(witnesses)
     return isWaiting ? { next: 'later', delayMs: pinTimes.clockAskAgainMs } : whileActive(pinTimes.clockDriftMs)
   }
 
+  /** Counts a gap if the witnesses' clocks confirm it, and discards it otherwise. */
+  #compareClocks(offsets: readonly ClockOffset[], { isAlone }: { isAlone: boolean }): void {
+    const { clock } = this.#deps
+    const before = this.#countUpToNow()
+    const wallMs = clock.nowMs()
+    const monotonicMs = clock.monotonicMs()
+    // If there are other members and none has answered, the gap stays undecided.
+    if (offsets.length === 0 && !isAlone) return
+
+    // The answers arrived at different moments, so compute what each witness's clock shows now.
+    const readings = offsets.map(({ peer, offsetMs }) => [peer, monotonicMs + offsetMs] as const)
+    this.#reckoning = compared(before, wallMs, readings)
+    this.#comparedAtMs = monotonicMs
+  }
+
   /** Persists the count. After a restart, running time that was not stored counts only if other clocks confirm it. */
   async store(): Promise<void> {
-    const reckoning = this.#advance()
+    const reckoning = this.#countUpToNow()
     await this.#deps.table.write([{ put: row, value: encode(reckoning) }])
     this.#stored = reckoning
   }
 
-  #advance(): Reckoning {
+  /** Adds the running time since the last call to `#reckoning`, and returns it. */
+  #countUpToNow(): Reckoning {
     const { clock, time } = this.#deps
     const nowMs = clock.monotonicMs()
     this.#reckoning = advanced(this.#reckoning, nowMs - this.#advancedAtMs, clock.nowMs(), time.nowMs())
@@ -120,16 +140,17 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
 
   #isComparisonDue(witnesses: readonly PeerId[]): boolean {
     const { clock } = this.#deps
-    const reckoning = this.#advance()
+    const reckoning = this.#countUpToNow()
     if (unprovenMs(reckoning, clock.nowMs()) > 0) return true
     if (clock.monotonicMs() - this.#comparedAtMs >= pinTimes.clockStoredEveryMs) return true
 
     return witnesses.some((peer) => !reckoning.members.some(([known]) => known === peer))
   }
 
-  /** How far a member's wall clock is ahead of the local monotonic clock. Undefined if the member does not answer. */
-  async #readClockOf(peer: PeerId, signal: AbortSignal): Promise<{ peer: PeerId; offsetMs: number } | undefined> {
+  /** Undefined if the member does not answer. */
+  async #readClockOf(peer: PeerId, signal: AbortSignal): Promise<ClockOffset | undefined> {
     const { peers, clock } = this.#deps
+    // Every answer has the member's time, so any request will do. `used` asks for its used space.
     const answer = await peers
       .ask(peer, { kind: 'used' }, 'noted', { signal })
       .catch(logged(this.#deps.log, 'ask a member for its time', signal))
@@ -145,7 +166,10 @@ function isWorthStoring(current: Reckoning, stored: Reckoning | undefined): bool
   return outlineOf(current) !== outlineOf(stored)
 }
 
-/** A text that stays the same while a reckoning only advances. */
+/**
+ * A text that changes when a clock has jumped or another member's clock was read, but not when time merely passes.
+ * `zeroMs` and `lows` record the jumps. The lows are rounded, so that a slight difference causes no write.
+ */
 function outlineOf({ zeroMs, members, lows }: Reckoning): string {
   const peers = members.map(([peer]) => peer).sort()
   const roundedLows = lows.map(([, low]) => Math.round(low / pinTimes.clocksAgreeMs))
