@@ -1,6 +1,7 @@
 // The register: the linearizable record that orders the commits of a folder. It names the last commit of each writer,
 // and the staged manifests, whose blocks members keep until the folder's groups have them. Commits that touch different
 // keys need no order, since states merge. Pure.
+import type { CID } from 'multiformats/cid'
 import { sameBytes } from '../../base/bytes.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -28,24 +29,28 @@ const { writersMax, recentMax, changesMax, keyBytes, stagedMax, manifestsMax } =
 // Each writer (a machine's ID within the folder) numbers its writes. A `count` is the number of one such write, and a
 // version vector has the latest count of each writer. A manifest is a list of the blocks that a commit has added.
 
-/** A recent commit: the writer's count before it, and the hashes of its keys. */
-const recent = row('commit', { from: count('count'), keys: bytes('keys', changesMax * keyBytes) })
-const staged = row('manifest', { count: count('count'), manifest: cid('manifest') })
+/** The number of latest writers whose `recent` lists are kept. The others are unlikely to be in a race. */
+const writersWithKeysMax = recentMax * 2
 
-const position = row('writer', {
+/** A recent commit: the writer's count before it, and the hashes of its keys. */
+const recentShape = row('commit', { from: count('count'), keys: bytes('keys', changesMax * keyBytes) })
+const stagedShape = row('manifest', { count: count('count'), manifest: cid('manifest') })
+
+const positionShape = row('writer', {
   writer: text('writer', limits.folderWriterCharactersMax),
   count: count('count'),
   /** The state after the writer's last commit; for a private folder, the CID of the encrypted state block. */
   state: cid('state'),
-  recent: list('list of commits', recent, recentMax),
-  staged: list('list of manifests', staged, stagedMax + manifestsMax),
+  recent: list('list of commits', recentShape, recentMax),
+  staged: list('list of manifests', stagedShape, stagedMax + manifestsMax),
 })
-export type Position = TypeOf<typeof position>
+/** What the register knows about one writer. */
+export type Position = TypeOf<typeof positionShape>
 
-/** The random ID of a forwarded write. */
+/** The random ID of a *forwarded* write: one that a member sends to the preferred member, which commits it. */
 export const ticket = exactBytes('ticket', commitLimits.ticketBytes)
 
-const register = map('register', {
+const registerShape = map('register', {
   /** The folder's name. Absent for a private folder. */
   name: maybe(text('name', limits.recordKeyBytesMax)),
   /**
@@ -53,13 +58,13 @@ const register = map('register', {
    * an earlier era must retry.
    */
   era: count('era'),
-  writers: list('list of writers', position, limits.membersMax),
+  writers: list('list of writers', positionShape, limits.membersMax),
   /** The member to which writes are forwarded, and the latest such writes. A member before 0.6.0 drops this field. */
   preferred: maybe(row('member', { peer: peerId, tickets: list('list of tickets', ticket, commitLimits.ticketsMax) })),
 })
-export type Register = TypeOf<typeof register>
+export type Register = TypeOf<typeof registerShape>
 
-export const registers = message(register, {
+export const registers = message(registerShape, {
   bytesMax: limits.recordValueBytesMax,
   refuse: (what) => new FoldersError('FOLDER_INVALID', `the record of a folder's commits has ${what}`),
 })
@@ -72,7 +77,7 @@ export interface Commit extends Pick<Position, 'writer' | 'count' | 'state'> {
   /** The register's era when the commit was drafted. */
   era: number
   keys: readonly string[]
-  manifests: readonly Position['state'][]
+  manifests: readonly CID[]
   tickets: readonly Uint8Array[]
 }
 
@@ -128,9 +133,9 @@ function positionAfter(previous: Position | undefined, commit: Commit): Position
   return { writer, count, state, recent, staged }
 }
 
-/** Only the latest writers keep their lists of recent keys, since the others are unlikely to be in a race. */
+/** Clears the `recent` lists of all but the latest writers, which are at the end. */
 function withoutOldKeys(writers: readonly Position[]): Position[] {
-  const firstWithKeys = writers.length - recentMax * 2
+  const firstWithKeys = writers.length - writersWithKeysMax
   return writers.map((position, at) => (at < firstWithKeys ? { ...position, recent: [] } : position))
 }
 
@@ -147,7 +152,11 @@ export function joinRegisters(a: Register, b: Register): Register {
   return { ...a, era: Math.max(a.era, b.era), writers: [...ahead, ...kept], preferred: undefined }
 }
 
-/** Whether a forwarded write has been committed. `earlier` is a ticket that was listed before the write was sent. */
+/**
+ * Whether the forwarded write with the ticket `own` has been committed. The register lists only the newest tickets, so
+ * a missing one may have been committed and then pushed out. `earlier` is a ticket that was listed before the write was
+ * sent. While that is still listed, no later ticket can have been pushed out.
+ */
 export function outcomeOf(
   { preferred }: Register,
   own: Uint8Array,
@@ -160,7 +169,10 @@ export function outcomeOf(
   return isListed(earlier) ? 'dropped' : 'unknown'
 }
 
-/** A writer's earlier commits that are still staged, oldest first. Each `manifest` ends with that commit's state. */
+/**
+ * The staged commits of a writer before its latest one, oldest first. A commit can have several manifests. Only its
+ * last one is returned, because the final block in that manifest is the folder's state after the commit.
+ */
 export function earlierCommits({ count, staged }: Position): Position['staged'] {
   return staged.filter((entry, at) => {
     const isLastOfCommit = staged[at + 1]?.count !== entry.count
@@ -184,7 +196,7 @@ export function stagedId({ writer }: Position, { count, manifest }: Position['st
   return `${writer} ${count} ${manifest}`
 }
 
-export function manifestsIn({ writers }: Register): Position['state'][] {
+export function manifestsIn({ writers }: Register): CID[] {
   return writers.flatMap(({ staged }) => staged.map(({ manifest }) => manifest))
 }
 

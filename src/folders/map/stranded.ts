@@ -2,10 +2,17 @@
 // knowing of a rename. The moves are ordinary edits, so every version of potluck merges them, and two machines that
 // make the same move add the same content.
 //
-// The "renamer" is the state with the rename, and the "editor" is the concurrent one with the write. A row has the
-// current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, and a state's
-// version vector says which dots it has seen. The cases in which something else has taken the old path are in
-// stranded-additions.ts and stranded-edits.ts.
+// For example, one machine renames the file `a` to `b` while another edits `a`. The merged state has the old content at
+// `b` and the edit at `a`. Moving the edit to `b` gives the result that both users expect.
+//
+// - The *renamer* is the state with the rename, and the *editor* is the concurrent state with the write.
+// - A *row* has the current entries (`live`) and the earlier versions (`past`) of one name.
+// - A *dot* identifies one write, and a state's version vector says which dots it has seen.
+// - A version's `by` is the dot of the write that ended it: an edit, a rename or a deletion.
+// - A *departure* is a rename or a deletion. The two look the same in the old row; `destinationsOf` tells them apart.
+//
+// If another file or directory has taken the old path, stranded-additions.ts and stranded-edits.ts work out the moves,
+// and `moveAtOnce` makes them. All other cases are found by `strandedIn`, and moved by `followRenames`.
 import { posix } from 'node:path'
 import { folderLimits } from '../limits.ts'
 import type { Edit, EditOptions } from '../types.ts'
@@ -38,11 +45,12 @@ import {
 } from './stranded-additions.ts'
 import { editedBefore, editedIn, movesOfEdits, type StrandedEdit } from './stranded-edits.ts'
 import { tagOf } from './tags.ts'
-import type { Directory, Entry, Row, State, Vector } from './types.ts'
+import type { Directory, Entry, Row, State, Vector, Version } from './types.ts'
 
 /** Supplies the author of the moves. Undefined on a machine that must not change the folder by itself. */
 export type Mover = (() => Author) | undefined
 
+/** The row of one name in one of the two states, with that state's version vector. */
 interface Side {
   row: Row
   vector: Vector
@@ -74,14 +82,17 @@ export async function joinAndFollow(deps: DirectoriesDeps, [one, other]: [State,
   const moved = await followRenames(deps, movedAtOnce, stranded, mover)
   if (outdated.length === 0) return moved
 
-  // Count no write as this disk's own, so that each deletion ends only the entry in its tag. Otherwise it would also
-  // end an entry that has just been moved into that entry's place.
+  // A deletion normally also ends what the author's own disk has written at the path. Here that could be an entry that
+  // has just been moved there. So no write counts as this disk's own, and each deletion ends only the entry it names.
   const author: Author = { ...mover(), isMover: true, disk: { isFromDisk: () => false } }
   const cleaned = await editState(deps, moved, outdated, author)
   return cleaned.state
 }
 
-/** Applies edits, then moves stranded entries. The tags are from before the moves, which the disk has yet to make. */
+/**
+ * Applies edits, then moves stranded entries. The returned tags identify the edited entries as they were before the
+ * moves, because the files on the disk have not been moved yet.
+ */
 export async function editAndFollow(
   deps: DirectoriesDeps,
   state: State,
@@ -112,41 +123,43 @@ async function strandedBetween(nodes: Nodes, one: State, other: State, joined: S
   const findings: Findings = { stranded: [], outdated: [], replaced: [], edited: [] }
   const { edited, replaced } = findings
 
-  /** `a`, `b` and `both` are the directory in `one`, `other` and `joined`. */
+  /** Compares one directory of the two states. `parentMoves` has the `unseenMove` of that directory by each state. */
   const compare = async (
     pathPrefix: string,
-    { a, b, both }: Record<'a' | 'b' | 'both', Directory | undefined>,
-    parent: { byOne?: Departure | undefined; byOther?: Departure | undefined },
+    { inOne, inOther, inJoined }: Record<'inOne' | 'inOther' | 'inJoined', Directory | undefined>,
+    parentMoves: { byOne?: Departure | undefined; byOther?: Departure | undefined },
   ): Promise<void> => {
     // Nothing is stranded in a directory that the join has left empty.
-    if (!a || !b || !both?.items) return
+    if (!inOne || !inOther || !inJoined?.items) return
 
-    for await (const rows of nodes.differencesIn(a.names, b.names)) {
-      for (const [name, left, right] of rows) {
-        if (!left || !right) continue
+    for await (const rows of nodes.differencesIn(inOne.names, inOther.names)) {
+      for (const [name, oneRow, otherRow] of rows) {
+        if (!oneRow || !otherRow) continue
         const path = pathPrefix + name
-        const own = { row: left, vector: one.vector }
-        const theirs = { row: right, vector: other.vector }
+        const oneSide = { row: oneRow, vector: one.vector }
+        const otherSide = { row: otherRow, vector: other.vector }
 
-        // Each check runs twice, since either side may be the one that has renamed.
-        const found = strandedIn(path, own, theirs) ?? strandedIn(path, theirs, own)
+        // Each check runs twice, since either side may be the renamer.
+        const found = strandedIn(path, oneSide, otherSide) ?? strandedIn(path, otherSide, oneSide)
         if (found) findings.stranded.push(found)
-        findings.outdated.push(...deletionsOfOutdated(path, own, theirs))
-        edited.push(...editedIn(path, own, theirs, parent.byOne), ...editedIn(path, theirs, own, parent.byOther))
+        findings.outdated.push(...deletionsOfOutdated(path, oneSide, otherSide))
+        edited.push(...editedIn(path, oneSide, otherSide, parentMoves.byOne))
+        edited.push(...editedIn(path, otherSide, oneSide, parentMoves.byOther))
 
-        const byOne = unseenMove(path, own, theirs)
-        const byOther = unseenMove(path, theirs, own)
-        if (byOne) replaced.push(...(await replacedIn(nodes, byOne, own, theirs)))
-        if (byOther) replaced.push(...(await replacedIn(nodes, byOther, theirs, own)))
+        const byOne = unseenMove(path, oneSide, otherSide)
+        const byOther = unseenMove(path, otherSide, oneSide)
+        if (byOne) replaced.push(...(await replacedIn(nodes, byOne, oneSide, otherSide)))
+        if (byOther) replaced.push(...(await replacedIn(nodes, byOther, otherSide, oneSide)))
 
-        if (!left.below || !right.below) continue
-        const joinedRow = await nodes.row(both.names, name)
-        await compare(`${path}/`, { a: left.below, b: right.below, both: joinedRow?.below }, { byOne, byOther })
+        if (!oneRow.below || !otherRow.below) continue
+        const joinedRow = await nodes.row(inJoined.names, name)
+        const subdirectory = { inOne: oneRow.below, inOther: otherRow.below, inJoined: joinedRow?.below }
+        await compare(`${path}/`, subdirectory, { byOne, byOther })
       }
     }
   }
 
-  await compare('', { a: one.top, b: other.top, both: joined.top }, {})
+  await compare('', { inOne: one.top, inOther: other.top, inJoined: joined.top }, {})
   return findings
 }
 
@@ -156,60 +169,80 @@ function deletionsOfOutdated(path: string, one: Side, other: Side): Edit[] {
 }
 
 /**
- * The renamer's entries that only duplicate a version which the editor has changed meanwhile. If they stayed, they
- * would become needless conflict copies.
+ * The renamer's entries that only repeat the content of a version which the editor has changed meanwhile. If they
+ * stayed, the old content would become a needless conflict copy beside the edit.
  */
 function outdatedIn(renamer: Side, editor: Side): Entry[] {
-  const isEdited = (base: Entry): boolean => {
-    const version = editor.row.past.find(({ dot }) => isSameDot(dot, base.dot))
-    const last = version && lastOf(editor.row, version)
-    return (
-      last !== undefined &&
-      editor.row.live.includes(last) &&
-      !hasSeen(renamer.vector, last.dot) &&
-      !isSameContent(last.item, base.item)
-    )
+  const isChangedByEditor = (base: Entry): boolean => {
+    const editorsBase = editor.row.past.find(({ dot }) => isSameDot(dot, base.dot))
+    if (!editorsBase) return false
+
+    const latestEdit = lastOf(editor.row, editorsBase)
+    const isLive = editor.row.live.includes(latestEdit)
+    return isLive && !hasSeen(renamer.vector, latestEdit.dot) && !isSameContent(latestEdit.item, base.item)
   }
-  return repeatsOf(renamer.row, isEdited).filter(({ dot }) => !hasSeen(editor.vector, dot))
+
+  const repeats = repeatsOf(renamer.row, isChangedByEditor)
+  return repeats.filter(({ dot }) => !hasSeen(editor.vector, dot))
 }
 
 /** What the editor has left stranded at a path: the contents of a departed directory, or an edit of a departed file. */
 function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undefined {
-  const [last] = renamer.row.past
-  if (!last || !isShown(editor.row)) return undefined
+  const [lastEnded] = renamer.row.past
+  if (!lastEnded || !isShown(editor.row)) return undefined
 
-  if (last.item.type === 'folder') {
-    const departure = isShown(renamer.row) ? undefined : departureOf(renamer.row, last)
-    if (!departure || hasSeen(editor.vector, departure.by)) return undefined
-    return { path, ...departure, base: undefined }
-  }
+  if (lastEnded.item.type === 'folder') return strandedDirectory(path, renamer, editor, lastEnded)
+  return strandedFile(path, renamer, editor)
+}
 
-  // For a file, look for a version that the two sides have ended differently: one by an edit, one by a rename.
-  if (!renamer.row.live.every((entry) => isAmong(editor.row.live, entry))) return undefined
-  for (const edited of editor.row.past) {
-    const base = renamer.row.past.find(({ dot }) => isSameDot(dot, edited.dot))
-    if (!base?.by || !edited.by || isSameDot(base.by, edited.by)) continue
-    const successor = successorOf(editor.row, edited)
-    if (!successor) continue
+/** A directory is stranded if it has left the path in the renamer's state, and the editor does not know that. */
+function strandedDirectory(path: string, renamer: Side, editor: Side, directory: Version): Stranded | undefined {
+  if (isShown(renamer.row)) return undefined
 
-    // If the renamer has live entries here, a machine that does not follow renames may have merged the edit with the
-    // rename. Then use the write that ended `base` itself.
-    const departed = renamer.row.live.length > 0 ? base : lastOf(renamer.row, base)
-    const departure = departureOf(renamer.row, departed)
+  const departure = departureOf(renamer.row, directory)
+  if (!departure || hasSeen(editor.vector, departure.by)) return undefined
+  return { path, ...departure, base: undefined }
+}
+
+/**
+ * A file is stranded if the two sides have ended the same version, the *base*, in different ways. In these rows of `a`,
+ * the base 3 was renamed by the write 7 and edited by the write 9, so the entry 9 is stranded:
+ *
+ *   renamer:  live []            past [{ dot: 3, by: 7 }]
+ *   editor:   live [{ dot: 9 }]  past [{ dot: 3, by: 9 }]
+ */
+function strandedFile(path: string, renamer: Side, editor: Side): Stranded | undefined {
+  // If the renamer has put another file at the path, stranded-edits.ts decides whether the edit moves.
+  const hasOtherFile = renamer.row.live.some((entry) => !isAmong(editor.row.live, entry))
+  if (hasOtherFile) return undefined
+
+  for (const editorsBase of editor.row.past) {
+    const base = renamer.row.past.find(({ dot }) => isSameDot(dot, editorsBase.dot))
+    if (!base?.by || !editorsBase.by || isSameDot(base.by, editorsBase.by)) continue
+
+    const firstEdit = successorOf(editor.row, editorsBase)
+    if (!firstEdit) continue
+
+    const departure = departureOfBase(renamer.row, base)
     if (!departure) continue
 
-    // If the editor knew of the rename, its live entries are a different file that reuses the old name.
+    // The editor's other entries move too, unless it knew of the rename. Then they are a new file with the old name.
     const writtenUnaware = hasSeen(editor.vector, departure.by) ? [] : editor.row.live
     const others = writtenUnaware.filter((entry) => !isAmong(renamer.row.live, entry))
-    return {
-      path,
-      ...departure,
-      base,
-      entries: [lastOf(editor.row, successor), ...others],
-      backup: departureOf(editor.row, edited),
-    }
+    const latestEdit = lastOf(editor.row, firstEdit)
+    const backup = departureOf(editor.row, editorsBase)
+    return { path, ...departure, base, entries: [latestEdit, ...others], backup }
   }
   return undefined
+}
+
+/** The write with which the renamer took the file away from its path, perhaps after editing it. */
+function departureOfBase(renamerRow: Row, base: Version): ReturnType<typeof departureOf> {
+  // Live entries here are the editor's, which a machine that does not follow renames may have merged with the rename.
+  // They are not the renamer's edits, so use the write that ended `base` itself.
+  if (renamerRow.live.length > 0) return departureOf(renamerRow, base)
+
+  return departureOf(renamerRow, lastOf(renamerRow, base))
 }
 
 /**
@@ -224,11 +257,12 @@ export async function followRenames(
 ): Promise<State> {
   // Move files first, since a file's own rename may lead into a directory that has to be moved too.
   const { files = [], directories = [] } = Object.groupBy(stranded, ({ base }) => (base ? 'files' : 'directories'))
-  const withFilesMoved = await moveAll(deps, state, files, mover)
-  return await moveAll(deps, withFilesMoved, directories, mover)
+  const withFilesMoved = await moveToDestinations(deps, state, files, mover)
+  return await moveToDestinations(deps, withFilesMoved, directories, mover)
 }
 
-async function moveAll(
+/** Finds where each stranded file or directory has gone, and moves the entries at its old path there. */
+async function moveToDestinations(
   deps: DirectoriesDeps,
   state: State,
   stranded: readonly Stranded[],
@@ -248,22 +282,27 @@ async function moveAll(
   // A directory's own rename takes precedence over the rename of an ancestor.
   const destinations = await destinationsOf(nodes, state.top, remaining)
   const deepestFirst = [...destinations].sort(([a], [b]) => b.path.length - a.path.length)
-  for (const [{ path, base, entries }, { path: to, found }] of deepestFirst) {
+  for (const [source, destination] of deepestFirst) {
+    const { path, base, entries } = source
+    const { path: to, found: renamed } = destination
+
     // Skip a target that is itself stranded or is inside the source. Two machines could otherwise move entries between
     // the two paths for ever.
     if (sources.has(to) || to.startsWith(`${path}/`)) continue
     // Do not follow a move to the trash. To the user it is a deletion, and a concurrent edit wins over a deletion.
     if (isIntoTrash(path, to)) continue
+    // Nor follow a file to a backup name such as `a~`. That move is only part of saving the file.
     if (base && isToBackup(path, to)) continue
 
     const { live, below } = rows.get(path)!
     if (base) {
+      // The edit replaces the renamed file if that still has the old content. Otherwise the two become a conflict.
       const files = live.filter((entry) => entry.item.type !== 'folder' && isAmong(entries ?? live, entry))
-      const replaced = isSameContent(found.item, base.item) ? found : undefined
+      const replaced = isSameContent(renamed.item, base.item) ? renamed : undefined
       moves.add(path, to, files, replaced)
-    } else if (found.item.type === 'folder') {
-      for await (const [end, row] of shownBelow(nodes, below)) {
-        moves.add(path + end, to + end, await unignored(to + end, row.live))
+    } else if (renamed.item.type === 'folder') {
+      for await (const [subpath, row] of shownBelow(nodes, below)) {
+        moves.add(path + subpath, to + subpath, await unignored(to + subpath, row.live))
       }
     }
   }
@@ -304,8 +343,9 @@ class MoveEdits {
 }
 
 /**
- * Drops the entries that only seem to be a save with a backup. If the earlier file went to another directory under its
- * own name, as in a swap, the entries that took its path are an unrelated file.
+ * Some programs save `a` by renaming it to `a~` and writing a new `a`. The new file counts as an edit of the old one,
+ * and `Stranded.backup` is that rename. But if the old file went to another directory under its own name, as in a swap,
+ * it was no backup, and the new file is unrelated to it. This drops those cases.
  */
 async function withoutUnrelated(
   nodes: Nodes,
@@ -324,7 +364,10 @@ async function withoutUnrelated(
   return [...related]
 }
 
-/** Makes moves in one change, so that entries can trade places. Of several moves of one entry, the first counts. */
+/**
+ * Makes moves whose destinations are already known. All removals come before all additions, so that entries can trade
+ * places. Of several moves of one entry, the first counts.
+ */
 async function moveAtOnce(
   deps: DirectoriesDeps,
   state: State,
@@ -345,7 +388,7 @@ async function moveAtOnce(
 
       const tag = tagAt(path, entry)
       const copyOfMs = entry.isCopy ? entry.atMs : undefined
-      // A second edit of the outdated entries would replace the first, instead of conflicting with it.
+      // Only the first entry that arrives replaces the unedited content at `to`. Later ones conflict with the first.
       const before = outdated.length > 0 && !filledTargets.has(to) ? tagAt(to, ...outdated) : undefined
       if (before) filledTargets.add(to)
       removals.push({ path, before: tag, now: undefined })
@@ -371,10 +414,12 @@ function unignoredIn(
   }
 }
 
+/** The tag by which an edit of `path` names the entries that it replaces or deletes. */
 function tagAt(path: string, ...entries: Entry[]): string {
   return tagOf({ entries, row: path.slice(path.lastIndexOf('/') + 1) })
 }
 
+/** The rows with live entries at any depth below a directory, each with a relative path such as `/sub/name`. */
 async function* shownBelow(
   nodes: Nodes,
   directory: Directory | undefined,

@@ -29,18 +29,20 @@ interface Folder {
   readonly isPrivate: boolean
   readonly access: 'write' | 'read' | 'none'
   readonly replication: { untilFetchable(signal: AbortSignal): Promise<void> }
-  /** The head of another machine whose first scan has not arrived in full. */
+  /** The announcement of another machine whose first scan has not arrived in full. */
   readonly firstScanner: Head | undefined
   isAway(peer: PeerId): boolean
   publish(): Promise<void>
+  /** The machines that shared the folder, and whose first file list has not arrived yet. */
   awaitedAuthors(signal: AbortSignal): Promise<PeerId[]>
   catchUp(signal: AbortSignal): Promise<void>
 }
 
+/** A reason why the list may lack files. */
 interface Gap {
   why: string
   /** False if the list cannot grow until somebody acts, so that waiting is pointless. */
-  isClosing: boolean
+  isWorthWaiting: boolean
 }
 
 export class Completeness extends WakeableWorker {
@@ -65,7 +67,9 @@ export class Completeness extends WakeableWorker {
 
   /** True while the state that other machines can fetch from this one lacks part of the first scan. */
   get isFirstScan(): boolean {
-    return this.#folder.isPrivate ? this.#stage !== 'done' : this.#isScanning()
+    // A plain folder's state can be fetched as soon as the scan ends. A private one must first be added to its groups,
+    // which `step` waits for.
+    return this.#folder.isPrivate ? this.#stage !== 'done' : this.#refreshIsScanning()
   }
 
   /** Why files may be missing from the list now. Undefined if it is whole. */
@@ -74,12 +78,15 @@ export class Completeness extends WakeableWorker {
     return gap?.why
   }
 
-  /** Waits briefly for the whole list, unless a file is at `names`. Returns the error to throw if it is not whole. */
+  /**
+   * Waits briefly for the whole list, and returns a FOLDER_INCOMPLETE error if it is still not whole. `names` is a
+   * path, split at its slashes. If a file is there, the rest of the list does not matter, and there is no error.
+   */
   doubt(signal: AbortSignal, names: readonly string[] = []): Promise<Error | undefined> {
     return this.#wait(this.#deps.clock.monotonicMs(), signal, names)
   }
 
-  /** Like `doubt`, but waits only in the first moments after the folder was opened. For a search while a user types. */
+  /** Like `doubt`, for a search that must answer promptly: it waits only just after the folder was opened. */
   promptDoubt(signal: AbortSignal): Promise<Error | undefined> {
     return this.#wait(this.#openedMs, signal, [])
   }
@@ -91,7 +98,7 @@ export class Completeness extends WakeableWorker {
       if (!gap || (await this.#hasFile(names))) return undefined
 
       const waitedMs = clock.monotonicMs() - sinceMs
-      if (!gap.isClosing || waitedMs >= folderLimits.firstScanMs)
+      if (!gap.isWorthWaiting || waitedMs >= folderLimits.firstScanMs)
         return new FoldersError('FOLDER_INCOMPLETE', `${gap.why}; ${folderAdvice.awaitScan}`, { retryable: true })
 
       await sleep(clock, Math.max(times.folderDiskPollMs, waitedMs / 4), signal)
@@ -112,7 +119,7 @@ export class Completeness extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     if (this.#stage === 'done') return { next: 'never' }
     // Each step of the disk's workers wakes this one.
-    if (this.#isScanning()) return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
+    if (this.#refreshIsScanning()) return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
 
     await this.#folder.replication.untilFetchable(signal)
     await this.#deps.table.write([{ delete: firstScanKey(this.#folder.options.id) }])
@@ -122,7 +129,7 @@ export class Completeness extends WakeableWorker {
   }
 
   /** True while this machine's first scan runs. When it finds the scan ended, it advances `#stage`. */
-  #isScanning(): boolean {
+  #refreshIsScanning(): boolean {
     if (this.#stage !== 'scanning') return false
     const { state, pending } = this.#folder.disk.status()
     if (state === 'scanning' || state === 'paused') return true
@@ -142,20 +149,30 @@ export class Completeness extends WakeableWorker {
     if (access === 'none') return undefined
 
     const incompleteText = `the folder '${options.name}' does not list all its files yet`
-    if (this.#isScanning())
-      return { why: `${incompleteText}: its first scan has not finished`, isClosing: disk.status().state !== 'paused' }
+    if (this.#refreshIsScanning())
+      return {
+        why: `${incompleteText}: its first scan has not finished`,
+        isWorthWaiting: disk.status().state !== 'paused',
+      }
     if (firstScanner) {
-      const isClosing = !options.isPaused && !this.#folder.isAway(firstScanner.peer)
-      return { why: `${incompleteText}: its first scan on ${firstScanner.machine} has not arrived in full`, isClosing }
+      const isWorthWaiting = !options.isPaused && !this.#folder.isAway(firstScanner.peer)
+      return {
+        why: `${incompleteText}: its first scan on ${firstScanner.machine} has not arrived in full`,
+        isWorthWaiting,
+      }
     }
-    if (state.cid) return undefined
 
-    const isArriving = options.path !== undefined && !arrival.isComplete
-    if (!isArriving) {
+    const hasList = Boolean(state.cid)
+    if (hasList) return undefined
+
+    // Without any list, the folder is either empty or has not arrived. It counts as empty once neither its directory on
+    // this machine waits for the shared state, nor a machine that shared it still owes its list.
+    const isDirectoryWaiting = options.path !== undefined && !arrival.isComplete
+    if (!isDirectoryWaiting) {
       const authors = await this.#folder.awaitedAuthors(signal)
       if (authors.length === 0) return undefined
     }
-    return { why: `${incompleteText}: the list has not arrived on this machine`, isClosing: !options.isPaused }
+    return { why: `${incompleteText}: the list has not arrived on this machine`, isWorthWaiting: !options.isPaused }
   }
 
   async #hasFile(names: readonly string[]): Promise<boolean> {

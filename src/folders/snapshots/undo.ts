@@ -1,5 +1,9 @@
 // Plans the undo of a mass change (a mass deletion or rewrite): a restore from the snapshot of the state before it,
 // which leaves later work, including moves, as it is.
+//
+// A *row* has the current entries (`live`) and the earlier versions (`past`) of one path. A *dot* identifies the write
+// that made an entry, and a version's `by` is the write that ended it. The *extent* of a mass change says until when
+// it lasted (extent.ts).
 import { emptyRow, isSameContent, isSameDot } from '../map/entries.ts'
 import { withAncestors } from '../map/moved-directories.ts'
 import type { Nodes } from '../map/nodes.ts'
@@ -13,11 +17,13 @@ import { massLimits } from './limits.ts'
 import { versionOf } from './losses.ts'
 
 interface Undo {
+  /** Whether the restore may take this step, which adds the entries `coming` to a path and ends the entries `going`. */
   allows: (step: RestoreStep) => boolean
-  /** Entries to restore at a path other than their own, by that path. */
+  /** Entries to restore at a path other than their own, by that path. An empty list removes what is there. */
   redirects: Map<string, readonly Entry[]>
   /** Maps old paths to present ones. */
   moves: Map<string, string>
+  /** The damaged files that are not restored. */
   kept: string[]
 }
 
@@ -83,18 +89,19 @@ class UndoPlanner {
   }
 
   /** Decides whether a lost file is restored in place, restored at its new path, or kept as it is. */
-  addLostFile({ path, gone, before, now: rowAtOldPath }: Differing): void {
+  addLostFile({ path, gone: lostEntries, before, now: rowAtOldPath }: Differing): void {
     const { snapshot, extent, spans, moves } = this.#changes
     const newPath = moves.get(path)
     const now = newPath === undefined ? rowAtOldPath : this.#movedRow(path, newPath)
-    const isIntact = gone.every((entry) => hasContent(now?.live ?? [], entry))
+    const isIntact = lostEntries.every((entry) => hasContent(now?.live ?? [], entry))
     if (isIntact) return
 
-    const versions = gone.map((entry) => versionOf(entry, now)).filter((version) => belongsTo(extent, version))
-    const isLostInMassChange = versions.length > 0
+    // A version that has expired or was purged is undefined here. The time of its loss is then unknown, so it counts as
+    // lost in the mass change, and the file as damaged.
+    const versions = lostEntries.map((entry) => versionOf(entry, now))
+    const isLostInMassChange = versions.some((version) => belongsTo(extent, version))
     if (!isLostInMassChange) return
 
-    // If the version has expired or was purged, the time of the loss is unknown, so treat the file as damaged.
     const isLossUndated = versions.includes(undefined)
     if (isLossUndated || isDamaged(now!, spans)) {
       if (newPath === undefined) this.#damaged.add(path)
@@ -128,10 +135,14 @@ class UndoPlanner {
       return
     }
 
+    // The snapshot had no entry at the old path. A directory can exist without one, if there are files below it.
+    const wasDirectory = Boolean(snapshotRow?.below?.items)
+    if (wasDirectory) return
+
     const { past } = rows.get(from)!
     const added = past.filter((version) => version.untilMs >= snapshot.atMs && isAddedBy(extent, version))
-    const hadItems = Boolean(snapshotRow?.below?.items)
-    if (!hadItems && live.every((entry) => hasContent(added, entry))) this.#redirects.set(to, [])
+    const hasOnlyAddedContent = live.every((entry) => hasContent(added, entry))
+    if (hasOnlyAddedContent) this.#redirects.set(to, [])
   }
 
   finish(): Undo {
@@ -170,14 +181,16 @@ function endedVersionsOf({ path, gone, now }: Differing): { path: string; row: R
 function isDamaged({ live, past }: Row, spans: readonly Span[]): boolean {
   const isDuring = (timeMs: number): boolean => spans.some(({ atMs, endMs }) => timeMs >= atMs && timeMs <= endMs)
 
-  // An entry is damage if it was written during a mass change. If its writer's clock was behind, the entry's own time
-  // is too early, so also check when the version that it replaced ended.
-  const isDamage = ({ dot, atMs }: Entry): boolean =>
+  // If its writer's clock was behind, an entry's own time is too early. So also check when the version that it replaced
+  // ended.
+  const isFromMassChange = ({ dot, atMs }: Entry): boolean =>
     isDuring(atMs) || past.some(({ by, untilMs }) => by && isSameDot(by, dot) && isDuring(untilMs))
 
-  return live.every((entry) =>
-    [entry, ...past].some((other) => isSameContent(other.item, entry.item) && isDamage(other)),
-  )
+  // The earlier versions count too, since a later write may have repeated the content that a mass change wrote.
+  const hasDamagedContent = (entry: Entry): boolean =>
+    [entry, ...past].some((other) => isSameContent(other.item, entry.item) && isFromMassChange(other))
+
+  return live.every(hasDamagedContent)
 }
 
 /** True if an entry that the snapshot lacks belongs to the mass change, and not to later work. */

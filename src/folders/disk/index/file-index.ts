@@ -3,6 +3,9 @@
 // by parent directory, so one range query lists a directory. No rows are cached.
 //
 // All writes go through `write`, as a list of `IndexChange`. rows.ts describes the other kinds of rows.
+//
+// A folder is *lean* if this machine keeps its content only as the files in the directory, without a second copy in the
+// block store. The index then also keeps the total size of those files.
 import type { CID } from 'multiformats/cid'
 import type { FileId } from '../../../content/files/system/file-id.ts'
 import type { Deferrable, Table, TableOperation } from '../../../core/ports.ts'
@@ -40,6 +43,55 @@ import {
 } from './rows.ts'
 
 export type { Aside, IndexEntry }
+
+/** One change to the index. The name of its first property says which kind it is. */
+export type IndexChange =
+  | { entry: IndexEntry }
+  /** Removes the entry of this path. */
+  | { forget: string }
+  | { wanted: Wanted }
+  /** Removes this path from the queue. `was` is the queued change, which saves a lookup. */
+  | { done: string; was?: Wanted }
+  | { hold: Hold }
+  /** Ends the hold of this path. */
+  | { released: string }
+  | { follower: PendingFollower }
+  /** Removes the pending follower at this path. */
+  | { followed: string }
+  | { aside: Aside }
+  /** Removes the set-aside file with this name. */
+  | { dropped: string }
+  | { opening: Opening }
+  | { moving: DirectoryMove | undefined }
+  | { rules: string }
+  | { hasIgnoreRecords: true }
+  | { ruleFiles: readonly SavedRuleFile[] }
+  | { selection: StoredSelection }
+  | { rehash: FileIndex['rehash'] }
+  | { lastWrite: FileIndex['lastWrite'] }
+  | { directoryTimes: readonly DirectoryTime[] }
+  /** Records the inode of the iCloud stub for this path, or removes that record. */
+  | { evicted: string; inode: FileId | undefined }
+  | { latestStubMs: number }
+  /** Records the real mode of a directory that was made writable, or removes that record. */
+  | { unlocked: string; mode: number | undefined }
+
+const rowsAtOnce = 500
+
+/** The key prefixes and the single keys that `clear` deletes. */
+const clearedPrefixes = ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', 'stub/', 'marks/']
+const clearedKeys = [
+  'latest-stub',
+  'last-write',
+  'rehash',
+  'opening',
+  'rules',
+  'rule-files',
+  'selection',
+  'lean',
+  'times',
+  'moving',
+]
 
 export class FileIndex {
   readonly #listeners: ((change: IndexChange) => void)[] = []
@@ -132,7 +184,7 @@ export class FileIndex {
     for (const value of this.#valuesUnder('held/')) yield holdRows.decode(value)
   }
 
-  /** Ignored entries that have not yet followed their moved directory. */
+  /** Ignored entries that still have to be moved on this disk, because another machine has moved their directory. */
   *followers(): Generator<PendingFollower> {
     for (const value of this.#valuesUnder('marks/follower/')) yield followerRows.decode(value)
   }
@@ -147,11 +199,12 @@ export class FileIndex {
       yield entryRows.decode(value)
   }
 
-  /** Deletes the `unstored` rows of files that are no longer indexed. */
+  /** Deletes the `unstored` rows that no longer match an indexed file. */
   async sweepUnstored(): Promise<void> {
     const isStale = ([key, value]: [string, Uint8Array]): boolean => {
       const { path } = entryRows.decode(value)
-      return key !== this.#prefix + unstoredKey(this.get(path))
+      const currentKey = unstoredKey(this.get(path))
+      return currentKey === undefined || key !== this.#prefix + currentKey
     }
 
     for (const page of this.#pagesUnder('unstored/')) {
@@ -261,7 +314,7 @@ export class FileIndex {
   }
 
   /** By how much the changes raise the total size of the files. */
-  #growthOf(changes: readonly IndexChange[]): number {
+  #sizeGrowthOf(changes: readonly IndexChange[]): number {
     const sizes = new Map<string, number>()
     for (const change of changes) {
       if ('entry' in change) sizes.set(change.entry.path, sizeOf(change.entry))
@@ -299,17 +352,19 @@ export class FileIndex {
     const queueGrowth = this.#queueGrowthOf(changes)
     const operations = changes.flatMap((change) => this.#operations(change))
 
-    const growth = this.#leanBytes === undefined ? 0 : this.#growthOf(changes)
-    if (growth !== 0) {
-      this.#leanBytes! += growth
+    // The total size of a lean folder is stored in the same write. So it is raised now, and lowered again on failure.
+    const leanGrowth = this.#leanBytes === undefined ? 0 : this.#sizeGrowthOf(changes)
+    if (leanGrowth !== 0) {
+      this.#leanBytes! += leanGrowth
       operations.push(...this.#leanRow())
     }
 
     await this.#table.write(operations, options).catch((error: unknown) => {
-      if (this.#leanBytes !== undefined) this.#leanBytes -= growth
+      if (this.#leanBytes !== undefined) this.#leanBytes -= leanGrowth
       throw error
     })
 
+    // The totals of the queue are only in memory, and change once the write has succeeded.
     const { files, bytes, others } = this.#missing
     this.#missing = {
       files: files + queueGrowth.files,
@@ -323,20 +378,7 @@ export class FileIndex {
 
   /** Deletes all rows except those of set-aside files. */
   async clear(): Promise<void> {
-    const singleRows = [
-      'last-write',
-      'rehash',
-      'opening',
-      'rules',
-      'rule-files',
-      'selection',
-      'lean',
-      'times',
-      'moving',
-    ]
-    const rowGroups = ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', 'stub/', 'marks/']
-
-    for (const start of [...rowGroups, 'latest-stub', ...singleRows]) {
+    for (const start of [...clearedPrefixes, ...clearedKeys]) {
       const from = this.#prefix + start
       const to = start.endsWith('/') ? endOf(from) : keyAfter(from)
       while (true) {
@@ -350,12 +392,15 @@ export class FileIndex {
     this.#leanBytes = undefined
   }
 
+  /** Translates a change into writes to the table. */
   #operations(change: IndexChange): TableOperation[] {
+    // The entries and the queue.
     if ('entry' in change) return this.#putEntry(change.entry)
     if ('forget' in change) return [{ delete: this.#entryKey(change.forget) }]
     if ('wanted' in change) return this.#enqueue(change.wanted)
     if ('done' in change) return this.#dequeue(change.done, change.was)
 
+    // Other rows that exist once for each path or file.
     if ('hold' in change) return this.#putOrDelete(`held/${pathKey(change.hold.path)}`, holdRows.encode(change.hold))
     if ('released' in change) return this.#putOrDelete(`held/${pathKey(change.released)}`, undefined)
     if ('follower' in change)
@@ -363,18 +408,6 @@ export class FileIndex {
     if ('followed' in change) return this.#putOrDelete(`marks/follower/${hashOf(change.followed)}`, undefined)
     if ('aside' in change) return [{ put: this.#asideKey(change.aside.file), value: asideRows.encode(change.aside) }]
     if ('dropped' in change) return [{ delete: this.#asideKey(change.dropped) }]
-
-    if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
-    if ('rules' in change) return [{ put: `${this.#prefix}rules`, value: rulesRows.encode(change) }]
-    if ('hasIgnoreRecords' in change) return this.#putOrDelete('marks/ignore-records', Uint8Array.of(1))
-    if ('selection' in change) return this.#putOrDelete('selection', selectionRows.encode(change.selection))
-    if ('ruleFiles' in change) return this.#putOrDelete('rule-files', ruleFilesRows.encode(change.ruleFiles))
-    if ('rehash' in change) return this.#putOrDelete('rehash', rehashRows.encode(change.rehash))
-    if ('directoryTimes' in change) return this.#putOrDelete('times', directoryTimesRows.encode(change.directoryTimes))
-    if ('moving' in change) return this.#putOrDelete('moving', change.moving && movingRows.encode(change.moving))
-    if ('lastWrite' in change)
-      return this.#putOrDelete('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
-
     if ('unlocked' in change) {
       const { unlocked: path, mode } = change
       const value = mode === undefined ? undefined : unlockedRows.encode({ path, mode })
@@ -385,6 +418,18 @@ export class FileIndex {
       const value = inode === undefined ? undefined : stubRows.encode({ path, inode })
       return this.#putOrDelete(`stub/${hashOf(path)}`, value)
     }
+
+    // Rows that exist once for the whole folder.
+    if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
+    if ('rules' in change) return [{ put: `${this.#prefix}rules`, value: rulesRows.encode(change) }]
+    if ('hasIgnoreRecords' in change) return this.#putOrDelete('marks/ignore-records', Uint8Array.of(1))
+    if ('selection' in change) return this.#putOrDelete('selection', selectionRows.encode(change.selection))
+    if ('ruleFiles' in change) return this.#putOrDelete('rule-files', ruleFilesRows.encode(change.ruleFiles))
+    if ('rehash' in change) return this.#putOrDelete('rehash', rehashRows.encode(change.rehash))
+    if ('directoryTimes' in change) return this.#putOrDelete('times', directoryTimesRows.encode(change.directoryTimes))
+    if ('moving' in change) return this.#putOrDelete('moving', change.moving && movingRows.encode(change.moving))
+    if ('lastWrite' in change)
+      return this.#putOrDelete('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
     return this.#putOrDelete('latest-stub', latestStubRows.encode(change))
   }
 
@@ -409,6 +454,7 @@ export class FileIndex {
     return [{ delete: this.#queueKey(path, 'removal') }, { delete: this.#queueKey(path, 'write') }]
   }
 
+  /** Deletes the row if `value` is undefined. `key` is given without the folder's prefix. */
   #putOrDelete(key: string, value: Uint8Array | undefined): TableOperation[] {
     return [value ? { put: this.#prefix + key, value } : { delete: this.#prefix + key }]
   }
@@ -461,7 +507,7 @@ export class FileIndex {
   }
 }
 
-/** A key that sorts directly after `key`. */
+/** A key that sorts directly after `key`, since `!` sorts before the characters of the index's hashes and names. */
 function keyAfter(key: string): string {
   return `${key}!`
 }
@@ -487,43 +533,10 @@ function countedWith(sum: FileIndex['missing'], wanted: Wanted | undefined, by: 
   return { ...sum, files: sum.files + by, bytes: sum.bytes + by * item.sizeBytes }
 }
 
-export type IndexChange =
-  | { entry: IndexEntry }
-  /** Removes the entry of this path. */
-  | { forget: string }
-  | { wanted: Wanted }
-  /** Removes this path from the queue. `was` is the queued change, which saves a lookup. */
-  | { done: string; was?: Wanted }
-  | { hold: Hold }
-  /** Ends the hold of this path. */
-  | { released: string }
-  | { follower: PendingFollower }
-  /** Removes the pending follower at this path. */
-  | { followed: string }
-  | { aside: Aside }
-  /** Removes the set-aside file with this name. */
-  | { dropped: string }
-  | { opening: Opening }
-  | { moving: DirectoryMove | undefined }
-  | { rules: string }
-  | { hasIgnoreRecords: true }
-  | { ruleFiles: readonly SavedRuleFile[] }
-  | { selection: StoredSelection }
-  | { rehash: FileIndex['rehash'] }
-  | { lastWrite: FileIndex['lastWrite'] }
-  | { directoryTimes: readonly DirectoryTime[] }
-  /** Records the inode of the iCloud stub for this path, or removes that record. */
-  | { evicted: string; inode: FileId | undefined }
-  | { latestStubMs: number }
-  /** Records the real mode of a directory that was made writable, or removes that record. */
-  | { unlocked: string; mode: number | undefined }
-
 /** The version tag plus the mode. The tag alone is not enough: a file with equal content gets it whatever its mode. */
 export function versionOf({ tag, item }: Pick<Wanted, 'tag' | 'item'>): string | undefined {
   return tag && item && item.type !== 'link' ? `${tag} ${item.mode}` : tag
 }
-
-const rowsAtOnce = 500
 
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')))

@@ -1,6 +1,10 @@
 // Decides what is checked for local changes: the paths that the watcher names, and everything when a scan is due. A
 // scan of a large folder takes minutes, so it regularly makes way for watched changes and usually lets the puller write
 // meanwhile. The puller is the worker that applies remote changes.
+//
+// A *pass* is one round of this scheduler, and may include a scan. `scanner.again` has the paths that must be checked
+// again soon, such as files that are still being written. `deletions` delays a mass deletion until it has *settled*,
+// that is, until no more files vanish.
 
 import type { Activity } from '../../../base/activity.ts'
 import { sleep } from '../../../base/clock.ts'
@@ -32,6 +36,15 @@ interface FullScan {
   eventsBefore: number
   /** The number of restarts when the pass began. The scan does not count if there has been another since. */
   restartsBefore: number
+}
+
+/** What `#makeWayFor` notes at the start of a pass, and when the pass last checked watched and busy paths. */
+interface PassProgress {
+  readonly beganMs: number
+  readonly restartsBefore: number
+  readonly editsBefore: number
+  checkedAtMs: number
+  busyCheckedAtMs: number
 }
 
 export class ScanScheduler {
@@ -77,12 +90,13 @@ export class ScanScheduler {
     return this.reliesOnWatcher && scanner.again.size === 0 && !deletions.isSettling
   }
 
+  /** True if scans may be hours apart, because the watcher is expected to report every change. */
   get reliesOnWatcher(): boolean {
-    return !this.#deps.scansAlways && this.#isWatched
+    return !this.#deps.scansAlways && this.#seemsWatcherComplete
   }
 
   /** True if nothing suggests that the watcher has missed a change. */
-  get #isWatched(): boolean {
+  get #seemsWatcherComplete(): boolean {
     const { activity, clock } = this.#deps
     if (!activity || !this.isScanned || activity.parentEvents !== this.#systemEventsAtScan) return false
     return this.#coverage === 'full' && clock.monotonicMs() >= this.#distrustedUntilMs
@@ -108,7 +122,10 @@ export class ScanScheduler {
     this.#isCheckingUnwatched = true
     try {
       await this.#unseenWrites.round({ signal })
-      if (await scanner.isUnblocked({ signal })) watchQueue.suspect(undefined)
+
+      // Some paths cannot be shared until a member is upgraded. Once they can, queue the whole folder for a scan.
+      const wholeFolder = undefined
+      if (await scanner.isUnblocked({ signal })) watchQueue.suspect(wholeFolder)
     } finally {
       this.#isCheckingUnwatched = false
     }
@@ -118,24 +135,25 @@ export class ScanScheduler {
   async pass(signal: AbortSignal): Promise<number> {
     const { clock, watchQueue, scanner, exclusions, deletions, onChecked } = this.#deps
     const restartsBefore = this.#restartCount
-    const makeWay = this.#newMakeWay(signal)
+    const makeWay = this.#makeWayFor(signal)
     const beganMs = clock.monotonicMs()
 
     // Without a watcher, only a scan shows whether a deletion has ended.
     if (beganMs >= deletions.settlesAtMs && this.#coverage !== 'full') this.requestScan()
-    const isDue = clock.monotonicMs() - this.#scannedAtMs >= this.#scanEveryMs
+    const isScanDue = clock.monotonicMs() - this.#scannedAtMs >= this.#scanEveryMs
 
     // A directory must be watched before it is scanned.
-    if (isDue) watchQueue.start()
+    if (isScanDue) watchQueue.start()
     while (watchQueue.isStarting) await sleep(clock, diskLimits.watcherPollMs, signal).then(makeWay)
 
-    const hasMissed = watchQueue.takeMissed()
+    // Note the state before the watched paths are checked, since checking them changes it.
+    const hasWatcherMissed = watchQueue.takeMissed()
     const { events: eventsBefore } = watchQueue
-    const deletesRules = exclusions.shortenedFiles.size > 0
+    const hadUnsharedRuleDeletion = exclusions.shortenedFiles.size > 0
     await this.#checkSuspects(signal, { withBusy: true })
 
-    const mustScan = hasMissed || !this.isScanned || exclusions.needsScan
-    if (mustScan || isDue) {
+    const mustScan = hasWatcherMissed || !this.isScanned || exclusions.needsScan
+    if (mustScan || isScanDue) {
       const isRoutine = !mustScan && scanner.again.size === 0
       await this.#scanAll({ signal, makeWay, isRoutine, eventsBefore, restartsBefore })
     }
@@ -149,8 +167,9 @@ export class ScanScheduler {
       if (exclusions.needsScan) return await this.pass(signal)
     }
 
-    // A deleted rule stayed in force until its ignore file was shared. Scan again for the files that it hid.
-    if (deletesRules && exclusions.needsScan) return await this.pass(signal)
+    // A rule that the user deletes from an ignore file stays in force until that file is shared. If this pass has
+    // shared it, scan again for the files that the rule hid.
+    if (hadUnsharedRuleDeletion && exclusions.needsScan) return await this.pass(signal)
 
     return this.#untilNextPassMs()
   }
@@ -206,39 +225,53 @@ export class ScanScheduler {
   }
 
   /** Returns the function that a pass calls between its steps to handle watched changes. */
-  #newMakeWay(signal: AbortSignal): () => Promise<void> {
-    const { clock, scanner, damage, onChecked } = this.#deps
+  #makeWayFor(signal: AbortSignal): () => Promise<void> {
+    const { clock, scanner } = this.#deps
     const beganMs = clock.monotonicMs()
-    const restartsBefore = this.#restartCount
-    const reportedBefore = scanner.reported
-    let checkedAtMs = beganMs
-    let busyCheckedAtMs = beganMs
+    const progress: PassProgress = {
+      beganMs,
+      restartsBefore: this.#restartCount,
+      editsBefore: scanner.reported,
+      checkedAtMs: beganMs,
+      busyCheckedAtMs: beganMs,
+    }
 
     return async () => {
       signal.throwIfAborted()
       const nowMs = clock.monotonicMs()
-      if (nowMs - beganMs < diskLimits.scanAloneMs || nowMs - checkedAtMs < diskLimits.scanSliceMs) return
+      if (nowMs - progress.beganMs < diskLimits.scanAloneMs) return
+      if (nowMs - progress.checkedAtMs < diskLimits.scanSliceMs) return
 
-      const couldWrite = this.mayWrite
-      // After a crash, the puller must wait for the scan to end. Its writes would shift the time span in which the scan
-      // looks for damaged files.
-      const hasFewEdits = scanner.reported - reportedBefore <= diskLimits.earlyEditsMax
-      this.#mayWriteEarly = restartsBefore === this.#restartCount && !damage.hasCrashed && hasFewEdits
-      if (this.mayWrite && !couldWrite) onChecked()
+      this.#updateMayWriteEarly(progress)
 
-      const withBusy = nowMs - busyCheckedAtMs >= times.folderBusyMs
+      const withBusy = nowMs - progress.busyCheckedAtMs >= times.folderBusyMs
       await this.#checkSuspects(signal, { withBusy })
-      checkedAtMs = clock.monotonicMs()
-      if (withBusy) busyCheckedAtMs = checkedAtMs
+      progress.checkedAtMs = clock.monotonicMs()
+      if (withBusy) progress.busyCheckedAtMs = progress.checkedAtMs
     }
+  }
+
+  /** Lets the puller write before the first scan has ended, as long as that scan finds few local edits. */
+  #updateMayWriteEarly({ restartsBefore, editsBefore }: PassProgress): void {
+    const { scanner, damage, onChecked } = this.#deps
+    const couldWrite = this.mayWrite
+    const hasFewEdits = scanner.reported - editsBefore <= diskLimits.earlyEditsMax
+
+    // After a crash, the puller must wait for the scan to end. Its writes would shift the time span in which the scan
+    // looks for damaged files.
+    this.#mayWriteEarly = restartsBefore === this.#restartCount && !damage.hasCrashed && hasFewEdits
+    if (this.mayWrite && !couldWrite) onChecked()
   }
 
   get #scanEveryMs(): number {
     if (this.reliesOnWatcher) return times.batchEveryMs
-    if (this.#isWatched && this.#deps.watchQueue.events === this.#watcherEventsAtScan) return quietPauseMs(this.last!)
+
+    const isQuiet = this.#seemsWatcherComplete && this.#deps.watchQueue.events === this.#watcherEventsAtScan
+    if (isQuiet) return quietPauseMs(this.last!)
     return scanPauseMs(this.last ?? { files: 0, tookMs: 0 }, this.#coverage)
   }
 
+  /** Which changes the watcher can see at all. On a network volume it misses those made by other machines. */
   get #coverage(): WatcherCoverage {
     const { volumes, watchQueue } = this.#deps
     if (!watchQueue.isOn) return 'none'
