@@ -3,8 +3,12 @@
 // shared. Its persistent state is a `MountRow`, in which `isWanted` says whether the user wants it mounted.
 //
 // All changes run one at a time in `#turns`. After any event, `#reconcile` brings the mount back to the row's state.
-// `#state` is `mounting` during an attempt, `mounted` after it, `failed` once attempts fail repeatedly, and `stopped`
-// before the first one or after another program has unmounted it.
+// `#state` is one of:
+// - `mounting`: not mounted, and the next `#reconcile` mounts it if the row wants that. Every unmount by this class
+//   leads here.
+// - `mounted`: the last attempt has succeeded.
+// - `failed`: like `mounting`, but attempts have failed repeatedly.
+// - `stopped`: no attempt was made yet, or another program has unmounted it. `#reconcile` does not mount it again.
 import { chmod, mkdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { MountInfo, RemovedMount } from '../../api/mounts.ts'
@@ -69,11 +73,16 @@ export class Mount {
   get info(): MountInfo {
     const { name, path, isReadOnly, isWanted } = this.row
     const staged = this.#stagedCount
-    const why = this.#failure?.message
-    const { local } = this.#childReport ?? this.row
-    const whyStaged = this.#childReport ? this.#childReport.why : why
-    const stagedWhy = staged !== 0 && whyStaged
-    const status = isWanted ? { state: this.#state, ...(why && { why }) } : { state: 'unmounted' as const }
+    const failureText = this.#failure?.message
+    const status = isWanted
+      ? { state: this.#state, ...(failureText && { why: failureText }) }
+      : { state: 'unmounted' as const }
+
+    // A running child process reports the local files, and why changes are not shared. Without one, the row has the
+    // last report of the files, and the reason is the mount's own failure.
+    const report = this.#childReport
+    const local = report ? report.local : this.row.local
+    const notSharedText = report ? report.why : failureText
 
     return {
       name: this.folder?.options.name ?? name,
@@ -82,7 +91,7 @@ export class Mount {
       ...status,
       staged,
       open: this.#childReport?.open ?? 0,
-      ...(stagedWhy && { stagedWhy }),
+      ...(staged !== 0 && notSharedText && { stagedWhy: notSharedText }),
       ...(local && { localIn: this.#localDirectory }),
       ...(local && local.stranded.length > 0 && { stranded: local.stranded }),
       ...(local?.heldBack && { heldBack: local.heldBack }),
@@ -141,7 +150,8 @@ export class Mount {
       // With `force`, give up staged changes that can never be shared, and leave them on disk for the user.
       const isGivenUp = force && staged !== 0 && isUnwritable
       if (isGivenUp) {
-        await rescueStaged(this.#stagingDirectory, (folder ?? this.#deps).store)
+        const store = folder ? folder.store : this.#deps.store
+        await rescueStaged(this.#stagingDirectory, store)
         await this.#forget()
       }
 
@@ -169,6 +179,7 @@ export class Mount {
   async flush(): Promise<void> {
     await this.refresh()
 
+    // Files may have been saved in the bare mount point. Mounting again takes them in, so that they can be shared.
     const shouldBeMounted = this.row.isWanted && this.#state !== 'mounted'
     if (shouldBeMounted && (await this.#hasFilesInMountPoint())) {
       if (this.#state === 'stopped') this.#state = 'mounting'
@@ -179,6 +190,8 @@ export class Mount {
     const child = await this.#turns.run(async () => this.#child)
     const pending = await child?.calls.flush().catch(logged(this.#deps.log, 'share the changes of a mount'))
     if (child && child === this.#child) this.#setChildReport(pending)
+
+    // An unmounted folder needs its child process only until everything is shared.
     if (!this.row.isWanted && pending?.paths === 0) await this.#reconcile()
   }
 
@@ -262,8 +275,10 @@ export class Mount {
    */
   async #cleanUpIfEnded(): Promise<boolean> {
     const isUnmounted = this.#state === 'mounted' && !(await isPotluckMount(this.row.path))
-    if (!isUnmounted && !this.#child?.hasEnded) return false
+    const hasCrashed = !isUnmounted && Boolean(this.#child?.hasEnded)
+    if (!isUnmounted && !hasCrashed) return false
 
+    // If the mount has worked for long, the back-off starts over.
     const lastedMs = this.#deps.clock.monotonicMs() - this.#mountedAtMs
     if (this.#state === 'mounted' && lastedMs > mountTimes.retry.mostMs) this.#failuresInARow = 0
 
@@ -274,7 +289,7 @@ export class Mount {
     }
 
     await this.#endChild({ force: true })
-    return !isUnmounted
+    return hasCrashed
   }
 
   #retryAfter(failure: Error): void {
@@ -290,7 +305,10 @@ export class Mount {
     this.#cancelRetry = clock.timer(delayMs, () => void this.#reconcile())
   }
 
-  /** `takesIn`: files in the mount point are moved among the local files, instead of preventing the mount. */
+  /**
+   * Makes one attempt to mount. With `withParents`, missing parent directories are created. With `takesIn`, files in
+   * the mount point are moved to the mount's local files, instead of preventing the mount.
+   */
   async #mount(signal: AbortSignal, how: { withParents: boolean; takesIn: boolean }): Promise<void> {
     const { clock } = this.#deps
     const { path, name, isReadOnly } = this.row
@@ -307,7 +325,11 @@ export class Mount {
       await this.#withDeadline(mountTimes.startMs, signal, () => child.calls.mount({ path, name, isReadOnly }))
     }
 
+    // The row keeps the file system that contains the mount point, to notice later if that disk is not mounted.
     const volume = await volumeOf(path)
+
+    // The directory under the mount is kept read-only. `whileUnsealed` makes it writable for the time of `mount`, and
+    // passes its original mode to `remember`.
     const remember = (mode: number): Promise<void> => this.#saveOrLog({ mode })
     await whileUnsealed(this.row, { mount, remember }).catch(async (error: Error) => {
       // End the process, or the abandoned attempt could still mount the folder later.
@@ -323,10 +345,11 @@ export class Mount {
     this.#mountedAtMs = clock.monotonicMs()
   }
 
+  /** Moves the files in the mount point to the local files, and has the child process look at them. */
   async #takeIn(child: MountChild): Promise<void> {
-    const { state, options } = this.folder ?? {}
+    const { state: shared, options } = this.folder ?? {}
     const hasFile = async (path: string): Promise<boolean> => {
-      const shown = await state?.nodes.shownAt(state.state.top, path.split('/'))
+      const shown = await shared?.nodes.shownAt(shared.state.top, path.split('/'))
       return shown !== undefined && shown.item.type !== 'folder'
     }
     const arrival = { machine: machineOf({ writer: options?.writer ?? '' }), atMs: this.#deps.clock.nowMs(), hasFile }

@@ -44,6 +44,7 @@ export class HubList {
   }
 
   all(): Hub[] {
+    // `0` is the character after `/`, so this range has all keys with the prefix.
     const rows = this.#table.range({ from: `hub/${this.#network}/`, to: `hub/${this.#network}0` })
     return Array.from(rows, ([, bytes]) => JSON.parse(Buffer.from(bytes).toString()) as Hub)
   }
@@ -65,10 +66,12 @@ export class HubList {
     return this.remove(this.all().filter((hub) => !isListed(hub, listed)))
   }
 
+  /** Keeps the hubs' rows with the origin `removed`, so that meeting them again does not bring them back. */
   remove(hubs: readonly Hub[]): Promise<void> {
     return this.put(hubs.map((hub) => ({ ...hub, origin: 'removed' })))
   }
 
+  /** Erases the row of a peer that is no longer a hub. */
   delete(peer: PeerId): Promise<void> {
     return this.#table.write([{ delete: `hub/${this.#network}/${peer}` }])
   }
@@ -90,10 +93,10 @@ interface KnownHubsDeps {
 }
 
 /**
- * The addresses that come first in a hub's list. For a hub that the user has named, they are:
- * 1. An address that the hub reports. The first address is shown to the user, and the typed one has not been tested if
- *    the hub was already connected.
- * 2. The address that the user typed, because a host name outlasts the addresses that the hub reports.
+ * The two addresses that come first for a hub that the user has named. Other hubs have none.
+ * 1. The first address that the hub reports, which is the one shown to the user. The typed address is less certain to
+ *    work: if the hub was already connected, it has never been dialed.
+ * 2. The address that the user typed, because a host name stays valid when the hub's IP addresses change.
  */
 function leadingAddresses(
   reported: readonly string[],
@@ -101,6 +104,7 @@ function leadingAddresses(
   typedAddress: string | undefined,
 ): string[] {
   if (typedAddress) return [...reported.slice(0, 1), withoutPeerId(typedAddress.trim())]
+  // Keep the two that were stored when the user named the hub.
   if (storedHub?.origin === 'named') return storedHub.addresses.slice(0, 2)
 
   return []
@@ -171,9 +175,11 @@ export class KnownHubs implements Disposable {
     const origin = typedAddress ? 'named' : (storedHub?.origin ?? 'met')
     const hub = { peer, origin, addresses: this.#addressesOf(connection, storedHub, typedAddress) }
 
-    const hasRoom = typedAddress || storedHub || this.wanted().length < limits.hubsMax
-    const hasChanged = hub.addresses.length > 0 && JSON.stringify(hub) !== JSON.stringify(storedHub)
-    if (!hasRoom || !hasChanged || !this.#list.isWanted(hub, this.#bootstrap)) return
+    const isNewlyMet = !typedAddress && !storedHub
+    if (isNewlyMet && this.wanted().length >= limits.hubsMax) return
+
+    const isUnchanged = JSON.stringify(hub) === JSON.stringify(storedHub)
+    if (hub.addresses.length === 0 || isUnchanged || !this.#list.isWanted(hub, this.#bootstrap)) return
 
     await this.#list.put([hub])
     this.#updateDialing()
@@ -195,6 +201,7 @@ export class KnownHubs implements Disposable {
 
   /** Stops dialing addresses that were removed from the setting. Added ones are dialed only after a restart. */
   retain(bootstrap: readonly string[]): void {
+    // Expand the keyword `public`. For a private network it would be refused, so pass `open` whatever the network is.
     const listed = bootstrapAddresses({ network: 'open', bootstrap })
     this.#bootstrap = this.#bootstrap.filter((address) => listed.includes(address))
     this.#updateDialing()

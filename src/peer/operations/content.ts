@@ -68,19 +68,19 @@ export function contentOf(
   { root, lease, ...options }: FetchOptions & { root: CID; lease: Lease },
 ): Content {
   const { store, online, offline = false } = deps
-  if (!online || offline) return new OfflineContent(store, lease, { isChosen: offline })
+  if (!online || offline) return new OfflineContent(store, lease, { isOfflineByChoice: offline })
 
   const { exchange } = online.components
   // If the content is only cached, first ask the peer that supplied the previous read. Do not do so for a dag-pb root,
   // which usually links to more blocks and is worth a full provider search.
-  const mayGuess = deps.isPassing && !deps.fetcher && root.code !== codecs.dagPb
+  const asksLastSupplier = deps.isPassing && !deps.fetcher && root.code !== codecs.dagPb
   const open = (): FetchSession => (deps.fetcher ?? exchange).session(root, lease, options)
 
-  return new OnlineContent(store, open, mayGuess ? { root, lastSupplier: exchange.lastSupplier } : undefined)
+  return new OnlineContent(store, open, asksLastSupplier ? { root, lastSupplier: exchange.lastSupplier } : undefined)
 }
 
 /** A shortcut for fetching `root`: ask the peer that supplied the previous read, before searching for providers. */
-interface Guess {
+interface Shortcut {
   root: CID
   lastSupplier: LastSupplier
 }
@@ -89,20 +89,20 @@ interface Guess {
 export class OnlineContent implements Content {
   readonly #store: BlockStore
   readonly #openSession: () => FetchSession
-  readonly #guess: Guess | undefined
-  #guessedBlock: Block | undefined
+  readonly #shortcut: Shortcut | undefined
+  #rootFromShortcut: Block | undefined
   #session: FetchSession | undefined
   readonly #prefetches: Promise<void>[] = []
   #isDisposed = false
 
-  constructor(store: BlockStore, open: () => FetchSession, guess?: Guess) {
-    this.#guess = guess
+  constructor(store: BlockStore, open: () => FetchSession, shortcut?: Shortcut) {
+    this.#shortcut = shortcut
     this.#store = store
     this.#openSession = open
   }
 
   async get(cid: CID, options: Abortable & Passing = {}): Promise<Block> {
-    if (this.#guessedBlock?.cid.equals(cid)) return this.#guessedBlock
+    if (this.#rootFromShortcut?.cid.equals(cid)) return this.#rootFromShortcut
     if (this.#session) return await this.#session.get(cid, options)
 
     try {
@@ -111,9 +111,9 @@ export class OnlineContent implements Content {
       // Whether the block is missing or damaged, another peer may have a good copy.
       options.signal?.throwIfAborted()
 
-      if (this.#guess?.root.equals(cid)) {
-        this.#guessedBlock = await this.#guess.lastSupplier.get(cid, options)
-        if (this.#guessedBlock) return this.#guessedBlock
+      if (this.#shortcut?.root.equals(cid)) {
+        this.#rootFromShortcut = await this.#shortcut.lastSupplier.get(cid, options)
+        if (this.#rootFromShortcut) return this.#rootFromShortcut
       }
 
       return await this.#requireSession().get(cid, options)
@@ -144,7 +144,7 @@ export class OnlineContent implements Content {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true
-    if (this.#session) this.#guess?.lastSupplier.searched(this.#session.report())
+    if (this.#session) this.#shortcut?.lastSupplier.searched(this.#session.report())
 
     await this.#session?.[Symbol.asyncDispose]()
     await Promise.all(this.#prefetches)
@@ -164,19 +164,19 @@ class OfflineContent implements Content {
   readonly #store: BlockStore
   readonly #lease: Lease
   /** The caller asked for local blocks only, so a missing one needs no advice to start a peer. */
-  readonly #isChosen: boolean
+  readonly #isOfflineByChoice: boolean
 
-  constructor(store: BlockStore, lease: Lease, { isChosen }: { isChosen: boolean }) {
+  constructor(store: BlockStore, lease: Lease, { isOfflineByChoice }: { isOfflineByChoice: boolean }) {
     this.#store = store
     this.#lease = lease
-    this.#isChosen = isChosen
+    this.#isOfflineByChoice = isOfflineByChoice
   }
 
   async get(cid: CID, options?: Abortable & Passing): Promise<Block> {
     try {
       return await this.#store.get(cid, options)
     } catch (error) {
-      if (this.#isChosen || codeOf(error) !== 'NOT_FOUND') throw error
+      if (this.#isOfflineByChoice || codeOf(error) !== 'NOT_FOUND') throw error
 
       const why = `${cid} is not in this store, and no peer is running: start one with '${commands.start()}'`
       throw new NodeError('NO_PEER', why, { cause: error })
@@ -195,6 +195,7 @@ class OfflineContent implements Content {
     const { isKept = true, onLeaf, copiesReferences, signal } = options
     if (isKept) return await this.#leaseDags(roots, { copiesReferences, signal })
 
+    // The caller writes the bytes to a file itself, so the blocks are only handed to it, and need no lease.
     for (const cid of roots) onLeaf?.(cid, await this.get(cid, { signal }))
   }
 
@@ -215,27 +216,29 @@ class OfflineContent implements Content {
   }
 
   /**
-   * A reader that leases each block that a walk passes. The walk reads a leaf only if `sizeOf` returns undefined. That
-   * is so for a leaf that exists only in a user's file, which `get` then copies into the store. If `linksOf` is given,
-   * such leaves are not copied, since the caller reads them itself.
+   * A reader for `measureDag` that leases each block that the walk passes. With `copiesReferences`, it also copies into
+   * the store the blocks that exist only in a user's file.
    */
   #leasingReader(writer: BlockWriter, { linksOf, copiesReferences }: DagOptions) {
     /** Protects a block with the lease. False if the block first has to be written to the store. */
-    const touch = (cid: CID): boolean => {
+    const tryLease = (cid: CID): boolean => {
       const needsCopy = copiesReferences && this.#store.isReference?.(cid)
       return !needsCopy && writer.touch(cid)
     }
 
     return {
       get: async (cid: CID, options?: Abortable) => {
-        const isInStore = touch(cid)
+        const isInStore = tryLease(cid)
         const block = await this.get(cid, options)
         if (!isInStore) await writer.put(block, options)
         return block
       },
       sizeOf: (cid: CID) => {
-        const isInStore = touch(cid)
-        return isInStore || linksOf ? this.#store.sizeOf(cid) : undefined
+        const isInStore = tryLease(cid)
+        // A caller that gives `linksOf` reads the leaves itself, so they are not copied.
+        const mustCopy = !isInStore && !linksOf
+        // Without a size, the walk reads the leaf with `get`, which copies it.
+        return mustCopy ? undefined : this.#store.sizeOf(cid)
       },
     }
   }
@@ -320,6 +323,7 @@ export async function importContent(
 interface WriteContentDeps {
   /** For each directory, the files that were written to it. */
   table: Table
+  /** Records where blocks are in the written files, since those blocks (*pieces*) bypass the store. */
   pieces: WrittenPieces | undefined
   clock: Clock
   random: Random
@@ -337,7 +341,7 @@ export async function writeContent(
   { table, pieces, clock, random }: WriteContentDeps,
   options: WriteContentOptions,
 ): Promise<Got> {
-  const { output, name, requirePlace, maxSize, delete: remove = false, signal, onProgress } = options
+  const { output, name, requirePlace, maxSize, delete: deletesEarlier = false, signal, onProgress } = options
   const { overwrite = false, preserveMode, preserveMtime, attributesAt, limitAttributes } = options
   const startMs = clock.monotonicMs()
 
@@ -366,13 +370,13 @@ export async function writeContent(
     placed: placedFiles,
   })
 
-  // Record which files were written. With `remove`, also delete those of an earlier `get` that no longer belong there.
+  // Record which files were written. If asked to, delete those of an earlier `get` that no longer belong there.
   let cleared: Awaited<ReturnType<typeof clearEarlier>> | undefined
   if (target.type === 'directory') {
     const directory = await content.get(target.cid, { signal })
     cleared = await clearEarlier({ reader: content, table, random }, directory, written.path, {
       placed: placedFiles,
-      remove,
+      remove: deletesEarlier,
       signal,
     })
   }
@@ -383,7 +387,7 @@ export async function writeContent(
     size: written.sizeBytes,
     seconds: (clock.monotonicMs() - startMs) / 1000,
     sources: content.report().sources,
-    ...(remove && cleared),
+    ...(deletesEarlier && cleared),
   }
 }
 

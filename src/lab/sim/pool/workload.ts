@@ -3,7 +3,7 @@
 // status. `claims` compares each status with the disks, and ending.ts checks the settled cluster.
 //
 // A machine's role says how it uses the folder; see `Role` in ../peer/program.ts.
-// A run with `shape.pins` has no folder.
+// A run with `shape.pins` tests only pins: it has no folder and no large pins.
 
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -110,14 +110,15 @@ export class PoolWorkload implements Workload {
     this.#checkStatus(askedPeer, dag)
   }
 
-  /** Picks one action. If a run rules out the action that the roll selects, the next allowed one takes its place. */
+  /** Starts one random action. A run with only pins has no edits, and reads and pins more instead. */
   #act(peer: Peer): void {
     const { random, ledger, users, shape } = this.stage
     const roll = random.unit()
+    const hasOnlyPins = Boolean(shape.pins)
     const mayScrub = !shape.pins?.isUnread
 
-    if (roll < 0.4 && shape.pins) this.#read(peer)
-    else if (roll < 0.65 && !shape.pins) this.edit(peer)
+    if (hasOnlyPins && roll < 0.4) this.#read(peer)
+    else if (!hasOnlyPins && roll < 0.65) this.edit(peer)
     else if (roll < 0.85) this.#usePins(peer)
     else if (roll < 0.88) this.#changeRole(peer)
     else if (roll < 0.92 && mayScrub) void users.run(peer, 'verifies', (program) => ledger.scrub(peer, program))
@@ -203,13 +204,14 @@ export class PoolWorkload implements Workload {
     )
   }
 
-  /** Picks a text that was just purged, any earlier text, or a new one. */
+  /** Picks a text that was just purged (30 %), any earlier text (15 %), or a new one. */
   #pickText(): Text {
     const { random } = this.stage
     const roll = random.unit()
-    const earlier = roll < 0.3 ? this.#purgedTexts : this.texts
-    if (roll < 0.45 && earlier.length > 0) return pick(random, earlier)
-    return this.#newText()
+    if (roll >= 0.45) return this.#newText()
+
+    const candidates = roll < 0.3 ? this.#purgedTexts : this.texts
+    return candidates.length > 0 ? pick(random, candidates) : this.#newText()
   }
 
   #newText(): Text {
@@ -249,7 +251,9 @@ export class PoolWorkload implements Workload {
 
     void this.stage.users.run(peer, `becomes ${role}`, async (program) => {
       const { cid, roots } = program.folderOf(poolFolder)?.state ?? {}
-      if (cid && roots?.keeps === 'all' && isLean(role)) this.stage.ledger.giveUp(peer, this.dags.blocksOf(cid))
+      // A machine that stops storing the whole folder releases its copies. Tell the ledger, which tracks lost copies.
+      const releasesCopies = roots?.keeps === 'all' && isLean(role)
+      if (cid && releasesCopies) this.stage.ledger.giveUp(peer, this.dags.blocksOf(cid))
 
       await program.configure(poolFolder, role)
       machine.role = role
@@ -290,6 +294,8 @@ export class PoolWorkload implements Workload {
     const { users } = this.stage
     const isInformed = this.#doAllAgreeOn(dag)
 
+    // A removed pin need not keep its copies. Drop that guarantee again afterwards, since a status that is checked
+    // during the call may renew it.
     this.claims.withdraw(dag)
     void this.#track(dag.removals, { peer, isInformed }, () =>
       users.call(peer, `unpins ${dag.name}`, (local, options) =>
@@ -313,14 +319,14 @@ export class PoolWorkload implements Workload {
     return versions.size === 1
   }
 
-  /** Runs `work`, and adds it to `calls` with its start, end and outcome. */
-  async #track<T extends Pick<Call, 'peer'>>(
-    calls: NoInfer<T & Call>[],
-    what: T,
+  /** Runs `work`, and appends a `Call` to `calls`. `details` has the peer and the extra fields of that list's calls. */
+  async #track<Details extends Pick<Call, 'peer'>>(
+    calls: NoInfer<Details & Call>[],
+    details: Details,
     work: () => Promise<boolean>,
   ): Promise<boolean> {
     const { time } = this.stage.cluster
-    const call = { ...what, startMs: time.nowMs, endMs: Number.POSITIVE_INFINITY, isDone: false }
+    const call = { ...details, startMs: time.nowMs, endMs: Number.POSITIVE_INFINITY, isDone: false }
     calls.push(call)
 
     call.isDone = await work()
@@ -330,6 +336,7 @@ export class PoolWorkload implements Workload {
 
   #newDag(): Pinned {
     const { random, shape } = this.stage
+    // In a run with `feeds`, most new DAGs extend one of the last two.
     const extendsEarlier = shape.feeds && this.pinned.length > 0 && random.unit() < 0.6
     if (extendsEarlier) {
       const earlier = pick(random, this.pinned.slice(-2))
