@@ -40,7 +40,7 @@ export interface PutOptions {
   isExact?: boolean | undefined
 }
 
-/** Like `putState`, but also returns the tags of the new entries. */
+/** Like `putState`, but also returns the tag (`result`) and the item of each put. A tag identifies a version. */
 export async function putTagged(
   deps: DirectoriesDeps,
   state: State,
@@ -51,27 +51,32 @@ export async function putTagged(
   const shown = await deps.nodes.shownAtAll(state.top, pathsWithoutTag)
   const edits = puts.map(({ names, item, before, copyOfMs, from, isDistinct }) => {
     const path = names.join('/')
-    const visible = before === undefined ? shown.get(path) : undefined
-    const givenTag = before ?? undefined
-    const tag = visible ? tagOf(visible) : givenTag
-    return { path, before: tag, now: item, copyOfMs, from, isDistinct }
+    return { path, before: tagToReplace(before, shown.get(path)), now: item, copyOfMs, from, isDistinct }
   })
 
-  // If no write counts as this disk's own, an edit replaces only the version that its tag names.
+  // An edit normally also replaces what its author has written since `before`. An exact one must not, so its author
+  // recognizes no write as its own.
   const editor = author.isExact ? { ...author, disk: { isFromDisk: () => false } } : author
-  const edited = await editAndFollow(deps, state, edits, {
-    author: editor,
-    // With a mover, entries that were written under an old name are moved to the new one (stranded.ts).
-    mover: author.isExact ? () => author : undefined,
-    // Edits that arrived since a mount replaced a directory follow it. New files stay, as the mount has shown them.
-    isUnwritten: () => false,
-  })
+  // The mover is the author of the moves that take an exact put to the new name of a renamed file.
+  const mover = author.isExact ? () => author : undefined
+  // If the puts move a directory away and replace it, other machines' edits of its files move with it. Files that they
+  // have added would move too if they were "unwritten", but a mount has already shown them at this path, so they stay.
+  const isUnwritten = () => false
+
+  const edited = await editAndFollow(deps, state, edits, { author: editor, mover, isUnwritten })
   return { state: edited.state, result: edited.tags, items: puts.map(({ item }) => item) }
 }
 
+/** Resolves `Put.before`, given the item that is visible at the path. Undefined if the put replaces nothing. */
+function tagToReplace(before: Put['before'], visible: Shown | undefined): string | undefined {
+  if (before === null) return undefined
+  if (before !== undefined) return before
+  return visible && tagOf(visible)
+}
+
 /**
- * The visible items of a directory, sorted by name, except that conflict copies without rows of their own come last.
- * Undefined if the path has no rows below it.
+ * The visible items of a directory, sorted by name, except that conflict copies come last unless the map stores them
+ * under their own names. Undefined if the map has nothing below the path.
  */
 export async function listShown(
   nodes: Nodes,

@@ -50,14 +50,14 @@ export class Lag implements Disposable {
   #lagEndMs = Number.NEGATIVE_INFINITY
   /** The delay that is added for this member, so that members do not all merge at the same moment. */
   #offsetMs = 0
-  /** The count of this machine's own changes (`state.authored`) when the folder's groups last covered a state. */
-  #authoredWhenGrouped = 0
+  /** The count of this machine's own changes (`state.authored`) when all blocks of a state were last pinned. */
+  #authoredWhenPinned = 0
 
   constructor(deps: { clock: Clock; log: Log }, folder: Folder, set: Pick<FolderSet, 'onCovered'>) {
     this.#deps = deps
     this.#folder = folder
     this.#stopListening = set.onCovered(() => {
-      this.#authoredWhenGrouped = folder.state.authored
+      this.#authoredWhenPinned = folder.state.authored
     })
   }
 
@@ -70,20 +70,27 @@ export class Lag implements Disposable {
     this.#extend()
   }
 
-  /** A head with edits ends the lag, because the register does not list those. */
-  noteHead({ peer, root, edits = Number.POSITIVE_INFINITY }: Head): void {
+  /**
+   * A head with new *edits* ends the lag. Edits are the changes that did not come through the bucket, such as those in
+   * a directory, so the register does not list them. An older potluck does not count them, so its head may have some.
+   */
+  noteHead({ peer, root, edits }: Head): void {
     if (!this.#forwarded) return
 
-    const { state, remote } = this.#folder.state
-    const hasNewEdits = edits > editsIn(state.vector) && !remote.has(root)
-    if (hasNewEdits) this.#resume()
+    const { state, remote: mergedStates } = this.#folder.state
+    const mayHaveMoreEdits = edits === undefined || edits > editsIn(state.vector)
+    if (mayHaveMoreEdits && !mergedStates.has(root)) this.#resume()
     else if (peer === this.#forwarded.peer) this.#extend()
   }
 
-  /** The heads whose authors a fetch should ask first. Members that lag like this one have nothing new. */
+  /** The heads whose authors a fetch should ask first. */
   likelySources(heads: readonly Head[]): readonly Head[] {
     const committer = heads.find(({ peer }) => peer === this.#forwarded?.peer)
-    return committer ? heads.filter((head) => head === committer || head.keeps !== 'nothing') : heads
+    if (!committer) return heads
+
+    // A member without a directory for the folder probably lags like this one, and has nothing new.
+    const hasDirectory = ({ keeps }: Head): boolean => keeps !== 'nothing'
+    return heads.filter((head) => head === committer || hasDirectory(head))
   }
 
   /** Merges the writes that this member has forwarded, if it can. Throws only if it is aborted. */
@@ -103,6 +110,7 @@ export class Lag implements Disposable {
   /** Limits a worker to one step in each period of a series. */
   pacing(worker: Worker): Worker {
     const { clock } = this.#deps
+    // The period in which the worker last asked to run. Undefined if the folder was not lagging then.
     let lastPeriod: number | undefined
 
     return {
@@ -115,13 +123,18 @@ export class Lag implements Disposable {
       step: (signal) => {
         const period = Math.floor((clock.nowMs() - this.#offsetMs) / lagTimes.periodMs)
         const delayMs = this.#lagEndMs - clock.monotonicMs()
-        const hasOwnChanges = this.#folder.state.authored > this.#authoredWhenGrouped
-        const isLagging = delayMs > 0 && !hasOwnChanges
-        const isNewPeriod = lastPeriod !== undefined && period !== lastPeriod
-        const isDue = !isLagging || isNewPeriod
 
-        lastPeriod = isLagging ? period : undefined
-        return isDue ? worker.step(signal) : Promise.resolve({ next: 'later', delayMs })
+        // The folder does not lag while this machine has changes of its own that are not pinned yet.
+        const hasOwnChanges = this.#folder.state.authored > this.#authoredWhenPinned
+        if (delayMs <= 0 || hasOwnChanges) {
+          lastPeriod = undefined
+          return worker.step(signal)
+        }
+
+        // While the folder lags, the worker runs only when a new period has begun.
+        const isNewPeriod = lastPeriod !== undefined && period !== lastPeriod
+        lastPeriod = period
+        return isNewPeriod ? worker.step(signal) : Promise.resolve({ next: 'later', delayMs })
       },
     }
   }

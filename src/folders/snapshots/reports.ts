@@ -20,6 +20,9 @@ export interface Report {
   isDeletion: boolean
 }
 
+/** Equal snapshots that several machines took at once are listed as one. The first of their IDs stands for all. */
+const mainIdOf = ({ ids }: Kept): string => ids[0]!
+
 /** Handles a failed measurement: its result is unknown, unless the caller has aborted. */
 function unmeasured({ signal }: Abortable): () => undefined {
   return () => {
@@ -58,7 +61,7 @@ export class MassReports {
       const all = this.#snapshots.isEmpty ? [] : await this.#snapshots.list()
       const open = all.filter((kept) => this.#isOpen(kept))
       for (const id of this.#measured.keys()) {
-        if (!open.some(({ ids }) => ids[0] === id)) this.#measured.delete(id)
+        if (!open.some((kept) => mainIdOf(kept) === id)) this.#measured.delete(id)
       }
 
       const reports: Report[] = []
@@ -92,18 +95,21 @@ export class MassReports {
 
     const all = await this.#snapshots.list()
     for (const kept of all.filter(isMassChange)) {
+      // `measureLoss` asks `counts` about each lost file. This one accepts them all, and tallies those within the path.
       let insideCount = 0
-      const counts = (_: unknown, { path }: { path: string }): boolean => {
+      const tallyInside = (_: unknown, { path }: { path: string }): boolean => {
         if (`${path}/`.startsWith(within)) insideCount++
         return true
       }
       const loss = await this.#snapshots
         .open(kept.name, options)
         .then(({ top }) =>
-          measureLoss({ ...this.#deps, nodes }, { before: top, now: state.top }, { ...options, counts }),
+          measureLoss({ ...this.#deps, nodes }, { before: top, now: state.top }, { ...options, counts: tallyInside }),
         )
         .catch(unmeasured(options))
-      if (loss && insideCount > 0 && insideCount === lostOf(loss)) purged.push(kept)
+
+      const isAllInside = loss && insideCount > 0 && insideCount === lostOf(loss)
+      if (isAllInside) purged.push(kept)
     }
 
     await this.#snapshots.remove(purged, options)
@@ -120,13 +126,13 @@ export class MassReports {
    * True if the snapshot of a later mass change has all the files of this one's snapshot. This mass change must then
    * have been undone in between, even if this machine did not notice.
    */
-  async #isSuperseded({ snapshot, ids }: Kept, later: readonly Kept[], options: Abortable): Promise<boolean> {
+  async #isSuperseded(kept: Kept, later: readonly Kept[], options: Abortable): Promise<boolean> {
     const deps = { ...this.#deps, nodes: this.#folder.state.nodes }
     for (const other of later) {
-      const key = `${ids[0]} ${other.ids[0]}`
+      const key = `${mainIdOf(kept)} ${mainIdOf(other)}`
       if (this.#distinctPairs.has(key)) continue
 
-      const pair = { before: snapshot.top, now: other.snapshot.top }
+      const pair = { before: kept.snapshot.top, now: other.snapshot.top }
       const loss = await measureLoss(deps, pair, options).catch(unmeasured(options))
       if (loss && lostOf(loss) === 0) return true
       if (loss) this.#distinctPairs.add(key)
@@ -135,13 +141,14 @@ export class MassReports {
   }
 
   #markUndone({ ids }: Kept): Promise<void> {
-    const sinceMs = Math.ceil(this.#deps.pins.passed.elapsedAtMostMs)
+    // The present, on the clock by which snapshots age (see upkeep.ts).
+    const nowMs = Math.ceil(this.#deps.pins.passed.elapsedAtMostMs)
     return this.#snapshots.removals.observe((observed) => {
       const others = observed.filter(({ id }) => !ids.includes(id))
       const undone = ids.map((id) => {
         // A snapshot that was observed before keeps the time of that observation.
         const earlier = observed.find((observation) => observation.id === id)
-        return { id, sinceMs: earlier?.sinceMs ?? sinceMs, isUndone: true }
+        return { id, sinceMs: earlier?.sinceMs ?? nowMs, isUndone: true }
       })
       return [...others, ...undone]
     })
@@ -163,40 +170,50 @@ export class MassReports {
 
     const initialLoss = snapshot.loss
     const loss = { ...(currentLoss ?? initialLoss), machine: initialLoss.machine }
-    const isDeletion = initialLoss.rewritten + initialLoss.added === 0 && loss.rewritten < threshold
+
+    // A change that began with deletions alone stays a deletion until its rewrites would be a mass change themselves.
+    const beganAsDeletion = initialLoss.rewritten === 0 && initialLoss.added === 0
+    const isDeletion = beganAsDeletion && loss.rewritten < threshold
     return { kept, loss, isDeletion }
   }
 
   async #measure(
-    { name, snapshot, ids }: Kept & { snapshot: MassSnapshot },
+    kept: Kept & { snapshot: MassSnapshot },
     { isFresh, signal }: Abortable & { isFresh?: boolean },
   ): Promise<Measured> {
+    const { name, snapshot } = kept
     const { clock } = this.#deps
     const { nodes, state } = this.#folder.state
-    const last = this.#measured.get(ids[0]!)
+
+    // The last measurement is exact if the folder's content has not changed since.
+    const last = this.#measured.get(mainIdOf(kept))
     const unixfsRoot = `${state.top?.unixfsRoot}`
-    const isRestored = snapshot.top.unixfsRoot.equals(state.top?.unixfsRoot)
     if (last?.unixfsRoot === unixfsRoot) return last.loss
 
+    // Otherwise it is reused until `nextMs`, except after a complete restore, which must end the report at once.
+    const isRestored = snapshot.top.unixfsRoot.equals(state.top?.unixfsRoot)
     const mayBeOld = !isFresh && !isRestored
     if (last && mayBeOld && clock.monotonicMs() < last.nextMs) return last.loss
 
     // Only a view (a folder opened just for reading) fetches the snapshot's map here. Others do so in the background.
     if (this.#folder.options.isView) await this.#snapshots.open(name, { signal })
+
+    // Count only the files that were lost during the mass change (its `extent` in time), and leave out those that have
+    // since got back content from before the snapshot.
     const extent = await extentOf(nodes, snapshot, state.top)
     let comparedCount = 0
-    const counts = (version: Version | undefined, { now }: Differing): boolean => {
+    const isPartOfChange = (version: Version | undefined, { now }: Differing): boolean => {
       comparedCount++
       return belongsTo(extent, version) && !isRolledBack(snapshot, extent, now)
     }
 
     const pair = { before: snapshot.top, now: state.top }
-    const loss = await measureLoss({ ...this.#deps, nodes }, pair, { counts, signal })
+    const loss = await measureLoss({ ...this.#deps, nodes }, pair, { counts: isPartOfChange, signal })
 
     // The more files a measurement had to compare, the longer its result is reused.
     const fileCount = comparedCount + loss.moved + loss.added
     const nextMs = clock.monotonicMs() + Math.max(0, fileCount - massLimits.cheapFiles) * massLimits.msPerFile
-    this.#measured.set(ids[0]!, { loss, unixfsRoot, nextMs })
+    this.#measured.set(mainIdOf(kept), { loss, unixfsRoot, nextMs })
     return loss
   }
 }

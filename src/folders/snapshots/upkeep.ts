@@ -12,6 +12,9 @@ import { expired } from './schedule.ts'
 import type { FolderSnapshots, Kept } from './snapshots.ts'
 import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 
+/** How long a scheduled snapshot waits for running scans: a day, the interval at which old versions are deleted. */
+const scanWaitMaxMs = times.folderForgetEveryMs
+
 export class SnapshotUpkeep extends WakeableWorker {
   readonly name: string
   readonly #deps: SnapshotsDeps
@@ -48,22 +51,25 @@ export class SnapshotUpkeep extends WakeableWorker {
     await snapshots.refresh({ signal, repairs: this.#folder.access === 'write' })
     const waitMs = await this.#takeDue(signal)
     await this.expire(signal)
+    if (waitMs !== undefined) return { next: 'later', delayMs: waitMs }
 
     // Poll sooner while the states differ: this machine may have missed the notification of a removal.
     const { others, state } = this.#folder
     const differs = others.some(({ root }) => !root.equals(state.cid))
-    const pollMs = differs ? folderLimits.headsEveryMs : snapshotLimits.upkeepMs
-    return whileActive(waitMs ?? pollMs, { unless: waitMs !== undefined })
+    return whileActive(differs ? folderLimits.headsEveryMs : snapshotLimits.upkeepMs)
   }
 
   async expire(signal: AbortSignal): Promise<void> {
-    const due = await this.#expired()
+    const due = await this.#updateAgesAndListExpired()
     if (due.length === 0) return
 
     // Merge the other machines' states first, and remove nothing unless all were merged. The schedule's counts may have
     // been raised while this machine was offline.
     const { unreached, unmerged } = await this.#folder.mergeHeads(signal)
-    if (unreached.length + unmerged.length === 0) await this.#snapshots.remove(await this.#expired(), { signal })
+    if (unreached.length + unmerged.length > 0) return
+
+    const stillDue = await this.#updateAgesAndListExpired()
+    await this.#snapshots.remove(stillDue, { signal })
   }
 
   /** Takes the snapshots that are due. Returns the delay before the next attempt if one has to wait. */
@@ -84,9 +90,9 @@ export class SnapshotUpkeep extends WakeableWorker {
 
     const { scanning } = await this.#folder.mergeHeads(signal)
     // Wait for running scans, so that the snapshot is not partial, but not indefinitely.
-    const isImporting = scanning.length > 0 || disk.status().state === 'scanning'
+    const isScanning = scanning.length > 0 || disk.status().state === 'scanning'
     const overdueMs = -waitMs
-    if (isImporting && overdueMs < times.folderForgetEveryMs) return folderLimits.headsEveryMs
+    if (isScanning && overdueMs < scanWaitMaxMs) return folderLimits.headsEveryMs
 
     await this.#scanBeforeSnapshot(signal)
     await this.#snapshots.takeDue({ signal })
@@ -105,24 +111,27 @@ export class SnapshotUpkeep extends WakeableWorker {
     for (const { message } of unshared) this.#deps.log.warn(`a scheduled snapshot lacks some changes: ${message}`)
   }
 
-  /** The expired snapshots that this machine may remove. It first records when it saw each new snapshot. */
-  async #expired(): Promise<Listed[]> {
+  /** Records when this machine first saw each snapshot, and returns the expired ones that it may remove. */
+  async #updateAgesAndListExpired(): Promise<Listed[]> {
     const { removals, schedule } = this.#snapshots
     const all = await this.#snapshots.list()
-    const { elapsedMs: passedMs, elapsedAtMostMs } = this.#deps.pins.passed
-    const stampMs = Math.ceil(elapsedAtMostMs)
+
+    // `elapsedMs` is the time that has certainly passed. `elapsedAtMostMs` adds unconfirmed gaps, such as a sleep. Ages
+    // start at the later and end at the earlier of the two, so a wrong clock cannot make a snapshot expire early.
+    const { elapsedMs, elapsedAtMostMs } = this.#deps.pins.passed
     const ids = all.flatMap(({ ids }) => ids)
+    await removals.observe((observed) => withObservationsOf(ids, observed, Math.ceil(elapsedAtMostMs)))
 
-    await removals.observe((observed) => withObservationsOf(ids, observed, stampMs))
-
-    const since = new Map(removals.observed.map(({ id, sinceMs }) => [id, sinceMs]))
+    // Equal snapshots that several machines took at once are listed as one, which is as old as the newest of them.
+    const firstSeenMs = new Map(removals.observed.map(({ id, sinceMs }) => [id, sinceMs]))
     const ageMs = ({ ids }: Listed): number => {
-      const seenMs = Math.max(...ids.map((id) => since.get(id) ?? passedMs))
-      return Math.max(0, passedMs - seenMs)
+      const newestMs = Math.max(...ids.map((id) => firstSeenMs.get(id) ?? elapsedMs))
+      return Math.max(0, elapsedMs - newestMs)
     }
 
-    const mayRemove = removals.mayRemove && this.#folder.access === 'write'
-    return expired(all, schedule, ageMs).filter((entry) => mayRemove || (entry as Kept).isLocal)
+    const mayRemoveShared = removals.mayRemove && this.#folder.access === 'write'
+    const allExpired = expired(all, schedule, ageMs) as Kept[]
+    return allExpired.filter(({ isLocal }) => mayRemoveShared || isLocal)
   }
 }
 

@@ -1,18 +1,22 @@
-// Tracks versions that arrive long after the date of their replacement or deletion (their end), from a machine that was
-// offline or had a wrong clock. They are kept for a whole retention period from their arrival.
+// An old version of a file is kept for a retention period after its *end*, the date on which it was replaced or
+// deleted. A version may arrive long after its end, from a machine that was offline or had a wrong clock. This file
+// tracks such arrivals, so that those versions are kept for a whole period from their arrival instead.
+//
+// Arrivals are timed with `PassedTime`. They are stamped with `elapsedAtMostMs`, which includes unconfirmed clock
+// jumps, and aged by `elapsedMs`, which does not. A wrong clock therefore cannot make them expire early.
 import { decode, encode } from '@ipld/dag-cbor'
 import type { PassedTime } from '../../content/pins/retention.ts'
 import type { Table } from '../../core/ports.ts'
 
 /**
- * `atMs` is when some versions arrived, in proven elapsed time, and `endMs` is the earliest end among them. A list of
- * arrivals ascends in both values.
+ * `atMs` is when some versions arrived, and `endMs` is the earliest end among them. A list of arrivals ascends in both
+ * values.
  */
 type LateArrival = readonly [atMs: number, endMs: number]
 
 export const lateVersionsKey = (id: string): string => `sightings/${id}`
 
-/** Arrivals within this fraction of the period share an entry. */
+/** To keep the list short, time is divided into slots of this fraction of the period, with one entry for each. */
 const resolution = 1 / 32
 
 /** Adds an arrival, and drops the entries that it makes redundant. Pure. */
@@ -21,16 +25,18 @@ export function withArrival(
   [atMs, endMs]: LateArrival,
   periodMs: number,
 ): LateArrival[] {
-  const stepOf = (ms: number): number => Math.floor(ms / Math.max(1, periodMs * resolution))
+  const slotOf = (ms: number): number => Math.floor(ms / Math.max(1, periodMs * resolution))
+
   // An entry whose end is no earlier than the new one is redundant: the new entry keeps as much, and for longer.
-  const withEarlierEnd = before.filter(([, otherEndMs]) => otherEndMs < endMs)
+  const needed = before.filter(([, otherEndMs]) => otherEndMs < endMs)
 
-  // Entries of the same step merge into one, with the latest arrival and the earliest end.
-  const sameStepAt = withEarlierEnd.findIndex(([otherMs]) => stepOf(otherMs) >= stepOf(atMs))
-  if (sameStepAt < 0) return [...withEarlierEnd, [atMs, endMs]]
+  // The entries of earlier slots stay as they are.
+  const mergeFrom = needed.findIndex(([otherMs]) => slotOf(otherMs) >= slotOf(atMs))
+  if (mergeFrom < 0) return [...needed, [atMs, endMs]]
 
-  const [, earliestEndMs] = withEarlierEnd[sameStepAt]!
-  return [...withEarlierEnd.slice(0, sameStepAt), [atMs, earliestEndMs]]
+  // The others merge with the new arrival. The list ascends, so the first of them has the earliest end.
+  const [, earliestEndMs] = needed[mergeFrom]!
+  return [...needed.slice(0, mergeFrom), [atMs, earliestEndMs]]
 }
 
 export class LateVersions {

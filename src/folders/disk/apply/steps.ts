@@ -34,7 +34,7 @@ export interface Placement extends Inspected {
   wanted: Wanted
   /** The downloaded file, if the item is a file. */
   temporary: Temporary | undefined
-  /** Set if the file at the path must be set aside. */
+  /** Set if the file at the path must be set aside: its expected stat, and the name under which it will be kept. */
   aside: Aside | undefined
   /** The temporary file has been renamed to the path. */
   isMoved: boolean
@@ -160,7 +160,7 @@ export class Steps {
     const atMs = this.#deps.clock.nowMs()
     const losses = [...unappliedOf(item, diskStat, volume), ...lost]
 
-    // A program may already have changed the file. If its stat is not as written, the next scan reads it.
+    // A program may already have changed the file. A `changedMs` of 0 makes the next scan read it to find out.
     const isAsWritten =
       item.type !== 'file' ||
       (diskStat.sizeBytes === item.sizeBytes && Math.abs(diskStat.mtimeMs - item.mtimeMs) < volume.timeStepMs)
@@ -253,29 +253,33 @@ export class Steps {
     return staying.length === 0 || (await this.#areDisposable(path, staying))
   }
 
+  /** Creates the item at its vacant path, and returns its stat. Throws FILE_CHANGED if something else is there. */
   async #put(placement: Placement): Promise<FileStat> {
-    const { path, item } = placement.wanted
+    const { path } = placement.wanted
+    const item = placement.wanted.item!
     const { files, root, readOnly } = this.#deps
     const place = root.at(path)
 
-    let isFree = true
-    if (item!.type === 'file') {
-      isFree = placement.temporary !== undefined && (await files.move(placement.temporary.path, place))
-      placement.isMoved = isFree
-    } else if (item!.type === 'folder') {
-      // The directory may have just been created, for example as the parent of an incoming file, and perhaps with a
-      // name in another case.
-      if (!(await files.makeFolder(place))) {
+    let isPlaced: boolean
+    if (item.type === 'file') {
+      isPlaced = placement.temporary !== undefined && (await files.move(placement.temporary.path, place))
+      placement.isMoved = isPlaced
+    } else if (item.type === 'folder') {
+      isPlaced = await files.makeFolder(place)
+      if (!isPlaced) {
+        // An existing directory will do. It may have just been created, for example as the parent of an incoming file,
+        // and perhaps with a name in another case.
         const [existing] = await this.#deps.inspector.at([path])
-        isFree = !isInaccessible(existing!) && existing!.diskStat?.kind === 'folder'
+        isPlaced = !isInaccessible(existing!) && existing!.diskStat?.kind === 'folder'
       }
-      if (isFree) await readOnly.setMode(path, ownersMode(item!))
+      if (isPlaced) await readOnly.setMode(path, ownersMode(item))
     } else {
-      await this.#makeLink(item!.cid, path, place)
+      await this.#makeLink(item.cid, path, place)
+      isPlaced = true
     }
 
     const diskStat = await files.stat(place)
-    if (!isFree) throw changedHere(path)
+    if (!isPlaced) throw changedHere(path)
     return diskStat ? readOnly.shown(path, diskStat) : statOfGone(placement)
   }
 
@@ -303,23 +307,29 @@ export class Steps {
     if (item.type === 'folder' || journals.paths.length > 0) return false
     if (volume.remote || !volume.stableInodes) return false
 
+    // Stage the new item: move it to the set-aside location. `staged` is undefined if that has failed.
     const source = temporary?.path ?? places.beside(aside)
     if (item.type === 'link') await this.#makeLink(item.cid, path, source)
     const staged = await places.moveFrom(source, aside).catch(useFallback)
-    const stagedStat = await files.stat(staged ?? source)
+    const newItemPlace = staged ?? source
+    const statBefore = await files.stat(newItemPlace)
 
     try {
-      if (staged === undefined || !(await this.#swapIn(placement, aside, staged))) return false
+      if (staged === undefined) return false
+      if (!(await this.#swapIn(placement, aside, staged))) return false
+
       placement.asidePlace = staged
       placement.isMoved = temporary !== undefined
       return true
     } finally {
-      // If the exchange did not happen, take the new file back out of the set-aside location. If a program has written
-      // to it meanwhile, leave it there, and it becomes a conflict copy.
-      const diskStat = placement.asidePlace === undefined ? await files.stat(staged ?? source) : undefined
-      if (diskStat && stagedStat && hasSameBytes(stagedStat, diskStat)) {
-        if (staged !== undefined) await files.rename(staged, source).then(() => places.vacated(staged))
-        if (!temporary) await files.remove(source)
+      const isExchanged = placement.asidePlace !== undefined
+      if (!isExchanged) {
+        // Undo the staging: move the new item back, and delete it if it is the link that was made above. If a program
+        // has written to it meanwhile, leave it there, and it becomes a conflict copy.
+        const statAfter = await files.stat(newItemPlace)
+        const isUnchanged = statBefore && statAfter && hasSameBytes(statBefore, statAfter)
+        if (isUnchanged && staged !== undefined) await files.rename(staged, source).then(() => places.vacated(staged))
+        if (isUnchanged && !temporary) await files.remove(source)
       }
     }
   }
@@ -334,10 +344,12 @@ export class Steps {
     await this.#requireSameJournals(placement, aside)
 
     if (!(await files.exchange(staged, place))) return false
-    const old = await files.stat(staged)
-    if (old && hasSameBytes(aside.stat, old)) return true
+    const displaced = await files.stat(staged)
+    if (displaced && hasSameBytes(aside.stat, displaced)) return true
 
-    if (!(await files.exchange(staged, place))) await files.move(staged, place)
+    // If the exchange back fails, the path may have become vacant. A move then works, and it never replaces a file.
+    const isRestored = await files.exchange(staged, place)
+    if (!isRestored) await files.move(staged, place)
     throw changedHere(placement.path)
   }
 
@@ -346,21 +358,26 @@ export class Steps {
     const found = hasDatabaseSize(stat) ? await this.#deps.databases.journalsOf([path]) : undefined
     const latest = found?.get(path) ?? noJournals
 
-    const { journal } = withJournal({ ...stat, journal: undefined }, latest)
-    if (latest.paths.length !== journals.paths.length || journal !== stat.journal) throw changedHere(path)
+    // A stat's `journal` is a fingerprint of the write-ahead log. Clear the old one, in case the log is gone.
+    const latestStat = withJournal({ ...stat, journal: undefined }, latest)
+    const isSame = latest.paths.length === journals.paths.length && latestStat.journal === stat.journal
+    if (!isSame) throw changedHere(path)
   }
 
+  /** Applies a change of only the mode or the modification time, and returns the new index entry. */
   async #adjust(item: Item, tag: string, { path, entry, diskStat, isMount, volume }: Placement): Promise<IndexEntry> {
     const { files, root, readOnly } = this.#deps
     const place = root.at(path)
 
     // Saves system calls in a new deep tree, whose directories were usually created with the right mode.
     const isModeRight = item.type === 'folder' && isDeep(path) && readOnly.hasMode(path, diskStat!, ownersMode(item))
-    if (item.type === 'folder' && !isModeRight) await readOnly.setMode(path, ownersMode(item))
-    if (item.type === 'file') await files.setAttributes(place, { mode: ownersMode(item), mtimeMs: item.mtimeMs })
+    let after = diskStat!
+    if (!isModeRight) {
+      if (item.type === 'folder') await readOnly.setMode(path, ownersMode(item))
+      if (item.type === 'file') await files.setAttributes(place, { mode: ownersMode(item), mtimeMs: item.mtimeMs })
+      after = (await files.stat(place)) ?? after
+    }
 
-    const latest = isModeRight ? undefined : await files.stat(place)
-    const after = latest ?? diskStat!
     // Setting the time could hide a write made just before, so the next scan reads the file.
     const stat =
       item.type === 'file' ? { ...unverified(after), journal: diskStat!.journal } : readOnly.shown(path, after)

@@ -18,6 +18,8 @@ const fatTimeStepMs = 2_000
 /** What identifies an item: the content of a file or link, or the names in a directory. */
 type Identity = Content | string[]
 
+const isDirectory = (identity: Identity): identity is string[] => Array.isArray(identity)
+
 interface OriginsDeps {
   index: FileIndex
   inspector: Inspector
@@ -27,7 +29,10 @@ interface OriginsDeps {
 export class Origins {
   renames: Renames
   readonly #deps: OriginsDeps
-  /** The entries of changed paths, which renames may come from, by `inodeKey` and `#likenessKeys`. */
+  /**
+   * The entries of changed paths, which renames may come from. Each is stored under its `inodeKey`. If the disk may
+   * lose its mode or time, it is also stored under its `pathKey`, its `contentKeys`, and perhaps its `undatedKey`.
+   */
   #departed = new Lru<string, IndexEntry>(diskLimits.originsKept)
   #notedAtMs = 0
 
@@ -46,7 +51,7 @@ export class Origins {
 
     for (const key of this.#likenessKeys(path, entry, volume)) {
       const other = this.#departed.get(key)
-      // Of two indistinguishable entries, keep the one with the stricter mode.
+      // Of two indistinguishable entries, keep the one with the stricter mode, so that a wrong guess exposes nothing.
       if (!other || other.path === path || openness(entry) <= openness(other)) this.#departed.set(key, entry)
     }
 
@@ -60,10 +65,10 @@ export class Origins {
     if (!mayLoseMetadata) return []
 
     const identity = item.type === 'file' ? item : Array.from(this.#deps.index.in(path), (child) => nameOf(child.path))
-    const keys = [`path ${path}`, ...contentKeys(path, stat, identity)]
+    const keys = [pathKey(path), ...contentKeys(path, stat, identity)]
 
     // Add a key without the time, since a date outside the disk's range can change arbitrarily after a remount.
-    if (item.type === 'file' && losses?.includes('date')) keys.push(`undated ${keyOfBlock(item.cid)}`)
+    if (item.type === 'file' && losses?.includes('date')) keys.push(undatedKey(item))
     return keys
   }
 
@@ -86,33 +91,35 @@ export class Origins {
 
   /** The previous index entry of the item now at a path. A directory is identified by the names in it. */
   of({ path, entry, volume }: Inspected, diskStat: FileStat, identity: Identity): IndexEntry | undefined {
-    if (volume.modes && this.#departed.size === 0) return entry
-
+    const storesModes = volume.modes
+    if (storesModes && this.#departed.size === 0) return entry
     if (isAtIndexedPath(entry, diskStat, identity, volume)) return entry
 
-    // A disk with modes needs no match by inode or from the index, since it has kept the mode itself.
-    const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(diskStat))
-    const [byName, byContent] = contentKeys(path, diskStat, identity).map((key) => this.#departed.get(key))
+    // A disk that stores modes needs no match by inode or from the index, since it has kept the mode itself.
+    const byInode = storesModes ? undefined : this.#departed.get(inodeKey(diskStat))
+    const [byContentAndName, byContent] = contentKeys(path, diskStat, identity).map((key) => this.#departed.get(key))
 
-    // The strongest match has the same inode, time and content.
+    // Best: the same inode, time and content.
     if (byInode?.stat.mtimeMs === diskStat.mtimeMs && hasContent(byInode, identity)) return byInode
 
-    // The next best matches have the same content and time.
-    const undated = Array.isArray(identity) ? undefined : this.#departed.get(`undated ${keyOfBlock(identity.cid)}`)
-    if (byName) return byName
-    if (byContent) return byContent
+    const byUndatedContent = isDirectory(identity) ? undefined : this.#departed.get(undatedKey(identity))
 
-    const fromIndex = volume.modes ? undefined : this.#searchIndex(diskStat, identity)
+    // Second best: the same time and content, preferably with the same name.
+    if (byContentAndName) return byContentAndName
+    if (byContent) return byContent
+    const fromIndex = storesModes ? undefined : this.#searchIndex(diskStat, identity)
     if (fromIndex) return fromIndex
 
-    // The weakest matches have only the path, the content or the inode in common.
-    return entry ?? undated ?? this.#departed.get(`path ${path}`) ?? byInode
+    // Last: only the path, the content or the inode is the same.
+    return entry ?? byUndatedContent ?? this.#departed.get(pathKey(path)) ?? byInode
   }
 
   /** Searches the index by content and time, for an old path that was noticed before a restart or not yet at all. */
   #searchIndex({ mtimeMs }: FileStat, identity: Identity): IndexEntry | undefined {
-    if (Array.isArray(identity)) return undefined
-    return this.#deps.index.unstored(identity.cid).find(({ stat }) => Math.abs(stat.mtimeMs - mtimeMs) < fatTimeStepMs)
+    if (isDirectory(identity)) return undefined
+
+    const withUnstorableMetadata = this.#deps.index.unstored(identity.cid)
+    return withUnstorableMetadata.find(({ stat }) => Math.abs(stat.mtimeMs - mtimeMs) < fatTimeStepMs)
   }
 
   /** Forgets the possible sources of renames after `originsMs` without a new one. Call it between passes. */
@@ -139,16 +146,25 @@ function isAtIndexedPath(
 }
 
 function hasContent({ item }: IndexEntry, identity: Identity): boolean {
-  return Array.isArray(identity) || (item.type !== 'folder' && item.cid.equals(identity.cid))
+  return isDirectory(identity) || (item.type !== 'folder' && item.cid.equals(identity.cid))
 }
 
 function inodeKey({ kind, device, inode }: FileStat): string {
   return `${kind} ${device} ${inode}`
 }
 
+function pathKey(path: string): string {
+  return `path ${path}`
+}
+
+function undatedKey({ cid }: Content): string {
+  return `undated ${keyOfBlock(cid)}`
+}
+
+/** Two keys for a file's content and time, or for the names in a directory: one with the item's name, one without. */
 function contentKeys(path: string, { mtimeMs }: FileStat, identity: Identity): string[] {
   // Round the time down to FAT's 2 s steps. FAT reports finer times from its cache, but only until a remount.
-  const key = Array.isArray(identity)
+  const key = isDirectory(identity)
     ? sha256Text(identity.toSorted().join('/'), 'hex')
     : `${keyOfBlock(identity.cid)} ${Math.floor(mtimeMs / fatTimeStepMs)}`
   return [`${key} ${nameOf(path)}`, key]

@@ -22,9 +22,11 @@ export interface LateMove {
 
 interface Addition {
   path: string
-  /** The monotonic time of the addition; negative infinity once it has been matched with a deletion. */
+  /** The monotonic time of the addition. */
   atMs: number
   mtimeMs: number
+  /** It has been matched with a deletion, and cannot be the new path of another. */
+  isClaimed: boolean
 }
 
 interface Batch {
@@ -62,15 +64,15 @@ export class LateMoves {
 
   /**
    * Matches deletions with added paths. Sets `from` on the additions in `edits`, and returns the moves to paths that
-   * were added earlier. `edits` must begin with one edit for each of `edited`.
+   * were added earlier. `edits[i]` must be the edit for `reads[i]`; further edits may follow.
    */
-  link(edited: readonly Read[], edits: readonly Edit[]): LateMove[] {
+  link(reads: readonly Read[], edits: readonly Edit[]): LateMove[] {
     const atMs = this.#deps.clock.monotonicMs()
     const knownRenames = new Map<string, string>()
     for (const { path, from } of edits) if (from) knownRenames.set(from.path, path)
 
-    const newAdditions = this.#rememberAdditions(edited, edits, atMs)
-    const gone = edited.filter(isDeletionOfShared).map(({ inspected }) => inspected)
+    const newAdditions = this.#rememberAdditions(reads, edits, atMs)
+    const gone = reads.filter(isDeletionOfShared).map(({ inspected }) => inspected)
     if (newAdditions.size + gone.length > 0) this.#lastChangeMs = atMs
     if (this.#recentAdditions.size === 0 || gone.length === 0) return []
 
@@ -78,14 +80,15 @@ export class LateMoves {
   }
 
   /** Remembers the added paths that are not known to be renames, and returns their edits by path. */
-  #rememberAdditions(edited: readonly Read[], edits: readonly Edit[], atMs: number): Map<string, Edit> {
+  #rememberAdditions(reads: readonly Read[], edits: readonly Edit[], atMs: number): Map<string, Edit> {
     const newAdditions = new Map<string, Edit>()
-    for (const [at, { inspected, item }] of edited.entries()) {
+    for (const [at, { inspected, item }] of reads.entries()) {
       const { path, entry, diskStat } = inspected
-      if (!item || entry || edits[at]!.from) continue
+      const isNewPath = item && !entry
+      if (!isNewPath || edits[at]!.from) continue
 
       newAdditions.set(path, edits[at]!)
-      this.#remember({ path, atMs, mtimeMs: diskStat!.mtimeMs }, keysOf(path, item, diskStat!))
+      this.#remember({ path, atMs, mtimeMs: diskStat!.mtimeMs, isClaimed: false }, keysOf(path, item, diskStat!))
     }
     return newAdditions
   }
@@ -108,17 +111,25 @@ export class LateMoves {
 
       // If the new path was shared in an earlier batch, the move needs an edit of its own.
       const from = { path: oldEntry.path, tag: oldEntry.tag! }
-      const entry = editedPaths.has(to) ? undefined : this.#entryLike(oldEntry, to)
-      if (entry) {
-        moves.push({ entry, edit: { path: entry.path, before: entry.tag, now: entry.item, from, isLate: true } })
-        editedPaths.add(entry.path)
+      const sharedCopy = editedPaths.has(to) ? undefined : this.#entryLike(oldEntry, to)
+      if (sharedCopy) {
+        const edit = {
+          path: sharedCopy.path,
+          before: sharedCopy.tag,
+          now: sharedCopy.item,
+          from,
+          isLate: true,
+        } as const
+        moves.push({ entry: sharedCopy, edit })
+        editedPaths.add(sharedCopy.path)
       }
 
       // If the new path is added in this batch, its edit only has to name the old one.
-      const edit = newAdditions.get(to)
-      if (edit) edit.from ??= from
+      const addingEdit = newAdditions.get(to)
+      if (addingEdit) addingEdit.from ??= from
 
-      this.#vote(oldEntry.path, entry?.path ?? edit?.path)
+      const linkedPath = sharedCopy?.path ?? addingEdit?.path
+      this.#vote(oldEntry.path, linkedPath)
     }
     return moves
   }
@@ -138,11 +149,13 @@ export class LateMoves {
    */
   #inCopiedDirectories(gone: readonly Inspected[], knownRenames: ReadonlyMap<string, string>): Set<Inspected> {
     // The top of a deleted tree is the path whose parent still exists.
-    const deletedTops = new Set(gone.filter(({ parent }) => parent).map(({ path }) => path))
+    const parentExists = ({ parent }: Inspected): boolean => parent !== undefined
+    const deletedTops = new Set(gone.filter(parentExists).map(({ path }) => path))
     const topOf = (path: string): string => (path === '' || deletedTops.has(path) ? path : topOf(parentOf(path)))
 
     const hasContent = ({ item }: IndexEntry): boolean => item.type !== 'folder' && item.sizeBytes > 0
-    const files = gone.filter(({ path, parent, entry }) => !parent && hasContent(entry!) && !isGitRef(path))
+    const inDeletedTrees = gone.filter((inspected) => !parentExists(inspected))
+    const files = inDeletedTrees.filter(({ path, entry }) => hasContent(entry!) && !isGitRef(path))
     const hasCopy = ({ path, entry }: Inspected): boolean =>
       knownRenames.has(path) || this.#candidates(entry!, path, { mayBeNewer: true }).length > 0
 
@@ -160,39 +173,40 @@ export class LateMoves {
     const vote = this.#votes.get(path)
     this.#votes.delete(path)
 
+    // A file is looked up by its old name. A directory is looked up by the path to which most of its entries have gone.
     const votedTarget = vote?.lead ? vote.to : undefined
-    const sought = item.type === 'folder' ? votedTarget : path
-    if (sought === undefined) return undefined
+    const lookupPath = item.type === 'folder' ? votedTarget : path
+    if (lookupPath === undefined) return undefined
 
     // Prefer a copy with the same time, and then the one whose path ends most like the old path.
     const hasSameTime = ({ mtimeMs }: Addition): number => Number(mtimeMs === stat.mtimeMs)
     const bestFirst = (a: Addition, b: Addition): number =>
       hasSameTime(b) - hasSameTime(a) || commonSuffixLength(path, b.path) - commonSuffixLength(path, a.path)
-    const [best] = this.#candidates(oldEntry, sought, search).sort(bestFirst)
+    const [best] = this.#candidates(oldEntry, lookupPath, search).sort(bestFirst)
 
-    if (best) best.atMs = Number.NEGATIVE_INFINITY
+    if (best) best.isClaimed = true
     return best?.path
   }
 
-  /**
-   * The unclaimed additions that may be copies of a deleted entry. `sought` is the path that is passed to `keysOf`: a
-   * file's old path, or a directory's presumed new path.
-   */
-  #candidates({ path, item, stat }: IndexEntry, sought: string, { mayBeNewer }: Search): Addition[] {
-    const candidates = keysOf(sought, item, stat).flatMap((key) => {
+  /** The recent, unclaimed additions that may be copies of a deleted entry. */
+  #candidates({ path, item, stat }: IndexEntry, lookupPath: string, { mayBeNewer }: Search): Addition[] {
+    const candidates = keysOf(lookupPath, item, stat).flatMap((key) => {
       const additions = this.#recentAdditions.get(key) ?? []
       // A file that was added before the deleted one is not its copy.
       const ownPosition = additions.findIndex((addition) => addition.path === path)
       const later = ownPosition < 0 ? additions : additions.slice(ownPosition + 1)
       if (item.type === 'folder') return later
 
-      const acceptsNewer = mayBeNewer && additions.length < namesakesMax
+      // A full list may have lost the real copy, so it needs an equal time. The latest addition comes first.
+      const isListFull = additions.length >= namesakesMax
+      const acceptsNewer = mayBeNewer && !isListFull
       const fits = ({ mtimeMs }: Addition): boolean =>
         mtimeMs === stat.mtimeMs || (acceptsNewer && mtimeMs > stat.mtimeMs)
       return later.filter(fits).reverse()
     })
 
-    return candidates.filter(({ atMs }) => this.#deps.clock.monotonicMs() - atMs <= copyMostMs)
+    const isRecent = ({ atMs }: Addition): boolean => this.#deps.clock.monotonicMs() - atMs <= copyMostMs
+    return candidates.filter((addition) => isRecent(addition) && !addition.isClaimed)
   }
 
   /** The shared entry at `path`, if it has no pending change and is still a copy of the deleted entry. */
@@ -221,7 +235,7 @@ export class LateMoves {
 /** A copy that is older than this does not count as a move, even if constant changes keep `expire` from dropping it. */
 const copyMostMs = 600_000
 
-/** The most additions that are remembered for one name and content. A full list may have lost the real copy. */
+/** The most additions that are remembered for one name and content. */
 const namesakesMax = 32
 
 function isDeletionOfShared({ inspected, item }: Read): boolean {

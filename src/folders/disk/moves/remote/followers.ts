@@ -56,6 +56,7 @@ export class DiskFollowers {
 
   /** Keeps the entries ignored at their old paths, even after a crash. Call it before `move`. */
   hold({ entries }: FoundFollowers): Promise<void> {
+    // `origin` is the path whose ignore rules also apply to the entry. Here that is the path that it is about to get.
     const held = entries.map(({ path, target, kind }) => ({ path, origin: target, isFolder: kind === 'folder' }))
     return this.#deps.exclusions.keepLeftBehind(held)
   }
@@ -68,6 +69,7 @@ export class DiskFollowers {
     // `rounds` has the moves in an order that frees each target first. `cycles` are entries that block each other.
     const { rounds, cycles } = planMoves(await this.#observe(entries))
     const staying = new Map(entries.map((entry) => [entry.path, entry]))
+    // The old paths that are empty now, so that `hold` can end for them. A later move may fill one again.
     const vacated = new Set<string>()
 
     for (const { path, target } of rounds.flat()) {
@@ -113,10 +115,12 @@ export class DiskFollowers {
       const { kind } = inspected.diskStat
       const target = to + path.slice(from.length)
       const isFolder = kind === 'folder'
-      // A queued path may be a shared file that has just been written, and is not indexed yet.
-      const isIgnoredAtTarget = !index.wanted(path) && exclusions.ignores(target, isFolder)
+      // A path with a queued remote change may be a shared file that was just written and is not indexed yet.
+      const hasQueuedChange = index.wanted(path) !== undefined
+      const isFollower =
+        (!hasQueuedChange && exclusions.ignores(target, isFolder)) || exclusions.ignores(path, isFolder)
 
-      if (isIgnoredAtTarget || exclusions.ignores(path, isFolder)) {
+      if (isFollower) {
         found.entries.push({ path, target, kind, isMount, identity: identityOf(inspected.diskStat) })
       } else if (isFolder && !isMount) {
         // This directory may contain only ignored files, and so was never shared.
@@ -157,6 +161,7 @@ export class DiskFollowers {
   /** Gathers the facts about each entry from which the plan decides whether it may move. */
   async #observe(entries: readonly FoundEntry[]): Promise<Follower[]> {
     const { files, index, root, exclusions } = this.#deps
+    // The target must be ignored for good. It is not enough that `hold` keeps another follower ignored there.
     const isTargetIgnored = ({ target, kind }: FoundEntry): boolean =>
       exclusions.ignoresWithoutMoves(target, kind === 'folder')
 

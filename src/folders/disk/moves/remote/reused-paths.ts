@@ -1,9 +1,8 @@
-// Moves ignored files along with a directory that another machine has moved, in the case that another directory has
-// taken its path. The local directory stays at its path and then stands for the replacement. Each move is therefore
-// tried only once: files found there later may belong to the replacement.
+// Moves ignored files ("followers") along with a directory whose old path is in use again. For example, another machine
+// renames `app` to `app-old` and creates a new `app`. On this disk the directory `app` stays and becomes the new one,
+// so the ignored file `app/.env` has to be moved to `app-old/.env`.
 //
-// The steps are: find the ignored files ("followers"), keep them ignored and record them, give the directories their
-// new versions in the index, and only then move the files.
+// Each such move is tried only once, since a file that is found in `app` later may belong to the new directory.
 import type { Abortable } from '../../../../base/abort.ts'
 import { evictedBy } from '../../../../content/files/system/placeholders.ts'
 import type { Wanted } from '../../../types.ts'
@@ -22,15 +21,16 @@ export class ReusedPaths {
   readonly #deps: ReusedPathsDeps
   /** Indexed directories for which another version has been queued. */
   readonly #due = new Set<string>()
-  /** False until the changes that were queued before the start have been noted. */
+  /** False while the queue may have directories from before this process started, which `#due` lacks. */
   #hasReadQueue: boolean
 
   constructor(deps: ReusedPathsDeps) {
     this.#deps = deps
-    this.#hasReadQueue = deps.index.missing.others === 0
+    const queuedDirectoriesAndDeletions = deps.index.missing.others
+    this.#hasReadQueue = queuedDirectoriesAndDeletions === 0
 
     deps.index.onWrite((change) => {
-      if ('wanted' in change) this.#note(change.wanted)
+      if ('wanted' in change) this.#markIfReplaced(change.wanted)
     })
   }
 
@@ -41,27 +41,29 @@ export class ReusedPaths {
   async follow(options: Abortable): Promise<void> {
     const { index, destinations, exclusions, inspector, parents, pendingFollowers, placer, turns } = this.#deps
 
-    if (!this.#hasReadQueue) for (const wanted of index.queuedWrites()) this.#note(wanted)
+    if (!this.#hasReadQueue) for (const wanted of index.queuedWrites()) this.#markIfReplaced(wanted)
     this.#hasReadQueue = true
     if (this.#due.size === 0) return
 
-    const targets = await destinations.locateReplaced([...this.#due])
+    // Find out which of the directories were moved, and where to.
+    const newPaths = await destinations.locateReplaced([...this.#due])
     // Reload the ignore rules, since one that names a directory may have been updated along with its move.
-    if (targets.size > 0) await exclusions.read(options)
-    const directories = await inspector.at([...targets.keys()])
+    if (newPaths.size > 0) await exclusions.read(options)
+    const directories = await inspector.at([...newPaths.keys()])
     this.#due.clear()
 
     const replacements = this.#queuedReplacements(directories)
-    const targetBySource = new Map(replacements.map(({ path }) => [path, targets.get(path)!]))
-    if (targetBySource.size === 0) return
+    if (replacements.length === 0) return
+    const moves = new Map(replacements.map(({ path }) => [path, newPaths.get(path)!]))
 
-    // The lock keeps a scan from sharing an entry before it is held.
-    const found = await turns.run(() => this.#findAndHold(targetBySource))
+    // Take the lock, or a scan could share a follower before it is marked to stay ignored.
+    const found = await turns.run(() => this.#findAndKeepIgnored(moves))
     if (found.entries.length === 0) return
 
+    // Save the list of followers before anything is moved.
     await pendingFollowers.note(found).catch((error: unknown) => {
       // Try again in the next pass, which would otherwise apply the directories and leave no trace of their moves.
-      for (const path of targetBySource.keys()) this.#due.add(path)
+      for (const path of moves.keys()) this.#due.add(path)
       throw error
     })
 
@@ -87,14 +89,15 @@ export class ReusedPaths {
     return replacements
   }
 
-  #note({ path, item }: Wanted): void {
+  #markIfReplaced({ path, item }: Wanted): void {
     if (item?.type === 'folder' && this.#deps.index.get(path)?.item.type === 'folder') this.#due.add(path)
   }
 
-  async #findAndHold(targetBySource: ReadonlyMap<string, string>): Promise<FoundFollowers> {
+  /** `moves` has the new path of each directory, by its old one. */
+  async #findAndKeepIgnored(moves: ReadonlyMap<string, string>): Promise<FoundFollowers> {
     const { followers } = this.#deps
 
-    const found = await followers.find(targetBySource)
+    const found = await followers.find(moves)
     // An iCloud stub stands for an indexed file, which stays at its path until the queue is applied.
     found.entries = found.entries.filter(({ path }) => !evictedBy(path))
 
