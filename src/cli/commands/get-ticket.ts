@@ -25,8 +25,8 @@ export async function getTicket(context: Context, ticket: string, flags: Record<
     output.say("this ticket may lead through a rendezvous, whose nodes then see this machine's IP address")
 
   const path = flags.output as string | undefined
-  if (path !== undefined && (await targetAt(path)) !== 'place')
-    throw new NodeError('REQUEST_INVALID', 'a ticket needs a file or directory as output')
+  const isStream = path !== undefined && (await targetAt(path)) !== 'place'
+  if (isStream) throw new NodeError('REQUEST_INVALID', 'a ticket needs a file or directory as output')
 
   const options = {
     output: path && resolve(path),
@@ -46,18 +46,22 @@ export async function getTicket(context: Context, ticket: string, flags: Record<
 }
 
 /**
- * Returns a function that gives the time before which things count as expired after `periodMs`. Without a peer, only
- * the time for which this command has run is certain to have passed, so nothing expires until it has run that long.
+ * Returns a function that gives the cutoff for emptying a followed directory's trash: a time that is certainly at least
+ * `periodMs` ago. The wall clock may be wrong, so only the time for which this command has run counts as passed.
  */
-function expirySinceNow(clock: Clock): (periodMs: number) => number {
+function trashCutoff(clock: Clock): (periodMs: number) => number {
   const startWallMs = clock.nowMs()
   const startMonotonicMs = clock.monotonicMs()
 
   return (periodMs) => {
     const runningMs = clock.monotonicMs() - startMonotonicMs
-    const beyondMs = runningMs - periodMs
-    if (beyondMs <= 0) return Number.NEGATIVE_INFINITY
-    return Math.min(startWallMs + beyondMs, clock.nowMs() - periodMs)
+    const nothingExpires = Number.NEGATIVE_INFINITY
+    if (runningMs <= periodMs) return nothingExpires
+
+    // The two differ if the wall clock has jumped since the start. The earlier cutoff deletes less.
+    const byRunningTimeMs = startWallMs + (runningMs - periodMs)
+    const byWallClockMs = clock.nowMs() - periodMs
+    return Math.min(byRunningTimeMs, byWallClockMs)
   }
 }
 
@@ -66,7 +70,7 @@ async function follow(context: Context, deps: GuestDeps, ticket: string, options
   const { clock } = deps
   const log = countingLog({ ...silentLog, info: (text) => output.say(text), warn: (text) => output.warn(text) }, clock)
 
-  const follows = new Follows({ ...deps, log, expiredBeforeMs: expirySinceNow(clock) })
+  const follows = new Follows({ ...deps, log, expiredBeforeMs: trashCutoff(clock) })
 
   await using peer = await context.peerIfRunning()
   if (peer) {

@@ -31,7 +31,7 @@ import type { DeleteMarker, Ingested, ObjectInfo, ObjectWrite } from './objects.
 
 interface Forwarded {
   latest: ObjectInfo | DeleteMarker | undefined
-  /** The `configurationOf` the state that has the write. */
+  /** A hash of the bucket's settings just after the write (see `configurationOf`). */
   configuration?: string
 }
 
@@ -82,14 +82,18 @@ export class ForwardedWrite {
 
   async #findPreferred(signal: AbortSignal): Promise<Ready | undefined> {
     const { preference, view } = this.#committer
-    const { self, state } = this.#folder
-    const edits = [...state.state.vector].filter(([writer, count]) => !isCommit({ writer, count }))
+    const { self, state: sharedState } = this.#folder
+
+    // The offer lists the changes seen here that did not come through the bucket, such as edits in a directory. The
+    // preferred member declines if it lacks one, because the write would then conflict with it.
+    const edits = [...sharedState.state.vector].filter(([writer, count]) => !isCommit({ writer, count }))
     const offer = { type: 'offer', id: view.id, key: this.#write.key, edits } as const
 
     for (let attempt = 0; attempt < commitLimits.offersMax; attempt++) {
-      // Another member may have taken over already.
-      const isChoiceInRegister = preference.choose() === preference.register?.preferred?.peer
-      if (!isChoiceInRegister) await view.sync(signal)
+      // `choose` falls back to this member if the register names no usable one. In that case, read the register again
+      // first, since another member may have taken over already.
+      const isFallback = preference.choose() !== preference.register?.preferred?.peer
+      if (isFallback) await view.sync(signal)
 
       const peer = preference.choose()
       if (peer === self) return undefined
@@ -116,7 +120,8 @@ export class ForwardedWrite {
     const { preference, view } = this.#committer
     const { key, check, isAppendOnly } = this.#write
     const ticket = preference.newTicket()
-    const expected = check && identityOf(current)
+    // A condition cannot be sent. Send a hash of the object for which it holds, which must be unchanged at the commit.
+    const expected = check ? identityOf(current) : undefined
     const object = await this.#objectToSend()
 
     const request = { type: 'write', id: view.id, key, ticket, era, isAppendOnly, expected, object } as const
@@ -128,9 +133,11 @@ export class ForwardedWrite {
       return { latest: answer.object ?? marker, configuration: answer.configuration }
     }
 
-    // There was no answer. End the era, and look for the ticket in the register.
+    // There was no answer. End the era, and look for the ticket in the register. It lists only recent tickets, so the
+    // outcome is unknown if it has dropped `lastTicket` too, which was the newest one at the time of the offer.
     preference.avoid(peer)
-    const outcome = outcomeOf(await this.#committer.endEra(era), ticket, lastTicket)
+    const register = await this.#committer.endEra(era)
+    const outcome = outcomeOf(register, ticket, lastTicket)
     if (outcome === 'unknown') throw unconfirmed()
     return outcome === 'applied' ? { latest: await this.#findVersion() } : undefined
   }

@@ -58,7 +58,7 @@ export class MountDatabases {
    */
   opened(path: string): void {
     const database = this.#databaseAt(path)
-    if (database?.inode?.writers) this.#pin(database, true)
+    if (database?.inode?.writers) this.#pin(database)
   }
 
   /**
@@ -68,15 +68,17 @@ export class MountDatabases {
    */
   async pinInherited(): Promise<void> {
     const { overlay, entries } = this.#deps
-    for (const { path, inode, before } of [...overlay.changed]) {
+    for (const { path, inode, before: baseTag } of [...overlay.changed]) {
       if (inode?.type !== 'file' || !isLogWithPages(path, inode.content)) continue
 
       using holds = new DisposableStack()
       const database = await overlay.hold(databaseOf(path)!, holds)
       if (database.inode?.type !== 'file' || !hasDatabaseSize(database.inode.content)) continue
 
-      const isUntouched = ((await entries.lookup(path))?.tag ?? null) === before
-      if (isUntouched && database.inode.mtimeMs <= inode.mtimeMs) this.#pin(database, true)
+      // `baseTag` identifies the shared version on which the staged log is based, and is null if there was none.
+      const sharedLog = await entries.lookup(path)
+      const isSharedLogUnchanged = (sharedLog?.tag ?? null) === baseTag
+      if (isSharedLogUnchanged && database.inode.mtimeMs <= inode.mtimeMs) this.#pin(database)
     }
   }
 
@@ -102,7 +104,7 @@ export class MountDatabases {
   async settle(onChanged: (places: Place[]) => void): Promise<string | undefined> {
     let why: string | undefined
     for (const path of this.#dueDatabases()) {
-      const isBlocked = await this.#settle(path, onChanged)
+      const isBlocked = await this.#mergeJournals(path, onChanged)
       if (isBlocked) why ??= `'${path}': ${inTransactionText}`
     }
 
@@ -116,16 +118,22 @@ export class MountDatabases {
     const paths = new Set<string>()
 
     for (const { path, inode, isPinned } of overlay.changed) {
+      // The changed path may be a database.
       const isWritten = inode?.type === 'file' && !inode.content.stored && hasDatabaseSize(inode.content)
       if (isWritten) this.#writtenAtMs.set(path, nowMs)
       if (isPinned || (isWritten && this.#hasJournal(path))) paths.add(path)
 
-      const databaseWrittenMs = inode && this.#writtenAtMs.get(databaseOf(path) ?? '')
-      const followsDatabase = databaseWrittenMs !== undefined && nowMs - databaseWrittenMs < mountLimits.databaseCopyMs
-      if (followsDatabase) paths.add(databaseOf(path)!)
+      // Or it may be a journal that was copied in after its database.
+      const database = inode && databaseOf(path)
+      if (database && this.#wasWrittenRecently(database, nowMs)) paths.add(database)
     }
 
     return paths
+  }
+
+  #wasWrittenRecently(database: string, nowMs: number): boolean {
+    const writtenAtMs = this.#writtenAtMs.get(database)
+    return writtenAtMs !== undefined && nowMs - writtenAtMs < mountLimits.databaseCopyMs
   }
 
   #hasJournal(database: string): boolean {
@@ -137,13 +145,13 @@ export class MountDatabases {
    * Merges one database's write-ahead log into it, removes its journals and unpins it. Does nothing while they are in
    * use. If an interrupted transaction has left a hot journal, it pins the database instead and returns true.
    */
-  async #settle(path: string, onChanged: (places: Place[]) => void): Promise<boolean> {
+  async #mergeJournals(path: string, onChanged: (places: Place[]) => void): Promise<boolean> {
     const { overlay } = this.#deps
     using holds = new DisposableStack()
     const places: Place[] = []
     for (const placePath of [path, ...journalPaths(path)]) places.push(await overlay.hold(placePath, holds))
-    const [database, ...journals] = places as [Place, Place, Place, Place]
-    const [wal] = journals
+    const [database, wal, sharedMemory, rollbackJournal] = places as [Place, Place, Place, Place]
+    const journals = [wal, sharedMemory, rollbackJournal]
 
     // Programs keep running during the reads below, so this is checked again before anything is changed.
     const initialContents = places.map(({ inode }) => inode?.content)
@@ -155,12 +163,17 @@ export class MountDatabases {
 
     const headers = await this.#headersOf(journals, database)
     const isHot = headers.values().some(isHotJournal)
-    const log = !isHot && headers.has(wal) ? wal.inode : undefined
+    const hasLogToMerge = !isHot && headers.has(wal)
+    const log = hasLogToMerge ? wal.inode : undefined
     const merged = log && (await this.#mergedWithLog(database.inode!.content, log.content))
     if (isInUse()) return false
 
-    this.#pin(database, isHot)
-    if (isHot) return true
+    if (isHot) {
+      this.#pin(database)
+      return true
+    }
+
+    this.#unpin(database)
     if (merged) replaceContent(database.inode!, merged, log.mtimeMs)
 
     // The database now has every commit, so its journals can be removed.
@@ -209,12 +222,20 @@ export class MountDatabases {
     return content
   }
 
-  #pin(place: Place, isPinned: boolean): void {
-    if (isPinned === (place.isPinned ?? false)) return
+  #pin(place: Place): void {
+    if (place.isPinned) return
 
-    place.isPinned = isPinned || undefined
+    place.isPinned = true
     this.#deps.overlay.settle(place)
-    if (isPinned) this.#deps.journal.append([place])
+    // This is the mount's own journal, not SQLite's. It keeps the pin across a restart.
+    this.#deps.journal.append([place])
+  }
+
+  #unpin(place: Place): void {
+    if (!place.isPinned) return
+
+    place.isPinned = undefined
+    this.#deps.overlay.settle(place)
   }
 
   #databaseAt(path: string): Place | undefined {

@@ -2,8 +2,9 @@
 // fragment never replaces a complete file. It is renamed and kept on this machine, and the original path shows the
 // earlier content again.
 //
-// A `Place` is a path that is open or changed in the mount. An inode's `closed` is its content at the last successful
-// close, and `failed` is set while it is incomplete.
+// A `Place` is a path that is open or changed in the mount. Its inode has three versions of the content: the current
+// one, the one at the last flush (`saved`), and the one at the last successful close (`closed`). `failed` is set while
+// the current one is incomplete.
 import type { Clock } from '../../base/clock.ts'
 import { nameBeside, timeInName } from '../../folders/map/conflict-names.ts'
 import type { ContentReader } from './content-reader.ts'
@@ -34,17 +35,24 @@ export async function setFragmentsAside(
     using holds = new DisposableStack()
 
     // Find a free name, by advancing the time in it by a second at each attempt.
-    let aside: Place | undefined
-    for (let atMs = clock.nowMs(); !aside || aside.inode; atMs += 1_000) {
-      const name = nameBeside(nameOf(place.path), `incomplete, ${timeInName(atMs)}`)
-      aside = await overlay.hold(childOf(parentOf(place.path), name), holds)
-    }
+    let atMs = clock.nowMs()
+    let aside: Place
+    do {
+      aside = await overlay.hold(fragmentPath(place.path, atMs), holds)
+      atMs += 1_000
+    } while (aside.inode)
 
     // A program may have opened the file meanwhile.
-    if (!isDue(place) || place.holds > 0) continue
+    const isUsedByRequest = place.holds > 0
+    if (!isDue(place) || isUsedByRequest) continue
 
     onChanged(moveFragment(overlay, place, aside))
   }
+}
+
+function fragmentPath(original: string, atMs: number): string {
+  const name = nameBeside(nameOf(original), `incomplete, ${timeInName(atMs)}`)
+  return childOf(parentOf(original), name)
 }
 
 /** Moves the fragment at `place` to `aside`, unless it is empty. Returns the places that have changes to record. */
@@ -60,7 +68,11 @@ function moveFragment(overlay: Overlay, place: Place, aside: Place): Place[] {
   // Go back to the last complete content: one that is still waiting to be shared, or else the folder's.
   const hasUnsharedVersion = closed !== undefined && place.changes > 0
   if (hasUnsharedVersion) {
-    Object.assign(inode, { content: closed, saved: closed, mtimeMs, failed: undefined, isTouched: false })
+    inode.content = closed
+    inode.saved = closed
+    inode.mtimeMs = mtimeMs
+    inode.failed = undefined
+    inode.isTouched = false
     changed.push(place)
   } else {
     overlay.revert(place)
@@ -78,22 +90,32 @@ export async function dropRepeated(
   onChanged: (places: Place[]) => void,
 ): Promise<void> {
   for (const path of [...fragments].filter(isFragment)) {
-    const original = overlay.placeAt(path.replace(fragmentSuffix, '$1'))
-    const content = original?.changes ? original.inode?.closed : undefined
-    if (!content || content.stored) continue
+    const originalPath = path.replace(fragmentSuffix, '$1')
+    const completeContent = unsharedContentOf(overlay.placeAt(originalPath))
+    if (!completeContent) continue
 
     using holds = new DisposableStack()
     const place = await overlay.hold(path, holds)
     const fragmentContent = place.inode?.content
     if (!fragmentContent) continue
 
-    const isRepeated = await startsWith(contents, content, fragmentContent).catch(() => false)
+    const isRepeated = await startsWith(contents, completeContent, fragmentContent).catch(() => false)
     if (!isRepeated) continue
+
+    // A program may have changed or opened the fragment during the comparison.
     if (place.inode?.content !== fragmentContent || place.inode.handles > 0) continue
 
     setInode(place, undefined)
     onChanged([place])
   }
+}
+
+/** The complete content that is waiting to be shared at a place, unless the folder already has these bytes. */
+function unsharedContentOf(place: Place | undefined): Content | undefined {
+  if (!place?.changes) return undefined
+
+  const closed = place.inode?.closed
+  return closed?.stored ? undefined : closed
 }
 
 async function startsWith(contents: ContentReader, whole: Content, part: Content): Promise<boolean> {

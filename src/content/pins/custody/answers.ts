@@ -7,21 +7,24 @@ import { custodyLimits, custodyTimes } from './limits.ts'
 
 /**
  * The journal's states of a folder that are nearest to `atMs`, and the manifests in custody that may list their blocks.
- * Both lists are truncated. The earliest manifests come first, so that later rewrites cannot crowd them out.
+ * `set` is the ID of the folder's set of groups. Both lists are truncated. The earliest manifests come first, so that
+ * later rewrites cannot crowd them out.
  */
 export function snapshotsAt(
   custody: Custody,
   { set, atMs }: { set: string; atMs: number },
 ): { snapshots: Snapshot[]; manifests: string[] } {
-  // States that began by `atMs` come first, the latest leading. The distance of a later state is its whole timestamp,
-  // so those follow, the earliest leading.
-  const distance = ({ sinceMs }: Snapshot): number => (sinceMs > atMs ? sinceMs : atMs - sinceMs)
-  const snapshots = custody.journal.at(set, atMs).sort((a, b) => distance(a) - distance(b))
+  // The states that had begun by `atMs` come first, and then the later ones. Each part starts with the nearest.
+  const states = custody.journal.at(set, atMs)
+  const begun = states.filter(({ sinceMs }) => sinceMs <= atMs).sort((a, b) => b.sinceMs - a.sinceMs)
+  const later = states.filter(({ sinceMs }) => sinceMs > atMs).sort((a, b) => a.sinceMs - b.sinceMs)
+  const snapshots = [...begun, ...later]
 
-  // A manifest that entered custody before the earliest of these states was current cannot be needed for them.
+  // A state was still current at its `knownMs`, so it needs no manifest that entered custody before then. Allow one
+  // more interval (`bucketMs`), because custody records only the first of the removals in each interval.
   const earliestKnownMs = snapshots.reduce((earliest, { knownMs }) => Math.min(earliest, knownMs), atMs)
-  const sinceMs = earliestKnownMs - custodyTimes.bucketMs
-  const entries = custody.entries({ set }).filter((entry) => entry.atMs >= sinceMs)
+  const cutoffMs = earliestKnownMs - custodyTimes.bucketMs
+  const entries = custody.entries({ set }).filter((entry) => entry.atMs >= cutoffMs)
   const manifests = entries.sort((a, b) => a.atMs - b.atMs).map(({ root }) => root)
 
   return {
@@ -33,11 +36,12 @@ export function snapshotsAt(
 /** Whether a pin, or any of its groups, is in custody here. */
 export function custodyOf(
   custody: Custody,
-  key: string,
+  pinKey: string,
 ): { isKept: boolean; copies: number; label: string | undefined } {
-  const keys = new Set(custody.entries().map((entry) => entry.key))
-  const observations = Array.from(keys, (keptKey) => custody.observed(keptKey))
-  const found = observations.filter((observed) => observed !== undefined).filter(({ pin }) => pin === key)
+  // Custody is by record, and a record is a pin or a group. Its local history names the pin that it belongs to.
+  const recordKeys = new Set(custody.entries().map(({ key }) => key))
+  const histories = Array.from(recordKeys, (key) => custody.observed(key))
+  const found = histories.filter((history) => history !== undefined).filter(({ pin }) => pin === pinKey)
 
   // Report the lowest number of copies, because index groups, which hold the blocks with links, can have more copies
   // than their pin.

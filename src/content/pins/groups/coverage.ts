@@ -22,7 +22,7 @@ export interface Cover extends Omit<Append, 'kind' | 'subject'> {
   sources: readonly PeerId[]
   /** False once the folder has a newer state. Absent blocks may then have been garbage-collected, and are not lost. */
   isLatest: () => boolean
-  /** Called with the appended blocks that exist only in the user's files. */
+  /** Called with the latest appended blocks that exist only in the user's files, where an edit may destroy them. */
   onReferenced?: (key: string, entries: readonly Entry[]) => void
   /** Runs when all blocks are in groups, before the state counts as covered. */
   onGrouped?: (() => Promise<void>) | undefined
@@ -74,18 +74,17 @@ class Coverage {
     const { signal } = this.#how
 
     const fetch = async (nodes: CID[]): Promise<void> => {
-      await this.#fetchAvailable(nodes)
+      await this.#fetchAndListUnavailable(nodes)
     }
     await walkBlocks(set.deps, root, (cid, kind) => this.#visit(cid, kind), { base: set.covered, fetch, signal })
     await this.#adoptAbsent()
     await this.#flush('data')
 
-    // Append the root last, and only if every other block is in a group. The group's record names it as its subject.
+    // Append the root last, and only if every other block is in a group.
     const rootBytes = set.deps.readable.sizeOf(root)
-    const isRootDue = !this.#hasGap && !set.groupOf(root) && rootBytes !== undefined
-    if (isRootDue) this.#batches.index.entries.push(entryOf(root, rootBytes))
-    const subject = isRootDue ? root : undefined
-    await this.#flush('index', subject)
+    const endsWithRoot = !this.#hasGap && !set.groupOf(root) && rootBytes !== undefined
+    if (endsWithRoot) this.#batches.index.entries.push(entryOf(root, rootBytes))
+    await this.#flush('index', { endsWithRoot })
 
     if (this.#hasGap || this.#hasUnchecked || !set.groupOf(root)) return false
     if (this.#how.onGrouped) await this.#how.onGrouped()
@@ -103,17 +102,22 @@ class Coverage {
       return undefined
     }
     if (this.#queued.has(cid) || cid === this.#root) return undefined
-    if (this.#declaredMissing.has(cid) && role !== 'adopt') return undefined
 
+    // A block that is listed as missing is no gap. Only an adopter looks for it again.
+    const isDeclaredMissing = this.#declaredMissing.has(cid)
+    if (isDeclaredMissing && role !== 'adopt') return undefined
+
+    // An unreadable block may have links, so it belongs in an `index` group.
     const kind = found === 'unreadable' ? 'index' : found
     const isHere = found !== 'unreadable' && this.#set.deps.readable.has(cid)
-    if (role === 'check' || (!isHere && role === 'author')) {
+    const mayAppend = role === 'adopt' || (role === 'author' && isHere)
+    if (!mayAppend) {
       this.#hasGap = true
       return undefined
     }
 
     this.#queued.set(cid)
-    if (isHere && !this.#declaredMissing.has(cid)) return this.#add(cid, kind)
+    if (isHere && !isDeclaredMissing) return this.#add(cid, kind)
 
     this.#toAdopt.push({ cid, kind })
     return this.#toAdopt.length >= groupLimits.blocksAdopted ? this.#adoptAbsent() : undefined
@@ -129,8 +133,8 @@ class Coverage {
     return isFull ? this.#flush(kind) : undefined
   }
 
-  /** Appends a batch to the groups. `root` is given if the batch ends with the state's root. */
-  async #flush(kind: Kind, root?: CID): Promise<void> {
+  /** Appends a batch to the groups. If it ends with the state's root, the group records that root as its `subject`. */
+  async #flush(kind: Kind, { endsWithRoot = false } = {}): Promise<void> {
     const { store, sealing } = this.#set.deps
     const batch = this.#batches[kind].entries
     this.#batches[kind] = { entries: [], bytes: 0 }
@@ -139,17 +143,26 @@ class Coverage {
     // Sealing omits blocks that cannot be read, as when a file has changed since it was scanned.
     this.#hasGap ||= entries.length < batch.length
 
-    // In a private folder, the subject is the root's sealed CID. The root is the last entry.
-    let subject = root
-    if (root && sealing) subject = this.#hasGap ? undefined : entries.at(-1)?.cid
+    const subject = endsWithRoot ? this.#subjectOf(entries) : undefined
 
+    // One append takes only the first `count` entries.
     while (entries.length > 0) {
       const { key, count } = await this.#set.append('live', entries, { ...this.#how, kind, subject })
-      const latest = entries.slice(0, count).slice(-groupLimits.recentMax)
+      const appended = entries.slice(0, count)
+      entries = entries.slice(count)
+
+      const latest = appended.slice(-groupLimits.recentMax)
       const onlyInUserFiles = ({ cid }: Entry): boolean => !store.has(cid)
       this.#how.onReferenced?.(key, latest.filter(onlyInUserFiles))
-      entries = entries.slice(count)
     }
+  }
+
+  /** The CID by which a group names the state's root, given the entries that end with it. */
+  #subjectOf(entries: readonly Entry[]): CID | undefined {
+    if (!this.#set.deps.sealing) return this.#root
+
+    // A private folder uses the root's sealed (encrypted) CID, and names no root if sealing has omitted a block.
+    return this.#hasGap ? undefined : entries.at(-1)?.cid
   }
 
   /** Fetches and appends the blocks of `#toAdopt`. Declares those missing that no member has. */
@@ -164,7 +177,7 @@ class Coverage {
     for (const { cid } of absent) {
       if (readable.has(cid)) await readable.get(cid, this.#how).catch(missingBlock)
     }
-    const nowhere = await this.#fetchAvailable(absent.map(({ cid }) => cid))
+    const unavailable = await this.#fetchAndListUnavailable(absent.map(({ cid }) => cid))
 
     const lost: Entry[] = []
     for (const { cid, kind } of absent) {
@@ -176,7 +189,7 @@ class Coverage {
       }
 
       if (this.#declaredMissing.has(cid)) continue
-      if (nowhere.has(cid) && this.#how.isLatest()) lost.push(entryOf(cid, 0))
+      if (unavailable.has(cid) && this.#how.isLatest()) lost.push(entryOf(cid, 0))
       else this.#hasGap = true
     }
 
@@ -197,7 +210,7 @@ class Coverage {
    * Fetches the blocks that some member has, and returns the ones that no online member has. The result is empty if an
    * online member did not answer, because it may have them.
    */
-  async #fetchAvailable(blocks: CID[]): Promise<ReadonlySet<CID>> {
+  async #fetchAndListUnavailable(blocks: CID[]): Promise<ReadonlySet<CID>> {
     const { groups, readable } = this.#set.deps
     const { sources, signal, fetch } = this.#how
     const { absent, isComplete } = await groups.probe(blocks, { first: sources, signal })

@@ -1,5 +1,9 @@
 // Decides when this member tries to change the *layout*, the agreed list of voters for strict operations. The layout
 // should follow the member list, and nothing is sent while it does. *Registers* are the voters' state for each key.
+//
+// A change has a transition, during which the layout also lists the `previous` voters. A member whose `presence`
+// setting says that it is often off is a *sleeper*, and usually has no vote. The *electorate* is the members that
+// should be voters.
 import * as quorumAdvice from '../../../advice/quorum.ts'
 import { abortable } from '../../../base/abort.ts'
 import { backOffMs, withJitter } from '../../../base/backoff.ts'
@@ -55,7 +59,7 @@ export class LayoutWorker implements Worker {
   status(): string {
     const { layouts, reconfigurer } = this.#deps
     if (this.#isCurrent()) return `layout ${layouts.current?.number} matches the member list`
-    if (layouts.older().length > 0) return 'waiting for members to be upgraded'
+    if (this.#awaitsUpgrades()) return 'waiting for members to be upgraded'
     if (reconfigurer.obstacle === 'lost') return `strict operations have lost a majority; ${quorumAdvice.seeRecovery}`
     return layouts.current ? `changing layout ${layouts.current.number}` : 'no layout yet'
   }
@@ -65,7 +69,8 @@ export class LayoutWorker implements Worker {
     const idle: StepResult = { next: 'later', delayMs: strictTimes.retry.mostMs }
 
     const { stamp } = layouts
-    if (stamp !== this.#prunedStamp && !layouts.current?.previous) await registers.prune()
+    const isInTransition = Boolean(layouts.current?.previous)
+    if (stamp !== this.#prunedStamp && !isInTransition) await registers.prune()
     this.#prunedStamp = stamp
 
     const onlineMembers = membership.members().filter(({ peer }) => seemsUp(membership, peer))
@@ -76,7 +81,8 @@ export class LayoutWorker implements Worker {
     if (rank >= strictLimits.initiatorsMax && this.#isOwnEntryCurrent()) return idle
 
     // Wait for this member's turn. An earlier member may have changed the layout by then.
-    const turn = Math.min(rank, turnsMax + random.unit())
+    const sharedLastTurn = turnsMax + random.unit()
+    const turn = Math.min(rank, sharedLastTurn)
     await sleep(clock, strictTimes.staggerMs * turn, signal)
     if (!this.#isCurrent() && layouts.stamp === stamp) await abortable(reconfigurer.follow(), signal)
 
@@ -91,7 +97,7 @@ export class LayoutWorker implements Worker {
    */
   async catchUp(signal: AbortSignal | undefined, sinceMs = this.#changedMs): Promise<void> {
     const { layouts, reconfigurer, clock, random } = this.#deps
-    const isDue = (): boolean => !this.#isCurrent() && layouts.older().length === 0
+    const isDue = (): boolean => !this.#isCurrent() && !this.#awaitsUpgrades()
     const untilMs = (layouts.current ? sinceMs : clock.monotonicMs()) + strictTimes.followMs
 
     while (clock.monotonicMs() < untilMs && isDue()) {
@@ -115,8 +121,7 @@ export class LayoutWorker implements Worker {
 
     // If strict operations are unused, absent or outdated members do not keep this one from leaving.
     const isBlocked =
-      layouts.older().length > 0 ||
-      electorateOf(membership.view()).members.some(({ peer }) => !seemsUp(membership, peer))
+      this.#awaitsUpgrades() || electorateOf(membership.view()).members.some(({ peer }) => !seemsUp(membership, peer))
     if (reconfigurer.obstacle !== 'unreachable' || !isBlocked) return false
     return registers.isEmpty && current.policies.length === 0
   }
@@ -130,8 +135,9 @@ export class LayoutWorker implements Worker {
     const voters = [...new Set(quorums.flatMap((quorum) => quorum.voters))]
     const absent = voters.filter((peer) => !seemsUp(membership, peer))
 
-    const isOutvoted = layout !== undefined && !isMet(deciders(layout.voters), (peer) => isMember(membership, peer))
-    const isLost = isOutvoted || (reconfigurer.obstacle === 'lost' && !this.#isCurrent())
+    // The majority is lost for good if too few of the voters are still members to choose the next layout.
+    const hasTooFewLeft = layout !== undefined && !isMet(deciders(layout.voters), (peer) => isMember(membership, peer))
+    const isLost = hasTooFewLeft || (reconfigurer.obstacle === 'lost' && !this.#isCurrent())
     const common = { voters, absent, isInUse: this.#isInUse() }
     if (isLost) return { ...common, state: 'lost', advice: recoveryAdvice(membership.view()) }
 
@@ -142,25 +148,28 @@ export class LayoutWorker implements Worker {
   }
 
   /**
-   * Tries to update the layout after a change of presence. Returns undefined if the caller need not wait for the
-   * update, and otherwise the offline members that delay it (possibly none). The caller has to wait for offline members
-   * only if this machine still has a vote that it should give up.
+   * Tries to update the layout after a change of the `presence` setting. Returns undefined if the caller need not
+   * wait for the update, and otherwise the offline members that delay it (possibly none).
    */
   async followPresence(signal: AbortSignal | undefined): Promise<PeerId[] | undefined> {
     const { layouts, membership, reconfigurer, clock } = this.#deps
     const isDue = (): boolean =>
       !this.#isCurrent() &&
-      layouts.older().length === 0 &&
+      !this.#awaitsUpgrades() &&
       membership.view().members.length > 1 &&
       membership.members().some(({ presence }) => presence !== undefined)
 
     if (isDue()) await this.catchUp(signal, clock.monotonicMs())
     if (!isDue() || reconfigurer.obstacle === 'lost') return undefined
 
+    // A machine that should give up its vote waits even for offline members.
     const absent = this.#absentInTransition()
     const isGivingUpVote = !this.#shouldVote() && isVoter(layouts.current?.voters ?? [], membership.self, layouts.id)
+    if (isGivingUpVote) return absent
+
+    // Any other waits only if nothing holds up the change.
     const canProceed = !reconfigurer.obstacle && layouts.current !== undefined && absent.length === 0
-    return isGivingUpVote || canProceed ? absent : undefined
+    return canProceed ? [] : undefined
   }
 
   /** The offline members among the planned, present and previous voters. */
@@ -183,14 +192,19 @@ export class LayoutWorker implements Worker {
     return !registers.isEmpty || Boolean(layouts.current?.policies.length) || hasSleepers
   }
 
+  /** True while some member runs a version of potluck that does not support layouts. */
+  #awaitsUpgrades(): boolean {
+    return this.#deps.layouts.older().length > 0
+  }
+
   #shouldVote(): boolean {
     const { membership } = this.#deps
     return electorateOf(membership.view()).members.some(({ peer }) => peer === membership.self)
   }
 
   /**
-   * Whether it is worth checking if the majority is lost for good. False if the layout is up to date and some voter has
-   * not proven its membership to this peer: that voter's absence may explain the failure.
+   * After a strict operation has failed, whether to check if the majority is lost for good. That is worthwhile if the
+   * layout is outdated, or if all voters are connected, so that no absence explains the failure.
    */
   mayBeLost(): boolean {
     const { membership } = this.#deps
@@ -203,7 +217,7 @@ export class LayoutWorker implements Worker {
   #isCurrent(): boolean {
     const { layouts, membership } = this.#deps
     const layout = layouts.current
-    if (!layout || layout.previous || layouts.older().length > 0) return false
+    if (!layout || layout.previous || this.#awaitsUpgrades()) return false
     return viewOfVoters(layout.voters).epoch === electorateOf(membership.view()).epoch && this.#isOwnEntryCurrent()
   }
 
@@ -217,7 +231,8 @@ export class LayoutWorker implements Worker {
       voters?.find(({ peer }) => peer === membership.self)
     const own = find(layouts.current?.voters)
 
-    if (rings.stays && this.#shouldVote()) return own?.id === layouts.id && own.copies === rings.copies
+    const isLeaving = !rings.stays
+    if (!isLeaving && this.#shouldVote()) return own?.id === layouts.id && own.copies === rings.copies
     return !own && !find(layouts.current?.previous)
   }
 }

@@ -1,5 +1,5 @@
-// Implements `Votes`, which documents the methods: what writes to buckets, the `wait` operation and status reports need
-// to know about the voters.
+// What writes to buckets, the `wait` operation and status reports need to know about the *voters*, the members that
+// decide strict (linearizable) operations by majority. The *layout* lists them. `Votes` in ../types.ts has the details.
 
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { Membership } from '../../../core/ports.ts'
@@ -32,6 +32,7 @@ export function votesOf(deps: VotesDeps): Votes {
   return {
     status: () => layoutWorker.voting(),
 
+    /** The voters, if some members have no vote. Undefined if all members vote. */
     restrictedTo() {
       const view = membership.view()
       if (!hasNonVoters(view)) return undefined
@@ -48,14 +49,19 @@ export function votesOf(deps: VotesDeps): Votes {
       return isMet(quorum, (peer) => peer === membership.self || membership.member(peer)?.liveness === 'alive')
     },
 
-    readAlone: (key) => ({
-      ...foundOf(key, replica.read(key)?.set ?? emptySet),
-      hasAllAcknowledged: registers.hasAllAcknowledged(key),
-    }),
+    /** The local record, read without asking the other voters. */
+    readAlone(key) {
+      const stored = replica.read(key)?.set ?? emptySet
+      return { ...foundOf(key, stored), hasAllAcknowledged: registers.hasAllAcknowledged(key) }
+    },
 
+    /** The local record, with the write for which this member last voted, although that write may have lost. */
     readVoted(key) {
       const stored = replica.read(key)?.set ?? emptySet
-      return foundOf(key, withVote(stored, registers.voteOn(key), strictStoreOf('')))
+      const voted = registers.voteOn(key)
+      // `withVote` needs a store ID that no real write has.
+      const unusedStoreId = strictStoreOf('')
+      return foundOf(key, withVote(stored, voted, unusedStoreId))
     },
 
     eraseOutvoted: (key, { signal }) => deps.strict.eraseOutvoted(key, signal),

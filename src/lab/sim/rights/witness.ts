@@ -1,6 +1,7 @@
 // Checks secrecy and revocations by inspecting disks and messages. It records the author's ledger at each write,
 // because a machine must honor a revocation only after receiving the revocation. The ledger is the signed history of
-// roles and access rights. `Needles` are byte patterns to search for.
+// roles and access rights. `Needles` are byte patterns to search for. A `Peer` is a simulated machine, and its field
+// `peer` is its peer ID.
 import { type Block, isSealed } from '../../../core/block.ts'
 import type { KeyRing } from '../../../network/rights/keys.ts'
 import type { Ledger } from '../../../network/rights/ledger.ts'
@@ -54,10 +55,11 @@ const checkers = {
 } as const
 
 export class Witness {
+  /** The private folder's blocks that have been seen in any machine's store. */
   readonly disks: PrivateBlocks
   readonly writes: Write[] = []
   readonly plain = new Needles<string>()
-  /** Secrets that no machine may store or send. */
+  /** The secrets of recovery kits, which no machine may store or send. */
   readonly unkept = new Needles<string>()
   readonly #messages: { to: Peer; bytes: Uint8Array }[] = []
   readonly #cluster: Stage['cluster']
@@ -73,6 +75,7 @@ export class Witness {
     this.disks = new PrivateBlocks(cluster.peers)
     this.plain.add(marks.plain, 'a plain name or content')
 
+    // List the checkers in the report even if they get no cases. `unkept` applies only to runs with recovery kits.
     for (const checker of Object.values(checkers)) {
       if (checker !== checkers.unkept) judged.add(checker, 0)
     }
@@ -87,11 +90,12 @@ export class Witness {
   /** Records a write with what its author knows about access. Call this just before the write. */
   add(author: Peer, written: Pick<Write, 'name' | 'path' | 'text' | 'block' | 'isOnDisk'>): Write {
     const program = author.run!.program!
+    const lacksAccess = ({ peer: peerId }: Peer): boolean => program.levelOf(peerId) === 'none'
     const write: Write = {
       ...written,
       author,
       known: new Set(program.components.ledger.all().map(({ id }) => id)),
-      barred: new Set(this.#cluster.peers.filter((peer) => peer !== author && program.levelOf(peer.peer) === 'none')),
+      barred: new Set(this.#cluster.peers.filter((peer) => peer !== author && lacksAccess(peer))),
       isRejected: program.levelOf() !== 'write',
       wasInterrupted: false,
       isAcknowledged: false,
@@ -130,13 +134,12 @@ export class Witness {
   /** Checks revocations against what the disks have now. */
   observe(): void {
     this.disks.update()
-    const trees = new Map(
-      this.#cluster.peers.map((peer) => [peer, new Set(this.#machines.get(peer.name).disk.tree.values())]),
-    )
+    const fileCidsOn = ({ name }: Peer) => new Set(this.#machines.get(name).disk.tree.values())
+    const fileCids = new Map(this.#cluster.peers.map((peer) => [peer, fileCidsOn(peer)]))
     const keyRings = new Map(this.#readersEver().map((peer) => [peer, this.disks.ringOf(peer)]))
 
     for (const write of this.writes) {
-      const hasAsFile = (peer: Peer): boolean => trees.get(peer)!.has(write.block.cid.toString())
+      const hasAsFile = (peer: Peer): boolean => fileCids.get(peer)!.has(write.block.cid.toString())
       for (const [peer, keyRing] of keyRings) {
         if (write.barred.has(peer)) this.#checkBarred(write, peer, { keyRing, hasAsFile: hasAsFile(peer) })
       }
@@ -149,7 +152,9 @@ export class Witness {
     const stored = this.disks.get(write.block.cid)
     const what = `${write.name}, which ${write.author.name} wrote after its revocation`
 
-    const hasPlainBlock = stored?.names.get(peer)?.some((cid) => !isSealed(cid))
+    // A block's `names` are the CIDs under which each machine has stored it. A sealed one is that of the ciphertext.
+    const storedCids = stored?.names.get(peer) ?? []
+    const hasPlainBlock = storedCids.some((cid) => !isSealed(cid))
     this.#check('revoked', !hasAsFile && !hasPlainBlock, `${peer.name} has ${what}`)
     for (const keyId of stored?.keyIds ?? []) {
       this.#check('keys', !keyRing.byId(keyId), `${peer.name} has the key of ${what}`)
@@ -167,12 +172,13 @@ export class Witness {
   /** Searches for leaks in all messages sent so far, and in the current contents of the stores. */
   search(): void {
     this.observe()
-    const privateNeedles = this.searchSent(this.#messages.map(({ to, bytes }) => [`a message to ${to.name}`, bytes]))
+
+    this.searchSent(this.#messages.map(({ to, bytes }) => [`a message to ${to.name}`, bytes]))
     for (const { to, bytes } of this.#messages) {
       if (this.#storage.has(to)) this.#search('storage', this.plain, `a message to ${to.name}`, bytes)
     }
 
-    this.#searchStores(privateNeedles)
+    this.#searchStores(this.#privateNeedles())
   }
 
   #searchStores(privateNeedles: Needles<string>): void {
@@ -190,8 +196,17 @@ export class Witness {
     }
   }
 
-  /** Searches messages for leaks, and returns the patterns that identify the private folder's content. */
-  searchSent(messages: readonly [where: string, bytes: Uint8Array][]): Needles<string> {
+  /** Searches messages for the private folder's content and for the secrets of kits. */
+  searchSent(messages: readonly [where: string, bytes: Uint8Array][]): void {
+    const privateNeedles = this.#privateNeedles()
+    for (const [where, bytes] of messages) {
+      this.#search('wire', privateNeedles, where, bytes)
+      if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, where, bytes)
+    }
+  }
+
+  /** The patterns that identify the private folder's content: its marker, and the hashes of its blocks. */
+  #privateNeedles(): Needles<string> {
     const privateNeedles = new Needles<string>()
     privateNeedles.add(marks.private, 'a private name or content')
     for (const { name, block } of this.writes)
@@ -199,11 +214,6 @@ export class Witness {
     // The hash of the empty directory is not a leak, since a plain folder may have one too.
     for (const { cid, bytes } of this.disks.blocks.values()) {
       if (!emptyDirectory.equals(bytes)) privateNeedles.addDigest(cid.multihash.digest, `the hash of ${cid}`)
-    }
-
-    for (const [where, bytes] of messages) {
-      this.#search('wire', privateNeedles, where, bytes)
-      if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, where, bytes)
     }
     return privateNeedles
   }
@@ -216,9 +226,9 @@ export class Witness {
   /** Every machine that has ever had access, including the current readers. */
   #readersEver(): Peer[] {
     const { statements } = this.disks
-    const admits = ({ author, content }: Statement, { peer }: Peer): boolean => {
-      if (content.kind === 'share') return author === peer
-      return content.kind === 'access' && content.peer === peer && isGrant(content)
+    const admits = ({ author, content }: Statement, { peer: peerId }: Peer): boolean => {
+      if (content.kind === 'share') return author === peerId
+      return content.kind === 'access' && content.peer === peerId && isGrant(content)
     }
     return this.#cluster.peers.filter((peer) => statements.some((statement) => admits(statement, peer)))
   }

@@ -37,6 +37,7 @@ const offSiteActions: Partial<Record<OffSiteLack['cause'], Remedy['action']>> = 
   away: 'start',
 }
 
+/** The remedy for each cause of a finding. sentences.ts has the sentence that says what each cause means. */
 const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Advice | undefined } = {
   excluded: ({ trouble }) => ({ action: 'rejoin', text: trouble.mend }),
   unmet: () => ({
@@ -112,12 +113,11 @@ function forMissingKey({ reader }: Finding<'kitOutdated' | 'keyUnprinted'>): Adv
   return { action: 'printKit', peers: [reader.peer], text: `on ${reader.name}, ${text}` }
 }
 
-function forLost(finding: Finding<'unreadable' | 'asleep'>, { isAlone, hasNoPresence, waiting }: SafetyFacts): Advice {
+/** Advice for files that cannot be read. `away` names the offline machines that may have them. */
+function forLost(finding: Finding<'unreadable' | 'asleep'>, facts: SafetyFacts): Advice {
   const { away } = finding.lost
   const restore = restoreAdvice(finding)
-  const hint =
-    isAlone && hasNoPresence ? `; if this machine is often offline, run '${commands.configPresence('sometimes')}'` : ''
-  const closingText = waiting?.isPartial ? hint : `; everything else can be read${hint}`
+  const closingText = closingTextOf(facts)
 
   if (away.length > 0) {
     const otherwise = restore ? `; if that is impossible, ${restore}` : ''
@@ -137,6 +137,18 @@ function forLost(finding: Finding<'unreadable' | 'asleep'>, { isAlone, hasNoPres
   return { action: 'addAgain', text: `add them again from a backup, unless a missing disk has them${closingText}` }
 }
 
+/** The remarks that end the advice for lost files. Each begins with a semicolon. */
+function closingTextOf({ isAlone, hasNoPresence, waiting }: SafetyFacts): string {
+  let text = ''
+
+  const isAllChecked = !waiting?.isPartial
+  if (isAllChecked) text += '; everything else can be read'
+  if (isAlone && hasNoPresence)
+    text += `; if this machine is often offline, run '${commands.configPresence('sometimes')}'`
+
+  return text
+}
+
 /** How to restore the first lost file that has a readable earlier version, if any has. */
 function restoreAdvice({
   folder,
@@ -145,8 +157,8 @@ function restoreAdvice({
   const [first] = earlier
   if (!first) return undefined
 
-  const next = files > 1 ? ' of one file, and this status then names the next file' : ''
-  return `'${commands.folderRestoreAt(folder, first.path, first.at)}' brings back an earlier version${next}`
+  const advice = `'${commands.folderRestoreAt(folder, first.path, first.at)}' brings back an earlier version`
+  return files > 1 ? `${advice} of one file, and this status then names the next file` : advice
 }
 
 /**
@@ -159,8 +171,12 @@ function forSingle(
 ): Advice {
   if (copies.is === 'awaited' || facts.isStorerAway) return startMachines
 
-  const canBeOpened = facts.withoutCapacity?.length && (cause === 'sparse' || !facts.isOnlyReader)
-  if (facts.machines < 2 && !canBeOpened) return forTooFew(facts)
+  // A member with a capacity of 0 can still hold a copy, by opening the folder. A storage machine cannot open folders,
+  // but if the folder is lean or partial here (`sparse`), this machine itself can keep all of it.
+  const hasMemberWithoutCapacity = Boolean(facts.withoutCapacity?.length)
+  const wouldOpeningHelp = hasMemberWithoutCapacity && (cause === 'sparse' || !facts.isOnlyReader)
+  const tooFewOfferSpace = facts.machines < 2
+  if (tooFewOfferSpace && !wouldOpeningHelp) return forTooFew(facts)
 
   return {
     action: 'keepWhole',
