@@ -1,14 +1,24 @@
 // The ports: the interfaces through which components use each other. Tests and simulations can substitute their own
 // implementations. Stores are keyed by multihash, so all CIDs with one multihash name the same block.
 //
-// A *held* block is one that this machine keeps for the cluster. To *touch* a stored block is to bring it under a
-// writer's lease. A *root* is a block that garbage collection keeps with everything below it.
+// Terms for stored blocks:
+// - A *root* is a block that garbage collection keeps with everything below it.
+// - A *lease* keeps the blocks of a running operation until they have a root. To *touch* a stored block is to bring it
+//   under a lease.
+// - A *held* block is one that this machine keeps for the cluster.
+//
+// The bytes of a block can be in a user's file in three ways:
+// - A *reference* (`add --reference`) stands in for the stored block, and counts as present for pins.
+// - A *location* only notes where the bytes can be read. It never counts as a copy.
+// - A *clone* is the store's own copy-on-write copy of the file, which the user's edits do not affect.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Block, LentMemory } from './block.ts'
 import type { Member, View } from './member.ts'
 import type { PeerId, PeerInfo, Provider } from './peer.ts'
 import type { Progress, Reporting } from './progress.ts'
+
+// --- Blocks and their store.
 
 /**
  * The CIDs that a block links to, in order, including duplicates. `skipRaw` allows leaving out raw links. Throws for an
@@ -19,13 +29,14 @@ export type LinksOf = (block: Block, options?: { skipRaw?: boolean }) => CID[]
 /** Read options for a caller that only forwards a block's bytes. */
 export interface Passing {
   /**
-   * The block may be returned in a borrowed buffer, which the caller must release without keeping the bytes. With
-   * `rehashed` it is verified even if its unchanged file was verified a moment ago.
+   * If set, the block may be returned in a borrowed buffer, which the caller must release without keeping the bytes.
+   * - `true`: the block is not verified again if it was verified a moment ago and its file is unchanged.
+   * - `'rehashed'`: the block is always verified.
    */
   isPassing?: boolean | 'rehashed' | undefined
 }
 
-/** How a block is used. */
+/** Options for `BlockReader.use`, and for fetching whole DAGs. */
 export interface Using extends Abortable {
   /** False if the caller writes the bytes to a file, so the store need not keep them too. */
   isKept?: boolean | undefined
@@ -114,7 +125,10 @@ export interface LeaseOptions {
    * room, so a block that was put may be absent afterwards.
    */
   isCache?: boolean
-  /** With `isCache`: the blocks survive automatic collections until more recently read ones displace them. */
+  /**
+   * With `isCache`: the blocks go to the cache of mounts. Automatic garbage collections keep them until more recently
+   * read blocks displace them.
+   */
   isLasting?: boolean
 }
 
@@ -162,6 +176,7 @@ export interface HeldBytes {
   countHeld(begin: () => HeldCount): () => void
 }
 
+/** Guides one garbage collection while it recounts the held bytes. */
 export interface HeldCount {
   /** True for a pinned root that is held. */
   isHeld(root: CID): boolean
@@ -198,6 +213,8 @@ export interface BlockWriter extends AsyncDisposable {
   flush(options?: Abortable & { rows?: PreparedRows | undefined }): Promise<void>
 }
 
+// --- Tables.
+
 export type TableOperation = { put: string; value: Uint8Array } | { delete: string }
 
 /**
@@ -229,6 +246,8 @@ export type PreparedRows = () => void
 export interface TransactionalTable extends Table {
   prepare(operations: TableOperation[]): PreparedRows
 }
+
+// --- The network.
 
 /** A bidirectional byte stream to one peer, with back-pressure both ways. */
 export interface Channel {
@@ -344,6 +363,8 @@ export interface Broadcast {
   subscribe(topic: string, listen: (message: { from: PeerId; bytes: Uint8Array }) => void): () => void
 }
 
+// --- Identity and membership.
+
 /**
  * Signs with this peer's identity, and verifies other peers' signatures. Synchronous, so that a simulation runs in a
  * fixed order.
@@ -384,9 +405,12 @@ export interface Membership {
   onChange(listen: (change: { view: boolean }) => void): () => void
 }
 
+// --- Finding and fetching content.
+
 /** Finding who provides a CID: the routing component, as the exchange sees it. */
 export type FindProviders = (cid: CID, options?: Searching) => AsyncIterable<Provider>
 
+/** Options for a search for providers. */
 export interface Searching extends Abortable {
   /** True for the providers to leave out, so that the search goes on to further ones. */
   skips?: ((peer: PeerId) => boolean) | undefined
@@ -418,7 +442,10 @@ export interface DagOptions extends Using {
   shortcuts?: Shortcuts | undefined
 }
 
-/** The shortcuts of one fetch. Like a lease, they protect the blocks below them until they are disposed of. */
+/**
+ * Lets one fetch skip the DAGs that are known to be completely stored, such as the unchanged directories in a new
+ * version of a folder. Garbage collection keeps the skipped DAGs until this object is disposed of.
+ */
 export interface Shortcuts extends Disposable {
   /** True if the fetch has left something out. */
   readonly wereTaken: boolean
@@ -428,11 +455,14 @@ export interface Shortcuts extends Disposable {
   done(roots: readonly CID[]): void
 }
 
-/** The DAGs that recent fetches have found complete. With `isHeld`, they were also verified, and count as held. */
+/**
+ * Remembers the DAGs that recent fetches have found to be completely stored. The option `isHeld` considers only those
+ * that were also verified and count as held.
+ */
 export interface KnownDags {
   shortcuts(options: { isHeld: boolean }): Shortcuts
   has(cid: CID, options: { isHeld: boolean }): boolean
-  /** The root of a later DAG that includes this one, if one is known. */
+  /** The root of a held DAG that contains the DAG at `cid`, if one is known. */
   above(cid: CID): CID | undefined
   /** Call when stored blocks may be damaged. */
   forget(): void
@@ -471,6 +501,8 @@ export interface Fetcher {
 }
 
 export type OnProgress = (progress: Progress) => void
+
+// --- Calls between peers.
 
 /** Requests to peers and their answers, of one protocol. */
 export interface Calls extends AsyncDisposable {

@@ -1,6 +1,6 @@
 // Reads and writes a state's bucket tree: a second tree beside the files, with the S3 versions and the bucket's
 // settings. It has the same structure as the map, so it is merged, replicated and expired like the files.
-// docs/internals/formats.md has its layout.
+// docs/internals/formats.md has its layout. A *row* has the current (`live`) and earlier (`past`) entries of one name.
 
 import { sameBytes } from '../../base/bytes.ts'
 import { sha256Text } from '../../core/block.ts'
@@ -20,7 +20,10 @@ export interface BucketPut {
   bucketPath: string
   /** Undefined deletes the entry, which then stays for the folder's retention period. */
   item: (FileItem & { extension: Uint8Array }) | undefined
-  /** Also deletes the entry, but first stores `item` if the row lacks it, so that the history has it. */
+  /**
+   * Deletes the entry although `item` is given. If the path has no current entry, `item` is written first and then
+   * deleted, so that it appears in the history.
+   */
   isDeleted?: true
 }
 
@@ -35,7 +38,8 @@ export const noContent: FileItem = {
 
 /** A *note* is an entry without content, whose data is its `extension`. An undefined `extension` deletes the note. */
 export function notePut(bucketPath: string, extension: Uint8Array | undefined): BucketPut {
-  return { bucketPath, item: extension && { ...noContent, extension } }
+  if (!extension) return { bucketPath, item: undefined }
+  return { bucketPath, item: { ...noContent, extension } }
 }
 
 export async function noteIn(
@@ -68,8 +72,11 @@ export async function putInBucket(
 
     writeCount++
     const dot = { writer, count: writeCount }
-    const trimmed = row.past.length < bucketLimits.revisionsKept ? row : purge(row, state.form)
-    const ended = endEntries(trimmed, () => true, dot, nowMs)
+    const hasRoomInHistory = row.past.length < bucketLimits.revisionsKept
+    const trimmed = hasRoomInHistory ? row : purge(row, state.form)
+
+    const everyEntry = () => true
+    const ended = endEntries(trimmed, everyEntry, dot, nowMs)
     return item ? addEntry(ended, { dot, item, atMs: nowMs, isCopy: false }) : ended
   }
 
@@ -77,8 +84,9 @@ export async function putInBucket(
     const { item, isDeleted } = putsByPath.get(path)!
     if (!isDeleted) return write(row, item)
 
-    const stored = row.live.length > 0 ? row : write(row, item)
-    return write(stored, undefined)
+    const hasCurrentEntry = row.live.length > 0
+    const rowWithEntry = hasCurrentEntry ? row : write(row, item)
+    return write(rowWithEntry, undefined)
   })
 
   if (!bucket || bucket === state.bucket) return state
@@ -105,16 +113,17 @@ export async function configurationOf(nodes: Nodes, state: State): Promise<strin
 
   for (const name of ['cors', 'lifecycle', 'tagging']) {
     const row = await nodes.row(state.bucket?.names, name)
-    parts.push(`${row?.below?.names}`)
+    // A document is a directory of pieces, so the CID of that directory identifies its content.
+    const documentCid = row?.below?.names
+    parts.push(String(documentCid))
   }
   return sha256Text(parts.join(' '), 'hex')
 }
 
 export function settingsPuts(settings: BucketSettings): BucketPut[] {
-  return [
-    notePut('settings', settingsRecords.encode(settings)),
-    notePut('versioned', settings.versioning && new Uint8Array()),
-  ]
+  // The `versioned` note is empty, because only the time of its write matters.
+  const versionedNote = settings.versioning ? new Uint8Array() : undefined
+  return [notePut('settings', settingsRecords.encode(settings)), notePut('versioned', versionedNote)]
 }
 
 /** When versioning was first configured: the time of the `versioned` entry, which is written only once. */

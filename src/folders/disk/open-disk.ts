@@ -27,22 +27,32 @@ export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<Fo
 
   await finishRelocation(deps, options)
   // Create the directory only the first time. Later, a missing directory must not appear as an empty one.
-  if (!new FileIndex(deps.table, options.id).opening) await makeFolders(options.path)
-  const asides = join(deps.home, 'replaced', options.id)
-  await makeFolders(asides)
+  if (!wasOpenedBefore(new FileIndex(deps.table, options.id))) await makeFolders(options.path)
+
+  const replacedFilesPath = join(deps.home, 'replaced', options.id)
+  await makeFolders(replacedFilesPath)
 
   const path = await realPath(options.path).catch(() => resolve(options.path))
-  const parts = { files: userFiles(deps), asides, home: await realPath(deps.home) }
+  const parts = { files: userFiles(deps), asides: replacedFilesPath, home: await realPath(deps.home) }
   return await Disk.open({ ...deps, ...parts }, { ...options, path })
 }
 
-/** Throws FOLDER_PAUSED if the directory that a writer's index describes is not at its path now. */
+/** A folder's index records the identity of its directory (`opening`) once the folder has been opened. */
+function wasOpenedBefore(index: FileIndex): boolean {
+  return Boolean(index.opening)
+}
+
+/** Throws FOLDER_PAUSED if a folder's directory is no longer at its path. `writer` is the ID of the folder's index. */
 export async function requireDirectory(
   deps: Pick<DiskDeps, 'table' | 'clock' | 'random'>,
   { writer, path }: { writer: string; path: string | undefined },
 ): Promise<void> {
   const index = new FileIndex(deps.table, writer)
-  if (path === undefined || !index.opening || relocationOf(deps.table, writer)) return
+  const hasDirectory = path !== undefined && wasOpenedBefore(index)
+  if (!hasDirectory) return
+
+  const isBeingMoved = relocationOf(deps.table, writer) !== undefined
+  if (isBeingMoved) return
 
   if (!(await diskAnswers(deps, path))) throw new FoldersError('FOLDER_PAUSED', silentText(path), { retryable: true })
 
@@ -68,8 +78,13 @@ async function diskAnswers({ clock }: Pick<DiskDeps, 'clock'>, path: string): Pr
 }
 
 /**
- * Carries out the remaining steps of moving a folder. The index is cleared before any file moves, so that after a crash
- * or failure a missing file is fetched instead of counting as deleted, at whichever path the folder is opened.
+ * Carries out the remaining steps of moving a folder to another path:
+ *
+ * 1. `save` copies the index of its files. The copy is stored under the folder's ID, so the steps need `shared`.
+ * 2. `clear` empties the index. After a crash, a missing file is then fetched instead of counting as deleted, at
+ *    whichever path the folder is opened.
+ * 3. `move` renames or copies the files, unless the user has moved them already.
+ * 4. `compare` checks the files against the folder. holds/baseline.ts does that once the disk is open.
  */
 async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOptions): Promise<void> {
   const { table } = deps

@@ -5,6 +5,9 @@
 // Joining two rows needs no clock and no common ancestor. An entry stays live if both sides have it, or if the other
 // side has not seen its dot; otherwise a machine that saw it has ended it, and it becomes a version. Joins converge in
 // any order. Pure.
+//
+// Normally a dot identifies one write. A machine whose disk was rolled back can *reuse* a dot for other content, so
+// joins compare the content too.
 import { textOf } from '../../base/bytes.ts'
 import type { Item } from '../types.ts'
 import { neverHad } from './repeated-dots.ts'
@@ -33,7 +36,10 @@ export interface Side {
   vector: Vector
 }
 
-/** Joins two rows, except for `below`, which the caller joins separately. */
+/**
+ * Joins two rows, except for the subdirectory (`below`), which the caller joins separately. Both sides are known to
+ * still have the versions that ended after `keptSinceMs`. By default that is not known for any time.
+ */
 export function joinRows(a: Side, b: Side, keptSinceMs = Number.POSITIVE_INFINITY): Omit<Row, 'below'> {
   if (isNewTo(a, b.row)) return b.row
 
@@ -52,13 +58,15 @@ export function joinRows(a: Side, b: Side, keptSinceMs = Number.POSITIVE_INFINIT
 function staysLive(entry: Entry, { row, vector }: Side, keptSinceMs: number): boolean {
   if (!hasSeen(vector, entry.dot)) return true
 
-  const isSame = ({ dot, item }: Entry): boolean => isSameDot(dot, entry.dot) && isSameContent(item, entry.item)
-  const hasDot = row.live.some(({ dot }) => isSameDot(dot, entry.dot))
-  // The other side has seen the dot but lacks it, so it has ended the entry, unless the dot was reused.
-  if (!hasDot) return neverHad(row, entry, keptSinceMs, isSame)
+  const isSameWrite = ({ dot, item }: Entry): boolean => isSameDot(dot, entry.dot) && isSameContent(item, entry.item)
+  if (row.live.some(isSameWrite)) return true
 
-  // The dot is live there too. If it has other content, the dot was reused, and this entry stays unless it was ended.
-  return row.live.some(isSame) || !row.past.some(isSame)
+  // The other side has other content under this dot, so the dot was reused. The entry stays unless it was ended there.
+  const isDotReused = row.live.some(({ dot }) => isSameDot(dot, entry.dot))
+  if (isDotReused) return !row.past.some(isSameWrite)
+
+  // The other side has seen the dot but lacks it, so it has ended the entry, unless its history proves otherwise.
+  return neverHad(row, entry, keptSinceMs, isSameWrite)
 }
 
 /** The fast path for nearly all rows of a new folder: a single write that the other side has not seen. */
@@ -80,14 +88,21 @@ export function addEntry(row: Row, entry: Entry): Row {
 
 /** The row without its versions. Other machines drop those versions when they join this row. */
 export function purge(row: Row, form: Form): Row {
-  // A dot can also purge all earlier dots of its writer, unless one of them is live in this row. A writer's dots reach
-  // every machine in order, so the earlier ones that are not live must have ended.
-  const isRange = ({ writer, count }: Dot) =>
-    form >= 2 && !row.live.some(({ dot }) => dot.writer === writer && dot.count <= count)
-
   const all = [...row.purged, ...row.past.map(({ dot }) => dot)]
-  const purged = withoutRedundant(all.map((dot): Purged => (isRange(dot) ? { ...dot, andEarlier: true } : dot)))
+  const purged = withoutRedundant(all.map((dot) => widenedToRange(dot, row.live, form)))
   return { ...row, past: [], purged }
+}
+
+/**
+ * Makes a purged dot cover all earlier dots of its writer too (a *range*), unless one of those must stay. A writer's
+ * dots reach every machine in order, so this row has seen all the earlier ones.
+ */
+function widenedToRange(purged: Purged, staying: readonly Entry[], form: Form): Purged {
+  const hasFormatRanges = form >= 2
+  if (!hasFormatRanges) return purged
+
+  const isCovered = ({ dot }: Entry): boolean => dot.writer === purged.writer && dot.count <= purged.count
+  return staying.some(isCovered) ? purged : { ...purged, andEarlier: true }
 }
 
 /** Sorts purged dots and drops those that a range in the list already covers. */
@@ -114,7 +129,8 @@ function isInRange(ranges: Vector, dot: Dot): boolean {
 }
 
 /**
- * A special value of `forgottenMs`: versions were expired by a clock that proved wrong, so the real cutoff is unknown.
+ * A state's `forgottenMs` is the time before which its versions have expired. This special value says that versions
+ * were expired by a clock that proved wrong, so the real time is unknown.
  */
 export const unknownForgottenMs = 1
 
@@ -136,10 +152,7 @@ export function forget(row: Row, beforeMs: number, isKnown: (by: Dot) => boolean
 /** The row without the versions that `isGone` selects. They are recorded as purged, so no join brings them back. */
 export function purgeSome(row: Row, isGone: (version: Version) => boolean, form: Form): Row {
   const staying = [...row.live, ...row.past.filter((version) => !isGone(version))]
-  const isRange = ({ writer, count }: Dot): boolean =>
-    form >= 2 && !staying.some(({ dot }) => dot.writer === writer && dot.count <= count)
-
-  const going = row.past.filter(isGone).map(({ dot }): Purged => (isRange(dot) ? { ...dot, andEarlier: true } : dot))
+  const going = row.past.filter(isGone).map(({ dot }) => widenedToRange(dot, staying, form))
   const purged = withoutRedundant([...row.purged, ...going])
   return { ...row, purged, past: keptVersions(row.past, { live: row.live, purged }) }
 }
@@ -237,7 +250,10 @@ export function machineOf({ writer }: Pick<Dot, 'writer'>): string {
   return writer.replace(/~[^~]*$/, '')
 }
 
-/** True for content that a disk found changed without an edit. It was never current. */
+/**
+ * True for content that a disk found changed without an edit. It was never current, so it is stored as a version that
+ * its own write has ended (`by`).
+ */
 export function isSuspect(entry: Entry | Version): boolean {
   return 'by' in entry && entry.by !== undefined && isSameDot(entry.by, entry.dot)
 }

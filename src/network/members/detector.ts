@@ -14,6 +14,9 @@
 // so every member is probed. The state of other members arrives by gossip.
 //
 // Liveness is this peer's own opinion. A direct message from a member marks it alive, whatever others report.
+//
+// Two clocks are used. Deadlines are in *awake time*, which leaves out the pauses of this process. Lag estimates and
+// the `nowMs` arguments of the public methods are readings of the monotonic clock.
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { Liveness } from '../../core/member.ts'
@@ -35,8 +38,11 @@ interface Watched {
    * `incarnation` is greater than this.
    */
   doubted: number
-  /** The peers that have accused the `doubted` incarnation. */
-  accusers: Set<PeerId>
+  /**
+   * All peers that have accused the `doubted` incarnation. Unlike `suspicion.accusers`, they are remembered after
+   * direct contact has ended the suspicion, so that the same gossip cannot start it again.
+   */
+  knownAccusers: Set<PeerId>
   suspicion: Suspicion | undefined
   heardMs: number
   /** When it was last declared dead. */
@@ -75,7 +81,7 @@ export class Detector {
   #neighbours: ReadonlySet<PeerId> | undefined
   readonly #probes = new Map<number, Probe>()
   /** The monotonic clock at the current event. */
-  #clockMs = 0
+  #monotonicMs = 0
   #incarnation = 0
   /** The highest incarnation of this peer that was suspected. */
   #suspectedIncarnation = -1
@@ -104,8 +110,7 @@ export class Detector {
     return this.#time.dueMs
   }
 
-  /** The time without the pauses of this process. Deadlines use it, while lag estimates use `#clockMs`. */
-  get #nowMs(): number {
+  get #awakeMs(): number {
     return this.#time.nowMs
   }
 
@@ -138,7 +143,7 @@ export class Detector {
 
   /** Processes an event and returns the actions to execute. */
   on(event: DetectorEvent, nowMs: number): DetectorAction[] {
-    this.#clockMs = nowMs
+    this.#monotonicMs = nowMs
     this.#time.advance(nowMs)
 
     if (event.kind === 'tick') this.#onTick(nowMs, event)
@@ -158,11 +163,11 @@ export class Detector {
     }
 
     if (event.kind === 'roster') this.#onRoster(event.peers, event.incarnation)
-    else if (event.kind === 'member') this.#onClaim(event.peer, event.incarnation)
+    else if (event.kind === 'member') this.#onMember(event.peer, event.incarnation)
     else if (event.kind === 'opinion') this.#onOpinion(event.opinion)
     else if (event.kind === 'heard') this.#onHeard(event.peer, event.tookMs)
     else if (event.kind === 'lost') this.#onLost(event.peer)
-    else this.#endGrace()
+    else if (event.kind === 'redialed') this.#endGrace()
   }
 
   #onProbeResult(event: Extract<DetectorEvent, { probe: number }>, probe: Probe): void {
@@ -180,7 +185,7 @@ export class Detector {
   #onUnreachable(probe: Probe): void {
     probe.isUnreachable = true
 
-    const hasFailedAtOnce = this.#nowMs - probe.startMs < memberTimes.probeDirectMs
+    const hasFailedAtOnce = this.#awakeMs - probe.startMs < memberTimes.probeDirectMs
     if (hasFailedAtOnce) this.#watched.get(probe.peer)!.isRefusing = true
 
     if (probe.phase === 'direct') this.#askHelpers(probe)
@@ -204,7 +209,7 @@ export class Detector {
   #onTick(clockMs: number, { wallMs, isIdle = false }: DetectorEvent & { kind: 'tick' }): void {
     const punctuality = this.#time.tick(clockMs, wallMs)
 
-    if (this.#isIdle && !isIdle) this.#nextRoundMs = Math.min(this.#nextRoundMs, this.#nowMs)
+    if (this.#isIdle && !isIdle) this.#nextRoundMs = Math.min(this.#nextRoundMs, this.#awakeMs)
     this.#isIdle = isIdle
 
     if (punctuality === 'slept') {
@@ -220,7 +225,7 @@ export class Detector {
 
     this.#expireProbes()
     this.#expireSuspicions()
-    if (this.#nowMs >= this.#nextRoundMs) this.#startProbeRound()
+    if (this.#awakeMs >= this.#nextRoundMs) this.#startProbeRound()
   }
 
   #nextDeadlineMs(): number {
@@ -236,22 +241,22 @@ export class Detector {
   }
 
   get #isInGrace(): boolean {
-    return this.#nowMs < this.#graceUntilMs
+    return this.#awakeMs < this.#graceUntilMs
   }
 
   #beginGraceAfterSleep(): void {
     this.#probes.clear()
-    this.#graceUntilMs = this.#nowMs + memberTimes.suspicionAfterSleepMs
+    this.#graceUntilMs = this.#awakeMs + memberTimes.suspicionAfterSleepMs
     this.#actions.push({ kind: 'redial' })
   }
 
   /** Ends the grace period after a sleep, and restarts the timeouts of earlier suspicions. */
   #endGrace(): void {
     this.#graceUntilMs = Number.NEGATIVE_INFINITY
-    this.#nextRoundMs = Math.max(this.#nextRoundMs, this.#nowMs)
+    this.#nextRoundMs = Math.max(this.#nextRoundMs, this.#awakeMs)
 
     for (const { suspicion } of this.#watched.values()) {
-      if (suspicion) suspicion.startMs = this.#nowMs
+      if (suspicion) suspicion.startMs = this.#awakeMs
     }
   }
 
@@ -263,9 +268,9 @@ export class Detector {
   #lagOf(watched: Watched | undefined): number {
     if (!watched || watched.isRefusing) return 0
     return Math.max(
-      this.lagMs(this.#clockMs),
-      watched.lag.excessMs(this.#clockMs),
-      this.#joinLag.excessMs(this.#clockMs),
+      this.lagMs(this.#monotonicMs),
+      watched.lag.excessMs(this.#monotonicMs),
+      this.#joinLag.excessMs(this.#monotonicMs),
     )
   }
 
@@ -279,7 +284,7 @@ export class Detector {
 
   #startProbeRound(): void {
     const periodMs = this.#isIdle ? memberTimes.idleProbeMs : memberTimes.probeEveryMs * (this.#healthPenalty + 1)
-    this.#nextRoundMs = this.#nowMs + periodMs
+    this.#nextRoundMs = this.#awakeMs + periodMs
 
     const beingProbed = new Set([...this.#probes.values()].map(({ peer }) => peer))
     const isDue = (peer: PeerId) => this.neighbours.has(peer) && !beingProbed.has(peer) && !this.#dead.has(peer)
@@ -296,8 +301,8 @@ export class Detector {
       number,
       peer,
       phase: 'direct',
-      startMs: this.#nowMs,
-      deadlineMs: this.#nowMs + withinMs,
+      startMs: this.#awakeMs,
+      deadlineMs: this.#awakeMs + withinMs,
       isDialing: false,
       isUnreachable: false,
       helpers: 0,
@@ -316,7 +321,7 @@ export class Detector {
     const withinMs = this.#phaseMs(probe.peer, memberTimes.probeIndirectMs)
     probe.phase = 'indirect'
     probe.helpers = helpers.length
-    probe.deadlineMs = this.#nowMs + withinMs
+    probe.deadlineMs = this.#awakeMs + withinMs
 
     if (helpers.length === 0) this.#failIfAllReported(probe)
     else this.#actions.push({ kind: 'ask', probe: probe.number, peer: probe.peer, helpers, withinMs })
@@ -337,8 +342,10 @@ export class Detector {
   #fail({ number, peer, helpers, nacks }: Probe): void {
     this.#probes.delete(number)
 
-    // If the helpers did not answer either, the fault is probably with this peer.
-    this.#adjustHealthPenalty(helpers === 0 ? 1 : helpers - nacks)
+    // A helper's nack shows that this peer's own network works. Each helper that sent none suggests that the fault is
+    // with this peer, and so does a failed probe without any helpers.
+    const silentHelpers = helpers - nacks
+    this.#adjustHealthPenalty(helpers === 0 ? 1 : silentHelpers)
 
     const incarnation = this.#watched.get(peer)?.incarnation ?? 0
     this.#suspect({ peer, incarnation, liveness: 'suspect', from: this.#self })
@@ -346,7 +353,7 @@ export class Detector {
 
   #expireProbes(): void {
     for (const probe of this.#probes.values()) {
-      if (probe.deadlineMs > this.#nowMs) continue
+      if (probe.deadlineMs > this.#awakeMs) continue
 
       if (probe.phase === 'direct') this.#askHelpers(probe)
       else this.#fail(probe)
@@ -356,9 +363,9 @@ export class Detector {
   #expireSuspicions(): void {
     for (const peer of [...this.#suspects]) {
       const watched = this.#watched.get(peer)!
-      if (this.#endOfSuspicion(watched) > this.#nowMs) continue
+      if (this.#endOfSuspicion(watched) > this.#awakeMs) continue
 
-      const urgent = watched.accusers.has(this.#self)
+      const urgent = watched.knownAccusers.has(this.#self)
       this.#setLiveness(peer, watched, 'dead')
 
       const opinion: Opinion = { peer, incarnation: watched.doubted, liveness: 'dead', from: this.#self }
@@ -380,19 +387,19 @@ export class Detector {
     this.#incarnation = incarnation
 
     for (const peer of this.#watched.keys()) {
-      if (!peers.has(peer)) this.#onMember(peer, undefined)
+      if (!peers.has(peer)) this.#updateMember(peer, undefined)
     }
-    for (const [peer, memberIncarnation] of peers) this.#onMember(peer, memberIncarnation)
+    for (const [peer, memberIncarnation] of peers) this.#updateMember(peer, memberIncarnation)
   }
 
-  #onClaim(peer: PeerId, incarnation: number | undefined): void {
-    if (incarnation !== undefined && !this.#watched.has(peer)) this.#joinLag.noteJoin(this.#clockMs)
+  #onMember(peer: PeerId, incarnation: number | undefined): void {
+    if (incarnation !== undefined && !this.#watched.has(peer)) this.#joinLag.noteJoin(this.#monotonicMs)
 
-    this.#onMember(peer, incarnation)
+    this.#updateMember(peer, incarnation)
   }
 
   /** `incarnation` is undefined for a peer that is no longer a member. */
-  #onMember(peer: PeerId, incarnation: number | undefined): void {
+  #updateMember(peer: PeerId, incarnation: number | undefined): void {
     const watched = this.#watched.get(peer)
     if (incarnation === undefined) this.#unwatch(peer)
     else if (!watched) this.#watch(peer, incarnation)
@@ -421,7 +428,7 @@ export class Detector {
       incarnation,
       liveness: 'alive',
       doubted: -1,
-      accusers: new Set(),
+      knownAccusers: new Set(),
       suspicion: undefined,
       heardMs: Number.NEGATIVE_INFINITY,
       diedMs: Number.NEGATIVE_INFINITY,
@@ -434,7 +441,7 @@ export class Detector {
   #renew(peer: PeerId, watched: Watched, incarnation: number): void {
     watched.incarnation = incarnation
     if (incarnation <= watched.doubted) return
-    watched.accusers.clear()
+    watched.knownAccusers.clear()
     this.#setLiveness(peer, watched, 'alive')
   }
 
@@ -442,8 +449,8 @@ export class Detector {
     const watched = this.#watched.get(peer)
     if (!watched) return
 
-    watched.heardMs = this.#nowMs
-    watched.lag.note(tookMs, this.#clockMs)
+    watched.heardMs = this.#awakeMs
+    watched.lag.note(tookMs, this.#monotonicMs)
     this.#setLiveness(peer, watched, 'alive')
   }
 
@@ -468,7 +475,7 @@ export class Detector {
     if (from === this.#self || this.#isInGrace) return
 
     // A report of a death counts only as a suspicion if the member was just heard, or if lag may explain it.
-    const wasHeard = this.#nowMs - watched.heardMs < 2 * memberTimes.probeEveryMs
+    const wasHeard = this.#awakeMs - watched.heardMs < 2 * memberTimes.probeEveryMs
     if (liveness === 'suspect' || wasHeard || this.#lagOf(watched) > 0) {
       this.#suspect({ ...opinion, liveness: 'suspect' })
       return
@@ -515,7 +522,7 @@ export class Detector {
 
   #beginSuspicion(peer: PeerId, watched: Watched, accuser: PeerId): void {
     const accusers = new Set([accuser])
-    watched.suspicion = { startMs: this.#nowMs, accusers, wanted: confirmationsWanted(this.living) }
+    watched.suspicion = { startMs: this.#awakeMs, accusers, wanted: confirmationsWanted(this.living) }
     this.#setLiveness(peer, watched, 'suspect')
   }
 
@@ -523,18 +530,18 @@ export class Detector {
   #recordAccusation(watched: Watched, incarnation: number, from: PeerId): boolean {
     if (incarnation > watched.doubted) {
       watched.doubted = incarnation
-      watched.accusers.clear()
+      watched.knownAccusers.clear()
     }
 
-    const isNew = !watched.accusers.has(from)
-    if (watched.accusers.size < limits.membersMax) watched.accusers.add(from)
+    const isNew = !watched.knownAccusers.has(from)
+    if (watched.knownAccusers.size < limits.membersMax) watched.knownAccusers.add(from)
     return isNew
   }
 
   #setLiveness(peer: PeerId, watched: Watched, liveness: Liveness): void {
     if (watched.liveness === 'dead' && liveness === 'alive') this.#assumeLagAfterFalseAlarm(watched)
 
-    if (liveness === 'dead') watched.diedMs = this.#nowMs
+    if (liveness === 'dead') watched.diedMs = this.#awakeMs
     if (liveness === 'alive') watched.isRefusing = false
     if (liveness !== 'suspect') watched.suspicion = undefined
     this.#updateLivenessSets(peer, liveness)
@@ -546,8 +553,8 @@ export class Detector {
 
   /** A member that is back soon after it was declared dead was probably only slow, so it gets more time from now on. */
   #assumeLagAfterFalseAlarm(watched: Watched): void {
-    const isBackSoon = this.#nowMs - watched.diedMs < memberTimes.falseAlarmWithinMs
-    if (isBackSoon && !watched.isRefusing) watched.lag.assume(memberTimes.assumedLagMs, this.#clockMs)
+    const isBackSoon = this.#awakeMs - watched.diedMs < memberTimes.falseAlarmWithinMs
+    if (isBackSoon && !watched.isRefusing) watched.lag.assume(memberTimes.assumedLagMs, this.#monotonicMs)
   }
 
   #updateLivenessSets(peer: PeerId, liveness: Liveness): void {
@@ -566,7 +573,9 @@ export class Detector {
 
 /** Adds an accuser to a suspicion. False if it is listed already, or the suspicion has all the accusers that count. */
 function addConfirmation(suspicion: Suspicion, accuser: PeerId): boolean {
-  if (suspicion.accusers.has(accuser) || suspicion.accusers.size > suspicion.wanted) return false
+  // The first accuser is not a confirmation.
+  const confirmations = suspicion.accusers.size - 1
+  if (suspicion.accusers.has(accuser) || confirmations >= suspicion.wanted) return false
 
   suspicion.accusers = new Set([...suspicion.accusers, accuser])
   return true

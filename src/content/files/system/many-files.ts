@@ -94,17 +94,17 @@ export async function describeAll(paths: string[]): Promise<(Described | undefin
 }
 
 /**
- * Makes files durable with one flush of each drive, and skips missing ones. False if that is unavailable. Throws disk
- * errors.
+ * Makes files durable with one flush of each drive, and skips missing ones. `at` is a file's current path, and `path`
+ * the one to show in errors. Returns false if this system cannot sync that way. Throws disk errors.
  */
 export async function syncWithOneFlush(files: readonly { at: string; path: string }[]): Promise<boolean> {
   const { results } = await perform({ do: 'sync', paths: files.map(({ at }) => at) })
-  for (const [at, result] of results.entries()) {
+  for (const [index, result] of results.entries()) {
     if (!isFailed(result)) continue
-    const error = errorOf(result, 'write', files[at]!.path)
+    const error = errorOf(result, 'write', files[index]!.path)
     if (error.code !== 'NOT_FOUND_PATH') throw error
   }
-  return results.length === files.length
+  return wasSyncSupported(results, files.length)
 }
 
 /**
@@ -113,7 +113,12 @@ export async function syncWithOneFlush(files: readonly { at: string; path: strin
  */
 export async function trySyncWithOneFlush(paths: string[]): Promise<boolean> {
   const { results } = await perform({ do: 'sync', paths })
-  return results.length === paths.length && !results.some(isFailed)
+  return wasSyncSupported(results, paths.length) && !results.some(isFailed)
+}
+
+/** The thread returns one result for each file, or none at all if the system lacks the necessary call. */
+function wasSyncSupported(results: readonly Result[], fileCount: number): boolean {
+  return results.length === fileCount
 }
 
 /** The files that a program has locked or open for writing, as far as the system reports it. */
@@ -142,7 +147,10 @@ export async function addAll(run: AddRun, paths: string[]): Promise<(Part | unde
 
   try {
     const { results, bytes, cids } = await perform({ do: 'read', paths, mostBytes, hashes: run.profile.rawLeaves })
+
+    // If the thread has computed the files' CIDs, they follow each other in `cids`, and all have the same length.
     const cidBytes = (cids?.byteLength ?? 0) / paths.length
+    const cidAt = (at: number) => cids && cidFrom(cids.subarray(at * cidBytes, (at + 1) * cidBytes))
 
     // The files' contents follow each other in `bytes`. The result of a file that was read is its end offset there.
     const parts: (Part | undefined)[] = []
@@ -153,8 +161,9 @@ export async function addAll(run: AddRun, paths: string[]): Promise<(Part | unde
         continue
       }
 
-      const cid = cids && cidFrom(cids.subarray(at * cidBytes, (at + 1) * cidBytes))
-      const leaf = await run.putLeaf(bytes!.subarray(start, end), 0, paths[at]!, { cid })
+      const cid = cidAt(at)
+      const offsetInFile = 0
+      const leaf = await run.putLeaf(bytes!.subarray(start, end), offsetInFile, paths[at]!, { cid })
       start = end
 
       // The file is complete: it has only one leaf, which is also its root.
@@ -208,18 +217,18 @@ function joined(files: readonly SmallFile[]): { bytes: Buffer<ArrayBuffer>; ends
   return { bytes, ends }
 }
 
-/**
- * Renames files. The result for each is one of:
- *
- *   - its new stats;
- *   - undefined if it was not moved, because the target exists and `replaces` is false;
- *   - null if it disappeared right after the move;
- *   - the error.
- */
+/** The outcome of a move that did not happen, because the target exists and `replaces` is false. */
+const targetExists = undefined
+/** The outcome of a move whose file disappeared right afterwards. */
+const vanished = null
+
+type MoveOutcome = Described | typeof targetExists | typeof vanished
+
+/** Renames files. The result for each is its new stats, `targetExists`, `vanished` or the error. */
 export async function moveAll(
   moves: { from: string; to: string }[],
   { replaces = false } = {},
-): Promise<(Described | null | undefined | Error)[]> {
+): Promise<(MoveOutcome | Error)[]> {
   // On Windows, a move may have to wait until a virus scanner closes the file. Bypass the worker thread there, because
   // in it that wait would delay all other files.
   if (platform.hasSharingViolations)
@@ -228,16 +237,16 @@ export async function moveAll(
   const { results } = await perform({ do: 'move', moves, replaces })
   return results.map((result, at) => {
     if (isFailed(result)) return errorOf(result, 'write', moves[at]!.to)
-    // The thread answers undefined for a file that has disappeared, and no object for one that it has not moved.
-    if (result === undefined) return null
-    return typeof result === 'object' ? result : undefined
+    // The thread returns the stats at the new path, undefined if nothing is there, or false if it did not move.
+    if (result === undefined) return vanished
+    return typeof result === 'object' ? result : targetExists
   })
 }
 
-async function moveOne(from: string, to: string, replaces: boolean): Promise<Described | null | undefined> {
+async function moveOne(from: string, to: string, replaces: boolean): Promise<MoveOutcome> {
   if (replaces) await rename(from, to)
-  else if (!(await moveNew(from, to))) return undefined
-  return (await describe(to)) ?? null
+  else if (!(await moveNew(from, to))) return targetExists
+  return (await describe(to)) ?? vanished
 }
 
 function isFailed(result: Result): result is Failed {

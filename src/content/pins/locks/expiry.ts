@@ -1,6 +1,7 @@
 // Ends the locks of this machine: those that have run out by its proven time or its `lock.max`, and the governance
 // locks and holds that an admin has released. It runs as part of the custody sweeper. *Proven time* is elapsed time
 // that a jump of the clock cannot advance. A *notice* in a group's record announces a lock to the group's holders.
+// Per group, this machine stores the notices that it has received (`seen`) and the locks that it enforces (`kept`).
 
 import { loggedUnlessAborted } from '../../../base/failures.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
@@ -15,6 +16,8 @@ import { idOfNotice, inForce } from './notices.ts'
 import { isReleased, remainingMs } from './rules.ts'
 
 const sweepDelayLeastMs = 1_000
+/** Stored times are rounded to whole milliseconds, so a difference this small is ignored. */
+const roundingMs = 1
 
 export class LockExpiry implements Disposable {
   readonly #deps: GroupsContext
@@ -22,7 +25,7 @@ export class LockExpiry implements Disposable {
   /** By group key, the admin's releases as they were last read. */
   readonly #releases = new Map<string, LockRelease[]>()
   /** The monotonic time at which that cache was last emptied. */
-  #readAtMs = Number.NEGATIVE_INFINITY
+  #releasesClearedAtMs = Number.NEGATIVE_INFINITY
   #stopWatching: (() => void) | undefined
 
   constructor(deps: GroupsContext, wake: () => void) {
@@ -38,8 +41,8 @@ export class LockExpiry implements Disposable {
   /** Ends the locks that have expired or been released. Returns the milliseconds until the next lock ends. */
   async sweep({ isIdle, signal }: { isIdle: boolean; signal: AbortSignal }): Promise<number> {
     const { locks, clock } = this.#deps
-    if (!isIdle && clock.monotonicMs() - this.#readAtMs >= custodyTimes.sweepMs) {
-      this.#readAtMs = clock.monotonicMs()
+    if (!isIdle && clock.monotonicMs() - this.#releasesClearedAtMs >= custodyTimes.sweepMs) {
+      this.#releasesClearedAtMs = clock.monotonicMs()
       this.#releases.clear()
     }
 
@@ -80,31 +83,36 @@ export class LockExpiry implements Disposable {
     const kept = group.kept.filter((lock) => remainingMs(lock, now) > 0 && !wasReleased(lock))
     if (kept.length === 0 && !isHolder) return undefined
 
-    // Clamp timestamps that are in the future. They were made during a gap that no other clock has confirmed, or before
-    // the elapsed-time count restarted.
-    const stampMs = wholeMs(passed.elapsedAtMostMs)
-    const isAhead = ({ sinceMs }: Seen): boolean => sinceMs > stampMs + 1
-    if (kept.length === group.kept.length && ![...kept, ...group.seen].some(isAhead)) return group
+    // A lock ages from `sinceMs`, its arrival on this machine's count of elapsed time. That can be in the future if
+    // it included a clock jump that other members did not confirm, or if the count has restarted. Reset it to now.
+    const latestPossibleMs = wholeMs(passed.elapsedAtMostMs)
+    const isInFuture = ({ sinceMs }: Seen): boolean => sinceMs > latestPossibleMs + roundingMs
+    const hasNoneEnded = kept.length === group.kept.length
+    if (hasNoneEnded && !kept.some(isInFuture) && !group.seen.some(isInFuture)) return group
 
-    const stamped = <T extends Seen>(lock: T): T => (isAhead(lock) ? { ...lock, sinceMs: stampMs } : lock)
-    return { ...group, kept: kept.map(stamped), seen: group.seen.map(stamped) }
+    const clamped = <T extends Seen>(lock: T): T => (isInFuture(lock) ? { ...lock, sinceMs: latestPossibleMs } : lock)
+    return { ...group, kept: kept.map(clamped), seen: group.seen.map(clamped) }
   }
 
   /** Marks notices that have run their full period here as over, so that later holders do not enforce them again. */
   async #markOver(key: string, signal: AbortSignal): Promise<void> {
     const { locks, holdings, groups } = this.#deps
     const held = holdings.get(key)
-    const now = { ...locks.now, maxMs: Number.POSITIVE_INFINITY }
+    // Ignore this machine's `lock.max`, because other holders may allow longer locks.
+    const uncappedNow = { ...locks.now, maxMs: Number.POSITIVE_INFINITY }
 
     const openIds = new Set(inForce(held?.pin.group?.locks).map(idOfNotice))
     const seen = locks.groups.get(key)?.seen ?? []
-    const runOut = seen.filter((lock) => openIds.has(idOfNotice(lock.notice)) && remainingMs(lock, now) <= 0)
+    const runOut = seen.filter((lock) => openIds.has(idOfNotice(lock.notice)) && remainingMs(lock, uncappedNow) <= 0)
     const over = runOut.map(({ notice }) => ({ ...notice, isOver: true }))
     if (!held || over.length === 0) return
 
     await groups.updateAll([key], (pin) => withNotices(pin, over), { signal })
-    if (holdings.get(key) === held)
-      await holdings.noteRecord(held, withNotices({ ...held.pin, group: held.pin.group! }, over))
+
+    // Update this holder's own copy of the record too, unless the replica was released or replaced meanwhile.
+    if (holdings.get(key) !== held) return
+    const groupPin = { ...held.pin, group: held.pin.group! }
+    await holdings.noteRecord(held, withNotices(groupPin, over))
   }
 
   async #releasesOf(key: string, signal: AbortSignal): Promise<LockRelease[]> {

@@ -2,6 +2,7 @@
 // is one Paxos instance among the current voters, so any member may attempt it at any time. Recovery alone bypasses the
 // vote. The *layout* is the agreed list of voters for strict operations. It changes voters in two steps: one layout
 // starts a *transition*, and the next ends it once the new voters have copied the consensus state (*registers*).
+// An *older* member runs a version of potluck that has no layouts.
 
 import * as quorumAdvice from '../../../advice/quorum.ts'
 import { sleep } from '../../../base/clock.ts'
@@ -100,8 +101,7 @@ export class Reconfigurer {
       // While some members are too old for layouts, there is no policy to remove.
       if (!layout && !isStrict && older.length > 0) return []
 
-      // A transition does not matter here, since the current voters alone choose the next layout.
-      const hasMajority = layout !== undefined && canReach({ ...layout, previous: null }, layout.voters, answered)
+      const hasMajority = layout !== undefined && canChooseNext(layout, answered)
       if (!hasMajority) break
 
       const policies = withPolicy(layout, prefix, isStrict)
@@ -153,6 +153,7 @@ export class Reconfigurer {
     const absent = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && unheard.has(peer))
     if (absent.length === 0) return
 
+    // If only machines that sleep are absent, the advice adds that declaring this one always on would be enough.
     const couldRecoverAlone = absent.every(({ sleeps }) => sleeps) && !hasNonVoters(membership.view())
     const names = labels.list(absent.map(({ peer }) => peer))
     throw unavailable(`${names} did not answer; ${quorumAdvice.unblockRecovery({ couldRecoverAlone })}`)
@@ -170,14 +171,22 @@ export class Reconfigurer {
 
   #obstacleOf({ layout, target, older, silent, answered, exists }: Survey): Obstacle | undefined {
     const { layouts } = this.#deps
-    if (!layout && older.length > 0) return undefined
-    if (copiesOf(target) === 0 || layouts.lacksCluster) return 'unreachable'
 
+    // No layout is founded until all members are upgraded, so nothing is blocked.
+    if (!layout && older.length > 0) return undefined
+
+    // This member must have met its cluster, and some voter must offer space for records.
+    const hasNoStorage = copiesOf(target) === 0
+    if (hasNoStorage || layouts.lacksCluster) return 'unreachable'
+
+    // Founding needs an answer from every voter. After many members were forgotten, the rest may be a minority
+    // (`isOutnumbered`), which must not found a layout.
     if (!layout) {
       if (layouts.isOutnumbered) return 'lost'
       return silent.length > 0 ? 'unreachable' : undefined
     }
 
+    // Would the voters that still exist be enough to change to `target`? If so, are enough of them answering?
     if (!canReach(layout, target, exists)) return 'lost'
     return canReach(layout, target, answered) ? undefined : 'unreachable'
   }
@@ -238,8 +247,10 @@ export class Reconfigurer {
     this.#round = Math.max(this.#round, ...prepared.rejections)
     if (prepared.missed) return
 
-    const latest = highest([...prepared.answers.values()].map(({ accepted }) => accepted))
-    const next = latest?.[1] ?? proposal
+    // Paxos requires proposing the layout that voters have accepted under the highest ballot, if there is one.
+    const earlierVotes = [...prepared.answers.values()].map(({ accepted }) => accepted)
+    const [, acceptedLayout] = highest(earlierVotes) ?? []
+    const next = acceptedLayout ?? proposal
     const accepted = await vote(this.#deps, quorums, { ...request, next }, 'elected')
     if (accepted.missed) return
 
@@ -298,8 +309,9 @@ export class Reconfigurer {
     const { layouts, membership } = this.#deps
     const reported = [...statuses.values()].flatMap(({ older }) => older)
 
+    const isOlder = true
     for (const peer of reported) {
-      if (!statuses.has(peer) && !seemsUp(membership, peer)) layouts.noteRelease(peer, true)
+      if (!statuses.has(peer) && !seemsUp(membership, peer)) layouts.noteRelease(peer, isOlder)
     }
   }
 
@@ -319,6 +331,12 @@ export class Reconfigurer {
     })
     return answers
   }
+}
+
+/** True if enough voters have answered to choose a next layout with the same voters. A transition does not matter. */
+function canChooseNext(layout: Layout, answered: Survey['answered']): boolean {
+  const withoutTransition = { ...layout, previous: null }
+  return canReach(withoutTransition, layout.voters, answered)
 }
 
 /** The members as voters. A silent member keeps its ID from the layout, and is left out if the layout lacks it. */

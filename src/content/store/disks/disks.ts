@@ -141,6 +141,7 @@ export class Disks {
 
   /**
    * The disks meant for new blocks, whether or not they work. That is the home directory if no added disk remains.
+   * `removing` is the tag of a disk to leave out, by default the one whose removal is in progress.
    */
   assigned(removing: string | undefined = this.#registry.removing): StoreDisk[] {
     const staying = this.all().filter((disk) => this.recordOf(disk) && disk.place.tag !== removing)
@@ -213,13 +214,14 @@ export class Disks {
     const missing = this.all().filter((disk) => disk !== this.home && disk.state === 'missing')
     if (missing.length < 2) return
 
-    for (const expected of missing) {
-      // The disk stays missing, and its own check reports why.
-      const marker = await this.#deps.host.marker(expected.place.path).catch(() => undefined)
-      const actual = missing.find(
-        (disk) => disk !== expected && disk.state === 'missing' && disk.place.id === marker?.disk,
+    // Read the marker file at each missing disk's path, to see whether another missing disk is mounted there.
+    for (const disk of missing) {
+      // An unreadable marker is ignored here, because the disk's own check reports it.
+      const marker = await this.#deps.host.marker(disk.place.path).catch(() => undefined)
+      const mountedThere = missing.find(
+        (other) => other !== disk && other.state === 'missing' && other.place.id === marker?.disk,
       )
-      if (actual) await this.move(actual, expected.place.path)
+      if (mountedThere) await this.move(mountedThere, disk.place.path)
     }
   }
 
@@ -262,6 +264,10 @@ export class Disks {
     return chooseDisk(this.shares(disks), owed, sizeBytes) !== undefined
   }
 
+  /**
+   * Chooses a disk, and reserves the file's space on it. Disks take turns in proportion to their free space:
+   * `owedBytes` is how far a disk is behind its share of the writes, and the one furthest behind gets the file.
+   */
   #chooseAmong(disks: readonly StoreDisk[], sizeBytes: number): StoreDisk | undefined {
     const owed = disks.map(({ owedBytes }) => owedBytes)
     const choice = chooseDisk(this.shares(disks), owed, sizeBytes)
@@ -316,9 +322,10 @@ export class Disks {
     const { place, state, why, isReadable } = disk
     if (this.#byTag.get(place.tag) !== disk) return
 
+    const isFirstCheck = before === undefined
     if (state !== 'ok') log.warn(`the disk ${place.path} is ${stateWords[state]}: ${why}`)
-    else if (before) log.info(`the disk ${place.path} works again`)
-    if (before) this.changes.emit()
+    else if (!isFirstCheck) log.info(`the disk ${place.path} works again`)
+    if (!isFirstCheck) this.changes.emit()
 
     const wasReadable = !catalog.absentDisks.has(place.tag)
     if (isReadable === wasReadable) return
@@ -329,7 +336,7 @@ export class Disks {
   }
 }
 
-/** Why a disk in this state takes no blocks. */
+/** Why a disk in this state has refused a block. A working (`ok`) disk refuses one only if it is full. */
 export const stateWords: Record<DiskState, string> = {
   ok: 'full',
   readonly: 'read-only',

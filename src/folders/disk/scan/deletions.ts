@@ -1,6 +1,8 @@
-// Delays a mass deletion until it has settled. A move of the whole folder to another disk deletes every file and then
-// the root, which pauses the folder before the deletion is shared. Delayed paths keep their index entries (their last
-// known states), so a restart finds them again.
+// Delays the sharing of a mass deletion until it has *settled*, that is, until no more files vanish. Moving the whole
+// folder to another disk looks like such a deletion: every file vanishes, and then the root directory. The missing root
+// pauses the folder, so with the delay the other machines keep their files.
+//
+// Delayed paths keep their index entries (their last known states), so a restart finds them again.
 
 import type { Clock } from '../../../base/clock.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
@@ -123,20 +125,23 @@ export class Deletions {
     if (wasDeleted) this.#round.pace.prolong(clock.monotonicMs())
   }
 
-  /** True if a remote change must wait for the delay to end. */
+  /** True if a change from another machine must not be written to the disk until the delay has ended. */
   blocks({ path, item }: Wanted): boolean {
     const { index } = this.#deps
     const isRemoval = item === undefined
+
+    // Do not write to a path that the user has just deleted.
     if (this.delayed.has(path)) return !isRemoval
 
     const isMassDeletion = this.delayed.size >= settleLimits.massPaths
     if (!isMassDeletion) return false
 
-    // A removal waits while files are queued, since it may be the other half of a waiting file's rename.
+    // A rename arrives as a removal and a new file. While new files wait, the removal may belong to one of them.
     if (isRemoval) return index.missing.files > 0
 
-    // A new path would keep `mv` and `rm` from removing its directory.
-    return index.get(path)?.item.type !== item.type
+    // Do not create anything: the user's `mv` or `rm -r` would fail to remove a directory that is not empty.
+    const isNewPath = index.get(path)?.item.type !== item.type
+    return isNewPath
   }
 
   /**
@@ -152,6 +157,8 @@ export class Deletions {
     if (this.#phase === 'releasing') return edited
     if (this.delayed.size === 0 && edited.every(({ item }) => item)) return edited
 
+    // A path is *replaced* if its deletion is part of another change, such as a rename. Such a deletion never waits.
+    // `isReplaced` is undefined if these edits replace nothing.
     const isReplaced = replacedBy(index, edited, renamed)
     const deleted = this.#plainDeletions(edited, isReplaced)
 
@@ -160,25 +167,31 @@ export class Deletions {
     if (this.#phase === 'delaying') this.#round.delay.additions += edited.filter(isAddition).length
     if (this.#round.delay.additions < settleLimits.massPaths) await this.#updatePace(deleted, areMoreMissing)
 
+    // `#updatePace` may have begun a delay. If there is none, share everything now.
     const { sharedEarly, delay } = this.#round
     if (!this.isSettling) {
       if (sharedEarly.length < diskLimits.originsKept) sharedEarly.push(...deleted)
       return edited
     }
 
-    // A delayed deletion is shared after all if one of these edits replaces its path.
-    const editedPaths = new Set(edited.map(({ inspected }) => inspected.path))
-    const replaced = isReplaced ? [...delay.paths].filter((path) => !editedPaths.has(path) && isReplaced(path)) : []
-
+    const replacedPaths = isReplaced ? this.#delayedPathsReplacedBy(edited, isReplaced) : []
     const newlyDelayed = new Set(deleted.map(({ path }) => path))
     for (const path of newlyDelayed) delay.paths.add(path)
 
+    // Share the delayed deletions that have turned out to be part of these edits, if their paths are still vacant.
     const released: Read[] = []
-    for (const inspected of await inspector.at(replaced)) {
+    for (const inspected of await inspector.at(replacedPaths)) {
       if (!isInaccessible(inspected) && !inspected.diskStat) released.push({ inspected, item: undefined, unsent: [] })
     }
 
-    return [...released, ...edited.filter(({ inspected }) => !newlyDelayed.has(inspected.path))]
+    const undelayed = edited.filter(({ inspected }) => !newlyDelayed.has(inspected.path))
+    return [...released, ...undelayed]
+  }
+
+  /** The delayed paths that these edits replace, except those that are among the edits themselves. */
+  #delayedPathsReplacedBy(edited: readonly Read[], isReplaced: (path: string) => boolean): string[] {
+    const editedPaths = new Set(edited.map(({ inspected }) => inspected.path))
+    return [...this.delayed].filter((path) => !editedPaths.has(path) && isReplaced(path))
   }
 
   /** The entries of deleted paths, except those that are part of another change, such as a rename, and never wait. */
@@ -226,10 +239,13 @@ export class Deletions {
 
     const latestByPath = new Map(sharedEarly.map((entry) => [entry.path, entry]))
     const isStillDeleted = ({ path }: IndexEntry): boolean => !index.get(path) && !index.wanted(path)
-    const entries = [...latestByPath.values()].filter((entry) => entry.tag !== undefined && isStillDeleted(entry))
+    // An entry's `tag` identifies it in the shared state.
+    const wasShared = ({ tag }: IndexEntry): boolean => tag !== undefined
+    const entries = [...latestByPath.values()].filter((entry) => wasShared(entry) && isStillDeleted(entry))
     if (entries.length === 0) return
 
-    // If no delay had begun, restore them only if the program that deleted them seems to have removed the root too.
+    // If no delay had begun, restore them only if the same program seems to have removed the root too. That is the case
+    // if the remaining files vanished soon after the last deletion. A sample of the index is enough to count those.
     const remainingFiles = index.all().take(statsAtOnce).filter(isFile).toArray().length
     const wasDelaying = pace.sinceMs !== undefined
     const shouldRestore = wasDelaying || (pace.continues(remainingFiles, nowMs) && (await root.wasRemoved()))

@@ -105,8 +105,12 @@ function whyUnreadable({ isPlaceholder }: FileStat, error: unknown): string {
   return isPlaceholder ? `it could not be downloaded from its cloud: ${why}` : why
 }
 
-/** Dates before 1970 become 1970 while the state cannot store them. A later scan shares the real dates. */
+/**
+ * Handles files that are dated before 1970. The folder admits such dates only if every member's version of potluck can
+ * store them. Until then the files are shared with the time 0, and a later scan shares their real dates.
+ */
 async function withEarlyDates({ state, mode }: ReadingDeps, all: Read[], options: Abortable): Promise<Read[]> {
+  // An item keeps its shared time while the file is unchanged, so the item may have 0 where the disk has an early date.
   const isEarly = ({ inspected, item }: Read): boolean =>
     item?.type === 'file' && item.mtimeMs <= 0 && inspected.diskStat!.mtimeMs < 0
   if (mode === 'receive' || !all.some(isEarly)) return all
@@ -115,13 +119,15 @@ async function withEarlyDates({ state, mode }: ReadingDeps, all: Read[], options
   return all.map((read) => {
     const { inspected, item, unsent } = read
     if (item?.type !== 'file' || !isEarly(read)) return read
+    if (!isAdmitted) return { ...read, item: { ...item, mtimeMs: 0 }, unsent: ['early date', ...unsent] }
 
-    // An item with the date 0 may have been shared while early dates were not admitted. It now gets the disk's date.
-    if (isAdmitted) return { ...read, item: { ...item, mtimeMs: item.mtimeMs || inspected.diskStat!.mtimeMs } }
-    return { ...read, item: { ...item, mtimeMs: 0 }, unsent: ['early date', ...unsent] }
+    const wasSharedWithoutDate = item.mtimeMs === 0
+    const mtimeMs = wasSharedWithoutDate ? inspected.diskStat!.mtimeMs : item.mtimeMs
+    return { ...read, item: { ...item, mtimeMs } }
   })
 }
 
+/** True if a locked database changed so recently that it is worth waiting for its transaction to end. */
 export function mayCommitSoon({ diskStat }: Pick<Inspected, 'diskStat'>, clock: Clock): boolean {
   return Math.abs(clock.nowMs() - diskStat!.changedMs) < diskLimits.databaseLockWaitMs
 }
@@ -160,14 +166,16 @@ async function describe(
   const { path, volume } = inspected
   const place = root.at(path)
 
-  // On a disk without modes, a directory's origin is found by the names in it.
-  let identity: Content | string[] = content ?? []
+  // Find the item's previous index entry, even if it was renamed, because that has the attributes that this disk cannot
+  // store. A file is recognized by its content. A directory is recognized by the names in it, which matters only on a
+  // disk without permission bits (`modes`).
+  let childNames: string[] = []
   if (!content && !volume.modes) {
     const listing = await files.list(place).catch(() => ({ names: [] }))
-    identity = listing.names
+    childNames = listing.names
   }
-  const origin = origins.of(inspected, diskStat, identity)
-  const item = itemOf(origin, diskStat, content, volume)
+  const previousEntry = origins.of(inspected, diskStat, content ?? childNames)
+  const item = itemOf(previousEntry, diskStat, content, volume)
 
   // Directories inherit the setgid bit, so only the topmost one is reported.
   if (diskStat.kind === 'folder' && inspected.parent?.unsent?.includes('special mode'))
@@ -178,7 +186,7 @@ async function describe(
   return { inspected, item, unsent }
 }
 
-/** Reads small files in batches. Files that are being written are omitted. */
+/** Reads small files in batches, and returns their contents by path. The caller reads any omitted file by itself. */
 async function addSmall(deps: ReadingDeps, run: AddRun, changed: readonly Inspected[]): Promise<Map<string, Content>> {
   const { files, root } = deps
   const isSmall = ({ path, diskStat, journals }: Inspected): boolean =>
@@ -192,7 +200,8 @@ async function addSmall(deps: ReadingDeps, run: AddRun, changed: readonly Inspec
     .map(({ path }) => path)
 
   const contents = new Map<string, Content>()
-  const batches = smallPaths.length > 1 ? chunksOf(smallPaths, folderLimits.editsAtOnce) : []
+  const isWorthBatching = smallPaths.length > 1
+  const batches = isWorthBatching ? chunksOf(smallPaths, folderLimits.editsAtOnce) : []
   for (const paths of batches) {
     const places = paths.map((path) => root.at(path))
     const parts = await files.addAll(run, places)
