@@ -24,7 +24,7 @@ const countStorers = ({ membership }: Circle): number =>
 /** Collects totals for the whole cluster, and details for the folders that are open here. */
 export async function safetyFacts(
   { components, folders, machines: { names } }: Pick<Online, 'components' | 'folders' | 'machines'>,
-  { hasLostCatalog, except }: Pick<Store, 'hasLostCatalog'> & Pick<SiteFacts, 'except'>,
+  { hasLostCatalog, except: offSiteExempt }: Pick<Store, 'hasLostCatalog'> & Pick<SiteFacts, 'except'>,
   options: Abortable,
 ): Promise<SafetyFacts> {
   const { members, pins } = components
@@ -34,6 +34,7 @@ export async function safetyFacts(
   const exclusion = missingAdmission(components)
   if (exclusion) return { replicas: pins.summary(), waiting: undefined, folders: [], machines: 0, exclusion }
 
+  // The `readable` circle has the members that store plain content. The vault's circle adds the storage machines.
   const { readable, vault: allMachines } = components.circles
   const isStorage = components.ledger.roleOf(members.self) === 'storage'
   const { open: openFolders, revoked } = byAccess(folders?.all() ?? [], { isStorage })
@@ -43,30 +44,33 @@ export async function safetyFacts(
   // The open folders are left out of the queries, because `copiesOf` examines each of them in detail.
   const shortageQuery = { ...options, except: openFolders.flatMap(({ ids }) => ids), hasSites: hasSites(namedMembers) }
 
-  const vault = components.vault()?.pins
-  const shortages = await askForShortages({ components, folders }, shortageQuery, { vault, isStorage })
+  const vaultPins = components.vault()?.pins
+  const shortages = await askForShortages({ components, folders }, shortageQuery, { vault: vaultPins, isStorage })
   const waiting = jointShortage(shortages)
+  // This is the shortage of plain content, except on a storage machine, which has only that of the vault.
+  const [firstShortage] = shortages
 
   // Look for lost files only in plain content: the groups of private folders do not say which folder they belong to.
-  const contentWithoutProof = isStorage ? undefined : shortages[0]?.down
+  const contentWithoutProof = isStorage ? undefined : firstShortage?.down
   const lost = contentWithoutProof ? await lostContent({ components, folders }, contentWithoutProof, options) : []
-  const replicas = replicaTotals(pins, vault)
+  const replicas = replicaTotals(pins, vaultPins)
 
-  // If a folder uses format 3 or later, refresh the cache of the members that are too old for it. The list of problems
-  // relies on that cache.
-  if (openFolders.some(({ state }) => state.state.form >= 3)) await pins.pool.upgrades.withoutForm3(options)
+  // Ask which members are too old for folder format 3. That fills a cache on which the list of problems relies.
+  const usesFormat3 = openFolders.some(({ state }) => state.state.form >= 3)
+  if (usesFormat3) await pins.pool.upgrades.withoutForm3(options)
+
   const copies = await Promise.all(openFolders.map((folder) => copiesOf({ components, folders }, folder, options)))
 
   const machine = {
     isStorage,
     isOnlyReader: readable.membership.members().every(({ peer, state }) => peer === members.self || state === 'left'),
-    isOnlyPrivateShort: shortages[0]?.pins === 0,
+    isOnlyPrivateShort: firstShortage?.pins === 0,
     hasMetNobody: hasMetNobody(components),
     hasLostCatalog,
     unopened: folders?.unopened() ?? [],
     ...storerFacts(members.members(), names),
   }
-  const offSite = offSiteOf({ members: namedMembers, except, ...siteFacts(shortages, openFolders) })
+  const offSite = offSiteOf({ members: namedMembers, except: offSiteExempt, ...siteFacts(shortages, openFolders) })
 
   return { ...machine, replicas, waiting, offSite, lost, revoked, folders: copies, machines: countStorers(allMachines) }
 }
@@ -122,10 +126,12 @@ async function copiesOf(
   { options: { name, id }, replication, others, disk, state }: OpenFolder,
   options: Abortable,
 ): Promise<FolderCopies> {
+  // Another machine that has the folder open went offline recently, so it is expected to return and make a copy.
   const isExpected = others.some(({ peer }) => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs)
   const verdict = await replication.status(options)
 
   const { keeps } = state.roots
+  // A plain folder cannot get a second copy if all other machines that offer space take only encrypted content.
   const hasOnlyStorage = !isPrivateId(id) && countStorers(circles.readable) < 2 && countStorers(circles.vault) > 1
 
   return {
@@ -171,11 +177,17 @@ async function plainShortage(
     ...shortageQuery,
     except: [...shortageQuery.except, ...convertedIds],
   })
-  const onOne = sites?.onOne.filter(({ set = '' }) => !convertedIds.includes(set)) ?? []
-  return { ...rest, ...(sites && { sites: { ...sites, onOne } }) }
+  if (!sites) return rest
+
+  // `except` does not apply to the list of content that is in only one zone (`onOne`), so filter that here.
+  const onOne = sites.onOne.filter(({ set = '' }) => !convertedIds.includes(set))
+  return { ...rest, sites: { ...sites, onOne } }
 }
 
-/** Merges the reports of content that is in only one zone. A merged folder has several sets, but counts once. */
+/**
+ * Merges the reports of content that is in only one zone. A report names its folder by an ID (`set`). A folder that was
+ * merged from others has several IDs, but counts once.
+ */
 function siteFacts(all: readonly Shortage[], openFolders: readonly OpenFolder[]): Pick<SiteFacts, 'onOne' | 'silent'> {
   const reports = all.flatMap(({ sites }) => sites?.onOne ?? [])
   const byFolder = reports.map((report) => {
@@ -185,6 +197,7 @@ function siteFacts(all: readonly Shortage[], openFolders: readonly OpenFolder[])
 
   const onOne = joinOnOneSite(byFolder).map((report) => {
     const isPrivate = isPrivateId(report.set ?? '')
+    // A plain folder with the name of a private one may have been shared by mistake.
     const isNamesake =
       !isPrivate && openFolders.some((folder) => folder.isPrivate && folder.options.name === report.name)
     return { ...report, isPrivate, isNamesake }

@@ -63,6 +63,7 @@ async function surveyWithKey(
   const keyAddresses = key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? [])
   const allAddresses = [...givenAddresses, ...keyAddresses]
   const rendezvous = await chosenRendezvous(deps)
+  // The `rendezvous` setting may drop or redirect the addresses that lead through the rendezvous.
   const addresses = [...new Set(underSetting(allAddresses, rendezvous))]
 
   const visiting = {
@@ -109,7 +110,7 @@ export async function checkKit(
 
   // Publish this machine's changes first, so that the holders can have them. Returns findings about those left out.
   const omittedChanges = await publishPending(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
-  const published = publishedHere(deps.needOnline())
+  const statesBeforeSurvey = publishedHere(deps.needOnline())
   const surveyed = await surveyWithKey(deps, typedKey, { ...options, isDrill: true })
   const { key, survey, contents } = surveyed
   const { id } = key
@@ -118,7 +119,10 @@ export async function checkKit(
   // Repeat the evaluation with only the holders that would survive the loss of this machine.
   const lostPeers = lostInDrill(deps.needOnline(), survey.answers)
   const survivingContents = contentsWithout(deps, surveyed, lostPeers)
-  const problems = problemsWithout(contents, survivingContents, [published, publishedHere(deps.needOnline())])
+
+  // A folder may have changed during the survey, so the holders are up to date if they have either of its two states.
+  const statesAfterSurvey = publishedHere(deps.needOnline())
+  const problems = problemsWithout(contents, survivingContents, [statesBeforeSurvey, statesAfterSurvey])
 
   const assumesLoss = lostPeers.length > 0
   const findings = assumesLoss ? await deps.findings(options) : []
@@ -127,7 +131,7 @@ export async function checkKit(
     if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
   }
 
-  const awaitsConfirmation = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
+  const awaitsConfirmation = needsConfirmation(survey)
   if (problems.length > 0) throw failedDrill(surveyed, problems, { awaitsConfirmation })
 
   const uncovered = await uncoveredBy(deps, contents, options)
@@ -144,6 +148,14 @@ export async function checkKit(
     ...(unshared.length > 0 && { unshared }),
     ...trashIn(contents.trash),
   }
+}
+
+/**
+ * True if the kit gets no new keys until the user confirms it, because the machines that supplied them have left the
+ * cluster or can no longer read a folder.
+ */
+function needsConfirmation(survey: Survey): boolean {
+  return isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
 }
 
 /** What the kit would restore after the loss of `lostPeers`. Undefined if no holder that has answered would remain. */
@@ -181,10 +193,11 @@ function unsharedIn(
 ): FindingInfo[] {
   // Merge duplicates: take the message from `omittedChanges`, which names the files, and the advice from `findings`.
   const byCause = Map.groupBy([...findings, ...omittedChanges], ({ cause, folder }) => `${cause} ${folder}`)
-  const merged = Array.from(byCause.values(), (duplicates) => ({
-    ...duplicates[0]!,
-    message: duplicates.at(-1)!.message,
-  }))
+  const merged = Array.from(byCause.values(), (duplicates) => {
+    // The items of `omittedChanges` come last in each group.
+    const { message } = duplicates.at(-1)!
+    return { ...duplicates[0]!, message }
+  })
 
   return merged.filter(({ subject, folder }) => subject === 'changes' && folders.some(({ name }) => name === folder))
 }
@@ -256,8 +269,10 @@ async function restoreFolders(
     try {
       const source = { ...folder, ring: survey.ring, holders, atMs: options.atMs, signal: options.signal, onProgress }
       const recovered = await recoverFolder(deps.needFolders(), source, await placeFor(deps, folder, parent, options))
+      // Register this machine's recovery key for the new folder. The key itself is not needed here.
       await ownRecoveryKey(needOnline(), recovered.folder.options.id, { isShown: false })
 
+      // Wait until the folder's files have been written to its directory.
       const written = await writtenOut(recovered, { ...options, clock })
       restored.push(written)
       const reasons = [...outdatedReasons(recovered), ...lossReasons(written)]

@@ -1,5 +1,8 @@
 // Determines who can open this machine's links: only this machine, its local network, or everybody. That depends on the
 // gateway's address and on firewalls and routers, so this machine and some members probe each candidate address.
+//
+// A *place* is a candidate base URL. A probe fetches `PLACE/link/try/QUESTION`, with a random question, and expects an
+// answer that only this peer can compute. *Home* means the local network here, not the peer's home directory.
 import { base32 } from 'multiformats/bases/base32'
 import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
@@ -12,7 +15,7 @@ import type { Calls, Connected } from '../../core/ports.ts'
 import { isLocalIp, machineInterfaces } from '../../network/p2p/ip.ts'
 import { requireSeparateOrigins } from '../home/config-web.ts'
 import { NodeError } from '../home/errors.ts'
-import { answers, answerTo, questions, respondsWith } from '../node/link-tries.ts'
+import { answerTo, questions as probeRequests, answers as probeResponses, respondsWith } from '../node/link-tries.ts'
 import { fetchLate } from '../node/online.ts'
 import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import { HomeListener } from './home-listener.ts'
@@ -50,6 +53,7 @@ export interface LinkReachabilityDeps {
 const ipIn = (multiaddr: string) => /^\/ip[46]\/([^/]+)/.exec(multiaddr)?.[1]
 
 export class LinkReachability {
+  /** The extra listener that serves links to the local network, if the setting `links.home` asks for one. */
   readonly home = new HomeListener()
   readonly #deps: LinkReachabilityDeps
   /** A secret from which the answers to probes are derived, so that no other server can give them. */
@@ -105,14 +109,14 @@ export class LinkReachability {
   async #probe(served: Omit<Surroundings, 'own' | 'told'>): Promise<Base> {
     const { own, others: currentOthers, random } = this.#deps
     const others = currentOthers()
-    const told = directIpsIn(others?.addresses ?? [])
-    const places = placesOf({ ...served, own: own(), told }).slice(0, limits.linkPlacesMax)
+    const externalIps = directIpsIn(others?.addresses ?? [])
+    const places = placesOf({ ...served, own: own(), told: externalIps }).slice(0, limits.linkPlacesMax)
 
-    // A probe fetches a URL with a random question, and expects this peer's answer to it. This machine probes every
-    // candidate, and so does each chosen member.
     const question = base32.baseEncode(random.bytes(16))
     const urls = places.map(({ url }) => `${url}/link/try/${question}`)
     const answer = this.answer(question)
+
+    // This machine probes every place, and so does each chosen member.
     const isLocalOnly = places.every((place) => place.for === 'machine')
     const members = isLocalOnly ? [] : chooseProbers(others?.connected ?? [])
 
@@ -133,14 +137,16 @@ export class LinkReachability {
     { calls, nameOf }: Others,
     { peer, remote, relayed }: Others['connected'][number],
     places: Place[],
-    question: { urls: string[]; answer: string },
+    request: { urls: string[]; answer: string },
   ): Promise<ProbeResult[]> {
-    const ask = (signal: AbortSignal) => calls.call(peer, questions.encode(question), { signal })
+    const ask = (signal: AbortSignal) => calls.call(peer, probeRequests.encode(request), { signal })
     try {
-      const openedFlags = answers.decode(
-        await withDeadline(this.#deps.clock, linkTimes.linkAskMs, 'asking a member', ask),
-      )
-      const isOutside = !relayed && !isLocalIp(ipIn(remote) ?? '127.0.0.1')
+      const response = await withDeadline(this.#deps.clock, linkTimes.linkAskMs, 'asking a member', ask)
+      const openedFlags = probeResponses.decode(response)
+
+      // A member counts as outside only if a direct connection from a public IP address proves it.
+      const remoteIp = ipIn(remote)
+      const isOutside = !relayed && remoteIp !== undefined && !isLocalIp(remoteIp)
       const results = places.map((place, at) => ({
         place,
         by: nameOf(peer),

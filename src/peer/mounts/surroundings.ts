@@ -21,32 +21,48 @@ function holderAddresses(online: Online | undefined, { others, isPrivate }: Open
   return holders.map(({ remote }) => remote)
 }
 
+const isLoopback = (address: string): boolean => address.startsWith('/ip4/127.') || address.startsWith('/ip6/::1/')
+
+/** The checks with which a read decides whether to keep waiting for a block. */
 export function patienceFor({ online, environment }: SurroundingsDeps, folder: () => OpenFolder): Patience {
-  // A holder on this machine stays reachable without any network. `hasHolder` notes whether there is one.
-  let isOnLoopback = false
+  // A holder that runs on this machine is reachable without any network. `isOnline` uses what the last call of
+  // `hasHolder` found, which a read makes to decide whether it is worth waiting at all.
+  let hadLocalHolder = false
+
   return {
     hasHolder() {
       const addresses = holderAddresses(online(), folder())
-      isOnLoopback = addresses.some((address) => address.startsWith('/ip4/127.') || address.startsWith('/ip6/::1/'))
+      hadLocalHolder = addresses.some(isLoopback)
       return addresses.length > 0
     },
-    isOnline: () => isOnLoopback || environment.alerts.networks().length > 0,
+    isOnline: () => hadLocalHolder || environment.alerts.networks().length > 0,
     beforeSleep,
   }
 }
 
-/** The fast added disk with the most free space, and the bytes sent so far if sending can free space here. */
+/** The options of a mount that is short of disk space: use another disk, or wait until its writes have been sent. */
 export function roomOf({ store: { disks }, online }: SurroundingsDeps, folder: OpenFolder): Room {
-  const addedDisks = disks.writable().filter((disk) => disk !== disks.home && !disk.isSlow)
-  const withSpace = addedDisks.map((disk) => ({ disk, ...disks.shares([disk])[0]! }))
-  const [roomiest] = withSpace.sort((a, b) => b.freeBytes - a.freeBytes)
-  const directory = roomiest && disks.places().find(({ path }) => path === roomiest.disk.place.path)?.directory
+  const disk = roomiestDisk(disks)
 
   // A machine that does not keep the whole folder releases written content once a holder has it.
   const isOffloading = folder.state.roots.keeps !== 'all' && holderAddresses(online(), folder).length > 0
+  const sentBytes = isOffloading ? online()?.components.exchange.status().bytesSent : undefined
 
-  return {
-    disk: directory ? { directory, freeBytes: roomiest.freeBytes, totalBytes: roomiest.totalBytes } : undefined,
-    sentBytes: isOffloading ? online()?.components.exchange.status().bytesSent : undefined,
-  }
+  return { disk, sentBytes }
+}
+
+/** Of the added disks that are writable and not slow, the one with the most free space. */
+function roomiestDisk(disks: SurroundingsDeps['store']['disks']): Room['disk'] {
+  const addedDisks = disks.writable().filter((disk) => disk !== disks.home && !disk.isSlow)
+  const candidates = addedDisks.map((disk) => {
+    const { freeBytes, totalBytes } = disks.shares([disk])[0]!
+    return { disk, freeBytes, totalBytes }
+  })
+
+  const [roomiest] = candidates.sort((a, b) => b.freeBytes - a.freeBytes)
+  if (!roomiest) return undefined
+
+  const { disk, freeBytes, totalBytes } = roomiest
+  const directory = disks.places().find(({ path }) => path === disk.place.path)?.directory
+  return directory ? { directory, freeBytes, totalBytes } : undefined
 }

@@ -39,7 +39,7 @@ import { HubIndex } from '../../network/routing/hub-index.ts'
 import type { HubPort } from '../../network/routing/hub-port.ts'
 import type { Config } from '../home/config.ts'
 import type { Home } from '../home/home.ts'
-import { removable } from '../home/reserve.ts'
+import { removable as removableOnFullDisk } from '../home/reserve.ts'
 import { clusterTables } from '../home/tables.ts'
 import { prepareArrival } from './arriving.ts'
 import type { assemble, Components, Ports, Settings } from './assemble.ts'
@@ -220,7 +220,9 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   // Background work.
   const pinAnnouncer = announceKept(store.pins, components.announcer, { isUrgent: components.publicPins !== undefined })
   const uptimeDeps = { table: store.table(uptimeTable), activity, clock, log }
-  const uptime = scope.use(uptimeWorker(uptimeDeps, () => inForce.presence === ''))
+  // The uptime is measured to suggest a value for the setting `presence`, which is empty until the user has chosen one.
+  const isPresenceUnset = (): boolean => inForce.presence === ''
+  const uptime = scope.use(uptimeWorker(uptimeDeps, isPresenceUnset))
   const storeLoops = runStoreWorkers(deps, { collecting, folders, repair: () => components.pins.repair() }, scope)
   const housekeeping = runWorkers(scope, { clock, log, activity }, [machines, pinAnnouncer, uptime, ...secrets.workers])
 
@@ -269,7 +271,7 @@ function componentPorts(deps: OnlinePorts, hubs: HubIndex, space: SpacePorts): P
     store,
     readable,
     linksOf,
-    roots: removable(rootsOf(store.pins), environment),
+    roots: removableOnFullDisk(rootsOf(store.pins), environment),
     https: publicHttps(),
     measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
     diskFreeBytes: space.diskFreeBytes,
@@ -301,13 +303,16 @@ function componentSettings(deps: OnlinePorts, config: Config): Settings {
   }
 }
 
-/** Whether this peer has an existing cluster to find, and how many of its members it must meet (0: no condition). */
+/**
+ * `expected`: how many members this peer must meet, itself included, before it serves quorum operations; 0 if no number
+ * is set. `isInvited`: it has other members to find.
+ */
 function arrivalOf({ host, store }: OnlinePorts, config: Config): { isInvited: boolean; expected: number } {
-  const hasRecords = host.secrets()?.current.kind === 'member'
-  const expected = hasRecords ? expectedMembers(store, config) : 0
-  const isInvited = expected === 0 ? config.bootstrap.length > 0 : expected > 1
+  const hasMemberSecret = host.secrets()?.current.kind === 'member'
+  const expected = hasMemberSecret ? expectedMembers(store, config) : 0
 
-  return { expected, isInvited }
+  if (expected === 0) return { expected, isInvited: config.bootstrap.length > 0 }
+  return { expected, isInvited: expected > 1 }
 }
 
 function folderPorts(
@@ -350,8 +355,10 @@ function runStoreWorkers(
     diskWorkers.push(scope.use(new StoreWatch({ home, store, activities, events, folderPaths, clock })))
   }
 
-  // Without events, the workers that watch the disks must keep polling while the store is idle.
-  const diskLoops = runWorkers(scope, { clock, log, activity: events && activities?.store }, diskWorkers)
+  // A worker that is given an activity rests while that part of the peer is idle. Without disk events, the workers that
+  // watch the disks get none, because they must keep polling.
+  const diskActivity = events ? activities?.store : undefined
+  const diskLoops = runWorkers(scope, { clock, log, activity: diskActivity }, diskWorkers)
   const otherLoops = runWorkers(scope, { clock, log, activity: activities?.store }, [scrub, pieces])
 
   return [...diskLoops, ...otherLoops]
@@ -376,12 +383,14 @@ async function openMemberCalls(
   }
 }
 
+/** Tells the observer, which reports problems, about changes in the cluster, and lets it answer other members. */
 async function observe(observer: Observer | undefined, components: Components, scope: Scope): Promise<Calls> {
   const { members, ledger, openCalls } = components
 
   scope.defer(members.onChange(() => observer?.membersChanged()))
   scope.defer(
     ledger.onChange(() => {
+      // A change of rights may leave a recovery kit in need of confirmation, which is reported as a problem.
       if (ledger.state.kits.size > 0) observer?.folderChanged()
     }),
   )

@@ -22,13 +22,14 @@ export interface PublicPinDeps {
 /** Throws REQUEST_INVALID for private content and for a folder's history. */
 export async function pinForPublishing(deps: PublicPinDeps, ref: string, options: LongOptions): Promise<CID> {
   const { folders } = deps.needOnline()
-  const { resolved, isPlain } = await resolveOrigin(deps, ref, options)
+  const { resolved, isInPlainFolderOrPin } = await resolveOrigin(deps, ref, options)
 
-  // A file that a private folder has is refused, even if it is stored unencrypted: such a block may be left over from
-  // before the folder was made private. The exception is a REF into a plain folder or pin, which may have the same
-  // file.
   const requirePublic = (cid: CID): CID => {
-    const isInPrivateFolder = !isPlain && !impliedBytes(cid) && folders?.privateWith(cid)
+    // An unencrypted block may be left over from before its folder was made private, so look in the private folders
+    // too. That is unnecessary if the REF leads through a plain folder or a pin, which may have the same file, or if
+    // the CID itself reveals the bytes.
+    const isKnownPublic = isInPlainFolderOrPin || impliedBytes(cid)
+    const isInPrivateFolder = !isKnownPublic && folders?.privateWith(cid)
     if (isPrivateBlock(cid) || isInPrivateFolder) throw privateContent(`${cid}`)
     return cid
   }
@@ -47,15 +48,15 @@ export async function pinForPublishing(deps: PublicPinDeps, ref: string, options
   })
 }
 
-/** `isPlain`: the REF starts at a plain folder or at a pin. */
+/** Resolves the REF, and finds out where it starts. Throws if its root is private. */
 async function resolveOrigin(
   { reading, needOnline }: PublicPinDeps,
   ref: string,
   { signal }: LongOptions,
-): Promise<{ resolved: Resolved; isPlain: boolean }> {
+): Promise<{ resolved: Resolved; isInPlainFolderOrPin: boolean }> {
   // Wrap the folder resolver, to learn whether the REF resolves through a folder.
   let folderRoot: CID | undefined
-  const restrict = (resolvers: NameResolvers): NameResolvers => ({
+  const recordingFolderRoot = (resolvers: NameResolvers): NameResolvers => ({
     ...resolvers,
     async folder(name, options) {
       folderRoot = await resolvers.folder?.(name, options)
@@ -63,10 +64,12 @@ async function resolveOrigin(
     },
   })
 
-  const resolved = await reading.resolve(ref, { isLasting: true, restrict, signal })
-  if (resolved.space || isPrivateBlock(resolved.root)) throw privateContent(`'${ref}'`)
-  if (folderRoot?.equals(resolved.root)) return { resolved, isPlain: true }
+  // `isLasting` refuses a match if an offline member may have a better one, since the result will be pinned.
+  const resolved = await reading.resolve(ref, { isLasting: true, restrict: recordingFolderRoot, signal })
+  const privateFolder = resolved.space
+  if (privateFolder || isPrivateBlock(resolved.root)) throw privateContent(`'${ref}'`)
+  if (folderRoot?.equals(resolved.root)) return { resolved, isInPlainFolderOrPin: true }
 
-  const { ids } = await needOnline().components.pins.requestsOf(resolved.root, { signal })
-  return { resolved, isPlain: ids.length > 0 }
+  const { ids: pinRequestIds } = await needOnline().components.pins.requestsOf(resolved.root, { signal })
+  return { resolved, isInPlainFolderOrPin: pinRequestIds.length > 0 }
 }

@@ -16,7 +16,7 @@ import { type Peer, programOf } from './program.ts'
 import type { World } from './world.ts'
 
 type Proven = Reason & { kind: 'proven' }
-type OnlyCopy = { cid: CID; release: string }
+type OnlyCopy = { cid: CID; releaseText: string }
 
 /** `peer` releases the root `name`, because the `provenHolders` have proven their copies. */
 interface ProvenRelease {
@@ -25,7 +25,7 @@ interface ProvenRelease {
   root: CID
   provenHolders: Peer[]
   /** Describes the release, as the start of a finding. */
-  release: string
+  releaseText: string
 }
 
 const checkers = {
@@ -43,7 +43,10 @@ function ignoreLostManifest(): void {}
 /** True while a folder's new root is visible, and the folder still has the old state. */
 function isInTransaction(peer: Peer): boolean {
   const folders = programOf(peer).online.folders?.plain.all() ?? []
-  return folders.some(({ state }) => state.roots.state?.equals(state.cid) === false)
+  return folders.some(({ state }) => {
+    const storedRoot = state.roots.state
+    return storedRoot ? !storedRoot.equals(state.cid) : false
+  })
 }
 
 export class ReleaseWatch {
@@ -71,12 +74,17 @@ export class ReleaseWatch {
 
     return (name, root, reason) => {
       const { nowMs } = this.#world.cluster.time
-      const release = `at ${seconds(nowMs)}, ${peer.name} releases ${name} as '${reason.kind}'`
-      for (const cid of this.#onlyCopiesBelow(peer, root)) watched.set(keyOfBlock(cid), { cid, release })
+      const releaseText = `at ${seconds(nowMs)}, ${peer.name} releases ${name} as '${reason.kind}'`
+      for (const cid of this.#onlyCopiesBelow(peer, root)) watched.set(keyOfBlock(cid), { cid, releaseText })
       this.#world.judged.add(checkers.needed)
 
-      if (reason.kind === 'ended' && typeof name !== 'string') this.#checkEnded(root, release)
-      if (reason.kind === 'proven') void this.#checkProven(peer, `${name}`, reason, release).catch(ignoreLostManifest)
+      // The root of a pin is named by its CID, and every other root by a string.
+      const isPin = typeof name !== 'string'
+      if (reason.kind === 'ended' && isPin) this.#checkEnded(root, releaseText)
+      if (reason.kind === 'proven')
+        void this.#checkProven(peer, `${name}`, reason, releaseText).catch(ignoreLostManifest)
+
+      // A guard can return a promise to delay or refuse the release. This one only observes.
       return undefined
     }
   }
@@ -92,10 +100,10 @@ export class ReleaseWatch {
     return unexcusedBlocks.filter((cid) => rooted.has(keyOfBlock(cid)))
   }
 
-  #checkEnded(root: CID, release: string): void {
+  #checkEnded(root: CID, releaseText: string): void {
     const { judged, pool } = this.#world
     const dag = pool?.pinned.find((pinned) => pinned.root.equals(root))
-    if (dag) judged.check(checkers.ended, mayHaveEnded(dag), `${release}, but ${dag.name} was never unpinned`)
+    if (dag) judged.check(checkers.ended, mayHaveEnded(dag), `${releaseText}, but ${dag.name} was never unpinned`)
   }
 
   /**
@@ -122,9 +130,9 @@ export class ReleaseWatch {
     if (dropped.length === 0) return
 
     const needed = new Set(this.#neededKeys())
-    for (const [key, { cid, release }] of dropped) {
+    for (const [key, { cid, releaseText }] of dropped) {
       watched.delete(key)
-      const sentence = `${release}, but it has the only copy of ${this.#dags.nameOf(cid)}`
+      const sentence = `${releaseText}, but it has the only copy of ${this.#dags.nameOf(cid)}`
       this.#world.judged.check(checkers.needed, !needed.has(key), sentence)
     }
   }
@@ -152,12 +160,17 @@ export class ReleaseWatch {
    * missed that loss.
    */
   #isExcused(peer: Peer, cid: CID): boolean {
-    const { cluster, ledger, pool } = this.#world
+    const { cluster, pool } = this.#world
     const isElsewhere = cluster.peers.some((other) => other !== peer && other.disk.blocks.holds(cid))
-    if (isElsewhere || ledger.count(cid) > 0) return true
+    if (isElsewhere || this.#hasLostCopy(cid)) return true
 
     const machines = cluster.peers.flatMap(({ name }) => pool?.machines.get(name) ?? [])
     return machines.some(({ wasLean, added }) => wasLean && added.has(keyOfBlock(cid)))
+  }
+
+  /** True if any copy of the block has been lost since the run began. */
+  #hasLostCopy(cid: CID): boolean {
+    return this.#world.ledger.count(cid) > 0
   }
 
   /** The keys of the blocks that garbage collection would keep. */
@@ -191,7 +204,7 @@ export class ReleaseWatch {
   #currentInAll(states: State[]): Set<string> {
     const latest = states.find((state) => states.every((other) => includes(state, other)))
     const relevant = latest ? [latest] : states
-    const keySets = relevant.map(({ top }) => new Set(top && this.#keysBelow([top.unixfsRoot])))
+    const keySets = relevant.map(({ top }) => new Set(top ? this.#keysBelow([top.unixfsRoot]) : []))
     return keySets.reduce((a, b) => a.intersection(b))
   }
 
@@ -200,15 +213,15 @@ export class ReleaseWatch {
   }
 
   /** Checks that a release as `proven` does not give up the last copy of a block. */
-  #checkProven(peer: Peer, name: string, { root, provers }: Proven, release: string): Promise<void> {
+  #checkProven(peer: Peer, name: string, { root, provers }: Proven, releaseText: string): Promise<void> {
     const provenHolders = this.#world.cluster.peers.filter((other) => provers.includes(other.peer))
-    const provenRelease = { peer, name, root, provenHolders, release }
+    const provenRelease = { peer, name, root, provenHolders, releaseText }
     if (name.startsWith(vaultPrefix)) return this.#checkProvenInStores(provenRelease)
     return this.#checkProvenOnDisks(provenRelease)
   }
 
   /** Readers store the blocks of a private folder under other CIDs, so this asks their stores instead of the disks. */
-  async #checkProvenInStores({ peer, root, provenHolders, release }: ProvenRelease): Promise<void> {
+  async #checkProvenInStores({ peer, root, provenHolders, releaseText }: ProvenRelease): Promise<void> {
     const { judged, faults } = this.#world
     const { live } = await readManifest(programOf(peer).components.sealed.store, root)
 
@@ -219,11 +232,11 @@ export class ReleaseWatch {
     const isBacked = (cid: CID): boolean =>
       provenHolders.some((prover) => programOf(prover).components.sealed.store.has(cid))
     const unbackedBlock = live.find(({ cid }) => !isBacked(cid))
-    const sentence = `${release}, but none of the proven holders has ${unbackedBlock?.cid}`
+    const sentence = `${releaseText}, but none of the proven holders has ${unbackedBlock?.cid}`
     judged.check(checkers.proven, !unbackedBlock, sentence)
   }
 
-  async #checkProvenOnDisks({ peer, name, root, provenHolders, release }: ProvenRelease): Promise<void> {
+  async #checkProvenOnDisks({ peer, name, root, provenHolders, releaseText }: ProvenRelease): Promise<void> {
     const { cluster, ledger, judged } = this.#world
     const get = async (cid: CID): Promise<Block> => {
       const holder = cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!
@@ -236,12 +249,12 @@ export class ReleaseWatch {
     const keepsOwnCopy = name.startsWith('manifest/') && provenHolders.includes(peer)
     const staying = cluster.peers.filter((other) => other !== peer || keepsOwnCopy)
     const isLast = (cid: CID): boolean =>
-      peer.disk.blocks.holds(cid) && ledger.count(cid) === 0 && !staying.some(({ disk }) => disk.blocks.holds(cid))
+      peer.disk.blocks.holds(cid) && !this.#hasLostCopy(cid) && !staying.some(({ disk }) => disk.blocks.holds(cid))
 
     ledger.update()
     const released = manifest?.live.map(({ cid }) => cid) ?? this.#dags.blocksOf(root)
     const unbackedBlock = released.find(isLast)
-    const sentence = () => `${release} with the only copy of ${this.#dags.nameOf(unbackedBlock!)}`
+    const sentence = () => `${releaseText} with the only copy of ${this.#dags.nameOf(unbackedBlock!)}`
     judged.check(checkers.proven, !unbackedBlock, sentence)
   }
 }

@@ -50,6 +50,10 @@ const longRounds = [7, 11]
  */
 const monthMs = 27 * dayMs
 const monthsOfAbsence = Math.ceil((365 * dayMs) / monthMs)
+/** The chance that the absent writer edits the folder in a given month. */
+const absentEditChance = 0.6
+/** How long the cluster runs in each month of the absence but the first. */
+const monthRunMs = 1_500
 /**
  * A machine that causes more simulator events per second is in a busy loop. An idle one stays below a tenth of this.
  */
@@ -78,7 +82,8 @@ export async function runSeed(preset: PresetName, options: PeerOptions): Promise
 export async function runPeers(preset: PresetName, { bug, peers, ...options }: PeerOptions): Promise<PeerResult> {
   const random = seededRandom(options.seed ^ 0x9001)
   const shape: PresetShape = presets[preset].shapeOf(random)
-  // Forwarded writes are committed by one member, so they hardly ever race for the register.
+  // Members normally forward their writes to buckets to one member, so commits hardly ever race. Every fourth seed
+  // turns the forwarding off.
   const commitsRace = preset === 'peer' && options.seed % 4 === 0
 
   // `runModel` creates the model before it starts the first program.
@@ -160,13 +165,20 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const { storage, shape, household, claims, kits, locks } = this.#world
     const storageTicket = storage.get(peer)
     const isStorage = storageTicket !== undefined
-    const ticket = claims?.second?.peer === peer ? claims.second.ticket : storageTicket
+    // Storage machines, and the second laptop of the `claims` workload, join the cluster with a ticket.
+    const secondLaptop = claims?.second
+    const ticket = secondLaptop?.peer === peer ? secondLaptop.ticket : storageTicket
+
+    // Each workload that is part of this run adds its own options. The one for pins observes the calls of the pins
+    // component, and makes groups so large that no pin is split.
+    const pinOptions = this.pins && { watch: this.pins.spoil, groupBytes: wholePinBytes }
+    const lockOptions = locks && { copies: limits.copiesMax }
 
     const program = await PeerProgram.start(ports, {
-      ...(this.pins && { watch: this.pins.spoil, groupBytes: wholePinBytes }),
+      ...pinOptions,
       rowsInMemory: shape.feeds?.rowsInMemory,
       ticket,
-      ...(locks && { copies: limits.copiesMax }),
+      ...lockOptions,
       bug: bug && bugNamed(bug),
       settings: (household ?? claims)?.settingsOf(peer),
       doors: (kits ?? claims)?.doors,
@@ -248,10 +260,11 @@ class PeerModel extends Model<PeerProgram, Operation> {
       this.#beginAbsence(writer)
 
       for (let month = 0; month < monthsOfAbsence; month++) {
-        if (this.members().includes(writer) && this.random.unit() < 0.6) pool.edit(writer)
+        if (this.members().includes(writer) && this.random.unit() < absentEditChance) pool.edit(writer)
         await super.work(stepsInMonth(month, stepsPerPhase))
-        // The other members need time to detect the writer's absence.
-        await time.run(month === 0 ? roundRunMs : 1_500)
+
+        // The first month runs longer, because the other members need time to detect the writer's absence.
+        await time.run(month === 0 ? roundRunMs : monthRunMs)
         this.cluster.skip(monthMs)
       }
 
@@ -308,6 +321,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     for (const [checker, cases] of Object.entries(lastAttempt.counts)) this.judged.add(checker, cases)
     this.judged.add(atRestChecker)
 
+    // `mayStay`: a machine that has not finished leaving the cluster is not an error.
     const unfinished = this.unfinished({ mayStay: true })
     if (this.faults.areAllUp) await this.#check('last', this.judged)
     const unrestFindings = unrestSentences.map((sentence) => ({ checker: atRestChecker, sentence }))
@@ -327,10 +341,13 @@ class PeerModel extends Model<PeerProgram, Operation> {
   #isReadyForChecks(round: number, unrestSentences: readonly string[]): boolean {
     const { ledger, pool, shape } = this.#world
     const isQuiet = unrestSentences.length === 0 && this.clients.isIdle
+    // The members must agree on the member list, unless the run has expelled some of them.
     const isCalm = isQuiet && (shape.rights?.expels || this.agree())
 
     if (!this.faults.areAllUp) return false
     if (round === roundsMax) return true
+
+    // With the pool workload, the cluster must also have had the time to notice every lost block.
     return isCalm && (!pool || ledger.isAllNoticeable)
   }
 
@@ -358,6 +375,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const { shape, ledger } = this.#world
     const before = new Map(this.members().map((peer) => [peer, this.#stateOf(peer)]))
 
+    // With `isUnread`, audits alone must find the losses, so do not scrub before they have had the time.
     const mayScrub = !shape.pins?.isUnread || ledger.isAllNoticeable
     if (mayScrub) await this.onAll((peer, program) => ledger.scrub(peer, program), roundRunMs)
 

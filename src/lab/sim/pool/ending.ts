@@ -30,6 +30,12 @@ const checkers = {
   capacity: 'capacity is respected',
 } as const
 
+/** The name under which the report counts the cases of `checkers.lost` in which content really was lost. */
+const realLossCounter = `${checkers.lost}, when something is`
+
+/** The most space that one group takes: its blocks, and a quarter more for its manifest. */
+const groupWithManifestBytes = 1.25 * groupBytes
+
 const folderAt = (peer: Peer): OpenFolder | undefined => programOf(peer).folderOf(poolFolder)
 
 export class PoolEnding {
@@ -49,6 +55,7 @@ export class PoolEnding {
     for (const checker of Object.values(checkers)) judged.add(checker, 0)
   }
 
+  /** Runs all checks. Also lists the surviving content in `workload.kept` and `workload.readable`, for later checks. */
   async judge(): Promise<void> {
     const { workload } = this.#deps
     workload.kept = []
@@ -58,6 +65,8 @@ export class PoolEnding {
       this.#checkFolder(),
       ...workload.pinned.map((dag) => this.#checkPin(dag)),
     ])
+
+    // The stores can be checked only if all needed blocks are known. A run with `shape.pins` has no folder.
     if (isFolderKnown || this.#deps.shape.pins) this.#checkStores()
   }
 
@@ -86,7 +95,7 @@ export class PoolEnding {
       if (earlier && !includes(state, earlier)) this.#checkLoss(name, cid, { what: 'a state', wasStored: true })
     }
 
-    const lostFiles = files.filter((file) => !this.#fileExists(file))
+    const lostFiles = files.filter((file) => !this.#checkFileSurvived(file))
     const readable = files.filter((file) => file.isCurrent && !lostFiles.includes(file))
     workload.readable.push(...readable.map(({ cid }) => cid))
 
@@ -110,15 +119,15 @@ export class PoolEnding {
   }
 
   /**
-   * Like `#exists`, for a file. Its content may never have been in any store if its writer was lean, or copied or moved
-   * it without reading it.
+   * Like `#checkSurvived`, for a file. Its content may never have been in any store if its writer was lean, or
+   * copied or moved it without reading it.
    */
-  #fileExists(file: FileEntry): boolean {
+  #checkFileSurvived(file: FileEntry): boolean {
     const { machines, dags, workload } = this.#deps
     const writer = machineOf(file.dot)
     const isBlind = file.isCopy || workload.movedBlindly.has(`${writer} ${file.path}`)
     const wasStored = !isBlind && !machines.get(writer).wasLean
-    return this.#exists(ownerOf(file), dags.blocksOf(file.cid), { what: file.path, wasStored })
+    return this.#checkSurvived(ownerOf(file), dags.blocksOf(file.cid), { what: file.path, wasStored })
   }
 
   /** Returns true if the folder must be reported as safe: no block is lost, and enough members can keep it. */
@@ -167,7 +176,7 @@ export class PoolEnding {
     const names = lostFiles.map(({ cid }) => this.#deps.dags.nameOf(cid))
     const sentence = () => `${name} reports ${reported} as lost ('${state}'); expected ${expected}: ${names}`
     this.#check('lost', reported === expected, sentence)
-    this.#judged.add(`${checkers.lost}, when something is`, Number(unserved.length > 0))
+    this.#judged.add(realLossCounter, Number(unserved.length > 0))
   }
 
   async #checkPin(dag: Pinned): Promise<void> {
@@ -178,7 +187,11 @@ export class PoolEnding {
     const cids = dag.blocks.map(({ cid }) => cid)
     const mayExpire = dag.requests.some(({ expires }) => expires)
     if (mayExpire) claims.withdraw(dag)
-    const wasStored = dag.requests.some(({ isDone }) => isDone) && dag.removals.length === 0 && !mayExpire
+
+    // The cluster must have the content only if a request to pin it has succeeded, and nothing may have ended the pin.
+    const wasPinned = dag.requests.some(({ isDone }) => isDone)
+    const mayHaveEnded = dag.removals.length > 0 || mayExpire
+    const wasStored = wasPinned && !mayHaveEnded
     if (!info) {
       if (wasStored) this.#checkLoss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored })
       return
@@ -186,12 +199,12 @@ export class PoolEnding {
 
     workload.kept.push({ dag, wanted: info.copies })
     for (const cid of cids) this.#neededBlocks.set(keyOfBlock(cid), cid)
-    const exists = this.#exists(dag.name, cids, { what: dag.name, wasStored })
+    const exists = this.#checkSurvived(dag.name, cids, { what: dag.name, wasStored })
 
     const losses = await programOf(peer).components.pins.losses(dag.root)
     const absent = (await losses?.absent(cids)) ?? []
     this.#checkReportedLosses(peer, dag, absent)
-    this.#judged.add(`${checkers.lost}, when something is`, Number(!exists))
+    this.#judged.add(realLossCounter, Number(!exists))
 
     if (!exists) return
 
@@ -205,7 +218,7 @@ export class PoolEnding {
     const lostCids = cids.filter((cid) => this.#deps.ledger.holdersOf(cid).length === 0)
     const sentence = () =>
       `${peer.name} reports ${absent.length} lost blocks of ${dag.name}; actually lost: ${lostCids.length}`
-    this.#check('lost', `${absent}` === `${lostCids}`, sentence)
+    this.#check('lost', absent.join() === lostCids.join(), sentence)
   }
 
   /** Checks that an intact pin has its copies, and is reported as held if enough members can take it. */
@@ -226,7 +239,7 @@ export class PoolEnding {
    * True if all blocks exist; otherwise checks each loss. `owner` is the pin or write that needs them, and `wasStored`
    * is true if some store has certainly had them.
    */
-  #exists(owner: string, cids: readonly CID[], how: { what: string; wasStored: boolean }): boolean {
+  #checkSurvived(owner: string, cids: readonly CID[], how: { what: string; wasStored: boolean }): boolean {
     const { ledger, claims } = this.#deps
     const lostCids = cids.filter((cid) => ledger.holdersOf(cid).length === 0)
     for (const cid of lostCids) this.#checkLoss(owner, cid, how)
@@ -276,7 +289,7 @@ export class PoolEnding {
     if (isLeaving) return false
 
     const freeBytes = capacity - components.pins.summary().heldBytes
-    const neededBytes = this.#deps.shape.pins ? pinBytes : 1.25 * groupBytes
+    const neededBytes = this.#deps.shape.pins ? pinBytes : groupWithManifestBytes
     return freeBytes >= neededBytes
   }
 
@@ -349,6 +362,7 @@ export class PoolEnding {
       if (!isOwn(key) && disk.blocks.holds(cid)) heldBytes += bytes.byteLength
     }
 
+    // A machine that has room for all content passes trivially, so it does not count as a case.
     if (capacity < allBytes) {
       const sentence = () => `${name} holds ${heldBytes} bytes for others, but offers only ${capacity}`
       this.#check('capacity', heldBytes <= capacity, sentence)

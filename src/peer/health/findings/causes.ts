@@ -13,53 +13,57 @@ import type { LocalChange } from '../../../folders/types.ts'
 import type { EndedKey } from '../../access-keys/record.ts'
 import type { FolderCopies } from './folder-copies.ts'
 
-/**
- * How serious the finding usually is, what it puts at risk, and the loss of what (a machine or a zone) would do harm.
- */
-type Traits = [usualLevel: FindingInfo['level'], subject: FindingInfo['subject'], loss: FindingInfo['loss']]
+type Traits = [
+  /** How serious the finding usually is. */
+  usualLevel: FindingInfo['level'],
+  /** What it puts at risk. */
+  subject: FindingInfo['subject'],
+  /** The failure that would do harm: the loss of one machine, or of a whole zone. */
+  loss: FindingInfo['loss'],
+]
 
 export const causes = {
-  excluded: ['unsafe', 'changes', 'machine'],
-  unmet: ['unchecked', 'files', 'machine'],
-  catalog: ['unsafe', 'versions', 'none'],
-  unreadable: ['unsafe', 'files', 'none'],
-  unopened: ['unsafe', 'changes', 'machine'],
-  failing: ['unsafe', 'changes', 'machine'],
-  onlyStorage: ['unsafe', 'files', 'machine'],
-  sparse: ['unsafe', 'files', 'machine'],
-  onlyMachine: ['unsafe', 'files', 'machine'],
-  blocked: ['unsafe', 'files', 'machine'],
-  single: ['unsafe', 'files', 'machine'],
-  pinsShort: ['unsafe', 'pins', 'machine'],
-  pinsSingle: ['unsafe', 'pins', 'machine'],
-  offSiteEnded: ['unsafe', 'files', 'zone'],
-  stuck: ['unsafe', 'changes', 'machine'],
-  offSite: ['unsafe', 'files', 'zone'],
-  keyUnprinted: ['unsafe', 'key', 'zone'],
-  kitOutdated: ['unsafe', 'key', 'zone'],
-  lock: ['unsafe', 'locks', 'none'],
-  held: ['unsafe', 'changes', 'machine'],
-  unshareable: ['unsafe', 'changes', 'machine'],
-  localChanges: ['unsafe', 'changes', 'machine'],
-  stranded: ['unsafe', 'changes', 'machine'],
-  hidden: ['unchecked', 'pins', 'machine'],
-  offline: ['unknown', 'files', 'machine'],
-  asleep: ['unknown', 'files', 'none'],
-  uncounted: ['unknown', 'files', 'machine'],
-  doubt: ['unknown', 'files', 'machine'],
-  staged: ['pending', 'changes', 'machine'],
-  sleepers: ['pending', 'files', 'machine'],
-  unconnected: ['pending', 'files', 'machine'],
-  copying: ['pending', 'files', 'machine'],
-  awaited: ['pending', 'files', 'machine'],
-  pinsCopying: ['pending', 'pins', 'machine'],
-  offSitePending: ['pending', 'files', 'zone'],
-  revoked: ['note', 'changes', 'machine'],
-  versions: ['note', 'versions', 'none'],
-  paused: ['note', 'changes', 'machine'],
-  ignored: ['note', 'changes', 'machine'],
-  recent: ['note', 'changes', 'machine'],
-  keyEnded: ['note', 'key', 'none'],
+  excluded: ['unsafe', 'changes', 'machine'], // This machine is not admitted to its cluster.
+  unmet: ['unchecked', 'files', 'machine'], // This machine has not reached its cluster yet.
+  catalog: ['unsafe', 'versions', 'none'], // This machine has lost the database of its content.
+  unreadable: ['unsafe', 'files', 'none'], // Some files cannot be read from any online machine.
+  unopened: ['unsafe', 'changes', 'machine'], // A folder cannot be opened.
+  failing: ['unsafe', 'changes', 'machine'], // A folder reports a failure.
+  onlyStorage: ['unsafe', 'files', 'machine'], // The other machines take only encrypted content.
+  sparse: ['unsafe', 'files', 'machine'], // Too few copies, since the files here do not count.
+  onlyMachine: ['unsafe', 'files', 'machine'], // No other machine can keep a copy.
+  blocked: ['unsafe', 'files', 'machine'], // No more copies of a folder can be made for now.
+  single: ['unsafe', 'files', 'machine'], // A folder is on this machine alone.
+  pinsShort: ['unsafe', 'pins', 'machine'], // No more copies of some pins can be made for now.
+  pinsSingle: ['unsafe', 'pins', 'machine'], // Some pins are on one machine alone.
+  offSiteEnded: ['unsafe', 'files', 'zone'], // The only off-site machine has stopped keeping copies.
+  stuck: ['unsafe', 'changes', 'machine'], // The changes in a mount cannot be shared.
+  offSite: ['unsafe', 'files', 'zone'], // Content lacks an off-site copy.
+  keyUnprinted: ['unsafe', 'key', 'zone'], // No recovery kit or key was printed.
+  kitOutdated: ['unsafe', 'key', 'zone'], // No kit has the address of a surviving holder.
+  lock: ['unsafe', 'locks', 'none'], // This machine has lost some locked content.
+  held: ['unsafe', 'changes', 'machine'], // Files wait for the user to accept or revert them.
+  unshareable: ['unsafe', 'changes', 'machine'], // Some files cannot be shared.
+  localChanges: ['unsafe', 'changes', 'machine'], // A receive-only directory has local changes.
+  stranded: ['unsafe', 'changes', 'machine'], // A mount has incomplete or unshared files.
+  hidden: ['unchecked', 'pins', 'machine'], // Too many machines are offline to check all copies.
+  offline: ['unknown', 'files', 'machine'], // The machines that would make copies are unreachable.
+  asleep: ['unknown', 'files', 'none'], // Some files are only on a machine that is asleep.
+  uncounted: ['unknown', 'files', 'machine'], // A folder's copies cannot be counted now.
+  doubt: ['unknown', 'files', 'machine'], // The counts of copies may be incomplete.
+  staged: ['pending', 'changes', 'machine'], // A mount has changes that are not shared yet.
+  sleepers: ['pending', 'files', 'machine'], // Copies wait for a sleeping machine.
+  unconnected: ['pending', 'files', 'machine'], // New content waits for any other machine.
+  copying: ['pending', 'files', 'machine'], // A folder is being copied or scanned.
+  awaited: ['pending', 'files', 'machine'], // A machine with the folder is expected back.
+  pinsCopying: ['pending', 'pins', 'machine'], // Some pins are being copied.
+  offSitePending: ['pending', 'files', 'zone'], // An off-site copy is not complete yet.
+  revoked: ['note', 'changes', 'machine'], // This machine has lost its access to a folder.
+  versions: ['note', 'versions', 'none'], // Some earlier versions cannot be read.
+  paused: ['note', 'changes', 'machine'], // A folder is paused here.
+  ignored: ['note', 'changes', 'machine'], // A mount has ignored files.
+  recent: ['note', 'changes', 'machine'], // The latest changes have no copies yet.
+  keyEnded: ['note', 'key', 'none'], // An access key has stopped working.
 } as const satisfies Record<string, Traits>
 export type Cause = keyof typeof causes
 
@@ -101,23 +105,25 @@ interface MissingKey {
   reader?: { peer: PeerId; name: string } | undefined
 }
 
-type Details = Record<CopiesCause, { folder: string; copies: FolderCopies }> &
-  Record<'revoked' | 'versions', { folder: string }> &
-  Record<'held' | 'unshareable', UnsharedFiles> &
-  Record<'unreadable' | 'asleep', { folder: string; lost: LostFiles; copies?: FolderCopies }> &
-  Record<'unopened' | 'failing', { folder: string; why: string }> &
-  Record<'stuck' | 'staged' | 'stranded' | 'ignored', { folder: string; mount: MountInfo }> &
-  Record<'offSite' | 'offSitePending', { lack: OffSiteLack }> &
-  Record<'kitOutdated' | 'keyUnprinted', MissingKey> & {
-    excluded: { trouble: Trouble }
-    paused: { folder: string; why: string | undefined }
-    localChanges: { folder: string; changes: readonly LocalChange[]; isStranded: boolean }
-    recent: { folder: string; files: number }
-    pinsSingle: { count: number }
-    offSiteEnded: { lapse: Lapse }
-    doubt: { doubt: Doubt; unreached: readonly PeerId[] }
-    keyEnded: { key: EndedKey }
-  }
+/** By cause, the details of its findings. A cause that is not listed has none. */
+interface Details
+  extends Record<CopiesCause, { folder: string; copies: FolderCopies }>,
+    Record<'revoked' | 'versions', { folder: string }>,
+    Record<'held' | 'unshareable', UnsharedFiles>,
+    Record<'unreadable' | 'asleep', { folder: string; lost: LostFiles; copies?: FolderCopies }>,
+    Record<'unopened' | 'failing', { folder: string; why: string }>,
+    Record<'stuck' | 'staged' | 'stranded' | 'ignored', { folder: string; mount: MountInfo }>,
+    Record<'offSite' | 'offSitePending', { lack: OffSiteLack }>,
+    Record<'kitOutdated' | 'keyUnprinted', MissingKey> {
+  excluded: { trouble: Trouble }
+  paused: { folder: string; why: string | undefined }
+  localChanges: { folder: string; changes: readonly LocalChange[]; isStranded: boolean }
+  recent: { folder: string; files: number }
+  pinsSingle: { count: number }
+  offSiteEnded: { lapse: Lapse }
+  doubt: { doubt: Doubt; unreached: readonly PeerId[] }
+  keyEnded: { key: EndedKey }
+}
 
 interface Common {
   folder?: string | undefined
