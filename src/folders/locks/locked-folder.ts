@@ -30,6 +30,7 @@ export interface LockedFolderDeps {
   keys: Pick<KeyRing, 'keyFor'>
 }
 
+/** A locked state that has been read and decoded. */
 export interface Seen {
   state: State
   /** When the state arrived, by this machine's clock. */
@@ -131,18 +132,21 @@ export class LockedFolder implements BlockReader {
     return await this.#merge(found)
   }
 
-  /** For each key, the newest readable state that had arrived by `cutMs`. */
+  /** For each of the folder's groups (`LockedState.key`), the newest readable state that had arrived by `cutMs`. */
   async #newestArrivedBy(cutMs: number): Promise<Seen[]> {
     const found: Seen[] = []
-    for (const ofKey of Map.groupBy(this.states, ({ key }) => key).values()) {
-      const newestFirst = ofKey.filter(({ seenMs }) => seenMs <= cutMs).reverse()
+    for (const ofGroup of Map.groupBy(this.states, ({ key }) => key).values()) {
+      const newestFirst = ofGroup.filter(({ seenMs }) => seenMs <= cutMs).reverse()
       const newest = await this.#firstReadable(newestFirst)
       if (newest) found.push(newest)
     }
     return found
   }
 
-  /** Adds states that arrived shortly after `cutMs`, since they may contain the last writes from before it. */
+  /**
+   * A state reaches this machine some time after it was written. So this adds states that arrived (`seenMs`) shortly
+   * after `cutMs`, if they were changed (`changedMs`) before it.
+   */
   async #withLateArrivals(arrived: readonly Seen[], cutMs: number): Promise<Seen[]> {
     const lagEndMs = cutMs + folderLimits.lockedStateLagMs
     const late = this.states.filter(({ seenMs }) => seenMs > cutMs && seenMs <= lagEndMs)
@@ -152,10 +156,13 @@ export class LockedFolder implements BlockReader {
       const next = await this.read(locked)
       if (!next) continue
 
-      // Stop at the first state with a change after `cutMs`. Take an earlier one only if it has newer changes.
+      // A state that was changed after `cutMs` is used only if there is no other.
       const changedMs = changedMsOf(next)
-      if (changedMs > cutMs && found.length > 0) break
-      if (found.every((earlier) => changedMsOf(earlier) < changedMs)) found.push(next)
+      const isTooNew = changedMs > cutMs
+      if (isTooNew && found.length > 0) break
+
+      const hasNewerChanges = found.every((earlier) => changedMsOf(earlier) < changedMs)
+      if (hasNewerChanges) found.push(next)
     }
     return found
   }
@@ -179,8 +186,8 @@ export class LockedFolder implements BlockReader {
     names: readonly string[],
     how: Pick<Restoring, 'allows'> & { atMs: number },
   ): Promise<Directory | undefined> {
-    // Do not rely on `latestMs` if there is a bucket tree. A purge or expiry removes the time of a deletion from
-    // `latestMs`, although the bucket tree still has the deleted version.
+    // `state.bucket` is a second tree, with S3's versions. If there is one, `latestMs` is not reliable: a purge or
+    // expiry removes the time of a deletion from `latestMs`, although that tree still has the deleted version.
     const isUnchanged = !state.bucket && (state.top?.latestMs ?? 0) <= how.atMs
     if (seenMs <= how.atMs || isUnchanged) return state.top
 

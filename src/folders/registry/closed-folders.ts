@@ -16,6 +16,7 @@ import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { equalRights, may } from '../../core/rights.ts'
 import type { Reason } from '../../core/roots.ts'
+import { rowsBelow } from '../../core/rows.ts'
 import { count, flag, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
@@ -62,7 +63,7 @@ export function putClosedRow(
 export const deleteClosedRow = (id: string): TableOperation => ({ delete: prefix + id })
 
 export function closedRows(table: Table): ClosedFolder[] {
-  return Array.from(table.range({ from: prefix, to: 'left0' }), ([, value]) => rows.decode(value))
+  return Array.from(table.range(rowsBelow(prefix)), ([, value]) => rows.decode(value))
 }
 
 /** Releases the state, local snapshots and cached settings of a folder that is not open. */
@@ -104,27 +105,32 @@ export class ClosedFolders extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { table, records, log } = this.#deps
     const allEnded = lazy(() => records.ended({ signal }).then(requireConclusive))
-    let isDone = true
+    let hasFailed = false
 
     for (const closed of closedRows(table)) {
       await this.#release(closed, allEnded, { signal }).catch((error: unknown) => {
         signal.throwIfAborted()
-        isDone = false
+        hasFailed = true
         log.debug(`the stored data of the closed folder ${closed.name} cannot be released yet: ${sentenceOf(error)}`)
       })
     }
 
-    return { next: 'later', delayMs: isDone ? folderLimits.leftEveryMs : folderLimits.headsEveryMs }
+    // After a failure, try again as often as open folders read the other machines' heads.
+    return { next: 'later', delayMs: hasFailed ? folderLimits.headsEveryMs : folderLimits.leftEveryMs }
   }
 
-  /** Takes the steps that are due for one closed folder. Later calls take the rest. */
+  /**
+   * Takes the steps that are due for one closed folder. Later calls take the rest.
+   * 1. If it has ended, the members' copies go to the trash. Otherwise this machine gives up its role in the groups.
+   * 2. After the trash period, the local state is released, if the folder has ended or has a proven copy elsewhere.
+   */
   async #release(
-    { id, name, atMs, hasEnded: hadEnded }: ClosedFolder,
+    { id, name, atMs: closedAtMs, hasEnded: hadEnded }: ClosedFolder,
     allEnded: () => Promise<Ended[]>,
     options: Abortable,
   ): Promise<void> {
     const { records, pins } = this.#deps
-    // Check again, since a removed folder may have been restored meanwhile. Undefined means that this is uncertain.
+    // Check again, since a removed folder may have been restored meanwhile. Undefined: too few members answered.
     const hasEnded = hadEnded && (await records.lacksId(name, id, options))
     if (hasEnded === undefined) return
 
@@ -132,13 +138,14 @@ export class ClosedFolders extends WakeableWorker {
     const removal = endedFolders.find(({ ids }) => ids.includes(id))
     const isOlderThan = (sinceMs: number, periodMs: number): boolean => sinceMs <= pins.passed.expiredBeforeMs(periodMs)
 
-    // A removal can spare the folder for a while (`sparedMs`), during which all copies stay.
+    // Step 1. A removal can spare the folder for a while (`sparedMs`), during which all copies stay.
     if (removal?.sparedMs && !isOlderThan(removal.atMs, removal.sparedMs)) return
+
     if (hasEnded) await this.#removeMembersCopies(id, options)
     else await this.#whileClosed(id, () => pins.pool.resign(id, options))
 
-    // Once the trash period is over, release the local state.
-    if (!isOlderThan(atMs, times.trashMs)) return
+    // Step 2. Wait until neither the closing nor the removal can be undone.
+    if (!isOlderThan(closedAtMs, times.trashMs)) return
     if (removal && !isOlderThan(removal.atMs, restorableMs(removal))) return
 
     const { rights = equalRights, membership } = this.#deps
@@ -172,13 +179,17 @@ export class ClosedFolders extends WakeableWorker {
     const keptRoot = keptState(store.pins, id)
     if (!keptRoot) return { kind: 'leftover' }
 
+    // The groups are the lists of blocks by which the folder is replicated.
     using set = pins.pool.open(id)
     await set.refresh(options)
-    const isGrouped = await set.makesRedundant(options)
+    const areGroupsProven = await set.makesRedundant(options)
     const states = await set.states(options)
-    const grouped: Reason = { kind: 'grouped', provers: proversOf(states) }
-    if (isGrouped && set.covered?.equals(keptRoot)) return grouped
+    const provenByGroups: Reason = { kind: 'grouped', provers: proversOf(states) }
 
+    // `set.covered` is the last state whose blocks were all found in the groups.
+    if (areGroupsProven && set.covered?.equals(keptRoot)) return provenByGroups
+
+    // Otherwise, look for an online machine whose state includes ours.
     const ownState = await readState(store, keptRoot, options)
     const definition = await records.get(name, options)
     const ids = definition?.ids ?? [id]
@@ -186,7 +197,8 @@ export class ClosedFolders extends WakeableWorker {
 
     for (const { peer, root, isWhole } of reads.flatMap(acceptPartial)) {
       const member = membership.member(peer)
-      const isInGroups = isGrouped && isSubject(states, root)
+      // Its state is complete if the machine says so (`isWhole`), or if the proven groups were made for that state.
+      const isInGroups = areGroupsProven && isSubject(states, root)
       if (peer === membership.self || !member) continue
       if (!isWhole && !isInGroups) continue
       if (pins.awayMs(peer) > 0) continue
@@ -199,7 +211,7 @@ export class ClosedFolders extends WakeableWorker {
       // The other machine's state must include ours. Even then its head may be outdated, so a proof of the copy is
       // required as well.
       if (!theirState || !includes(theirState, ownState)) continue
-      if (isInGroups) return grouped
+      if (isInGroups) return provenByGroups
       if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }
     }
     return undefined

@@ -2,6 +2,9 @@
 // the folder open fetches all versions and says so in its head. While too few have, the online one with the lowest peer
 // ID pins whole states on other members. Once every member is upgraded and the folder's groups are proven,
 // `releaseStatePins` ends those pins.
+//
+// A *head* is the record in which a machine announces its state of the folder. A state is *whole* on a machine that
+// stores all its content, including earlier versions.
 
 import { CID } from 'multiformats/cid'
 import type { PinInfo, Replication } from '../../api/pins.ts'
@@ -57,8 +60,8 @@ export function legacyHooksOf(
   return {
     async holders(options) {
       const pinned = acceptPartial(await records.pinned(id, options))
-      const last = pinned.slice(-2)
-      const statuses = await Promise.all(last.map((root) => pins.status(CID.parse(root), options)))
+      const newestTwo = pinned.slice(-2)
+      const statuses = await Promise.all(newestTwo.map((root) => pins.status(CID.parse(root), options)))
       return statuses.flatMap((status) => status?.holders ?? [])
     },
     async hasPins(options) {
@@ -82,6 +85,7 @@ export async function completeState(
   const { cid, roots, state: present } = state
   if (!cid || roots.isWhole) return
 
+  // Only what was added since the last whole state can be missing.
   const before = roots.whole && (await readState(store, roots.whole))
   const seen = new Seen()
   const breaks = new Breaks(clock)
@@ -105,6 +109,7 @@ export async function completeState(
   if (failure) throw failure
 
   // Mark the state as whole only if it is still current: a later state may have released some of its blocks.
+  // `between` runs this between two changes of the state.
   await state.between(async () => {
     if (state.cid === cid) await roots.keepWhole(cid)
   })
@@ -133,28 +138,33 @@ export async function legacyStatus(
   const { membership, pins } = deps
   const { self } = membership
   const { cid, roots } = state
-  const storageMembers = membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
-  const needed = Math.max(Math.min(2, deps.copies()), Math.min(deps.copies(), storageMembers.length))
+  const membersWithSpace = membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
 
-  // A machine that has been offline for days may be lost, and does not count.
+  // Fewer copies than wanted are safe if the cluster has no room for more, but one copy is safe only if one is wanted.
+  const possibleCopies = Math.max(2, membersWithSpace.length)
+  const needed = Math.min(deps.copies(), possibleCopies)
+
+  // Count the machines that have the folder open. One that has been offline for days may be lost, and does not count.
   const expectedHeads = others.filter(({ peer }) => pins.awayMs(peer) < times.folderAwayMs)
   const hasAll = ({ isWhole, root }: Head): boolean => isWhole && cid?.equals(root) === true
   const peersWithCopy = new Set(expectedHeads.filter(hasAll).map(({ peer }) => peer))
   if (roots.isWhole) peersWithCopy.add(self)
 
-  // Holders that cannot be confirmed do not count as copies.
-  const pin = cid && peersWithCopy.size < needed ? await pins.status(cid, { signal }).catch(() => undefined) : undefined
+  // If those are too few, add the holders of the state's pin.
+  const needsPin = peersWithCopy.size < needed
+  // A failure is harmless: holders that cannot be confirmed do not count as copies.
+  const pin = cid && needsPin ? await pins.status(cid, { signal }).catch(() => undefined) : undefined
   signal?.throwIfAborted()
   for (const peer of pin?.holders ?? []) peersWithCopy.add(peer)
-  const asleep = pin && causeOf(pin).cause === 'away' ? pin.places.filter(({ state }) => state === 'away') : []
+  const sleepingHolders = sleepingHoldersOf(pin)
 
   const holders = [...peersWithCopy].filter((peer) => pins.awayMs(peer) === 0).sort()
-  const copiesWithAway = peersWithCopy.union(new Set(asleep.map(({ peerId }) => peerId))).size
+  const copiesWithAway = peersWithCopy.union(sleepingHolders).size
   const counts = { wanted: deps.copies(), copies: holders.length, copiesWithAway, holders, groups: 0 }
   if (holders.length >= needed) return { ...counts, state: 'safe' }
 
   // If a member is available, `LegacyStatePinner` will pin the new state on it within half a minute.
-  const willBePinned = !pin && peersWithCopy.size < needed && hasFreeMember(storageMembers, self, others)
+  const willBePinned = !pin && needsPin && hasFreeMember(membersWithSpace, self, others)
   const isFetchedElsewhere = expectedHeads.some((head) => !hasAll(head) && pins.awayMs(head.peer) === 0)
   const isCopying = !roots.isWhole || willBePinned || pin?.state === 'copying' || isFetchedElsewhere
   if (isCopying) return { ...counts, state: 'copying' }
@@ -167,16 +177,25 @@ export async function legacyStatus(
   return waiting
 }
 
+/** The offline members that a pin is waiting for. */
+function sleepingHoldersOf(pin: PinInfo | undefined): Set<PeerId> {
+  if (!pin || causeOf(pin).cause !== 'away') return new Set()
+
+  const awayPlaces = pin.places.filter(({ state }) => state === 'away')
+  return new Set(awayPlaces.map(({ peerId }) => peerId))
+}
+
 /** True if a member that does not have the folder open could keep a copy. `others` are the heads of those that do. */
 function hasFreeMember(
-  storageMembers: ReturnType<Membership['members']>,
+  membersWithSpace: ReturnType<Membership['members']>,
   self: PeerId,
   others: readonly Head[],
 ): boolean {
-  if (others.length === 0 && storageMembers.length > 1) return true
+  // If the folder is open only here, any other member counts, even one that is offline.
+  if (others.length === 0 && membersWithSpace.length > 1) return true
 
   const hasOpen = (peer: PeerId): boolean => peer === self || others.some((head) => head.peer === peer)
-  return storageMembers.some(({ peer, liveness }) => liveness === 'alive' && !hasOpen(peer))
+  return membersWithSpace.some(({ peer, liveness }) => liveness === 'alive' && !hasOpen(peer))
 }
 
 function causeOfWaiting(pin: PinInfo | undefined): Replication['cause'] {
@@ -264,13 +283,16 @@ export class LegacyStatePinner implements Worker {
     const { state, options } = this.#folder
     const later: StepResult = { next: 'later', delayMs: folderLimits.copiesEveryMs }
     const { cid } = state
-    const areReliable = this.#areReliable()
+    const areReliable = this.#trackReliability()
 
     // There is no complete state to pin yet. Check again soon, so that a newly shared folder gets its copies quickly.
     if (!cid || !state.roots.isWhole) return { next: 'later', delayMs: folderLimits.retryMs }
+
+    // Only one of the machines with a copy manages the pins.
     const machines = this.#machinesWithCopy(cid)
     if (!this.#hasLowestId(machines)) return later
 
+    // Read which states are pinned, oldest first, and how their pins are doing.
     const pinned = await records.pinned(options.id, { signal })
     if (pinned instanceof Inconclusive) return later
     const recent = pinned.slice(-pinnedStatesMax)
@@ -285,6 +307,7 @@ export class LegacyStatePinner implements Worker {
     const needsPin = wantedCopies > (currentPin?.copies ?? 0)
     const newestHeld = pinsByRoot.findLast(({ pin }) => isHeld(pin))?.root
 
+    // Unpin the states that are no longer needed, and then pin the current one.
     const obsolete = wantedCopies === 0 ? pinned : obsoleteStates(pinned, { newestHeld, needsPin })
     const remaining = pinned.filter((root) => !obsolete.includes(root))
     for (const root of obsolete) await pins.unpin(CID.parse(root), { isFinal: true, isAutomatic: true, signal })
@@ -344,7 +367,7 @@ export class LegacyStatePinner implements Worker {
     if (last && nowMs - last.atMs < times.folderForgetEveryMs) {
       try {
         const dagBytes = await measure(cid, { ...options, earlier: last })
-        if (dagBytes <= last.wholeBytes * 1.125) {
+        if (dagBytes <= last.wholeBytes * (1 + 1 / 8)) {
           this.#measured = { ...last, root: cid, dagBytes }
           return dagBytes
         }
@@ -383,10 +406,10 @@ export class LegacyStatePinner implements Worker {
   }
 
   /**
-   * True once all machines with the folder open have been online for some days. Until then, members keep as many copies
-   * as they did while one was asleep.
+   * Notes whether all machines with the folder open are online, and returns true once they have been for some days.
+   * Until then, members keep as many copies as they did while one was asleep.
    */
-  #areReliable(): boolean {
+  #trackReliability(): boolean {
     const { pins, clock } = this.#deps
     const nowMs = clock.monotonicMs()
     const isAway = ({ peer }: Head) => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs

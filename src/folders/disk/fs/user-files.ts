@@ -68,9 +68,12 @@ export interface FileStat {
   /** The modification time, in whole milliseconds since 1970. */
   mtimeMs: number
   /**
-   * For a file, its inode (if stable) and exact modification time. For a directory, its inode and birth time or device,
-   * since other disks use the same inodes. Empty for the root of a file system that provides no identity. Inodes above
-   * 2^53 are rounded here, as existing indexes have them; `hasSameBytes` also compares the exact ones.
+   * Text by which a later scan recognizes the entry:
+   * - For a file, its inode (if stable) and exact modification time.
+   * - For a directory, its inode and its birth time or device, since other disks use the same inodes.
+   * - Empty for the root of a file system that provides no identity.
+   *
+   * Inodes above 2^53 are rounded, to match existing indexes. `hasSameBytes` also compares the exact ones.
    */
   fingerprint: string
   /** The ctime, which a rename also updates and no program can set back. 0 for a directory. */
@@ -92,6 +95,9 @@ export interface FileStat {
   /** Attributes that the folder format cannot represent. Not stored. */
   unsent?: readonly Loss[] | undefined
 }
+
+/** The file's stat after a move. Undefined if the target existed, and null if the file vanished after the move. */
+type MoveResult = FileStat | null | undefined
 
 export interface OpenFile extends AsyncDisposable {
   /** Returns fewer than `length` bytes at the end of the file. */
@@ -163,11 +169,8 @@ export interface UserFiles {
   removeFolder(path: string): Promise<boolean>
   /** Moves a file or link; false if the target exists. */
   move(from: string, to: string): Promise<boolean>
-  /**
-   * `move` for many files. Returns each new stat: undefined if the target existed, null if the file vanished after the
-   * move.
-   */
-  moveAll(moves: { from: string; to: string }[]): Promise<(FileStat | null | undefined | Error)[]>
+  /** `move` for many files. Errors are returned per file. */
+  moveAll(moves: { from: string; to: string }[]): Promise<(MoveResult | Error)[]>
   /** Renames atomically, to a path that no other program uses; false if that is on another file system. */
   rename(from: string, to: string): Promise<boolean>
   /**
@@ -251,10 +254,9 @@ export interface UserFilesDeps {
   begun?: (() => ReadonlySet<string>) | undefined
 }
 
-export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
+export function userFiles({ random, begun: resumableDownloads }: UserFilesDeps): UserFiles {
   const unstableDevices = new Set<number>()
   const toFileStat = (stats: Described): FileStat => statOf(stats, !unstableDevices.has(stats.dev))
-  const statOrError = (found: Described | undefined | Error) => (found && 'ino' in found ? toFileStat(found) : found)
 
   return {
     async capabilities(folder, { mayWrite }) {
@@ -303,7 +305,8 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     removeFolder,
     move: moveNew,
     async moveAll(moves) {
-      const moved = (await moveAll(moves)).map((found) => found && statOrError(found))
+      const results = await moveAll(moves)
+      const moved = results.map((result) => (isDescribed(result) ? toFileStat(result) : result))
 
       // Retry failed moves one by one, because the batch uses hard links, which this disk may not support.
       for (const [at, { from, to }] of moves.entries()) {
@@ -319,14 +322,18 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     sync: syncPath,
     syncAll: (paths) => syncTogether(paths.map((path) => ({ at: path, path }))),
     async removeLeftovers(folder) {
-      await removeLeftovers(folder, begun?.())
+      await removeLeftovers(folder, resumableDownloads?.())
     },
     watch: watchTree,
   }
 }
 
+function isDescribed(result: Described | Error | null | undefined): result is Described {
+  return !!result && 'ino' in result
+}
+
 /** `moveAll` for one file. */
-async function moveAndStat(files: UserFiles, from: string, to: string): Promise<FileStat | null | undefined> {
+async function moveAndStat(files: UserFiles, from: string, to: string): Promise<MoveResult> {
   const isMoved = await files.move(from, to)
   if (!isMoved) return undefined
   return (await files.stat(to)) ?? null
@@ -374,6 +381,7 @@ async function openFile(path: string): Promise<OpenFile> {
       const whole = await readAt(descriptor, path, offset, length)
       if (whole) return whole
 
+      // `readAt` returns nothing if the file ends within the range, so read again up to its end.
       const { size } = await describeOpen(descriptor, path)
       const remainingBytes = Math.max(0, size - offset)
       const rest = await readAt(descriptor, path, offset, Math.min(length, remainingBytes))

@@ -3,8 +3,7 @@
 // current, and the file is held.
 //
 // A held file is neither shared nor overwritten until the user decides. In an indexed stat, `changedMs` is the ctime,
-// or one of two marks that make the next scan read the file: 0 if different content will count as an edit, and
-// `unverifiedMs` if it will be suspect.
+// or one of the two marks below, which make the next scan read the file.
 
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
 import type { Edit, Item } from '../../types.ts'
@@ -16,8 +15,10 @@ import { diskLimits } from '../limits.ts'
 import { isSameObject, type Origin } from '../moves/local/renames.ts'
 import type { Read } from '../scan/read-items.ts'
 
-/** The mark for a file that must be read again although there is no sign of a write. */
+/** The mark for a file that shows no sign of a write. Different content will be suspect. */
 const unverifiedMs = -1
+/** The mark for a file that may have been written. Different content will count as an edit. */
+const maybeWrittenMs = 0
 
 /** A stat that makes the next scan read the file, although there is no sign of a write. */
 export function unverified(stat: FileStat): FileStat {
@@ -32,8 +33,10 @@ function withCtime(stat: FileStat, changedMs: number): FileStat {
 
 /** Like `unverified`, but if `diskStat` shows a possible write, different content will count as an edit. Pure. */
 export function toBeRead(stat: FileStat, diskStat: FileStat | Error | undefined): FileStat {
-  const showsNoWrite = stat.changedMs !== 0 && !(diskStat instanceof Error) && isSameStat(stat, diskStat)
-  return showsNoWrite || stat.changedMs === unverifiedMs ? unverified(stat) : withCtime(stat, 0)
+  if (stat.changedMs === unverifiedMs) return unverified(stat)
+
+  const mayBeWritten = stat.changedMs === maybeWrittenMs || diskStat instanceof Error || !isSameStat(stat, diskStat)
+  return mayBeWritten ? withCtime(stat, maybeWrittenMs) : unverified(stat)
 }
 
 /** The paths of those files that a program may go on writing to without a trace in their times. */
@@ -70,7 +73,8 @@ export async function suspectsAmong(
   for (const { inspected, item } of read) {
     const origin = renamed.get(inspected.path)
     const before = origin?.entry ?? inspected.entry
-    const isRenamed = origin?.isCarried === false
+    // `isCarried` means that only a directory above the file was renamed, which does not change the file's ctime.
+    const isRenamed = origin !== undefined && !origin.isCarried
     if (!before || !isSuspect(before, inspected, item, isRenamed)) continue
 
     suspects.set(inspected.path, before)
@@ -97,10 +101,13 @@ export function suspectHold({ inspected: { path, diskStat }, item }: Read): Inde
   return { hold: { path, reason: 'suspect', stat: diskStat, cid: item?.type === 'file' ? item.cid : undefined } }
 }
 
-/** Records the result of `mayChangeUnseen` with a file that has been read. */
+/** Flags a new index entry if its file is among `paths`, the result of `mayChangeUnseen`. */
 export function marked(change: IndexChange, paths: ReadonlySet<string>): IndexChange {
-  const isMarked = 'entry' in change && paths.has(change.entry.path) && change.entry.stat.changedMs !== unverifiedMs
-  return isMarked ? { entry: { ...change.entry, mayChangeUnseen: true } } : change
+  if (!('entry' in change)) return change
+
+  const { entry } = change
+  if (!paths.has(entry.path) || entry.stat.changedMs === unverifiedMs) return change
+  return { entry: { ...entry, mayChangeUnseen: true } }
 }
 
 /** True if a file's content has changed although its stat shows no write. Pure. */
@@ -111,17 +118,23 @@ function isSuspect(
   isRenamed: boolean,
 ): boolean {
   const { stat } = before
-  if (!diskStat || before.tag === undefined) return false
+
+  // Only a file that was in the shared state, and now has different content, can be suspect.
+  const wasShared = before.tag !== undefined
+  if (!diskStat || !wasShared) return false
   if (before.item.type !== 'file' || item?.type !== 'file') return false
   if (isSameContent(before.item, item)) return false
-  if (!hasSameBytes(stat, diskStat) || !hasUsableCtime(volume) || !isSameObject(stat, diskStat)) return false
+
+  const looksUntouched = hasSameBytes(stat, diskStat) && hasUsableCtime(volume) && isSameObject(stat, diskStat)
+  if (!looksUntouched) return false
 
   // Without a birth time, a file that seems renamed may be a new one with a reused inode. Do not treat it as suspect,
   // or it would be shared with the old file's content.
   if (isRenamed && diskStat.bornMs === undefined && stat.changedMs !== unverifiedMs) return false
 
+  // In these cases a write may have left no trace in the stat. A journal is a database's write-ahead log.
   const hasJournal = stat.journal !== undefined || diskStat.journal !== undefined
-  if (before.mayChangeUnseen || stat.changedMs === 0 || hasJournal) return false
+  if (before.mayChangeUnseen || stat.changedMs === maybeWrittenMs || hasJournal) return false
 
   // The change is suspect if the ctime is unverified or unchanged, or if a rename or `chmod` explains the new one. Any
   // other new ctime indicates an edit by a program that restores the modification time.

@@ -1,5 +1,8 @@
 // Extends the selection (the paths that this machine keeps) when selected paths are renamed. Otherwise a local rename
 // would delete the files from the folder, and a remote rename would remove them from this disk.
+//
+// `exclusions.selected` has the paths to which remote changes are written. `exclusions.tracked` has those at which
+// local changes are reported: the selected paths, and deselected ones until their files are removed.
 import * as syncAdvice from '../../../advice/sync.ts'
 import { mayBeSameId } from '../../../content/files/system/file-id.ts'
 import { FoldersError } from '../../errors.ts'
@@ -66,7 +69,10 @@ export class SelectionMoves {
 
     // Scan from the topmost directory that was not selected so far, since all of it is new to the index.
     const pathsToScan = new Set(added.values().map((path) => exclusions.tracked.unselectedRoot(path) ?? path))
-    if (added.size === 0 || (await this.#select([...added]))) return [...pathsToScan]
+    if (added.size === 0) return []
+
+    const isSelected = await this.#select([...added])
+    if (isSelected) return [...pathsToScan]
 
     const why = `too many files were moved out of the selection; ${syncAdvice.selectOrMoveBack([...pathsToScan][0]!)}`
     throw new FoldersError('FOLDER_PAUSED', why)
@@ -82,11 +88,13 @@ export class SelectionMoves {
     const missingByKey = new Map<string, IndexEntry>()
     for (const path of withAncestors(vacated.map(({ path }) => path))) {
       const entry = this.#deps.index.get(path)
-      if (entry?.tag !== undefined) missingByKey.set(keyOf(entry.stat), entry)
+      const isInSharedState = entry?.tag !== undefined
+      if (isInSharedState) missingByKey.set(keyOf(entry.stat), entry)
     }
     if (missingByKey.size === 0) return undefined
 
     return (stat) => {
+      // Older versions of potluck indexed large inode numbers in rounded form.
       const entry = missingByKey.get(keyOf(stat)) ?? missingByKey.get(keyOf(withRoundedId(stat)))
       if (!entry || stat.unsent?.includes('hard links')) return undefined
 
@@ -119,12 +127,14 @@ export class SelectionMoves {
       if (stat.kind !== 'folder') continue
 
       for await (const innerMove of this.#movedOut(path, originOf)) {
-        // A directory with a weak fingerprint can be recognized only by its contents.
-        const isChild = innerMove.to === pathIn(path, nameOf(innerMove.from))
-        const mayBeParent = stat.isFingerprintWeak && isChild && !exclusions.tracked.has(path)
-        const hasMoved = mayBeParent && !(await files.stat(root.at(parentOf(innerMove.from))))
+        // `originOf` cannot recognize a directory with a weak fingerprint, but its contents give it away: if `a/x` is
+        // now `b/x` and `a` is gone, then `a` was renamed to `b`.
+        const oldParent = parentOf(innerMove.from)
+        const keptItsName = innerMove.to === pathIn(path, nameOf(innerMove.from))
+        const mayBeOldParent = stat.isFingerprintWeak && keptItsName && !exclusions.tracked.has(path)
 
-        yield hasMoved ? { from: parentOf(innerMove.from), to: path } : innerMove
+        if (mayBeOldParent && !(await files.stat(root.at(oldParent)))) yield { from: oldParent, to: path }
+        else yield innerMove
       }
     }
   }
