@@ -37,7 +37,7 @@ export function decodeText(bytes: Uint8Array): string {
 
 /** Like `decodeText`, line by line. */
 export function decodeLines(bytes: Uint8Array): TextLine[] {
-  const utf8 = withoutWideText(Buffer.from(bytes))
+  const utf8 = wideTextToUtf8(Buffer.from(bytes))
 
   // Latin-1 keeps each byte as one character, so each line can be decoded separately after the split. Drop the Ctrl-Z
   // with which DOS programs end a file.
@@ -50,8 +50,8 @@ export function decodeLines(bytes: Uint8Array): TextLine[] {
 }
 
 /** Converts wide text to UTF-8. A file has some if it begins with a byte order mark or contains a zero byte. */
-function withoutWideText(bytes: Buffer): Buffer {
-  const markedEncoding = wideEncodings.find((encoding) => unitAt(bytes, 0, encoding) === byteOrderMark)
+function wideTextToUtf8(bytes: Buffer): Buffer {
+  const markedEncoding = wideEncodings.find((encoding) => startsWithMark(bytes, encoding))
   if (markedEncoding) return bestTranscoding(bytes, [markedEncoding])
 
   return bytes.includes(0) ? bestTranscoding(bytes, wideEncodings) : bytes
@@ -64,7 +64,7 @@ const tab = 0x09
 const lineFeed = 0x0a
 const carriageReturn = 0x0d
 /** A control character other than a tab, a line end or a form feed. */
-const controlCharacter = /[^\P{Cc}\t\n\f\r]/u
+const controlCharacter = /(?![\t\n\f\r])\p{Cc}/u
 
 function unreadable(reason: string): SyntaxError {
   return new SyntaxError(`${reason}; save it as plain text in UTF-8`)
@@ -102,14 +102,16 @@ function transcode(bytes: Buffer, encoding: WideEncoding): Buffer | undefined {
   let rest = bytes
   // Each round takes any number of 8-bit lines, and then one wide line.
   while (rest.length > 0) {
-    const narrowBytes = unitAt(rest, 0, encoding) === byteOrderMark ? 0 : narrowLength(rest, encoding)
     const isStartOfFile = rest === bytes
-    const isStartOfWideText = isStartOfFile || narrowBytes > 0
+    const narrowBytes = startsWithMark(rest, encoding) ? 0 : narrowLength(rest, encoding)
     parts.push(rest.subarray(0, narrowBytes))
     rest = rest.subarray(narrowBytes)
 
+    // Give up if the supposed wide line is invalid, or could just as well be 8-bit text.
+    const followsWideLine = !isStartOfFile && narrowBytes === 0
     const line = wideLine(rest, encoding)
-    if (!line || mayStartNarrow(rest, encoding, isStartOfWideText)) return undefined
+    if (!line || mayStartNarrow(rest, encoding, { followsWideLine })) return undefined
+
     parts.push(Buffer.from(line.text))
     rest = rest.subarray(line.sizeBytes)
   }
@@ -137,14 +139,17 @@ function narrowLength(bytes: Buffer, encoding: WideEncoding): number {
 
   // The 8-bit lines end at the last line feed. The run's final byte is ignored, since it begins a wide character.
   const end = printable.subarray(0, -1).lastIndexOf(lineFeed) + 1
-  if (end === 0) return 0
+  return end > 0 && isRealLineEnd(bytes, end, encoding) ? end : 0
+}
 
-  // The byte of a line feed also occurs in every wide Gujarati letter, where it is every second byte.
-  const looksLikeGujarati = /^([^\r\n]\n){2,}$/.test(printable.toString('latin1', 0, end))
-  if (looksLikeGujarati) return 0
+/** False if the byte 0A before `end` is probably half of a wide character, and not an 8-bit line feed. */
+function isRealLineEnd(bytes: Buffer, end: number, encoding: WideEncoding): boolean {
+  // In wide Gujarati text, every second byte is 0A.
+  const looksLikeGujarati = /^([^\r\n]\n){2,}$/.test(bytes.toString('latin1', 0, end))
+  if (looksLikeGujarati) return false
 
-  // It occurs in some Chinese characters too. Splitting inside one would misalign the wide text that follows.
-  return isNextLineEndAligned(bytes, end, encoding) ? end : 0
+  // Some Chinese characters contain it too. Splitting inside one would misalign the wide text that follows.
+  return isNextLineEndAligned(bytes, end, encoding)
 }
 
 /** True if the next wide line end, or else the end of the bytes, is a whole number of units after `start`. */
@@ -155,13 +160,24 @@ function isNextLineEndAligned(bytes: Buffer, start: number, encoding: WideEncodi
 }
 
 /** True if the bytes may start with an unterminated 8-bit line, which would decode as Chinese characters. */
-function mayStartNarrow(bytes: Buffer, encoding: WideEncoding, isStartOfWideText: boolean): boolean {
-  if (bytes.length === 0 || unitAt(bytes, 0, encoding) === byteOrderMark) return false
+function mayStartNarrow(
+  bytes: Buffer,
+  encoding: WideEncoding,
+  { followsWideLine }: { followsWideLine: boolean },
+): boolean {
+  if (bytes.length === 0 || startsWithMark(bytes, encoding)) return false
 
   const printable = printableRun(bytes)
   if (printable.length === bytes.length) return isUtf8(printable)
-  // Wide ASCII has a zero byte after every character. Several printable bytes before the first zero are suspicious.
-  return isStartOfWideText && printable.length > 2 && bytes[printable.length] === 0
+  if (followsWideLine) return false
+
+  // Wide ASCII has a zero byte after every character. So 61 62 63 00 is probably an 8-bit `ab` and then a wide `c`.
+  const endsAtZeroByte = bytes[printable.length] === 0
+  return endsAtZeroByte && printable.length > 2
+}
+
+function startsWithMark(bytes: Buffer, encoding: WideEncoding): boolean {
+  return unitAt(bytes, 0, encoding) === byteOrderMark
 }
 
 /** Decodes wide text up to and including a line end or a byte order mark. Undefined if it is invalid. */

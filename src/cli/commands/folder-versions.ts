@@ -119,17 +119,19 @@ const registerRestore: Register = (folder) =>
 const restore: Action = async (context, [name = '', file], given) => {
   const { output, signal } = context
   const flags = given as Flags
-  const undoesLast = flags.at === undefined && flags.snapshot === undefined
-  if (flags.locked && undoesLast) throw new NodeError('REQUEST_INVALID', '--locked needs --at or --snapshot')
+  const hasTime = flags.at !== undefined || flags.snapshot !== undefined
+  if (flags.locked && !hasTime) throw new NodeError('REQUEST_INVALID', '--locked needs --at or --snapshot')
 
   await using peer = await context.runningPeer()
-  const { atMs, snapshot } = undoesLast
-    ? { atMs: await beforeLast(peer, name, file, signal), snapshot: undefined }
-    : await pointInHistory({ peer, output, signal }, name, ['--at', flags.at], flags.snapshot)
+  const { atMs, snapshot } = hasTime
+    ? await pointInHistory({ peer, output, signal }, name, ['--at', flags.at], flags.snapshot)
+    : { atMs: await beforeLast(peer, name, file, signal), snapshot: undefined }
 
   // Without a time, a whole folder gets back only its last deletions, and a file has its last change undone.
-  const onlyUndeletes = flags.deletedOnly || (undoesLast && file === undefined)
-  const undo = undoesLast && file !== undefined ? true : undefined
+  const undoesFolderDeletions = !hasTime && file === undefined
+  const undoesFileChange = !hasTime && file !== undefined
+  const onlyUndeletes = flags.deletedOnly || undoesFolderDeletions
+  const undo = undoesFileChange || undefined
   const options = { file, snapshot, ...restoreOptionsOf(flags, { onlyUndeletes }), signal }
 
   const restored = await peer.folders.restore(name, atMs, { ...options, undo }).catch((error: unknown) => {
@@ -163,13 +165,15 @@ const gapTexts = {
 const pathsShown = 20
 
 function notesOn({ note, lockedAt, gaps, unavailable, kept, leftOut }: RestoredFolder): string[] {
-  const lacking = (unavailable?.paths ?? []).map((path) => `${oneLine(path)}: no online machine has that version`)
-  const uncertain = (gaps?.listed ?? []).map(gapNote)
-  const later = (kept?.paths ?? []).map(
+  const unavailableNotes = (unavailable?.paths ?? []).map(
+    (path) => `${oneLine(path)}: no online machine has that version`,
+  )
+  const gapNotes = (gaps?.listed ?? []).map(gapNote)
+  const keptNotes = (kept?.paths ?? []).map(
     (path) => `${oneLine(path)}: it was changed again later and stays; without --affected-only it is restored`,
   )
 
-  const notes = [...lacking, ...uncertain, ...later].slice(0, pathsShown)
+  const notes = [...unavailableNotes, ...gapNotes, ...keptNotes].slice(0, pathsShown)
   const affectedFiles = (gaps?.files ?? 0) + (unavailable?.files ?? 0) + (kept?.files ?? 0)
   const more = affectedFiles - notes.length
   if (more > 0) notes.push(`and ${counted(more, 'more file')}; --json lists them`)
@@ -262,29 +266,43 @@ async function beforeDeletions(
 ): Promise<number | undefined> {
   // Changes are listed newest first. If the series fills the whole listing, list ten times as many.
   for (let most = 1_000; ; most *= 10) {
-    // The time of the earliest deletion found so far, and of the newest change of any kind.
-    let seriesStartMs: number | undefined
-    let newestMs: number | undefined
+    const series = new DeletionSeries()
     let listedCount = 0
 
     for await (const { at, change, suspect } of peer.folders.versions(name, undefined, { most, signal })) {
       const atMs = Date.parse(at)
       listedCount++
       if (atMs > latestMs || suspect) continue
-      newestMs ??= atMs
 
-      // All changes from one scan have the same time, so an edit among them does not end the series.
-      if (change !== 'deleted' && atMs === (seriesStartMs ?? newestMs)) continue
-      // The newest changes had no deletion.
-      if (seriesStartMs === undefined && atMs < newestMs) return undefined
-
-      const isTooEarly = seriesStartMs !== undefined && seriesStartMs - atMs > deletionGapMs
-      if (change !== 'deleted' || isTooEarly) return seriesStartMs && timeBeforeSeries(seriesStartMs, atMs)
-
-      seriesStartMs = atMs
+      const belongsToSeries = series.offer(atMs, { isDeletion: change === 'deleted' })
+      if (!belongsToSeries) return series.startMs && timeBeforeSeries(series.startMs, atMs)
     }
 
-    if (listedCount < most) return seriesStartMs && seriesStartMs - 1
+    const isWholeHistory = listedCount < most
+    if (isWholeHistory) return series.startMs && series.startMs - 1
+  }
+}
+
+/** Finds where the latest series of deletions began. It must be offered the changes newest first. */
+class DeletionSeries {
+  /** The time of the earliest deletion so far; undefined while there is none. */
+  startMs: number | undefined
+  #newestChangeMs: number | undefined
+
+  /** Returns false for the first change that precedes the series. */
+  offer(atMs: number, { isDeletion }: { isDeletion: boolean }): boolean {
+    this.#newestChangeMs ??= atMs
+
+    // All changes from one scan have the same time, so an edit among them does not end the series.
+    const currentScanMs = this.startMs ?? this.#newestChangeMs
+    if (!isDeletion) return atMs === currentScanMs
+
+    // The series must include the newest scan, and may reach back from there by `deletionGapMs` at a time.
+    const allowedGapMs = this.startMs === undefined ? 0 : deletionGapMs
+    if (currentScanMs - atMs > allowedGapMs) return false
+
+    this.startMs = atMs
+    return true
   }
 }
 

@@ -1,6 +1,9 @@
 // Repairs the copies on this machine that no coordinator manages: its own pins, locked manifests, and roots in custody.
 // After the store has lost a block, each copy is *doubted* until it has been compared with the catalog and its missing
 // blocks are fetched. Custody and locks keep content that is no longer pinned.
+//
+// `noteLoss` asks for a scan, which lists the doubted copies. Repair passes then run until none is left. A *dormant*
+// copy is one that is described only by its table row, and is not in memory.
 
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
@@ -35,7 +38,7 @@ export class KeptCopies extends WakeableWorker {
   /** Monotonic time of the next pass; undefined if none is needed. */
   #dueMs: number | undefined
   /** True if there has been a loss for which `#doubtedCopies` has not been filled yet. */
-  #isLossNew: boolean
+  #needsScan: boolean
   #lossCount = 0
   /** The repair passes since the last loss. The delay between them grows. */
   #passCount = 0
@@ -43,7 +46,7 @@ export class KeptCopies extends WakeableWorker {
   constructor(deps: Context) {
     super()
     this.#deps = deps
-    this.#isLossNew = deps.table.get(doubtRow) !== undefined
+    this.#needsScan = deps.table.get(doubtRow) !== undefined
   }
 
   status(): string {
@@ -55,7 +58,7 @@ export class KeptCopies extends WakeableWorker {
   /** By set, the locks that a loss may have broken here. `checking`: no repair has been tried yet. */
   doubtedLocks(): Map<string, 'checking' | 'incomplete'> {
     const { groups } = this.#deps.locks
-    if (this.#isLossNew) return new Map(groups.keys().map((key) => [setOfKey(key), 'checking']))
+    if (this.#needsScan) return new Map(groups.keys().map((key) => [setOfKey(key), 'checking']))
 
     const locks = this.#doubtedCopies.values().filter(({ reason, key }) => reason === 'lock' && groups.has(key))
     const states = new Map<string, 'checking' | 'incomplete'>()
@@ -67,7 +70,7 @@ export class KeptCopies extends WakeableWorker {
   }
 
   noteLoss(): void {
-    this.#isLossNew = true
+    this.#needsScan = true
     this.#lossCount++
     this.wake()
   }
@@ -82,12 +85,12 @@ export class KeptCopies extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { table, clock } = this.#deps
 
-    const kept = this.#isLossNew ? await this.#afterLoss(signal) : new Map<string, KeptCopy>()
-    if (kept.size > 0) {
-      this.#scheduleRepairOf(kept)
+    const doubted = this.#needsScan ? await this.#scan(signal) : new Map<string, KeptCopy>()
+    if (doubted.size > 0) {
+      this.#scheduleRepairOf(doubted)
       await this.#storeDoubt()
-    } else if (this.#dueMs === undefined && !this.#isLossNew && table.get(doubtRow)) {
-      // No repair is pending, so there is nothing to resume after a restart.
+    } else if (this.#isIdle() && table.get(doubtRow)) {
+      // There is nothing to resume after a restart.
       await table.write([{ delete: doubtRow }])
     }
 
@@ -95,6 +98,11 @@ export class KeptCopies extends WakeableWorker {
 
     const delayMs = this.#dueMs === undefined ? times.pinsConfirmedMs : this.#dueMs - clock.monotonicMs()
     return { next: 'later', delayMs }
+  }
+
+  /** True if neither a scan nor a repair pass is pending. */
+  #isIdle(): boolean {
+    return this.#dueMs === undefined && !this.#needsScan
   }
 
   #scheduleRepairOf(copies: Map<string, KeptCopy>): void {
@@ -117,15 +125,17 @@ export class KeptCopies extends WakeableWorker {
   }
 
   /** The copies to check: all that are in memory, and the dormant own copies that lack a block. */
-  async #afterLoss(signal: AbortSignal): Promise<Map<string, KeptCopy>> {
+  async #scan(signal: AbortSignal): Promise<Map<string, KeptCopy>> {
     const { holdings, clock } = this.#deps
     const lossCountBefore = this.#lossCount
     const keys = holdings.ownKeys()
     const pass = { verdicts: new Map<string, boolean>(), signal }
+
+    // Checking the dormant copies may take long, and must begin again if the peer restarts meanwhile.
     if (holdings.hasDormant) await this.#storeDoubt()
 
     for (const slice of holdings.storedKeys()) {
-      for (const key of slice.filter((key) => this.#isOnlyOwn(key))) {
+      for (const key of slice.filter((key) => this.#isUnmanagedPin(key))) {
         const isComplete = await hasAllBlocks({ ...this.#deps, readable: this.#deps.store }, cidOfKey(key), pass)
         if (!isComplete) keys.push(key)
       }
@@ -133,21 +143,23 @@ export class KeptCopies extends WakeableWorker {
     }
 
     // Another loss during the scan needs another scan.
-    this.#isLossNew = lossCountBefore !== this.#lossCount
+    this.#needsScan = lossCountBefore !== this.#lossCount
     return this.#listCopies(keys)
   }
 
-  #isOnlyOwn(key: string): boolean {
+  /** True for a pin that was made here, unless this machine has also had a complete replica of it for the cluster. */
+  #isUnmanagedPin(key: string): boolean {
     const { own, replica } = this.#deps.holdings.peek(key)
     return own !== undefined && !replica?.wasHeld
   }
 
-  #listCopies(ownKeys: readonly string[]): Map<string, KeptCopy> {
+  /** The unmanaged pins among `keys`, and everything that locks and custody keep. */
+  #listCopies(keys: readonly string[]): Map<string, KeptCopy> {
     const { locks, custody } = this.#deps
 
     const all: KeptCopy[] = []
-    for (const key of ownKeys) {
-      if (this.#isOnlyOwn(key)) all.push({ reason: 'pin', key, root: cidOfKey(key).toString() })
+    for (const key of keys) {
+      if (this.#isUnmanagedPin(key)) all.push({ reason: 'pin', key, root: cidOfKey(key).toString() })
     }
     for (const [key, { kept }] of locks.groups) {
       for (const { root } of kept) all.push({ reason: 'lock', key, root })
@@ -170,7 +182,7 @@ export class KeptCopies extends WakeableWorker {
     this.#passCount++
     const waitMs = backOffMs(this.#passCount, { firstMs: pinTimes.holdPollMs, mostMs: times.pinsConfirmedMs })
     this.#dueMs = this.#doubtedCopies.size > 0 ? clock.monotonicMs() + waitMs : undefined
-    if (this.#doubtedCopies.size === 0 && !this.#isLossNew) await table.write([{ delete: doubtRow }])
+    if (this.#doubtedCopies.size === 0 && !this.#needsScan) await table.write([{ delete: doubtRow }])
   }
 
   /** The doubted copies as they are now, without those that have been released since the loss. */

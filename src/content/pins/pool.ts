@@ -1,6 +1,9 @@
 // The *pool* is the interface to groups for code outside src/content/pins.
 // folder-set.ts describes what a folder gets from here. A *group* is a bounded list of blocks that is replicated as a
 // unit, and its *manifest* stores that list. A *set* is the groups of one folder or large pin.
+//
+// A manifest has three sections. Holders must have the *live* blocks. *Retired* blocks are about to be released, and
+// *missing* blocks are needed but were not found on any machine.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -59,6 +62,9 @@ interface SetReading {
   options: Abortable
 }
 
+/** The trash period with which `removed` ends a pin at once. */
+const noTrashMs = 0
+
 export class Pool {
   /** Which members have a block or a copy, and which are online. */
   readonly groups: Pick<Groups, 'probe' | 'states' | 'areJustified' | 'proves' | 'reachable' | 'isAway'>
@@ -112,9 +118,12 @@ export class Pool {
     return this.#deps.pinSets.builder(options)
   }
 
-  /** This machine fetches a group of the set only after `gate` has resolved. */
-  gate(set: string, gate: (signal: AbortSignal, isLarge: boolean) => Promise<void>): Disposable {
-    return this.#deps.holder.gate(set, (signal, { pin }) => gate(signal, pin.sizeBytes >= groupLimits.collectBytes))
+  /** This machine fetches a group of the set only after `waitToFetch` has resolved. */
+  gate(set: string, waitToFetch: (signal: AbortSignal, isLarge: boolean) => Promise<void>): Disposable {
+    return this.#deps.holder.gate(set, (signal, { pin }) => {
+      const isLarge = pin.sizeBytes >= groupLimits.collectBytes
+      return waitToFetch(signal, isLarge)
+    })
   }
 
   /** Ends and refuses the fetches that this machine makes as a preferred holder of the set, beyond its capacity. */
@@ -128,7 +137,7 @@ export class Pool {
   async remove(set: string, { skipsTrash, ...options }: Abortable & { skipsTrash?: boolean }): Promise<void> {
     const { time, trashMs } = this.#deps
     const change = (pin: GroupPin): Pin => {
-      if (skipsTrash) return removed(pin, time.nowMs(), 0)
+      if (skipsTrash) return removed(pin, time.nowMs(), noTrashMs)
       return isWanted(pin) ? removed(pin, time.nowMs(), trashMs) : pin
     }
 
@@ -198,6 +207,7 @@ export class Pool {
     groups: { manifest: string; isHeld: boolean }[]
     keyIds: string[]
     hasTrash: boolean
+    /** A manifest lists a block as missing, and this machine does not have it either. */
     hasGaps: boolean
   }> {
     const { groups, readable } = this.#deps
@@ -229,19 +239,19 @@ export class Pool {
 
   /**
    * Calls `take` with every available block of a set, and returns the number of live blocks and manifests that could
-   * not be read. `staged`: additional manifests to read.
+   * not be read. `staged`: the manifests of commits whose blocks are not in groups yet, to be read as well.
    */
   async readAll(
     id: string,
     take: TakeBlock,
     { staged = [], ...options }: Abortable & { staged?: readonly CID[] | undefined },
   ): Promise<number> {
-    const { groups, named, random } = this.#deps
+    const { groups, named: gcRoots, random } = this.#deps
 
     // Also read the manifests that are held here: a record may name a newer one that no surviving machine has.
     const listed = acceptPartial(await groups.list(id, options))
     const recorded = Array.from(listed.values(), ({ cid }) => cid)
-    const held = named.names(prefixOfSet(id)).map((name) => String(named.kept(name)))
+    const held = gcRoots.names(prefixOfSet(id)).map((name) => String(gcRoots.kept(name)))
     const distinct = new Set([...recorded, ...held, ...staged.map(String)])
     const manifests = Array.from(distinct, (text) => CID.parse(text))
 
@@ -266,7 +276,8 @@ export class Pool {
     const logFailure = loggedUnlessAborted(log, 'read a manifest', options.signal)
     const contents = await readManifest({ get }, root, options).catch(logFailure)
 
-    // Skip blocks that an earlier manifest had, except for the last one, which the caller must see with `isLast`.
+    // A group's last live block may be a folder state, so the caller must get it with `isLast`, even if an earlier
+    // manifest had it. A staged manifest is not a group. From here on, the CID objects are compared by identity.
     const { live = [], retired = [] } = contents ?? {}
     const last = isStaged ? undefined : live.at(-1)?.cid
     const listedBlocks = [...live, ...retired].map(({ cid }) => cid)

@@ -1,6 +1,9 @@
-// Changes the wanted copies of an existing pin. Each request is ended and replaced by a *successor*, as in the trash,
-// so all versions of potluck merge the change alike. Coordinators then add holders, or release them once the others are
-// proven. A request's ID is `STEM.TURNS`: successors keep the stem, and an odd number of turns means "in the trash".
+// Changes the wanted copies of an existing pin. Coordinators then add holders, or release them once the others are
+// proven.
+//
+// A pin's requests are not edited. Each is ended and replaced by a *successor*, which all versions of potluck merge
+// alike. A successor keeps the *stem* of the ID and has a higher number, its *turns*: the request `abc` becomes `abc.1`
+// in the trash, and `abc.2` when it is restored. So odd turns mean "in the trash", and even turns mean "active".
 import type { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -31,7 +34,7 @@ export interface CopiesOptions extends Abortable {
 /** Room that an ID keeps for later removals and restores. */
 const spareTurns = 1_000
 
-/** See `Pins.setCopies`. */
+/** Returns the number of copies that applies afterwards; undefined if the content is not pinned. */
 export async function setCopies(
   parts: Parts,
   cid: CID,
@@ -57,8 +60,11 @@ export async function setCopies(
   const { siblings = [] } = await records.put(key, encodePin(after), { context, signal })
 
   // A concurrent removal has ended the old requests, but not their successors, which would keep the pin alive.
-  const concurrent = siblings.flatMap((sibling) => pinOf({ key, siblings: [sibling] }) ?? [])
-  const revived = activeIn(after).filter((request) => concurrent.some((other) => hasRemoved(other, request)))
+  // Decode each concurrent value (sibling) on its own, because a merge would hide the removal.
+  const concurrent = siblings.map((sibling) => pinOf({ key, siblings: [sibling] })).filter((pin) => pin !== undefined)
+  const isRemovedMeanwhile = (request: PinRequest): boolean => concurrent.some((other) => hasRemoved(other, request))
+  const revived = activeIn(after).filter(isRemovedMeanwhile)
+
   const final = revived.length > 0 ? await withdraw(parts, cid, revived, { signal }) : after
   if (final) await alignGroups(parts, final, signal)
 
@@ -68,19 +74,20 @@ export async function setCopies(
 const activeIn = ({ pinRequests }: Pin): PinRequest[] => pinRequests.filter((request) => !isRemoved(request))
 const stemOf = ({ id }: { id: string }): string => turnsOf(id).stem
 
-/** The new IDs depend on `copies`, so concurrent changes both survive a merge, and the higher number applies. */
+/** Replaces the active requests of each stem by one successor that asks for `copies`. */
 function withCopies(pin: Pin, copies: number, nowMs: number): Pin {
   const requestsByStem = Map.groupBy([...pin.pinRequests, ...pin.ended], stemOf)
 
   const successors: PinRequest[] = []
-  for (const [stem, requests] of Map.groupBy(activeIn(pin), stemOf)) {
+  for (const [stem, active] of Map.groupBy(activeIn(pin), stemOf)) {
     const turns = successorTurns(requestsByStem.get(stem)!, copies)
     const longestLaterId = `${stem}.${turns + spareTurns}`
     if (longestLaterId.length > pinLimits.requestIdCharactersMax)
       throw new PinsError('COPIES_INVALID', `${pin.cid} has been changed too often; ${contentAdvice.removeAllPins}`)
 
-    const longestLived = requests.find(({ expiresMs }) => expiresMs === undefined) ?? requests[0]!
-    successors.push({ ...longestLived, id: `${stem}.${turns}`, copies })
+    const withoutExpiry = active.find(({ expiresMs }) => expiresMs === undefined)
+    const predecessor = withoutExpiry ?? active[0]!
+    successors.push({ ...predecessor, id: `${stem}.${turns}`, copies })
   }
 
   const rest = withoutRequests(pin, (request) => !isRemoved(request), nowMs)
@@ -88,8 +95,9 @@ function withCopies(pin: Pin, copies: number, nowMs: number): Pin {
 }
 
 /**
- * The turns of the next request with one stem. The number is even, so that the request is active. For example, after
- * `abc.3` a change to 2 copies gives `abc.8`: 3 is rounded up to 4, and each copy adds 2.
+ * The turns of a successor: the last turns rounded up to an even number, plus 2 for each copy. For example, after
+ * `abc.3` a change to 2 copies gives `abc.8`. Concurrent changes to different numbers thus get different IDs, so both
+ * survive a merge, and the higher number applies.
  */
 function successorTurns(predecessors: readonly { id: string }[], copies: number): number {
   const lastTurns = Math.max(...predecessors.map(({ id }) => turnsOf(id).turns))

@@ -4,7 +4,8 @@
 //
 // A private network admits only peers with the cluster's secrets, which the "keyring" holds. The "door" is the listener
 // for machines without them. A "hub" is a reachable peer through which others connect, and the "rendezvous" is an
-// optional network through which they connect without an open port.
+// optional network through which they connect without an open port. Two kinds of machine come to the door: "visitors"
+// that join the cluster, and "guests" that use a shared link. Other peers forward them if they cannot dial it.
 
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -181,6 +182,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   const addresses = [...options.listen, ...options.bootstrap, ...(options.announce ?? [])]
   for (const address of addresses) parseAddress(address)
 
+  // Build the parts. Only a private network has a keyring. The scope stops the parts in reverse order.
   const keyring = keyringOf(deps, options)
   await using scope = new Scope()
   scope.defer(() => keyring?.close())
@@ -246,6 +248,7 @@ function buildStack(
   const { node, components, neighborhood, ownCopy, dhts } = createdNode
 
   const listening = (): Multiaddr[] => components.transportManager.getAddrs()
+  // In a private network, the peer reports its listen addresses even if they are not announced.
   const network = new Libp2pNetwork({
     node,
     ownCopy,
@@ -366,6 +369,7 @@ function changeSecrets(
   if (only) closeOthers(node, new Set(only))
   if (keyring.isStorage === wasStorage) return
 
+  // A storage machine keeps only encrypted content. It must not serve the DHT, whose records name plain content.
   const mode = keyring.isStorage ? 'client' : 'server'
   for (const { kad } of dhts) {
     kad.setMode(mode).catch((error: unknown) => log.warn(`cannot change the mode of the DHT: ${sentenceOf(error)}`))
@@ -434,14 +438,28 @@ function closeOthers(node: Libp2p, kept: ReadonlySet<PeerId>): void {
   }
 }
 
+/** Starts finding out how others can reach this peer, and using or offering relays accordingly. */
 function startReachability(deps: HostDeps, options: HostOptions, stack: Stack, scope: Scope): Promise<Reachable> {
   const { clock, random, log, activity } = deps
   const { node, network, circuit, components, confirmed, announce, rendezvous, autoDialer, keyring } = stack
-  const isChosen = (peer: PeerId): boolean => autoDialer.isHub(peer)
+  const isChosenHub = (peer: PeerId): boolean => autoDialer.isHub(peer)
   const relay = options.relay ?? { alwaysRelay: false, relayRate: 0 }
 
   return keepReachable(
-    { node, network, circuit, components, confirmed, announce, rendezvous, isChosen, clock, random, log, activity },
+    {
+      node,
+      network,
+      circuit,
+      components,
+      confirmed,
+      announce,
+      rendezvous,
+      isChosen: isChosenHub,
+      clock,
+      random,
+      log,
+      activity,
+    },
     { ...relay, private: keyring !== undefined },
     scope,
   )
@@ -558,12 +576,15 @@ function discoverSavedPeers({ node, keyring }: Stack, log: Log, onPeer: (id: { t
   )
 }
 
+/** The network's part of the time in which the whole peer must stop. */
+const stopTimeShare = 0.6
+
 // libp2p closes every connection and waits for the other side; those that take too long are aborted.
 async function stopNode(node: Libp2p, clock: Clock, log: Log): Promise<void> {
   const limit = new AbortController()
   const stopping = node.stop()
 
-  const timeout = sleep(clock, times.stopMs * 0.6, limit.signal).catch(waitCancelled)
+  const timeout = sleep(clock, times.stopMs * stopTimeShare, limit.signal).catch(waitCancelled)
   await Promise.race([stopping, timeout]).catch((error) =>
     log.debug(`could not stop the network cleanly: ${sentenceOf(error)}`),
   )

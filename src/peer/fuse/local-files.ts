@@ -71,7 +71,8 @@ export class LocalFiles {
   move(from: string, to: string): boolean {
     const parents = [...withAncestors([parentOf(to)])]
     // No parent may be a file or a symbolic link. A link could lead outside the directory of local files.
-    if (this.entryAt(to) || parents.some((path) => this.entryAt(path)?.local)) return false
+    const isFileOrLink = (path: string): boolean => this.entryAt(path)?.local !== undefined
+    if (this.entryAt(to) || parents.some(isFileOrLink)) return false
 
     const isMoved = unlessAbsent(() => {
       mkdirSync(dirname(this.diskPathOf(to)), { recursive: true, mode: 0o755 })
@@ -119,7 +120,11 @@ export class LocalFiles {
     const isFolder = this.entryAt(path)?.type === 'folder'
     if (!isFolder) await rm(this.diskPathOf(path), { force: true })
 
-    const mayRemove = (directory: string): boolean => directory === path || directory === '' || !shouldStay(directory)
+    // The path '' is the directory of local files itself. `rmdir` fails for a directory that is not empty.
+    const mayRemove = (directory: string): boolean => {
+      if (directory === path || directory === '') return true
+      return !shouldStay(directory)
+    }
     let current = isFolder ? path : parentOf(path)
     while (mayRemove(current)) {
       const isRemoved = await succeeds(rmdir(this.diskPathOf(current)))
@@ -143,8 +148,12 @@ export class LocalFiles {
     if (type === 'folder') return
 
     if (path !== '') await this.#makeDirectory(parentOf(path))
-    // The mount shows a directory here, so a local file at this path is obsolete.
-    if (type && this.entryAt(path)?.type !== 'folder') await rm(place).catch(() => {})
+
+    // The mount shows a directory here, so a local file at this path is obsolete. Look again, because a concurrent
+    // write may have replaced it meanwhile.
+    const hasObsoleteFile = type !== undefined && this.entryAt(path)?.type !== 'folder'
+    // If it cannot be removed because it has just become a directory, that is fine. Otherwise the write fails later.
+    if (hasObsoleteFile) await rm(place).catch(() => {})
 
     await mkdir(place, { mode: path === '' ? 0o700 : 0o755 }).then(
       () => this.#unsynced.add(dirname(place)),
@@ -156,16 +165,18 @@ export class LocalFiles {
     const { staging, contents } = this.#deps
     const { extents, sizeBytes } = content
 
-    // If the content is exactly one staged file, a hard link saves the copy.
+    // An extent is a byte range of the content and its source. If one staged file has it all, link it instead.
     const [start, end, source = ''] = extents[0] ?? []
-    if (isStaged(source) && start === 0 && end === sizeBytes) {
+    const coversWholeFile = start === 0 && end === sizeBytes
+    if (coversWholeFile && isStaged(source)) {
       const stagedPath = await realpath(join(staging.directory, source))
       const isLinked = lstatSync(stagedPath).size === sizeBytes && (await succeeds(link(stagedPath, draft)))
       if (isLinked) return
     }
 
-    // `freeBytes` counts each byte twice, for its copy in the store. A local file has no such copy.
-    if (staging.space(staging.directory).freeBytes < sizeBytes / 2)
+    // `freeBytes` is half of the space left, since a shared file is also copied into the store. A local file is not.
+    const availableBytes = 2 * staging.space(staging.directory).freeBytes
+    if (availableBytes < sizeBytes)
       throw new Error("the disk with potluck's home directory has too little space for the file")
 
     await using file = await open(draft, 'wx', 0o600)

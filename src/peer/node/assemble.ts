@@ -2,6 +2,7 @@
 // and opens no file or socket, so that production and simulation are wired alike.
 // The ledger is the signed history of roles and folder keys. A circle is the part of the members that takes part in one
 // instance of records and pins: the readable one, or the vault, which has only sealed (encrypted) blocks.
+// `Ports.readable` is unrelated to the readable circle: it is the store plus the readable blocks outside it.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -39,7 +40,7 @@ import { Ipns } from '../../network/routing/ipns.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
 import { openFormerRights } from './former-rights.ts'
 import type { PublicPins } from './public-pins.ts'
-import { announced, providing } from './roots.ts'
+import { providing, announced as withAnnouncements } from './roots.ts'
 import { type StoragePorts, type Vault, type VaultDeps, VaultOpener } from './vault.ts'
 
 export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
@@ -136,20 +137,20 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   const formerLedgers = formerTable
     ? openFormerRights({ table: formerTable, signer, clock, log }, store.pins, keys)
     : []
-  const { readable, sealed } = storeViews(ports, keys)
+  const { blocksToServe, sealed } = storeViews(ports, keys)
 
   // `pins` is opened below, and is first needed when a search runs.
   const holders: Pins['holders'] = (cid, options) => pins.holders(cid, options)
   const { exchange, findHere, findProviders } = await openFetching(ports, settings, {
     members,
     ledger,
-    readable,
+    blocksToServe,
     holders,
   })
   scope.use(exchange)
 
   const { announcer, ipns, workers } = await openPublishing(ports, settings, circles.readable.membership)
-  const roots = announced(ports.roots, announcer)
+  const roots = withAnnouncements(ports.roots, announcer)
 
   const pinsDeps = pinsDepsOf(ports, cluster, { exchange, announcer, roots })
   const pins: Pins = scope.use(await openPins(ports.spoil?.(pinsDeps) ?? pinsDeps, settings))
@@ -194,13 +195,13 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
 function storeViews(
   { store, readable = store }: Ports,
   keys: FolderKeys,
-): Pick<Components, 'sealed'> & { readable: BlockStore } {
+): Pick<Components, 'sealed'> & { blocksToServe: BlockStore } {
   const viewOf = (blocks: BlockStore, options: { sealedOnly: boolean }): SealedBlocks =>
     new SealedBlocks({ store: blocks, aliases: store.aliases, keyOf: (id) => keys.byId(id) }, options)
 
   return {
     sealed: { store: viewOf(store, { sealedOnly: true }), readable: viewOf(readable, { sealedOnly: true }) },
-    readable: viewOf(readable, { sealedOnly: false }),
+    blocksToServe: viewOf(readable, { sealedOnly: false }),
   }
 }
 
@@ -232,6 +233,7 @@ function pinsDepsOf(
     ...(readable && { readable }),
     table: tables.pins,
     roots,
+    // Announces a root while this peer holds some of its groups.
     provide: providing(ports.roots, announcer),
     fetcher: exchange,
     membership,
@@ -274,8 +276,7 @@ function vaultDepsOf(
 }
 
 interface FetchingDeps extends Pick<ClusterComponents, 'members' | 'ledger'>, Pick<Pins, 'holders'> {
-  /** The blocks to serve. */
-  readable: BlockStore
+  blocksToServe: BlockStore
 }
 
 // The dependencies are circular, hence the callbacks: the exchange searches for providers, and the search asks the
@@ -283,7 +284,7 @@ interface FetchingDeps extends Pick<ClusterComponents, 'members' | 'ledger'>, Pi
 async function openFetching(
   ports: Ports,
   settings: Settings,
-  { members, ledger, readable, holders }: FetchingDeps,
+  { members, ledger, blocksToServe, holders }: FetchingDeps,
 ): Promise<Pick<Components, 'exchange' | 'findHere' | 'findProviders'>> {
   const { network, admission, dht, store, linksOf, clock, log } = ports
   const exchangeNetwork = settings.private ? membersOnly(network, { membership: members, admission, clock }) : network
@@ -304,13 +305,18 @@ async function openFetching(
   }
 
   // Check the role for each request, because a stream stays open when its peer loses its role.
-  const getsOnlyEncrypted = (peer: PeerId) => ledger.hasRoles && (ledger.roleOf(peer) ?? 'storage') === 'storage'
+  const getsOnlyEncrypted = (peer: PeerId): boolean => {
+    if (!ledger.hasRoles) return false
+
+    const role = ledger.roleOf(peer)
+    return role === undefined || role === 'storage'
+  }
 
   const openNetworkPorts = settings.private ? {} : { https: ports.https, findAddresses: dht.findAddresses?.bind(dht) }
   const exchange: Exchange = await openExchange(
     {
       network: exchangeNetwork,
-      store: readable,
+      store: blocksToServe,
       linksOf,
       isBlind: getsOnlyEncrypted,
       mayServe,
@@ -335,13 +341,15 @@ async function openPublishing(
   const common = { dht, signer, self: signer.self, clock, random, log }
   const ipns = new Ipns({ ...common, table: tables.ipns, mayRenew: publicPins?.hasPath })
 
-  // In the open network, announcements follow the DHT's servers. In a cluster, they follow its members.
-  const servers = settings.private ? undefined : dht.watch
-  const following = servers && { servers, followName: (signal: AbortSignal) => ipns.follow(signal) }
+  // In the open network, content and the IPNS name are announced again when the DHT's servers change. In a cluster,
+  // announcements depend on the members instead.
+  const watchServers = settings.private ? undefined : dht.watch
+  const followName = (signal: AbortSignal) => ipns.follow(signal)
+  const following = watchServers && { servers: watchServers, followName }
   const cluster = settings.private ? { membership, network } : undefined
   const baseAnnouncer = await openAnnouncer({ ...common, table: tables.announcements, following, cluster })
   const announcer = publicPins?.guard(baseAnnouncer) ?? baseAnnouncer
 
-  const followers = announcer.follower ? [announcer.follower] : []
-  return { announcer, ipns, workers: [announcer.worker, announcer.newRoots, ...followers, ipns] }
+  const reannouncers = announcer.follower ? [announcer.follower] : []
+  return { announcer, ipns, workers: [announcer.worker, announcer.newRoots, ...reannouncers, ipns] }
 }

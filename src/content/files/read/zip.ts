@@ -7,7 +7,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { fileIoLimits } from '../limits.ts'
-import { insideOf } from './archive.ts'
+import { insideOf as segmentsOf } from './archive.ts'
 import { type Entry as Listed, listDirectory } from './list.ts'
 import { fileOf } from './read.ts'
 import { type Resolved, resolvePath } from './resolve.ts'
@@ -60,6 +60,7 @@ export interface ZipOptions extends Abortable {
   atMs: number
   /** The names of the directory's entries to include; default: all. */
   only?: readonly string[] | undefined
+  /** Default: the budget that all archives of this process share. */
   room?: ZipMemoryBudget
   /** The part of the archive to produce; default: all. */
   range?: { offset: number; length: number }
@@ -76,9 +77,9 @@ export async function* zipOf(
 ): AsyncGenerator<Uint8Array> {
   const { range, signal } = options
   const zip = await writerFor(range ?? { offset: 0, length: Infinity })
-  using memory = reservationIn(options.room)
+  using reservation = reservationIn(options.room)
 
-  for await (const listed of entriesOf(reader, cid, options, memory.take)) {
+  for await (const listed of entriesOf(reader, cid, options, reservation.take)) {
     const { entry } = listed
     if (listed.type === 'file') {
       // A range relies on the sizes that directories state, as `zipSize` does. A whole archive tolerates wrong ones.
@@ -113,10 +114,11 @@ export async function zipSize(
   { cid }: Pick<Resolved, 'cid'>,
   options: ZipOptions,
 ): Promise<number> {
+  // A writer with an empty range outputs nothing, and only counts the bytes.
   const zip = await writerFor({ offset: 0, length: 0 })
-  using memory = reservationIn(options.room)
+  using reservation = reservationIn(options.room)
 
-  for await (const { entry, sizeBytes } of entriesOf(reader, cid, options, memory.take)) {
+  for await (const { entry, sizeBytes } of entriesOf(reader, cid, options, reservation.take)) {
     setSize(entry, sizeBytes)
     zip.beginEntry(entry)
     zip.skip(entry.getCompressedSize())
@@ -133,15 +135,15 @@ async function writerFor({ offset, length }: NonNullable<ZipOptions['range']>): 
 }
 
 /** One archive's share of the budget. */
-function reservationIn(room = sharedBudget): Disposable & { take(bytes: number): void } {
+function reservationIn(budget = sharedBudget): Disposable & { take(bytes: number): void } {
   let takenBytes = 0
 
   return {
     take(bytes) {
-      room.take(bytes)
+      budget.take(bytes)
       takenBytes += bytes
     },
-    [Symbol.dispose]: () => room.giveBack(takenBytes),
+    [Symbol.dispose]: () => budget.giveBack(takenBytes),
   }
 }
 
@@ -204,8 +206,8 @@ async function* withContents(reader: BlockReader, tops: Listed[], { signal }: Ab
 /** An entry's path in the archive. Backslashes and a drive's colon become `_`, since readers would interpret them. */
 function pathOf(top: string, name: string, type: 'file' | 'directory'): string {
   const safeTop = top.replaceAll('/', '_').replace(/^(\w+):/, '$1_')
-  const root = insideOf(safeTop).join('/') || 'files'
-  const slashedPath = [root, ...insideOf(name)].join('/').replaceAll('\\', '_')
+  const root = segmentsOf(safeTop).join('/') || 'files'
+  const slashedPath = [root, ...segmentsOf(name)].join('/').replaceAll('\\', '_')
   const path = type === 'directory' ? `${slashedPath}/` : slashedPath
 
   if (Buffer.byteLength(path) > pathBytesMax)
@@ -232,10 +234,12 @@ async function storeEntry(
   file: ChecksummedFile | undefined,
   options: Abortable,
 ): Promise<void> {
-  // An entry that lies before the range is not sent, but the central directory still needs its checksum.
+  // `zip.unwantedBytes` is the distance to the start of the requested range.
   const totalBytes = localHeaderBytes + Buffer.byteLength(entry.getName()!) + entry.getSize()
-  const isUnwanted = zip.unwantedBytes >= totalBytes
-  const skippedBytes = isUnwanted ? entry.getSize() : 0
+  const isBeforeRange = zip.unwantedBytes >= totalBytes
+  const skippedBytes = isBeforeRange ? entry.getSize() : 0
+
+  // Call `read` even if all content is skipped: it computes `file.crc`, which the central directory needs.
   const chunks = await Array.fromAsync(file?.read(skippedBytes, options) ?? [])
   entry.setCrc(file?.crc ?? 0)
 
@@ -256,8 +260,8 @@ async function* streamEntry(
   zip.beginEntry(entry)
 
   // Skip the deflate blocks that lie wholly before the range. `offset` counts bytes of the file's content.
-  const unwantedBlocks = Math.floor(zip.unwantedBytes / (headerBytes + contentBytes))
-  let offset = Math.min(entry.getSize(), unwantedBlocks * contentBytes)
+  const blocksBeforeRange = Math.floor(zip.unwantedBytes / (headerBytes + contentBytes))
+  let offset = Math.min(entry.getSize(), blocksBeforeRange * contentBytes)
   zip.skip(deflatedSize(offset))
 
   for await (const chunk of file.read(offset, options)) {

@@ -13,8 +13,9 @@ import { atStartMs, mayBeDormant, ownDigest, replicaDigest } from '../summary.ts
 
 export interface ReplicaRow {
   pin: Pin
+  /** All its blocks are stored here. */
   isHeld: boolean
-  /** The first version of potluck did not store it. */
+  /** It was complete at some time. Undefined in rows that the first version of potluck wrote. */
   wasHeld: boolean | undefined
 }
 
@@ -36,9 +37,13 @@ export function ownRowOf(key: string, pin: Pin | undefined): TableOperation {
 
 export const keyOfRow = (row: string): string => row.slice(row.indexOf('/') + 1)
 
-/** A large copy stays in memory, so that it can be divided into groups. That does not apply to a pin in a series. */
+/**
+ * A large copy stays in memory, so that it can be divided into groups. That does not apply to a pin in a series: one of
+ * several successive pins that share their holders.
+ */
 export function mayReplicaBeDormant({ pin, isHeld }: Pick<ReplicaRow, 'pin' | 'isHeld'>): boolean {
-  return isHeld && mayBeDormant(pin) && (pin.series !== undefined || pin.sizeBytes <= pinLimits.dormantBytesMax)
+  if (!isHeld || !mayBeDormant(pin)) return false
+  return pin.series !== undefined || pin.sizeBytes <= pinLimits.dormantBytesMax
 }
 
 export function mayOwnBeDormant(pin: Pin): boolean {
@@ -50,8 +55,9 @@ function isKeptHere({ pinRequests }: Pin): boolean {
 }
 
 /**
- * A row's contribution to the summary's counts and digests (`shares`), and the time at which it needs attention
- * (`dueMs`): at the start if it cannot be dormant, or else when it leaves the trash.
+ * A row's contribution to the summary's counts and digests (`shares`), and when it must be loaded into memory
+ * (`dueMs`). A row that cannot be dormant has the special time `atStartMs`, so it is loaded when the peer starts. A
+ * dormant replica in the trash is due when it leaves the trash. Other rows are never due.
  */
 function describe(row: string, bytes: Uint8Array): RowFacts {
   const key = keyOfRow(row)
@@ -87,20 +93,23 @@ export const copyRules: SummaryRules = {
   describe,
 }
 
-/** The keys of all ungrouped pins with a replica or an own copy, each once, in slices. */
+/** The keys of all ungrouped pins with a replica or an own copy, each once, in sorted slices. */
 export function* keysWithCopies(table: Table): Generator<string[]> {
-  const keysFrom = (prefix: string, first: string): string[] => {
-    const bounds = { ...rowsBelow(prefix + pinPrefix), from: prefix + first, limit: limits.rowsPerSlice }
-    return Array.from(table.range(bounds), ([row]) => keyOfRow(row))
+  // A row's name is `replicaPrefix` or `ownPrefix`, followed by the pin's key, which starts with `pinPrefix`.
+  const keysFrom = (rowPrefix: string, firstKey: string): string[] => {
+    const { to } = rowsBelow(rowPrefix + pinPrefix)
+    const rows = table.range({ from: rowPrefix + firstKey, to, limit: limits.rowsPerSlice })
+    return Array.from(rows, ([row]) => keyOfRow(row))
   }
 
-  let first = pinPrefix
+  let firstKey = pinPrefix
   while (true) {
-    const both = new Set([...keysFrom(replicaPrefix, first), ...keysFrom(ownPrefix, first)])
+    // Read a slice of each kind, and keep the lowest keys. The next round reads the others again.
+    const both = new Set([...keysFrom(replicaPrefix, firstKey), ...keysFrom(ownPrefix, firstKey)])
     const keys = [...both].sort().slice(0, limits.rowsPerSlice)
     if (keys.length === 0) return
 
-    first = rowAfter(keys.at(-1)!)
+    firstKey = rowAfter(keys.at(-1)!)
     yield keys
   }
 }

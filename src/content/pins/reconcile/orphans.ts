@@ -12,7 +12,7 @@ import type { Context } from '../context.ts'
 import { isGroupKey, isOfPin, type Pin, setOfKey } from '../pin.ts'
 import type { Orphan } from '../ports.ts'
 
-const seenRow = 'seen'
+const lastPresentRow = 'seen'
 const unconfirmedPrefix = 'unconfirmed/'
 
 interface KeyedPin {
@@ -28,16 +28,16 @@ export class Orphans {
   #stored: ReadonlySet<string>
   /** The unconfirmed keys whose record this process has found missing. */
   readonly #orphans = new Set<string>()
-  /** Wall time when this machine was last among other members. */
-  #seenMs: number | undefined
-  /** The value of `#seenMs` for which the copies that are not in memory were last marked as unconfirmed. */
-  #scannedForMs: number | undefined
+  /** Wall time when this machine was last among other members. Undefined at its first start. */
+  #lastPresentMs: number | undefined
+  /** The start of the last absence for which the copies on disk were scanned. */
+  #scannedAbsenceMs: number | undefined
 
   constructor(deps: Context) {
-    const seen = deps.table.get(seenRow)
+    const seen = deps.table.get(lastPresentRow)
     const rows = deps.table.range(rowsBelow(unconfirmedPrefix))
     this.#deps = deps
-    this.#seenMs = seen && Number(decode(seen))
+    this.#lastPresentMs = seen && Number(decode(seen))
     this.#stored = new Set(Array.from(rows, ([row]) => row.slice(unconfirmedPrefix.length)))
     this.#unconfirmed = new Set(this.#stored)
   }
@@ -49,15 +49,16 @@ export class Orphans {
   /** After a long absence, marks every copy as unconfirmed. Call it before records are read. */
   detectAbsence(): void {
     const { clock, holdings } = this.#deps
-    const awayMs = clock.nowMs() - (this.#seenMs ?? Number.POSITIVE_INFINITY)
+    const nowMs = clock.nowMs()
+    const awayMs = this.#lastPresentMs === undefined ? 0 : nowMs - this.#lastPresentMs
     if (awayMs <= times.absenceMs) return
 
     for (const key of holdings.ownKeys()) this.#unconfirmed.add(key)
     for (const { key } of holdings.all()) this.#unconfirmed.add(key)
 
     // The copies that are not in memory need one scan per absence. Those that leave memory later were marked above.
-    if (this.#scannedForMs === this.#seenMs) return
-    this.#scannedForMs = this.#seenMs
+    if (this.#scannedAbsenceMs === this.#lastPresentMs) return
+    this.#scannedAbsenceMs = this.#lastPresentMs
     for (const keys of holdings.storedKeys()) {
       for (const key of keys) this.#unconfirmed.add(key)
     }
@@ -86,31 +87,43 @@ export class Orphans {
     return Array.from(Map.groupBy(copies, idOf), ([id, parts]) => orphanOf(id, parts))
   }
 
-  /** Stores the unconfirmed keys. When due, the same write updates `#seenMs`, which ends an absence. */
+  /** Stores the unconfirmed keys. When due, the same write updates `#lastPresentMs`, which ends an absence. */
   async store(): Promise<void> {
-    const { clock, holdings, presence, table } = this.#deps
+    const { clock, holdings, table } = this.#deps
     for (const key of this.#unconfirmed) if (!holdings.hasCopy(key)) this.settle(key)
     // The machine may have slept since the last detection.
     this.detectAbsence()
 
     const keys = new Set(this.#unconfirmed)
-    const writes: TableOperation[] = [
-      ...Array.from(keys.difference(this.#stored), (key) => ({ put: unconfirmedPrefix + key, value: encode(true) })),
-      ...Array.from(this.#stored.difference(keys), (key) => ({ delete: unconfirmedPrefix + key })),
-    ]
+    const writes = rowChanges(this.#stored, keys)
 
     const nowMs = Math.max(0, Math.round(clock.nowMs()))
-    const { joined, seen } = presence.counted
-    // This machine counts as present at its first start, as the only member, or when it sees another member.
-    const isSeen = this.#seenMs === undefined || joined <= 1 || seen > 1
-    const sinceSeenMs = Math.abs(nowMs - (this.#seenMs ?? Number.NEGATIVE_INFINITY))
-    const isDue = isSeen && sinceSeenMs >= times.presenceEveryMs
-    if (isDue) writes.push({ put: seenRow, value: encode(nowMs) })
+    const isDue = this.#isPresenceDue(nowMs)
+    if (isDue) writes.push({ put: lastPresentRow, value: encode(nowMs) })
 
     if (writes.length > 0) await table.write(writes)
-    if (isDue) this.#seenMs = nowMs
+    if (isDue) this.#lastPresentMs = nowMs
     this.#stored = keys
   }
+
+  /** True if this machine counts as present, and has not stored that recently. */
+  #isPresenceDue(nowMs: number): boolean {
+    // Both counts include this machine.
+    const { joined, seen } = this.#deps.presence.counted
+    if (this.#lastPresentMs === undefined) return true
+
+    const isOnlyMember = joined <= 1
+    const seesAnotherMember = seen > 1
+    const isOutdated = Math.abs(nowMs - this.#lastPresentMs) >= times.presenceEveryMs
+    return (isOnlyMember || seesAnotherMember) && isOutdated
+  }
+}
+
+/** The writes that turn the `stored` unconfirmed keys into the `wanted` ones. */
+function rowChanges(stored: ReadonlySet<string>, wanted: ReadonlySet<string>): TableOperation[] {
+  const puts = Array.from(wanted.difference(stored), (key) => ({ put: unconfirmedPrefix + key, value: encode(true) }))
+  const deletes = Array.from(stored.difference(wanted), (key) => ({ delete: unconfirmedPrefix + key }))
+  return [...puts, ...deletes]
 }
 
 function orphanOf(id: string, parts: readonly KeyedPin[]): Orphan & { keys: string[] } {

@@ -18,12 +18,12 @@ export const peerList = list('list of peers', peer, limits.membersMax)
 export const lineage = text('lineage', 32)
 
 /** `id` changes when the member's store is wiped or restored, so a store that lost its votes is a different voter. */
-const voter = row('voter', { peer, zone: text('zone', 256), capacity: count('capacity'), id: voterId, copies })
-export type Voter = TypeOf<typeof voter>
+const voterShape = row('voter', { peer, zone: text('zone', 256), capacity: count('capacity'), id: voterId, copies })
+export type Voter = TypeOf<typeof voterShape>
 export type Voters = readonly Voter[]
 
-const voterList = list('list of voters', voter, limits.membersMax)
-const voters: Shape<Voters> = {
+const voterList = list('list of voters', voterShape, limits.membersMax)
+const sortedVoters: Shape<Voters> = {
   pack: voterList.pack,
   read(packed, refuse) {
     const found = voterList.read(packed, refuse)
@@ -34,19 +34,23 @@ const voters: Shape<Voters> = {
 }
 
 /** `since` is the number of the first layout in which the prefix was strict. */
-const policy = row('policy', { prefix: text('key', limits.recordKeyBytesMax), isStrict: flag, since: count('layout') })
-export type Policy = TypeOf<typeof policy>
+const policyShape = row('policy', {
+  prefix: text('key', limits.recordKeyBytesMax),
+  isStrict: flag,
+  since: count('layout'),
+})
+export type Policy = TypeOf<typeof policyShape>
 
 export const layout = row('layout', {
   /** Identifies an unbroken chain of layouts. Founding and recovery start one. */
   lineage,
   number: count('layout'),
-  voters,
+  voters: sortedVoters,
   /** During a transition, the voters that the registers are moving from. */
-  previous: nullable(voters),
+  previous: nullable(sortedVoters),
   /** Members whose version of potluck does not support layouts. */
   older: peerList,
-  policies: list('list of policies', policy, strictLimits.policiesMax),
+  policies: list('list of policies', policyShape, strictLimits.policiesMax),
 })
 export type Layout = TypeOf<typeof layout>
 
@@ -143,15 +147,14 @@ export function deciders(voters: Voters): Group {
  * entry gives the same for the previous voters.
  */
 export function toleranceOf({ voters, previous }: Layout): { voters: readonly PeerId[]; absentMax: number }[] {
-  // All partitions have the same number of voters, so partition 0 stands for every one.
-  const tolerance = (all: Voters, { owners, need }: Group) => ({
-    voters: deciders(all).owners,
-    absentMax: owners.length - need,
-  })
+  const present = toleranceWith(voters, majority)
+  return previous ? [present, toleranceWith(previous, blocking)] : [present]
+}
 
-  const present = tolerance(voters, majority(ownersOf(voters, 0)))
-  if (!previous) return [present]
-  return [present, tolerance(previous, blocking(ownersOf(previous, 0)))]
+function toleranceWith(voters: Voters, quorumOf: (owners: readonly PeerId[]) => Group) {
+  // All partitions have the same number of voters, so partition 0 stands for every one.
+  const { owners, need } = quorumOf(ownersOf(voters, 0))
+  return { voters: deciders(voters).owners, absentMax: owners.length - need }
 }
 
 export function isVoter(voters: Voters | null, peer: PeerId, id: string | undefined): boolean {
@@ -184,9 +187,10 @@ export function movesOf(before: Voters, after: Voters): readonly Move[] {
 function findMoves(before: Voters, after: Voters): Move[] {
   const unchanged = new Set(after.filter(({ peer, id }) => isVoter(before, peer, id)).map(({ peer }) => peer))
 
-  // One character for each peer keeps the keys of `distinct` short.
-  const letters = new Map([...before, ...after].map(({ peer }, index) => [peer, String.fromCharCode(index + 1)]))
-  const spell = (peers: readonly PeerId[]): string => peers.reduce((word, peer) => word + letters.get(peer), '')
+  // A move's key in `distinct` lists its peers. To keep the key short, each peer is abbreviated to one character.
+  const allVoters = [...before, ...after]
+  const characterOf = new Map(allVoters.map(({ peer }, index) => [peer, String.fromCharCode(index + 1)]))
+  const abbreviate = (peers: readonly PeerId[]): string => peers.reduce((key, peer) => key + characterOf.get(peer), '')
 
   const oldRing = ringOf(viewOfVoters(before))
   const newRing = ringOf(viewOfVoters(after))
@@ -198,7 +202,7 @@ function findMoves(before: Voters, after: Voters): Move[] {
     const from = oldRing.owners(partition, oldCopies)
     const to = newRing.owners(partition, newCopies)
     const hasSameVoters = from.length === to.length && from.every((peer) => unchanged.has(peer) && to.includes(peer))
-    if (!hasSameVoters) distinct.set(spell(from) + spell(to), { from, to })
+    if (!hasSameVoters) distinct.set(abbreviate(from) + abbreviate(to), { from, to })
   }
   return [...distinct.values()]
 }
@@ -242,9 +246,12 @@ export function withPolicy({ policies, number }: Layout, prefix: string, isStric
   const others = policies.filter((policy) => policy.prefix !== prefix)
   const current = strictPolicyOf(policies, prefix)
   const isCoveredByOthers = strictPolicyOf(others, prefix) !== undefined
-  if (!isStrict && current && !isCoveredByOthers) return others
+  const withEntry = (since: number): Policy[] =>
+    [...others, { prefix, isStrict, since }].sort((a, b) => (a.prefix < b.prefix ? -1 : 1))
 
-  const strictSince = current?.since ?? number + 1
-  const since = isStrict ? strictSince : 0
-  return [...others, { prefix, isStrict, since }].sort((a, b) => (a.prefix < b.prefix ? -1 : 1))
+  // A prefix that is strict already keeps its `since`.
+  if (isStrict) return withEntry(current?.since ?? number + 1)
+
+  const isStrictOnlyByOwnEntry = current !== undefined && !isCoveredByOthers
+  return isStrictOnlyByOwnEntry ? others : withEntry(0)
 }

@@ -1,6 +1,8 @@
 // Runs the `claims` preset. Users work under faults, and at random moments a machine is asked whether a loss would be
 // survived; the first positive answer is tested. If there is none, the faults end, the advice of `status` is followed
 // until no finding is left, and the question is asked again. Some runs end with the test in survivor.ts instead.
+//
+// The cluster is a *household* of one or two laptops and a NAS, and a *friend* whose machine keeps an off-site copy.
 
 import type { FindingInfo } from '../../../api/findings.ts'
 import { hourMs } from '../../../base/quantities.ts'
@@ -41,6 +43,7 @@ export class ClaimsRun {
     this.#claims = claims
     this.#runUserSteps = work
 
+    // List every checker and every pair of features in the report, even if it gets no cases.
     const names = [
       ...claimKinds.map(checkerOf),
       ...Object.values(checkers),
@@ -65,7 +68,7 @@ export class ClaimsRun {
     await this.#injectFaults()
     for (let part = 0; part < 2; part++) {
       await this.#runUserSteps(stepsPerPhase)
-      if (features.ending) continue
+      if (features.ending === 'single survivor') continue
 
       const asksNow = random.unit() < 0.4
       if (!asksNow) continue
@@ -83,7 +86,7 @@ export class ClaimsRun {
     await this.#checkSnapshots()
     if (!isResolved || this.#world.judged.findings.length > 0) return
 
-    const isTested = features.ending && (await testSurvivor(this.#world, this.#claims))
+    const isTested = features.ending === 'single survivor' && (await testSurvivor(this.#world, this.#claims))
     if (!isTested) await this.#askAndTestClaim(0)
   }
 
@@ -159,7 +162,9 @@ export class ClaimsRun {
       if (!users.awake().includes(peer)) continue
       const isAssured = await this.#runUntilDone(isClaimed(this.#claims, peer, kind))
       if (!isAssured) continue
-      if (!peer.run?.program) return false
+
+      const isStillRunning = Boolean(peer.run?.program)
+      if (!isStillRunning) return false
 
       await testClaim(this.#world, this.#claims, peer, kind)
       return true
@@ -209,12 +214,14 @@ export class ClaimsRun {
    * A finding that outlasts its advice fails the run. The exception is lost content, if a disk was lost or the folder
    * is lean or partial. In such a folder, an edit destroys the previous content if it has not been replicated yet.
    */
-  #judgePermanentFinding({ loss, message, mend }: FindingInfo): void {
+  #judgePermanentFinding({ loss, message, mend: advice }: FindingInfo): void {
     const { use } = this.#claims.features
     const mayLose = this.#hasLostDisk || use === 'lean' || use === 'partial'
-    if (mayLose && loss === 'none') return
+    // `loss` says what else would have to fail for the data to be lost.
+    const isLostAlready = loss === 'none'
+    if (mayLose && isLostAlready) return
 
-    this.#world.judged.check(checkers.advice, false, `${message}; ${mend ?? 'no advice'}`)
+    this.#world.judged.check(checkers.advice, false, `${message}; ${advice ?? 'no advice'}`)
   }
 
   async #follow({ remedy }: FindingInfo): Promise<void> {
@@ -227,6 +234,7 @@ export class ClaimsRun {
       await this.#runUntilDone(programOf(claims.laptop).configure(folder, 'whole').catch(mayFailUnderFaults))
   }
 
+  /** Called once `status` has no findings. Checks that its problems and the risk report fall silent too. */
   async #checkQuiet(): Promise<void> {
     const { cluster, judged } = this.#world
     const { laptop, friend } = this.#claims
@@ -248,6 +256,7 @@ export class ClaimsRun {
       await cluster.time.run(calmMs)
     }
 
+    // If the friend has quit, alarms are expected. If it stored a private folder, a finding should have remained too.
     if (friend.capacity === 0) {
       judged.check(checkers.lapse, !this.#hasLapsed, 'the friend offers no space, but status reports no finding')
     } else {

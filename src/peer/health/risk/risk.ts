@@ -86,6 +86,7 @@ export interface RiskQuestion {
    * itself.
    */
   isOwnPart?: boolean
+  /** If set, the report waits for copies that are on their way, and ignores pins that are added meanwhile. */
   patience?: Patience | undefined
   clock: Clock
   signal: AbortSignal
@@ -113,15 +114,21 @@ export async function riskReport(online: Online, question: RiskQuestion): Promis
   const stored = await storedRisk(online, check, { components, isStorage, copies: question.copies })
   const statusFindings = statusFindingsOf(online, { ...(await facts), mounts: unshared.mounts }, store)
 
+  // Add the risks that `status` lists and the checks have not found.
   const { folders, pins } = stored
   const fileFindings = [...folders.findings, ...unshared.findings, ...pins.findings, ...stored.names.findings]
-  const content = withListed(fileFindings, statusFindings, { isSelfLost, targets: check.targets, isOwnPart })
+  const contentFindings = withListed(fileFindings, statusFindings, { isSelfLost, targets: check.targets, isOwnPart })
+
   // Drop the findings about records that add nothing to those about content.
-  const recordFindings = stored.records.findings.filter((finding) => !repeats(finding, content, folders.sources))
+  const recordFindings = stored.records.findings.filter(
+    (finding) => !repeats(finding, contentFindings, folders.sources),
+  )
+
+  // Only the other lost machines can check their own disks.
   const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
 
   const { verdict, findings } = conclude([
-    ...content,
+    ...contentFindings,
     ...recordFindings,
     ...stored.unchecked,
     ...(await remoteRisk(online, { remote, zone, signal })),
@@ -170,7 +177,7 @@ async function storedRisk(
 ) {
   const records = new RiskTally('records')
   const replaced = isStorage ? [] : ((await online.folders?.conversions.replaced(check)) ?? [])
-  const names = isStorage ? emptySection : await nameRisk(components, records, check, replaced)
+  const names = isStorage ? emptySection : await nameAndFolderRecordRisk(components, records, check, replaced)
   const pins = isStorage ? emptySection : await pinRisk(components, records, check)
   const unchecked = uncheckedRecords(check, copies)
 
@@ -253,30 +260,30 @@ function addMachineNames(findings: readonly RiskFinding[], names: Online['machin
  * that were `replaced` by private ones. The definition of a removed folder counts only if a surviving member needs it
  * to find the private successor.
  */
-async function nameRisk(
-  circle: Components,
+async function nameAndFolderRecordRisk(
+  components: Components,
   records: RiskTally,
   check: Check,
   replaced: readonly string[],
 ): Promise<Section> {
   const names = new RiskTally('names')
   let checked = 0
-  for await (const { key, copies } of recordsBelow(circle.records, 'name/', check)) {
+  for await (const { key, copies } of recordsBelow(components.records, 'name/', check)) {
     checked++
     names.add(exposureOfRecord(copies, check), key.slice('name/'.length))
   }
 
   // A survivor finds a folder that was made private only through the record of the plain one.
-  const hasSurvivor = circle.circles.readable.membership
+  const hasSurvivor = components.circles.readable.membership
     .members()
     .some(({ peer, state }) => state === 'joined' && !check.targets.has(peer))
-  for await (const found of recordsBelow(circle.records, folderPrefix, check)) {
+  for await (const found of recordsBelow(components.records, folderPrefix, check)) {
     const { isEnded, converted = [] } = definitionOf(found) ?? {}
     const isNeeded = !isEnded || (hasSurvivor && converted.length > 0)
     if (isNeeded) records.add(untracked(exposureOfRecord(found.copies, check)), found.key.slice(folderPrefix.length))
   }
 
-  for await (const { key, copies } of recordsBelow(circle.records, 'folder-head/', check)) {
+  for await (const { key, copies } of recordsBelow(components.records, 'folder-head/', check)) {
     const folderId = key.split('/')[1]!
     if (!replaced.includes(folderId)) records.add(untracked(exposureOfRecord(copies, check)), undefined)
   }
@@ -286,7 +293,8 @@ async function nameRisk(
 
 async function pinRisk(components: Components, records: RiskTally, check: Check): Promise<Section> {
   // An add that begins during the listing may have its root here before it has a record.
-  const rootsBefore = new Set(check.patience && Array.from(components.roots.list(), pinKey))
+  const ignoresNewPins = check.patience !== undefined
+  const rootsBefore = new Set(ignoresNewPins ? Array.from(components.roots.list(), pinKey) : [])
 
   const recordKeys = new Set<string>()
   const wantedPins: { pin: Pin; keys: string[]; record: Exposure }[] = []
@@ -300,6 +308,7 @@ async function pinRisk(components: Components, records: RiskTally, check: Check)
     wantedPins.push({ pin, keys, record: exposureOfRecord(found.copies, check) })
   }
 
+  // `statesOf` takes pairs of a key and its group's record. Those records have not been read here.
   const keysToAsk = wantedPins.flatMap(({ keys }) => keys.map((key) => [key, undefined] as const))
   const reports = await statesOf(components.pins.pool.groups, keysToAsk, check)
   const states = new Map(reports.map((state) => [state.key, state]))
@@ -318,7 +327,7 @@ async function pinRisk(components: Components, records: RiskTally, check: Check)
   const ownRoots = check.targets.has(check.self) ? [...components.roots.list()] : []
   const unrecorded = ownRoots.filter((cid) => !recordKeys.has(pinKey(cid)))
   for (const cid of unrecorded) {
-    const isNew = check.patience !== undefined && !rootsBefore.has(pinKey(cid))
+    const isNew = ignoresNewPins && !rootsBefore.has(pinKey(cid))
     if (!isNew) pins.add(exposureOfRecord([], check), cid.toString())
   }
 
@@ -441,9 +450,12 @@ function checkContent(
   }
 
   const isExposed = ids.some((id) => (sets.get(id)?.level ?? levels.proven) !== levels.proven)
-  const checking = open || isExposed ? withDeadline(check.clock, riskLimits.folderMs, 'the check', work, check) : []
+  const needsCheck = open !== undefined || isExposed
+  const checking: Promise<RiskFinding[]> = needsCheck
+    ? withDeadline(check.clock, riskLimits.folderMs, 'the check', work, check)
+    : Promise.resolve([])
 
-  return Promise.resolve(checking).catch((error: unknown) => {
+  return checking.catch((error: unknown) => {
     check.signal.throwIfAborted()
     return [findingOf('unchecked', 'unknown', { why: sentenceOf(error) })]
   })

@@ -1,6 +1,8 @@
 // Plans deleting a path, and undeleting it, as lists of `Put` edits, so that many paths can share one change. It reads
 // only the folder's map, its tree of names. A row of the map holds the current (`live`) and `past` entries of one name,
 // and in `below` the directory under it. A dot identifies the write that made an entry.
+//
+// The `names` of a `Put` are the segments of its path. The `names` of a `Directory` is the CID of its rows.
 
 import { FilesError } from '../../../content/files/errors.ts'
 import { FoldersError } from '../../../folders/errors.ts'
@@ -27,6 +29,7 @@ export async function planDelete(nodes: Nodes, top: Directory | undefined, path:
   const toVisit = [{ names: path, shown: startEntry }]
   for (let next = toVisit.pop(); next; next = toVisit.pop()) {
     const { names, shown } = next
+    // A put without an item deletes the version that `before` identifies.
     puts.push({ names, item: undefined, before: tagOf(shown) })
     if (!shown.below) continue
 
@@ -37,7 +40,7 @@ export async function planDelete(nodes: Nodes, top: Directory | undefined, path:
   return puts
 }
 
-interface Deleted {
+interface Deletion {
   names: Names
   /** The deleted versions: several if they were in conflict. */
   versions: Version[]
@@ -61,13 +64,13 @@ export async function planUndelete(
 ): Promise<{ puts: Put[]; remaining: number }> {
   await requireParents(nodes, top, path)
 
-  const deletions = await deletedAt(nodes, top, path)
+  const deletions = await findDeletions(nodes, top, path)
   const absentDeletions = deletions.filter(({ isAbsent }) => isAbsent)
 
   // By default, choose the latest deletion of a path that is still absent, or else the latest deletion of all.
   const candidates = absentDeletions.length > 0 ? absentDeletions : deletions
   const lastMs = candidates.reduce((last, { atMs }) => Math.max(last, atMs), 0)
-  const isChosen = ({ atMs }: Deleted) => (sinceMs === undefined ? atMs === lastMs : atMs >= sinceMs)
+  const isChosen = ({ atMs }: Deletion) => (sinceMs === undefined ? atMs === lastMs : atMs >= sinceMs)
 
   const puts = deletions.filter(isChosen).flatMap(restoringPuts)
   if (puts.length === 0)
@@ -78,9 +81,10 @@ export async function planUndelete(
 }
 
 /** Throws TARGET_EXISTS. */
-function restoringPuts({ names, versions, obstacle }: Deleted): Put[] {
+function restoringPuts({ names, versions, obstacle }: Deletion): Put[] {
   if (obstacle) throw new FilesError('TARGET_EXISTS', `'${obstacle.join('/')}' exists again; rename or delete it first`)
 
+  // `before: null` replaces nothing. A version that was a conflict copy is restored as one.
   return versions.map(({ item, isCopy, atMs }) => ({ names, item, before: null, copyOfMs: isCopy ? atMs : undefined }))
 }
 
@@ -94,18 +98,18 @@ interface Visit {
 /**
  * The last deletion of `path` and of each path below it. A path below it is skipped if its content has been restored.
  */
-async function deletedAt(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Deleted[]> {
+async function findDeletions(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Deletion[]> {
   const startRow = await rowAt(nodes, top, path)
   if (!startRow) return []
 
-  const found: Deleted[] = []
+  const found: Deletion[] = []
   const toVisit: Visit[] = [{ names: path, row: startRow, fileAbove: undefined }]
   for (let next = toVisit.pop(); next; next = toVisit.pop()) {
     const { names, row } = next
-    const versions = lastDeleted(row)
-    const isRequested = names === path
+    const versions = lastDeletedVersions(row)
+    const isRequested = names.length === path.length
     const isWanted = versions.length > 0 && (isRequested || !isRestored(row, versions))
-    if (isWanted) found.push(deletionOf(next, versions))
+    if (isWanted) found.push(describeDeletion(next, versions))
 
     // `oldestMs` is set only where past versions exist, so everything without it can be skipped.
     if (row.below?.oldestMs === undefined) continue
@@ -138,7 +142,7 @@ function isRestored({ live }: Row, versions: readonly Version[]): boolean {
   return versions.every(({ item }) => live.some((entry) => isSameContent(entry.item, item)))
 }
 
-function deletionOf({ names, row, fileAbove }: Visit, versions: Version[]): Deleted {
+function describeDeletion({ names, row, fileAbove }: Visit, versions: Version[]): Deletion {
   // A deleted directory can be restored into an existing one, but a deleted file needs a free name.
   const isTaken = hasFile(versions) ? isShown(row) : hasFile(row.live)
   const obstacle = fileAbove ?? (isTaken ? names : undefined)
@@ -152,12 +156,13 @@ function hasFile(entries: readonly Entry[]): boolean {
 }
 
 /** The versions that the most recent deletion of this name removed: several if they were in conflict. */
-function lastDeleted({ live, past }: Row): Version[] {
+function lastDeletedVersions({ live, past }: Row): Version[] {
   // `by` is the write that ended a version. If that write made another entry of this name, it was not a deletion.
   const writes = new Set([...live, ...past].map(({ dot }) => keyOfDot(dot)))
   const isOverwritten = ({ by }: Version) => by && writes.has(keyOfDot(by))
   const deleted = past.filter((version) => !isOverwritten(version))
 
+  // `past` lists the most recently ended versions first.
   const latestMs = deleted[0]?.untilMs
   return deleted.filter(({ untilMs }) => untilMs === latestMs)
 }

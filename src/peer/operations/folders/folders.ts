@@ -1,5 +1,8 @@
 // Assembles the folder operations of a running peer. Each method checks its arguments, runs as one operation, and
 // returns the API's types.
+//
+// `folders.get` and `folders.need` find a folder that is open here; `need` throws if there is none. `folders.read`
+// gives a temporary handle to any folder of the cluster, and `folders.attach` opens one without a directory.
 
 import { basename, sep } from 'node:path'
 import type { FolderInfo, ListedFolder } from '../../../api/folders.ts'
@@ -47,7 +50,7 @@ import { folderFiles } from './files.ts'
 import { checkNewName, folderHidden } from './hidden.ts'
 import { changeOf, folderHistory } from './history.ts'
 import { ListingCache } from './listings.ts'
-import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
+import { localOptions, readSelection, withDirectory as requireDirectory, selectionIn } from './local-options.ts'
 import { folderLocks } from './lock-list.ts'
 import { lockedOf } from './locked.ts'
 import { type MakePrivateDeps, makePrivate, requireConversionOptions } from './make-private.ts'
@@ -168,7 +171,8 @@ function folderOpen(deps: Deps): PeerFolders['open'] {
       const real = await deps.placeOf(path)
       const warning = await withDownloads(deps, real, { download: options.download, signal })
 
-      // If the folder's file list cannot be read, use the selected paths as typed. Opening it reports the real error.
+      // Look up the selected paths, if there are any, in the folder's file list. If that cannot be read, use them as
+      // typed. Opening the folder then reports the real error.
       const ignoreUnlessAborted = (): undefined => {
         signal.throwIfAborted()
         return undefined
@@ -231,6 +235,7 @@ function folderSet(deps: Deps): PeerFolders['set'] {
 
       const conversion = options.private && (await makePrivate(deps, name, { ...options, signal }))
       if (conversion && !changesAny(settings)) {
+        // `isKnown` says that this machine's state is enough, so the other machines are not asked.
         using handle = await folders.read(name, signal, { isKnown: async () => true })
         return { name, ...retentionOf(handle.folder), private: handle.folder.isPrivate, conversion }
       }
@@ -254,7 +259,8 @@ function requireValidSet(settings: Settings, options: SetRequest): void {
 
   // A request that changes nothing is refused as one that lacks `keepMs`.
   const isEmpty = !changesAny(settings) && options.private === undefined
-  if (isEmpty || keepMs !== undefined) validKeepMs(keepMs)
+  if (isEmpty) throw invalidKeepMs()
+  if (keepMs !== undefined) validKeepMs(keepMs)
 
   requireConversionOptions(options, { isAlone: !changesAny(settings) })
 }
@@ -270,8 +276,8 @@ async function applySettings(
   const schedule = await scheduleIfAsked(folders, name, { keepMonthly, keepYearly, signal })
   const directory = await relocateIfAsked(deps, name, path, options)
   if (lean !== undefined) {
-    // This throws for a folder without a directory, which cannot be lean.
-    withDirectory(folders.need(name))
+    // A lean folder is kept only as the files in its directory. `isShort` would mean that a full disk made it lean.
+    requireDirectory(folders.need(name))
     await folders.configure(name, { lean, isShort: false }, { signal })
   }
 
@@ -385,7 +391,11 @@ async function requireOutside({ home, store, environment }: PlaceDeps, path: str
 
 function validKeepMs(keepMs: number | undefined): number {
   if (keepMs !== undefined && Number.isSafeInteger(keepMs) && keepMs >= 0) return keepMs
-  throw new NodeError('REQUEST_INVALID', 'keepMs must be a whole number of milliseconds, 0 or more')
+  throw invalidKeepMs()
+}
+
+function invalidKeepMs(): NodeError {
+  return new NodeError('REQUEST_INVALID', 'keepMs must be a whole number of milliseconds, 0 or more')
 }
 
 function retentionPeriod(keepMs: number): Pick<FolderInfo, 'keepMs' | 'keep'> {
@@ -472,17 +482,21 @@ async function fullStatusOf(
   const { replication, ...status } = await commonStatusOf(folder, signal)
 
   const converting = deps.needFolders().conversions.obstacleOf(id)
-  // Omit `replication` once access is revoked: the copies on other machines no longer match this directory.
   const info: FolderInfo = {
     ...status,
     ...(await spaceOf(folder, { measures, signal })),
+    // Omit `replication` once access is revoked: the copies on other machines no longer match this directory.
     ...(folder.access !== 'none' && { replication }),
     ...access,
     ...lockedOf(deps.needOnline().components, folder.ids),
-    ...(converting && { converting }),
-    ...(converting &&
-      folder.isKnown === false && { why: 'changes are shared again once this machine has made the folder private' }),
   }
+
+  if (converting) {
+    info.converting = converting
+    const clusterLacksFolder = folder.isKnown === false
+    if (clusterLacksFolder) info.why = 'changes are shared again once this machine has made the folder private'
+  }
+
   return folderWithMounts(info, mounts)
 }
 

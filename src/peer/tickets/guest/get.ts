@@ -14,7 +14,7 @@ import { guestTimes } from '../limits.ts'
 import type { Shown } from '../messages.ts'
 import { GuestDownload } from './download.ts'
 import { type GuestStore, guestStores, openGuestStore, removeGuestStore, storeNameOf } from './guest-store.ts'
-import { harmless, localNameOf, requireApartFromHome, takenName } from './target.ts'
+import { localNameOf, requireApartFromHome, takenName, harmless as withSafeMode } from './target.ts'
 import { type GuestDeps, Visit } from './visit.ts'
 
 export type GuestGetOptions = GetOptions & { requirePlace?: (path: string) => Promise<void> }
@@ -24,6 +24,7 @@ export async function getByTicket(deps: GuestDeps, ticket: string, given: GuestG
   const { home } = deps
   const options = withFetchLimit({ ...given, onProgress: fetchingAndWriting(given.onProgress) })
   using visit = new Visit(deps, ticket, options.password)
+  // `shown` is the sender's description of the content.
   const { dialog, shown } = await visit.look(options)
 
   const target = await targetOf(shown, options.output)
@@ -32,23 +33,31 @@ export async function getByTicket(deps: GuestDeps, ticket: string, given: GuestG
 
   const hasHome = !(await home.isMissing())
   const storeDirectory = storeDirectoryFor(deps, target.path, { hasHome })
-  // Without a store, no earlier download can have created the target. `claimTarget` makes the exact check.
-  if (target.isForeign && !(await describe(storeDirectory))) throw takenName(target.path)
+
+  // A name clash is harmless only if an earlier attempt created the target. Without a store there was no such attempt,
+  // so fail before creating one. Otherwise `claimTarget` decides below.
+  if (target.hasNameClash && !(await describe(storeDirectory))) throw takenName(target.path)
   await makeFolders(dirname(target.path))
 
+  // This is a function so that the store is closed before the cleanup below.
   const write = async (): Promise<Got> => {
     await using guestStore = await openGuestStore(deps, storeDirectory, options)
-    const isOurs = await claimTarget(guestStore, target.path, [visit.ticket.secret, shown.root.toString()])
-    if (target.isForeign && !isOurs) throw takenName(target.path)
+    const isCreatedByDownload = await claimTarget(guestStore, target.path, [visit.ticket.secret, shown.root.toString()])
+    if (target.hasNameClash && !isCreatedByDownload) throw takenName(target.path)
 
     const download = new GuestDownload(deps, guestStore.store.readable, { visit, dialog, shown }, options)
-    const got = await writeDownload(deps, guestStore, download, { ...options, output: target.path, isOurs })
+    const got = await writeDownload(deps, guestStore, download, {
+      ...options,
+      output: target.path,
+      isCreatedByDownload,
+    })
     if (hasHome) await guestStore.store.gc({})
     return got
   }
   const got = await write()
 
-  // Only a later `delete` needs the store of a complete download.
+  // A later download with the option `delete` needs the store. In the home directory it stays until it is old. Beside
+  // the target it stays only if this download used that option.
   if (hasHome) await removeOldStores(deps).catch(logged(deps.log, 'delete the state of old downloads'))
   else if (!options.delete) await removeGuestStore(deps, storeDirectory)
   return got
@@ -62,16 +71,16 @@ function storeDirectoryFor({ home }: GuestDeps, targetPath: string, { hasHome }:
 }
 
 /**
- * Chooses the path to write. `isForeign` is true if the sender chose the name, and something other than a file, such as
- * one of the user's directories, already has it. The download then proceeds only if an earlier attempt created that.
+ * Chooses the path to write. `hasNameClash` is true if the sender chose the name, and something other than a file, such
+ * as one of the user's directories, already has it.
  */
-async function targetOf(shown: Shown, output: string | undefined): Promise<{ path: string; isForeign: boolean }> {
+async function targetOf(shown: Shown, output: string | undefined): Promise<{ path: string; hasNameClash: boolean }> {
   const given = await futurePath(output ?? '.')
   const isIntoDirectory = output === undefined || (!shown.isFolder && (await describe(given))?.isDirectory())
-  if (!isIntoDirectory) return { path: given, isForeign: false }
+  if (!isIntoDirectory) return { path: given, hasNameClash: false }
 
   const path = join(given, localNameOf(shown))
-  return { path, isForeign: (await describe(path))?.isFile() === false }
+  return { path, hasNameClash: (await describe(path))?.isFile() === false }
 }
 
 /** True if the target is new, or was created for one of these `sources`. For a new target, records them. */
@@ -88,16 +97,16 @@ async function claimTarget({ store }: GuestStore, path: string, sources: readonl
 async function writeDownload(
   { clock, random }: GuestDeps,
   { store, pieces }: GuestStore,
-  begun: GuestDownload,
-  { isOurs, ...options }: GetOptions & { output: string; isOurs: boolean },
+  openDownload: GuestDownload,
+  { isCreatedByDownload, ...options }: GetOptions & { output: string; isCreatedByDownload: boolean },
 ): Promise<Got> {
-  await using download = begun
+  await using download = openDownload
   const { content, shown, signal } = download
   await download.requireOfferedType().catch(download.explain)
 
   // The sender must not change the attributes of the user's own entries.
   const limitAttributes: WriteOptions['limitAttributes'] = (attributes, entry) =>
-    entry.wasThere && !isOurs ? {} : harmless(attributes, entry)
+    entry.wasThere && !isCreatedByDownload ? {} : withSafeMode(attributes, entry)
   const writing = {
     ...options,
     name: basename(options.output),
