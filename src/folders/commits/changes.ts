@@ -1,5 +1,9 @@
 // Evaluates the changes that wait for a commit against a state, and answers their callers.
 // committer.ts commits them in batches.
+//
+// A commit is a compare-and-set of the folder's *register*, a record on which several members vote. If two commits
+// race, the loser is *outvoted* and its changes are evaluated again. A voter may still have the outvoted commit, and a
+// later recovery from that voter could bring it back.
 
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
@@ -17,13 +21,17 @@ export interface Change {
   content: { cid: CID; sizeBytes: number; block?: Block | undefined } | undefined
   /** Returns the puts for this state. May be called again with a later state. An exception rejects only this change. */
   decide(state: State): Promise<DraftPut[]>
-  /** Set for another member's write, which may be committed only in this era of the register. */
+  /**
+   * Set for a write that another member has forwarded to this one. It may be committed only while the register's
+   * counter `era` has this value. The sender can thus withdraw the write by raising that counter.
+   */
   forwarded?: { ticket: Uint8Array; era: number } | undefined
 }
 
 /** The refusal of a forwarded write. Unlike other errors, it guarantees that the write never takes effect. */
 export class DeclinedWrite extends Error {}
 
+/** Content that is stored provisionally on a majority: the lists of its blocks, and the members that store them. */
 export type Staged = Listed & { stagers: PeerId[] }
 
 export interface PendingChange {
@@ -54,6 +62,7 @@ export async function decideAll(batch: readonly PendingChange[], base: State, er
       puts.push(...changePuts)
       pending.isIdle = changePuts.length === 0
     } catch (error) {
+      // Whatever the cause, the sender of a forwarded write learns only that the write will never take effect.
       pending.refusal = { error: forwarded ? new DeclinedWrite() : error }
     }
   }
@@ -61,9 +70,11 @@ export async function decideAll(batch: readonly PendingChange[], base: State, er
 }
 
 /**
- * Resolves or rejects every change of a batch. A change that `decide` has refused must never take effect, so `erase`
- * first removes the outvoted commits from which a recovery could revive it. If `erase` fails, the caller gets
- * QUORUM_UNAVAILABLE instead of the refusal.
+ * Resolves or rejects every change of a batch.
+ *
+ * A refusal promises that the change never takes effect. If the change was part of an outvoted commit, that is true
+ * only after `erase` has removed that commit from the voters. If `erase` fails, the outcome is uncertain, and the
+ * caller gets QUORUM_UNAVAILABLE instead of the refusal.
  */
 export async function answerAll(
   batch: readonly PendingChange[],
@@ -78,9 +89,11 @@ export async function answerAll(
   const revivable = batch.filter(({ refusal, isOutvoted }) => refusal && isOutvoted)
   if (revivable.length === 0) return
 
-  const failure = await erase().catch((cause: unknown) => {
-    const why = `this write raced with another, and not all voting members have confirmed the result; try again (${sentenceOf(cause)})`
-    return new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
-  })
-  for (const { refusal, done } of revivable) done.reject(failure ?? refusal!.error)
+  const eraseError = await erase().catch(unconfirmedError)
+  for (const { refusal, done } of revivable) done.reject(eraseError ?? refusal!.error)
+}
+
+function unconfirmedError(cause: unknown): RecordsError {
+  const why = `this write raced with another, and not all voting members have confirmed the result; try again (${sentenceOf(cause)})`
+  return new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
 }

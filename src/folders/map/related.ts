@@ -19,15 +19,16 @@ interface RowSource {
 
 /** One version of a directory. */
 export interface Tree {
+  /** The root block of the directory's rows. */
   names: CID
-  /** The number of conflict copies that have no row of their own. */
+  /** The number of conflict copies that have no row of their own. If it is 0, no rows compete for a name. */
   odd: number
 }
 
 /** What is shown under a name in two versions of a directory. */
 export type ShownChange = [name: string, before: Shown | undefined, now: Shown | undefined]
 
-/** False if the row is shown under its own name only, and no conflict copy can compete for that name. */
+/** True if the row may interact with others: it has conflict copies, or its name could be that of a conflict copy. */
 export function isEntangled(name: string, row: Row | undefined): boolean {
   return row !== undefined && (mayBeCopyName(name) || hasConflict(row))
 }
@@ -52,60 +53,66 @@ export class RelatedRows {
     now: Tree | undefined,
     differences: AsyncIterable<readonly Difference[]> | Iterable<readonly Difference[]>,
   ): AsyncGenerator<ShownChange[]> {
-    const hasConflicts = Boolean(before?.odd || now?.odd)
+    const hasConflicts = hasConflictCopies(before) || hasConflictCopies(now)
     const entangled: string[] = []
 
     // Rows that do not interact with others can be translated batch by batch.
     for await (const batch of differences) {
-      const left: NamedRow[] = []
-      const right: NamedRow[] = []
+      const rowsBefore: NamedRow[] = []
+      const rowsNow: NamedRow[] = []
       for (const [name, rowBefore, rowNow] of batch) {
         if (hasConflicts && (isEntangled(name, rowBefore) || isEntangled(name, rowNow))) {
           entangled.push(name)
           continue
         }
-        if (rowBefore) left.push([name, rowBefore])
-        if (rowNow) right.push([name, rowNow])
+        if (rowBefore) rowsBefore.push([name, rowBefore])
+        if (rowNow) rowsNow.push([name, rowNow])
       }
-      yield pairByName(left, right)
+      yield pairByName(rowsBefore, rowsNow)
     }
     if (entangled.length === 0) return
 
     // The others need all the rows that they compete with.
-    const sides = await this.#load([before, now], entangled)
-    const entangledRows = sides.flat().filter((row) => isEntangled(...row))
+    const rowsByTree = await this.#load([before, now], entangled)
+
+    // Loading may also return rows that interact with no other. Leave them out: if they differ, they were yielded
+    // above.
+    const entangledRows = rowsByTree.flat().filter((row) => isEntangled(...row))
     const entangledNames = new Set(entangledRows.map(([name]) => name))
-    const [left, right] = sides.map((rows) => rows.filter(([name]) => entangledNames.has(name)))
-    yield pairByName(left!, right!)
+    const [rowsBefore, rowsNow] = rowsByTree.map((rows) => rows.filter(([name]) => entangledNames.has(name)))
+    yield pairByName(rowsBefore!, rowsNow!)
   }
 
   /**
    * For each tree, the sorted rows of these names and, transitively, of all names that interact with them in any tree.
    */
   async #load(trees: readonly (Tree | undefined)[], names: Iterable<string>): Promise<NamedRow[][]> {
-    const sides = trees.map((): NamedRow[] => [])
-    const hasConflicts = trees.some((tree) => tree?.odd)
+    const rowsByTree = trees.map((): NamedRow[] => [])
+    const hasConflicts = trees.some(hasConflictCopies)
     const loaded = new Set<string>()
 
-    // Each round loads some rows, and then continues with the names that their conflict copies would get.
-    let toLoad = new Set(names)
-    while (toLoad.size > 0) {
-      if (hasConflicts) await this.#addCompetitors(trees, toLoad)
-      const missing = toLoad.difference(loaded)
+    // Each round loads some rows. If they have conflict copies, the next round loads the rows with the copies' names.
+    let wanted = new Set(names)
+    while (wanted.size > 0) {
+      if (hasConflicts) await this.#addCompetitors(trees, wanted)
+      const missing = wanted.difference(loaded)
       for (const name of missing) loaded.add(name)
 
-      toLoad = new Set()
-      for (const [index, rows] of sides.entries()) {
-        for (const row of await this.#source.rowsOf(trees[index]?.names, missing)) rows.push(row)
+      const copyNames = new Set<string>()
+      for (const [index, rows] of rowsByTree.entries()) {
+        const root = trees[index]?.names
+        for (const row of await this.#source.rowsOf(root, missing)) rows.push(row)
         rows.sort(([a], [b]) => compareTexts(a, b))
         if (!hasConflicts) continue
 
+        // A name that is shown but has not been loaded is that of a conflict copy.
         for (const { name } of shownIn(rows)) {
-          if (!loaded.has(name)) toLoad.add(name)
+          if (!loaded.has(name)) copyNames.add(name)
         }
       }
+      wanted = copyNames
     }
-    return sides
+    return rowsByTree
   }
 
   /** Adds the names of all rows that may have a conflict copy under one of the names. */
@@ -113,13 +120,14 @@ export class RelatedRows {
     let hasAddedLongConflicts = false
     // The loop also visits the names that it adds.
     for (const name of names) {
-      for (const row of rowsBehind(name)) names.add(row)
+      // If the name looks like that of a conflict copy of `a.txt`, the row `a.txt` competes for it.
+      for (const originalName of rowsBehind(name)) names.add(originalName)
       if (hasAddedLongConflicts || !mayBeShortened(name)) continue
 
       hasAddedLongConflicts = true
       for (const tree of trees) {
-        if (!tree?.odd) continue
-        for (const row of await this.#longConflictsIn(tree)) names.add(row)
+        if (!tree || !hasConflictCopies(tree)) continue
+        for (const longName of await this.#longConflictsIn(tree)) names.add(longName)
       }
     }
   }
@@ -128,13 +136,13 @@ export class RelatedRows {
    * The names of the rows whose conflict copies may have truncated names. A truncated name does not identify its row,
    * so this is the one case that reads the whole directory.
    */
-  async #longConflictsIn({ names }: Tree): Promise<readonly string[]> {
-    const key = names.toString()
+  async #longConflictsIn({ names: root }: Tree): Promise<readonly string[]> {
+    const key = root.toString()
     const cached = this.#longConflicts.get(key)
     if (cached) return cached
 
     const found: string[] = []
-    for await (const rows of this.#source.groups(names)) {
+    for await (const rows of this.#source.groups(root)) {
       for (const [name, row] of rows) {
         if (hasConflict(row) && mayHaveShortenedCopy([name, row])) found.push(name)
       }
@@ -145,9 +153,17 @@ export class RelatedRows {
   }
 }
 
+function hasConflictCopies(tree: Tree | undefined): boolean {
+  return Boolean(tree?.odd)
+}
+
 function pairByName(before: readonly NamedRow[], now: readonly NamedRow[]): ShownChange[] {
   const pairs = new Map<string, ShownChange>()
   for (const shown of shownIn(now)) pairs.set(shown.name, [shown.name, undefined, shown])
-  for (const shown of shownIn(before)) pairs.set(shown.name, [shown.name, shown, pairs.get(shown.name)?.[2]])
+  for (const shownBefore of shownIn(before)) {
+    const { name } = shownBefore
+    const [, , shownNow] = pairs.get(name) ?? []
+    pairs.set(name, [name, shownBefore, shownNow])
+  }
   return [...pairs.values()]
 }

@@ -1,5 +1,8 @@
 // The `FolderDisk` of a folder without a directory: it keeps the selected files in the store for offline use. It checks
 // all of them when it opens, and then follows the differences between states.
+//
+// Each step first lists the selected files of the current state in `OfflineRoots`, which protects them from garbage
+// collection. New files count as *missing*, and are fetched in batches. Those that fail are retried after a delay.
 import type { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -46,8 +49,8 @@ export class OfflineFiles implements FolderDisk {
   readonly #id: string
   #only: readonly string[] | undefined
   readonly #stops: ((() => void) | undefined)[]
-  /** The state whose selected files are listed in `roots`. */
-  #appliedState: { root: string; top: Directory | undefined; roots: OfflineRoots } | undefined
+  /** The state whose selected files are listed in `roots`. `key` is its CID as text, and `top` its root directory. */
+  #appliedState: { key: string; top: Directory | undefined; roots: OfflineRoots } | undefined
   /** True if all files must be checked, instead of only the differences from `#appliedState`. */
   #needsCheck = true
   /** The sizes of the selected files that are not known to be completely stored, by path. */
@@ -55,6 +58,7 @@ export class OfflineFiles implements FolderDisk {
   #missingBytes = 0
   /** The missing paths that are to be fetched now: those that have not failed since the last retry. */
   readonly #due = new Set<string>()
+  /** The number of retries since nothing was missing, and the monotonic time of the next one. */
   #retry = { attempts: 0, atMs: 0 }
   #fetchError: unknown
   #writeError: unknown
@@ -77,7 +81,10 @@ export class OfflineFiles implements FolderDisk {
   status(): DiskStatus {
     const isWriting = this.#isBehind || this.#due.size > 0
     const missing: DiskStatus['missing'] = { files: this.#missing.size, bytes: this.#missingBytes }
-    if (this.#missing.size > this.#due.size) {
+
+    // A file that is missing but not due has failed, and waits for the next retry.
+    const hasFailedFiles = this.#missing.size > this.#due.size
+    if (hasFailedFiles) {
       missing.why = this.#fetchError ? sentenceOf(this.#fetchError) : 'no reachable machine has their content'
       const code = codeOf(this.#fetchError)
       missing.cause = code === 'DISK_FULL' || code === 'STORE_FULL' ? 'full' : 'other'
@@ -102,7 +109,7 @@ export class OfflineFiles implements FolderDisk {
   }
 
   get #isBehind(): boolean {
-    return this.#needsCheck || this.#appliedState?.root !== this.#deps.state.root
+    return this.#needsCheck || this.#appliedState?.key !== this.#deps.state.root
   }
 
   #checkAll(): void {
@@ -124,6 +131,7 @@ export class OfflineFiles implements FolderDisk {
       return whileActive(offlineLimits.retry.mostMs)
     }
 
+    // Every missing file has failed. Wait for the time of the retry, and then make them all due again.
     if (this.#due.size === 0) {
       if (clock.monotonicMs() < this.#retry.atMs) return whileActive(this.#retry.atMs - clock.monotonicMs())
       this.#retry.attempts++
@@ -131,13 +139,14 @@ export class OfflineFiles implements FolderDisk {
     }
 
     await this.#fetchSome(signal)
-    this.#retry.atMs = clock.monotonicMs() + backOffMs(this.#retry.attempts + 1, offlineLimits.retry)
+    const nextAttempt = this.#retry.attempts + 1
+    this.#retry.atMs = clock.monotonicMs() + backOffMs(nextAttempt, offlineLimits.retry)
     return { next: 'now' }
   }
 
   /** Brings the roots and the missing files up to date with the folder's current state. */
   async #follow(signal: AbortSignal): Promise<void> {
-    const { nodes, root, cid, state } = this.#deps.state
+    const { nodes, root: stateKey, cid: stateCid, state } = this.#deps.state
     await this.#followRenames()
     const selection = new Selection(this.#only)
     const previous = this.#needsCheck ? undefined : this.#appliedState
@@ -146,21 +155,26 @@ export class OfflineFiles implements FolderDisk {
     this.#appliedState = undefined
     this.#needsCheck = false
     if (!previous) {
-      for (const path of this.#missing.keys()) this.#setMissing(path, undefined)
+      for (const path of this.#missing.keys()) this.#clearMissing(path)
     }
 
     const roots = previous?.roots ?? new OfflineRoots(this.#deps.store, this.#id)
-    const enters = (path: string): boolean => selection.has(path)
-    for await (const { path, item } of wantedBetween(nodes, previous?.top, state.top, enters)) {
+    const shouldVisit = (path: string): boolean => selection.has(path)
+    for await (const { path, item } of wantedBetween(nodes, previous?.top, state.top, shouldVisit)) {
       signal.throwIfAborted()
-      const isKept = selection.relation(path) === 'selected'
-      const kept = isKept && item?.type !== 'folder' ? item : undefined
-      roots.set(path, kept?.cid)
-      this.#setMissing(path, kept?.sizeBytes)
+      const isSelected = selection.relation(path) === 'selected'
+      if (isSelected && item && item.type !== 'folder') {
+        roots.set(path, item.cid)
+        this.#markMissing(path, item.sizeBytes)
+      } else {
+        // The path was deleted, is a directory, or is not selected.
+        roots.set(path, undefined)
+        this.#clearMissing(path)
+      }
     }
 
-    await roots.save(cid)
-    this.#appliedState = { root, top: state.top, roots }
+    await roots.save(stateCid)
+    this.#appliedState = { key: stateKey, top: state.top, roots }
     this.#writeError = undefined
   }
 
@@ -179,16 +193,18 @@ export class OfflineFiles implements FolderDisk {
     this.#needsCheck = true
   }
 
-  /** Marks a file as missing and due. An undefined size means that it is stored, or no longer wanted. */
-  #setMissing(path: string, sizeBytes: number | undefined): void {
-    this.#missingBytes += (sizeBytes ?? 0) - (this.#missing.get(path) ?? 0)
-    if (sizeBytes === undefined) {
-      this.#missing.delete(path)
-      this.#due.delete(path)
-    } else {
-      this.#missing.set(path, sizeBytes)
-      this.#due.add(path)
-    }
+  /** Marks a file as missing, and as due to be fetched. */
+  #markMissing(path: string, sizeBytes: number): void {
+    this.#missingBytes += sizeBytes - (this.#missing.get(path) ?? 0)
+    this.#missing.set(path, sizeBytes)
+    this.#due.add(path)
+  }
+
+  /** Call when a file is completely stored, or no longer wanted. */
+  #clearMissing(path: string): void {
+    this.#missingBytes -= this.#missing.get(path) ?? 0
+    this.#missing.delete(path)
+    this.#due.delete(path)
   }
 
   async #fetchSome(signal: AbortSignal): Promise<void> {
@@ -197,7 +213,7 @@ export class OfflineFiles implements FolderDisk {
     using lease = store.lease('files for offline use')
     await using writer = store.writer(lease)
 
-    const lacking = await this.#check(files, writer, signal)
+    const lacking = await this.#siftIncomplete(files, writer, signal)
     if (lacking.length > 0) {
       await this.#fetch(lacking, lease, signal).catch((error: unknown) => {
         this.#fetchError = error
@@ -205,7 +221,8 @@ export class OfflineFiles implements FolderDisk {
     }
 
     // Files that are still incomplete wait for the next retry.
-    for (const { path } of await this.#check(lacking, writer, signal)) this.#due.delete(path)
+    const stillLacking = await this.#siftIncomplete(lacking, writer, signal)
+    for (const { path } of stillLacking) this.#due.delete(path)
     await writer.flush({ signal })
   }
 
@@ -221,12 +238,14 @@ export class OfflineFiles implements FolderDisk {
   }
 
   /** Marks the complete files as stored, and returns the others with the sizes that they lack. */
-  async #check(files: readonly Missing[], writer: BlockWriter, signal: AbortSignal): Promise<Missing[]> {
+  async #siftIncomplete(files: readonly Missing[], writer: BlockWriter, signal: AbortSignal): Promise<Missing[]> {
     const incomplete: Missing[] = []
     for (const file of files) {
-      const sizeBytes = await this.#lackingBytes(file, writer, signal).catch(() => file.sizeBytes || 1)
+      // A file that cannot be checked counts as entirely missing. An empty one lacks 1 byte, since 0 means complete.
+      const wholeFileBytes = Math.max(1, file.sizeBytes)
+      const sizeBytes = await this.#lackingBytes(file, writer, signal).catch(() => wholeFileBytes)
       if (sizeBytes > 0) incomplete.push({ ...file, sizeBytes })
-      else this.#setMissing(file.path, undefined)
+      else this.#clearMissing(file.path)
     }
     return incomplete
   }

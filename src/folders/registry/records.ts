@@ -2,6 +2,8 @@
 // and what it lacks. The keys have reserved prefixes, so users' names cannot collide with them. Concurrent writes leave
 // several values (*siblings*) in a record; a write's `context` names the values that it replaces. A `Concluded` read is
 // `Inconclusive` if too few members answered.
+//
+// A *group* is a list of a folder's blocks that the cluster replicates as one pin. An *ended* folder has been removed.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -38,28 +40,22 @@ import {
   renames,
 } from './definitions.ts'
 
+/** The stored form of a `Head`. */
 const headShape = map('head', {
   root: cid('CID'),
   machine: text('name of a machine', limits.folderWriterCharactersMax),
   atMs: count('time'),
-  /** The number of files that are not on the machine's disk yet. */
   files: count('number of files'),
   bytes: count('size'),
   why: maybe(sentence('reason', folderLimits.reasonCharactersMax)),
-  /** The machine stores all content of its state, including every version. */
   isWhole: flag,
-  /** Why the machine's disk may differ from its state. */
   trouble: maybe(sentence('reason', folderLimits.reasonCharactersMax)),
-  /** The machine applies changes of the folder's retention period. Absent if its potluck is too old for that. */
   readsRetention: maybe(flag),
   keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
-  /** The machine is still scanning its directory for the first time since it started, so more changes may follow. */
   isScanning: maybe(flag),
-  /** The machine has shared the folder, and its state does not have all files of the directory yet. */
   isFirstScan: maybe(flag),
   acceptsPushes: maybe(flag),
   edits: maybe(count('number of edits')),
-  // The remaining fields are set only for private folders.
   grouped: maybe(cid('CID')),
   sequence: maybe(count('sequence number')),
   isClosed: maybe(flag),
@@ -74,12 +70,12 @@ export type RetentionSetting = TypeOf<typeof retention>
 export type AuthoredRetention = RetentionSetting & { author: PeerId }
 export const retentionSettings = message(retention, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
-const heads = message(headShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+const headCodec = message(headShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
 const states = list('list of CIDs', text('CID', limits.cidCharactersMax), folderLimits.writersMax)
-const pinned = message(states, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+const pinnedCodec = message(states, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
-const ended = map('ended folder', {
+const endedShape = map('ended folder', {
   name: text('name', limits.recordKeyBytesMax),
   ids: list('list of ids', text('id', limits.folderWriterCharactersMax), limits.recordSiblingsHeldMax),
   keepMs: count('time'),
@@ -90,34 +86,41 @@ const ended = map('ended folder', {
   sparedMs: maybe(count('time')),
   createdMs: maybe(count('time')),
 })
-export type Ended = TypeOf<typeof ended>
-const endings = message(ended, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+export type Ended = TypeOf<typeof endedShape>
+const endedCodec = message(endedShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
 /** The record that a machine publishes for a folder that it has open. */
 export interface Head {
   peer: PeerId
+  /** The machine's state of the folder. */
   root: CID
   machine: string
   atMs: number
+  /** The number of files that are not on the machine's disk yet. */
   files: number
   bytes: number
   why: string | undefined
+  /** The machine stores all content of its state, including every version. */
   isWhole: boolean
+  /** Why the machine's disk may differ from its state. */
   trouble?: string | undefined
+  /** The machine applies changes of the folder's retention period. Absent if its potluck is too old for that. */
   readsRetention?: boolean | undefined
   /**
    * How much of the folder the machine stores. Absent if its potluck predates groups, in which case it keeps
    * everything.
    */
   keeps?: Keeps | undefined
+  /** The machine is still scanning its directory for the first time since it started, so more changes may follow. */
   isScanning?: boolean | undefined
+  /** The machine has shared the folder, and its state does not have all files of the directory yet. */
   isFirstScan?: boolean | undefined
   /**
    * Whether small edits may be sent directly to the machine. Absent before potluck 0.4.0; while a machine that old has
    * the folder open, the others must not delay their heads.
    */
   acceptsPushes?: boolean | undefined
-  /** The result of `editsIn` for the state. Absent before potluck 0.6.0. */
+  /** How many changes the state has seen (see `editsIn`). Absent before potluck 0.6.0. */
   edits?: number | undefined
   /**
    * Private folders only: the machine's last state that is completely in groups. Other machines merge this state
@@ -130,23 +133,15 @@ export interface Head {
   isClosed?: boolean | undefined
 }
 
-export function encodeHead({
-  peer: _,
-  trouble,
-  keeps,
-  isScanning,
-  grouped,
-  sequence,
-  isClosed,
-  ...head
-}: Head): Uint8Array {
-  const optionalFields = { trouble, keeps, isScanning, grouped: grouped ?? undefined, sequence, isClosed }
-  return heads.encode({ readsRetention: true, ...head, ...optionalFields } as TypeOf<typeof headShape>)
+/** The peer is not encoded, because the record's key names it. */
+export function encodeHead({ peer: _, grouped, ...fields }: Head): Uint8Array {
+  const stored = { readsRetention: true, ...fields, grouped: grouped ?? undefined }
+  return headCodec.encode(stored as TypeOf<typeof headShape>)
 }
 
 /** Throws FOLDER_INVALID. */
 export function decodeHead(peer: PeerId, bytes: Uint8Array): Head {
-  return { peer, ...heads.decode(bytes) }
+  return { peer, ...headCodec.decode(bytes) }
 }
 
 /**
@@ -180,8 +175,8 @@ const pinnedPrefix = 'folder-pinned/'
 export class FolderRecords {
   readonly #records: RecordAccess
   readonly #mayConvert: MayConvert
-  /** By key, the version that this peer wrote last. */
-  readonly #versions = new Map<string, string>()
+  /** By record key, the version of the head that this peer wrote last. Its next head replaces that version. */
+  readonly #headVersions = new Map<string, string>()
   /**
    * The heads of this peer's earlier runs that `publishHead` has overwritten, by record key. They are kept until
    * `heads` has passed them to `onAny`.
@@ -202,12 +197,12 @@ export class FolderRecords {
     return requireConclusive(await this.read(name, options))
   }
 
-  /** Like `get`, for a caller that can go on without the answer. */
+  /** Like `get`, but returns `Inconclusive` instead of throwing if too few members answered. */
   async read(name: string, options: Abortable = {}): Promise<Concluded<Definition | undefined>> {
     return mapRead(await this.#records.get(keyOf(name), options), (found) => definitionOf(found, this.#mayConvert))
   }
 
-  /** Like `get`, but returns `unreached` if too few members answered to rule out that the folder exists. */
+  /** Like `read`, but returns `unreached`, and does so also if a read that may be outdated has found nothing. */
   async find(name: string, options: Abortable = {}): Promise<Definition | 'unreached' | undefined> {
     const found = await this.#records.get(keyOf(name), options)
     if (found instanceof Inconclusive) return 'unreached'
@@ -267,6 +262,7 @@ export class FolderRecords {
     return this.#records.watch(retentionPrefix + id, listener)
   }
 
+  /** Removes a folder's definition. */
   async end(name: string, options: Abortable = {}): Promise<void> {
     await this.#records.remove(keyOf(name), options)
   }
@@ -291,16 +287,17 @@ export class FolderRecords {
     return this.#listDecoded(folderPrefix, options, (found) => definitionOf(found, this.#mayConvert))
   }
 
+  /** The removed folders, with the states from which they can be restored. */
   ended(options: Abortable = {}): Promise<Concluded<Ended[]>> {
     return this.#listDecoded(endedPrefix, options, ({ siblings }) => {
-      const [first] = siblings.flatMap((sibling) => decodedValue(endings, sibling))
+      const [first] = siblings.flatMap((sibling) => decodedValue(endedCodec, sibling))
       const isValid = first && first.ids.length > 0 && first.states.length > 0 && first.states.every(isCid)
       return isValid ? first : undefined
     })
   }
 
   async setEnded(folder: Ended, options: Abortable = {}): Promise<void> {
-    await this.#records.put(endedPrefix + folder.ids[0], endings.encode(folder), options)
+    await this.#records.put(endedPrefix + folder.ids[0], endedCodec.encode(folder), options)
   }
 
   async forgetEnded({ ids }: Ended, options: Abortable = {}): Promise<void> {
@@ -311,6 +308,7 @@ export class FolderRecords {
   async lacksId(name: string, id: string, options: Abortable = {}): Promise<boolean | undefined> {
     const found = await this.find(name, options)
     if (found === 'unreached') return undefined
+    // Rivals are unrelated folders that were shared under the same name, and have not been renamed yet.
     if (found?.ids.includes(id) || found?.rivals.some((rival) => rival.id === id)) return false
 
     // The folder may still have the ID under a new name.
@@ -354,12 +352,13 @@ export class FolderRecords {
         ...options,
         ...(context && { context }),
       })
-      this.#versions.set(key, written.version)
+      this.#headVersions.set(key, written.version)
       return written.siblings.length <= 1
     }
 
-    if (this.#versions.has(key)) {
-      const isAlone = await put(this.#versions.get(key))
+    // Usually the record has only this peer's previous head, which can be replaced without a read.
+    if (this.#headVersions.has(key)) {
+      const isAlone = await put(this.#headVersions.get(key))
       if (isAlone) return []
     }
 
@@ -371,7 +370,7 @@ export class FolderRecords {
     this.#replacedHeads.set(key, [...replaced, ...earlier].slice(0, limits.recordSiblingsMax))
 
     const isAlone = await put(found.context)
-    if (!isAlone) this.#versions.delete(key)
+    if (!isAlone) this.#headVersions.delete(key)
     return replaced
   }
 
@@ -397,7 +396,7 @@ export class FolderRecords {
    */
   async pinned(id: string, options: Abortable = {}): Promise<Concluded<readonly string[]>> {
     return mapRead(await this.#records.get(pinnedPrefix + id, options), ({ siblings }) => {
-      const cids = siblings.flatMap((sibling) => decodedValue(pinned, sibling).flat())
+      const cids = siblings.flatMap((sibling) => decodedValue(pinnedCodec, sibling).flat())
       return [...new Set(cids)].filter(isCid)
     })
   }
@@ -423,6 +422,7 @@ export class FolderRecords {
 
   async #groupedStates(id: string, options: Abortable): Promise<Concluded<string[]>> {
     return mapRead(await this.#listDecoded(prefixOfSet(id), options, pinOf), (pins) => {
+      // A group is still wanted if a request to keep it remains.
       const wanted = pins.filter((pin) => pin.pinRequests.length > 0)
       const oldestFirst = wanted.sort((a, b) => (a.label?.atMs ?? 0) - (b.label?.atMs ?? 0))
       // A group's `subject` is the state for which it was made.
@@ -431,7 +431,7 @@ export class FolderRecords {
   }
 
   async setPinned(id: string, cids: readonly string[], options: Abortable = {}): Promise<void> {
-    await this.#records.put(pinnedPrefix + id, pinned.encode(cids), options)
+    await this.#records.put(pinnedPrefix + id, pinnedCodec.encode(cids), options)
   }
 
   /** Calls back for each new head, and without a head when a machine closes the folder. The result unsubscribes. */
@@ -478,7 +478,7 @@ function decodedValue<T>(format: { decode(bytes: Uint8Array): T }, { value }: Fo
 /** A machine's heads, newest first. Those that another machine wrote are ignored: they could claim a false copy. */
 function headsIn(found: Found): Head[] {
   const peer = peerOf(found)
-  const own = siblingsByOwnerIn(found).flatMap((sibling) => decodedValue(heads, sibling))
+  const own = siblingsByOwnerIn(found).flatMap((sibling) => decodedValue(headCodec, sibling))
   return own.map((head) => ({ peer, ...head })).sort((a, b) => b.atMs - a.atMs)
 }
 

@@ -1,6 +1,8 @@
 // Discards a folder's local state when it is unreadable. The machine continues as if the folder had been closed and
 // reopened over the same files. It uses a new writer ID, because the lost state may have used counters that other
 // machines have not seen.
+//
+// The *file index* lists the files as this machine last saw them on its disk. It is stored under the writer ID.
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
@@ -33,7 +35,10 @@ export async function isStateLost({ store }: Deps, id: string): Promise<boolean>
   const cid = keptState(store.pins, id)
   if (!cid) return false
 
-  const errorCode = await readState(store, cid).then(() => undefined, codeOf)
+  const errorCode = await readState(store, cid).then(
+    () => undefined,
+    (error: unknown) => codeOf(error),
+  )
   return errorCode === 'NOT_FOUND' || errorCode === 'CORRUPT'
 }
 
@@ -51,7 +56,10 @@ export async function withoutState(
     `this machine's file list of the folder '${before.name}' is damaged or has rejected changes; it is discarded and taken from the other machines again`,
   )
 
+  // `author` would override the new writer ID, so it is cleared.
   const after = { ...before, writer: newWriter(machine(), random), author: undefined }
+
+  // Release the states that described the directory under the old writer ID, so that their blocks can be collected.
   await new StateRoots(store.pins, before).leaveDisk()
 
   // Store the new writer ID, which has an empty file index, before dropping the state. With the old index and an
@@ -69,8 +77,12 @@ export async function withoutState(
  */
 async function forgetUnopened(table: Table, { id, writer }: OpenFolderOptions, newWriterId: string): Promise<void> {
   const index = new FileIndex(table, writer)
+
+  // Keep a copy under the folder's ID. Reopening compares the directory's files with it, which is called the baseline.
   await saveIndex({ table, index }, writer, id)
+  // Cancel any baseline or move of the directory that the old writer had not finished.
   await table.write(baselineOver(writer))
+
   if (index.lastWrite) await new FileIndex(table, newWriterId).write([{ lastWrite: index.lastWrite }])
   await index.clear()
 }
