@@ -1,10 +1,12 @@
 // Answers requests about pins. Only peers that have proven their membership get an answer. Their statements about the
 // pins that this peer coordinates or holds are trusted unless an audit or the record contradicts them.
+//
+// A pin's *holders* store its copies, and its *coordinator* tracks them. messages.ts describes each request and answer.
 
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall } from '../../core/ports.ts'
 import { requireRight } from '../../core/rights.ts'
-import { answerAudit } from './audit.ts'
+import { answerAudit } from './auditor.ts'
 import { combined, partitionsIn } from './comparison.ts'
 import type { Context } from './context.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
@@ -47,6 +49,7 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
   const { clock, room, coordinator, holder, reconciler, store } = deps
   // The fields that begin every answer.
   const head = () => ({ nowMs: clock.nowMs(), usedBytes: room.usedBytes + room.comingBytes })
+  // A plain acknowledgement. Only the answer to `used` fills in the undefined fields.
   const noted = () =>
     ({
       ...head(),
@@ -54,6 +57,7 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
       level: undefined,
       freeBytes: undefined,
       storedBytes: undefined,
+      // True from the loss of a block until the affected copies have been withdrawn.
       isDamaged: holder.losses.isRunning,
     }) as const
 
@@ -72,6 +76,7 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
       coordinator.reported(from, request.progress)
       return noted()
 
+    // Asks this peer, as the coordinator, for the state of some pins.
     case 'tell':
       for (const key of request.keys) coordinator.askedAbout(key)
       return { ...head(), kind: 'told', reports: reportsFor(deps, request) }
@@ -82,6 +87,7 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
       return { ...head(), kind: 'hashes', hashes }
     }
 
+    // Asks for this peer's space, and for its feature level, which says what its version of potluck supports.
     case 'used':
       return { ...noted(), level: poolLevel, freeBytes: await room.freeBytes(), storedBytes: room.storedBytes }
 
@@ -105,18 +111,22 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
       if (request.ruling) await reconciler.rule(request.ruling.id, request.ruling.action, {})
       return { ...head(), kind: 'orphans', orphans: reconciler.orphans.list().slice(0, pinLimits.perMessage) }
 
+    // Asks for the last revision of a group of blocks that this peer has stored completely.
     case 'revision':
       return { ...head(), kind: 'revision', revision: deps.holdings.lastComplete(request.key) }
 
+    // Asks for hashes of a list of pins, which the sender compares with its own.
     case 'digests': {
       const digests = digestsFor(deps, request, from)
       if (request.isDetailed || !digests) return { ...head(), kind: 'digests', digests }
       return { ...head(), kind: 'digests', digests: combined(digests) }
     }
 
+    // Asks which of the pins that this peer coordinates lack copies, and why.
     case 'waiting': {
       deps.pinSets.retrySoon()
       const doubt = doubtOf(deps, request.away)
+      // In a cluster with two sites, also report the content that has all its copies at one of them.
       const onOneSite = request.hasSites ? onOneSiteHere(deps) : undefined
       const backlog = backlogHere(deps)
       return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt, onOneSite, backlog }
@@ -140,18 +150,29 @@ function reportsFor(deps: ServeDeps, request: Extract<Request, { kind: 'tell' }>
     roomBytes -= report.pin.byteLength + report.holders.length * bytesOfPlace
     if (request.isDetailed) return report
 
+    // The sender cannot read the later fields of a report, so leave them out.
     return { ...report, cause: undefined, possible: undefined, copiesWithAway: undefined, absent: undefined }
   })
 }
 
+/** One digest for each requested partition. Undefined while this peer's own list is unreliable. */
 function digestsFor(deps: ServeDeps, request: Extract<Request, { kind: 'digests' }>, from: PeerId): Buffer | undefined {
   const { holder, holdings, records } = deps
   const partitions = partitionsIn(request.partitions)
-  if (request.of === 'replicas')
-    return holder.losses.isRunning ? undefined : holdings.digests(partitions, { hasOwn: false })
 
-  const tally = records.isInformed() ? records.stored?.tally : undefined
-  return tally?.digestsOf([...provenOn(tally, from), requestedBy(from)], partitions)
+  // The replicas that this peer holds for the cluster, without its own copies of the pins that it has requested.
+  if (request.of === 'replicas') {
+    if (holder.losses.isRunning) return undefined
+    return holdings.digests(partitions, { hasOwn: false })
+  }
+
+  // The pins that the sender has according to the records here: its proven copies, and those that it has requested.
+  if (!records.isInformed()) return undefined
+  const tally = records.stored?.tally
+  if (!tally) return undefined
+
+  const kindsOfPins = [...provenOn(tally, from), requestedBy(from)]
+  return tally.digestsOf(kindsOfPins, partitions)
 }
 
 /** Why this member may be counting too many copies. `away`: members that the requester knows to be offline. */
@@ -159,7 +180,11 @@ function doubtOf(
   { holder, holdings, records, presence, reconciler }: ServeDeps,
   away: readonly PeerId[] = [],
 ): Doubt | undefined {
-  if (holder.losses.isRunning || holdings.hasNotedBroken) return 'damage'
-  if (!records.isInformed() || reconciler.isSeekingOrphans) return 'records'
+  const mayHaveBrokenCopies = holder.losses.isRunning || holdings.hasNotedBroken
+  if (mayHaveBrokenCopies) return 'damage'
+
+  const mayLackRecords = !records.isInformed() || reconciler.isSeekingOrphans
+  if (mayLackRecords) return 'records'
+
   return away.some((peer) => presence.seesPeer(peer)) ? 'presence' : undefined
 }

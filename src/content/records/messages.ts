@@ -3,6 +3,9 @@
 // Incoming messages are validated field by field before use. The *ring* assigns keys to members, its *epoch* is a hash
 // of those members, and a *claim* is a member's signed description of itself. The *layout* is the agreed list of voters
 // for strict (linearizable) operations, and its *stamp* identifies it.
+//
+// Of the shapes used here, `row` encodes an object as the list of its values, `map` encodes it with its field names,
+// and `maps` is a union of maps that a `type` field tells apart.
 
 import { limits, partitionCount } from '../../core/limits.ts'
 import {
@@ -60,6 +63,7 @@ const keyHashes = list('list of keys', keyHash, recordLimits.hashesPerMessage)
 const range = tuple<readonly [from: number, to: number]>('range of partitions', partition, partition)
 export type PartitionRange = TypeOf<typeof range>
 
+// The ballots and votes of the compare-and-set in legacy/, which predates layouts. `layoutBallot` is the current kind.
 export const ballot = tuple<Ballot>('ballot', count('ballot'), peer)
 export const accepted = nullable(tuple<Accepted>('accepted write', ballot, nullable(write)))
 
@@ -82,7 +86,9 @@ export type RecentWrite = TypeOf<typeof recentWrite>
  * served only under exactly that layout.
  */
 const layoutRequests = {
+  /** Return the receiver's voter ID, its `copies` setting, and the members that it knows to lack layouts (`older`). */
   status: {},
+  /** Tell the receiver of a layout that has been chosen. */
   adopt: { layout },
   /** Promise a ballot for the next layout, or accept `next`. */
   elect: { stamp, ballot: layoutBallot, next: nullable(layout) },
@@ -95,6 +101,7 @@ const layoutRequests = {
   propose: { stamp, key, ballot: layoutBallot, set, isUnprepared: flag, decidesIn: maybe(epoch) },
   /** Copy the registers that the receiver takes over in this transition. */
   fill: { stamp },
+  /** Return a page of the registers that the sender takes over in this transition, starting after the key `after`. */
   registers: { stamp, after: partOfKey },
   /** Gossip the record of this key to its watchers, and to the owners that are `missing` it. */
   announce: { key, missing: maybe(missing) },
@@ -106,17 +113,25 @@ export function isLayoutRequest(request: Request): request is LayoutRequest {
 }
 
 const request = maps('request', 'type', {
-  /** Return the record of a key. An incomplete store refuses a `strict` request. */
+  /**
+   * Return the record of a key. An incomplete store refuses a `strict` request. With `isSearch`, a member that does not
+   * own the key hides a copy that it has already delivered to the owners.
+   */
   get: { key, strict: flag, isSearch: maybe(flag) },
   /** Give a signed write its dot and store it. Unless `isQuiet`, gossip it to its watchers. */
   issue: { write, missing, isQuiet: maybe(flag) },
-  /**
-   * Store these records. `tells`: answer with the merged set where it differs from the one sent. `known`: store only
-   * keys that the receiver already has, because the sender was away so long that its other keys may have been removed.
-   */
-  put: { records, missing, tells: flag, known: flag },
-  /** Promise to accept nothing for this key below the ballot. */
+  /** Store these records. */
+  put: {
+    records,
+    missing,
+    /** Answer with the merged set where it differs from the one sent. */
+    tells: flag,
+    /** Store only keys that the receiver has. The sender was away so long that its others may have been removed. */
+    known: flag,
+  },
+  /** Legacy compare-and-set: promise to accept nothing for this key below the ballot. Answered with `promised`. */
   prepare: { key, ballot },
+  /** Legacy compare-and-set: vote for this write. Like `prepare`, it gets `outbid` if a higher ballot was promised. */
   accept: { key, ballot, write },
   /** With `target`, the receiver may omit the names that point at no content with that fingerprint. */
   list: {
@@ -125,6 +140,7 @@ const request = maps('request', 'type', {
     limit: count('limit', recordLimits.listed),
     target: maybe(count('fingerprint')),
   },
+  /** Return the earlier writes of a key that the receiver has kept. */
   past: { key },
   /** Return one hash per range, over the partitions in it that both members own. */
   hashes: { ranges: list('list of partitions', range, recordLimits.rangesMax) },
@@ -144,15 +160,21 @@ const request = maps('request', 'type', {
 export type Request = TypeOf<typeof request>
 
 const answer = maps('answer', 'type', {
+  /** The request was not served because the two members have different rings. */
   epoch: { claims },
   refused: { code: text('code', 64), sentence: sentence('sentence', 4_096), hasLayouts: flag },
-  /** `isPartial`: the sender has not received all of the key's partition. `isNew`: nor all of any other. */
+  /**
+   * `isPartial`: the answering member has not received all records of the key's partition. `isNew`: it has never caught
+   * up with its cluster's records.
+   */
   record: { set: nullable(set), isOwner: flag, isPartial: flag, isNew: maybe(flag) },
-  /** `news`: for each record the merged set, or null if it equals the one sent or `tells` was false. */
+  /**
+   * Answers `put`. `news` has for each record the merged set, or null if it equals the one sent or `tells` was false.
+   */
   kept: { news: list('answer', nullable(set), recordLimits.perMessage), isOwner: flag },
   promised: { set: nullable(set), accepted },
   outbid: { ballot },
-  /** `isReceiving`: the sender has not caught up with its ring, which has this `epoch`. */
+  /** `isReceiving`: the answering member has not caught up with its ring, which has this `epoch`. */
   records: { records, more: flag, isNew: maybe(flag), isReceiving: maybe(flag), epoch: maybe(epoch) },
   past: { writes: list('history', bytes('write', recordLimits.pastBytesMax), recordLimits.pastMax) },
   hashes: {
@@ -192,15 +214,20 @@ const plainEnvelope = row('request', { epoch, claims, request })
  */
 const envelope: Shape<TypeOf<typeof plainEnvelope> & TypeOf<typeof sender>> = {
   pack(value) {
-    // The packed envelope is [epoch, claims, request].
-    const packed = plainEnvelope.pack(value) as [unknown, unknown, Record<string, unknown>]
-    packed[2].sender = sender.pack(value)
+    const packed = plainEnvelope.pack(value)
+    requestIn(packed).sender = sender.pack(value)
     return packed
   },
   read(packed, refuse) {
     const plain = plainEnvelope.read(packed, refuse)
-    return { ...plain, ...sender.read((packed as Record<string, unknown>[])[2]!.sender ?? {}, refuse) }
+    const packedSender = requestIn(packed).sender ?? {}
+    return { ...plain, ...sender.read(packedSender, refuse) }
   },
+}
+
+function requestIn(packedEnvelope: unknown): Record<string, unknown> {
+  const [_epoch, _claims, packedRequest] = packedEnvelope as [unknown, unknown, Record<string, unknown>]
+  return packedRequest
 }
 
 export const bounds = { bytesMax: limits.callBytesMax, refuse: invalid }

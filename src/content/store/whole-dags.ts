@@ -1,8 +1,11 @@
 // Remembers which DAGs are completely in the store, so that fetching a new root over an old DAG costs only what is new
-// in it. A *mark* on a block says that everything below it is stored. Only the latest marks are kept, in memory.
+// in it. An *entry* for a block says that everything below it is stored. Only the latest entries are kept, in memory.
+// A DAG is *held* if it was also verified, and counts as a copy that this machine keeps for the cluster.
 //
-// Three rules keep the marks true. A lost block clears them all. A garbage collection keeps the DAGs that running
-// fetches have skipped. It drops every other mark, unless a root keeps that whole DAG.
+// A lost block clears all entries (`forget`). A garbage collection keeps them true in three steps:
+// 1. `beginCollection` starts to list the DAGs that running fetches have skipped, and so rely on.
+// 2. The collection calls `takeRelied` and keeps those DAGs, until no more are returned.
+// 3. `retain` drops the entries of all DAGs that the collection does not keep completely.
 import type { CID } from 'multiformats/cid'
 import { bytesOfText } from '../../base/bytes.ts'
 import { Lru } from '../../base/lru.ts'
@@ -12,7 +15,7 @@ import type { BlockStore, KnownDags, Shortcuts } from '../../core/ports.ts'
 import { keyOfNode } from '../../core/walk.ts'
 import type { Marking } from './marking.ts'
 
-interface Mark {
+interface Entry {
   /** True if the whole DAG also counts as held for the cluster. */
   isHeld: boolean
   isLeaf: boolean
@@ -26,38 +29,43 @@ interface Reliance {
   isHeld: boolean
 }
 
+/** One fetch remembers at most this many nodes and as many leaves, so that it fills at most half of the cache. */
+const visitedPerKindMax = limits.blocksRememberedMax / 4
+
 export class WholeDags implements KnownDags {
   readonly #store: Pick<BlockStore, 'sizeOf'>
-  #marks = new Lru<string, Mark>(limits.blocksRememberedMax)
+  #entries = new Lru<string, Entry>(limits.blocksRememberedMax)
   /** For each open fetch, the DAGs that it has left out. */
   readonly #fetches = new Set<Reliance[]>()
-  /** While a collection is marking, the reliances that it has yet to mark. */
-  #unmarked: Reliance[] | undefined
+  /** During a garbage collection, the skipped DAGs that `takeRelied` has not returned yet. */
+  #untaken: Reliance[] | undefined
 
   constructor(store: Pick<BlockStore, 'sizeOf'>) {
     this.#store = store
   }
 
   has(cid: CID, { isHeld }: { isHeld: boolean }): boolean {
-    const mark = this.#marks.get(keyOfNode(cid))
-    return mark !== undefined && (mark.isHeld || !isHeld)
+    const entry = this.#entries.get(keyOfNode(cid))
+    if (!entry) return false
+    return isHeld ? entry.isHeld : true
   }
 
   above(cid: CID): CID | undefined {
-    return this.#marks.peek(keyOfNode(cid))?.above
+    return this.#entries.peek(keyOfNode(cid))?.above
   }
 
   forget(): void {
-    this.#marks = new Lru(limits.blocksRememberedMax)
+    this.#entries = new Lru(limits.blocksRememberedMax)
   }
 
   /**
    * Tracks one fetch. The fetch asks `skips` for each block that it reaches. If it completes, it calls `done`, which
-   * marks the blocks that it visited.
+   * adds entries for the blocks that it visited.
    */
   shortcuts({ isHeld }: { isHeld: boolean }): Shortcuts {
-    // After `forget`, this fetch marks only the discarded cache.
-    const fetch = new TrackedFetch(this.#store, this.#marks, { isHeld })
+    // The fetch keeps the present cache. If `forget` replaces that meanwhile, the fetch's entries are discarded with
+    // it.
+    const fetch = new TrackedFetch(this.#store, this.#entries, { isHeld })
     const { skippedDags } = fetch
     this.#fetches.add(skippedDags)
 
@@ -66,7 +74,7 @@ export class WholeDags implements KnownDags {
         return skippedDags.length > 0
       },
       skips: (cid) => this.#skips(fetch, cid),
-      done: (roots) => fetch.markVisited(roots),
+      done: (roots) => fetch.rememberVisited(roots),
       [Symbol.dispose]: () => {
         this.#fetches.delete(skippedDags)
       },
@@ -81,36 +89,36 @@ export class WholeDags implements KnownDags {
     }
 
     fetch.skippedDags.push({ cid, isHeld })
-    this.#unmarked?.push({ cid, isHeld })
+    this.#untaken?.push({ cid, isHeld })
     return true
   }
 
   /** Call when a collection begins, with no `await` between raising the catalog's generation and this call. */
   beginCollection(): Disposable {
-    this.#unmarked = [...this.#fetches].flat()
+    this.#untaken = [...this.#fetches].flat()
 
     return {
       [Symbol.dispose]: () => {
-        this.#unmarked = undefined
+        this.#untaken = undefined
       },
     }
   }
 
   /** The DAGs that fetches have begun to rely on since the last call. The collection must keep them. */
   takeRelied(): Reliance[] {
-    return this.#unmarked?.splice(0) ?? []
+    return this.#untaken?.splice(0) ?? []
   }
 
-  /** Drops the marks that the sweep may invalidate. Call it directly after `takeRelied` has returned nothing. */
+  /** Drops the entries of DAGs that may lose blocks. Call it directly after `takeRelied` has returned nothing. */
   retain(marking: Pick<Marking, 'keepsWhole'>): void {
-    this.#unmarked = undefined
+    this.#untaken = undefined
 
-    for (const [key, mark] of this.#marks) {
+    for (const [key, entry] of this.#entries) {
       // A key is the codec, a space and the multihash.
       const multihash = bytesOfText(key.slice(key.indexOf(' ') + 1))
-      const kept = marking.keepsWhole(multihash, mark)
-      if (!kept) this.#marks.delete(key)
-      else mark.isHeld &&= kept === 'held'
+      const kept = marking.keepsWhole(multihash, entry)
+      if (!kept) this.#entries.delete(key)
+      else if (kept !== 'held') entry.isHeld = false
     }
   }
 }
@@ -121,15 +129,15 @@ class TrackedFetch {
   readonly isHeld: boolean
   readonly skippedDags: Reliance[] = []
   readonly #store: Pick<BlockStore, 'sizeOf'>
-  readonly #marks: Lru<string, Mark>
+  readonly #entries: Lru<string, Entry>
   readonly #visitedNodes: string[] = []
   readonly #visitedLeaves: string[] = []
-  /** The first few blocks are enough to tell whether the DAG is too small to be worth marking. */
+  /** The first few blocks are enough to tell whether the DAG is too small to be worth remembering. */
   readonly #firstVisited: CID[] = []
 
-  constructor(store: Pick<BlockStore, 'sizeOf'>, marks: Lru<string, Mark>, { isHeld }: { isHeld: boolean }) {
+  constructor(store: Pick<BlockStore, 'sizeOf'>, entries: Lru<string, Entry>, { isHeld }: { isHeld: boolean }) {
     this.#store = store
-    this.#marks = marks
+    this.#entries = entries
     this.isHeld = isHeld
   }
 
@@ -137,30 +145,30 @@ class TrackedFetch {
     if (this.#firstVisited.length < limits.rememberedFromBlocks) this.#firstVisited.push(cid)
 
     const keys = cid.code === codecs.raw ? this.#visitedLeaves : this.#visitedNodes
-    if (keys.length < limits.blocksRememberedMax / 4) keys.push(keyOfNode(cid))
+    if (keys.length < visitedPerKindMax) keys.push(keyOfNode(cid))
   }
 
   /** Call when the fetch of `roots` has completed. */
-  markVisited(roots: readonly CID[]): void {
+  rememberVisited(roots: readonly CID[]): void {
     if (this.skippedDags.length === 0 && this.#isCheap()) return
 
     // The blocks nearest to the root come last, so that they stay longest.
-    this.#markAll(this.#visitedLeaves, { isLeaf: true })
-    this.#markAll(this.#visitedNodes, { isLeaf: false })
+    this.#rememberAll(this.#visitedLeaves, { isLeaf: true })
+    this.#rememberAll(this.#visitedNodes, { isLeaf: false })
 
     // With a single held root, the DAGs that were skipped are known to be below it.
     const [root, secondRoot] = roots
     if (!this.isHeld || secondRoot) return
     for (const { cid } of this.skippedDags) {
-      const mark = this.#marks.peek(keyOfNode(cid))
-      if (mark && !cid.equals(root)) mark.above = root
+      const entry = this.#entries.peek(keyOfNode(cid))
+      if (entry && !cid.equals(root)) entry.above = root
     }
   }
 
-  #markAll(keys: string[], { isLeaf }: { isLeaf: boolean }): void {
+  #rememberAll(keys: string[], { isLeaf }: { isLeaf: boolean }): void {
     for (const key of keys.reverse()) {
-      const wasHeld = this.#marks.peek(key)?.isHeld === true
-      this.#marks.set(key, { isHeld: this.isHeld || wasHeld, isLeaf })
+      const wasHeld = this.#entries.peek(key)?.isHeld === true
+      this.#entries.set(key, { isHeld: this.isHeld || wasHeld, isLeaf })
     }
   }
 

@@ -31,6 +31,9 @@ import { positionOfPeer } from './keyspace.ts'
 import { routingLimits, routingTimes } from './limits.ts'
 import { lacksHolders, tagOf } from './sweep.ts'
 
+/** A record is widespread if this share of the usual number of DHT servers has accepted it. */
+const widespreadShare = 3 / 4
+
 export interface IpnsDeps {
   dht: Pick<Dht, 'size' | 'closest' | 'putValue' | 'getValues'>
   /** Stores the value that this peer publishes. */
@@ -64,8 +67,10 @@ interface OwnPublication {
  * the value that the user published later wins and gets the higher number. Pure.
  */
 function reconciled(own: OwnPublication, dhtRecord: IpnsRecord): OwnPublication {
-  const isSamePublication = dhtRecord.value === own.value || dhtRecord.publishedAtMs === (own.publishedAtMs ?? 0)
-  if (isSamePublication && dhtRecord.sequence <= own.sequence) return own
+  // The record brings no news if it has our value or was published at the same moment, and is not ahead in sequence.
+  const hasSameValue = dhtRecord.value === own.value
+  const hasSameTime = dhtRecord.publishedAtMs === (own.publishedAtMs ?? 0)
+  if ((hasSameValue || hasSameTime) && dhtRecord.sequence <= own.sequence) return own
 
   // Our value wins: keep it, with a sequence number above that of the record.
   if (isOwnLater(own, dhtRecord)) {
@@ -100,7 +105,7 @@ export class Ipns extends WakeableWorker {
   readonly #newestRecords = new Lru<PeerId, IpnsRecord>(routingLimits.ipnsRemembered)
   #own: OwnPublication | undefined
   #lastPut: { servers: number; atMs: number; dueMs: number } | undefined
-  /** The tags (`tagOf`) of the servers that were nearest when `follow` last republished the record. */
+  /** Short IDs (`tagOf`) of the servers that were nearest to the name when `follow` last republished the record. */
   #holders: number[] = []
   /** Publishing happens one at a time, so that no older record follows a newer one. */
   readonly #turns = new Turns()
@@ -176,8 +181,8 @@ export class Ipns extends WakeableWorker {
   }
 
   /**
-   * Republishes this peer's record if too few servers accepted it last time, or if too many of its nearest servers are
-   * new. Returns the nearest servers, or none if this peer publishes nothing.
+   * Keeps this peer's record on the DHT servers that are nearest to its name, as servers come and go.
+   * Returns the nearest servers, or none if this peer publishes nothing.
    */
   async follow(signal: AbortSignal): Promise<PeerId[]> {
     const { dht, signer } = this.#deps
@@ -188,10 +193,12 @@ export class Ipns extends WakeableWorker {
     const servers = peers.map((peer) => ({ position: positionOfPeer(peer) }))
 
     await this.#turns.run(async () => {
-      // Always republish if fewer than three quarters of the usual number of servers have the record, since all of
-      // them may have lost it in a restart.
-      const isWidespread = 4 * (this.#lastPut?.servers ?? 0) >= 3 * limits.dhtReplicas
+      // Republish if too few servers accepted the record last time, since all of them may have lost it in a restart.
+      // Also republish if more than a quarter of the nearest servers are new, and so lack it.
+      const acceptedBy = this.#lastPut?.servers ?? 0
+      const isWidespread = acceptedBy >= widespreadShare * limits.dhtReplicas
       if (isWidespread && !lacksHolders(this.#holders, servers)) return
+
       await this.#renew({ signal })
       this.#holders = servers.map(tagOf)
     })
@@ -277,7 +284,10 @@ export class Ipns extends WakeableWorker {
     const everyMs =
       servers === 0 ? routingTimes.announceRetryFirstMs : Math.min(routingTimes.ipnsEveryMs, own.lifetimeMs / 3)
     const atMs = clock.nowMs()
-    if (servers > 0 || dht.size() > 0) this.#lastPut = { servers, atMs, dueMs: atMs + everyMs }
+
+    // If no server is known, schedule no retry: `step` then publishes as soon as the first one appears.
+    const hadServers = servers > 0 || dht.size() > 0
+    if (hadServers) this.#lastPut = { servers, atMs, dueMs: atMs + everyMs }
     return servers
   }
 
@@ -334,6 +344,7 @@ function ownOf(row: Uint8Array): OwnPublication {
   return { ...own, sequence: BigInt(own.sequence) }
 }
 
+/** Pauses the worker, but never for long: the wall clock may jump, and timers stand still while a machine sleeps. */
 function later(delayMs: number): StepResult {
   return { next: 'later', delayMs: Math.min(delayMs, routingTimes.announcePollMs) }
 }

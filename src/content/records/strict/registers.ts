@@ -2,6 +2,7 @@
 // Registers are stored apart from the replica, which receives a register's value only once it is chosen, or in a
 // recovery (salvage.ts). A register has the highest *promised* ballot, and the *accepted* pair of a ballot and a value.
 // The *layout* is the agreed list of voters, and a *transition* moves the registers to the next list.
+// A *stamp* identifies one layout, and a *lineage* an unbroken chain of them, which a recovery starts afresh.
 import { TurnsByKey } from '../../../base/turns.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -30,11 +31,16 @@ import {
 } from './layout.ts'
 import { type LayoutStore, notVoter } from './layout-store.ts'
 
-const register = row('register', { lineage, promised: ballot, accepted: acceptedSet })
-type Register = TypeOf<typeof register>
-const rows = message(register, bounds)
+const registerShape = row('register', { lineage, promised: ballot, accepted: acceptedSet })
+type Register = TypeOf<typeof registerShape>
+const registerCodec = message(registerShape, bounds)
+
 const rowOfKey = (key: string): string => rowOf(kinds.register, partitionOf(key), key)
-const putOf = (key: string, value: Register): TableOperation => ({ put: rowOfKey(key), value: rows.encode(value) })
+const putOf = (key: string, value: Register): TableOperation => ({
+  put: rowOfKey(key),
+  value: registerCodec.encode(value),
+})
+const roundOf = ([, round]: Ballot): number => round
 
 interface RegistersDeps {
   membership: Membership
@@ -106,9 +112,14 @@ export class Registers {
   hasAllAcknowledged(key: string): boolean {
     const { layouts, replica, verifier } = this.#deps
     const layout = layouts.current
-    if (!layout || layout.previous) return false
+    if (!layout) return false
+
+    // Other members may decide writes during a transition, under a next layout that is already in effect elsewhere, or
+    // if their potluck is too old for layouts.
+    if (layout.previous) return false
     if (layouts.hasVotedForNext || layouts.older().length > 0) return false
 
+    // Exactly two members must store data, and both must be set to keep at least two copies of each record.
     const voters = layout.voters.filter(({ capacity }) => capacity > 0)
     if (voters.length !== 2 || voters.some(({ copies }) => copies < 2)) return false
     if (!this.#isVoterOf(layout.voters, partitionOf(key))) return false
@@ -133,11 +144,14 @@ export class Registers {
     if (!layout || !this.#isVoterOf(layout.voters, partitionOf(key))) return emptySet
 
     const { accepted } = this.#load(layout, key)
-    return accepted ? decodeSet(key, accepted[1]) : emptySet
+    if (!accepted) return emptySet
+
+    const [, value] = accepted
+    return decodeSet(key, value)
   }
 
   promisedRound(layout: Layout, key: string): number {
-    return this.#load(layout, key).promised[1]
+    return roundOf(this.#load(layout, key).promised)
   }
 
   /** Reports the register and the replica's record, after promising `ballot` if one is given. */
@@ -147,7 +161,8 @@ export class Registers {
       const layout = layouts.require(stamp)
       const register = this.#load(layout, key)
       if (ballot) {
-        if (compareBallots(ballot, register.promised) < 0) return { type: 'rejected', round: register.promised[1] }
+        if (compareBallots(ballot, register.promised) < 0)
+          return { type: 'rejected', round: roundOf(register.promised) }
         await this.#save(key, { ...register, promised: ballot })
       }
 
@@ -173,9 +188,12 @@ export class Registers {
       // A proposer that skipped the prepare round has not seen plain writes made since its last ballot. Reject its
       // value if this replica has such a write.
       const isOutdated = isUnprepared && !includes(proposed, replica.read(key)?.set ?? emptySet)
-      if (isOutdated || compareBallots(ballot, promised) < 0) return { type: 'rejected', round: promised[1] }
+      if (isOutdated || compareBallots(ballot, promised) < 0) return { type: 'rejected', round: roundOf(promised) }
 
       const next: Register = { lineage: layout.lineage, promised: successor(ballot), accepted: [ballot, set] }
+
+      // The proposer sets `decidesIn` to the epoch of its ring if this vote completes a majority. The value is then
+      // chosen, so a member that owns the key in the same ring stores it in its replica with the same write.
       const storesInReplica =
         decidesIn === rings.epoch && rings.isOwner(partitionOf(key)) && proposed.siblings.length > 0
       if (storesInReplica) {
@@ -195,6 +213,8 @@ export class Registers {
 
     // Wait for votes under the previous layout that are still being committed, since they count too.
     await Promise.all([...this.#turns.keys()].map((key) => this.#turns.run(key, async () => {})))
+
+    // Check the stamp again, since the layout may have changed during the wait.
     const layout = layouts.require(stamp)
     const { previous, voters } = layout
     if (!previous || !isVoter(previous, membership.self, layouts.id)) throw notVoter()
@@ -209,8 +229,8 @@ export class Registers {
     let sizeBytes = 0
     // Appending NUL gives the first row after that of `after`, and '0' is the character after '/'.
     const from = after === '' ? `${kinds.register}/` : `${rowOfKey(after)}\0`
-    for (const [row, bytes] of table.range({ from, to: `${kinds.register}0` })) {
-      const { partition, key } = partsOfRow(row)
+    for (const [rowKey, bytes] of table.range({ from, to: `${kinds.register}0` })) {
+      const { partition, key } = partsOfRow(rowKey)
       if (!isTakenOver(partition)) continue
       const { accepted } = this.#load(layout, key)
       if (!accepted) continue
@@ -238,7 +258,8 @@ export class Registers {
       const [acceptedBallot, value] = accepted
       const [layoutNumber] = acceptedBallot
       const storedBallot: Ballot = layoutNumber < layout.number ? acceptedBallot : [layout.number, 0, '']
-      if (compareBallots(storedBallot, register.accepted?.[0] ?? noBallot) <= 0) return
+      const [ownBallot] = register.accepted ?? [noBallot]
+      if (compareBallots(storedBallot, ownBallot) <= 0) return
 
       // Throws if the value is invalid, or a signature is wrong.
       verifiedSet(this.#deps.verifier, key, value)
@@ -255,11 +276,11 @@ export class Registers {
     }
 
     const deletions: Promise<void>[] = []
-    for (const [row] of rowsOf(table, kinds.register)) {
-      const { partition, key } = partsOfRow(row)
+    for (const [rowKey] of rowsOf(table, kinds.register)) {
+      const { partition, key } = partsOfRow(rowKey)
       if (!isObsolete(partition)) continue
 
-      const deleteIfObsolete = async () => (isObsolete(partition) ? table.write([{ delete: row }]) : undefined)
+      const deleteIfObsolete = async () => (isObsolete(partition) ? table.write([{ delete: rowKey }]) : undefined)
       deletions.push(this.#turns.run(key, deleteIfObsolete))
       if (deletions.length === recordLimits.perMessage) await Promise.all(deletions.splice(0))
     }
@@ -274,7 +295,7 @@ export class Registers {
   /** Reads a key's register. One from before a recovery counts as empty: the new lineage starts from the replicas. */
   #load({ lineage }: Layout, key: string): Register {
     const bytes = this.#deps.table.get(rowOfKey(key))
-    const saved = bytes && rows.decode(bytes)
+    const saved = bytes && registerCodec.decode(bytes)
     return saved?.lineage === lineage ? saved : { lineage, promised: noBallot, accepted: null }
   }
 
