@@ -13,6 +13,8 @@ import type { Options } from './options.ts'
 
 type Method = (...given: unknown[]) => unknown
 type Copy = (result: unknown) => unknown
+/** A read of the next item from the iterator that the peer's method has returned. */
+type Read = Promise<IteratorResult<unknown>>
 
 /** The abort reason when the caller closes or drops an iterator. It is not reported as an error. */
 const closedByCaller = new DOMException('the iterator was closed', 'AbortError')
@@ -104,6 +106,7 @@ class LibraryCall {
   /** In the copied options, the call's own signal takes the place of the caller's. */
   #copyArguments(operation: Operation, given: unknown[]) {
     const { signal } = this.#controller
+    // A Node.js stream among the arguments needs an error listener at once, or an early error would crash the process.
     for (const value of given) holdErrors(value)
 
     const { first, options } = splitOptions(operation, given)
@@ -132,45 +135,50 @@ class LibraryCall {
     }
   }
 
-  /** An endless stream (`watch`) starts immediately; other iterators start at their first read. */
+  /** Runs a call that gives several results, and returns the generator that the caller reads. */
   iterate(start: () => unknown, gives: Operation['gives'], copy: Copy): AsyncGenerator<unknown> {
-    const next = async (): Promise<IteratorResult<unknown>> => {
+    // The first read starts the work.
+    const readNext = async (): Read => {
       this.#iterator ??= (start() as AsyncIterable<unknown>)[Symbol.asyncIterator]()
       return await this.#iterator.next()
     }
 
-    const first = gives === 'watch' ? next() : undefined
-    first?.catch(() => this.#release())
+    // A `watch` must not miss the events before the caller's first read, so it starts now. If that fails, the call is
+    // released at once, and the caller gets the error when it reads.
+    const earlyRead = gives === 'watch' ? readNext() : undefined
+    earlyRead?.catch(() => this.#release())
 
-    const copyResult = gives === 'bytes' ? undefined : copy
-    return this.#results(first, next, copyResult)
+    return this.#results({ earlyRead, readNext }, gives, copy)
   }
 
   abort(reason: unknown): void {
-    if (this.#cleanup) return
+    const hasEnded = this.#cleanup !== undefined
+    if (hasEnded) return
+
     this.#controller.abort(reason)
     this.#release()
   }
 
-  /** Without `copy` the results are chunks of bytes. Empty chunks are skipped, because web byte streams reject them. */
+  /** Yields a copy of each result, and releases the call at the end. */
   async *#results(
-    first: Promise<IteratorResult<unknown>> | undefined,
-    next: () => Promise<IteratorResult<unknown>>,
-    copy: Copy | undefined,
+    { earlyRead, readNext }: { earlyRead: Read | undefined; readNext: () => Read },
+    gives: Operation['gives'],
+    copy: Copy,
   ): AsyncGenerator<unknown> {
     const { signal } = this.#controller
 
     try {
-      let item = await (first ?? next())
+      let item = await (earlyRead ?? readNext())
       while (!item.done) {
         signal.throwIfAborted()
-        if (copy) {
-          yield copy(item.value)
-        } else {
+        if (gives === 'bytes') {
+          // Skip empty chunks, because web byte streams reject them.
           const chunk = item.value as Uint8Array
           if (chunk.byteLength > 0) yield ownCopy(chunk)
+        } else {
+          yield copy(item.value)
         }
-        item = await next()
+        item = await readNext()
       }
       signal.throwIfAborted()
     } catch (error) {

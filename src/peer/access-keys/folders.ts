@@ -1,5 +1,6 @@
-// Finds the folders that an access key is limited to. A key stores their IDs, so that it gives no access to another
-// folder that later takes one of their names.
+// Finds the folders that an access key is limited to. The key's `folders` lists each private folder by its ID, and each
+// plain (not private) folder by its name. `plainIds` adds the IDs of the plain ones, so that the key gives no access to
+// another folder that later takes one of their names.
 import * as commands from '../../advice/commands.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
@@ -8,13 +9,13 @@ import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { idsMeantAt } from '../../folders/registry/definitions.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { invalid } from './naming.ts'
-import { isBoundTo, type KeyTerms, type Known, keyLimits } from './record.ts'
+import { isBoundTo, type Known as KeyRecord, type KeyTerms, keyLimits } from './record.ts'
 
 type KeyFolders = Pick<KeyTerms, 'folders' | 'plainIds'>
 
 export const unlimited: KeyFolders = { folders: undefined, plainIds: undefined }
 
-/** The plain folders that exist now, or all future ones if there are none. */
+/** Limits a key to the plain folders that exist now. If there are none, the key is not limited. */
 export async function presentFolders(folders: AllFolders, options: Abortable): Promise<KeyFolders> {
   const all = requireConclusive(await folders.plain.known(options))
   if (all.length === 0) return unlimited
@@ -24,7 +25,7 @@ export async function presentFolders(folders: AllFolders, options: Abortable): P
   return { folders: all.map(({ name }) => name), plainIds: all.flatMap(({ ids }) => ids) }
 }
 
-/** Throws REQUEST_INVALID and FOLDER_UNKNOWN. */
+/** Limits a key to the folders that the user has named. Throws REQUEST_INVALID and FOLDER_UNKNOWN. */
 export async function foldersNamed(
   folders: AllFolders,
   typedNames: readonly string[],
@@ -42,10 +43,14 @@ export async function foldersNamed(
       continue
     }
 
-    const plainName = !isPrivateId(name) && (await folders.plainName(name, options))
-    const record = plainName && (await folders.plainRecord(plainName, options))
-    if (!record)
-      throw new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}'; '${commands.folderCreate()}' makes one`)
+    if (isPrivateId(name)) throw unknownFolder(name)
+
+    // The user may have given a plain folder's ID instead of its name.
+    const plainName = await folders.plainName(name, options)
+    if (!plainName) throw unknownFolder(name)
+
+    const record = await folders.plainRecord(plainName, options)
+    if (!record) throw unknownFolder(name)
 
     namesAndIds.add(record.name)
     plainIds.push(...record.ids)
@@ -54,13 +59,24 @@ export async function foldersNamed(
   return { folders: [...namesAndIds], plainIds }
 }
 
-/** Adds `plainIds` to a key from before potluck 0.6.0. Throws if too few members answer. */
-export async function withPlainIds(folders: () => AllFolders, known: Known, options: Abortable = {}): Promise<Known> {
-  const { key, atMs } = known
+function unknownFolder(name: string): FoldersError {
+  return new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}'; '${commands.folderCreate()}' makes one`)
+}
+
+/**
+ * Adds `plainIds` to a key from before potluck 0.6.0, which has only names. A folder that was created after the key is
+ * left out. Throws if too few members answer.
+ */
+export async function withPlainIds(
+  folders: () => AllFolders,
+  known: KeyRecord,
+  options: Abortable = {},
+): Promise<KeyRecord> {
+  const { key, atMs: keyMadeMs } = known
   if (!key.folders || key.plainIds) return known
 
   const records = await Promise.all(plainNamesOf(known).map((name) => folders().plainRecord(name, options)))
-  const plainIds = records.flatMap((record) => idsMeantAt(atMs, record))
+  const plainIds = records.flatMap((record) => idsMeantAt(keyMadeMs, record))
 
   return { ...known, key: { ...key, plainIds } }
 }
@@ -68,27 +84,27 @@ export async function withPlainIds(folders: () => AllFolders, known: Known, opti
 /** Says which of a key's folders has been replaced by another of its name, if any is known to be. */
 export async function replacementIn(
   folders: () => AllFolders,
-  known: Known,
+  known: KeyRecord,
   options: Abortable,
 ): Promise<string | undefined> {
-  const { id, key, atMs } = known
+  const { id, key, atMs: keyMadeMs } = known
   // A record that cannot be read counts as no replacement. Only an abort is passed on.
-  const unknownWithoutAnswer = (): undefined => {
+  const ignoreUnlessAborted = (): undefined => {
     options.signal?.throwIfAborted()
   }
 
   for (const name of plainNamesOf(known)) {
-    const record = await folders().plainRecord(name, options).catch(unknownWithoutAnswer)
+    const record = await folders().plainRecord(name, options).catch(ignoreUnlessAborted)
     if (!record || record.isEnded) continue
 
-    const plainIds = key.plainIds ?? idsMeantAt(atMs, record)
-    if (!isBoundTo({ id, plainIds }, record.ids))
-      return `it was made for an earlier folder '${name}', and cannot use the present one`
+    const plainIds = key.plainIds ?? idsMeantAt(keyMadeMs, record)
+    const isSameFolder = isBoundTo({ id, plainIds }, record.ids)
+    if (!isSameFolder) return `it was made for an earlier folder '${name}', and cannot use the present one`
   }
 
   return undefined
 }
 
-function plainNamesOf({ key }: Known): string[] {
+function plainNamesOf({ key }: KeyRecord): string[] {
   return key.folders?.filter((folder) => !isPrivateId(folder)) ?? []
 }

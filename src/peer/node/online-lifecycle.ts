@@ -53,6 +53,9 @@ const idSuffixMin = 6
 /** The settings whose values are network addresses. */
 const addressSettings = /^(public\.)?(listen|announce|bootstrap)$/
 
+/** Whether the cluster accepts this peer's identity. `unanswered`: no member has answered in time. */
+type StandingReply = 'welcome' | 'forgotten' | 'unanswered'
+
 export class OnlineLifecycle implements AsyncDisposable {
   /** Reports the settings in force after the user has changed one. */
   readonly changes: Listeners<Config>
@@ -129,7 +132,9 @@ export class OnlineLifecycle implements AsyncDisposable {
     return { ...this.visible, origin, ...(storage && { storage }), ...(nodes && { disclosure: disclosureOf(nodes) }) }
   }
 
-  /** The `rendezvous` setting, or undefined if it is 'off' and no flag set it, since that may be just the default. */
+  /**
+   * The `rendezvous` setting, if the user has chosen it. 'off' may be just the default, so it counts only from a flag.
+   */
   get #chosenRendezvous(): string | undefined {
     const { rendezvous } = this.#config
     const isChosen = rendezvous !== 'off' || this.#deps.flags?.rendezvous !== undefined
@@ -163,8 +168,8 @@ export class OnlineLifecycle implements AsyncDisposable {
   join(line: string, { signal }: Abortable): Promise<Joined> {
     return this.#inTurn({ signal }, async () => {
       const joined = await this.#joinOnce(line, { signal })
-      const isRejected = joined.connected && (await this.#isWelcome(joined.bootstrap, { signal })) === false
-      if (!isRejected) return await this.#withArrivalDetails(joined, { signal })
+      const reply = joined.connected ? await this.#askStanding(joined.bootstrap, { signal }) : 'unanswered'
+      if (reply !== 'forgotten') return await this.#withArrivalDetails(joined, { signal })
 
       // This peer has just learned that it was excluded or forgotten, so it joins again with a new identity.
       const rejoined = await this.#joinOnce(line, { signal })
@@ -180,16 +185,18 @@ export class OnlineLifecycle implements AsyncDisposable {
     const { store, log } = this.#deps
     const table = store.table(rejoinTable)
     const { signal } = this.#stop
+    // This row exists only while a join is unfinished. Deleting it ends the attempts.
     if (!table.get(rejoinRow)) return
 
     try {
       const online = this.need()
       const { bootstrap } = this.#config
-      const isWelcome = await this.#isWelcome([...bootstrap, ...addressesOfOtherMembers(online)], { signal })
+      const reply = await this.#askStanding([...bootstrap, ...addressesOfOtherMembers(online)], { signal })
 
       await this.#inTurn({}, async () => {
-        if (isWelcome === undefined || online !== this.#online) return
-        if (isWelcome) return await table.write([{ delete: rejoinRow }])
+        // Without an answer, or if the online part was reopened meanwhile, leave the decision to the next attempt.
+        if (reply === 'unanswered' || online !== this.#online) return
+        if (reply === 'welcome') return await table.write([{ delete: rejoinRow }])
 
         // This machine was forgotten: join again, with an invite made from its own secret. A join saves the invite's
         // addresses in config.json, so those from environment variables are left out.
@@ -237,7 +244,11 @@ export class OnlineLifecycle implements AsyncDisposable {
     const plan = await planJoin(this.#deps, line, this.#online, { signal, chosen: this.#chosenRendezvous })
     const { bootstrap, change, isSame, zone, rendezvous, keptRole } = plan
     // Within its own cluster a machine may keep its role. In another one, its content becomes visible to the members.
-    const details = isSame ? keptRole && { keptRole } : { visible: this.visible }
+    const details: Pick<Joined, 'keptRole' | 'visible'> = {}
+    if (!isSame) details.visible = this.visible
+    else if (keptRole) details.keptRole = keptRole
+
+    // The settings that this machine takes over from the invite.
     const adopted = { ...(zone !== undefined && { zone }), ...(rendezvous !== undefined && { rendezvous }) }
 
     const isMeantToBeOnline = this.#online !== undefined || this.#reopen !== undefined
@@ -252,10 +263,13 @@ export class OnlineLifecycle implements AsyncDisposable {
 
     try {
       await changeHome(this.#deps, change)
-      const config = mergeConfig(
-        { ...previousConfig, ...adopted, ...this.#deps.fromEnvironment, network: 'private', bootstrap },
-        {},
-      )
+      const config = withDefaults({
+        ...previousConfig,
+        ...adopted,
+        ...this.#deps.fromEnvironment,
+        network: 'private',
+        bootstrap,
+      })
       await this.open(config)
     } catch (error) {
       await this.#reopenOrRetry(async () => {
@@ -269,8 +283,8 @@ export class OnlineLifecycle implements AsyncDisposable {
     return { bootstrap, connected: true, ...adopted, ...details }
   }
 
-  /** False if the cluster has forgotten this peer. Undefined if no member answers in time. */
-  async #isWelcome(bootstrap: readonly string[], { signal }: Abortable): Promise<boolean | undefined> {
+  /** Asks the members at these addresses whether the cluster has forgotten this peer. */
+  async #askStanding(bootstrap: readonly string[], { signal }: Abortable): Promise<StandingReply> {
     const { members } = this.need().components
     const { clock } = this.#deps
     const inviters = peersIn(bootstrap)
@@ -287,12 +301,12 @@ export class OnlineLifecycle implements AsyncDisposable {
     const untilMs = clock.monotonicMs() + times.welcomeMs
     while (clock.monotonicMs() < untilMs && members.standing === 'member') {
       const inviter = inviters.find((peer) => members.proven(peer))
-      if (inviter && (await introduce(inviter))) return !members.isForgotten(members.self)
+      if (inviter && (await introduce(inviter))) return members.isForgotten(members.self) ? 'forgotten' : 'welcome'
 
       await sleep(clock, times.proofPollMs, signal)
     }
 
-    return members.standing === 'forgotten' ? false : undefined
+    return members.standing === 'forgotten' ? 'forgotten' : 'unanswered'
   }
 
   /**
@@ -353,13 +367,14 @@ export class OnlineLifecycle implements AsyncDisposable {
     const previousConfig = this.#config
 
     // Once the change is on disk it is never rolled back, because the other members have taken over.
-    const failure = await journalChange(this.#deps.home, change).catch((error: Error) => error)
+    // If it cannot be written, go online again with the previous settings, and only then report the error.
+    const journalError = await journalChange(this.#deps.home, change).catch((error: Error) => error)
     await this.#reopenOrRetry(async () => {
       await finishChange(this.#deps)
-      const config = failure ? previousConfig : mergeConfig({ ...previousConfig, bootstrap: [] }, {})
+      const config = journalError ? previousConfig : withDefaults({ ...previousConfig, bootstrap: [] })
       await this.open(config)
     })
-    if (failure) throw failure
+    if (journalError) throw journalError
 
     this.#online?.collectSoon()
     return left
@@ -442,15 +457,17 @@ export class OnlineLifecycle implements AsyncDisposable {
   }
 
   /**
-   * Saves the `bootstrap` setting, and removes the remembered hubs that it no longer lists. Remembered hubs that it
-   * does list (`config bootstrap` shows them) are kept, but not saved in the setting. `dialed` lists the addresses that
-   * the running peer keeps dialing, which can differ if a flag has set them.
+   * Changes the addresses that `config bootstrap` shows. These are the saved setting, followed by the hubs that this
+   * peer has remembered by itself. A remembered hub stays remembered if `bootstrap` lists it, and is removed otherwise.
+   * It is never copied into the setting.
+   *
+   * `dialed` lists the addresses that the running peer keeps dialing, which can differ if a flag has set them.
    */
   async #setBootstrap(bootstrap: readonly string[], dialed = bootstrap): Promise<Partial<Config>> {
     const { home } = this.#deps
     const { bootstrap: savedBefore = [] } = await readSettings(home)
-    // `shownWith` appends the remembered hubs to the given addresses.
-    const rememberedHubs = this.#hubs.shownWith(savedBefore).slice(savedBefore.length)
+    const shownBefore = this.#hubs.shownWith(savedBefore)
+    const rememberedHubs = shownBefore.slice(savedBefore.length)
     const saved = bootstrap.filter((address) => !rememberedHubs.includes(address))
 
     await configure(home, 'bootstrap', saved.join(' '))
@@ -481,7 +498,7 @@ export class OnlineLifecycle implements AsyncDisposable {
   }
 
   #capacityOfDisks(): number {
-    return mergeConfig({}, withDiskDefaults({}, this.#deps.store.disks)).capacity
+    return withDefaults(withDiskDefaults({}, this.#deps.store.disks)).capacity
   }
 
   async #show(key: string | undefined): Promise<Partial<Config>> {
@@ -549,6 +566,11 @@ export class OnlineLifecycle implements AsyncDisposable {
       if (reopenAtStart && reopenAtStart === this.#reopen) await this.#reopenOrRetry(reopenAtStart)
     })
   }
+}
+
+/** Completes the settings with the default of each one that is missing. */
+function withDefaults(settings: Partial<Config>): Config {
+  return mergeConfig(settings, {})
 }
 
 function addressesOfOtherMembers({ components: { members } }: Online): string[] {

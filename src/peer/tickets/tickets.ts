@@ -1,6 +1,10 @@
 // A peer's operations with *tickets*: texts with which another person's potluck, a *guest*, uses a link of its *owner*.
 // A peer can be either. Once it has issued a ticket it always receives guests, so that one with a revoked ticket is
 // told so.
+//
+// As an owner, the peer serves guests through a `Reception`. A ticket's secret leads to an *offer*: a stored link, or
+// the files of a running `send`. As a guest, it downloads, uploads, or *follows* a link: it keeps a directory equal to
+// it.
 
 import type { Got } from '../../api/content.ts'
 import type { Peer } from '../../api/operations.ts'
@@ -35,15 +39,17 @@ interface TicketsDeps
   lifecycle: Pick<OnlineLifecycle, 'online' | 'need' | 'follow'>
 }
 
+/** This row of this table exists once the peer has issued a ticket. */
 const tableName = 'guests'
 const issuedRow = 'issued'
 
 export class Tickets {
   readonly #deps: TicketsDeps
   readonly #guest: GuestDeps & FollowerDeps
-  readonly #follows: Follows
-  readonly #sending = new Map<string, SendingOffer>()
-  /** Resolves with the function that drops the guests of the present host. */
+  readonly #followedDirectories: Follows
+  /** The offers of the running `send` operations, by the secrets of their tickets. */
+  readonly #sendOffers = new Map<string, SendingOffer>()
+  /** Set while the peer receives guests. Resolves with the function that closes the reception and drops them. */
   #reception: Promise<() => void> | undefined
 
   constructor(deps: TicketsDeps) {
@@ -54,23 +60,30 @@ export class Tickets {
       clock,
       random,
       log,
+      // These two read the online part at each use, because a join or leave replaces it.
       get throttles() {
         return lifecycle.online?.components.exchange.throttles ?? newThrottles(clock, {})
       },
-      expiredBeforeMs: (periodMs) => lifecycle.need().components.pins.passed.expiredBeforeMs(periodMs),
+      expiredBeforeMs(periodMs) {
+        // The pins keep a measure of elapsed time that jumps of the wall clock cannot inflate.
+        const elapsedTime = lifecycle.need().components.pins.passed
+        return elapsedTime.expiredBeforeMs(periodMs)
+      },
     }
-    this.#follows = new Follows(this.#guest)
+    this.#followedDirectories = new Follows(this.#guest)
   }
 
   async start(scope: Scope): Promise<void> {
     const { lifecycle, environment } = this.#deps
     scope.defer(lifecycle.follow((online) => this.#attach(online)))
 
-    const follows = scope.use(this.#follows)
+    const follows = scope.use(this.#followedDirectories)
     follows.runInBackground()
+    // `follows.directory` stores what is followed. If it is empty, there is nothing to resume.
     if (await environment.hasEntries?.(follows.directory)) await follows.resume()
   }
 
+  /** Makes a ticket, after ensuring that its guest will be received. */
   readonly issue = async (terms: TicketTerms, options: Abortable): Promise<Issued> => {
     const { lifecycle, store, clock, log } = this.#deps
     const online = lifecycle.need()
@@ -87,40 +100,44 @@ export class Tickets {
 
   /** Ends a running `send`. False if none has this secret. */
   revoke(secret: string): boolean {
-    const offer = this.#sending.get(secret)
+    const offer = this.#sendOffers.get(secret)
     offer?.revoke()
     return offer !== undefined
   }
 
+  /** As an owner: offers local files under a new ticket while the operation runs. */
   readonly send: Peer['send'] = (path, options = {}) => {
     const { operations, clock, random } = this.#deps
-    const sending = { offers: this.#sending, issue: this.issue, clock, random }
+    const sendDeps = { offers: this.#sendOffers, issue: this.issue, clock, random }
     const outgoing = (): Promise<Outgoing> => this.#outgoingAt(path)
 
     return operations.stream(options, async function* (signal) {
-      yield* sendOffer(sending, await outgoing(), { ...options, signal })
+      yield* sendOffer(sendDeps, await outgoing(), { ...options, signal })
     })
   }
 
+  /** As a guest: uploads local files to the link that a ticket opens. */
   readonly sendTo: Peer['sendTo'] = (path, ticket, options = {}) =>
     this.#deps.operations.run(options, async (signal) =>
       uploadFiles(this.#guest, await this.#outgoingAt(path), ticket, { ...options, signal }),
     )
 
+  /** As a guest: downloads what a ticket opens, and with `follow` keeps the directory current. */
   get(ticket: string, given: GuestGetOptions): Promise<Got> {
     return this.#deps.operations.run(given, (signal) => {
       const options = { ...given, signal }
-      return options.follow ? this.#follows.add(ticket, options) : getByTicket(this.#guest, ticket, options)
+      return options.follow ? this.#followedDirectories.add(ticket, options) : getByTicket(this.#guest, ticket, options)
     })
   }
 
   readonly follows: Peer['follows'] = {
-    list: (options = {}) => this.#deps.operations.stream(options, () => this.#followed()),
-    remove: (path, options = {}) => this.#deps.operations.run(options, () => this.#follows.remove(path)),
+    list: (options = {}) => this.#deps.operations.stream(options, () => this.#listFollowed()),
+    remove: (path, options = {}) => this.#deps.operations.run(options, () => this.#followedDirectories.remove(path)),
   }
 
-  async *#followed(): AsyncGenerator<FollowInfo> {
-    if (await this.#deps.environment.hasEntries?.(this.#follows.directory)) yield* this.#follows.list()
+  async *#listFollowed(): AsyncGenerator<FollowInfo> {
+    if (await this.#deps.environment.hasEntries?.(this.#followedDirectories.directory))
+      yield* this.#followedDirectories.list()
   }
 
   get #hasIssued(): boolean {
@@ -132,6 +149,7 @@ export class Tickets {
     return await outgoingAt(this.#deps, path)
   }
 
+  /** Called whenever the peer goes online. The returned function is called when it goes offline. */
   #attach(online: Online): () => void {
     const onFailure = logged(this.#deps.log, 'receive guests')
     if (this.#hasIssued) this.#openReception(online).catch(onFailure)
@@ -142,16 +160,19 @@ export class Tickets {
     }
   }
 
+  /** Starts to receive guests, unless the reception is open already. */
   #openReception({ host, components, folders, knownHubs }: Online): Promise<unknown> {
     const { reading, readable, operations, clock } = this.#deps
     const { throttles } = components.exchange
     const links = this.#deps.links()
-    const find = (secret: string) =>
-      this.#sending.get(secret) ?? linkOffer({ links, reading, readable, operations, folders: () => folders }, secret)
+    const findOffer = (secret: string) =>
+      this.#sendOffers.get(secret) ??
+      linkOffer({ links, reading, readable, operations, folders: () => folders }, secret)
 
     this.#reception ??= new Reception({
-      find,
+      find: findOffer,
       passwords: links.passwords,
+      // All guests together get the upload share of one stream, so that they cannot crowd out members.
       throttles: { ...throttles, upload: new ThrottleShare({ clock }, throttles.upload) },
       clock,
     }).open(host, () => knownHubs.wanted())

@@ -23,41 +23,52 @@ function Retention({ name, keep, keepLimit, mayWrite, onSaved }) {
   const [typed, setTyped] = useState(keep)
 
   const save = async () => {
+    // The peer parses a duration such as `90 days`.
     const saved = await ask('folder/set', { name, keepMs: typed })
     onSaved()
     say(`${name}: versions are kept for ${saved.keep}`)
   }
 
+  const limitBanner =
+    keepLimit &&
+    html`<p class="banner care">Only ${keepLimit.keep} until potluck is updated on ${keepLimit.machines.join(', ')}.</p>`
+  const rightsNote = mayWrite
+    ? html`<${AdminOnly} action="shorten this period" />`
+    : html`<p class="quiet">This machine cannot write to the folder, so it cannot change this.</p>`
+
   return html`
     <form class="retention" onSubmit=${(event) => event.preventDefault()}>
       <h3><label for="keep">Keep earlier versions for</label></h3>
       <p class="quiet">Older versions and deleted files are removed permanently, on all machines.</p>
-      ${keepLimit && html`<p class="banner care">Only ${keepLimit.keep} until potluck is updated on ${keepLimit.machines.join(', ')}.</p>`}
+      ${limitBanner}
       <div class="buttons">
         <input id="keep" type="text" placeholder="90 days" value=${typed} onInput=${(event) => setTyped(event.target.value)} />
         <${Act} disabled=${!mayWrite} run=${save}>Save<//>
       </div>
-      ${mayWrite ? html`<${AdminOnly} action="shorten this period" />` : html`<p class="quiet">This machine cannot write to the folder, so it cannot change this.</p>`}
+      ${rightsNote}
     </form>
   `
 }
 
+/** The button that opens a folder's menu. `show(name)` replaces the open dialog with another one. */
 export function FolderMore({ folder }) {
   const [dialogName, show] = useState()
   const close = () => show(undefined)
-  const View = {
-    all: Menu,
+  const dialogs = {
+    menu: Menu,
     selection: SelectionDialog,
     readers: ReadersDialog,
     key: RecoveryKeyDialog,
     private: MakePrivateDialog,
     mount: MountDialog,
+    // `Ending` tells these two apart by its `way` property.
     close: Ending,
     end: Ending,
-  }[dialogName]
+  }
+  const View = dialogs[dialogName]
 
   return html`
-    <button class="folder-menu" aria-label="More" onClick=${() => show('all')}><${Icon} name="more" /></button>
+    <button class="folder-menu" aria-label="More" onClick=${() => show('menu')}><${Icon} name="more" /></button>
     ${View && html`<${View} folder=${folder} name=${folder.name} way=${dialogName} show=${show} onClose=${close} />`}
   `
 }
@@ -83,23 +94,31 @@ function Menu({ folder, show, onClose }) {
     say(paused ? `${name} is syncing again` : `${name} is paused on this machine`)
   }
 
+  const hasDirectory = path !== ''
+  const locationText = hasDirectory
+    ? `Location on this machine: ${path}`
+    : 'This folder has no directory on this machine'
   const adminNote = isAdmin ? '' : ' Only an admin can do this.'
   const privateHint = `Only private folders go to storage machines.${adminNote}`
+  const mountHint = 'All its files in another directory, fetched on demand.'
+  const keyHint = 'Restores the folder if every machine that can read it is lost.'
+
+  /** A menu item that opens a dialog. */
+  const opener = (dialogName, props) => html`<${Item} ...${props} run=${() => show(dialogName)} />`
+  const contentItem = hasDirectory
+    ? opener('selection', { title: 'What this machine keeps', hint: keptText(folder) })
+    : html`<${OpenHere} name=${name} onDone=${onClose} />`
 
   return html`
     <${Dialog} title=${name} onClose=${onClose}>
-      <p class="quiet wraps">${path === '' ? 'This folder has no directory on this machine' : `Location on this machine: ${path}`}</p>
+      <p class="quiet wraps">${locationText}</p>
       <div class="form">
         <${Item} title=${paused ? 'Resume' : 'Pause'} hint="While it is paused, changes here get no copies." run=${pause} />
-        ${
-          path === ''
-            ? html`<${OpenHere} name=${name} onDone=${onClose} />`
-            : html`<${Item} title="What this machine keeps" hint=${keptText(folder)} run=${() => show('selection')} />`
-        }
-        ${path !== '' && html`<${Item} title="Mount" hint="All its files in another directory, fetched on demand." run=${() => show('mount')} />`}
-        ${!readers && html`<${Item} title="Make it private" hint=${privateHint} disabled=${!isAdmin} run=${() => show('private')} />`}
-        ${readers && html`<${Item} title="Who can read it" hint=${counted(readers.length, 'machine')} run=${() => show('readers')} />`}
-        ${readers && access && html`<${Item} title="Recovery key" hint="Restores the folder if every machine that can read it is lost." run=${() => show('key')} />`}
+        ${contentItem}
+        ${hasDirectory && opener('mount', { title: 'Mount', hint: mountHint })}
+        ${!readers && opener('private', { title: 'Make it private', hint: privateHint, disabled: !isAdmin })}
+        ${readers && opener('readers', { title: 'Who can read it', hint: counted(readers.length, 'machine') })}
+        ${readers && access && opener('key', { title: 'Recovery key', hint: keyHint })}
       </div>
       <${Retention} ...${folder} mayWrite=${access === 'write'} onSaved=${onClose} />
       <h3>Stop syncing</h3>
@@ -129,7 +148,10 @@ const endings = {
   }),
 }
 
-/** Confirms closing or removing a folder. If `id` is given, it identifies the folder and `name` is only displayed. */
+/**
+ * Confirms closing a folder on this machine (`way` is `close`) or removing it from all machines (`end`). If `id` is
+ * given, it identifies the folder and `name` is only displayed.
+ */
 export function Ending({ name, id, way, onClose }) {
   const { title, text, verb, operation, done } = endings[way](name)
 

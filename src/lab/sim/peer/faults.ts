@@ -1,5 +1,8 @@
 // Faults that a preset can add to the generic ones in ../faults.ts. Each function receives a running machine. "Rot" is
-// bit rot: silent corruption of stored blocks. `versions` is the workload of ../history/.
+// bit rot: silent corruption of stored blocks. `random.unit() < 0.3` is true with a probability of 30%.
+//
+// In the `World`, `ledger` is the simulator's own list of the copies of each block. `versions` is the workload that
+// edits files and checks their history (../history/), and `pool` is the one that adds pins (../pool/).
 import type { CID } from 'multiformats/cid'
 import { dayMs } from '../../../base/quantities.ts'
 import { reveal } from '../../../core/sealed.ts'
@@ -78,21 +81,27 @@ export const faultTable = {
       if (users.isWorking) faults.cutPowerInWrite(victim)
     })
   },
-  /** Wipes a storage machine, once per run. It must then get the ledger from members that it cannot authenticate. */
+  /**
+   * Wipes a storage machine, once per run. It must then get the cluster's roles from members that it cannot
+   * authenticate.
+   */
   wipeStorage({ storage, faults, history, cluster, users, random }) {
     const [peer, ticket] = pick(random, [...storage])
     if (faults.wiped.size > 0 || !peer.run?.program) return
 
     history.event(`${peer.name} loses its disk`)
     faults.wiped.add(peer.name)
+    // The machine would otherwise restart with the signed statements of the roles that came with its ticket.
     ticket.statements = []
     cluster.wipe(peer)
     users.abandon(peer)
     cluster.time.schedule(5_000, () => faults.start(peer))
   },
+  /** Takes a disk image for a later rollback. In half of the cases, the machine is stopped for it. */
   snapshot({ versions, cluster, faults, users, random }, peer) {
     if (random.unit() < 0.5) return versions!.snapshots.take(peer)
 
+    // Note which versions the machine has while it can still be asked.
     versions!.observe([peer])
     void cluster.stop(peer).then(() => {
       users.abandon(peer)
@@ -147,11 +156,14 @@ export const faultTable = {
   loseDisk,
 } satisfies Record<string, (world: World, peer: Peer) => void>
 
+/** Restores `part` of a machine from a disk image. Its user then writes again, on top of the outdated state. */
 function rollBack({ versions, faults }: World, peer: Peer, part: Part): void {
-  versions!.snapshots.rollBack(peer, part, faults, () => {
+  const editFileAndName = (): void => {
     versions!.edit(peer)
+    // Appends a word to a replicated name, whose final value shows whether a write was lost.
     void versions!.name.add(peer)
-  })
+  }
+  versions!.snapshots.rollBack(peer, part, faults, editFileAndName)
 }
 
 function sampleOfHeldBlocks({ random }: World, { disk }: Peer, share: number): CID[] {
@@ -164,14 +176,19 @@ function sampleOfHeldBlocks({ random }: World, { disk }: Peer, share: number): C
  * `rotsAnything` is set.
  */
 function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, peer: Peer, cids: readonly CID[]): void {
+  // If the run has a private folder, this tracks under which CIDs each machine stores its blocks.
   const privateBlocks = rights?.witness.disks
   privateBlocks?.update()
 
   const others = cluster.peers.filter((other) => other !== peer && !faults.gone.has(other))
   const holds = (other: Peer, cid: CID): boolean => {
     if (other.disk.blocks.holds(cid)) return true
+    if (!privateBlocks) return false
+
     // A block of the private folder may be stored under another CID, as plaintext or as ciphertext.
-    return privateBlocks !== undefined && privateBlocks.namesOn(other, reveal(cid)).length > 0
+    const plainCid = reveal(cid)
+    const storedCids = privateBlocks.namesOn(other, plainCid)
+    return storedCids.length > 0
   }
   const mayRot = (cid: CID): boolean => {
     if (shape.rotsAnything || pool?.dags.isContent(cid)) return true

@@ -1,9 +1,11 @@
 // Counts how long each other member has been absent, from successive observations that the caller passes in. It reads
 // neither the clock nor the network.
 //
-// An absence counts only while this machine is a witness: it has been awake for a while, and is in a place from which
+// An absence counts only while this machine has been awake for a while and is a *witness*: it is in a place from which
 // it could reach the member. Otherwise a travelling laptop would report everybody else as absent. Time spent
-// elsewhere with no member in reach counts as isolation instead. A sleeper is a machine whose presence is `sometimes`.
+// elsewhere with no member in reach counts as *isolation* instead.
+//
+// A *sleeper* is a machine that is expected to be off at times, such as a laptop. Its presence is `sometimes`.
 import { gapBetween } from '../../../base/sleep.ts'
 import type { Member } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -51,7 +53,7 @@ interface Vantage {
   /** The time since the start or the last sleep. */
   awakeMs: number
   /** This machine has been awake for long enough to believe that a member is alive without a proof. */
-  isTrusted: boolean
+  trustsLiveness: boolean
   /** The members that are known to be online. */
   here: Observation['others']
   /** This machine is always on, or is in its usual network. */
@@ -59,6 +61,10 @@ interface Vantage {
   /** This machine should be able to reach any member that is running. */
   isWitness: boolean
 }
+
+/** Lower bounds for two delays that follow the alert settings, which may be very short. */
+const settleMsMin = 1_000
+const toleratedLatenessMsMin = 2_000
 
 function sightOf(member: Observation['others'][number], settings: AbsenceSettings, vantage: Vantage): Sight {
   if (vantage.here.includes(member)) return 'here'
@@ -69,7 +75,10 @@ function sightOf(member: Observation['others'][number], settings: AbsenceSetting
 
 /** How long this machine must have been awake before it counts a member as gone. */
 function settleMsFor({ presence }: Pick<Member, 'presence'>, settings: AbsenceSettings): number {
-  return Math.min(soon(problemLimits.settleMs, settings), Math.max(1_000, allowedMs(presence, settings)))
+  const reconnectMs = soon(problemLimits.settleMs, settings)
+  // Do not wait longer than the member may be absent.
+  const allowedAbsenceMs = Math.max(settleMsMin, allowedMs(presence, settings))
+  return Math.min(reconnectMs, allowedAbsenceMs)
 }
 
 export class AbsenceTracker {
@@ -118,14 +127,16 @@ export class AbsenceTracker {
   observe(observation: Observation): number {
     const passedMs = this.#advanceTime(observation)
     const awakeMs = observation.monotonicMs - this.#awakeAtMs
-    const isTrusted = awakeMs >= problemLimits.assumedAliveMs
+    const trustsLiveness = awakeMs >= problemLimits.assumedAliveMs
 
-    const here = observation.others.filter(({ liveness, isProven }) => liveness === 'alive' && (isProven || isTrusted))
+    const here = observation.others.filter(
+      ({ liveness, isProven }) => liveness === 'alive' && (isProven || trustsLiveness),
+    )
     this.#noteNetworks(observation, here)
 
     const isHome = observation.settings.presence === 'always' || isInNetworks(this.#networks, observation.networks)
     const isWitness = isHome || here.some(({ presence }) => presence !== 'sometimes')
-    const vantage = { passedMs, awakeMs, isTrusted, here, isHome, isWitness }
+    const vantage = { passedMs, awakeMs, trustsLiveness, here, isHome, isWitness }
 
     this.#countAbsences(observation, vantage)
     this.#countIsolation(observation, vantage)
@@ -155,18 +166,28 @@ export class AbsenceTracker {
     const countedMs = previousSight === 'gone' && sight === 'gone' ? vantage.passedMs : 0
     const watchedMs = sight === 'here' ? 0 : previous.watchedMs + countedMs
 
-    // A member that was here at the previous observation counts as seen until now. That does not hold right after a
-    // sleep, when a dead connection still looks open.
-    const hasJustWoken = this.#hasSlept && !vantage.isTrusted
-    const isSeen = previousSight === 'here' ? !hasJustWoken : sight === 'here'
-    if (isSeen) return { seenAtMs: nowMs, watchedMs }
+    if (this.#countsAsSeen(previousSight, sight, vantage)) return { seenAtMs: nowMs, watchedMs }
+    if (!previous.seenAtMs) return { seenAtMs: previous.seenAtMs, watchedMs }
 
     // If the clock was set back, the last sighting must still be at least `watchedMs` in the past.
-    const seenAtMs = previous.seenAtMs && Math.max(0, Math.min(previous.seenAtMs, nowMs - watchedMs))
-    return { seenAtMs, watchedMs }
+    const latestPossibleMs = nowMs - watchedMs
+    return { seenAtMs: Math.max(0, Math.min(previous.seenAtMs, latestPossibleMs)), watchedMs }
   }
 
-  #countIsolation({ settings, others }: Observation, { passedMs, isTrusted, here, isHome, isWitness }: Vantage): void {
+  /** Whether the time of a member's last sighting advances to now. */
+  #countsAsSeen(previousSight: Sight | undefined, sight: Sight, { trustsLiveness }: Vantage): boolean {
+    if (previousSight !== 'here') return sight === 'here'
+
+    // A member that was here at the previous observation counts as seen until now. That does not hold right after a
+    // sleep, when a dead connection still looks open.
+    const hasJustWoken = this.#hasSlept && !trustsLiveness
+    return !hasJustWoken
+  }
+
+  #countIsolation(
+    { settings, others }: Observation,
+    { passedMs, trustsLiveness, here, isHome, isWitness }: Vantage,
+  ): void {
     const isAlone = others.length > 0 && here.length === 0
     const isIsolated = isAlone && !isWitness
 
@@ -176,7 +197,7 @@ export class AbsenceTracker {
 
     // Besides isolation, three situations explain why members are unreachable: this machine has just woken up in
     // another network, it is a sleeper with nobody in reach, or it misses a member from a place where it cannot judge.
-    const hasWokenElsewhere = this.#hasSlept && !isTrusted && !isHome
+    const hasWokenElsewhere = this.#hasSlept && !trustsLiveness && !isHome
     const isLoneSleeper = isAlone && settings.presence === 'sometimes'
     const isNonSleeperDead = others.some(({ liveness, presence }) => liveness === 'dead' && presence !== 'sometimes')
     this.isOffline = isIsolated || hasWokenElsewhere || isLoneSleeper || (!isWitness && isNonSleeperDead)
@@ -227,9 +248,12 @@ export class AbsenceTracker {
     const last = this.#lastObservation
     this.#lastObservation = observation
 
-    const patienceMs = Math.max(2_000, Math.min(times.sleptMs, settings['alerts.after'] / 2))
+    // A sleep must be noticed before it could cause an alert, so a short `alerts.after` lowers the threshold.
+    const sleepThresholdMs = Math.min(times.sleptMs, settings['alerts.after'] / 2)
+    const toleratedLatenessMs = Math.max(toleratedLatenessMsMin, sleepThresholdMs)
+
     const { jumpMs, lateMs } = gapBetween(last, observation, dueMs)
-    const isLate = settings.presence !== 'always' && lateMs > patienceMs
+    const isLate = settings.presence !== 'always' && lateMs > toleratedLatenessMs
     const hasJumped = jumpMs >= times.sleptMs
     const hasGap = isLate || hasJumped
 
@@ -252,8 +276,10 @@ export class AbsenceTracker {
     const hasNewAnchor = anchors.some(({ peer }) => this.#sights.get(peer) !== 'here')
 
     if (hasNewAnchor) {
+      // If the anchor is in none of this machine's networks, remember them all. `lasting` prefers the IPv4 ones.
       this.#networks = shared.length > 0 ? shared : lasting(networks)
     } else if (shared.length > 0 && isInNetworks(this.#networks, networks)) {
+      // This machine is still at home. Refresh the networks, but keep router addresses that are unknown just now.
       this.#networks = withRouters(shared, this.#networks)
     }
   }
