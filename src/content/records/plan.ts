@@ -39,6 +39,7 @@ export function needsSeveral(level: Level | undefined): boolean {
   return level !== undefined && level !== 'one' && level !== 1
 }
 
+/** `asksAll` is true for a write, which goes to all owners. A read asks only as many as it needs. */
 export function planOf(
   deps: PlanDeps,
   key: string,
@@ -53,17 +54,23 @@ export function planOf(
   const [owners = [], ...earlier] = rings.groups(partition)
   if (owners.length === 0) throw tooFewOwners(level ?? 'quorum', 0)
 
-  const isNarrowed = among && hasNonVoters(rings.view)
-  const narrowed = isNarrowed ? groupsAmong(among, owners, votersOfKey(deps, partition), livenessOf) : undefined
-  const groups = narrowed ?? [
+  // `among` takes the place of `level` if some members have no vote, and if it yields any groups.
+  let amongGroups: Group[] | undefined
+  if (among && hasNonVoters(rings.view)) {
+    const voters = votersOfKey(deps, partition)
+    amongGroups = among === 'awake' ? awakeGroups(owners, livenessOf) : voterGroups(owners, voters)
+  }
+  const groups = amongGroups ?? [
     currentGroup(owners, level, isStrict),
     ...earlier.map((each) => earlierGroup(each, level)),
   ]
 
-  const usesStandIns = !isStrict && !narrowed
+  const usesStandIns = !isStrict && !amongGroups
   const standIns = usesStandIns ? standInsOf(deps, partition, { owners, asksAll, livenessOf }) : []
 
-  return { groups, standIns, asksAll, isPatient: isStrict || level !== undefined, livenessOf }
+  // A caller that requires a number of answers prefers waiting for owners that seem dead to getting too few.
+  const isPatient = isStrict || level !== undefined
+  return { groups, standIns, asksAll, isPatient, livenessOf }
 }
 
 function standInsOf(
@@ -100,24 +107,22 @@ function votersOfKey({ layouts, rings }: PlanDeps, partition: number): readonly 
   return layout ? ownersOf(layout.voters, partition) : ringOf(electorateOf(rings.view)).owners(partition, rings.copies)
 }
 
-/** The groups for `Asked.among`. The first has all owners, so that a write goes to each of them. */
-function groupsAmong(
-  among: NonNullable<Asked['among']>,
-  owners: readonly PeerId[],
-  voters: readonly PeerId[],
-  livenessOf: Plan['livenessOf'],
-): Group[] | undefined {
-  if (among === 'awake') {
-    const awake = owners.filter((peer) => livenessOf(peer) === 'alive')
-    return [{ owners, need: Math.max(1, awake.length) }]
-  }
+/** Requires an answer from as many owners as are online. */
+function awakeGroups(owners: readonly PeerId[], livenessOf: Plan['livenessOf']): Group[] {
+  const awake = owners.filter((peer) => livenessOf(peer) === 'alive')
+  return [{ owners, need: Math.max(1, awake.length) }]
+}
 
+/** Requires a majority of the key's voters. Undefined if none of them owns the key. */
+function voterGroups(owners: readonly PeerId[], voters: readonly PeerId[]): Group[] | undefined {
   const storing = voters.filter((peer) => owners.includes(peer))
   if (storing.length === 0) return undefined
 
   // A voter that does not own the key cannot store it, so the majority is reduced by their number.
   const notStoring = voters.length - storing.length
   const need = Math.max(1, majorityOf(voters.length) - notStoring)
+
+  // The second group is the real condition. The first only makes a write go to every owner.
   return [
     { owners, need },
     { owners: storing, need },

@@ -15,6 +15,7 @@ export type StoreId = string
 /** A random ID that the author gives a write. A write that two stores have issued has two dots and one ID. */
 export type WriteId = string
 
+/** Identifies one write as a store has issued it: the store, and the value of its counter. */
 export interface Dot {
   readonly store: StoreId
   /** Grows with every dot that the store issues, whatever the key. */
@@ -97,10 +98,13 @@ export function merge(a: SiblingSet, b: SiblingSet): SiblingSet {
   if (a === b || isNothing(b)) return a
   if (isNothing(a)) return b
 
-  // Remember the replaced writes, so that a late duplicate under another dot does not resurrect one.
-  const replaced = [...replacedIn(a, b), ...replacedIn(b, a)].map((id) => ({ rank: 0, id }))
-  const past = joinedPast(joinedPast(a.past, b.past), replaced)
-  const replacedIds = new Set([...past, ...replaced].map(({ id }) => id))
+  // Remember the replaced writes, so that a late duplicate under another dot does not resurrect one. The write that
+  // replaced them is not known here, so they get the lowest rank.
+  const idsReplacedNow = [...replacedSiblings(b, { by: a }), ...replacedSiblings(a, { by: b })]
+  const replacedNow = idsReplacedNow.map((id) => ({ rank: 0, id }))
+  const past = joinedPast(joinedPast(a.past, b.past), replacedNow)
+  // `past` has a limited length, so it may lack some of `replacedNow`.
+  const replacedIds = new Set([...past, ...replacedNow].map(({ id }) => id))
 
   const siblings = new Map<WriteId, Sibling>()
   for (const sibling of [...a.siblings, ...b.siblings]) {
@@ -114,13 +118,13 @@ export function merge(a: SiblingSet, b: SiblingSet): SiblingSet {
   return { seen: joined(a.seen, b.seen), siblings: sortedById(siblings.values()), past }
 }
 
-// The siblings of `b` that were replaced in `a`: it has seen one of their dots, but has no sibling under that dot.
-function replacedIn(a: SiblingSet, b: SiblingSet): WriteId[] {
+/** The siblings of `set` that the set `by` has replaced: it has seen one of their dots, but no longer has that dot. */
+function replacedSiblings(set: SiblingSet, { by: other }: { by: SiblingSet }): WriteId[] {
   const isReplaced = ({ dots, write }: Sibling) => {
-    const dotsInA = a.siblings.find((sibling) => sibling.write.id === write.id)?.dots ?? []
-    return dots.some((dot) => covers(a.seen, dot) && !hasDot(dotsInA, dot))
+    const dotsInOther = other.siblings.find((sibling) => sibling.write.id === write.id)?.dots ?? []
+    return dots.some((dot) => covers(other.seen, dot) && !hasDot(dotsInOther, dot))
   }
-  return b.siblings.filter(isReplaced).map(({ write }) => write.id)
+  return set.siblings.filter(isReplaced).map(({ write }) => write.id)
 }
 
 /** Adds a write under a new dot, replacing the siblings that its author had seen. A known write changes nothing. */
@@ -155,11 +159,12 @@ export function includes(a: SiblingSet, b: SiblingSet): boolean {
   const hasSeenAll = [...b.seen].every(([store, count]) => (a.seen.get(store) ?? 0) >= count)
   if (!hasSeenAll) return false
 
-  const wouldLoseSibling = replacedIn(b, a).length > 0
+  const wouldLoseSibling = replacedSiblings(a, { by: b }).length > 0
   if (wouldLoseSibling) return false
 
+  // `a` may have replaced a write under one dot, and still have it under another. A merge would then remove it.
   const currentIds = new Set(a.siblings.map(({ write }) => write.id))
-  return replacedIn(a, b).every((id) => !currentIds.has(id))
+  return replacedSiblings(b, { by: a }).every((id) => !currentIds.has(id))
 }
 
 /** Siblings in display order, the same on every peer: values before tombstones, then newest by the author's clock. */
@@ -206,6 +211,7 @@ function sortedById(siblings: Iterable<Sibling>): Sibling[] {
   return [...siblings].sort((a, b) => compareTexts(a.write.id, b.write.id))
 }
 
+/** Combines two lists of replaced writes without duplicates, and keeps the `pastIdsMax` with the highest ranks. */
 function joinedPast(a: readonly PastWriteId[], b: readonly PastWriteId[]): readonly PastWriteId[] {
   if (b.length === 0) return a
 

@@ -96,7 +96,7 @@ export interface StoreStats {
 /** Opens the store below `directory`, making it if need be. Throws HOME_TOO_NEW, CATALOG_DAMAGED, STORE_FAILED. */
 export async function openStore(deps: StoreDeps, { directory, wasUsed }: StorePlace): Promise<Store> {
   await using scope = new Scope()
-  const isLost = wasUsed === true && !(await Catalog.exists(directory))
+  const isCatalogLost = wasUsed === true && !(await Catalog.exists(directory))
   await makeBlocksDirectory(directory).catch((error) => {
     throw writeError(error, directory)
   })
@@ -107,19 +107,25 @@ export async function openStore(deps: StoreDeps, { directory, wasUsed }: StorePl
   const store = new Store({ ...deps, host }, catalog, files)
   await store.disks.open()
 
+  // An empty catalog is rebuilt from the block files, if there are any.
   if (catalog.counts.blocks === 0) {
-    await adoptFiles({ ...deps, catalog, files: new SpreadFiles(store.disks) }, { isLost })
+    await adoptFiles({ ...deps, catalog, files: new SpreadFiles(store.disks) }, { isLost: isCatalogLost })
   }
 
+  // From here on the store closes the catalog, so take it out of the scope.
   scope.move()
   return store
 }
 
 export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly pins: GcRoots
+  /** Remembers which DAGs are completely stored. */
   readonly whole: WholeDags = new WholeDags(this)
+  /** Bounds the space of content that is only read. `cache.recent` has the blocks that mounts have read. */
   readonly cache: Cache
+  /** The blocks that an application has put through the blockstore API. They belong to no root. */
   readonly loose: LooseBlocks
+  /** Maps encrypted blocks to the local plaintext from which they can be recreated. */
   readonly aliases: Aliases
   readonly disks: Disks
   readonly diskChanges: DiskChanges
@@ -128,6 +134,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly readable: BlockStore
   readonly #catalog: Catalog
   readonly #files: SpreadFiles
+  /** A fast read path with pooled buffers, for callers that only pass the bytes on. */
   readonly #passing: PassingReader
   readonly #linksOf: LinksOf
   readonly #log: Log
@@ -228,7 +235,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const block = entry?.kind === 'reference' ? Block.known(cid, bytes) : Block.matching(cid, bytes)
     if (block) return block
 
-    if (entry) await this.#discard([{ key: cid.multihash.bytes, entry }])
+    if (entry) await this.#repairOrDiscard([{ key: cid.multihash.bytes, entry }])
     throw new StoreError(
       'CORRUPT',
       `block ${cid} has rotted (its data on the disk is damaged); it was set aside, and can be fetched again`,
@@ -279,6 +286,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return entry && this.#catalog.countsAsHeld(entry) ? entry.sizeBytes : 0
   }
 
+  /** Calls `begin` at the start of every garbage collection, to count the held blocks. The result unsubscribes. */
   countHeld(begin: () => HeldCount): () => void {
     this.#heldCounters.add(begin)
     return () => void this.#heldCounters.delete(begin)
@@ -321,7 +329,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       const isRequested = options.isRequested === true
       if (isRequested) recent.shrinkTo(0)
 
-      // The recent blocks, the garbage estimate and the loose blocks each have work to do around the collection.
+      // Three parts wrap the collection, listed from the innermost to the outermost:
+      // - `recent` afterwards removes the evicted blocks from its index.
+      // - `#garbage` afterwards resets its estimate.
+      // - `loose` first withdraws the protection of loose blocks, if the user has requested the collection.
       const markAndSweep = () => collect({ ...deps, count, recent }, options)
       const withRecent = () => recent.during(markAndSweep)
       const withEstimate = () => this.#garbage.collect(withRecent)
@@ -362,7 +373,9 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       this.#cachedMarking = { changes, marking }
     }
 
-    return !this.#cachedMarking.marking.isMarked(key) && this.loose.isDeleted(key)
+    const isReachedByRoot = this.#cachedMarking.marking.isMarked(key)
+    // Ask `loose` again, because the block may have been put again while the roots were walked.
+    return !isReachedByRoot && this.loose.isDeleted(key)
   }
 
   /** See `measureUnpinned`. */
@@ -422,7 +435,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   async checkFiles(after: Uint8Array | undefined, blocksMost: number, options: Abortable = {}): Promise<FilesChecked> {
     const deps = { catalog: this.#catalog, files: this.#files }
     const { missing, ...checked } = await findMissingFiles(deps, after, blocksMost, options)
-    const lost = await this.#discard(missing)
+    const lost = await this.#repairOrDiscard(missing)
     return { ...checked, lost }
   }
 
@@ -433,14 +446,14 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   async confirm(cids: readonly CID[], options: Abortable): Promise<void> {
     const listed: Listed[] = []
     for (const cid of cids) {
-      const plaintext = this.has(cid) ? undefined : this.aliases.get(cid)?.hidden
-      const key = (plaintext ?? cid).multihash.bytes
+      const plaintextCid = this.has(cid) ? undefined : this.aliases.get(cid)?.hidden
+      const key = (plaintextCid ?? cid).multihash.bytes
       const entry = this.#catalog.entry(key)
       if (entry) listed.push({ key, entry })
     }
 
     const missing = await missingAmong({ catalog: this.#catalog, files: this.#files }, listed, options)
-    await this.#discard(missing)
+    await this.#repairOrDiscard(missing)
   }
 
   /** Throws HOME_GONE if the home directory was deleted, moved or replaced since it was opened. */
@@ -509,7 +522,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const wasRewritten = JSON.stringify(current) !== JSON.stringify(entry)
     if (wasRewritten) return await this.#read(cid, { signal })
 
-    await this.#discard([{ key, entry: current }])
+    await this.#repairOrDiscard([{ key, entry: current }])
     throw new StoreError('CORRUPT', `the file of block ${cid} is gone from the disk; it can be fetched again`)
   }
 
@@ -520,7 +533,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     } catch (error) {
       // Treat a bad sector as a corrupt block. If quarantining the file fails too, the whole disk has failed.
       if (codeOf(error) !== 'EIO') throw error
-      await this.#discard([{ key, entry }])
+      await this.#repairOrDiscard([{ key, entry }])
       const why = `the disk cannot read block ${cid} any more; it was set aside, and can be fetched again`
       throw new StoreError('CORRUPT', why, { cause: error })
     }
@@ -546,7 +559,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   /** Repairs each unreadable block, or records it as lost (repair.ts). Returns the blocks that it handled. */
-  #discard(unreadable: Listed[]): Promise<Listed[]> {
+  #repairOrDiscard(unreadable: Listed[]): Promise<Listed[]> {
     // Ignore blocks whose catalog entry has been removed or now names another copy. Their files are not lost: a
     // collection or a move to another disk changes the entry first and then deletes the file.
     const failed = unreadable.filter(({ key, entry }) => isSameCopy(this.#catalog.entry(key), entry))

@@ -1,8 +1,11 @@
 // The coordinator of a pin or group is the first owner of its record that is alive. It asks members to hold the
 // content, records them as holders, releases surplus holders, and ends expired pin requests. This class schedules that
-// work: each step takes the pins that are due, gets a decision for each from decide.ts, and has round.ts execute them
-// together. A pin is *settled* when nothing is left to do for it. *Small* pins (see `isSmall`) are handled in batches.
-// Beyond a limit, pins that need no work leave memory (dormant-pins.ts).
+// work: each step takes the pins that are due (pin-schedule.ts), gets a decision for each from decide.ts, and has
+// round.ts execute them together.
+//
+// A pin is *settled* when nothing is left to do for it. *Small* pins (see `isSmall`) are handled in batches. A holder
+// gives *proof* of its copy by passing an audit. Beyond a limit, pins that need no work leave memory and are *dormant*
+// (dormant-pins.ts). Their copies are checked in bulk, by comparing each member's summary with the records (claims.ts).
 
 import { abortable } from '../../../base/abort.ts'
 import { SleepWatch } from '../../../base/sleep.ts'
@@ -27,6 +30,7 @@ import { isSmall, smallPins } from '../small-pins.ts'
 import type { Upgrades } from '../upgrades.ts'
 import { type Decision, type DecisionInput, decide, type QueuePosition } from './decide.ts'
 import { type DormantDeps, DormantPins } from './dormant-pins.ts'
+import { PinSchedule } from './pin-schedule.ts'
 import type { Plan } from './plan.ts'
 import { DormantReview } from './review.ts'
 import { execute, type Outcome, type RoundDeps } from './round.ts'
@@ -52,12 +56,6 @@ export interface CoordinatorDeps extends ActivityDeps, RoundDeps, ClusterState {
   dormancy?: (Pick<DormantDeps, 'stored' | 'random'> & { table: Table }) | undefined
 }
 
-/**
- * The most ungrouped pins that one step takes from those newly due; it takes as many again from `#leftOver`. A step
- * over 100,000 pins would block this peer until others declared it dead, and its return would make all pins due again.
- */
-const pinsPerStep = 1_000
-
 export class Coordinator extends WakeableWorker {
   readonly name = 'keeping copies'
   /** The number of owners of each record. */
@@ -73,25 +71,12 @@ export class Coordinator extends WakeableWorker {
   /** The keys of the pins that may become dormant, the next one first. */
   readonly #idle = new Set<string>()
   readonly #idleMost: number
-  /** The keys of the pins to decide on in the next step. */
-  #due = new Set<string>()
-  /** The keys of the pins with work left. They are decided on again at growing intervals. */
-  readonly #unsettled = new Set<string>()
+  readonly #schedule = new PinSchedule({ pins: this.#pins, isPeerIdle: () => this.#deps.activity?.isIdle === true })
   /** The keys of the groups with a holder that waits for its first audit. */
   readonly #unproven = new Set<string>()
-  /** Keys that were due when a step was full. */
-  readonly #leftOver = new Set<string>()
   readonly #newSmallPins = new SmallPinBatches()
   /** How far each member has worked through the small pins that it has accepted. */
   readonly #queues = new Map<PeerId, QueuePosition>()
-  /** When the unsettled small pins were last due. */
-  #smallDueAtMs = Number.NEGATIVE_INFINITY
-  /** The interval at which unsettled pins are made due. It doubles each time, and is reset when something changes. */
-  #unsettledEveryMs: number = pinTimes.unsettledMs
-  /** The monotonic time at which the unsettled pins were last made due. */
-  #unsettledAtMs = Number.NEGATIVE_INFINITY
-  /** The monotonic time of the last periodic sweep, which makes all pins due. */
-  #sweptAtMs: number | undefined
   /** Cluster time of the next expiry of a pin request. */
   #nextEndMs = Number.POSITIVE_INFINITY
   /** The incarnation number of each member that was online at the last step. It changes when the member returns. */
@@ -125,7 +110,7 @@ export class Coordinator extends WakeableWorker {
     if (!seesMajority && !mayAdd)
       return `voters online: ${votes.seen} of ${votes.joined}; copies are not moved or replaced until more than half are online`
 
-    const unsettledCount = this.#unsettled.size
+    const unsettledCount = this.#schedule.unsettled.size
     if (unsettledCount === 0 && this.#review?.hasWork) return 'checking the copies of the pins that it manages'
     if (unsettledCount === 0) return 'every pin that it manages has its copies'
 
@@ -137,7 +122,9 @@ export class Coordinator extends WakeableWorker {
     const { key, context, siblings } = record
     const pin = pinOf(record)
     if (!pin) {
-      for (const keys of [this.#pins, this.#unsettled, this.#due, this.#idle]) keys.delete(key)
+      this.#pins.delete(key)
+      this.#schedule.forget(key)
+      this.#idle.delete(key)
       return
     }
 
@@ -168,8 +155,9 @@ export class Coordinator extends WakeableWorker {
       const tracked = this.load(key)
       if (!tracked) continue
 
-      const isWithdrawn = wasDormant && given.state !== 'held' && this.confirms(tracked, from)
-      if (isWithdrawn) this.#dormant?.claims.noteDamage(from)
+      // A member that no longer has one of its dormant copies may have lost others, so its summary is compared again.
+      const hasLostCopy = wasDormant && given.state !== 'held' && this.confirms(tracked, from)
+      if (hasLostCopy) this.#dormant?.claims.noteDamage(from)
 
       noteAnswer(tracked, from, given, nowMs)
       this.recheck(key)
@@ -212,7 +200,7 @@ export class Coordinator extends WakeableWorker {
 
   /** Makes a pin due now, and resets the polling of unsettled pins to its shortest interval. */
   recheck(key: string): void {
-    this.#markDue(key)
+    this.#schedule.markChanged(key)
     this.wake()
   }
 
@@ -296,7 +284,8 @@ export class Coordinator extends WakeableWorker {
       (peer) => isConfirmed(tracked, peer, nowMs) && this.#deps.presence.seesPeer(peer),
     )
 
-    return (!isTrash(pin) && held.length < copiesOf(pin)) || this.#unsettled.has(key)
+    const lacksCopies = !isTrash(pin) && held.length < copiesOf(pin)
+    return lacksCopies || this.#schedule.unsettled.has(key)
   }
 
   confirms(tracked: TrackedPin, peer: PeerId): boolean {
@@ -337,12 +326,13 @@ export class Coordinator extends WakeableWorker {
     if (mayExpire) this.#noticeExpiries()
 
     const input = this.#decisionInput(mayExpire)
-    const mayLoad = this.#gate.admits(this.#unsettled.size + this.#leftOver.size + this.#due.size)
+    // Load dormant pins that need a review, unless too much work is waiting already.
+    const mayLoad = this.#gate.admits(this.#schedule.backlog)
     if (mayLoad) {
       for (const tracked of this.#review?.take(input) ?? []) this.#add(tracked)
     }
 
-    const due = this.#limitToOneStep(this.#takeDue())
+    const due = this.#takeDue()
     const decisions = this.#decide(due, input)
     const outcome = await abortable(execute(this.#deps, decisions, signal), signal)
     this.#applyOutcome(outcome)
@@ -352,19 +342,25 @@ export class Coordinator extends WakeableWorker {
   }
 
   #nextStep(mayLoad: boolean): StepResult {
+    const schedule = this.#schedule
     const nowMs = this.#deps.clock.monotonicMs()
-    if (this.#leftOver.size > 0) return { next: 'later', delayMs: 1 }
-    if (this.#due.size > 0) return { next: 'now' }
+
+    // Continue with the work that is waiting.
+    if (schedule.hasPostponed) return { next: 'later', delayMs: 1 }
+    if (schedule.hasDue) return { next: 'now' }
     if (mayLoad && this.#review?.hasWork) return { next: 'later', delayMs: pinTimes.slicePauseMs }
     if (this.#newSmallPins.waitingCount > 0)
       return { next: 'later', delayMs: Math.max(1, this.#newSmallPins.nextAtMs - nowMs) }
 
-    const compareMs = Math.max(1, (this.#dormant?.claims.dueAtMs ?? Number.POSITIVE_INFINITY) - nowMs)
-    if (this.#unsettled.size === 0 && compareMs === Number.POSITIVE_INFINITY)
+    // Otherwise sleep until the next poll, or until a member's summary of its dormant copies must be compared.
+    const comparisonAtMs = this.#dormant?.claims.dueAtMs ?? Number.POSITIVE_INFINITY
+    const untilComparisonMs = Math.max(1, comparisonAtMs - nowMs)
+    const hasUnsettled = schedule.unsettled.size > 0
+    if (!hasUnsettled && untilComparisonMs === Number.POSITIVE_INFINITY)
       return { next: 'later', delayMs: pinTimes.pollMs, idleMs: times.idlePollMs }
 
-    const unsettledMs = this.#unsettled.size > 0 ? this.#unsettledEveryMs : pinTimes.pollMs
-    return { next: 'later', delayMs: Math.min(unsettledMs, compareMs, pinTimes.pollMs) }
+    const untilPollMs = hasUnsettled ? schedule.pollEveryMs : pinTimes.pollMs
+    return { next: 'later', delayMs: Math.min(untilPollMs, untilComparisonMs, pinTimes.pollMs) }
   }
 
   async #noticeDormant(dormant: DormantPins, isChanged: boolean, signal: AbortSignal): Promise<void> {
@@ -386,10 +382,12 @@ export class Coordinator extends WakeableWorker {
 
     for (const key of keys) {
       const tracked = this.#pins.get(key)
+      // A pin that is still idle is added again below, which moves it to the end of the queue.
       this.#idle.delete(key)
       if (!tracked || tracked.pin.group) continue
 
-      const isBusy = this.#unsettled.has(key) && decisions.has(tracked)
+      // An unsettled pin counts as idle too if this step could do nothing for it.
+      const isBusy = this.#schedule.unsettled.has(key) && decisions.has(tracked)
       if (isBusy) continue
 
       this.#idle.add(key)
@@ -405,83 +403,28 @@ export class Coordinator extends WakeableWorker {
       this.#idle.delete(key)
 
       const tracked = this.#pins.get(key)
-      const isDue = this.#due.has(key) || this.#leftOver.has(key)
+      const isDue = this.#schedule.isDueOrPostponed(key)
       if (!tracked || isDue || !dormant.mayLeaveMemory(tracked)) continue
 
       this.#pins.delete(key)
-      this.#unsettled.delete(key)
+      this.#schedule.unsettled.delete(key)
       dormant.noteDormant(tracked)
       this.#review?.noteDormant(tracked)
     }
   }
 
-  /** The keys for this step: those marked as due, a batch of new small pins, and those that a timer has made due. */
+  /** The keys for this step, including the next batch of new small pins if its time has come. */
   #takeDue(): Set<string> {
     const nowMs = this.#deps.clock.monotonicMs()
-    for (const key of this.#newSmallPins.takeDue(nowMs)) this.#markDue(key)
+    for (const key of this.#newSmallPins.takeDue(nowMs)) this.#schedule.markChanged(key)
 
-    const due = this.#due
-    this.#due = new Set()
-
-    const isSweep =
-      this.#sweptAtMs === undefined ||
-      (nowMs - this.#sweptAtMs >= times.pinsConfirmedMs && !this.#deps.activity?.isIdle)
-    if (isSweep) {
-      this.#sweptAtMs = nowMs
-      for (const key of this.#pins.keys()) due.add(key)
-    }
-
-    if (nowMs - this.#unsettledAtMs >= this.#unsettledEveryMs) {
-      this.#unsettledAtMs = nowMs
-      this.#unsettledEveryMs = Math.min(2 * this.#unsettledEveryMs, pinTimes.unsettledMostMs)
-      for (const key of this.#unsettledDue(nowMs)) due.add(key)
-    }
-
-    return due
-  }
-
-  /**
-   * Limits a step to `pinsPerStep` newly due pins, plus as many that were postponed. Groups are never postponed, and
-   * small pins are postponed first.
-   */
-  #limitToOneStep(due: Set<string>): Set<string> {
-    if (due.size > pinsPerStep) {
-      const ungrouped = [...due].filter((key) => !isGroupKey(key))
-      const large = ungrouped.filter((key) => this.#isLarge(key))
-      const small = ungrouped.filter((key) => !this.#isLarge(key))
-      const postponed = [...large, ...small].slice(pinsPerStep)
-      for (const key of postponed) {
-        due.delete(key)
-        this.#leftOver.add(key)
-      }
-    }
-
-    for (const key of this.#leftOver.values().take(pinsPerStep)) due.add(key)
-    for (const key of due) this.#leftOver.delete(key)
-    return due
-  }
-
-  /** True for a pin in memory that is not small. */
-  #isLarge(key: string): boolean {
-    const tracked = this.#pins.get(key)
-    return tracked !== undefined && !isSmall(tracked.pin)
-  }
-
-  /**
-   * The unsettled pins to check now. With N unsettled pins, the small ones are included at most every N milliseconds,
-   * so that a large backlog takes a bounded share of the time.
-   */
-  #unsettledDue(nowMs: number): Iterable<string> {
-    const includesSmall = nowMs - this.#smallDueAtMs >= this.#unsettled.size
-    if (!includesSmall) return this.#unsettled.values().filter((key) => this.#isLarge(key))
-
-    this.#smallDueAtMs = nowMs
-    return this.#unsettled
+    return this.#schedule.takeDue(nowMs)
   }
 
   #decisionInput(mayExpire: boolean): DecisionInput {
     const { membership, presence, upgrades, clock, time, passed } = this.#deps
     const trashMs = this.#trashMs
+    // The trash expires by `provenMs`: the present time, reckoned from a cutoff that a wrong clock cannot advance.
     const deadline = { nowMs: time.nowMs(), provenMs: passed.expiredBeforeMs(trashMs) + trashMs }
 
     return {
@@ -511,8 +454,8 @@ export class Coordinator extends WakeableWorker {
   }
 
   #remember(tracked: TrackedPin, { isSettled, ask, timers, forgetsAnswers, needsAudit }: Decision): void {
-    if (isSettled === true) this.#unsettled.delete(tracked.key)
-    if (isSettled === false) this.#unsettled.add(tracked.key)
+    if (isSettled === true) this.#schedule.unsettled.delete(tracked.key)
+    if (isSettled === false) this.#schedule.unsettled.add(tracked.key)
 
     if (timers) noteDecision(tracked, timers, [...(ask?.keys() ?? [])])
     if (forgetsAnswers) forgetAnswers(tracked)
@@ -526,16 +469,15 @@ export class Coordinator extends WakeableWorker {
   #applyOutcome({ asked, changed, refused, failed, isMoving }: Outcome): void {
     for (const { peer, answered } of asked) this.#deps.presence.noteAsked(peer, { answered })
 
-    // Skip keys whose records have moved to other owners meanwhile.
-    for (const key of failed) if (this.#pins.has(key)) this.#unsettled.add(key)
-    for (const key of refused) this.#due.add(key)
-    for (const key of changed) this.#markDue(key)
-    if (isMoving) this.#unsettledEveryMs = pinTimes.unsettledMs
-  }
+    // Failed pins are retried by polling. Skip those whose records have moved to other owners meanwhile.
+    for (const key of failed) {
+      if (this.#pins.has(key)) this.#schedule.unsettled.add(key)
+    }
 
-  #markDue(key: string): void {
-    this.#due.add(key)
-    this.#unsettledEveryMs = pinTimes.unsettledMs
+    // After a repeated refusal, another member is asked at once. Only changes and progress speed up the polling.
+    for (const key of refused) this.#schedule.markDue(key)
+    for (const key of changed) this.#schedule.markChanged(key)
+    if (isMoving) this.#schedule.resetPolling()
   }
 
   /**
@@ -559,7 +501,7 @@ export class Coordinator extends WakeableWorker {
     this.#nextEndMs = Number.POSITIVE_INFINITY
     for (const { key, pin } of this.#pins.values()) {
       const endMs = firstEndOf(pin)
-      if (endMs <= nowMs) this.#due.add(key)
+      if (endMs <= nowMs) this.#schedule.markDue(key)
       else this.#nextEndMs = Math.min(this.#nextEndMs, endMs)
     }
   }
@@ -591,7 +533,7 @@ export class Coordinator extends WakeableWorker {
 
     for (const tracked of this.#pins.values()) {
       for (const peer of returned) forgetAnswers(tracked, peer)
-      this.#markDue(tracked.key)
+      this.#schedule.markChanged(tracked.key)
     }
     for (const peer of returned) this.#dormant?.claims.forget(peer)
     return true

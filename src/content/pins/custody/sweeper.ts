@@ -1,7 +1,10 @@
 // The worker that ends custody, in which a holder keeps content that is no longer pinned (custody.ts). It frees that
 // content and past folder states (journal.ts) once their retention period has passed in proven time, or an admin has
 // released them. It also expires locks. It sends nothing in a cluster that has neither roles nor locks.
-// *Proven time* (`passed`) is elapsed time that a jump of one machine's clock cannot advance.
+//
+// *Proven time* (`passed`) is elapsed time that a jump of one machine's clock cannot advance. A record is *observed* if
+// this machine keeps a local history of it. An *entry* is one root in custody. A folder is replicated as a set of
+// groups, and is identified here by the ID of that *set*.
 
 import { sentenceOf } from '../../../base/errors.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
@@ -26,6 +29,11 @@ import {
 } from './formats.ts'
 import { custodyTimes } from './limits.ts'
 import { folderPeriodMs, isReleased, valuesOf } from './rules.ts'
+
+/** A root in custody, or a past state in the journal. */
+type Kept = Parameters<typeof isReleased>[1]
+/** The part of a record's local history that decides whether a release applies. */
+type History = Parameters<typeof isReleased>[2]
 
 const periodPrefix = 'period/'
 const isOfFolder = (key: string): boolean => isGroupKey(key) && !isOfPin(key)
@@ -79,6 +87,7 @@ export class CustodySweeper implements Worker, Disposable {
 
     this.#watch()
     const nowMs = wholeMs(clock.nowMs())
+    // `seen` includes this machine, so more than one means that it is in touch with another member.
     const isInTouch = custody.isActive && presence.counted.seen > 1
     if (isInTouch) await custody.journal.notePresence(nowMs, { isIdle })
 
@@ -139,7 +148,7 @@ export class CustodySweeper implements Worker, Disposable {
     return [...groupKeys, ...entryKeys, ...this.#nextPinKeys()]
   }
 
-  /** The next slice of the observed pins. Those without an entry only have to be forgotten at some time. */
+  /** The next slice of the observed pins. For those without an entry, only their history is left to delete. */
   #nextPinKeys(): string[] {
     const keys = this.#deps.custody.observedKeys(pinPrefix, { after: this.#lastPin, limit: limits.rowsInMemoryMax })
     this.#lastPin = keys.length === limits.rowsInMemoryMax ? keys.at(-1) : undefined
@@ -207,11 +216,15 @@ export class CustodySweeper implements Worker, Disposable {
     }
 
     const nowMs = clock.nowMs()
-    const expiredMs = passed.expiredBeforeMs(periodMs + custodyTimes.bucketMs)
-    const provenNowMs = expiredMs + periodMs + custodyTimes.bucketMs
-    const isExpired = (atMs: number): boolean => atMs < expiredMs
-    const hasRelease = (kept: Parameters<typeof isReleased>[1], latest: Parameters<typeof isReleased>[2]): boolean =>
-      grantedReleases.some((release) => isReleased(release, kept, latest, nowMs))
+    const hasRelease = (kept: Kept, history: History): boolean =>
+      grantedReleases.some((release) => isReleased(release, kept, history, nowMs))
+
+    // Of several removals of a block within one `bucketMs`, only the first is recorded. Custody lasts that much longer,
+    // so that the last removal gets its full period too.
+    const cutoffMs = passed.expiredBeforeMs(periodMs + custodyTimes.bucketMs)
+    const isExpired = (atMs: number): boolean => atMs < cutoffMs
+    // Adding the same duration back to the cutoff gives the present time, as far as it is proven.
+    const provenNowMs = cutoffMs + periodMs + custodyTimes.bucketMs
 
     await custody.journal.prune(key, provenNowMs, (span) => isExpired(span.untilMs) || hasRelease(span, observed))
 
@@ -228,7 +241,11 @@ export class CustodySweeper implements Worker, Disposable {
     return custody.entries({ key }).length > 0 || custody.journal.has(key)
   }
 
-  /** Reads a folder's retention period. The values are also stored locally, because a member can delete a record. */
+  /**
+   * Reads a folder's retention period from two records: one that an admin has *stated*, and one that any member can
+   * *claim*. A stated period takes precedence; otherwise the longest that was ever claimed counts, if it exceeds the
+   * default. The values are also stored locally, because a member can delete a record.
+   */
   async #readPeriod(set: string, signal: AbortSignal): Promise<number> {
     const { records, rights, table } = this.#deps
     const bytes = table.get(periodPrefix + set)

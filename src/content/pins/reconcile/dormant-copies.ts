@@ -16,6 +16,14 @@ import { pinPrefix } from '../pin.ts'
 
 type DormantCopiesDeps = Context & { coordinator: Coordinator }
 
+interface NextOptions {
+  /** The longest time between two comparisons. */
+  everyMs: number
+  /** The number of checks that await a retry. */
+  backlog: number
+  signal: AbortSignal
+}
+
 export class DormantCopies {
   readonly #deps: DormantCopiesDeps
   readonly #unconfirmed: ReadonlySet<string>
@@ -51,19 +59,11 @@ export class DormantCopies {
     this.#dueAtMs = this.#deps.clock.monotonicMs() + times.recheckAfterMs
   }
 
-  /** The next slice of keys to check, which is empty if none is due. `backlog`: the checks that await a retry. */
-  async next({
-    everyMs,
-    backlog,
-    signal,
-  }: {
-    everyMs: number
-    backlog: number
-    signal: AbortSignal
-  }): Promise<string[]> {
+  /** The next slice of keys to check, which is empty if none is due. Starts a new pass when a comparison is due. */
+  async next({ everyMs, backlog, signal }: NextOptions): Promise<string[]> {
     const { holdings, clock } = this.#deps
     const nowMs = clock.monotonicMs()
-    this.#dueAtMs = Math.min(this.#dueAtMs, nowMs + everyMs)
+    this.#compareNoLaterThan(nowMs + everyMs)
 
     if (!this.#pass && holdings.hasDormant && nowMs >= this.#dueAtMs) {
       this.#dueAtMs = nowMs + everyMs
@@ -80,36 +80,56 @@ export class DormantCopies {
     return []
   }
 
-  async #findDifferingPartitions(signal: AbortSignal): Promise<Set<number>> {
-    const { holdings, coordinator, peers, clock, log } = this.#deps
-    const { tally } = holdings.rows
-    const partitionsOfKinds = tally.kinds().flatMap((kind) => [...tally.partitionsOf(kind)])
-    // The round trip through a bitmap sorts the partitions and drops duplicates.
-    const occupiedPartitions = partitionsIn(bitmapOf(partitionsOfKinds))
+  #compareNoLaterThan(atMs: number): void {
+    this.#dueAtMs = Math.min(this.#dueAtMs, atMs)
+  }
 
-    const compare = async (peer: PeerId | undefined, partitions: number[]): Promise<number[]> => {
-      const expected = holdings.digests(partitions, { hasOwn: true })
+  /** Asks the coordinator of each partition whether its records match the copies here. */
+  async #findDifferingPartitions(signal: AbortSignal): Promise<Set<number>> {
+    const { coordinator } = this.#deps
+
+    // The key matters only for groups, so `pinPrefix` stands for any ungrouped pin.
+    const coordinatorOf = (partition: number) => coordinator.coordinatorOf(partition, pinPrefix)
+    const byCoordinator = Map.groupBy(this.#occupiedPartitions(), coordinatorOf)
+
+    const comparisons = Array.from(byCoordinator, ([peer, partitions]) => this.#compare(peer, partitions, signal))
+    const differing = await Promise.all(comparisons)
+    return new Set(differing.flat())
+  }
+
+  /** The partitions in which this machine has copies of any kind. */
+  #occupiedPartitions(): number[] {
+    const { tally } = this.#deps.holdings.rows
+    const partitions = tally.kinds().flatMap((kind) => [...tally.partitionsOf(kind)])
+
+    // The round trip through a bitmap sorts the partitions and drops duplicates.
+    return partitionsIn(bitmapOf(partitions))
+  }
+
+  /** The partitions in which a coordinator's records differ. `peer` is undefined if no coordinator is online. */
+  async #compare(peer: PeerId | undefined, partitions: number[], signal: AbortSignal): Promise<number[]> {
+    const { holdings, peers, clock, log } = this.#deps
+    // The digests cover the replicas kept for the cluster, and also the copies of this machine's own pins.
+    const expected = holdings.digests(partitions, { hasOwn: true })
+
+    if (peer) {
       try {
-        const result = peer ? await compareWith(peers, peer, { of: 'records', partitions, expected, signal }) : 'unsure'
+        const result = await compareWith(peers, peer, { of: 'records', partitions, expected, signal })
+        if (Array.isArray(result)) return result
+        // The coordinator's software is too old to compare digests, so every copy has to be checked.
         if (result === 'outdated') return partitions
-        if (result !== 'unsure') return result
       } catch (error) {
         signal.throwIfAborted()
         log.debug(`${peer} did not send the summary of its records: ${sentenceOf(error)}`)
       }
-
-      // There was no result, so compare again soon.
-      this.#dueAtMs = Math.min(this.#dueAtMs, clock.monotonicMs() + pinTimes.proofRetryMs)
-      return []
     }
 
-    const byCoordinator = Map.groupBy(occupiedPartitions, (partition) =>
-      coordinator.coordinatorOf(partition, pinPrefix),
-    )
-    const differing = await Promise.all(Array.from(byCoordinator, ([peer, partitions]) => compare(peer, partitions)))
-    return new Set(differing.flat())
+    // The coordinator is offline, has failed to answer, or is unsure of its records. Compare again soon.
+    this.#compareNoLaterThan(clock.monotonicMs() + pinTimes.proofRetryMs)
+    return []
   }
 
+  /** One pass: the keys that are unconfirmed or in these partitions, then those whose time in the trash is over. */
   *#keysIn(partitions: ReadonlySet<number>): Generator<string[]> {
     const { holdings, time } = this.#deps
     const isDue = (key: string): boolean => this.#unconfirmed.has(key) || partitions.has(partitionOf(key))

@@ -77,17 +77,24 @@ export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAnd
 
     const set = mergedSet(deps, key, prepared.answers)
     const unfinishedWrite = findUnfinishedWrite(deps, set, prepared.answers)
-    // Another proposer may have completed this write already.
+    // Another proposer may have completed this caller's write already.
     if (ownWrite && knows(set, ownWrite.id)) return await deps.coordinator.write(ownWrite, asked)
-    if (!unfinishedWrite && !matches(set, expected)) throw mismatch(key, set)
-    // An empty `expected` (the key must have no value) also matches a tombstone that was written after `ownWrite` was
-    // signed. `ownWrite` would not replace that tombstone, so give up.
-    if (!unfinishedWrite && ownWrite && !sameVersion(ownWrite.context, versionOf(set))) break
 
-    // Second round: have an unfinished write accepted, or else this one. The former needs a further ballot for this
-    // one.
-    if (!unfinishedWrite) ownWrite ??= await sign(versionOf(set))
-    const write = unfinishedWrite ?? ownWrite!
+    // An unfinished write comes first. If it is another caller's, this caller's write waits for the next attempt.
+    let write = unfinishedWrite
+    if (!write) {
+      if (!matches(set, expected)) throw mismatch(key, set)
+
+      // An empty `expected` (the key must have no value) also matches a tombstone that was written after `ownWrite` was
+      // signed. `ownWrite` would not replace that tombstone, so give up.
+      const isOwnWriteOutdated = ownWrite !== undefined && !sameVersion(ownWrite.context, versionOf(set))
+      if (isOwnWriteOutdated) throw tooManyWriters(key)
+
+      ownWrite ??= await sign(versionOf(set))
+      write = ownWrite
+    }
+
+    // Second round: ask the owners to accept the write.
     const accepted = await collectVotes(deps, key, { type: 'accept', key, ballot, write: write.bytes }, asked)
     round = Math.max(round, accepted.outbid)
     if (!accepted.isWon) continue
@@ -96,7 +103,11 @@ export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAnd
     if (write.id === ownWrite?.id) return outcome
   }
 
-  throw new RecordsError(
+  throw tooManyWriters(key)
+}
+
+function tooManyWriters(key: string): RecordsError {
+  return new RecordsError(
     'QUORUM_UNAVAILABLE',
     `too many writers are changing '${shownKey(key)}' at the same time, and this write may or may not have happened; read the value, and try again`,
     { retryable: true },
@@ -130,7 +141,8 @@ async function collectVotes(deps: CompareAndSetDeps, key: string, request: Reque
       const answer = await deps.peers.ask(peer, request, { signal: asked.signal })
       if (answer.type === 'outbid') {
         refused.add(peer)
-        outbid = Math.max(outbid, answer.ballot[0])
+        const [promisedRound] = answer.ballot
+        outbid = Math.max(outbid, promisedRound)
       } else {
         answers.set(peer, answer)
       }
@@ -172,9 +184,13 @@ function findUnfinishedWrite(
 ): Write | undefined {
   const promises = answers.filter((answer) => answer.type === 'promised')
   const highest = highestAccepted(promises.map(({ accepted }) => accepted ?? undefined))
-  if (!highest?.[1]) return undefined
+  if (!highest) return undefined
 
-  const write = decodeWrite(highest[1])
+  // An owner drops the accepted write, and keeps only its ballot, once the write is in the record.
+  const [, encodedWrite] = highest
+  if (!encodedWrite) return undefined
+
+  const write = decodeWrite(encodedWrite)
   if (knows(set, write.id)) return undefined
   verifier.check(write)
   return write

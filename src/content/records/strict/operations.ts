@@ -60,8 +60,11 @@ export class StrictOperations {
       const { value, isPublished, need } = chosen
       if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
 
+      // If the caller wants more answers than a majority, collect them with a further read. The chosen value still
+      // decides, so that read's doubt whether a silent member has a value does not apply.
       const wantsMoreOwners = level === 'all' || (typeof level === 'number' && level > need)
       if (wantsMoreOwners) return { ...(await coordinator.read(key, asked)), set: value, doubt: undefined }
+
       return outcomeOf(chosen, value)
     } catch (error) {
       if (!isUnavailable(error) || layouts.lacksCluster) throw error
@@ -81,21 +84,27 @@ export class StrictOperations {
     const change = new Change(this.#deps.rules, request)
     const chosen = await this.#run(key, change, asked.signal)
     const { result, isPublished } = chosen
+
+    // The write is refused, for example because its condition does not hold. `chosen` then has the existing value.
     if (result instanceof RecordsError) {
       if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
-      if (change.possibleVotes > 0) onOutvoted?.()
+
+      const mayHaveMinorityVotes = change.possibleVotes > 0
+      if (mayHaveMinorityVotes) onOutvoted?.()
       throw result
     }
 
     onChosen?.()
-    if (!chosen.isFinal) return { ...(await this.#publish(key, chosen, asked)), set: result }
+    const waitsForReplicas = !chosen.isFinal
+    if (waitsForReplicas) return { ...(await this.#publish(key, chosen, asked)), set: result }
 
-    // If this fails, the next strict read publishes the value.
+    // Publish in the background. If that fails, the next strict read publishes the value.
     const publishing = this.#publish(key, chosen, { ...asked, signal: undefined })
     publishing.catch(logged(this.#deps.log, 'publish a strict write'))
     return outcomeOf(chosen, result)
   }
 
+  /** Has all voters accept the current value, so that no recovery can apply a write that only a minority accepted. */
   async eraseOutvoted(key: string, signal: AbortSignal | undefined): Promise<void> {
     await this.#proposer.run(key, undefined, signal, { isUnanimous: true })
   }
@@ -115,18 +124,21 @@ export class StrictOperations {
     if (needsMajority) this.#requireComplete(page.unreached)
 
     const entries = [...page.entries]
-    let isStale = r === 'one'
     const strictEntries = [...entries.entries()].filter(([, { key }]) => layouts.policyOf(key))
+    // Once one strict read has found no majority, the remaining ones are skipped.
+    let skipsReads = r === 'one'
+
     await eachOf(strictEntries, strictLimits.concurrency, async ([index, found]) => {
+      // The entry stays marked as stale unless its strict read succeeds.
       entries[index] = { ...found, stale: true }
-      if (isStale) return
+      if (skipsReads) return
 
       try {
         const { set } = await this.read(found.key, { level: undefined, isStrict: true, signal })
         entries[index] = foundOf(found.key, set)
       } catch (error) {
         if (needsMajority || !isUnavailable(error)) throw error
-        isStale = true
+        skipsReads = true
       }
     })
 
@@ -159,8 +171,13 @@ export class StrictOperations {
     const missing = voters
       .filter(({ peer, capacity }) => capacity > 0 && (unreached.includes(peer) || !membership.member(peer)))
       .map(({ peer }) => peer)
-    const { owners, need } = blocking(ownersOf(voters, 0))
-    if (missing.length <= owners.length - need) return
+
+    // Only the number of owners matters, so any partition will do. If `need` of them have answered, every majority
+    // includes one that has.
+    const anyPartition = 0
+    const { owners, need } = blocking(ownersOf(voters, anyPartition))
+    const missingMax = owners.length - need
+    if (missing.length <= missingMax) return
 
     const advice = absenceAdvice(this.#deps, missing)
     throw unavailable(
@@ -215,6 +232,7 @@ export class StrictOperations {
     }
   }
 
+  /** Copies a chosen value to the replicas. `early` has the owners that were asked to store it with their vote. */
   async #publish(key: string, { value, early }: Chosen, asked: Asked): Promise<Outcome> {
     const { coordinator, log } = this.#deps
     const wanted: Asked = needsSeveral(asked.level) ? asked : { ...asked, among: 'voters' }
@@ -226,16 +244,24 @@ export class StrictOperations {
     return outcome
   }
 
-  /** Has an owner gossip the value, unless every member stores it anyway. */
+  /** Has an owner gossip the value, unless every member stores it anyway. `holders` are those that have stored it. */
   async #announce(key: string, owners: readonly PeerId[], holders: Promise<PeerId[]>): Promise<void> {
     const { membership, rings, peers } = this.#deps
     const members = membership.members().filter(({ state }) => state !== 'left')
     const partition = partitionOf(key)
-    const mayReachAll = members.every(({ peer, liveness }) => liveness === 'alive' && rings.isOwner(partition, peer))
-    if (mayReachAll && (await holders).length >= members.length) return
+    const areAllOnlineOwners = members.every(
+      ({ peer, liveness }) => liveness === 'alive' && rings.isOwner(partition, peer),
+    )
+    const isStoredEverywhere = areAllOnlineOwners && (await holders).length >= members.length
+    if (isStoredEverywhere) return
 
-    const stored = mayReachAll ? await holders : undefined
-    const missing = stored && rings.owners(partition).filter((peer) => !stored.includes(peer))
+    // The gossip goes to the key's watchers. If `holders` was awaited, it also goes to the owners that lack the value.
+    let missing: PeerId[] | undefined
+    if (areAllOnlineOwners) {
+      const stored = await holders
+      missing = rings.owners(partition).filter((peer) => !stored.includes(peer))
+    }
+
     const announcer = owners.includes(membership.self) ? membership.self : owners[0]!
     await peers.ask(announcer, { type: 'announce', key, missing })
   }

@@ -15,6 +15,8 @@ import { decodePack, encodePack, inPacks, type Packable } from './packs.ts'
 
 export type Packed = Place & { fileId: string }
 
+const packKey = new Uint8Array(0)
+
 export class SpreadFiles implements BlockFiles {
   readonly memory: BlockMemory
   readonly #disks: Disks
@@ -48,7 +50,7 @@ export class SpreadFiles implements BlockFiles {
 
     const writing = Array.from(inPacks(blocks), async (members) => {
       const pack = encodePack(members)
-      const fileId = await this.#write(cloneName('').key, pack)
+      const fileId = await this.#write(packKey, pack)
       if (fileId === undefined) return
 
       for (const [index, { offset, sizeBytes }] of decodePack(pack).entries()) {
@@ -72,6 +74,7 @@ export class SpreadFiles implements BlockFiles {
     let healthyDiskError: unknown
 
     for (;;) {
+      // `claim` chooses a disk that has not been tried, and reserves the space. It throws when none is left.
       const disk = await this.#disks.claim(sizeBytes, tried).catch((error: unknown) => {
         throw healthyDiskError ?? error
       })
@@ -84,18 +87,20 @@ export class SpreadFiles implements BlockFiles {
       } catch (error) {
         tried.add(disk)
         if (codeOf(error) === 'HOME_GONE') throw error
+        // A full or slow disk is simply skipped. After any other error, check whether the disk has failed.
         if (codeOf(error) === 'STORE_FULL' || disk.isSlow) continue
 
         await disk.checkAfterError()
         if (disk.state === 'ok') healthyDiskError = error
       } finally {
-        // `claim` has added the size to `pendingBytes`. For a written file, `settle` subtracts it later.
+        // Release the reserved space at once if nothing was written. Otherwise `settle` releases it later.
         if (fileId === undefined) disk.pendingBytes -= sizeBytes
         else this.#unsettled.set(fileId, { disk, sizeBytes })
       }
     }
   }
 
+  /** Writes a file to one disk. If that disk is slow, it gives up as soon as a faster one has room for the file. */
   async #writeTo(
     disk: StoreDisk,
     { key, bytes }: { key: Uint8Array; bytes: Uint8Array },
@@ -103,8 +108,10 @@ export class SpreadFiles implements BlockFiles {
   ): Promise<string> {
     const { files } = disk
     const writing = files.write(key, bytes)
+    const hasFasterDisk = (): boolean => this.#disks.hasPromptRoom(bytes.byteLength, tried)
+
     try {
-      return await disk.wait(writing, () => this.#disks.hasPromptRoom(bytes.byteLength, tried))
+      return await disk.wait(writing, hasFasterDisk)
     } catch (error) {
       // The abandoned write may still finish, from a buffer that holds another block by then, so delete its file.
       const discard = (fileId: string): Promise<void> =>
@@ -245,17 +252,13 @@ export class SpreadFiles implements BlockFiles {
 
 /**
  * Reads from an added disk; undefined if the file is missing or the disk is unreadable. There are two attempts, since
- * the disk may have been gone only during the first:
- *
- * - If the file is not found, the disk is checked, which reveals whether it has been unmounted.
- * - If the first attempt throws, the disk is checked with a test write.
- * - If the second attempt throws, the error counts against the disk. It is passed on unless the disk is unreadable now.
+ * the disk may have been gone only during the first.
  */
 async function readFrom<T>(
   disk: StoreDisk | undefined,
   read: (files: BlockFiles) => Promise<T | undefined>,
 ): Promise<T | undefined> {
-  for (const isRetry of [false, true]) {
+  for (const attempt of ['first', 'second'] as const) {
     if (!disk?.isReadable) break
 
     try {
@@ -264,16 +267,20 @@ async function readFrom<T>(
       if (result instanceof Uint8Array) disk.noteRead()
       if (result !== undefined) return result
 
+      // The file was not found. The check reveals whether the disk has been unmounted.
       await disk.check()
     } catch (error) {
       if (codeOf(error) === 'HOME_GONE') throw error
 
-      if (isRetry) {
-        disk.noteRead(error)
-        if (disk.isReadable) throw error
-      } else {
+      if (attempt === 'first') {
+        // Check the disk with a test write before trying again.
         await disk.checkAfterError()
+        continue
       }
+
+      // A repeated error counts against the disk, and too many make it unreadable. The file then appears to be missing.
+      disk.noteRead(error)
+      if (disk.isReadable) throw error
     }
   }
   return undefined
