@@ -48,9 +48,9 @@ const serviceCommands: CommandDoc[] = [
     async action(context, _args, { stop }) {
       const { autostart } = context
       const stops = stop !== false
-      const { launch } = await autostart.need()
+      const { launch: launchCommand } = await autostart.need()
       const { name, file } = await autostart.remove({ stops })
-      if (stops && launch && (await isTaken(context.home))) await stopPeer(context)
+      if (stops && launchCommand && (await isTaken(context.home))) await stopPeer(context)
 
       const text = `${name} is ${stops ? 'stopped and ' : ''}removed; ${context.home.path} stays`
       await context.output.result({ name, file }, text)
@@ -97,9 +97,9 @@ const serviceCommands: CommandDoc[] = [
     summary: 'stop the installed service until it is started again, or until the next boot or login',
     examples: ['potluck service stop'],
     async action(context) {
-      const { name, stop, launch } = await context.autostart.needInstalled()
+      const { name, stop, launch: launchCommand } = await context.autostart.needInstalled()
       await context.autostart.run(stop)
-      if (launch && (await isTaken(context.home))) await stopPeer(context)
+      if (launchCommand && (await isTaken(context.home))) await stopPeer(context)
 
       await context.output.result({ name, running: false }, `${name} is stopped`)
       if (await isTaken(context.home))
@@ -152,28 +152,35 @@ interface Installed extends Record<'name' | 'file' | 'log' | 'home' | 'text', st
 
 export async function installService(context: Context, { starts: startsNow }: { starts: boolean }): Promise<Installed> {
   const { autostart, home, output } = context
-  const { launch, status } = await autostart.need()
-  // A peer that was started by hand has locked the home directory, so the service's peer has to wait for it.
-  const isBesideAnother = Boolean(status) && !(await autostart.status()).running && (await isTaken(home))
+  const { launch: launchCommand, status: statusCommand } = await autostart.need()
+  const hasManager = Boolean(statusCommand)
+
+  // If the service is not running and the home directory is locked, a peer was started by hand. The service's peer has
+  // to wait until that one stops.
+  const isBesideAnother = hasManager && !(await autostart.status()).running && (await isTaken(home))
   const isNew = await home.isMissing()
 
-  const { name, file, log, starts, versionedPath, user, ports } = await autostart.install()
+  const { name, file, log, starts: startsAt, versionedPath, user, ports } = await autostart.install()
   if (isNew)
     output.say(`created a new home directory in ${home.path}; it starts a new, empty cluster unless it joins one`)
   output.say(`the service uses the home directory ${home.path}${user ? `, and runs as ${user}` : ''}`)
   sayPorts(output, ports ?? {})
 
-  if (startsNow && launch && (await isTaken(home))) await stopPeer(context)
+  // Without a service manager, this command replaces a running peer itself.
+  const launchesNow = startsNow && Boolean(launchCommand)
+  if (launchesNow && (await isTaken(home))) await stopPeer(context)
+
+  // Each start of a peer writes a new API token, which shows that the service is up.
   const oldToken = (await home.readApi())?.token
-  if (startsNow && launch) await startService(context)
+  if (launchesNow) await startService(context)
   else if (startsNow) await autostart.start()
   const isUp = startsNow && !isBesideAnother && (await waitForNewPeer(context, oldToken, cliTimes.serviceStartMs))
 
   if (versionedPath)
     output.say(`the service uses ${versionedPath}; run '${commands.serviceInstall()}' again if an upgrade removes that`)
 
-  const text = `${name} ${installedText({ startsNow, isBesideAnother, isUp, starts })}; its log: ${log}`
-  return { name, file, log, home: home.path, lingers: starts === 'boot', isSession: starts === 'session', text }
+  const text = `${name} ${installedText({ startsNow, isBesideAnother, isUp, startsAt })}; its log: ${log}`
+  return { name, file, log, home: home.path, lingers: startsAt === 'boot', isSession: startsAt === 'session', text }
 }
 
 interface InstallOutcome {
@@ -181,25 +188,25 @@ interface InstallOutcome {
   isBesideAnother: boolean
   isUp: boolean
   /** When the service starts by itself. */
-  starts: string | undefined
+  startsAt: string | undefined
 }
 
-function installedText({ startsNow, isBesideAnother, isUp, starts }: InstallOutcome): string {
-  const when = starts === 'boot' ? 'with this machine' : 'when you log in'
+function installedText({ startsNow, isBesideAnother, isUp, startsAt }: InstallOutcome): string {
+  const when = startsAt === 'boot' ? 'with this machine' : 'when you log in'
   if (!startsNow) return `is installed, and starts ${when}`
   if (isBesideAnother) return 'is installed, and takes over as soon as you stop the peer that runs now'
 
   const state = isUp ? 'runs' : 'is installed but does not answer yet'
-  return starts === 'session' ? state : `${state}, and starts ${when}`
+  return startsAt === 'session' ? state : `${state}, and starts ${when}`
 }
 
 /** Starts the service and waits for its peer. Throws SERVICE_FAILED if the peer does not come up. */
 export async function startService(context: Context): Promise<void> {
   const oldToken = (await context.home.readApi())?.token
-  const { name, log, launch } = await context.autostart.start()
+  const { name, log, launch: launchCommand } = await context.autostart.start()
   if (await waitForNewPeer(context, oldToken, times.apiAnswerMs)) return
 
-  const scripts = launch ? `, and check that ${launch[0]} is allowed to run scripts` : ''
+  const scripts = launchCommand ? `, and check that ${launchCommand[0]} is allowed to run scripts` : ''
   throw new NodeError('SERVICE_FAILED', `${name} is installed, but the peer has not started; see ${log}${scripts}`)
 }
 

@@ -23,9 +23,15 @@ export function isMarkerIn(names: readonly string[], { name, item }: { name: str
   return name === markerName && isMarker([...names, name].join('/'), item)
 }
 
-/** The live directory entries of a row, if that directory is empty. */
+/**
+ * The current entries of the empty directory in a row, which holds all versions of one name. Returns none if the name
+ * is not a directory, or if the directory has contents.
+ */
 export function emptyDirectoryIn(row: Row | undefined): Entry[] {
-  return !row || row.below?.items ? [] : row.live.filter(({ item }) => item.type === 'folder')
+  if (!row) return []
+
+  const hasContents = Boolean(row.below?.items)
+  return hasContents ? [] : row.live.filter(({ item }) => item.type === 'folder')
 }
 
 /**
@@ -35,7 +41,9 @@ export function emptyDirectoryIn(row: Row | undefined): Entry[] {
 export function impliedMarker(directory: Row | undefined, stored: Row = emptyRow): Row | undefined {
   const [entry] = emptyDirectoryIn(directory)
   if (!entry) return undefined
-  return { ...stored, live: [{ ...entry, item: { type: 'file', ...noContent, mode: 0o644, mtimeMs: entry.atMs } }] }
+
+  const item: Item = { type: 'file', ...noContent, mode: 0o644, mtimeMs: entry.atMs }
+  return { ...stored, live: [{ ...entry, item }] }
 }
 
 /**
@@ -48,11 +56,7 @@ export async function withoutEmptied(
   puts: readonly Put[],
   author: Author,
 ): Promise<State> {
-  const ancestorPaths = new Set<string>()
-  for (const { names, item } of puts) {
-    if (item) continue
-    for (let length = 1; length < names.length; length++) ancestorPaths.add(names.slice(0, length).join('/'))
-  }
+  const ancestorPaths = ancestorsOfDeleted(puts)
   if (ancestorPaths.size === 0) return state
 
   const ancestors = await deps.nodes.shownAtAll(state.top, [...ancestorPaths])
@@ -60,16 +64,32 @@ export async function withoutEmptied(
   const removals: Put[] = []
 
   // Longest paths first, so that a directory is handled after its subdirectories.
-  for (const [path, directory] of [...ancestors].sort(([a], [b]) => b.length - a.length)) {
+  const innermostFirst = [...ancestors].sort(([a], [b]) => b.length - a.length)
+  for (const [path, directory] of innermostFirst) {
+    // Both counts cover all levels below the directory. It is empty if every item in it is being removed.
+    const itemCount = directory.below?.items ?? 0
     const removedCount = removedCountBelow.get(path) ?? 0
-    const keepsItems = (directory.below?.items ?? 0) > removedCount
+    const keepsItems = itemCount > removedCount
     if (directory.item.type !== 'folder' || keepsItems) continue
 
     const names = path.split('/')
     const parent = names.slice(0, -1).join('/')
-    removedCountBelow.set(parent, (removedCountBelow.get(parent) ?? 0) + removedCount + 1)
+    const removedWithItself = removedCount + 1
+    removedCountBelow.set(parent, (removedCountBelow.get(parent) ?? 0) + removedWithItself)
     removals.push({ names, item: undefined, before: tagOf(directory) })
   }
 
   return removals.length > 0 ? await putState(deps, state, removals, author) : state
+}
+
+/** The directories above the paths that these puts delete. For a deletion of `a/b/c`, they are `a` and `a/b`. */
+function ancestorsOfDeleted(puts: readonly Put[]): Set<string> {
+  const paths = new Set<string>()
+  for (const { names, item } of puts) {
+    const isDeletion = !item
+    if (!isDeletion) continue
+
+    for (let length = 1; length < names.length; length++) paths.add(names.slice(0, length).join('/'))
+  }
+  return paths
 }

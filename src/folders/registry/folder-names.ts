@@ -1,6 +1,7 @@
 // Keeps the folders that are open here in agreement with the members' definitions: it follows a rename or a merge, and
 // closes a removed folder. Unrelated folders that share a name after a join or a partition get distinct names here.
 // A *definition* is the record that maps a name to a folder's IDs; its `rivals` are unrelated folders of that name.
+// The results 'unreached' and `Inconclusive` mean that too few members have answered a read.
 
 import * as folderAdvice from '../../advice/folders.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -29,6 +30,12 @@ interface Folders {
   rename(folder: OpenFolder, name: string): Promise<void>
   readonly guard: FolderGuard
 }
+
+/** Whether a rename or merge of a folder was applied here, does not exist, or must be tried again. */
+type RenameOutcome = 'followed' | 'none' | 'retry'
+
+/** False if a name has no definition, or only that of a folder which has ended. */
+const namesFolder = (definition: Definition | undefined): definition is Definition => Boolean(definition?.ids[0])
 
 /**
  * The retention period given to a folder whose record was lost. It is very long, because the default could expire
@@ -91,15 +98,16 @@ export class FolderNames implements Worker {
     if (this.#folders.get(name) !== folder || definition === 'unreached' || isWithdrawn(table, name)) return
     if (definition) return this.applyDefinition(definition)
 
-    const followed = await this.#turns.run(() => this.#followRename(folder, { signal }))
-    if (followed === true) return
+    const rename = await this.#turns.run(() => this.#followRename(folder, { signal }))
+    if (rename === 'followed') return
 
-    // The definition is missing. If it was seen before, or other machines have heads, this is still the folder's
-    // cluster, so somebody removed it. The guard writes it again if it is certain that no admin did.
+    // The definition is missing. If it was seen before, or other machines have states of the folder, this is still the
+    // folder's cluster, so somebody removed it. Where not all members are admins (`isRestricted`), `confirmEnd` checks
+    // who did, and writes the definition again if it is certain that no admin did.
     if (guard.isRestricted && (folder.isKnown || folder.others.length > 0)) {
       await guard.confirmEnd(folder.options, undefined, { signal })
     } else {
-      // `isKnown` is undefined until the first check.
+      // `isKnown` says whether the cluster has the definition, and is undefined until the first check.
       folder.isKnown ??= false
     }
   }
@@ -111,11 +119,13 @@ export class FolderNames implements Worker {
   async #restoreLost(options: Abortable): Promise<void> {
     const { records, membership, pins } = this.#deps
     const members = new Set<string>(membership.view().members.map(({ peer }) => peer))
-    if (!this.#members.isSubsetOf(members)) this.#checkedIds = new Set()
+    const hasLostMember = !this.#members.isSubsetOf(members)
+    if (hasLostMember) this.#checkedIds = new Set()
     this.#members = members
 
     for (const { id, name, by } of pins.pool.coordinatedFolders()) {
-      // Before any loss or check, trust a folder whose groups name a current member (`by`).
+      // After a loss, each folder is checked once. Until the first loss or check, a folder is trusted if the machine
+      // that its groups name (`by`) is still a member.
       const needsNoCheck = this.#checkedIds ? this.#checkedIds.has(id) : members.has(by)
       if (needsNoCheck) continue
 
@@ -250,8 +260,10 @@ export class FolderNames implements Worker {
     }
 
     await table.write([relisted(name)])
-    const listed = this.#folders.get(newName) && (await records.get(newName, options))
-    if (listed) this.applyDefinition(listed)
+    if (this.#folders.get(newName)) {
+      const definition = await records.get(newName, options)
+      if (definition) this.applyDefinition(definition)
+    }
     return true
   }
 
@@ -282,17 +294,19 @@ export class FolderNames implements Worker {
   async #separate(name: string): Promise<void> {
     const { records, membership } = this.#deps
     const found = await records.get(name)
-    if (!found?.rivals[0]) return
+    if (!found || found.rivals.length === 0) return
 
     for (const { author, ...rival } of found.rivals) {
+      // Another machine may have chosen the rival's new name already.
       const earlierRename = await records.renamed(rival.id)
-      const hasNewName = typeof earlierRename === 'object' && earlierRename.name !== name
+      const hasNewName = earlierRename !== undefined && earlierRename !== 'unreached' && earlierRename.name !== name
       const to = hasNewName ? earlierRename.name : await this.#freeName(name, rival, {})
       await records.set(to, rival, undefined)
       await records.setRenamed(rival.id, { name: to, isMerged: false })
       if (author === membership.self) await this.#beforeRename(name, to)
     }
 
+    // Overwrite the record with only the folder that keeps the name, which removes the rivals from it.
     await records.set(name, { id: found.ids[0]!, keepMs: found.keepMs, origin: found.origin }, found.version)
   }
 
@@ -302,7 +316,8 @@ export class FolderNames implements Worker {
       const taken = await this.#deps.records.get(candidate, options)
       const isOwn = taken?.ids.includes(id)
       const isUsedHere = isWithdrawn(this.#deps.table, candidate) || this.#folders.get(candidate) !== undefined
-      if (isOwn || (!taken?.ids[0] && !isUsedHere)) return candidate
+      const isFree = !namesFolder(taken) && !isUsedHere
+      if (isOwn || isFree) return candidate
     }
   }
 
@@ -313,12 +328,20 @@ export class FolderNames implements Worker {
     const isOpen = (): boolean => this.#folders.get(name)?.options.id === id
     if (!isOpen()) return
 
-    const followed = await this.#followRename(this.#folders.get(name)!, {})
-    if (followed === true || (followed === 'unreached' && !found.isEnded)) return
+    const rename = await this.#followRename(this.#folders.get(name)!, {})
+    if (rename === 'followed') return
+    // The folder may have been renamed. Wait until that is known, unless the definition says that it has ended.
+    if (rename === 'retry' && !found.isEnded) return
+
+    // A rival is about to get a new name.
     if (found.rivals.some((rival) => rival.id === id)) return
+
+    // Where not all members are admins, only an admin's removal counts.
     if (guard.isRestricted && !(await guard.confirmEnd(folder.options, found))) return
 
+    // The folder may have been closed or replaced during these reads.
     if (!isOpen()) return
+
     this.#deps.log.info(
       `the folder '${name}'${whereIs(folder.options)} has been removed from the cluster; its local files are kept`,
     )
@@ -334,9 +357,9 @@ export class FolderNames implements Worker {
     return this.#turns.run(async () => {
       const source = await records.get(name, options)
       const target = await records.get(into, options)
-      if (!source?.ids[0]) throw unknownFolder(name)
-      if (!target?.ids[0]) throw unknownFolder(into)
-      if (source.rivals[0] || target.rivals[0])
+      if (!namesFolder(source)) throw unknownFolder(name)
+      if (!namesFolder(target)) throw unknownFolder(into)
+      if (source.rivals.length > 0 || target.rivals.length > 0)
         throw new FoldersError('FOLDER_PAUSED', 'a folder of this name is being renamed; try again', {
           retryable: true,
         })
@@ -352,22 +375,24 @@ export class FolderNames implements Worker {
     })
   }
 
-  /** Applies a rename or merge of an open folder. False if there was none; `unreached` if it must be tried again. */
-  async #followRename(folder: OpenFolder, options: Abortable): Promise<boolean | 'unreached'> {
+  /** Applies a rename or merge of an open folder, if there was one. */
+  async #followRename(folder: OpenFolder, options: Abortable): Promise<RenameOutcome> {
     const { records } = this.#deps
     const { name, id, path } = folder.options
 
     const renamed = await records.renamed(id, options)
-    if (renamed === 'unreached') return renamed
-    if (!renamed || renamed.name === name) return false
+    if (renamed === 'unreached') return 'retry'
+    if (!renamed || renamed.name === name) return 'none'
 
     const found = await records.find(renamed.name, options)
-    if (found === 'unreached') return found
-    if (!found?.ids.includes(id)) return false
+    if (found === 'unreached') return 'retry'
+    if (!found?.ids.includes(id)) return 'none'
 
     if (!renamed.isMerged) await this.#beforeRename(name, found.name)
+
+    // Wait while an unrelated folder is open here under the new name.
     const other = this.#folders.get(found.name)
-    if (other && !found.ids.includes(other.options.id)) return 'unreached'
+    if (other && !found.ids.includes(other.options.id)) return 'retry'
 
     // After a merge this machine may have the folder open twice. One is closed, and its directory keeps its files. The
     // one that has the new name already stays, unless only this one has a directory.
@@ -381,7 +406,7 @@ export class FolderNames implements Worker {
     }
 
     this.applyDefinition(found)
-    return true
+    return 'followed'
   }
 
   async #mergeAndClose(folder: OpenFolder, { into }: { into: OpenFolder }, options: Abortable): Promise<void> {

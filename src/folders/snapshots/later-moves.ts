@@ -1,6 +1,7 @@
 // Finds where the files of a mass change (a mass deletion or rewrite) have been moved since, so that its undo repairs
 // them there. Renames that were part of the change, as by ransomware, are undone with it. A *departure* is an entry
-// that has left its path, and its *destination* is where it turned up.
+// that has left its path, and its *destination* is where it turned up. The *extent* of a mass change says when it
+// ended, and how long a pause ends it. A *row* holds the current and past versions of one path.
 import { posix } from 'node:path'
 import { isSameContent } from '../map/entries.ts'
 import { directoryDestinations, movedPath, withAncestors } from '../map/moved-directories.ts'
@@ -44,25 +45,30 @@ export async function laterMoves(
 
   // Then add everything below the moved directories, starting from the outermost ones.
   const directories = await directoryMoves({ nodes, top }, ended, lastDamageMs)
-  const withDirectory = (path: string): string | undefined => movedPath(path, (above) => directories.get(above))
+  const presentPathOf = (path: string): string | undefined => movedPath(path, (above) => directories.get(above))
   for (const directory of directories.keys()) {
-    const isInMovedDirectory = withDirectory(posix.dirname(directory)) !== undefined
+    const isInMovedDirectory = presentPathOf(posix.dirname(directory)) !== undefined
     if (isInMovedDirectory) continue
 
     for (const [suffix, { past }] of await rowsWithin(nodes, top, directory)) {
       const path = directory + suffix
-      const hasEndedSince = past.some(({ untilMs }) => untilMs >= snapshot.atMs)
-      if (hasEndedSince && !moves.has(path)) moves.set(path, withDirectory(path)!)
+      const hasChangedSinceSnapshot = past.some(({ untilMs }) => untilMs >= snapshot.atMs)
+      if (hasChangedSinceSnapshot && !moves.has(path)) moves.set(path, presentPathOf(path)!)
     }
   }
 
   return new Map(moves.entries().filter(([from, to]) => from !== to))
 }
 
+/** Follows a version through its later edits to the deletion or rename that took it from its path, if there was one. */
+function departureAfterEdits(row: Row, version: Version): ReturnType<typeof departureOf> {
+  return departureOf(row, lastOf(row, version))
+}
+
 function departuresOf(ended: readonly EndedFile[]): DepartedFile[] {
   const departures: DepartedFile[] = []
   for (const { path, row, version } of ended) {
-    const departure = departureOf(row, lastOf(row, version))
+    const departure = departureAfterEdits(row, version)
     if (departure) departures.push({ path, version, ...departure })
   }
   return departures
@@ -86,8 +92,9 @@ function lastDamageMsOf(
 function onlyMoved(destinations: ReadonlyMap<DepartedFile, Located<Entry>>): Set<Version> {
   const versions = new Set<Version>()
 
-  for (const [{ path, version, by }, to] of destinations) {
-    const wasEditedFirst = version.by !== by
+  for (const [{ path, version, by: move }, to] of destinations) {
+    // `version.by` is the write that ended the version. If that is not the move, the file was edited before it moved.
+    const wasEditedFirst = version.by !== move
     if (wasEditedFirst) continue
 
     if (keepsName(path, to.path) || isSameContent(version.item, to.found.item)) versions.add(version)
@@ -105,8 +112,9 @@ async function directoryMoves(
 
   const departures: Departure[] = []
   for (const [path, row] of rows) {
-    const first = row.past.findLast(({ item, untilMs }) => item.type === 'folder' && untilMs > sinceMs)
-    const departure = first && departureOf(row, lastOf(row, first))
+    // `past` has the most recent version first, so this finds the directory that was the first to end after `sinceMs`.
+    const earliest = row.past.findLast(({ item, untilMs }) => item.type === 'folder' && untilMs > sinceMs)
+    const departure = earliest && departureAfterEdits(row, earliest)
     if (departure) departures.push({ path, ...departure })
   }
 

@@ -3,8 +3,12 @@
 // by then too, unless it is a commit (see `adopt`). Content is fetched separately from the map, so an unavailable file
 // delays no other.
 //
-// The "map" is the state's tree of names, and its "form" is the revision of its format. A "commit" is a write to a
-// bucket that a majority has stored. A tag identifies the version of one path.
+// The "map" is the state's tree of names. A "commit" is a write to a bucket that a majority has stored. A tag
+// identifies the version of one path.
+//
+// The "form" is the revision of the map's format. A map is upgraded only when it has to be, so that older versions of
+// potluck can read it: to form 2 when it is large, has dates before 1970 or is purged selectively, to form 3 for
+// features that potluck 0.2.0 would destroy, and to form 4 for long names.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -61,6 +65,23 @@ interface Origin extends Deferrable {
   joined?: CID
   isSmallEdit?: boolean
 }
+
+type ChangeRequest = RestoreOptions & EditOptions & Origin & { reader?: BlockReader | undefined }
+
+interface ChangeOutcome<T> {
+  /** The new state, or the current one if nothing has changed. */
+  state: State
+  /** The value for the caller. */
+  result: T
+  /** The entries that were written on this machine. */
+  items?: (Item | undefined)[]
+}
+
+/** The kinds of writes. `notOnDisk` is a change that the disk has yet to apply, such as a restore. */
+const writeKinds = { onDisk: '', notOnDisk: 'r', draft: 's' } as const satisfies Record<string, WriteKind>
+
+/** Passed as the number of added items, this makes even a small map count as large, so that it is upgraded. */
+const asIfLarge = Number.POSITIVE_INFINITY
 
 export class SharedState implements FolderState {
   readonly #deps: StateDeps
@@ -154,7 +175,7 @@ export class SharedState implements FolderState {
   edit(edits: readonly Edit[], options: EditOptions = {}): Promise<(string | undefined)[]> {
     const isSmallEdit = edits.length <= folderLimits.pushEditsMax
     return this.#change({ ...options, isSmallEdit }, async (deps) => {
-      const authors = { author: this.#authorFor(), mover: this.#mover, isUnwritten: options.isUnwritten }
+      const authors = { author: this.#authorFor('onDisk'), mover: this.#mover, isUnwritten: options.isUnwritten }
       const withRules = this.#withRules(deps, options)
       const base = await this.#upgraded(deps, edits.length)
       const { state, tags } = await editAndFollow(withRules, base, edits, authors)
@@ -192,7 +213,7 @@ export class SharedState implements FolderState {
     return this.#change(options, async (deps) => {
       const { state, changed } = await restoreState(deps, this.#state, names, {
         ...options,
-        ...this.#authorFor('r'),
+        ...this.#authorFor('notOnDisk'),
         atMs,
       })
       if (options.protectsRules) await requireSameRules(deps.nodes, this.#state.top, state.top)
@@ -221,7 +242,7 @@ export class SharedState implements FolderState {
     return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)
       const base = await this.#upgraded(deps, puts.length)
-      return await putTagged(deps, base, puts, { ...this.#authorFor('r'), isExact: options.isExact })
+      return await putTagged(deps, base, puts, { ...this.#authorFor('notOnDisk'), isExact: options.isExact })
     })
   }
 
@@ -266,10 +287,11 @@ export class SharedState implements FolderState {
    */
   async admitEarlyDates({ signal }: Abortable): Promise<boolean> {
     if (this.#state.form > 1) return true
+
     // Called only for its side effect: it queries the members whose version of potluck is not known yet.
     if (!this.mayUpgrade()) await this.policy.requireUpgraded('a date before 1970', { signal }).catch(() => {})
-    // Pretend that the map is large, since a small one is not upgraded.
-    await this.adapt({ signal }, Number.POSITIVE_INFINITY)
+
+    await this.adapt({ signal }, asIfLarge)
     return this.#state.form > 1
   }
 
@@ -297,7 +319,7 @@ export class SharedState implements FolderState {
     return this.#change(options, async (deps) => {
       const base = this.#state
       const puts = await decide(base)
-      const draft = await makeDraft(deps, base, puts, this.#authorFor('s'), onMade)
+      const draft = await makeDraft(deps, base, puts, this.#authorFor('draft'), onMade)
       return { state: base, result: draft }
     })
   }
@@ -340,7 +362,7 @@ export class SharedState implements FolderState {
   /** Makes a change that adds no content. */
   update(change: (deps: Changing, state: State, by: Author) => Promise<State>, options: Abortable = {}): Promise<void> {
     return this.#change(options, async (deps) => ({
-      state: await change(deps, this.#state, this.#authorFor('r')),
+      state: await change(deps, this.#state, this.#authorFor('notOnDisk')),
       result: undefined,
     }))
   }
@@ -374,7 +396,11 @@ export class SharedState implements FolderState {
     // Take a separate lease, because the temporary tree must outlast the change, until `read` has finished.
     using _lease = this.#deps.store.lease('an earlier state of a folder')
     const root = await this.#change(options, async (deps) => {
-      const { state } = await restoreState(deps, this.#state, names, { ...options, ...this.#authorFor('r'), atMs })
+      const { state } = await restoreState(deps, this.#state, names, {
+        ...options,
+        ...this.#authorFor('notOnDisk'),
+        atMs,
+      })
       await deps.writer.flush(options)
       return { state: this.#state, result: state.top?.files ? state.top : undefined }
     })
@@ -402,25 +428,25 @@ export class SharedState implements FolderState {
   /** Removes the earlier versions at and below a path, and returns their number. */
   purge(names: readonly string[], options: Abortable & { only?: (version: Version) => boolean } = {}): Promise<number> {
     return this.#change(options, async (deps) => {
-      // A selective purge upgrades even a small map, as if it were large.
-      const addedItems = options.only ? folderLimits.upgradedItems : 0
+      const addedItems = options.only ? asIfLarge : 0
       const base = await this.#upgraded(deps, addedItems)
       const { state, purged } = await purgeState(deps, base, names, options.only)
       return { state, result: purged }
     })
   }
 
-  /** The writer ID and the time for a new change. See `WriteKind` for the kinds. */
-  #authorFor(kind: WriteKind = ''): Author {
+  /** The writer ID and the time for a new change. */
+  #authorFor(kind: keyof typeof writeKinds): Author {
     const nowMs = Math.max(0, Math.round(this.#deps.clock.nowMs()))
-    return { ...writerOf(this.#options, this.#state.vector, kind), nowMs }
+    return { ...writerOf(this.#options, this.#state.vector, writeKinds[kind]), nowMs }
   }
 
   /** Supplies the author that moves edits after a concurrent rename; undefined if this machine makes no such moves. */
   get #mover(): (() => Author) | undefined {
-    return this.policy.followsRenames ? () => this.#authorFor('r') : undefined
+    return this.policy.followsRenames ? () => this.#authorFor('notOnDisk') : undefined
   }
 
+  /** Adds a function that reads the ignore rules of a state. */
   #withRules(deps: Changing, options: Abortable): DirectoriesDeps {
     const source = { nodes: deps.nodes, reader: this.reader, fetchDag: this.fetchDag.bind(this) }
     return {
@@ -457,6 +483,7 @@ export class SharedState implements FolderState {
 
     const received = await readState(reader, root, { signal })
     const other = withoutFuture(received, clock.nowMs())
+    // Both states still have the versions that ended after this time: neither has forgotten them, and none has expired.
     const keptSinceMs = Math.max(received.forgottenMs, this.#state.forgottenMs, clock.nowMs() - this.policy.keepMs())
 
     // Fetch before queuing the change, so that local edits do not wait for the network.
@@ -464,6 +491,7 @@ export class SharedState implements FolderState {
 
     await this.#change({ signal, joined: root, reader }, async (deps) => {
       for (const block of pushed?.values() ?? []) await deps.writer.put(block)
+      // Storing a new state flushes the writer. If this state is current already, none may be stored, so flush here.
       if (root.equals(this.#cid)) await deps.writer.flush()
 
       const both = [this.#state, this.policy.admit(other)] as const
@@ -518,20 +546,13 @@ export class SharedState implements FolderState {
     await this.#content.close()
   }
 
-  /**
-   * Runs `work` under the lock, and makes the state that it returns the current one. Missing blocks are fetched only if
-   * `reader` does that, or if a restore has `evidence` from other machines.
-   */
-  #change<T>(
-    {
-      signal,
-      evidence,
-      unflushed,
-      reader = evidence && this.#content,
-      ...origin
-    }: RestoreOptions & EditOptions & Origin & { reader?: BlockReader | undefined },
-    work: (deps: Changing) => Promise<{ state: State; result: T; items?: (Item | undefined)[] }>,
-  ): Promise<T> {
+  /** Runs `work` under the lock, and makes the state that it returns the current one. */
+  #change<T>(request: ChangeRequest, work: (deps: Changing) => Promise<ChangeOutcome<T>>): Promise<T> {
+    const { signal, evidence, unflushed, reader: givenReader, ...origin } = request
+    // Missing blocks are fetched only if the given reader does that, or if a restore has `evidence`: states that other
+    // machines have seen.
+    const reader = givenReader ?? (evidence && this.#content)
+
     return this.#turns.run(async () => {
       signal?.throwIfAborted()
       // Refuse changes after closing: the folder may have been reopened, and the new instance would miss them.
@@ -561,12 +582,15 @@ export class SharedState implements FolderState {
     await writer.put(block)
     if (contentList) await writer.put(contentList)
 
-    // Keep the state that is being applied, because the disk will report it as written.
-    const next = this.#progress.target === this.#cid ? this.#cid : undefined
+    // If the disk is still applying the previous state, keep that too, because the disk will report it as written.
+    const isPreviousBeingApplied = this.#progress.target === this.#cid
+    const next = isPreviousBeingApplied ? this.#cid : undefined
     await this.roots.keepState(block.cid, { next, written: contentList?.cid, isOwn: !joined, writer, isDeferred })
     this.nodes.flushed()
 
-    if (!joined?.equals(block.cid)) this.authored++
+    const isReceivedUnchanged = joined?.equals(block.cid)
+    if (!isReceivedUnchanged) this.authored++
+
     const before = isSmallEdit && this.#cid ? { cid: this.#cid, state: this.#state } : undefined
     const contentBytes = files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
     this.edited = before && { before, after: { cid: block.cid, state }, contents, contentBytes }

@@ -34,13 +34,19 @@ export interface PlacerDeps extends DiskParts {
 
 interface Request {
   wanted: Wanted
-  /** The downloaded file, if the item is a file. */
+  /**
+   * The file to move into place, if the item is a file. It is normally a download. If `temporary.aside` is set, it is a
+   * set-aside file that is reused, because the remote change was a rename.
+   */
   temporary: Temporary | undefined
   /** The promise that `place` returned. */
   settled: PromiseWithResolvers<boolean>
 }
 
-/** A request that can be applied now, together with the inspection of its path. */
+/**
+ * A request that can be applied now, together with the inspection of its path. Applying it (steps.ts, `#putAll`) notes
+ * two results in it: `isMoved` once the temporary file is at the path, and `asidePlace` once the old file is set aside.
+ */
 type Admitted = Request & Placement
 
 /** The outcome of a request: its index changes, or the error that prevented it. */
@@ -159,6 +165,7 @@ export class Placer {
       request.journals = orphanedJournals.get(path) ?? request.journals
       if (temporary && databaseOf(path) !== undefined)
         request.isJournal ||= await databases.isJournal(path, temporary.path)
+      // A journal is never set aside.
       if (request.isJournal) request.aside = undefined
     }
   }
@@ -170,7 +177,9 @@ export class Placer {
     // Besides the files that are set aside, a receive-only folder moves locally changed files.
     const displacesFile = ({ aside, isJournal, wanted, entry, diskStat }: Admitted): boolean => {
       if (aside !== undefined) return true
-      return mode === 'receive' && !isJournal && stepTo(wanted, entry, diskStat) === 'scan'
+
+      const hasLocalChange = (): boolean => stepTo(wanted, entry, diskStat) === 'scan'
+      return mode === 'receive' && !isJournal && hasLocalChange()
     }
 
     const pathsInUse = await inspector.inUse(admitted.filter(displacesFile))
@@ -245,20 +254,29 @@ export class Placer {
 
     try {
       await storage.record(applied.flatMap(({ request }) => this.#storedOf(request)))
-      if (applied.length > 0)
-        await index.write([...applied.flatMap(({ changes }) => changes!), damage.written(directories)])
+      if (applied.length === 0) return
+
+      const indexChanges = applied.flatMap(({ changes }) => changes!)
+      // The index also notes where files were just written, so that damage from a crash can be recognized there.
+      await index.write([...indexChanges, damage.written(directories)])
     } catch (error) {
       this.#deps.onUnrecorded()
       throw error
     }
   }
 
-  /** The files that a step has moved, with their content at their new places. */
+  /** For each place on the disk that a request has changed, the content that is there now. */
   #storedOf({ path, wanted, aside, asidePlace, temporary, isMoved }: Admitted): Stored[] {
+    const wasSetAside = asidePlace !== undefined
     const stored: Stored[] = []
-    if (isMoved || asidePlace !== undefined) stored.push(this.#deps.storage.at(path, wanted.item))
-    if (aside && asidePlace !== undefined) stored.push(storedAside(aside, asidePlace))
+
+    // The path has the new content, or none after a deletion.
+    if (isMoved || wasSetAside) stored.push(this.#deps.storage.at(path, wanted.item))
+    // The old content is at its hidden place.
+    if (aside && wasSetAside) stored.push(storedAside(aside, asidePlace))
+    // A set-aside file that was reused has left its hidden place.
     if (isMoved && temporary?.aside !== undefined) stored.push(storedNothing(temporary.path))
+
     return stored
   }
 
@@ -272,12 +290,14 @@ export class Placer {
 
     return requests.map((request, at) => {
       const outcome = outcomes[at]
-      // There is no outcome if another file has appeared at the path.
-      if (outcome === undefined) return { request, error: changedHere(request.path) }
+      const wasPathTaken = outcome === undefined
+      if (wasPathTaken) return { request, error: changedHere(request.path) }
       if (outcome instanceof Error) return { request, error: outcome }
 
       request.isMoved = true
-      return { request, changes: this.#steps.placed(request, outcome ?? statOfGone(request)) }
+      // The outcome is the file's new stat, or null if the file vanished right after the move.
+      const stat = outcome ?? statOfGone(request)
+      return { request, changes: this.#steps.placed(request, stat) }
     })
   }
 

@@ -46,7 +46,7 @@ export interface Inaccessible {
   isEvicted?: true
 }
 
-/** The outcome of inspecting a path's parent directory. */
+/** The check of a directory in its role as a parent. `parent` is that directory's own stat, as its entries see it. */
 type ParentCheck = Pick<Inspected, 'parent' | 'volume'> | Inaccessible
 
 /** Caches for the duration of one call. */
@@ -147,14 +147,7 @@ export class Inspector {
    */
   async #statDeep(folders: Iterable<string>, cache: CallCache): Promise<void> {
     const { files, root } = this.#deps
-    const needed = new Set<string>()
-    for (const start of folders) {
-      for (let folder = start; isDeep(folder); folder = parentOf(folder)) {
-        if (needed.has(folder) || cache.parentChecks.has(folder)) break
-        needed.add(folder)
-        if (cache.deep.has(folder)) break
-      }
-    }
+    const needed = deepDirectoriesToStat(folders, cache)
     if (needed.size === 0) return
 
     const paths = [...needed].sort()
@@ -176,49 +169,53 @@ export class Inspector {
    */
   async #markEvicted(results: (Inspected | Inaccessible)[]): Promise<void> {
     const { files, root, index } = this.#deps
-    const vacant = positionsOf(results, ({ diskStat, parent }) => !diskStat && parent !== undefined)
+    const vacantIndexes = indexesOf(results, ({ diskStat, parent }) => !diskStat && parent !== undefined)
 
-    while (vacant.length > 0) {
-      const group = vacant.splice(-statsAtOnce)
-      const stubs = await files.statAll(group.map((at) => root.at(stubOf(results[at]!.path))))
+    while (vacantIndexes.length > 0) {
+      const batch = vacantIndexes.splice(-statsAtOnce)
+      const stubs = await files.statAll(batch.map((resultIndex) => root.at(stubOf(results[resultIndex]!.path))))
 
-      for (const [position, at] of group.entries()) {
-        const stub = stubs[position]
-        const { path } = results[at]!
+      for (const [batchIndex, resultIndex] of batch.entries()) {
+        const stub = stubs[batchIndex]
+        const { path } = results[resultIndex]!
         if (stub instanceof Error || stub?.kind !== 'file') continue
 
         // Except on a Mac, ignore a stub that was received from another machine: potluck 0.4 shared stubs as ordinary
         // files. On a Mac, such a stub could also be iCloud's own.
         if (platform.name !== 'darwin' && index.get(stubOf(path))?.receivedAtMs !== undefined) continue
-        results[at] = { path, why: `'${path}' is only in iCloud, and is updated once you download it`, isEvicted: true }
+
+        const why = `'${path}' is only in iCloud, and is updated once you download it`
+        results[resultIndex] = { path, why, isEvicted: true }
       }
     }
   }
 
   /**
    * Inspects the missing indexed paths again, ancestors first. Their disk may have been unmounted since the first check
-   * of the ancestors, and may even be back by now.
+   * of the ancestors, and may even be back by now. Replaces their elements in `results`.
    */
   async #confirmMissing(results: (Inspected | Inaccessible)[], { earlier }: CallCache): Promise<void> {
     const { files, root } = this.#deps
-    const missing = positionsOf(results, ({ entry, diskStat }) => entry !== undefined && !diskStat)
-    if (missing.length === 0) return
+    const missingIndexes = indexesOf(results, ({ entry, diskStat }) => entry !== undefined && !diskStat)
+    if (missingIndexes.length === 0) return
 
     const cache = { ...(await this.#newCache()), earlier }
-    for (const group of chunksOf(missing, statsAtOnce)) {
-      const reachable: { at: number; path: string; parentCheck: ParentCheck }[] = []
-      for (const at of group) {
-        const { path } = results[at]!
+    for (const batch of chunksOf(missingIndexes, statsAtOnce)) {
+      // Check the parents again.
+      const reachable: { resultIndex: number; path: string; parentCheck: ParentCheck }[] = []
+      for (const resultIndex of batch) {
+        const { path } = results[resultIndex]!
         const parentCheck = await this.#checkParent(parentOf(path), cache)
-        if (isInaccessible(parentCheck)) results[at] = parentCheck
-        else if (parentCheck.parent) reachable.push({ at, path, parentCheck })
+        if (isInaccessible(parentCheck)) results[resultIndex] = parentCheck
+        else if (parentCheck.parent) reachable.push({ resultIndex, path, parentCheck })
       }
       if (reachable.length === 0) continue
 
+      // Where the parent exists, look for the path again.
       const stats = await files.statAll(reachable.map(({ path }) => root.at(path)))
-      for (const [position, { at, path, parentCheck }] of reachable.entries()) {
-        const stat = stats[position]
-        if (stat) results[at] = await this.#inspectOne(path, parentCheck, stat, cache)
+      for (const [statIndex, { resultIndex, path, parentCheck }] of reachable.entries()) {
+        const stat = stats[statIndex]
+        if (stat) results[resultIndex] = await this.#inspectOne(path, parentCheck, stat, cache)
       }
     }
   }
@@ -302,7 +299,10 @@ export class Inspector {
 
     const { diskStat, volume } = inspected
     if (diskStat?.kind !== 'folder') return { parent: undefined, volume }
-    if (diskStat.fingerprint !== '' && isDeep(folder)) cache.deep.set(folder, { parent: diskStat, volume })
+
+    // A check can be reused only if the directory can be recognized again.
+    const hasIdentity = diskStat.fingerprint !== ''
+    if (hasIdentity && isDeep(folder)) cache.deep.set(folder, { parent: diskStat, volume })
     return { parent: diskStat, volume }
   }
 
@@ -332,6 +332,7 @@ export class Inspector {
     const earlier = cache.earlier?.get(path)
     const entry = earlier ? earlier.entry : index.get(path)
 
+    // The stat counts only if the parent is a real directory, and the disk has exactly this name.
     let diskStat: FileStat | undefined
     let isTaken = false
     if (parent && stat) {
@@ -340,10 +341,10 @@ export class Inspector {
       if (!isTaken) diskStat = readOnly.shown(path, stat)
     }
 
-    const isMount =
-      diskStat !== undefined &&
-      (cache.mounts.has(root.at(path)) || (diskStat.kind === 'folder' && diskStat.device !== parent?.device))
+    // A former mount point must still have its disk mounted.
+    const isMount = diskStat !== undefined && this.#isMountPoint(path, diskStat, parent, cache)
     if (entry?.isMount && !isMount) {
+      // `isAway` records the absence, so that the disk is verified again when it returns.
       root.isAway(path)
       volumes.forget(path)
       return { path, why: `the disk that was mounted at '${path}' is not there` }
@@ -361,6 +362,11 @@ export class Inspector {
     }
 
     return { path, entry, diskStat, isMount, isTaken, parent, volume, journals: noJournals, isJournal }
+  }
+
+  #isMountPoint(path: string, stat: FileStat, parent: FileStat | undefined, { mounts }: CallCache): boolean {
+    if (mounts.has(this.#deps.root.at(path))) return true
+    return stat.kind === 'folder' && stat.device !== parent?.device
   }
 
   /**
@@ -386,22 +392,40 @@ export class Inspector {
     const formsByName = await names.get(folder)
     if (!formsByName) return true
 
+    // The disk may list a name in another Unicode form than the index has, so a single form is translated first. If the
+    // directory has several forms, they are different files, and one must match exactly.
     const forms = formsByName.get(name.normalize()) ?? []
     if (forms.length === 1) return spellings.listed(folder, forms[0]!) === name
     return forms.includes(name)
   }
 }
 
-/** The positions of the accessible paths that match. */
-function positionsOf(
+/** The deep directories among `folders` and their ancestors whose stats `#checkParent` will ask for. */
+function deepDirectoriesToStat(folders: Iterable<string>, cache: CallCache): Set<string> {
+  const needed = new Set<string>()
+  for (const start of folders) {
+    for (let folder = start; isDeep(folder); folder = parentOf(folder)) {
+      const isCovered = needed.has(folder) || cache.parentChecks.has(folder)
+      if (isCovered) break
+
+      needed.add(folder)
+      // Reusing a recent check takes the directory's own stat, but not those of its ancestors.
+      if (cache.deep.has(folder)) break
+    }
+  }
+  return needed
+}
+
+/** The indexes of the accessible results that match. */
+function indexesOf(
   results: readonly (Inspected | Inaccessible)[],
   matches: (inspected: Inspected) => boolean,
 ): number[] {
-  const positions: number[] = []
+  const indexes: number[] = []
   for (const [at, inspected] of results.entries()) {
-    if (!isInaccessible(inspected) && matches(inspected)) positions.push(at)
+    if (!isInaccessible(inspected) && matches(inspected)) indexes.push(at)
   }
-  return positions
+  return indexes
 }
 
 export function isDeep(path: string): boolean {

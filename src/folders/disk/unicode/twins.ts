@@ -1,6 +1,10 @@
-// Adapts the shared state to a disk that treats the Unicode forms of a name as one. Twins are stored paths, those in
-// the shared state, that differ only in form. Twin directories are merged, and so are twin files with the same content;
-// of other twins, one is written and the rest are reported. Local changes keep the stored spellings.
+// Adapts the shared state to a disk that treats the Unicode forms of a name as one (it "folds" them). For example,
+// `café` can end in the single character é, or in e followed by an accent. The shared state may have both spellings,
+// but such a disk can have only one. A "stored" path is spelled as in the shared state, and a "local" path as on this
+// disk. "Twins" are stored paths that differ only in form.
+//
+// Twin directories are merged, and so are twin files with the same content. Of other twins, one is written, and the
+// rest are "blocked": they stay queued and are reported. Local changes keep the stored spellings.
 //
 // The index has the last known state of each path on disk, and a queue of remote changes. A tag identifies a version.
 // The index entry of merged twins has a "joined" tag, which lists them all (twin-tags.ts).
@@ -40,6 +44,7 @@ interface TwinSet {
   stored: string[]
 }
 
+/** Returns the twin set of a path that has been looked up. Any other path stands only for itself. */
 type TwinSets = (path: string) => TwinSet
 
 export class Twins {
@@ -52,12 +57,18 @@ export class Twins {
   constructor(deps: TwinsDeps) {
     this.#deps = deps
     deps.index.onWrite((change) => {
-      if (!('forget' in change)) return
-      if (isAscii(nameOf(change.forget)) || !deps.spellings.foldsAnywhere) return
-
-      const { files, others } = deps.index.missing
-      if (files + others > 0) this.#forgotten.add(change.forget)
+      if ('forget' in change) this.#noteForgotten(change.forget)
     })
+  }
+
+  /** Remembers a path that has left the index, if queued paths may depend on its spelling. */
+  #noteForgotten(path: string): void {
+    const { index, spellings } = this.#deps
+    if (isAscii(nameOf(path)) || !spellings.foldsAnywhere) return
+
+    const queued = index.missing
+    const hasQueuedChanges = queued.files + queued.others > 0
+    if (hasQueuedChanges) this.#forgotten.add(path)
   }
 
   /** The state in local spellings. The disk must use only this view, since the real state cannot read joined tags. */
@@ -93,12 +104,7 @@ export class Twins {
     if (!spellings.foldsIn(directory)) return await shared.versionsIn(directory, names)
 
     const twinSets = await this.#twinSetsOf([directory])
-    const parents = new Set([
-      ...twinSets(directory).stored,
-      directory,
-      directory.normalize(),
-      directory.normalize('NFD'),
-    ])
+    const parents = new Set(spellingsToTry(directory, twinSets))
     const versionsByName = new Map(names.map((name): [string, PathVersion[]] => [name, []]))
 
     for (const parent of parents) {
@@ -123,6 +129,7 @@ export class Twins {
     this.#isQueueStale ||= this.#isQueuedBelowForgotten()
     this.#forgotten.clear()
 
+    // A listing of all paths, changed or not, replaces the stale spellings in the queue.
     const changes = state.changes(this.#isQueueStale ? { ...options, isAll: true } : options)
     this.#isQueueStale = false
     return { ...changes, wanted: this.#merged(changes.wanted) }
@@ -172,17 +179,7 @@ export class Twins {
     const twinSets = await this.#twinSetsOf(newPaths)
     const storedEdits = edits.map((edit) => storedEditsOf(edit, twinSets))
     const storedTags = await state.edit(storedEdits.flat(), options)
-
-    // Join the tags of the stored edits that belong to each local edit.
-    const remainingTags = storedTags.values()
-    return edits.map((edit, at) => {
-      const versions: StoredVersion[] = []
-      for (const { path } of storedEdits[at]!) {
-        const tag = remainingTags.next().value
-        if (tag !== undefined) versions.push({ path, tag })
-      }
-      return joinTags(edit.path, versions)
-    })
+    return localTagsOf(edits, storedEdits, storedTags)
   }
 
   async #locateDirectories(paths: readonly string[]): Promise<ReadonlyMap<string, string>> {
@@ -190,31 +187,31 @@ export class Twins {
     if (!spellings.foldsAnywhere) return await state.locateDirectories!(paths)
 
     const twinSets = await this.#twinSetsOf(paths)
-    const formsOf = (path: string): string[] => [
-      ...twinSets(path).stored,
-      path,
-      path.normalize(),
-      path.normalize('NFD'),
-    ]
-    const places = await state.locateDirectories!([...new Set(paths.flatMap(formsOf))])
+    const allSpellings = new Set(paths.flatMap((path) => spellingsToTry(path, twinSets)))
+    const places = await state.locateDirectories!([...allSpellings])
 
     const located = new Map<string, string>()
     for (const path of paths) {
-      const stored = formsOf(path).find((form) => places.has(form))
+      const stored = spellingsToTry(path, twinSets).find((spelling) => places.has(spelling))
       if (stored !== undefined) located.set(path, spellings.local(places.get(stored)!))
     }
     return located
   }
 
-  /** Looks up paths and their parents, one level at a time. ASCII paths have no twins, and are not looked up. */
+  /**
+   * Looks up paths and their parents from the top down, because the possible spellings of a path depend on those that
+   * were found for its parent. ASCII paths have no twins, and are not looked up.
+   */
   async #twinSetsOf(paths: readonly string[]): Promise<TwinSets> {
     const { state, spellings } = this.#deps
     const setsByPath = new Map<string, TwinSet>()
     const twinSets: TwinSets = (path) => setsByPath.get(path) ?? { local: path, twins: [], stored: [path] }
 
+    // Each spelling of the name, in each stored spelling of the parent. The parent's level is in `setsByPath` by then.
     const candidatesOf = (path: string): string[] => {
-      const { local, stored } = twinSets(parentOf(path))
-      return spellings.of(local, nameOf(path)).flatMap((name) => stored.map((parent) => pathIn(parent, name)))
+      const parent = twinSets(parentOf(path))
+      const names = spellings.of(parent.local, nameOf(path))
+      return names.flatMap((name) => parent.stored.map((directory) => pathIn(directory, name)))
     }
 
     for (const level of nonAsciiByLevel(paths)) {
@@ -249,6 +246,11 @@ export class Twins {
   }
 }
 
+/** The spellings that a path may have in the shared state: those of its twins, its own, and NFC and NFD. */
+function spellingsToTry(path: string, twinSets: TwinSets): string[] {
+  return [...twinSets(path).stored, path, path.normalize(), path.normalize('NFD')]
+}
+
 /** The paths and their ancestors that are not pure ASCII, grouped by depth, with the topmost group first. */
 function nonAsciiByLevel(paths: readonly string[]): string[][] {
   const nonAscii = new Set<string>()
@@ -271,7 +273,7 @@ function withLocalTags(versions: readonly PathVersion[], storedPath: string, loc
 
 const isAlike = (a: Item, b: Item): boolean => (a.type === 'folder' && b.type === 'folder') || isSameContent(a, b)
 
-/** What the disk should have for a set of twins. A blocked twin is queued under a spelling other than the local one. */
+/** What the disk should have for a set of twins: the first twin at the local path, and the blocked twins. */
 function wantedOf({ local, twins }: TwinSet): Wanted[] {
   const [written] = twins
   if (!written) return [{ path: local, item: undefined, tag: joinTags(local, []) }]
@@ -281,33 +283,63 @@ function wantedOf({ local, twins }: TwinSet): Wanted[] {
 
   for (const { path, item, tag } of twins) {
     if (isAlike(written.item, item)) continue
-    // If the written twin has taken this twin's spelling on disk, the two exchange their spellings.
+    // The queue has one entry per path, and the written twin has taken `local`. So a blocked twin with that spelling is
+    // queued under the written twin's stored spelling, which is free.
     const queuedPath = path === local ? written.path : path
     wanted.push({ path: queuedPath, item, tag: blockedTag(tag) })
   }
   return wanted
 }
 
-/** A local edit as edits of stored paths. */
+/** Translates a local edit into one edit for each stored path that it affects. */
 function storedEditsOf(edit: Edit, twinSets: TwinSets): Edit[] {
-  const { path, before, now, from } = edit
+  const { path: localPath, before, now, from } = edit
+  // A rename has one origin for each twin at the old path. The first two cases below pair them with the twins at the
+  // new path by position.
   const origins = from ? splitTag(from.path, from.tag) : [undefined]
 
-  // An edit of an indexed path applies to every twin in its tag.
-  if (before !== undefined)
-    return splitTag(path, before).map(({ path, tag }, at) => ({ ...edit, path, before: tag, from: origins[at] }))
+  // The path is in the index, so the edit applies to every twin that its tag lists.
+  if (before !== undefined) {
+    const indexedTwins = splitTag(localPath, before)
+    return indexedTwins.map(({ path, tag }, at) => ({ ...edit, path, before: tag, from: origins[at] }))
+  }
 
-  // A new path continues the stored twins that are like it.
-  const alike = twinSets(path).twins.filter(({ item }) => now && isAlike(item, now))
-  if (alike.length > 0) return alike.map(({ path }, at) => ({ ...edit, path, from: origins[at] }))
+  // The path is new on this disk, but the shared state has twins that are like it. The edit applies to those.
+  const alikeTwins = twinSets(localPath).twins.filter(({ item }) => now && isAlike(item, now))
+  if (alikeTwins.length > 0) return alikeTwins.map(({ path }, at) => ({ ...edit, path, from: origins[at] }))
 
-  // Otherwise it is stored once for each distinct spelling that its origins lead to.
-  const targets = Map.groupBy(origins, (origin) => storedPathOf(path, origin?.path ?? '', twinSets))
-  return Array.from(targets, ([path, merged]) => {
-    const otherOrigins = merged.slice(0, -1).filter((origin) => origin !== undefined)
+  // Otherwise choose a stored path for each origin. Origins that get the same path share one edit.
+  const originsByPath = Map.groupBy(origins, (origin) => storedPathOf(localPath, origin?.path ?? '', twinSets))
+  return Array.from(originsByPath, ([path, sharedOrigins]) => {
+    // `from` takes only one origin. A directory lists the others in `alsoFrom`.
+    const otherOrigins = sharedOrigins.slice(0, -1).filter((origin) => origin !== undefined)
     const alsoFrom = now?.type === 'folder' ? otherOrigins : undefined
-    return { ...edit, path, from: merged.at(-1), alsoFrom }
+    return { ...edit, path, from: sharedOrigins.at(-1), alsoFrom }
   })
+}
+
+/**
+ * The new tag of each local edit, joined from the tags of its stored edits. `storedEdits` has one list for each local
+ * edit, while `storedTags` is flat and has one tag for each stored edit.
+ */
+function localTagsOf(
+  edits: readonly Edit[],
+  storedEdits: readonly Edit[][],
+  storedTags: readonly (string | undefined)[],
+): (string | undefined)[] {
+  const localTags: (string | undefined)[] = []
+  let tagIndex = 0
+
+  for (const [editIndex, edit] of edits.entries()) {
+    const versions: StoredVersion[] = []
+    for (const { path } of storedEdits[editIndex]!) {
+      const tag = storedTags[tagIndex]
+      tagIndex++
+      if (tag !== undefined) versions.push({ path, tag })
+    }
+    localTags.push(joinTags(edit.path, versions))
+  }
+  return localTags
 }
 
 /**

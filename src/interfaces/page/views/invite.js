@@ -46,11 +46,12 @@ export function InviteDialog({ onClose }) {
     : { role: 'admin', expiry: '', once: false }
   const [chosen, choose] = useState(/** @type {Terms} */ ({ ...defaults, zone: '', folders: [] }))
   const change = (/** @type {Partial<Terms>} */ part) => choose({ ...chosen, ...part })
+  // `chosen` is what the user has selected, and `terms` is what the invite will have.
   const terms = effectiveTerms(chosen)
-  // An invite without terms admits any number of admins, for ever. Any other invite needs roles.
-  const hasTerms = hasRoles || terms.role !== 'admin' || terms.expiry !== '' || terms.once
+  // Only an invite that admits any number of admins for ever works in a cluster without roles.
+  const usesRoles = hasRoles || terms.role !== 'admin' || terms.expiry !== '' || terms.once
 
-  const { created, isChanged, create, turnOnRendezvous } = useInvite(chosen, requestOf(terms, hasTerms))
+  const { created, isChanged, create, turnOnRendezvous } = useInvite(chosen, requestOf(terms, usesRoles))
   const onFolders = (/** @type {string[]} */ folders) => change({ folders })
 
   return html`
@@ -64,7 +65,7 @@ export function InviteDialog({ onClose }) {
         <${RoleAndExpiry} ...${terms} onChange=${change} />
         ${created.invite && !isChanged && html`<${InviteCode} line=${created.invite.line} />`}
       </div>
-      ${hasTerms && !hasRoles && html`<p class="banner care" role="status">${rolesNotice}</p>`}
+      ${usesRoles && !hasRoles && html`<p class="banner care" role="status">${rolesNotice}</p>`}
       ${(isChanged || created.error) && html`<${Act} class="main" run=${create}>Create the invite<//>`}
     <//>
   `
@@ -72,15 +73,17 @@ export function InviteDialog({ onClose }) {
 
 /**
  * @param {Terms} terms
- * @param {boolean} hasTerms
+ * @param {boolean} usesRoles
  */
-function requestOf({ role, expiry, once, zone, folders }, hasTerms) {
+function requestOf({ role, expiry, once, zone, folders }, usesRoles) {
   return {
     zone: zone.trim() || undefined,
-    ...(hasTerms && { role, once, expiresMs: expiry || undefined }),
+    ...(usesRoles && { role, once, expiresMs: expiry || undefined }),
     ...(folders.length > 0 && { folders }),
   }
 }
+
+/** @typedef {{ invite?: Invited, error?: Error, chosen?: Terms }} Created The outcome of a request, and its terms. */
 
 /**
  * Creates an invite on the first render, and another with each call of `create`. `created` has the latest invite or
@@ -89,22 +92,23 @@ function requestOf({ role, expiry, once, zone, folders }, hasTerms) {
  * @param {ReturnType<typeof requestOf>} request
  */
 function useInvite(chosen, request) {
-  // `receiver()` returns a setter for one answer. It drops the answer if that of a later request has arrived first.
-  const [created, receiver] = useNewest(/** @type {{ invite?: Invited, error?: Error, chosen?: Terms }} */ ({ chosen }))
+  // Answers can arrive out of order. Each request gets its own setter, which does nothing once a later one was used.
+  const [created, newSetter] = useNewest(/** @type {Created} */ ({ chosen }))
 
   const create = () => {
     const outcome = ask('invite', request).then(
       (invite) => ({ invite, chosen }),
       (error) => ({ error, chosen }),
     )
-    return outcome.then(receiver())
+    const setCreated = newSetter()
+    return outcome.then(setCreated)
   }
   useLayoutEffect(() => void create(), [])
 
   const turnOnRendezvous = async () => {
     await ask('config', { key: 'rendezvous', value: 'public' })
     // Discard the invite, which lacks the rendezvous, so that the dialog offers to create a new one.
-    const setCreated = receiver()
+    const setCreated = newSetter()
     setCreated({})
   }
 
@@ -121,6 +125,12 @@ const joinedBanner = (names, onClose) => html`
 `
 
 /**
+ * The peer adds a `note` to an invite that will not work from other networks.
+ * @param {Invited | undefined} invite
+ */
+const isLocalOnly = (invite) => Boolean(invite?.note)
+
+/**
  * @param {object} parts
  * @param {string} parts.zone
  * @param {Invited | undefined} parts.invite
@@ -129,13 +139,14 @@ const joinedBanner = (names, onClose) => html`
  */
 function otherHouseOptions({ zone, invite, change, turnOnRendezvous }) {
   const onZone = (/** @type {string} */ typed) => change({ zone: typed })
+
   return html`
     <details class="extras">
       <summary>The machine is in another house</summary>
       <${Field} label="Name of that place" value=${zone} onChange=${onZone}
         hint="Such as “cabin”. Its copies count as off-site only if the place has a name." />
       ${invite?.warning && html`<p class="banner care"><${Message} text=${invite.warning} /></p>`}
-      ${invite?.note && html`<${Reaching} ...${invite} onRendezvous=${turnOnRendezvous} />`}
+      ${isLocalOnly(invite) && html`<${LocalOnlyAdvice} ...${invite} onRendezvous=${turnOnRendezvous} />`}
     </details>
   `
 }
@@ -232,6 +243,9 @@ function Invite({ invite, error, terms: { role, once, expiry }, isChanged }) {
 
   const admitted = once ? 'one machine' : 'any number of machines'
   const validity = expiry ? `expires in ${expiry}` : 'does not expire'
+  // An invite with a role does not contain the cluster secret, so the new machine must reach this one.
+  const needsThisMachine = Boolean(invite?.role)
+  const hasMissedMembers = Boolean(invite?.rotated?.missed.length)
 
   return html`
     <ol class="how" ref=${steps}>
@@ -246,15 +260,19 @@ function Invite({ invite, error, terms: { role, once, expiry }, isChanged }) {
     <p class="quiet">
       The invite admits ${admitted} as ${role}, and ${validity}.
       ${!isChanged && invite?.grants && ` It grants access to ${invite.grants.join(', ')}.`}
-      ${' '}Anyone who has it can join, so send it privately. ${invite?.role && 'This machine must be running when it is used.'}
+      ${' '}Anyone who has it can join, so send it privately. ${needsThisMachine && 'This machine must be running when it is used.'}
     </p>
-    ${Boolean(invite?.rotated?.missed.length) && html`<p class="banner care">Start the machines that are offline within 7 days, so that they get the new cluster secret.</p>`}
-    ${invite?.note && isLoopback && html`<p class="banner care">Other machines cannot reach this one. Connect it to a network, or check “Listen addresses” in the settings.</p>`}
+    ${hasMissedMembers && html`<p class="banner care">Start the machines that are offline within 7 days, so that they get the new cluster secret.</p>`}
+    ${isLocalOnly(invite) && isLoopback && html`<p class="banner care">Other machines cannot reach this one. Connect it to a network, or check “Listen addresses” in the settings.</p>`}
   `
 }
 
-/** @param {Invited & { onRendezvous: () => Promise<void> }} props */
-function Reaching({ disclosure, onRendezvous }) {
+/**
+ * The ways to make an invite work from other networks. `disclosure` says what third parties would learn if the
+ * rendezvous were turned on. Without it, the rendezvous is not offered.
+ * @param {Invited & { onRendezvous: () => Promise<void> }} props
+ */
+function LocalOnlyAdvice({ disclosure, onRendezvous }) {
   const port = /\/tcp\/(\d+)/.exec(useAddresses().join(' '))?.[1] ?? 4101
   return html`
     <div class="form">

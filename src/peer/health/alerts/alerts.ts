@@ -1,6 +1,8 @@
 // Turns the changes of the list of problems into alerts, and stores what has been announced and what waits to be sent,
 // so that a restart does not announce a problem again or lose queued alerts. An incident is the alert state of one
 // problem. Each channel, the URL and the desktop, has an outbox that queues and sends its alerts.
+//
+// An incident has the ID of its problem. An alert has a random ID of its own, which the alert that resolves it repeats.
 import * as commands from '../../../advice/commands.ts'
 import type { AlertsTested } from '../../../api/alerts.ts'
 import type { Peer } from '../../../api/operations.ts'
@@ -33,7 +35,7 @@ interface AlertsDeps extends Pick<OnlineDeps, 'store' | 'clock' | 'random' | 'lo
   operations: Operations
 }
 
-const alert = row('alert', {
+const storedAlert = row('alert', {
   event: word('event', ['begin', 'end']),
   id: words,
   kind,
@@ -44,16 +46,19 @@ const alert = row('alert', {
   folder: maybe(words),
   at: text('time', 40),
 })
+const storedIncident = row('incident', { id: words, isOpen: flag, repeats: count('count'), alert: storedAlert })
 const anyLength = Number.POSITIVE_INFINITY
-const state = row('alerts', {
-  incidents: list('incidents', row('incident', { id: words, isOpen: flag, repeats: count('count'), alert }), anyLength),
-  url: list('alerts', alert, anyLength),
-  desktop: list('alerts', alert, anyLength),
-  /** A hash of the URL to which the open incidents have been sent. */
+const storedState = row('alerts', {
+  incidents: list('incidents', storedIncident, anyLength),
+  /** The alerts that wait in the URL's outbox. */
+  url: list('alerts', storedAlert, anyLength),
+  /** The alerts that wait in the desktop's outbox. */
+  desktop: list('alerts', storedAlert, anyLength),
+  /** The value of `Alerts.#urlHash`. */
   target: text('hash', 64),
 })
-type State = TypeOf<typeof state>
-const states = message(state, { refuse: refuseStored })
+type StoredState = TypeOf<typeof storedState>
+const stateEncoding = message(storedState, { refuse: refuseStored })
 
 type ChannelResult = AlertsTested['channels'][number]
 type Send = (signal: AbortSignal) => Promise<unknown>
@@ -67,19 +72,20 @@ const slowKinds: readonly Problem['kind'][] = ['absent', 'isolated', 'copies', '
 export class Alerts {
   readonly workers: readonly Worker[]
   readonly #deps: AlertsDeps
-  readonly #row: StoredRow<State>
+  readonly #row: StoredRow<StoredState>
   /** The alert state of each problem, by problem ID. `alert` is the one that announced the problem. */
   readonly #incidents = new Map<string, Incident & { alert?: Alert | undefined }>()
   readonly #urlOutbox: Outbox
   readonly #desktopOutbox: Outbox
   readonly #heartbeat: Heartbeat
+  /** A hash of the URL to which the open incidents have been sent; empty if no URL is set. */
   #urlHash: string
   /** True while there is no problem. Heartbeats are sent only then. */
   #isWell = false
 
   constructor(deps: AlertsDeps) {
     this.#deps = deps
-    this.#row = new StoredRow(deps, 'alerts', states)
+    this.#row = new StoredRow(deps, 'alerts', stateEncoding)
 
     const { incidents = [], url = [], desktop = [], target = '' } = this.#row.read() ?? {}
     const sinceMs = deps.clock.monotonicMs()
@@ -114,6 +120,7 @@ export class Alerts {
     { isComplete, self }: { isComplete: boolean; self: PeerId | undefined },
   ): Promise<number> {
     const { clock, config } = this.#deps
+    // The hold time is how long a problem must last before it is announced. `soon` caps it at `alerts.after`.
     const moment = { nowMs: clock.monotonicMs(), holdMs: soon(alertLimits.holdMs, config()), isComplete }
     const problemsById = new Map(problems.map((problem) => [problem.id, problem]))
     let isChanged = this.#followUrlChange()
@@ -126,6 +133,7 @@ export class Alerts {
     }
 
     const wasWell = this.#isWell
+    // An empty list that is incomplete does not show that the announced problems are gone.
     this.#isWell = problems.length === 0 && (isComplete || this.#openAlerts().length === 0)
     if (this.#isWell && !wasWell) this.#heartbeat.wake()
 
@@ -136,9 +144,10 @@ export class Alerts {
   /** Moves an incident to its next state, and queues its alert if one is due. `problem` is unset if it is gone. */
   #advanceIncident(id: string, problem: Problem | undefined, moment: Moment, self: PeerId | undefined): Step {
     const previous = this.#incidents.get(id)
-    const listing = problem && { hasWaited: slowKinds.includes(problem.kind) }
-    const step = nextStep(previous, listing, moment)
+    const listed = problem && { hasWaited: slowKinds.includes(problem.kind) }
+    const step = nextStep(previous, listed, moment)
 
+    // Only a listed problem can begin, and only an incident that was announced can end. So both events have an alert.
     const alert = step.event === 'begin' ? this.#beginAlertFor(problem!, self) : previous?.alert
     if (step.incident) this.#incidents.set(id, { ...step.incident, alert })
     else this.#incidents.delete(id)
@@ -215,10 +224,15 @@ export class Alerts {
       return { channels }
     })
 
-  /** Whether an alert is still relevant. Kit events are never resolved, and stay relevant while `status` shows them. */
+  /**
+   * Whether an outbox should show an alert again that nobody has seen. That is so while its problem lasts. Events about
+   * recovery kits are never resolved, and are repeated for as long as `status` shows them.
+   */
   #isCurrent({ event, id, kind, at }: Alert): boolean {
-    const isNews = kind === 'kit' && this.#deps.clock.nowMs() - Date.parse(at) < problemLimits.noticeMs
-    return event === 'begin' && (isNews || this.#openAlerts().some((open) => open.id === id))
+    const isRecentKitEvent = kind === 'kit' && this.#deps.clock.nowMs() - Date.parse(at) < problemLimits.noticeMs
+    if (event !== 'begin') return false
+
+    return isRecentKitEvent || this.#openAlerts().some((open) => open.id === id)
   }
 
   #openAlerts(): Alert[] {
@@ -228,10 +242,10 @@ export class Alerts {
   /** If `alerts.url` has changed, queues the open incidents for the new URL and returns true. */
   #followUrlChange(): boolean {
     const url = this.#deps.config()['alerts.url']
-    const target = url && Buffer.from(sha256(Buffer.from(url))).toString('hex')
-    if (target === this.#urlHash) return false
+    const urlHash = url && Buffer.from(sha256(Buffer.from(url))).toString('hex')
+    if (urlHash === this.#urlHash) return false
 
-    this.#urlHash = target
+    this.#urlHash = urlHash
     const { waiting } = this.#urlOutbox
     const unsent = this.#openAlerts().filter(({ id }) => !waiting.some((queued) => queued.id === id))
     this.#urlOutbox.reset(url === '' ? [] : [...waiting, ...unsent])
@@ -286,7 +300,7 @@ export class Alerts {
     }
 
     const waiting = { url: this.#urlOutbox.waiting, desktop: this.#desktopOutbox.waiting }
-    return this.#row.write({ incidents, ...waiting, target: this.#urlHash } as State)
+    return this.#row.write({ incidents, ...waiting, target: this.#urlHash } as StoredState)
   }
 }
 

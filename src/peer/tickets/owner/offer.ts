@@ -19,6 +19,7 @@ import type { Reading } from '../../operations/reading.ts'
 export type AttributesAt = (names: readonly string[]) => Promise<Attributes>
 
 export interface Offer extends Pick<Link, 'secret' | 'password' | 'name' | 'isFolder'> {
+  /** True if the content comes from a source that has attributes, such as a folder. */
   hasAttributes: boolean
   /** Runs `work` with a signal that also aborts when the offer ends. */
   whileOpen(options: Abortable, work: (signal: AbortSignal) => Promise<void>): Promise<void>
@@ -50,19 +51,27 @@ export function linkOffer(deps: LinkOfferDeps, secret: string): Offer | undefine
   const link = links.find(secret)
   if (link?.ticket === undefined) return undefined
 
+  const whileOpen: Offer['whileOpen'] = (options, work) =>
+    operations.run(options, (signal) => links.whileOpen(link, { signal }, work))
+
+  const withBlocks: Offer['withBlocks'] = (root, options, work) =>
+    reading.run(`/ipfs/${root}`, 'ticket', options, (content, { space: privateFolder }) => {
+      if (privateFolder?.access === 'none') throw new NodeError('LINK_ENDED', 'this link has ended')
+
+      // The blocks of a private folder are read through its own store.
+      return work(content, privateFolder?.store.readable ?? readable)
+    })
+
   return {
     secret,
     password: link.password,
     name: link.name,
     isFolder: link.isFolder,
+    // Only a link to a folder has folder IDs.
     hasAttributes: link.source?.folderIds !== undefined,
-    whileOpen: (options, work) => operations.run(options, (signal) => links.whileOpen(link, { signal }, work)),
+    whileOpen,
     root: (options) => links.shownBy(link, options),
-    withBlocks: (root, options, work) =>
-      reading.run(`/ipfs/${root}`, 'ticket', options, (content, { space }) => {
-        if (space?.access === 'none') throw new NodeError('LINK_ENDED', 'this link has ended')
-        return work(content, space?.store.readable ?? readable)
-      }),
+    withBlocks,
     withAttributes: (options, work) => withFolderAttributes(deps, link, options, work),
     receive: link.inbox && ((file, options) => links.receive(link, file, options)),
   }
@@ -78,17 +87,18 @@ async function withFolderAttributes(
   { signal }: Abortable,
   work: (attributesAt: AttributesAt) => Promise<void>,
 ): Promise<void> {
+  // A link either follows the current content of `ref`, or is fixed to the CID `shown`.
   const { ref, follows, shown } = link
   let hasBegun = false
 
   try {
     await reading.run(ref, 'ticket', { signal, restrict: links.restrictionOf(link) }, async (content, resolved) => {
       const isCurrent = follows || (await resolvePath(content, resolved, { signal })).cid.equals(shown)
-      const attributesAt =
-        isCurrent && (await attributesOfRef(folders(), content, { ref, path: resolved.path, signal }))
+      let attributesAt: AttributesAt | undefined
+      if (isCurrent) attributesAt = await attributesOfRef(folders(), content, { ref, path: resolved.path, signal })
 
       hasBegun = true
-      await work(attributesAt || noAttributes)
+      await work(attributesAt ?? noAttributes)
     })
   } catch (error) {
     if (hasBegun) throw error
