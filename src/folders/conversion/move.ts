@@ -1,6 +1,9 @@
 // Moves this machine from the plain folder to the private one. The directory keeps its file index, so no file is read,
 // written or compared, and edits that were never scanned are found as usual. The directory is attached only once the
 // private folder's state includes the plain state.
+//
+// `job.ids` are the IDs of the plain folder, and `job.to` is the ID of the private one. `successor` merges states into
+// the private folder, and `successor.target` has that folder's name, store and registry.
 import { join } from 'node:path'
 import { chunksOf } from '../../base/parallel.ts'
 import { limits } from '../../core/limits.ts'
@@ -61,6 +64,7 @@ async function takeOverClosed(
   if (root) await successor.mergePlain(root)
   await successor.takeLocalSnapshots(id)
 
+  // These rows hold the file index from when the folder was last closed, and what it remembers of its ignore rules.
   const plainRows = prefixed(table, `disk/closed.${id}/`)
   const privateRows = prefixed(privateTable(table, job.to), `disk/closed.${job.to}/`)
   await copyRows(plainRows, privateRows)
@@ -72,14 +76,17 @@ async function takeOverDirectory(deps: ConversionDeps, job: Job, successor: Succ
   const { table } = deps
   const movingTable = prefixed(table, movingPrefix(job))
 
+  // There is a row only if `closePlain` has set something aside that has not been taken over yet.
   for (const options of openRows(movingTable)) {
-    // Skip this if the user has opened the private folder in a directory meanwhile.
-    const open = await successor.open()
-    if (open.options.path === undefined) {
+    // The user may have opened the private folder in a directory meanwhile, which then stays.
+    const privateFolder = await successor.open()
+    const hasOwnDirectory = privateFolder.options.path !== undefined
+    if (!hasOwnDirectory) {
       if (options.path !== undefined) await attachDirectory(deps, successor, options)
       else await successor.target.folders.configure(successor.target.name, { only: options.only })
     }
 
+    // Delete the table rows that the plain folder had for the directory.
     await deleteRows(movingTable)
     await deleteRows(indexOf(table, options))
     await table.write([{ delete: pendingKey(options.writer) }, setRelocation(options.writer, undefined)])
@@ -91,10 +98,11 @@ async function attachDirectory(deps: ConversionDeps, successor: Successor, optio
   const { target } = successor
   const { writer } = options
 
-  const open = await successor.open()
-  const sets = [deps.plain, ...deps.private.all().map(({ folders }) => folders)]
-  for (const other of sets.flatMap((folders) => folders.all())) {
-    if (other !== open) requireApart(options, other.options)
+  // The directory must not overlap that of any other open folder.
+  const privateFolder = await successor.open()
+  const registries = [deps.plain, ...deps.private.all().map(({ folders }) => folders)]
+  for (const other of registries.flatMap((folders) => folders.all())) {
+    if (other !== privateFolder) requireApart(options, other.options)
   }
 
   // Carry over the file index, with the rows that mark a pending first comparison (baseline) or relocation.
@@ -108,7 +116,7 @@ async function attachDirectory(deps: ConversionDeps, successor: Successor, optio
   // for the blocks.
   for (const files of chunksOf(new FileIndex(table, writer).all(), folderLimits.editsAtOnce))
     await store.references.forget(files.map(({ path }) => join(options.path!, path)))
-  await moveProgress(deps, successor, options)
+  await carryOverAppliedState(deps, successor, options)
 
   // Use a new writer ID: a home directory that is rolled back to before the conversion would keep using the old one.
   const author = newWriter(deps.machine(), deps.random)
@@ -117,20 +125,20 @@ async function attachDirectory(deps: ConversionDeps, successor: Successor, optio
 
 /**
  * Carries over the last state that the directory had fully applied. A directory with only selected paths needs that
- * state to notice that they were renamed.
+ * state to notice that they were renamed. If there is none, `leaveDisk` releases the roots that describe the directory.
  */
-async function moveProgress(
+async function carryOverAppliedState(
   { store }: ConversionDeps,
   { target }: Successor,
   options: OpenFolderOptions,
 ): Promise<void> {
   const roots = new StateRoots(target.store.pins, { id: target.id, writer: options.writer, keeps: keepsOf(options) })
-  const { done } = roots
-  if (!done) return await roots.leaveDisk()
+  const lastApplied = roots.done
+  if (!lastApplied) return await roots.leaveDisk()
 
-  const source = target.store.has(done) ? target.store : store
+  const source = target.store.has(lastApplied) ? target.store : store
   // Garbage collection may have deleted that state, which must not block the conversion.
-  const block = await source.get(done).catch(() => undefined)
+  const block = await source.get(lastApplied).catch(() => undefined)
   if (!block) return await roots.leaveDisk()
 
   using lease = target.store.lease('making a folder private')

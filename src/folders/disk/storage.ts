@@ -2,7 +2,7 @@
 // Any other folder also has a copy in the store, and uses the locations for repair.
 //
 // A file's leaves are the blocks with its bytes, and its inner nodes list them. Locations are derived from the inner
-// nodes, so recording them reads no content.
+// nodes, so recording them reads no content. The store calls a recorded location a *reference*.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
@@ -23,6 +23,7 @@ import type { Root } from './fs/root.ts'
 import type { FileStat, UserFiles } from './fs/user-files.ts'
 import type { Aside, FileIndex } from './index/file-index.ts'
 import { diskLimits } from './limits.ts'
+import { storageWriter } from './storage-writer.ts'
 
 export type DiskStore = BlockStore & Losses & { readonly readable: BlockStore; readonly references: References }
 
@@ -33,12 +34,14 @@ interface StorageDeps {
   store: DiskStore
   index: FileIndex
   root: Root
+  /** Finds the *asides*: files that were moved out of the way while a change was applied. */
   places: AsidePlaces
   clock: Clock
 }
 
-/** The content at an absolute path. `cid` is undefined if no blocks can be read from there. */
+/** A user's file as a source of blocks. `cid` is undefined if no blocks can be read from it. */
 export interface Stored {
+  /** The absolute path. */
   place: string
   cid: CID | undefined
   sizeBytes: number
@@ -66,6 +69,7 @@ export class Storage {
    * True while a user's file may be the only local copy: in lean mode, and after it until all files have been copied.
    */
   get mayLackCopies(): boolean {
+    // The index has this total only during that time.
     return this.#deps.index.leanBytes !== undefined
   }
 
@@ -78,26 +82,7 @@ export class Storage {
    * DISK_FULL.
    */
   writerFor(writer: BlockWriter): BlockWriter {
-    const { store } = this.#deps
-    return {
-      lend: (sizeBytes) => writer.lend?.(sizeBytes),
-      put: async (block, options) => {
-        const isContent = block.cid.code === codecs.raw && block.bytes.byteLength > 0
-        if (isContent && this.isLean) return
-
-        const needsRoom = isContent && (!store.has(block.cid) || store.isReference?.(block.cid))
-        using _room = needsRoom ? await this.#room?.claim(block.bytes.byteLength) : undefined
-        await writer.put(block, options)
-      },
-      putReference: (block, reference, options) => writer.putReference(block, reference, options),
-      // In a lean folder the writer lacks these optional methods, so that the store keeps no clone of a file either.
-      ...(!this.isLean && writer.clone && { clone: writer.clone.bind(writer) }),
-      ...(!this.isLean && writer.putCloned && { putCloned: writer.putCloned.bind(writer) }),
-      ...(!this.isLean && writer.putLocation && { putLocation: writer.putLocation.bind(writer) }),
-      touch: (cid) => writer.touch(cid),
-      flush: (options) => writer.flush(options),
-      [Symbol.asyncDispose]: async () => {},
-    }
+    return storageWriter(writer, { store: this.#deps.store, room: this.#room, isLean: this.isLean })
   }
 
   /** Reserves space in the store for a file that is about to be fetched. Throws DISK_FULL and the reader's errors. */
@@ -239,10 +224,18 @@ export class Storage {
     return cid !== undefined && sizeBytes > thresholdBytes
   }
 
+  /** True if the store has what it should have of a file. Of a DAG, only the root block is checked. */
   #isRecorded(stored: Stored): boolean {
     const { store } = this.#deps
-    if (!this.#isWorthLocating(stored)) return this.isLean || !stored.cid || store.has(stored.cid)
-    return store.references.hasFile(stored.place) && (stored.cid!.code === codecs.raw || store.has(stored.cid!))
+    const { cid, place } = stored
+    if (!cid) return true
+
+    // A file without locations needs a copy. In a lean folder only an empty file has none, and it needs nothing.
+    if (!this.#isWorthLocating(stored)) return this.isLean || store.has(cid)
+
+    if (!store.references.hasFile(place)) return false
+    const hasInnerNodes = cid.code !== codecs.raw
+    return !hasInnerNodes || store.has(cid)
   }
 
   /** The file's raw leaves, which can be read directly from the file; undefined if an inner node is missing. */

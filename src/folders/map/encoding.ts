@@ -1,6 +1,8 @@
 // Encodes a folder's map as blocks, and validates blocks from other machines. The encoding is deterministic, so two
-// states can be compared by their CIDs. types.ts explains the fields. A shape's first argument only names the value in
-// error messages. Pure.
+// states can be compared by their CIDs. types.ts explains the fields. Pure.
+//
+// The shape `row` packs an object as an array of its values, and `rows` does so for a union; neither is related to the
+// map's type `Row`. A shape's first argument only names the value in error messages.
 
 import { limits } from '../../core/limits.ts'
 import {
@@ -26,6 +28,7 @@ import type { Item } from '../types.ts'
 import { hasEarlyDate, packDate, unpackDate } from './dates.ts'
 import { mapLimits } from './limits.ts'
 import { isName } from './names.ts'
+import { checked, extended } from './shape-wrappers.ts'
 import type { Directory, Form, Node, Part, Purged, Row, SnapshotEntry, State, StoredItem, Summary } from './types.ts'
 
 const content = { cid: cid('CID'), sizeBytes: count('size'), dagBytes: count('size') }
@@ -37,30 +40,6 @@ export const item: Shape<Item> = rows('item', 'type', {
   folder: { mode },
 })
 
-/**
- * Adds the optional field `key` to a shape that is packed as an array of `width` values. The field is omitted when
- * undefined, so that values without it are encoded as in earlier revisions of the format.
- */
-function extended<T extends object, K extends keyof T>(
-  base: Shape<T>,
-  { key, width, shape }: { key: K; width: number; shape: Shape<NonNullable<T[K]>> },
-): Shape<T> {
-  return {
-    pack(value) {
-      const packed = base.pack(value) as unknown[]
-      const field = value[key]
-      if (field !== undefined && field !== null && packed.length === width) packed.push(shape.pack(field))
-      return packed
-    },
-    read(packed, refuse) {
-      const value = base.read(packed, refuse)
-      const field = (packed as unknown[])[width]
-      if (field !== undefined && Object.keys(value).length === width) value[key] = shape.read(field, refuse)
-      return value
-    },
-  }
-}
-
 // Of all items, only files are packed as six values, so only they can have an extension.
 const extendedItem = extended<StoredItem, 'extension'>(item, {
   key: 'extension',
@@ -71,23 +50,19 @@ const extendedItem = extended<StoredItem, 'extension'>(item, {
 const storedItem: Shape<StoredItem> = {
   pack: (value) => extendedItem.pack(packDate(value)),
   read(packed, refuse) {
-    // The stored time is never negative. An earlier date is in the extension, from which `unpackDate` takes it.
+    // An honest writer never stores a negative time: `packDate` moves a date before 1970 into the extension.
     const value = extendedItem.read(packed, refuse)
     if (hasEarlyDate(value)) throw refuse('a bad time')
     return unpackDate(value)
   },
 }
 
-const anyWriter = text('writer', limits.folderWriterCharactersMax)
 /** A writer ID becomes part of the names of conflict copies, so it must be safe in a path. */
-const writer: Shape<string> = {
-  pack: anyWriter.pack,
-  read(value, refuse) {
-    const read = anyWriter.read(value, refuse)
-    if (/[/\\\p{Cc}]/u.test(read)) throw refuse('a writer ID with a slash, a backslash or a control character')
-    return read
-  },
-}
+const writer = checked(
+  text('writer', limits.folderWriterCharactersMax),
+  (id) => !/[/\\\p{Cc}]/u.test(id),
+  'a writer ID with a slash, a backslash or a control character',
+)
 
 const dot = row('dot', {
   writer,
@@ -127,15 +102,7 @@ const mapRow: Shape<Row> = row('row', {
 })
 
 // Long names are accepted in every form (format revision), because potluck up to 0.4.0 stored them unchecked.
-const anyName = text('name', mapLimits.nameBytesMax)
-const name: Shape<string> = {
-  pack: anyName.pack,
-  read(value, refuse) {
-    const read = anyName.read(value, refuse)
-    if (!isName(read)) throw refuse('a bad name')
-    return read
-  },
-}
+const name = checked(text('name', mapLimits.nameBytesMax), isName, 'a bad name')
 
 const summary: Shape<Summary> = row('summary', {
   copies: count('number of copies'),
@@ -167,15 +134,7 @@ export function isLabel(label: string): boolean {
   return hasPlainStart && !hasForbidden && label.isWellFormed() && label.length <= mapLimits.labelCharactersMax
 }
 
-const anyLabel = text('label', mapLimits.labelCharactersMax)
-const label: Shape<string> = {
-  pack: anyLabel.pack,
-  read(value, refuse) {
-    const read = anyLabel.read(value, refuse)
-    if (!isLabel(read)) throw refuse('a bad label')
-    return read
-  },
-}
+const label = checked(text('label', mapLimits.labelCharactersMax), isLabel, 'a bad label')
 
 const snapshot = { dot, label, atMs: count('time'), top: directory }
 const files = count('number of files')
@@ -206,12 +165,16 @@ const packedState = row('state', {
   forgottenMs: count('time'),
   top: maybe(directory),
 })
-const stateWithSnapshots = extended<TypeOf<typeof packedState> & Pick<State, 'snapshots'>, 'snapshots'>(packedState, {
+
+type WithSnapshots = TypeOf<typeof packedState> & Pick<State, 'snapshots'>
+type WithBucket = WithSnapshots & Pick<State, 'bucket'>
+
+const stateWithSnapshots = extended<WithSnapshots, 'snapshots'>(packedState, {
   key: 'snapshots',
   width: 4,
   shape: list('list of snapshots', snapshotEntry, mapLimits.snapshotEntriesMax),
 })
-const withBucket = extended<TypeOf<typeof stateWithSnapshots> & Pick<State, 'bucket'>, 'bucket'>(stateWithSnapshots, {
+const withBucket = extended<WithBucket, 'bucket'>(stateWithSnapshots, {
   key: 'bucket',
   width: 5,
   shape: directory,
@@ -231,7 +194,8 @@ export function encodeState({ vector, ...state }: State): Uint8Array {
 export function decodeState(bytes: Uint8Array): State {
   const { form, vector, forgottenMs, top, snapshots, bucket } = states.decode(bytes)
   const state: State = { form, vector: new Map(vector), forgottenMs, top }
-  if (form < 3) return state
+  const predatesSnapshots = form < 3
+  if (predatesSnapshots) return state
 
   const withSnapshots = snapshots?.length ? { ...state, snapshots } : state
   return bucket ? { ...withSnapshots, bucket } : withSnapshots

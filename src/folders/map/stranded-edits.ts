@@ -1,20 +1,17 @@
-// A replaced file has moved with its directory, and an unrelated file has taken its path. A concurrent edit of it
-// follows the file's own rename. If the directory did not move, the edit stays: editors save by renaming the old file
-// and writing a new one, and then the new file is the one that was edited.
+// Finds edits that are *stranded*: they were written to a path from which another machine had moved the file. For
+// example, one machine (the *renamer*) moves `docs` to `old` and creates a new `docs/a.txt`, while another (the
+// *editor*) edits the original `docs/a.txt`. That edit belongs in `old/a.txt`; stranded-edit-moves.ts takes it there.
 //
-// The "renamer" is the state that has moved the file, and the "editor" is a concurrent one that has edited it. A row
-// has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, and a
-// `Departure` is the write that took a version from its path.
-import { posix } from 'node:path'
+// A row has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write. A
+// version's `by` is the write that ended it, and a `Departure` is a write that renamed or deleted it.
 import type { Edit } from '../types.ts'
-import { emptyRow, hasSeen, isAmong, isSameContent, isSameDot, keyOfDot, type Side } from './entries.ts'
-import { traceDirectories } from './moved-directories.ts'
+import { hasSeen, isAmong, isSameDot, keyOfDot, type Side } from './entries.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
-import { type Departure, departureOf, destinationsOf, isDiscarded, lastOf } from './renames.ts'
-import { type Move, movesOfAdded, type Replaced, type Transition } from './stranded-additions.ts'
+import { type Departure, departureOf, lastOf } from './renames.ts'
+import type { Transition } from './stranded-additions.ts'
 import { parseTag } from './tags.ts'
-import type { Directory, Entry, Row, Version } from './types.ts'
+import type { Entry, Row, Version } from './types.ts'
 
 /** An edit of a file that has left its path. */
 export interface StrandedEdit extends Departure {
@@ -37,9 +34,9 @@ interface Fork extends Departure {
  * their directory, if the editor has not seen it.
  */
 export function editedIn(path: string, renamer: Side, editor: Side, parent: Departure | undefined): StrandedEdit[] {
-  const hasLeft = renamer.row.past.length > 0
-  const isReplaced = renamer.row.live.length > 0 || parent !== undefined
-  if (!hasLeft || !isReplaced) return []
+  const hasEarlierVersions = renamer.row.past.length > 0
+  const mayBeReplaced = renamer.row.live.length > 0 || parent !== undefined
+  if (!hasEarlierVersions || !mayBeReplaced) return []
 
   const isNew = ({ dot }: Entry): boolean => !hasSeen(renamer.vector, dot)
   // The renamer has the edit too if a machine that does not follow renames has merged the two.
@@ -49,8 +46,8 @@ export function editedIn(path: string, renamer: Side, editor: Side, parent: Depa
   if (entries.length === 0) return []
 
   const forks = forksIn(path, renamer.row, editor.row)
-  // Some entries continue no version: one that was saved by a rename, and the second of two conflicting edits. They
-  // belong to the file that left when its directory did.
+  // Some entries cannot be traced back to a version: a file that was saved by renaming another over it, and the second
+  // of two conflicting edits. Such an entry is taken as an edit of the file that left together with the directory.
   const movedWithParent = parent && forks.find(({ by, atMs }) => atMs >= parent.atMs && !hasSeen(editor.vector, by))
 
   const edits: StrandedEdit[] = []
@@ -62,21 +59,25 @@ export function editedIn(path: string, renamer: Side, editor: Side, parent: Depa
   return edits
 }
 
-/** The files that have left the renamer's row, while the editor has kept them or ended them by another write. */
+/** The files that the renamer has renamed or deleted, and that the editor has kept or changed in another way. */
 function forksIn(path: string, ofRenamer: Row, ofEditor: Row): Fork[] {
-  const ended = new Map(ofRenamer.past.map((version) => [keyOfDot(version.dot), version]))
-  const entries: (Entry & Partial<Version>)[] = [...ofEditor.live, ...ofEditor.past]
+  const endedByRenamer = new Map(ofRenamer.past.map((version) => [keyOfDot(version.dot), version]))
+  const entries: (Entry | Version)[] = [...ofEditor.live, ...ofEditor.past]
 
   const forks: Fork[] = []
   for (const entry of entries) {
-    const version = ended.get(keyOfDot(entry.dot))
+    const version = endedByRenamer.get(keyOfDot(entry.dot))
     if (!version?.by || version.item.type === 'folder') continue
 
-    const hasEndedAlike = entry.by !== undefined && isSameDot(entry.by, version.by)
-    if (hasEndedAlike) continue
+    // If the same write has ended the version in both states, they agree about it.
+    const editorsWrite = 'by' in entry ? entry.by : undefined
+    if (editorsWrite && isSameDot(editorsWrite, version.by)) continue
 
     const departure = departureOf(ofRenamer, lastOf(ofRenamer, version))
-    if (departure) forks.push({ path, ...departure, base: entry.by && version, last: lastOf(ofEditor, entry) })
+    if (!departure) continue
+
+    const base = editorsWrite ? version : undefined
+    forks.push({ path, ...departure, base, last: lastOf(ofEditor, entry) })
   }
   return forks
 }
@@ -87,17 +88,17 @@ export async function editedBefore(
   { before, after }: Transition,
   edits: readonly Edit[],
 ): Promise<StrandedEdit[]> {
-  const fileEdits = edits.filter(
-    ({ before: tag, now, isDistinct }) => tag && now && now.type !== 'folder' && !isDistinct,
-  )
+  const fileEdits = edits.filter(changesExistingFile)
   const rows = await rowsAt(nodes, before.top, new Set(fileEdits.map(({ path }) => path)))
 
   const departed: Omit<StrandedEdit, 'entry'>[] = []
-  for (const { path, before: tag } of fileEdits) {
+  for (const edit of fileEdits) {
+    const { path } = edit
     const row = rows.get(path)
     if (!row) continue
 
-    const base = endedFile(row, parseTag(tag!).dots)
+    // The edit's tag lists the dots of the version that the disk had.
+    const base = endedFile(row, parseTag(edit.before!).dots)
     const departure = base && departureOf(row, lastOf(row, base))
     if (departure) departed.push({ path, ...departure, base })
   }
@@ -112,80 +113,13 @@ export async function editedBefore(
   return stranded
 }
 
+function changesExistingFile({ before, now, isDistinct }: Edit): boolean {
+  if (!before || !now) return false
+  return now.type !== 'folder' && !isDistinct
+}
+
 /** The version of a file with one of these dots, unless such a file is still live. */
 function endedFile({ live, past }: Row, dots: ReadonlySet<string>): Version | undefined {
   const isThatFile = ({ dot, item }: Entry): boolean => item.type !== 'folder' && dots.has(keyOfDot(dot))
   return live.some(isThatFile) ? undefined : past.find(isThatFile)
-}
-
-/** The moves of those edits whose files left their paths together with their directories. */
-export async function movesOfEdits(
-  nodes: Nodes,
-  top: Directory | undefined,
-  edits: readonly StrandedEdit[],
-): Promise<Move[]> {
-  const parents = await rowsAt(nodes, top, new Set(edits.map(({ path }) => posix.dirname(path))))
-  const parentOf = ({ path }: Departure): Row => parents.get(posix.dirname(path)) ?? emptyRow
-
-  // Only a directory that has both a current entry and an earlier version can have been replaced.
-  const candidates = edits.filter((edit) => parentOf(edit).live.length > 0 && parentOf(edit).past.length > 0)
-  const isCarried = await carriedTest(nodes, top, candidates, parentOf)
-  const destinations = await destinationsOf(nodes, top, candidates)
-  const byDot = new Map(candidates.map((edit) => [keyOfDot(edit.entry.dot), edit]))
-
-  const moves: Move[] = []
-  for (const [edit, { path: to, row, found }] of destinations) {
-    const { path, base, entry } = edit
-    if (!isCarried(edit, to) || found.item.type === 'folder' || isDiscarded(path, to)) continue
-
-    // Two edits that follow each other would only trade places. Move one only if it alone has missed a move.
-    const opposingEdit = byDot.get(keyOfDot(found.dot))
-    if (opposingEdit && (opposingEdit.parent || !edit.parent)) continue
-
-    const outdated = row.live.filter(({ item }) => base && isSameContent(item, base.item))
-    moves.push({ path, to, entries: [entry], outdated })
-  }
-
-  // An edit wins over the deletion of its file, and then follows the directory as a new file does.
-  const revived: Replaced[] = []
-  for (const edit of candidates) {
-    if (destinations.has(edit)) continue
-
-    const parent = edit.parent ?? moveOfParent(edit, parentOf(edit))
-    if (parent) revived.push({ ...parent, added: new Map([[edit.path, [edit.entry]]]) })
-  }
-
-  return [...moves, ...(await movesOfAdded(nodes, top, revived))]
-}
-
-/** Returns a test of whether the file of one of `edits` went to the path `to` because its directory was moved. */
-async function carriedTest(
-  nodes: Nodes,
-  top: Directory | undefined,
-  edits: readonly StrandedEdit[],
-  parentOf: (edit: Departure) => Row,
-): Promise<(edit: Departure, to: string) => boolean> {
-  // The same writer ended a version of the directory at the same time.
-  const leftWithParent = (edit: Departure): boolean =>
-    parentOf(edit).past.some(({ untilMs, by }) => untilMs === edit.atMs && by?.writer === edit.by.writer)
-
-  // An earlier edit may have followed the directory in a change of its own, so compare where the two have gone.
-  const uncertain = edits.filter((edit) => !leftWithParent(edit)).map(({ path }) => posix.dirname(path))
-  const parentMoves = Map.groupBy(await traceDirectories(nodes, top, uncertain), ({ from }) => from)
-
-  return (edit, to) => {
-    if (leftWithParent(edit)) return true
-
-    const moves = parentMoves.get(posix.dirname(edit.path)) ?? []
-    return moves.some((move) => move.to === posix.dirname(to))
-  }
-}
-
-/** The move of the directory that contained a file until the file's departure. */
-function moveOfParent({ path, atMs }: Departure, parent: Row): Departure | undefined {
-  const wasCurrent = (version: Version): boolean => version.atMs < atMs && atMs <= version.untilMs
-  const version = parent.past.find((version) => version.item.type === 'folder' && wasCurrent(version))
-
-  const departure = version && departureOf(parent, lastOf(parent, version))
-  return departure && { path: posix.dirname(path), ...departure }
 }

@@ -43,7 +43,8 @@ import {
   replacedIn,
   unseenMove,
 } from './stranded-additions.ts'
-import { editedBefore, editedIn, movesOfEdits, type StrandedEdit } from './stranded-edits.ts'
+import { movesOfEdits } from './stranded-edit-moves.ts'
+import { editedBefore, editedIn, type StrandedEdit } from './stranded-edits.ts'
 import { tagOf } from './tags.ts'
 import type { Directory, Entry, Row, State, Vector, Version } from './types.ts'
 

@@ -21,7 +21,7 @@ export function selectionKeeper(
   options: OpenFolderOptions,
 ): SelectionKeeper {
   return {
-    renamed: (paths, since) => renamedSinceWritten(store, shared, paths, since),
+    renamed: (paths, since) => renamedSince(store, shared, paths, since),
     async keep(only) {
       // Only the open instance of the folder may change its stored options.
       const row = openRows(table).find(({ name }) => name === options.name)
@@ -38,10 +38,10 @@ export function selectionKeeper(
 }
 
 /**
- * The new paths of the selected paths that were renamed after the state `since`. Earlier renames are not reported
- * again, so a path that the user has deselected stays deselected.
+ * The new paths of the selected paths that were renamed after the state `since`. By default that is the last state that
+ * was fully applied to the disk. Earlier renames are not reported again, so a deselected path stays deselected.
  */
-async function renamedSinceWritten(
+async function renamedSince(
   store: BlockReader,
   { nodes, state, roots, cid }: SharedState,
   selected: readonly string[],
@@ -50,13 +50,15 @@ async function renamedSinceWritten(
   if (!since || since.equals(cid)) return []
 
   // Garbage collection may have deleted that state, and renames cannot be traced without it.
-  const written = await readState(store, since).catch(() => undefined)
-  if (!written) return []
+  const earlierState = await readState(store, since).catch(() => undefined)
+  if (!earlierState) return []
 
-  // A departure is an entry that has left its path. Each destination pairs one with the path where it turned up.
+  // Find which of the paths, or of the directories above them, have been renamed or deleted since then.
   const paths = selected.flatMap(spellingsOf)
   const rows = await rowsAt(nodes, state.top, new Set(paths.flatMap(prefixesOf)))
-  const departures = [...rows].flatMap(([path, row]) => unseenDepartures(path, row, written.vector))
+  const departures = [...rows].flatMap(([path, row]) => unseenDepartures(path, row, earlierState.vector))
+
+  // Find where they are now. Deleted ones have no destination.
   const destinations = await destinationsOf(nodes, state.top, departures)
   const newPathsByOldPath = new Map<string, string[]>()
   for (const [from, to] of destinations) {
@@ -84,11 +86,13 @@ function oneSpellingEach(paths: readonly string[]): string[] {
   return Array.from(spellings.values(), ([first]) => first!)
 }
 
-/** The possible renames away from a path that a state with the vector `seen` does not have. */
-function unseenDepartures(path: string, row: Row, seen: Vector): (Departure & { path: string })[] {
-  const departures: (Departure & { path: string })[] = []
+/** The renames and deletions of a path that an earlier state, whose vector is `seen`, does not include. */
+function unseenDepartures(path: string, row: Row, seen: Vector): Departure[] {
+  const departures: Departure[] = []
   for (const version of row.past) {
-    if (!version.by || hasSeen(seen, version.by)) continue
+    const endingWrite = version.by
+    if (!endingWrite || hasSeen(seen, endingWrite)) continue
+
     // If a file exists at the old path again, the rename only made a backup and is not followed.
     if (version.item.type !== 'folder' && isShown(row)) continue
 
@@ -101,6 +105,7 @@ function unseenDepartures(path: string, row: Row, seen: Vector): (Departure & { 
 /** The most Unicode spellings of a path that are tried. Each name with an accent doubles their number. */
 const spellingsMax = 16
 
+/** The ways to write a path in Unicode: `é` may be one code point or two, and each name may use either form. */
 function spellingsOf(path: string): string[] {
   const [firstForms, ...laterForms] = path.split('/').map(formsOf)
 
@@ -109,6 +114,8 @@ function spellingsOf(path: string): string[] {
     const extended = spellings.flatMap((above) => forms.map((name) => `${above}/${name}`))
     spellings = extended.slice(0, spellingsMax)
   }
+
+  // The limit may have cut off the spellings in which all names have the same form, so always include those.
   return [...new Set([...formsOf(path), ...spellings])]
 }
 

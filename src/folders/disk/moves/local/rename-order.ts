@@ -1,7 +1,8 @@
 // Orders the changed paths of a scan so that renames are recognized, and keeps a rename's old and new paths in one
 // batch. If they were in separate batches, other machines would first see a deletion.
 //
-// The index has the last known stat of each path. A directory's fingerprint is its inode and birth time.
+// The index has the last known stat of each path. A changed path that is in the index may be the old path of a rename,
+// and one that is not may be the new path.
 
 import { chunksOf } from '../../../../base/parallel.ts'
 import { folderLimits } from '../../../limits.ts'
@@ -12,6 +13,7 @@ import type { FileIndex } from '../../index/file-index.ts'
 import { diskLimits } from '../../limits.ts'
 import { RenameParts } from './rename-parts.ts'
 import { inodeKey } from './renames.ts'
+import { Replacements } from './replacements.ts'
 
 interface Deps {
   files: UserFiles
@@ -24,6 +26,9 @@ interface Deps {
  */
 const keysOf = (stat: FileStat): string[] => [inodeKey(stat), `${stat.sizeBytes} ${stat.mtimeMs}`]
 
+/** `keysOf` returns this many keys. */
+const keysPerFile = 2
+
 /** A single path, a list of paths that belong in one batch, or the batches (`parts`) of one large rename. */
 type Ordered = string | string[] | { parts: Iterable<string[]> }
 
@@ -35,7 +40,7 @@ export async function* inRenameOrder(deps: Deps, paths: AsyncIterable<string> | 
 
   for await (const path of paths) {
     pending.add(path)
-    if (pending.shouldSift) yield* pending.sift()
+    if (pending.shouldExamine) yield* pending.examine()
     if (pending.isFull) yield* pending.flush()
   }
   yield* pending.flush()
@@ -58,7 +63,7 @@ class PendingPaths {
     this.#deps = deps
   }
 
-  get shouldSift(): boolean {
+  get shouldExamine(): boolean {
     return this.#unexamined.size >= folderLimits.editsAtOnce
   }
 
@@ -73,17 +78,18 @@ class PendingPaths {
   }
 
   /** Examines the indexed paths. Keeps those that may belong to a rename, and yields the others. */
-  async *sift(): AsyncGenerator<string> {
+  async *examine(): AsyncGenerator<string> {
     for await (const [path, stat] of statsOf(this.#deps, [...this.#unexamined.keys()])) {
       const indexedStat = this.#unexamined.get(path)!
-      this.#replacements.note(indexedStat, stat)
+      this.#replacements.noteChange(indexedStat, stat)
 
-      // A file may have left with its directory although its path still exists.
+      // Once a directory has been replaced, a file may have left with it although its path exists in the new directory.
       const mayHaveLeft = this.#replacements.isHolding && stat !== undefined
-      if (mayHaveLeft && this.#departedKeys.size < 2 * diskLimits.originsKept) this.#noteDeparted(indexedStat)
+      const hasRoomForKeys = this.#departedKeys.size < keysPerFile * diskLimits.originsKept
+      if (mayHaveLeft && hasRoomForKeys) this.#noteDeparted(indexedStat)
 
       if (stat?.kind === indexedStat.kind) {
-        yield* this.#replacements.pass(path)
+        yield* this.#replacements.holdOrPass(path)
       } else {
         this.#gone.push(path)
         if (this.#gone.length <= diskLimits.originsKept) this.#noteDeparted(indexedStat)
@@ -100,29 +106,35 @@ class PendingPaths {
 
     // A few paths need no examination if nothing suggests a rename, since they end up in one batch anyway.
     const fitsOneBatch = this.#unexamined.size + added.length <= folderLimits.editsAtOnce
-    if (gone.length > 0 || replacements.isHolding || !fitsOneBatch) yield* this.sift()
+    if (gone.length > 0 || replacements.isHolding || !fitsOneBatch) yield* this.examine()
     yield* this.#unexamined.keys()
     this.#unexamined.clear()
 
+    // Only `originsKept` vanished files are remembered, so a larger rename cannot be one batch.
     const isLargeRename = gone.length > diskLimits.originsKept && added.length > 0
     if (isLargeRename) {
       this.#departedKeys.clear()
       yield* replacements.release()
-      yield* inParts(this.#deps, gone.splice(0), added.splice(0))
+      yield* inParts(this.#deps, takeAll(gone), takeAll(added))
       return
     }
 
     const arrivals = await arrivalsAmong(this.#deps, added, this.#departedKeys, replacements)
     this.#departedKeys.clear()
 
-    // Yield the paths of a move as one list, and then all others singly. `splice(0)` empties a list, so that no path is
-    // yielded twice.
-    const { hasMove } = replacements
-    if (!hasMove) yield* replacements.release()
-    if (hasMove || arrivals.size > 0) yield [...replacements.release(), ...gone.splice(0), ...arrivals]
+    // The held paths are part of a rename only if a directory was really moved. Otherwise they are yielded singly.
+    const movedDirectory = replacements.hasMove
+    if (!movedDirectory) yield* replacements.release()
 
-    yield* gone.splice(0)
-    yield* added.splice(0).filter((path) => !arrivals.has(path))
+    const hasRename = movedDirectory || arrivals.size > 0
+    if (hasRename) {
+      const renameBatch = [...replacements.release(), ...takeAll(gone), ...arrivals]
+      yield renameBatch
+    }
+
+    // What is left are plain deletions and additions, which are yielded singly.
+    yield* takeAll(gone)
+    yield* takeAll(added).filter((path) => !arrivals.has(path))
   }
 
   #noteDeparted(stat: FileStat): void {
@@ -130,59 +142,9 @@ class PendingPaths {
   }
 }
 
-/**
- * Holds back the paths at which one directory has replaced another, since they may be part of a rename. The changed
- * paths after them are held back too: one of them may now have an ignored file of the moved directory, and that file
- * must not be read before the move is known.
- */
-class Replacements {
-  readonly #heldPaths: string[] = []
-  /** The fingerprints of the directories that have left a path. */
-  readonly #leftFingerprints = new Set<string>()
-  /** The fingerprints of the directories that have arrived at a path. */
-  readonly #arrivedFingerprints = new Set<string>()
-  /** Both fingerprints of each replacement. */
-  readonly #replacementFingerprints = new Set<string>()
-
-  get isHolding(): boolean {
-    return this.#replacementFingerprints.size > 0
-  }
-
-  /**
-   * True if a replaced or replacing directory was moved. False if the directories were only made again, as by restoring
-   * a backup.
-   */
-  get hasMove(): boolean {
-    return this.#replacementFingerprints
-      .values()
-      .some((fingerprint) => this.#leftFingerprints.has(fingerprint) && this.#arrivedFingerprints.has(fingerprint))
-  }
-
-  note(indexedStat: FileStat | undefined, diskStat: FileStat | undefined): void {
-    if (diskStat?.isFingerprintWeak || indexedStat?.fingerprint === diskStat?.fingerprint) return
-
-    if (indexedStat?.kind === 'folder') this.#leftFingerprints.add(indexedStat.fingerprint)
-    if (diskStat?.kind === 'folder') this.#arrivedFingerprints.add(diskStat.fingerprint)
-    if (indexedStat?.kind === 'folder' && diskStat?.kind === 'folder')
-      this.#replacementFingerprints.add(indexedStat.fingerprint).add(diskStat.fingerprint)
-  }
-
-  /** Takes a changed path, and returns the paths to process now. */
-  pass(path: string): string[] {
-    if (!this.isHolding) return [path]
-
-    this.#heldPaths.push(path)
-    return this.#heldPaths.length < diskLimits.originsKept ? [] : this.release()
-  }
-
-  /** Stops holding back, and returns the paths that were held. */
-  release(): string[] {
-    this.#leftFingerprints.clear()
-    this.#arrivedFingerprints.clear()
-    this.#replacementFingerprints.clear()
-
-    return this.#heldPaths.splice(0)
-  }
+/** Empties a list, and returns what it had. */
+function takeAll(paths: string[]): string[] {
+  return paths.splice(0)
 }
 
 /** Divides a very large rename into parts, each with old paths and the matching new ones. */
@@ -199,7 +161,10 @@ async function* inParts(deps: Deps, gone: string[], added: string[]): AsyncGener
   yield* parts.unmatched
 }
 
-/** The added files that match a vanished file, plus all new directories. Empty if nothing was moved. */
+/**
+ * The added files that match a vanished file, plus all new directories. Empty if nothing was moved. It also reports the
+ * new directories to `replacements`, whose `hasMove` depends on them.
+ */
 async function arrivalsAmong(
   deps: Deps,
   added: readonly string[],
@@ -212,7 +177,7 @@ async function arrivalsAmong(
   const arrivedPaths = new Set<string>()
   let hasMovedFile = false
   for await (const [path, stat] of statsOf(deps, candidates)) {
-    replacements.note(undefined, stat)
+    replacements.noteChange(undefined, stat)
     if (!stat) continue
 
     const isMovedFile = stat.kind !== 'folder' && keysOf(stat).some((key) => departed.has(key))

@@ -38,6 +38,7 @@ export class Renames {
 
   /** Records a changed path as the possible source of a rename. */
   note({ path, entry, diskStat, volume }: Inspected): void {
+    // Only an entry with a tag has a version in the folder that could follow a rename.
     if (entry?.tag === undefined) return
 
     const hasStayed = diskStat !== undefined && volume.stableInodes && isSameObject(entry.stat, diskStat)
@@ -45,6 +46,8 @@ export class Renames {
 
     // If something else is at the path now, only the inode can match. A vanished entry gets all its keys.
     const keys = diskStat ? [inodeKey(entry.stat)] : vanishedKeys(entry)
+
+    // Without birth times, a directory is recognized by the names in it.
     if (!diskStat && entry.item.type === 'folder' && !volume.birthTimes) {
       const names = Array.from(this.#deps.index.in(path), (child) => nameOf(child.path))
       keys.push(namesKey(names))
@@ -82,7 +85,8 @@ export class Renames {
     if (!entry) return undefined
     this.#claimed.add(entry)
 
-    const isVacated = this.#departed.get(`path ${entry.path}`) === entry
+    // `note` stores an entry under its path only if nothing was left at that path.
+    const isVacated = this.#departed.get(pathKey(entry.path)) === entry
     const isCarried = entry.path === this.#formerPath(path)
     if (entry.item.type === 'folder') this.#oldDirectoryPaths.set(path, entry.path)
 
@@ -109,7 +113,7 @@ export class Renames {
     if (isUnchanged) return []
 
     const [byNameAndContent, byContent] = contentKeys(path, item, diskStat!)
-    const byFormerPath = entry ? undefined : `path ${this.#formerPath(path)}`
+    const byFormerPath = entry ? undefined : pathKey(this.#formerPath(path))
     const keys = [byNameAndContent, byFormerPath, byContent]
     if (item.type === 'folder' && !volume.birthTimes) {
       const { names } = await this.#deps.inspector.list(path).catch(() => ({ names: [] }))
@@ -124,7 +128,7 @@ export class Renames {
     return candidates
   }
 
-  /** The path before its parent directory was renamed; empty if the parent was not. */
+  /** The path before its parent directory was renamed. If the parent was not, it is '', which matches no entry. */
   #formerPath(path: string): string {
     const directory = this.#oldDirectoryPaths.get(parentOf(path))
     return directory === undefined ? '' : pathIn(directory, nameOf(path))
@@ -136,15 +140,17 @@ export class Renames {
  * Pure.
  */
 export function isSameObject(before: FileStat, diskStat: FileStat): boolean {
+  // `hasSameBytes` compares the kind, size and fingerprint. A directory's fingerprint is its inode and birth time.
   if (diskStat.kind === 'folder') return !diskStat.isFingerprintWeak && hasSameBytes(before, diskStat)
 
-  // Compare birth times if they are known. Files from an archive may have the same size and modification time, and one
-  // may reuse the inode of another that was deleted.
-  // The indexed file existed by its birth time, or else by its ctime. A file born after that is another one.
+  // The indexed file existed at its birth time or, if that is unknown, at its last change.
   const existedByMs = before.bornMs || before.changedMs
-  if (diskStat.bornMs !== undefined && existedByMs > 0)
-    return isSameInode(before, diskStat) && diskStat.bornMs <= existedByMs
-  return hasSameBytes(before, diskStat)
+  const canCompareBirths = diskStat.bornMs !== undefined && existedByMs > 0
+  if (!canCompareBirths) return hasSameBytes(before, diskStat)
+
+  // A file that was born later only reuses the inode. Size and time would not show that: files from an archive can
+  // have the same.
+  return isSameInode(before, diskStat) && diskStat.bornMs! <= existedByMs
 }
 
 function isSameInode(before: FileStat, diskStat: FileStat): boolean {
@@ -161,8 +167,12 @@ export function withRoundedId(stat: FileStat): FileStat {
   return typeof stat.inode === 'bigint' ? { ...stat, inode: Number(stat.inode) } : stat
 }
 
+function pathKey(path: string): string {
+  return `path ${path}`
+}
+
 function vanishedKeys({ path, item, stat }: IndexEntry): string[] {
-  return [inodeKey(stat), `path ${path}`, ...contentKeys(path, item, stat)]
+  return [inodeKey(stat), pathKey(path), ...contentKeys(path, item, stat)]
 }
 
 /** Keys by content and time; none for empty files, which are all alike. Times are rounded, as a FAT remount does. */
