@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLog } from '../../src/base/log.ts'
-import { claimDisk } from '../../src/content/pins/holder/fetch.ts'
+import { claimDisk } from '../../src/content/pins/holder/group-space.ts'
 import { PendingWrites } from '../../src/core/pending-writes.ts'
 import { Headroom } from '../../src/folders/space/headroom.ts'
 import { VirtualClock } from '../twins/clock.ts'

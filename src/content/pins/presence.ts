@@ -2,13 +2,16 @@
 // grace period. Departure times are stored as wall time and survive restarts. A wrong clock can cause an unnecessary
 // copy, but never the loss of a needed one. *Voters* are the members that count toward majorities, and *sleepers* are
 // machines that are often off.
+//
+// A member is *here* until it leaves or is declared dead. Majorities use a stricter test, which is in headcount.ts.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import type { Clock } from '../../base/clock.ts'
-import { type Member, sleepersOf, votersOf } from '../../core/member.ts'
+import { type Member, sleepersOf } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
+import { type Count, Headcount } from './headcount.ts'
 import { pinTimes } from './limits.ts'
 import type { PinsDeps, PinsSettings } from './ports.ts'
 
@@ -21,30 +24,18 @@ type PresenceDeps = Pick<PinsDeps, 'membership' | 'clock' | 'standby'> & { table
 /** The grace periods. The copies of a member that is offline for longer are replaced. */
 type Graces = Pick<PinsSettings, 'graceMs' | 'sleepMs'>
 
-interface Count {
-  readonly joined: number
-  readonly seen: number
-}
-
-const hasMajority = ({ joined, seen }: Count): boolean => 2 * seen > joined
-
 export class Presence {
   readonly #membership: Membership
   readonly #table: Table
   readonly #clock: Clock
-  readonly #standby: (peer: PeerId) => boolean
+  readonly #headcount: Headcount
   #graces: Graces
   /** Wall time since when a member has been away. */
   readonly #awaySince = new Map<PeerId, number>()
   /** Members whose time of departure is not in the table yet. */
   readonly #unstored = new Set<PeerId>()
-  readonly #openedAtMs: number
   /** For each member, the monotonic times of the first and last of its consecutive unanswered requests. */
   readonly #unresponsive = new Map<PeerId, { sinceMs: number; lastMs: number }>()
-  #counted: Count = { joined: 0, seen: 0 }
-  #votes: Count = this.#counted
-  /** Monotonic time since when at least one other member has been online. */
-  #companySinceMs: number | undefined
   /** Monotonic time since when a member has been online. */
   #hereSince = new Map<PeerId, number>()
 
@@ -52,9 +43,8 @@ export class Presence {
     this.#membership = membership
     this.#table = table
     this.#clock = clock
-    this.#standby = standby
     this.#graces = graces
-    this.#openedAtMs = clock.monotonicMs()
+    this.#headcount = new Headcount({ membership, clock, standby })
 
     for (const [row, bytes] of table.range({ from: prefix, to: prefixEnd }))
       this.#awaySince.set(row.slice(prefix.length) as PeerId, Number(decode(bytes)))
@@ -86,9 +76,10 @@ export class Presence {
       // An offline member is not expected to answer, so an absence ends its run of unanswered requests.
       this.#unresponsive.delete(peer)
 
-      // Store the departure if it is new, or lies in the future because the clock was set back.
       const wasUnstored = this.#unstored.delete(peer)
-      if (wasUnstored || sinceMs === undefined || sinceMs > nowMs) {
+      const isNewDeparture = wasUnstored || sinceMs === undefined
+      const wasClockSetBack = sinceMs !== undefined && sinceMs > nowMs
+      if (isNewDeparture || wasClockSetBack) {
         const departedMs = Math.min(sinceMs ?? nowMs, nowMs)
         this.#awaySince.set(peer, departedMs)
         await this.#table.write([{ put: prefix + peer, value: encode(departedMs) }])
@@ -119,11 +110,12 @@ export class Presence {
     return this.sleeps(peer) ? sleepMs : graceMs
   }
 
+  /** True for this machine, and for a member that has neither left nor been declared dead. */
   isHere({ peer, state, liveness }: Member): boolean {
     return peer === this.#membership.self || (state !== 'left' && liveness !== 'dead')
   }
 
-  /** True for a member that has neither left nor been declared dead. */
+  /** `isHere` for a peer ID. False for an unknown peer. */
   seesPeer(peer: PeerId): boolean {
     const member = this.#membership.member(peer)
     return member !== undefined && this.isHere(member)
@@ -190,41 +182,37 @@ export class Presence {
     return sinceMs === undefined ? undefined : Math.max(0, sinceMs + this.graceOf(peer) - this.#clock.nowMs())
   }
 
-  /**
-   * The number of joined members, and how many are seen (`#isSeen`), as of the last update. If no majority of all
-   * members is seen, but a majority of the `standby` members is, both numbers cover only the `standby` members.
-   */
+  /** How many members have joined, and how many of them are seen, as of the last update. */
   get counted(): Count {
-    return this.#counted
+    return this.#headcount.ofMembers
   }
 
   /** Like `counted`, for the voters. */
   get votes(): Count {
-    return this.#votes
+    return this.#headcount.ofVoters
   }
 
   /** True while more than half of the voters are seen. A peer that sees fewer may itself be cut off. */
   get seesMajority(): boolean {
-    return hasMajority(this.#votes)
+    return this.#headcount.seesMajority
   }
 
   /**
-   * True if sleepers may make copies although no majority of voters is seen: every absent voter is past its grace
-   * period. False for a short time after this peer first reaches another member, because it may be about to reach a
-   * voter too.
+   * True if copies may be added although no majority of voters is seen. That requires a cluster with sleepers, in which
+   * every absent voter is past its grace period.
    */
   get mayAdd(): boolean {
     if (this.seesMajority || sleepersOf(this.#membership.view()).size === 0) return false
 
-    const nowMs = this.#clock.monotonicMs()
-    if (this.#companySinceMs === undefined || nowMs - this.#companySinceMs < pinTimes.membersSeenMs) return false
+    // A peer that has only just reached another member may be about to reach a voter too.
+    if (!this.#headcount.hasHadCompanyFor(pinTimes.membersSeenMs)) return false
 
-    return this.#voters().every(({ peer }) => this.seesPeer(peer) || this.isGone(peer))
+    return this.#headcount.voters().every(({ peer }) => this.seesPeer(peer) || this.isGone(peer))
   }
 
   /** Call after this machine has slept: it cannot know whether other members were online meanwhile. */
   woke(): void {
-    this.#companySinceMs = undefined
+    this.#headcount.forgetCompany()
   }
 
   /** True if a member has left, or has been online for long enough to deliver what it wrote while it was cut off. */
@@ -237,40 +225,10 @@ export class Presence {
 
   /** Updates the counts, and the times since which members have been online. */
   #recount(): void {
-    const joined = this.#membership.members().filter(({ state }) => state === 'joined')
-    this.#counted = this.#count(joined)
-    this.#votes = this.#count(this.#voters())
-
-    const hasCompany = joined.some((member) => member.peer !== this.#membership.self && this.#isSeen(member))
-    if (hasCompany) this.#companySinceMs ??= this.#clock.monotonicMs()
-    else this.#companySinceMs = undefined
+    this.#headcount.recount()
 
     const here = this.#membership.members().filter((member) => this.isHere(member))
     this.#hereSince = new Map(here.map(({ peer }) => [peer, this.#hereSince.get(peer) ?? this.#clock.monotonicMs()]))
-  }
-
-  #voters(): Member[] {
-    const voters = new Set(votersOf(this.#membership.view().members).map(({ peer }) => peer))
-    return this.#membership.members().filter(({ peer }) => voters.has(peer))
-  }
-
-  #count(joined: Member[]): Count {
-    const among = (members: Member[]): Count => ({
-      joined: members.length,
-      seen: members.filter((member) => this.#isSeen(member)).length,
-    })
-
-    const all = among(joined)
-    const standby = among(joined.filter(({ peer }) => this.#standby(peer)))
-    return !hasMajority(all) && hasMajority(standby) ? standby : all
-  }
-
-  // Suspected members do not count, because suspicion is the first sign of being cut off. A peer that has just started
-  // assumes that all members are alive, so at first it counts only those that it has met.
-  #isSeen({ peer, liveness }: Member): boolean {
-    if (peer === this.#membership.self) return true
-    const isNew = this.#clock.monotonicMs() - this.#openedAtMs < pinTimes.membersSeenMs
-    return liveness === 'alive' && (!isNew || this.#membership.proven(peer))
   }
 
   async #forgetAbsence(peer: PeerId): Promise<void> {

@@ -1,5 +1,5 @@
 // The options with which a caller pins a DAG, unpins it and waits for its copies. Types only; pins.ts has the
-// operations.
+// operations. A *holder* is a member that keeps a copy. A large DAG is replicated in parts, called *groups*.
 
 import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
@@ -18,16 +18,23 @@ export interface PinOptions extends Abortable {
   writer?: RootsChange['writer']
   /** The number of blocks, if known. */
   blocks?: number | undefined
-  /** The groups, if they were published during the add. The blocks then need not be local, and no own copy is kept. */
+  /**
+   * Set if the content's groups were already published while it was being added. Its blocks then need not be on this
+   * machine, which keeps no copy of its own.
+   */
   streamed?: SetBuilder | undefined
   /** When the request expires, by this peer's wall clock. It is converted to cluster time. */
   expiresMs?: number | undefined
   /** Keep no local copy: this peer is not chosen as a holder. */
   offload?: boolean | undefined
+  /** Pins of one series, such as the states of a folder, have the same holders, so only new blocks are transferred. */
   series?: Series | undefined
   /** An earlier root that has most of the same blocks. If it is pinned, the new pin gets the same holders. */
   base?: CID | undefined
-  /** Like `base`, for a pin that may have other content. */
+  /**
+   * An earlier root that this pin replaces, and with which it may share no blocks. The new pin gets the same holders
+   * only if it is no larger than a group.
+   */
   replaced?: CID | undefined
   /** The pin's display name. */
   label?: string | undefined
@@ -38,10 +45,11 @@ export interface PinOptions extends Abortable {
 }
 
 export interface UnpinOptions extends Abortable {
+  /** Skips the trash, from which an ended pin could otherwise be restored. */
   isFinal?: boolean | undefined
   /**
-   * True if potluck unpins by itself, not at a user's request. Any role may do that, and the holders' custody is not
-   * released.
+   * True if potluck unpins by itself, not at a user's request. Any role may do that, but it does not release the copies
+   * that holders keep in custody, their safeguard against forged removals (custody/custody.ts).
    */
   isAutomatic?: boolean | undefined
   /** Ends only the pin request with this tag. Use it with `isAutomatic`. */

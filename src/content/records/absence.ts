@@ -1,5 +1,5 @@
-// Determines whether the records would keep their quorums without this member. Only the members count that answer now
-// and have compared their records with this one, which also brings a restarted member up to date.
+// Determines whether the records would keep their quorums without this member. Another member counts toward a quorum
+// only if it answers now and has compared its records with this one. That comparison also updates a restarted member.
 //
 // There are four kinds of obstacles. `quorum`: too few owners of some partition would remain. `handoff`: this member
 // still has writes to deliver (*hints*), or the ring has just changed. `majority`: too few voters would remain for
@@ -52,7 +52,7 @@ const answerMs = 10_000
 /** What would be unavailable without this member. Empty if nothing would. */
 export async function obstaclesToAbsence(deps: AbsenceDeps, signal: AbortSignal): Promise<RecordsObstacle[]> {
   const { membership, rings, layouts, replica } = deps
-  const { epoch } = rings
+  const epochBefore = rings.epoch
   const answers = await askMembers(deps, signal)
 
   const obstacles: RecordsObstacle[] = []
@@ -67,7 +67,8 @@ export async function obstaclesToAbsence(deps: AbsenceDeps, signal: AbortSignal)
   if (lackingOwners) addObstacle('quorum', lackingOwners)
 
   const undelivered = replica.hints.owners().filter((peer) => answers.has(peer))
-  if (undelivered.length > 0 || epoch !== rings.epoch) addObstacle('handoff', undelivered)
+  const hasRingChanged = epochBefore !== rings.epoch
+  if (undelivered.length > 0 || hasRingChanged) addObstacle('handoff', undelivered)
 
   const layout = layouts.current
   if (!layout) return obstacles
@@ -113,12 +114,12 @@ function allPartitions(): number[] {
   return [...Array(partitionCount).keys()]
 }
 
-/** The members that do not count, of the groups without a majority. Undefined if every group has one. */
-function lackingIn(groups: readonly (readonly PeerId[])[], counts: (peer: PeerId) => boolean): PeerId[] | undefined {
-  const withoutMajority = groups.filter((owners) => !isMet(majority(owners), counts))
+/** Finds the groups in which the ready members are no majority, and returns their other members. Undefined if none. */
+function lackingIn(groups: readonly (readonly PeerId[])[], isReady: (peer: PeerId) => boolean): PeerId[] | undefined {
+  const withoutMajority = groups.filter((owners) => !isMet(majority(owners), isReady))
 
   if (withoutMajority.length === 0) return undefined
-  return [...new Set(withoutMajority.flat())].filter((peer) => !counts(peer))
+  return [...new Set(withoutMajority.flat())].filter((peer) => !isReady(peer))
 }
 
 async function askMembers(deps: AbsenceDeps, signal: AbortSignal): Promise<Map<PeerId, Answered>> {
@@ -127,9 +128,11 @@ async function askMembers(deps: AbsenceDeps, signal: AbortSignal): Promise<Map<P
 
   const ask = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
     const { id: voterId } = expect(await peers.ask(peer, { type: 'status' }, { signal }), 'status')
+    // If one of the next steps fails, the member is reported as behind rather than silent.
     answers.set(peer, { voterId, isCaughtUp: false })
 
     await antiEntropy.compareWith(peer, signal)
+    // A fetch of no keys returns only the member's state, which says whether it is still receiving records.
     const { isReceiving } = expect(await peers.ask(peer, { type: 'fetch', keys: [] }, { signal }), 'records')
     answers.set(peer, { voterId, isCaughtUp: !isReceiving })
   }

@@ -10,14 +10,12 @@ import { syncTogether } from '../system/sync-together.ts'
 import type { Place } from './placed.ts'
 import { leaveForLater, writeWhole } from './temporary.ts'
 
+/** A file that waits in memory to be written. To *place* a file is to move it from its temporary name to its path. */
 export interface Gathered extends SmallFile {
   /** Moves the file to its final path. Used only if the batch is small, or the batched write or move has failed. */
   place: (temporary: string, path: string) => Promise<void>
-  /**
-   * Called once the file is at its path. The argument is its inode and change time, or undefined if the file was moved
-   * individually by the `place` function above.
-   */
-  onPlaced?: (place: Place | undefined) => void
+  /** Called once the file is at its path, with its inode and change time if it was moved as part of a batch. */
+  onPlaced?: (identity: Place | undefined) => void
 }
 
 export interface SmallFilesDeps {
@@ -42,7 +40,7 @@ export class SmallFiles {
     this.#deps = deps
   }
 
-  /** Queues a file, which is at its path after the next `place`. Throws if an earlier batch has failed. */
+  /** Queues a file. It is at its path once `SmallFiles.place` resolves. Throws if an earlier batch has failed. */
   async write(file: Gathered): Promise<void> {
     while (this.#isFull && !this.#failure) {
       if (this.#runningBatches.size < runningBatchesMax) this.#startBatch()
@@ -98,9 +96,10 @@ async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> 
 async function placeIndividually(deps: SmallFilesDeps, files: Gathered[]): Promise<void> {
   const failures: unknown[] = []
   await using lanes = new Lanes(limits.filesInFlightMax, {})
-  for (const { path, bytes, onPlaced, ...options } of files) {
+  for (const { path, bytes, onPlaced, ...writeOptions } of files) {
+    // `writeWhole` writes a temporary file, and then calls the file's own `place` function from `writeOptions`.
     await lanes.start(() =>
-      writeWhole(deps, path, [bytes], options).then(
+      writeWhole(deps, path, [bytes], writeOptions).then(
         () => onPlaced?.(undefined),
         (error) => {
           failures.push(error)

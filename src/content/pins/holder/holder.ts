@@ -27,6 +27,7 @@ import type { HolderProgress, HoldRequest, KeyedProgress } from '../messages.ts'
 import { decodePinOf, isOfPin, isWanted, type Pin, setOfKey } from '../pin.ts'
 import type { Reservation } from '../room.ts'
 import { oldestTrash } from '../trash.ts'
+import type { Attempt } from './attempt.ts'
 import type { Replica } from './copy-index.ts'
 import {
   admit,
@@ -41,8 +42,9 @@ import {
   progressOf,
   retryNow,
 } from './decide.ts'
-import { type Attempt, fetchGroup, fetchPin } from './fetch.ts'
+import { fetchPin } from './fetch.ts'
 import { fetchBatch } from './fetch-batch.ts'
+import { fetchGroup } from './fetch-group.ts'
 import { type Gate, HoldObstacles } from './obstacles.ts'
 import { FetchQueue } from './queue.ts'
 import { Rechecks } from './rechecks.ts'

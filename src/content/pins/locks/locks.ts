@@ -2,30 +2,26 @@
 // its notice arrives, so nothing that later happens to records, copies or membership releases its blocks. Only
 // expiry.ts does; merging replaces a manifest with one that lists the same blocks and more.
 // A *manifest* lists the blocks of a group. A *notice* in the group's record asks holders to keep it for a period.
+// A *set* is all the groups of one folder or pin.
 
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
-import { logged } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'
-import { chunksOf } from '../../../base/parallel.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
-import { isSealed, keyOfBlock } from '../../../core/block.ts'
-import { parseCid } from '../../../core/cid.ts'
-import { limits } from '../../../core/limits.ts'
 import type { BlockStore, TableOperation, TransactionalTable } from '../../../core/ports.ts'
 import { type NamedRoots, type Reason, releasesOf, superseded } from '../../../core/roots.ts'
 import { rowsBelow } from '../../../core/rows.ts'
 import type { Copy } from '../custody/custody.ts'
 import { wholeMs } from '../custody/formats.ts'
-import { groupLimits } from '../groups/limits.ts'
-import { buildManifest, bytesOf, compareManifests, noContents, readManifest } from '../groups/manifest.ts'
 import { groupPrefix, prefixOfSet, setOfKey } from '../pin.ts'
 import type { Entry } from '../ports.ts'
 import { type LockedState, lockRootPrefix, type Now } from '../retention.ts'
-import { type Kept, type LockedGroup, lockedGroups, lockedStates, type Seen } from './formats.ts'
+import { type Kept, type LockedGroup, lockedGroups, type Seen } from './formats.ts'
+import { addKept, mergeClosestPair, readLiveEntries } from './kept-manifests.ts'
 import { lockLimits } from './limits.ts'
+import { forgetStates, statesBelow, stateWritesFor } from './locked-states.ts'
 import { idOfNotice, inForce, type Notice, outlasts } from './notices.ts'
-import { closestPair, isCapped, joinKept, remainingMs } from './rules.ts'
+import { isCapped, remainingMs } from './rules.ts'
 
 interface LocksDeps {
   log: Log
@@ -34,6 +30,10 @@ interface LocksDeps {
   named: NamedRoots
   store: BlockStore
   clock: Clock
+  /**
+   * The time that has provably passed here, so that a wrong clock cannot end a lock early. `elapsedAtMostMs` adds stops
+   * and sleeps that are not confirmed yet. `expiredBeforeMs(0)` is the wall time that has certainly been reached.
+   */
   passed: () => { elapsedMs: number; elapsedAtMostMs: number; expiredBeforeMs(periodMs: number): number }
 }
 
@@ -49,7 +49,6 @@ export interface LockedSet {
   isCapped: boolean
 }
 
-const statePrefix = 'state/'
 const nameOf = (key: string, root: string): string => `${lockRootPrefix}${key} ${root}`
 const rootsOf = (group: LockedGroup | undefined): Set<string> => new Set(group?.kept.map(({ root }) => root))
 
@@ -58,6 +57,7 @@ export class Locks {
   readonly #groups = new Map<string, LockedGroup>()
   readonly #deps: LocksDeps
   readonly #turns = new TurnsByKey<string>()
+  /** The setting `lock.max`: the longest period for which this machine keeps a lock. 0 turns locks off. */
   #maxMs: number
   /** Called when a lock may end sooner than all that were known. */
   onChange: () => void = () => {}
@@ -117,7 +117,7 @@ export class Locks {
 
   /** The locked folder states of a set, oldest first. */
   states(set: string): LockedState[] {
-    return this.#statesBelow(prefixOfSet(set)).sort((a, b) => a.seenMs - b.seenMs)
+    return statesBelow(this.#deps, prefixOfSet(set)).sort((a, b) => a.seenMs - b.seenMs)
   }
 
   manifests(set: string): CID[] {
@@ -128,7 +128,7 @@ export class Locks {
 
   /** The blocks of a set's kept manifests, one manifest at a time. A damaged one is left out. */
   async *entries(set: string): AsyncGenerator<readonly Entry[]> {
-    for (const root of this.manifests(set)) yield (await this.#readLiveEntries(`${root}`)) ?? []
+    for (const root of this.manifests(set)) yield (await readLiveEntries(this.#deps, `${root}`)) ?? []
   }
 
   /**
@@ -147,24 +147,26 @@ export class Locks {
       const isCurrent = pin.cid === manifest
       const sinceMs = wholeMs(this.#deps.passed().elapsedAtMostMs)
 
+      // Keep the manifest for each new notice.
       let { kept } = before
       for (const notice of unseenNotices) {
-        const isCovered = !isCurrent && kept.some((old) => old.root === manifest && outlasts(old.notice, notice))
-        if (isCovered) continue
+        const isAlreadyKept = (old: Kept): boolean => old.root === manifest && outlasts(old.notice, notice)
+        if (!isCurrent && kept.some(isAlreadyKept)) continue
 
         const next = { notice, sinceMs, root: manifest, sizeBytes: pin.sizeBytes, isHeld, extraMs: 0 }
-        kept = await this.#addKept(kept, next)
+        kept = await addKept(this.#deps, kept, next)
       }
       if (kept === before.kept) return
 
       // While too many manifests are kept, merge one pair for each new notice.
       using lease = this.#deps.store.lease('a locked manifest')
       for (let count = 0; count < unseenNotices.length && kept.length > lockLimits.keptMax; count++)
-        kept = await this.#mergeClosestPair(kept, lease)
+        kept = await mergeClosestPair(this.#deps, kept, lease)
 
+      // Store the result. A notice that was seen before keeps its original time.
       const seenOf = (notice: Notice): Seen => seenById.get(idOfNotice(notice)) ?? { notice, sinceMs }
       const seen = isCurrent ? notices.map(seenOf) : before.seen
-      const stateWrites = isCurrent ? this.#stateWrites(key, pin) : []
+      const stateWrites = isCurrent ? stateWritesFor(this.#deps, key, pin) : []
       await this.#store(key, { ...before, seen, kept }, superseded, stateWrites)
 
       if (kept.length > before.kept.length) this.onChange()
@@ -179,108 +181,10 @@ export class Locks {
       if (after === before) return false
 
       const isFreed = rootsOf(after).size < rootsOf(before).size
-      if (isFreed) await this.#forgetStates(key, rootsOf(after))
+      if (isFreed) await forgetStates(this.#deps, key, rootsOf(after))
       await this.#store(key, after, reason, [])
       return isFreed
     })
-  }
-
-  /**
-   * Adds `next` to the kept manifests. An earlier entry is dropped if the notice of `next` outlasts it and the manifest
-   * of `next` is known to list all its blocks.
-   */
-  async #addKept(kept: readonly Kept[], next: Kept): Promise<Kept[]> {
-    const outlasted = kept.filter(({ notice }) => outlasts(next.notice, notice))
-    const last = outlasted.at(-1)?.root
-
-    const comparing = last ? compareManifests(this.#deps.store, CID.parse(last), CID.parse(next.root)) : undefined
-    // If the manifests cannot be compared, both are kept.
-    const difference = await comparing?.catch(() => undefined)
-    const hasGrown = difference?.removed.live.length === 0
-
-    const replaced = outlasted.filter(({ root }) => root === next.root || (hasGrown && root === last))
-    return [...kept.filter((old) => !replaced.includes(old)), next]
-  }
-
-  /**
-   * Merges the two kept manifests that `closestPair` chooses. Tries another pair if a manifest is unreadable, only one
-   * of them is sealed, or together they list too many blocks. Returns `kept` if no pair can be merged.
-   */
-  async #mergeClosestPair(kept: readonly Kept[], lease: ReturnType<BlockStore['lease']>): Promise<readonly Kept[]> {
-    let candidates = kept
-    for (let pair = closestPair(kept); pair; pair = closestPair(candidates)) {
-      const [a, b] = pair
-      candidates = candidates.filter((candidate) => candidate !== a)
-
-      const liveOfA = await this.#readLiveEntries(a.root)
-      const liveOfB = await this.#readLiveEntries(b.root)
-      if (!liveOfA || !liveOfB) continue
-
-      const live = withoutDuplicates([...liveOfA, ...liveOfB])
-      if (live.length > groupLimits.blocksMax) continue
-
-      const isEncrypted = isSealed(CID.parse(a.root))
-      if (isEncrypted !== isSealed(CID.parse(b.root))) continue
-
-      const { root, blocks } = buildManifest({ ...noContents, live }, undefined, isEncrypted)
-      await using writer = this.#deps.store.writer(lease)
-      for (const block of blocks) await writer.put(block)
-      await writer.flush()
-
-      const mergedEntry = { ...joinKept(a, b), root: `${root}`, sizeBytes: bytesOf(live) }
-      return kept.filter((old) => old !== a).map((old) => (old === b ? mergedEntry : old))
-    }
-    return kept
-  }
-
-  async #readLiveEntries(root: string): Promise<readonly Entry[] | undefined> {
-    const { store, log } = this.#deps
-    const contents = await readManifest(store, CID.parse(root)).catch(logged(log, 'read a manifest'))
-    return contents?.live
-  }
-
-  /**
-   * The write that records a group's folder state as locked, if that state is new and stored here. Earlier states stay,
-   * because a holder cannot tell whether a later one is forged.
-   */
-  #stateWrites(key: string, { group, label }: Copy['pin']): TableOperation[] {
-    const { table, clock, store } = this.#deps
-    const subject = parseCid(group?.subject)
-
-    const put = `${statePrefix}${key} ${subject}`
-    if (!subject || !store.has(subject) || table.get(put)) return []
-
-    return [{ put, value: lockedStates.encode({ name: label?.name, seenMs: wholeMs(clock.nowMs()) }) }]
-  }
-
-  #statesBelow(start: string): LockedState[] {
-    return Array.from(this.#deps.table.range(rowsBelow(statePrefix + start)), ([row, value]) => {
-      const at = row.lastIndexOf(' ')
-      return {
-        key: row.slice(statePrefix.length, at),
-        subject: CID.parse(row.slice(at + 1)),
-        ...lockedStates.decode(value),
-      }
-    })
-  }
-
-  /**
-   * Deletes a group's locked states that none of these manifests lists. Deletes nothing if a manifest is unreadable.
-   */
-  async #forgetStates(key: string, roots: ReadonlySet<string>): Promise<void> {
-    let unlistedStates = this.#statesBelow(`${key} `).filter((state) => state.key === key)
-    for (const root of roots) {
-      if (unlistedStates.length === 0) return
-
-      const live = await this.#readLiveEntries(root)
-      if (!live) return
-
-      const listed = new Set(live.map(({ cid }) => keyOfBlock(cid)))
-      unlistedStates = unlistedStates.filter(({ subject }) => !listed.has(keyOfBlock(subject)))
-    }
-
-    for (const batch of chunksOf(unlistedStates, limits.tableBatchMax))
-      await this.#deps.table.write(batch.map(({ subject }) => ({ delete: `${statePrefix}${key} ${subject}` })))
   }
 
   async #store(key: string, group: LockedGroup | undefined, reason: Reason, more: TableOperation[]): Promise<void> {
@@ -314,15 +218,4 @@ function summarize(set: string, groups: readonly LockedGroup[], now: Now): Locke
     hasHold: dated.length < all.length,
     isCapped: all.some((kept) => isCapped(kept, now.maxMs)),
   }
-}
-
-/** Deduplicates by CID and label together, so that an entry with a forged label cannot displace the true one. */
-function withoutDuplicates(entries: readonly Entry[]): Entry[] {
-  const byId = new Map<string, Entry>()
-  for (const entry of entries) {
-    const { cid, label = new Uint8Array() } = entry
-    byId.set(keyOfBlock(cid) + Buffer.from(label).toString('latin1'), entry)
-  }
-
-  return [...byId.values()]
 }
