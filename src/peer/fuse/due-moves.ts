@@ -1,6 +1,8 @@
-// Records which local files of a mount (those that are not shared) have yet to follow a directory that another machine
-// has moved. A move is noticed by the change of the directory's version tag. The new tags and the moves are saved
-// together, so that no move is planned twice: after a swap, that would move the files back.
+// A mount keeps ignored files locally, without sharing them. If another machine moves their directory, they must follow
+// it. Such a move is *due* until it has been carried out, and this file records the due moves.
+//
+// A directory's move is noticed by the change of its version tag. The new tags and the due moves are saved together, so
+// that no move is planned twice: after two directories were swapped, that would move the files back.
 import { existsSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -12,6 +14,7 @@ import { childOf, nameOf, parentOf } from './paths.ts'
 import type { PeerCalls } from './protocol.ts'
 import { replaceFile } from './replace-file.ts'
 import type { Rules } from './rules.ts'
+import { nothingSaved, parseSaved } from './saved-moves.ts'
 
 interface DueMovesDeps {
   peer: PeerCalls
@@ -20,34 +23,8 @@ interface DueMovesDeps {
   rules: Rules
 }
 
-const nothingSaved = JSON.stringify({ tags: [], targets: [] })
-
-type Pairs = [string, string][]
-
-const isText = (value: unknown): boolean => typeof value === 'string'
-
-/** Matches a path with a zero byte, or with a name that is empty, `.` or `..`. */
-const unsafePath = /(^|\/)\.{0,2}(\/|$)|\0/
-const isPath = (value: unknown): boolean => typeof value === 'string' && !unsafePath.test(value)
-
-function isPairs(value: unknown, isValid: (half: unknown) => boolean): value is Pairs {
-  const isPair = (pair: unknown): boolean => Array.isArray(pair) && pair.length === 2 && pair.every(isValid)
-  return Array.isArray(value) && value.every(isPair)
-}
-
-/** A damaged file counts as empty. Files that had yet to move then stay where they are, and remain ignored. */
-function parseSaved(text: string): { tags: Pairs; targets: Pairs } {
-  try {
-    const { tags, targets } = JSON.parse(text)
-    if (isPairs(tags, isText) && isPairs(targets, isPath)) return { tags, targets }
-  } catch {
-    // Not a JSON object.
-  }
-  return { tags: [], targets: [] }
-}
-
 export class DueMoves {
-  /** The new path of each local entry that has yet to move, by its present path. */
+  /** The due moves: the new path of each local entry, by its present path. */
   readonly targets: Map<string, string>
   readonly #deps: DueMovesDeps
   readonly #file: string
@@ -86,21 +63,30 @@ export class DueMoves {
     const found = await this.#deps.peer.locate(lastSeen)
     const moves = new Map(found.moves)
 
-    // The directory that a waiting entry is to follow may have moved again.
-    for (const [path, target] of this.targets) {
-      const directory = moves.get(parentOf(target)) ?? parentOf(target)
-      this.targets.set(path, childOf(directory, nameOf(target)))
-    }
-    for (const [from, to] of moves) this.#addFollowers(from, to)
-    for (const [path, target] of this.targets) {
-      if (path === target) this.targets.delete(path)
-    }
+    this.#redirectTargets(moves)
+    for (const [from, to] of moves) this.#addEntriesOf(from, to)
+    this.#dropMovesInPlace()
 
     this.#tags = new Map(found.tags)
   }
 
-  /** Adds the entries of a moved directory that are ignored at their old or new paths, unless they are already due. */
-  #addFollowers(from: string, to: string): void {
+  /** Updates the due moves whose target directory has moved again. */
+  #redirectTargets(directoryMoves: ReadonlyMap<string, string>): void {
+    for (const [path, target] of this.targets) {
+      const directory = directoryMoves.get(parentOf(target)) ?? parentOf(target)
+      this.targets.set(path, childOf(directory, nameOf(target)))
+    }
+  }
+
+  /** An entry need not move if its directory has returned to where it was. */
+  #dropMovesInPlace(): void {
+    for (const [path, target] of this.targets) {
+      if (path === target) this.targets.delete(path)
+    }
+  }
+
+  /** Adds a due move for each entry of a moved directory that is ignored at its old or new path. */
+  #addEntriesOf(from: string, to: string): void {
     const { local, rules } = this.#deps
 
     for (const name of local.namesIn(from)) {
@@ -108,9 +94,10 @@ export class DueMoves {
       const target = childOf(to, name)
       const isFolder = local.entryAt(path)?.type === 'folder'
 
+      // `ignores` includes the paths that stay ignored because of a move. `matches` consults only the ignore rules.
       const isIgnored = rules.ignores(path, isFolder) || rules.matches(target, isFolder)
-      const isDue = !withAncestors([path]).isDisjointFrom(this.targets)
-      if (isIgnored && !isDue) this.targets.set(path, target)
+      const isAlreadyDue = [...withAncestors([path])].some((pathOrAncestor) => this.targets.has(pathOrAncestor))
+      if (isIgnored && !isAlreadyDue) this.targets.set(path, target)
     }
   }
 

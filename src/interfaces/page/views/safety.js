@@ -43,7 +43,7 @@ function calmHeadline({ status: { safety }, members, folders, isNew }, hasNotes)
   if (hasNotes) return { title: 'Your files are safe, with exceptions', advice }
 
   // Leave out folders with 0 copies, so that an empty folder does not lower the minimum.
-  const copies = folders.flatMap(({ replication }) => replication?.copiesWithAway || [])
+  const copies = folders.map(({ replication }) => replication?.copiesWithAway ?? 0).filter((count) => count > 0)
   const where = copies.length > 0 ? ` on ${counted(Math.min(...copies), 'machine')}` : ''
   return { title: folders.length > 0 ? `Your files are safe${where}` : 'All stored data is safe', advice }
 }
@@ -56,35 +56,53 @@ export function Safety(props) {
 
   const mood = moodOf(props)
   const heldBytes = status.replicas?.heldBytes ?? 0
-  const zone = members.find(({ self }) => self)?.zone
+  const keepsOnlyCopies = folders.length === 0 && heldBytes > 0
 
   const { urgent, notes } = headlinesOf(isNew ? { problems: status.problems ?? [] } : status, viewer)
-  const [first = calmHeadline(props, notes.length > 0), ...otherUrgent] = urgent
+  const first = urgent[0] ?? calmHeadline(props, notes.length > 0)
+  const others = [...urgent.slice(1), ...notes]
 
-  // Forgetting a machine is the last resort, so its button is not highlighted.
-  const isMain = mood === 'ill' && status.problems?.[0]?.kind !== 'absent'
-  const endedOffSiteProblem = status.problems?.find(({ id }) => viewer.isAdmin && id.startsWith('off-site/'))
+  // Forgetting an absent machine is the last resort, so that button is not highlighted.
+  const highlightsButton = mood === 'ill' && status.problems?.[0]?.kind !== 'absent'
+  // A problem with such an ID reports that a machine no longer provides the off-site copy. Admins may dismiss it.
+  const offSiteProblem = status.problems?.find(({ id }) => viewer.isAdmin && id.startsWith('off-site/'))
 
   return html`
     <section class=${`safety ${mood}`}>
       <span class="seal"><${Icon} name=${seals[mood]} size=${28} /></span>
       <div>
         <h1>${first.title}</h1>
-        <${Advice} ...${first} isMain=${isMain} />
-        ${[...otherUrgent, ...notes].map((headline) => html`<div class="problem"><h2>${headline.title}</h2><${Advice} ...${headline} /></div>`)}
-        ${endedOffSiteProblem && html`<div class="buttons"><${Act} run=${() => ask('alerts/dismiss', { id: endedOffSiteProblem.id })}>Continue without an off-site copy<//></div>`}
+        <${Advice} ...${first} isMain=${highlightsButton} />
+        ${others.map(otherHeadline)}
+        ${offSiteProblem && dismissButton(offSiteProblem.id)}
         ${!isNew && html`<p class="quiet">${machinesText(members, folders, now)}</p>`}
-        ${folders.length === 0 && heldBytes > 0 && html`<p class="quiet">This machine keeps ${sizeText(heldBytes)} of copies for the cluster.</p>`}
-        ${
-          !isNew &&
-          html`<div class="questions">
-            <a href=${to('home', 'risk')}>What if this machine died?</a>
-            ${zone !== undefined && members.length > 1 && html`<a href=${to('home', 'zone', zone)}>What if this house burned?</a>`}
-          </div>`
-        }
+        ${keepsOnlyCopies && html`<p class="quiet">This machine keeps ${sizeText(heldBytes)} of copies for the cluster.</p>`}
+        ${!isNew && riskLinks(members)}
       </div>
     </section>
   `
+}
+
+/** @param {import('../headlines.js').Headline} headline */
+function otherHeadline(headline) {
+  return html`<div class="problem"><h2>${headline.title}</h2><${Advice} ...${headline} /></div>`
+}
+
+/** @param {string} id */
+function dismissButton(id) {
+  const dismiss = () => ask('alerts/dismiss', { id })
+  return html`<div class="buttons"><${Act} run=${dismiss}>Continue without an off-site copy<//></div>`
+}
+
+/** @param {MemberInfo[]} members */
+function riskLinks(members) {
+  const zone = members.find(({ self }) => self)?.zone
+  const asksAboutZone = zone !== undefined && members.length > 1
+
+  return html`<div class="questions">
+    <a href=${to('home', 'risk')}>What if this machine died?</a>
+    ${asksAboutZone && html`<a href=${to('home', 'zone', zone)}>What if this house burned?</a>`}
+  </div>`
 }
 
 /**

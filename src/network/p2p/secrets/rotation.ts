@@ -6,7 +6,6 @@
 // peer that the winner did not, the loser's author rotates again. With roles, which the "ledger" records, only admins
 // rotate, and rotation-rights.ts decides which peers get the secret and which get only the network key.
 
-import * as dagCbor from '@ipld/dag-cbor'
 import * as memberAdvice from '../../../advice/members.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -17,25 +16,18 @@ import type { Random } from '../../../base/random.ts'
 import { Turns } from '../../../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import { openCalls } from '../../../core/calls/calls.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Calls, Membership, Network, Signer } from '../../../core/ports.ts'
-import { equalRights, may, type Rights, requireRight } from '../../../core/rights.ts'
-import { bytes, count, exactBytes, flag, map, maybe, message } from '../../../core/shapes.ts'
+import { equalRights, may, requireRight } from '../../../core/rights.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import { NetError } from '../errors.ts'
-import { newSecret } from './keys.ts'
 import { rotationLimits } from './limits.ts'
-import { decodeRotation, openRotation, rotationOf, signRotation, storageFormOf } from './rotation-message.ts'
-import { formFor, leftUndone, needsReplacing, type RotateRequest, refusalOf } from './rotation-rights.ts'
+import { openRotation, rotationOf, signRotation } from './rotation-message.ts'
+import { encodeOffer, offers, ownRank, protocol, refused } from './rotation-offers.ts'
+import { isStorageForm, nextRotation, type RotationLedger, recipientsOf, signedFormFor } from './rotation-recipients.ts'
+import { leftUndone, needsReplacing, type RotateRequest, refusalOf } from './rotation-rights.ts'
 import { outranks, type Rank, type Rotation, rankOf, rotated, type Secrets } from './secrets.ts'
-
-/** What rotations need of the ledger. */
-export interface RotationLedger extends Pick<Rights, 'hasRoles' | 'roleOf' | 'wasAdmin' | 'onChange'> {
-  admitted(): PeerId[]
-  syncWith(peer: PeerId, options: Abortable): Promise<void>
-}
 
 const noLedger: RotationLedger = { ...equalRights, admitted: () => [], syncWith: async () => {} }
 
@@ -65,23 +57,6 @@ export interface Rotated {
    * secret expires.
    */
   missed: PeerId[]
-}
-
-const protocol = '/potluck/secret/1'
-
-const rankShape = map('rank', { generation: count('generation'), excludes: flag, hash: exactBytes('hash', 32) })
-const signedRotation = bytes('rotation', Number.POSITIVE_INFINITY)
-/**
- * A request carries the rank of the caller's secret (`have`) or a rotation to adopt (`take`). The response to `have`
- * asks for the caller's rotation (`want`), carries a newer one (`take`), or is empty.
- */
-const offers = message(map('form', { have: maybe(rankShape), want: flag, take: maybe(signedRotation) }), {
-  refuse: (what) => refused(`received an invalid update of the cluster secret: it has ${what}`),
-})
-
-/** Omits absent fields instead of encoding them as null. */
-function encodeOffer(offer: { have?: Rank; want?: true; take?: Uint8Array }): Uint8Array {
-  return dagCbor.encode(offer)
 }
 
 /** Starts answering other members' offers. The returned worker offers the secret to members that come back online. */
@@ -143,7 +118,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   async rotate(request: RotateRequest, options: Abortable = {}): Promise<Rotated> {
     const rotation = await this.#inTurn(() => this.#createRotation(request))
 
-    const others = this.#receivers(rotation).filter((peer) => peer !== this.#deps.network.self)
+    const others = recipientsOf(this.#ledger, rotation).filter((peer) => peer !== this.#deps.network.self)
     const reached = await this.#offerAll(others, options)
     this.wake()
 
@@ -191,14 +166,15 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     this.#rotationToRepeat = undefined
     if (repeated) return repeated
 
-    return this.#isRepairDue() ? { exclude: [], keepsTickets: true } : undefined
+    const isRepairDue = this.#advanceRepairTimer()
+    return isRepairDue ? { exclude: [], keepsTickets: true } : undefined
   }
 
   /**
-   * Whether this admin must replace a secret that does not match the roles. An isolated admin may merely have missed
-   * the needed rotation, so the delay starts only once it is connected to another member.
+   * Starts or clears the timer of a secret that does not match the roles. Returns true once this admin must replace it.
+   * An isolated admin may just have missed the needed rotation, so the timer restarts until it reaches another member.
    */
-  #isRepairDue(): boolean {
+  #advanceRepairTimer(): boolean {
     const { membership, clock } = this.#deps
     const isMismatch = this.#isMismatch()
     const nowMs = clock.monotonicMs()
@@ -233,46 +209,17 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
     if (request.exclude.includes(membership.self)) throw refused(`a peer cannot exclude itself; ${memberAdvice.leave}`)
 
-    const rotation = this.#nextRotation(ownSecrets, request)
+    const generation = Math.max(ownSecrets.generation, ...this.#refusedGenerations.values()) + 1
+    const rotation = nextRotation(this.#deps, this.#ledger, { ownSecrets, request, generation })
     await this.#adopt(ownSecrets, rotation, signRotation(signer, rotation))
     return rotation
   }
 
-  #nextRotation(ownSecrets: Secrets, { exclude, keepsTickets }: RotateRequest): Rotation {
-    const { membership, random, clock } = this.#deps
-    const ledger = this.#ledger
-
-    const recipients = this.#possibleRecipients().filter((peer) => !exclude.includes(peer))
-    const isStorage = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
-
-    const generation = Math.max(ownSecrets.generation, ...this.#refusedGenerations.values()) + 1
-    // Tickets, the invites of a cluster with roles, are void if they were issued before the generation `ticketsSince`.
-    const keptTicketsSince = keepsTickets ? rotationOf(ownSecrets)?.roles?.ticketsSince : undefined
-    const ticketsSince = keptTicketsSince ?? generation
-
-    return {
-      by: membership.self,
-      generation,
-      secret: newSecret(random),
-      members: recipients.filter((peer) => !isStorage(peer)),
-      ...(ledger.hasRoles && { roles: { storage: recipients.filter(isStorage), ticketsSince } }),
-      excluded: exclude,
-      startedMs: Math.round(clock.nowMs()),
-    }
-  }
-
-  /** With roles, the peers that the ledger admits. Otherwise this peer, and the members that have not left. */
-  #possibleRecipients(): PeerId[] {
-    const { membership } = this.#deps
-    const present = membership.members().filter(({ state, peer }) => state !== 'left' || peer === membership.self)
-    return this.#ledger.hasRoles ? this.#ledger.admitted() : present.map(({ peer }) => peer)
-  }
-
   async #adopt(ownSecrets: Secrets, rotation: Rotation, signed: Uint8Array): Promise<void> {
-    const receivers = this.#receivers(rotation)
+    const recipients = recipientsOf(this.#ledger, rotation)
     const nowMs = Math.round(this.#deps.clock.nowMs())
-    const next = rotated(ownSecrets, rotation, signed, nowMs, receivers)
-    const only = rotation.excluded.length > 0 ? receivers : undefined
+    const next = rotated(ownSecrets, rotation, signed, nowMs, recipients)
+    const only = rotation.excluded.length > 0 ? recipients : undefined
     await this.#deps.adopt(next, { only })
 
     this.#upToDate.clear()
@@ -346,7 +293,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
    * only once per author, who could otherwise force endless rotations, and only within `generationsSkippedMax`.
    */
   #noteFormerAdmin({ by, generation }: Rotation, ownSecrets: Secrets): void {
-    const isFormer = this.#ledger.roleOf(by) !== 'admin' && this.#ledger.wasAdmin(by, 0)
+    const wasEverAdmin = (): boolean => this.#ledger.wasAdmin(by, 0)
+    const isFormer = this.#ledger.roleOf(by) !== 'admin' && wasEverAdmin()
     const isTooFarAhead = generation > ownSecrets.generation + rotationLimits.generationsSkippedMax
     if (!isFormer || this.#refusedGenerations.has(by) || isTooFarAhead) return
 
@@ -375,6 +323,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       // the secret on.
       if (this.#ledger.hasRoles) await this.#ledger.syncWith(peer, options)
 
+      // Read these again, since the secret or the roles may have changed during the sync.
       const ownSecrets = this.#currentSecrets()
       const signed = this.#rotationFor(peer)
       if (!ownSecrets || !signed) return false
@@ -398,6 +347,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     const nowMs = this.#deps.clock.nowMs()
     if (!ownSecrets?.rotation) return []
 
+    // Once the earlier secrets have expired, a member that still has one can no longer connect to catch up.
     const isPreviousValid = ownSecrets.previous.some(({ untilMs }) => untilMs > nowMs)
     if (!isPreviousValid) return []
 
@@ -405,38 +355,15 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     if (!rotation) return []
 
     // A storage machine has only the storage form of the rotation, which is of no use to other roles.
-    const canGive = (peer: PeerId): boolean => !rotation.secretHash || this.#ledger.roleOf(peer) === 'storage'
-    const others = this.#receivers(rotation).filter((peer) => peer !== this.#deps.network.self)
+    const canGive = (peer: PeerId): boolean => !isStorageForm(rotation) || this.#ledger.roleOf(peer) === 'storage'
+    const others = recipientsOf(this.#ledger, rotation).filter((peer) => peer !== this.#deps.network.self)
     return others.filter((peer) => !this.#upToDate.has(peer) && canGive(peer))
-  }
-
-  /**
-   * The peers that should get a rotation. With roles, these are all admitted peers that are not excluded, even if the
-   * rotation does not list them.
-   */
-  #receivers({ members, excluded, roles }: Rotation): readonly PeerId[] {
-    if (!this.#ledger.hasRoles) return [...members, ...(roles?.storage ?? [])]
-
-    return this.#ledger
-      .admitted()
-      .filter((peer) => !excluded.includes(peer))
-      .slice(0, limits.membersMax)
   }
 
   /** The current rotation, signed, in the form that the peer may have. Undefined if this peer has none to give it. */
   #rotationFor(peer: PeerId): Uint8Array | undefined {
     const signed = this.#currentSecrets()?.rotation
-    if (!signed) return undefined
-
-    const rotation = decodeRotation(signed)
-    if (!rotation) return undefined
-
-    const form = formFor(this.#ledger, rotation, peer)
-    if (!form) return undefined
-    if (form === 'storage') return storageFormOf(signed)
-
-    const hasSecret = !rotation.secretHash
-    return hasSecret ? signed : undefined
+    return signed && signedFormFor(this.#ledger, signed, peer)
   }
 
   #currentSecrets(): Secrets | undefined {
@@ -450,13 +377,4 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       return work()
     })
   }
-}
-
-function ownRank(ownSecrets: Secrets): Rank {
-  const { excluded = [], secretHash } = rotationOf(ownSecrets) ?? {}
-  return rankOf({ generation: ownSecrets.generation, secret: ownSecrets.current.bytes, excluded, secretHash })
-}
-
-function refused(sentence: string): NetError {
-  return new NetError('ROTATION_REFUSED', sentence)
 }

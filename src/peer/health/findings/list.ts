@@ -1,12 +1,13 @@
 // Computes all findings: which content would not survive which loss, and why. These are pure functions; sentences.ts
 // has the texts. The first finding that is not a note is the verdict of `status`. problems/content.ts turns lasting
 // findings into problems, and views.ts translates them for `wait` and `risk`. A sleeper is a machine that is often off.
-// A sparse folder is one of which this machine keeps no copy that counts.
+// `facts.waiting` describes the content in the whole cluster that is waiting for copies.
 import type { LostFiles } from '../../../api/pins.ts'
 import { isTemporary } from '../off-site.ts'
 import type { SafetyFacts } from '../safety.ts'
-import { type Cause, type CopiesCause, causes, type Finding, levelOf, usualLevelOf } from './causes.ts'
+import { type Cause, causes, type Finding, levelOf, usualLevelOf } from './causes.ts'
 import type { FolderCopies } from './folder-copies.ts'
+import { awaitsSleepers, folderShortages, pinShortages } from './shortages.ts'
 import { diskFindings, mountFindings, unopenedFindings } from './unshared.ts'
 
 interface Loss {
@@ -16,18 +17,17 @@ interface Loss {
   copies?: FolderCopies
 }
 
-const order = Object.keys(causes) as Cause[]
+const causesByUrgency = Object.keys(causes) as Cause[]
 
-/**
- * The sort position. A finding with a milder level than is usual for its cause sorts with the findings of that level.
- */
+/** The sort position of a finding, which is normally that of its cause. */
 function rankOf(finding: Finding): number {
   const level = levelOf(finding)
-  if (level === usualLevelOf(finding.cause)) return order.indexOf(finding.cause)
+  if (level === usualLevelOf(finding.cause)) return causesByUrgency.indexOf(finding.cause)
 
-  // Sort it right after a cause of its actual level, which is `note` or `pending`.
-  const neighbor = level === 'note' ? 'paused' : 'sleepers'
-  return order.indexOf(neighbor) + 0.5
+  // This finding is milder than its cause usually is. Sort it with the findings of its actual level: just after
+  // `paused`, which is a note, or just after `sleepers`, which is pending.
+  const predecessor = level === 'note' ? 'paused' : 'sleepers'
+  return causesByUrgency.indexOf(predecessor) + 0.5
 }
 
 /** The most urgent first. */
@@ -68,17 +68,22 @@ function* ofCopies(facts: SafetyFacts): Generator<Finding> {
     yield { ...loss, cause: isAsleep ? 'asleep' : 'unreadable' }
   }
 
-  const shortages = [...ofFolders(facts), ...ofPins(facts)]
+  const shortages = [...folderShortages(facts), ...pinShortages(facts)]
   const excuse = excuseOf(facts, { hasLosses: losses.length > 0, isShort: shortages.some(isUnsafe) })
   if (excuse) yield { cause: excuse }
 
-  if (waiting?.isPartial) yield { cause: 'hidden', ...(excuse === 'offline' && { isExcused: true }) }
+  if (waiting?.isPartial) yield excuse === 'offline' ? { cause: 'hidden', isExcused: true } : { cause: 'hidden' }
   for (const finding of shortages) {
-    yield excuse && isUnsafe(finding) ? { ...finding, isExcused: true } : finding
+    if (excuse && isUnsafe(finding)) yield { ...finding, isExcused: true }
+    else yield finding
   }
 
-  const isCopying = waiting?.isCopying || folders.some(({ is, why }) => is === 'copying' && !why)
+  const isCopying = waiting?.isCopying || folders.some(isCopyingWithoutObstacle)
   if (isAlone && isCopying) yield { cause: 'unconnected' }
+}
+
+function isCopyingWithoutObstacle(folder: FolderCopies): boolean {
+  return folder.is === 'copying' && !folder.why
 }
 
 function isUnsafe({ cause }: Finding): boolean {
@@ -114,73 +119,6 @@ function lossesIn(facts: SafetyFacts): Loss[] {
   for (const { name, ...lost } of facts.lost ?? []) losses.push({ folder: name, lost })
 
   return losses
-}
-
-function* ofFolders(facts: SafetyFacts): Generator<Finding> {
-  for (const copies of facts.folders) {
-    const cause = causeOf(copies, facts)
-    if (cause) yield { cause, folder: copies.name, copies }
-  }
-}
-
-/** Why a folder is not safe, if it is not. The first cause that applies counts. */
-function causeOf(
-  { is, copies, isSparse, hasOnlyStorage }: FolderCopies,
-  { machines, isStorerAway }: SafetyFacts,
-): CopiesCause | undefined {
-  const isSingle = copies < 2
-  const needsOthers = isStorerAway || isSparse
-  const canBeCopied = machines > 1 && !hasOnlyStorage
-
-  if (is === 'unknown' && (needsOthers || canBeCopied)) return 'uncounted'
-  if (hasOnlyStorage && isSingle) return 'onlyStorage'
-  if (isSparse && (is === 'alone' || is === 'awaited')) return 'sparse'
-
-  const isBlockedElsewhere = is === 'blocked' && needsOthers
-  if (machines < 2 && isSingle && !isBlockedElsewhere) return 'onlyMachine'
-
-  if (is === 'blocked' || is === 'unknown') return 'blocked'
-  if (is === 'alone') return 'single'
-  if (is === 'copying' || is === 'awaited') return is
-  return undefined
-}
-
-/** The findings about the copies of pins, and of folders that are not open here. */
-function* ofPins({ replicas, waiting }: SafetyFacts): Generator<Finding> {
-  if (!replicas || !waiting) return
-
-  const { reasons } = waiting
-  const pinsWithoutCopies = pinsIn(reasons.filter((reason) => countedCopies(reason) === 0))
-  const pinsWithOneCopy = pinsIn(reasons.filter((reason) => countedCopies(reason) === 1))
-  const hasUnexplained = pinsIn(reasons) < waiting.pins
-
-  if (hasUnexplained || pinsWithoutCopies > 0) yield { cause: 'pinsShort' }
-  else if (pinsWithOneCopy > 0) yield { cause: 'pinsSingle', count: pinsWithOneCopy }
-
-  if (waiting.isCopying) yield { cause: 'pinsCopying' }
-}
-
-/**
- * The copies that pins count as having, given the reason why they lack some. The reported number counts if the cluster
- * has too few members, or if two copies or more remain while members are away. Otherwise copying is blocked.
- */
-function countedCopies({ cause, copies = 0 }: NonNullable<SafetyFacts['waiting']>['reasons'][number]): number {
-  if (cause === 'members') return copies
-  if (cause === 'away' && copies > 1) return copies
-  return 0
-}
-
-export function pinsIn(reasons: readonly { pins: number }[]): number {
-  return reasons.reduce((sum, { pins }) => sum + pins, 0)
-}
-
-/** True if copies are missing only because sleepers are offline. Copies missing for a day still become a problem. */
-function awaitsSleepers({ areOnlySleepersAway, folders, waiting }: SafetyFacts): boolean {
-  if (areOnlySleepersAway !== true) return false
-
-  const { pins = 0, reasons = [] } = waiting ?? {}
-  const harmless = reasons.filter(({ cause, copies = 0 }) => cause === 'away' || (cause === 'members' && copies > 1))
-  return pinsIn(harmless) >= pins && !folders.some(({ is }) => is === 'blocked')
 }
 
 /** Findings for content whose copies are all in one zone although the cluster has another. */

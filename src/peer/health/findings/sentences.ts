@@ -8,7 +8,7 @@ import { endings } from '../../access-keys/record.ts'
 import { stagedIn } from '../../mounts/text.ts'
 import type { SafetyFacts } from '../safety.ts'
 import type { Cause, Finding, Lapse } from './causes.ts'
-import { pinsIn } from './list.ts'
+import { pinsIn } from './shortages.ts'
 
 export interface Context {
   facts: SafetyFacts
