@@ -1,0 +1,76 @@
+// Reports one batch of changed paths: reads them, classifies them, shares the user's edits, and updates the index.
+// The caller must hold the `turns` lock, so that no remote change is applied meanwhile.
+
+import type { Abortable } from '../../../base/abort.ts'
+import { discardingWriter } from '../../../content/files/add/add.ts'
+import { codecs } from '../../../core/block.ts'
+import type { Inspected } from '../fs/inspector.ts'
+import { mayChangeUnseen, suspectsAmong } from '../holds/bit-rot.ts'
+import { replacedAmong } from '../moves/local/detect-replaced.ts'
+import type { Origin } from '../moves/local/renames.ts'
+import type { DiskParts } from '../parts.ts'
+import type { Batch, Recheck } from './batch.ts'
+import { BatchClassifier } from './batch-classifier.ts'
+import { BatchIndexer } from './batch-indexer.ts'
+import type { BatchSharer } from './batch-sharer.ts'
+import type { Origins } from './origins.ts'
+import { type Read, readChanged } from './read-items.ts'
+
+interface ReporterDeps extends DiskParts {
+  origins: Origins
+  onDamaged: (path: string) => void
+}
+
+export class BatchReporter {
+  readonly #deps: ReporterDeps
+  readonly #again: Map<string, Recheck>
+  readonly #sharer: BatchSharer
+  readonly #indexer: BatchIndexer
+  readonly #classifier: BatchClassifier
+
+  constructor(deps: ReporterDeps, sharer: BatchSharer, again: Map<string, Recheck>) {
+    this.#deps = deps
+    this.#again = again
+    this.#sharer = sharer
+    this.#indexer = new BatchIndexer(deps, again)
+    this.#classifier = new BatchClassifier(deps, this.#indexer)
+  }
+
+  async report(changed: Inspected[], statAtMs: number, { signal }: Abortable): Promise<void> {
+    const { store, index, mode, inspector, onDamaged } = this.#deps
+    using lease = store.lease('changes in a folder')
+    await using writer = store.writer(lease)
+
+    const inUse = await mayChangeUnseen(inspector, changed, statAtMs)
+    const blockWriter = mode === 'receive' ? discardingWriter : writer
+    const { read, busy } = await readChanged(this.#deps, changed, { writer: blockWriter, signal })
+    for (const path of busy) this.#again.set(path, 'busy')
+    if (read.some(hasNodes)) await writer.flush({ signal })
+
+    const { hasWanted } = index
+    const renamed = await this.#deps.origins.renames.claim(read)
+    const suspects = await suspectsAmong(inspector, read, renamed)
+    const replaced = this.#replacedAmong(read, renamed)
+    const batch: Batch = { read, statAtMs, inUse, hasWanted, renamed, suspects, replaced }
+
+    const classified = await this.#classifier.classify(batch)
+    const shared = await this.#sharer.shareEdits(batch, classified, { writer, signal })
+    await this.#indexer.updateIndex(batch, classified, shared)
+    for (const path of classified.damaged) onDamaged(path)
+  }
+
+  /**
+   * The replaced directories that need new versions. A partly selected directory does not, since its unselected
+   * contents have not been replaced.
+   */
+  #replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Set<string> {
+    const { mode, exclusions } = this.#deps
+    const all = mode === 'receive' ? [] : [...replacedAmong(read, renamed)]
+    return new Set(all.filter((path) => exclusions.tracked.relation(path) === 'selected'))
+  }
+}
+
+/** True if a file has DAG nodes, which are read from the store before the edit and so must be flushed first. */
+function hasNodes({ item }: Read): boolean {
+  return item !== undefined && item.type !== 'folder' && item.cid.code !== codecs.raw
+}

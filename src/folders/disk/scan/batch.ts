@@ -1,0 +1,63 @@
+// The data that passes between the steps which report one batch of local changes. batch-reporter.ts runs those steps.
+
+import type { Edit } from '../../types.ts'
+import type { Inspected } from '../fs/inspector.ts'
+import type { IndexChange, IndexEntry } from '../index/file-index.ts'
+import type { Origin } from '../moves/local/renames.ts'
+import type { DiskParts } from '../parts.ts'
+import type { Read } from './read-items.ts'
+
+/**
+ * Why a path must be checked again soon. `busy`: the file is being written. `racy`: it was indexed, but may change
+ * without a new timestamp.
+ */
+export type Recheck = 'busy' | 'racy'
+
+/** A batch of paths that have been read, and how they relate to the index. */
+export interface Batch {
+  read: Read[]
+  /** When the paths were inspected. */
+  statAtMs: number
+  /** The files that a program may go on writing to without a trace in their times. */
+  inUse: ReadonlySet<string>
+  /** True if any remote change was queued. */
+  hasWanted: boolean
+  /** The origins of renamed paths, by new path. */
+  renamed: ReadonlyMap<string, Origin>
+  /** The previous index entries of files whose new content may be bit rot, by path. */
+  suspects: ReadonlyMap<string, IndexEntry>
+  /** Directories that another directory has replaced. */
+  replaced: ReadonlySet<string>
+}
+
+/** The paths of a batch, sorted by what must be done about them. */
+export interface Classified {
+  /** The user's changes. */
+  differing: Read[]
+  /** Files whose new content may be bit rot. They are held. */
+  suspectFiles: Read[]
+  /** Files that a crash has damaged. They must be written again. */
+  damaged: string[]
+  /** What to write to the index. The steps that follow add to this list. */
+  changes: IndexChange[]
+}
+
+/** The edits of a batch after the state has accepted them. A tag identifies the version that an edit has created. */
+export interface SharedEdits {
+  /** `result` is what was read at the edit's path. It is undefined for an edit that only accompanies the others. */
+  edits: readonly { edit: Edit; result: Read | undefined; tag: string | undefined }[]
+  /** Moves whose new path was shared in an earlier batch. */
+  lateMoves: readonly { entry: IndexEntry; tag: string | undefined }[]
+}
+
+export function entriesAmong(changes: readonly IndexChange[]): IndexEntry[] {
+  return changes.filter((change) => 'entry' in change).map(({ entry }) => entry)
+}
+
+/** True for a directory that may contain unselected paths, and whose deletion this disk therefore must not share. */
+export function isPartlySelected(
+  deps: Pick<DiskParts, 'exclusions'>,
+  { path, entry }: Pick<Inspected, 'path' | 'entry'>,
+): boolean {
+  return entry?.item.type === 'folder' && deps.exclusions.tracked.relation(path) === 'ancestor'
+}
