@@ -6,7 +6,6 @@ import { logged } from '../../base/failures.ts'
 import type { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
 import type { Worker } from '../../base/worker.ts'
-import type { PeerId } from '../../core/peer.ts'
 import type { Calls } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import { equalRights } from '../../core/rights.ts'
@@ -26,10 +25,11 @@ import { Holder } from './holder/holder.ts'
 import { Holdings } from './holder/holdings.ts'
 import { KeptCopies } from './kept-copies.ts'
 import { Locks } from './locks/locks.ts'
+import { connect } from './part-events.ts'
 import { PinClient } from './peers.ts'
-import { groupPrefix, hasRequest, pinPrefix } from './pin.ts'
+import { hasRequest } from './pin.ts'
 import { Pool } from './pool.ts'
-import type { PinRecord, PinsDeps, PinsSettings } from './ports.ts'
+import type { PinsDeps, PinsSettings } from './ports.ts'
 import { Presence } from './presence.ts'
 import { protectCopies } from './protection.ts'
 import { Reconciler } from './reconcile/reconciler.ts'
@@ -74,8 +74,9 @@ export async function openParts(
   const custody = await Custody.open({ rights, table, named, store, clock })
   const { lockTable = prefixed(table, 'locks/') } = deps
   const lockMaxMs = options.lockMaxMs ?? times.lockForeverMs
+  // `provenTime` is created further down, and the locks ask for it only afterwards.
   const locks: Locks = await Locks.open(
-    { table: lockTable, named, store, clock, passed: () => passed, log: deps.log },
+    { table: lockTable, named, store, clock, passed: () => provenTime, log: deps.log },
     lockMaxMs,
   )
 
@@ -95,14 +96,15 @@ export async function openParts(
     local: (request, from) => handleRequest(serving, request, from),
   })
   const upgrades = new Upgrades({ ...deps, presence, peers })
-  const passed = new ProvenTime({ ...deps, time, presence, peers })
+  const provenTime = new ProvenTime({ ...deps, time, presence, peers })
 
   // A disk that is full or failing must not keep the peer from stopping.
-  scope.defer(() => passed.store().catch(logged(deps.log, 'store the elapsed time')))
+  scope.defer(() => provenTime.store().catch(logged(deps.log, 'store the elapsed time')))
   scope.defer(() => custody.journal.storePresence().catch(logged(deps.log, 'store the custody journal')))
 
-  const cluster = { self, time, passed, presence, peers, upgrades, rights }
+  const cluster = { self, time, passed: provenTime, presence, peers, upgrades, rights }
   const storage = { readable, onReleased, holdings, room, custody, locks, named, trashMs }
+  // The `Context` that all the remaining parts share. Each call below adds the other parts that it needs.
   const common = { ...deps, ...cluster, ...storage, copyLog: deps.copyLog ?? noLog, fullAudits: new Turns() }
 
   const dormancy = records.stored && { stored: records.stored, table, random }
@@ -128,64 +130,10 @@ export async function openParts(
   const sweeper = scope.use(new CustodySweeper({ ...common, groups }))
 
   const replicating = [coordinator, holder, holder.diskWatch, reconciler, audits]
-  const workers = [...replicating, upgrades, passed, local, pinSets, kept, sweeper, holdings.rows]
+  const workers = [...replicating, upgrades, provenTime, local, pinSets, kept, sweeper, holdings.rows]
   const parts = { ...common, coordinator, holder, kept, reconciler, groups, local, pinSets, pool, history, workers }
 
   connect(parts, scope)
   await holdings.settleInterrupted(({ key, id }) => hasRequest(coordinator.get(key)?.pin, id))
   return parts
-}
-
-function connect(parts: Parts, scope: Scope): void {
-  const { records, store, holdings, coordinator, holder, kept, pinSets } = parts
-
-  scope.defer(() => holder.close())
-  if (holdings.isRechecking) holder.recheckAll()
-
-  const onLoss = (): void => {
-    holder.losses.noteLoss()
-    holder.recheckAllSoon()
-    kept.noteLoss()
-  }
-  // A command may have found damage while no peer was running.
-  if (store.hasLosses) onLoss()
-  scope.defer(store.onLost(onLoss))
-  scope.defer(
-    store.onLost((cid) => {
-      // Without a CID, a whole disk has gone or returned.
-      if (!cid) holder.restartFetches()
-    }),
-  )
-
-  const onRecord = (record: PinRecord): void => {
-    coordinator.follow(record)
-    pinSets.changed(record.key)
-  }
-  scope.defer(records.follow(pinPrefix, onRecord, coordinator.initialKeys()))
-  scope.defer(records.follow(groupPrefix, onRecord))
-
-  scope.defer(watchMembers(parts))
-}
-
-/** Tells the parts about changes of members. Returns a function that stops this. */
-function watchMembers(parts: Parts): () => void {
-  const { membership, presence, passed, coordinator, kept, reconciler, upgrades, local, pinSets } = parts
-  let { members } = membership.view()
-
-  return membership.onChange(() => {
-    presence.noteDepartures()
-    kept.retry()
-
-    const current = membership.view().members
-    const isLost = (peer: PeerId): boolean => !current.some((member) => member.peer === peer)
-    if (current !== members && members.some(({ peer }) => isLost(peer))) reconciler.onMembersLost()
-    members = current
-
-    coordinator.wake()
-    upgrades.onMembersChanged()
-    passed.onMembersChanged()
-    local.onMembersChanged()
-    pinSets.sweepSoon()
-    if (membership.member(membership.self)?.state === 'leaving') reconciler.wake()
-  })
 }

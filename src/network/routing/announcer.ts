@@ -10,34 +10,20 @@
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
-import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
-import { type StepResult, WakeableWorker, type Worker, whileActive } from '../../base/worker.ts'
+import type { Worker } from '../../base/worker.ts'
 import { inlineBytes } from '../../core/block.ts'
 import { dhtKeys, isSha256Key } from '../../core/dht-key.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Dht, Table } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
-import { counted, formatTime } from '../../core/units.ts'
-import { type Batch, batchFor, type ClusterDeps, clusterRegion } from './cluster-servers.ts'
-import { type ExploreDeps, explore, type Region } from './explore.ts'
-import { Follower, type Following } from './follower.ts'
-import { isWithin, positionOf, positionOfPeer, prefixOf, startOf } from './keyspace.ts'
+import type { AnnouncerDeps } from './announcer-deps.ts'
+import { AnnouncingWorker } from './announcing-worker.ts'
+import { type Batch, batchFor } from './cluster-servers.ts'
+import { Follower } from './follower.ts'
+import { positionOf, positionOfPeer, prefixOf, startOf } from './keyspace.ts'
 import { routingLimits, routingTimes } from './limits.ts'
 import { NewRoots, newRootEveryMs } from './new-roots.ts'
 import { Roots } from './roots.ts'
-import { sendProviderRecords } from './send-records.ts'
-import { postponed, type Root, type Server } from './sweep.ts'
-
-export interface AnnouncerDeps extends ExploreDeps {
-  dht: Pick<Dht, 'size' | 'closest' | 'addProviders' | 'listsSelf'>
-  table: Table
-  /** Enables follower.ts. Only the open network needs it: members find holders through the cluster's records. */
-  following?: Following | undefined
-  /** Set in a private network. */
-  cluster?: ClusterDeps | undefined
-  log: Log
-}
+import type { Server } from './sweep.ts'
 
 /**
  * Whether a DHT lookup of one of this peer's roots finds this peer. `empty`: there is no root. `waiting`: no sampled
@@ -47,6 +33,9 @@ export type Findability = 'found' | 'missing' | 'empty' | 'waiting' | 'unknown'
 
 /** The timeout of `probe`, short because a user is waiting. */
 const probeMs = 5_000
+const probeSampleSize = 16
+/** The empty prefix, with which every position begins. */
+const wholeKeyspace = ''
 
 export interface Announcer {
   /**
@@ -73,8 +62,7 @@ export interface Announcer {
 export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
   const deps = { ...ports, known: new Lru<PeerId, Server>(routingLimits.serversKnownMax) }
   const roots = new Roots(deps.table, { keepsHolders: deps.following !== undefined })
-  // A fraction, derived from this peer's ID, that shifts its renewal times, so that peers do not all renew at once.
-  const phase = startOf(prefixOf(positionOfPeer(deps.self)))
+  const phase = renewalPhaseOf(deps.self)
   const worker = new AnnouncingWorker(deps, { roots, phase })
   const newRoots = new NewRoots(deps, { roots, phase })
   const intake = new RootIntake(deps, { roots, newRoots, worker })
@@ -102,6 +90,12 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
       await Promise.all(dhtKeys(cid.multihash).map((key) => roots.remove(positionOf(key))))
     },
   }
+}
+
+/** A fraction from 0 to 1 that shifts a peer's renewal times, so that peers do not all renew at once. */
+function renewalPhaseOf(peer: PeerId): number {
+  const positionBits = prefixOf(positionOfPeer(peer))
+  return startOf(positionBits)
 }
 
 interface IntakeParts {
@@ -138,21 +132,25 @@ class RootIntake {
 
     // Round due times, so that roots added in quick succession reach each server in one batch. Without servers, round
     // more coarsely, or the backlog would have a separate due time for every second.
-    const periodMs = Math.floor(nowMs / routingTimes.newRootMs) * routingTimes.newRootMs
-    const batchMs = dht.size() > 0 ? Math.ceil(nowMs / newRootEveryMs) * newRootEveryMs : periodMs
+    const periodStartMs = roundDown(nowMs, routingTimes.newRootMs)
+    const dueMs = dht.size() > 0 ? roundUp(nowMs, newRootEveryMs) : periodStartMs
 
     // Take the faster path if it has room. The root's due time in the table is then only a fallback.
     if (newRoots.hasRoom) {
-      const fallbackDueMs = periodMs + 2 * routingTimes.newRootMs
-      await newRoots.add(position, roots.add(key, position, fallbackDueMs))
+      const fallbackDueMs = periodStartMs + 2 * routingTimes.newRootMs
+      const tableWrite = roots.add(key, position, fallbackDueMs)
+      await newRoots.add(position, tableWrite)
       return
     }
 
     // Otherwise the root waits for its region.
-    const isNew = await roots.add(key, position, batchMs)
+    const isNew = await roots.add(key, position, dueMs)
     if (isNew) worker.wake()
   }
 }
+
+const roundDown = (timeMs: number, stepMs: number): number => Math.floor(timeMs / stepMs) * stepMs
+const roundUp = (timeMs: number, stepMs: number): number => Math.ceil(timeMs / stepMs) * stepMs
 
 async function probe(
   { dht, random, clock, cluster }: AnnouncerDeps,
@@ -164,7 +162,10 @@ async function probe(
   if (cluster && roots.total > routingLimits.clusterRootsMax) return 'unknown'
 
   // The random position may be after the last root, so sample the first roots too.
-  const sample = [...roots.after(random.bytes(32), '', 16), ...roots.after(undefined, '', 16)]
+  const afterRandomPosition = roots.after(random.bytes(32), wholeKeyspace, probeSampleSize)
+  const firstRoots = roots.after(undefined, wholeKeyspace, probeSampleSize)
+  const sample = [...afterRandomPosition, ...firstRoots]
+
   // `attempt` is 1 for a root that has never been announced.
   const root = sample.find(({ attempt, key }) => attempt !== 1 && isSha256Key(key))
   if (!root) return 'waiting'
@@ -176,103 +177,5 @@ async function probe(
   } catch {
     options.signal?.throwIfAborted()
     return 'unknown'
-  }
-}
-
-class AnnouncingWorker extends WakeableWorker {
-  readonly name = 'announcing'
-  readonly #deps: AnnouncerDeps
-  readonly #roots: Roots
-  readonly #phase: number
-  #cachedRegion: { region: Region; atMs: number } | undefined
-  #currentActivity: string | undefined
-
-  constructor(deps: AnnouncerDeps, { roots, phase }: { roots: Roots; phase: number }) {
-    super()
-    this.#deps = deps
-    this.#roots = roots
-    this.#phase = phase
-  }
-
-  status(): string {
-    const { total, waiting } = this.#roots
-    if (total === 0) return 'nothing to announce'
-
-    const activity = this.#currentActivity ?? this.#nextActivityText()
-    return `announced ${total - waiting} of ${counted(total, 'root')}; ${activity}`
-  }
-
-  async step(signal: AbortSignal): Promise<StepResult> {
-    const { dht, clock } = this.#deps
-    const nowMs = clock.nowMs()
-    const firstDueRoot = this.#roots.firstDue(nowMs)
-    if (!firstDueRoot) return this.#waitForNextDue(nowMs)
-
-    if (dht.size() === 0) return { next: 'later', delayMs: routingTimes.serversPollMs, idleMs: times.idleCheckMs }
-
-    try {
-      this.#currentActivity = 'looking for servers'
-      const region = await this.#regionAround(firstDueRoot, signal)
-      const roots = this.#roots.dueWithin(region.prefix, clock.nowMs(), routingLimits.sweepRootsMax)
-      await this.#announce(roots, region, signal)
-    } catch (error) {
-      // Postpone the failed root, so that it does not block the others.
-      if (!signal.aborted) await this.#roots.update([postponed(firstDueRoot, clock.nowMs())])
-      throw error
-    } finally {
-      this.#currentActivity = undefined
-    }
-    return { next: 'now' }
-  }
-
-  #waitForNextDue(nowMs: number): StepResult {
-    const nextDueMs = this.#roots.nextDueMs(nowMs) ?? Number.POSITIVE_INFINITY
-    const waitMs = nextDueMs - nowMs
-
-    // While the peer is idle, a renewal may be delayed, since records live long enough. Roots that await a retry or
-    // are due soon are not delayed.
-    const isUrgent = this.#roots.waiting > 0 || waitMs <= routingTimes.announceRetryMostMs
-    return whileActive(Math.min(waitMs, routingTimes.announcePollMs), { unless: isUrgent })
-  }
-
-  async #regionAround({ key, position }: Root, signal: AbortSignal): Promise<Region> {
-    const { clock, cluster } = this.#deps
-    const memberRegion = cluster && clusterRegion(cluster, this.#roots.total)
-    if (memberRegion) return memberRegion
-
-    const cached = this.#cachedRegion
-    const isFresh = cached && clock.monotonicMs() - cached.atMs < routingTimes.regionFreshMs
-    if (isFresh && isWithin(position, cached.region.prefix)) return cached.region
-
-    const isAlone = (prefix: string) => this.#roots.dueWithin(prefix, clock.nowMs(), 2).length < 2
-    const region = await explore(this.#deps, key, isAlone, { signal })
-
-    // Cache the region for the next roots, unless it covers only this root (its prefix is then a whole position).
-    // A lone member explores again for each batch, so that a hub that has just connected gets the next one.
-    if (!cluster && region.prefix.length <= routingLimits.exploreBitsMax)
-      this.#cachedRegion = { region, atMs: clock.monotonicMs() }
-    return region
-  }
-
-  async #announce(roots: Root[], region: Region, signal: AbortSignal): Promise<void> {
-    this.#currentActivity = `announcing ${counted(roots.length, 'root')}`
-    const options = { atATime: routingLimits.sweepServersInFlight, phase: this.#phase, signal }
-    const sent = await sendProviderRecords(this.#deps, { roots, region }, options)
-
-    // Remove the failed servers, so that the region's remaining roots use the next nearest ones. If at least half
-    // failed, drop the cached region, so that it is explored again.
-    for (const server of sent.failed) region.servers.delete(server.peer)
-    if (2 * sent.failed.length >= sent.servers) this.#cachedRegion = undefined
-
-    await this.#roots.update(sent.roots)
-  }
-
-  #nextActivityText(): string {
-    const { dht, clock } = this.#deps
-    const nowMs = clock.nowMs()
-
-    if (this.#roots.firstDue(nowMs)) return dht.size() === 0 ? 'waiting for a server of the DHT' : 'next region now'
-    const dueMs = this.#roots.nextDueMs(nowMs)
-    return dueMs === undefined ? 'nothing is due' : `next region in ${formatTime(dueMs - nowMs)}`
   }
 }

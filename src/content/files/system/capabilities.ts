@@ -1,13 +1,12 @@
 // Detects what a mounted file system can store, by testing it with a few temporary files. Mount options affect the
 // results as much as the type does, so the type is used only for properties that cannot be tested.
 
-import { constants, type Stats } from 'node:fs'
+import { constants } from 'node:fs'
 import fs from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { platform } from '../../../base/platform.ts'
 import type { Random } from '../../../base/random.ts'
 import { temporaryPath, underWay } from '../write/temporary.ts'
-import { hasBirthTime } from './birth-time.ts'
+import { estimateCapabilities, exactTimes, fatTimes } from './estimated-capabilities.ts'
 import { type FileSystemType, fileSystemAt } from './mounts.ts'
 
 export interface Capabilities extends FileSystemType {
@@ -35,14 +34,6 @@ export interface Capabilities extends FileSystemType {
 
 type TimeCapabilities = Pick<Capabilities, 'timeStepMs' | 'earliestMs' | 'latestMs'>
 
-/** The times that FAT can store. The range has a day of margin at each end, because FAT stores local time. */
-const fatTimes: TimeCapabilities = {
-  timeStepMs: 2_000,
-  earliestMs: Date.UTC(1980, 0, 2),
-  latestMs: Date.UTC(2107, 11, 30),
-}
-const exactTimes: TimeCapabilities = { timeStepMs: 1, earliestMs: Date.UTC(1601, 0), latestMs: Date.UTC(9999, 0) }
-
 /**
  * Tests the file system of a directory, and removes the test files. Without `mayWrite`, or if writing fails, it returns
  * an estimate. Throws if the directory is missing.
@@ -52,7 +43,7 @@ export async function probeCapabilities(
   { random, mayWrite }: { random: Random; mayWrite: boolean },
 ): Promise<Capabilities> {
   const type = await fileSystemAt(directory)
-  const estimate = await estimateCapabilities(directory, type)
+  const estimate: Capabilities = await estimateCapabilities(directory, type)
   if (!mayWrite) return estimate
 
   const testPath = (name: string) => temporaryPath(join(directory, name), random)
@@ -105,65 +96,6 @@ async function runTests(directory: string, type: FileSystemType, paths: TestPath
   }
 }
 
-/** How many directory entries `estimateCapabilities` samples for their modes and times. */
-const sampleSize = 32
-
-/** What the existing entries of a directory reveal about its file system. */
-interface Clues {
-  /** All change times are multiples of 10 ms, as on FAT. */
-  hasRoundTimes: boolean
-  hasFiles: boolean
-  /**
-   * All entries have the directory's own mode. Synthesized modes are the same for files and directories, unless the
-   * mount has a separate mask for each.
-   */
-  isUniform: boolean
-}
-
-async function cluesIn(directory: string, directoryStats: Stats, type: FileSystemType): Promise<Clues> {
-  const isKnownType = type.stableInodes && type.type !== 'unknown'
-  const names = isKnownType ? [] : await fs.readdir(directory).catch(() => [])
-  const entries = names.slice(0, sampleSize).map((name) => fs.lstat(join(directory, name)).catch(() => directoryStats))
-  const sample = [directoryStats, ...(await Promise.all(entries))]
-
-  return {
-    hasRoundTimes: sample.every(({ ctimeMs }) => ctimeMs % 10 === 0),
-    hasFiles: sample.some((entry) => entry.isFile()),
-    isUniform: sample.every(({ mode }) => (mode & 0o777) === (directoryStats.mode & 0o777)),
-  }
-}
-
-async function estimateCapabilities(directory: string, type: FileSystemType): Promise<Capabilities> {
-  const directoryStats = await fs.stat(directory)
-  const { hasRoundTimes, hasFiles, isUniform } = await cluesIn(directory, directoryStats, type)
-
-  // macOS and Windows report no file system type, so recognize FAT by its round times and lack of modes. Do not trust
-  // its inode numbers: they come from positions on the disk, which change and are reused.
-  const hasNoModes = !platform.hasModes || (isUniform && hasFiles)
-  const looksLikeFat = type.type === 'unknown' && hasRoundTimes && hasNoModes
-  const stableInodes = type.stableInodes && !looksLikeFat
-
-  const isCoarse = !stableInodes && hasRoundTimes
-  const hasSynthesizedModes = !stableInodes && isUniform && (isCoarse || hasFiles)
-  const modes = platform.hasModes && !type.type.endsWith('FAT') && !hasSynthesizedModes
-
-  return {
-    ...type,
-    stableInodes,
-    probed: false,
-    // Assume that names that differ only in case or Unicode form are one file. If that is wrong, it costs a directory
-    // listing, whereas the opposite mistake can lose a file.
-    foldsCase: true,
-    unicode: 'equivalent',
-    modes,
-    ...(isCoarse ? fatTimes : exactTimes),
-    birthTimes: hasBirthTime(directoryStats),
-    symlinks: modes,
-    hardLinks: false,
-    clones: false,
-  }
-}
-
 /**
  * True if permission bits are stored. Tests two modes, since one could match a synthesized mode by chance. Each file is
  * created with its mode, because a mount that refuses `chmod` may still store the mode given at creation.
@@ -207,10 +139,12 @@ async function timesOf(file: string, modes: boolean): Promise<TimeCapabilities> 
   // cached times that they cannot store.
   if (timeStepMs > 1 && !modes) return { ...fatTimes, timeStepMs }
 
-  // The disk clamps extreme times to its own range.
+  // The disk clamps extreme times to its own range. Whatever it reports, assume at least the years from 1980 to 2038.
   const lastOf32BitsMs = (2 ** 31 - 1) * 1_000
   const latestMs = Math.max(await setAndReadTime(exactTimes.latestMs), lastOf32BitsMs)
-  const earliestMs = Math.min(await setAndReadTime(0), await setAndReadTime(exactTimes.earliestMs), fatTimes.earliestMs)
+  const storedFor1970Ms = await setAndReadTime(0)
+  const storedFor1601Ms = await setAndReadTime(exactTimes.earliestMs)
+  const earliestMs = Math.min(storedFor1970Ms, storedFor1601Ms, fatTimes.earliestMs)
   return { timeStepMs, earliestMs, latestMs }
 }
 

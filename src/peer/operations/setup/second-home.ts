@@ -12,7 +12,8 @@ import { NodeError } from '../../home/errors.ts'
 import { chooseFreePorts } from '../../home/free-ports.ts'
 import { Home } from '../../home/home.ts'
 import { secretsIn } from '../../node/join.ts'
-import { isOwnCluster, isStorageTicket, machinesIn } from './answers.ts'
+import { isStorageTicket } from './answers.ts'
+import { isOwnCluster, machinesIn } from './joining.ts'
 
 export type OpenHome = (home: Home, options: Abortable & { online: boolean }) => Promise<Peer>
 
