@@ -1,5 +1,6 @@
 // The interface between a folder's shared state, which has all versions from all machines, and its disk, which manages
-// the local directory. Types only.
+// the local directory. A disk is *lean* if the store refers to its files instead of copying them, and *partial* if it
+// has only selected paths.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
@@ -61,16 +62,16 @@ export interface Edit {
    * the entry at that path.
    */
   from?: TaggedPath | undefined
-  /** Further origins of a directory that this disk has merged from several Unicode forms. */
-  alsoFrom?: readonly NonNullable<Edit['from']>[] | undefined
+  /** If this disk has merged directories whose names differ only in Unicode form: their other old paths. */
+  alsoFrom?: readonly TaggedPath[] | undefined
   /**
-   * `now` is already stored as the version `before`, and is written again only to record that it was renamed from
-   * `from`. Nothing happens if that version is no longer current.
+   * Reports a rename late. The new path was shared as an addition before the scan noticed that `from` is gone, so this
+   * edit writes the same item again, with its origin. Nothing happens if `before` is no longer the current version.
    */
   isLate?: boolean | undefined
   /**
-   * `now` is a different file or directory that has taken over the path. It is written even if it equals the item that
-   * it replaces. Also set for the deletion of a file whose directory was moved and replaced.
+   * The path now has a different file or directory, as after `mv a old; mkdir a`. `now` is then written even if it
+   * equals the item that it replaces. Also set for the deletion of a file whose directory was moved and replaced.
    */
   isDistinct?: boolean | undefined
   /** Set for a new path: the nearest directory above it that has a version on this disk. */
@@ -93,8 +94,20 @@ export interface ChangesOptions extends Abortable {
   enters?: ((directory: string) => boolean) | undefined
 }
 
+/** Finds where directories have been moved. The examples suppose that `a` was renamed to `b`. */
+interface MovedDirectories {
+  /** By path alone: maps `a` to `b`, `a/sub` to `b/sub`, and an existing directory to itself. Omits unknown paths. */
+  locateDirectories?(paths: readonly string[]): Promise<ReadonlyMap<string, string>>
+  /** Maps `a` to `b`. The tag says which directory is meant if several have had the path `a`. */
+  locateDeparted?(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>>
+  /** Maps `a` to `b` only if a new directory has taken the path `a`. */
+  locateReplaced?(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>>
+  /** Lists every directory that has been moved away from `a`, each with its present path. */
+  traceDirectories?(paths: readonly string[]): Promise<{ from: string; to: string }[]>
+}
+
 /** A folder's shared state, as its disk sees it. */
-export interface FolderState {
+export interface FolderState extends MovedDirectories {
   /** An opaque ID of the current state. */
   readonly root: string
   /** The last root that was `written`; undefined if there is none. */
@@ -112,18 +125,10 @@ export interface FolderState {
   edit(edits: readonly Edit[], options?: EditOptions): Promise<(string | undefined)[]>
   /** Makes the state able to store dates before 1970; false while a member's version of potluck would drop them. */
   admitEarlyDates?(options: Abortable): Promise<boolean>
-  /** True if upgrading the map's form, as `admitEarlyDates` does, is known to succeed. */
+  /** True if upgrading the state's storage format, as `admitEarlyDates` does, is known to succeed. */
   mayUpgrade?(): boolean
   /** Makes the state able to store these paths. Returns those that it cannot store now, with the reasons. */
   admitPaths?(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Error>>
-  /** The present paths of these directories, which may have been moved. Those that the folder lacks are left out. */
-  locateDirectories?(paths: readonly string[]): Promise<ReadonlyMap<string, string>>
-  /** The present paths of those directories that were moved, given their last tags at their old paths. */
-  locateDeparted?(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>>
-  /** The present paths of those directories that were moved, and whose old paths other directories have taken. */
-  locateReplaced?(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>>
-  /** The old and present path of every directory that has been moved away from one of these paths. */
-  traceDirectories?(paths: readonly string[]): Promise<{ from: string; to: string }[]>
   /** Reads content from the store or from other machines. Throws what fetching throws. */
   readonly reader: BlockReader
   /** Fetches all blocks of content that is not here. Throws what fetching throws. */
@@ -167,8 +172,8 @@ export interface SharedLookup {
   /** The retained versions of some names in a directory, newest first. */
   versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>>
   /**
-   * The edits that delete these directories' S3 markers. Markers are never written to a disk, so a scan cannot report
-   * their deletion, and one that remained would bring its directory back.
+   * The edits that delete these directories' markers, the objects such as `photos/` that S3 clients create. Markers are
+   * never written to a disk, so a scan cannot report their deletion, and one that remained would restore its directory.
    */
   markerDeletions(directories: readonly string[]): Promise<Edit[]>
   /** True if the state includes the writes that a tag names, even if they were replaced since. */
@@ -286,9 +291,12 @@ export type Loss = (typeof unsentKinds)[number] | (typeof unappliedKinds)[number
 export interface Warning {
   path: string
   /**
-   * `syncthing rules`: the path is an ignore file that applies on this disk only. `evicted`: the folder is lean, and a
-   * cloud service has replaced the file with a placeholder. `left behind`: it is ignored, and its directory has moved.
-   * `ignored before`: it stays ignored because a rule matches its path from before a move, or after an expected one.
+   * Besides a `Loss`:
+   * - `syncthing rules`: the path is an ignore file that applies on this disk only.
+   * - `evicted`: the folder is lean, and a cloud service has replaced the file with a placeholder.
+   * - `left behind`: the path is ignored, and has not moved with its directory.
+   * - `ignored before`: the path is not shared, because an ignore rule for another directory may be meant for it. That
+   *   happens after its directory was moved, or after the rule was edited.
    */
   losses: readonly (Loss | 'syncthing rules' | 'evicted' | 'left behind' | 'ignored before')[]
 }

@@ -1,5 +1,7 @@
 // Merges the commits listed in a folder's register (register.ts) into its state, so that a read sees every commit that
 // was acknowledged before the read began. The register has a *position* for each writer, which names its last commit.
+//
+// A new commit is *staged*: members keep a temporary copy of its blocks until the folder's regular copies have them.
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -66,21 +68,26 @@ export class OrderedView {
    * QUORUM_UNAVAILABLE.
    */
   sync(signal: AbortSignal): Promise<Read> {
-    const { clock, stopped } = this.#deps
     if (!this.#nextRead) {
-      this.#nextRead = this.#currentRead.then(() => {
-        this.#nextRead = undefined
-        const round = (signal: AbortSignal): Promise<Read> => this.#round(signal)
-        return withDeadline(clock, commitTimes.deadlineMs, 'reading the latest state', round, {
-          signal: stopped,
-        }).catch(unavailable)
-      })
+      // A read that is under way may predate this call, so queue another one behind it.
+      this.#nextRead = this.#currentRead.then(() => this.#beginRead())
       this.#currentRead = this.#nextRead.catch(handledElsewhere)
     }
     return abortable(this.#nextRead, signal)
   }
 
-  async #round(signal: AbortSignal): Promise<Read> {
+  /** Several callers share the read, so none of their signals aborts it. */
+  #beginRead(): Promise<Read> {
+    const { clock, stopped } = this.#deps
+    this.#nextRead = undefined
+
+    const read = (signal: AbortSignal): Promise<Read> => this.#readAndMerge(signal)
+    return withDeadline(clock, commitTimes.deadlineMs, 'reading the latest state', read, { signal: stopped }).catch(
+      unavailable,
+    )
+  }
+
+  async #readAndMerge(signal: AbortSignal): Promise<Read> {
     const [read] = await Promise.all([
       readRegister(this.#deps, this.id, { signal }),
       this.#deps.requireCurrent(this.#folder, signal),
@@ -97,12 +104,12 @@ export class OrderedView {
 
     // Merge the latest commit first, since it usually includes the others.
     for (const position of register.writers.toReversed()) {
-      if (!this.#hasSeen(position)) await this.#merge(register, position, signal)
+      if (!this.#isMergedOrLost(position)) await this.#merge(register, position, signal)
     }
   }
 
   includes({ writers }: Register): boolean {
-    return writers.every((position) => this.#hasSeen(position))
+    return writers.every((position) => this.#isMergedOrLost(position))
   }
 
   /** Drops lost commits from the register: they would never be settled, and would block later commits of their keys. */
@@ -120,7 +127,7 @@ export class OrderedView {
     return { ...read, register: { ...read.register, writers } }
   }
 
-  #hasSeen(position: Position): boolean {
+  #isMergedOrLost(position: Position): boolean {
     return hasSeen(this.#folder.state.state.vector, position) || this.#lost.has(position.state.toString())
   }
 
@@ -133,10 +140,11 @@ export class OrderedView {
     // searching for it would take long.
     const isStaged = position.staged.length > 0
     if (!isStaged) await this.#folder.mergeHeads(signal)
-    if (this.#hasSeen(position)) return
+    if (this.#isMergedOrLost(position)) return
 
     const holders = this.#deps.holders(this.#folder)
-    // If a member was forgotten, it may have been the only one that staged this commit.
+    // `claims` also has a notice for each forgotten member. Such a member may have been the only one that
+    // staged this commit.
     const hasLostMembers = holders.claims().length !== holders.members().length
     const located = await this.#locate(register, position, { hasLostMembers, signal })
     if ('root' in located) return await state.join(located.root, { signal })
@@ -168,8 +176,10 @@ export class OrderedView {
   ): Promise<{ root: CID } | { probed: Probed }> {
     const { set } = this.#folder.replication
 
-    const isIntact = position.staged.length > 0 && !set.isSealed && !hasLostMembers
-    if (!isIntact) {
+    const isStaged = position.staged.length > 0
+    const isPrivate = set.isSealed
+    const mustProbe = !isStaged || isPrivate || hasLostMembers
+    if (mustProbe) {
       const probed = await set.probe([position.state], { signal })
       if (probed.absent.length > 0) return { probed }
     }
@@ -192,12 +202,18 @@ export class OrderedView {
 
     for (const { count, manifest } of earlierCommits(lost)) {
       const commitState = await set.stateIn(manifest, { signal })
-      if (!commitState && !hasSeen(state.state.vector, { writer: lost.writer, count })) break
-      const staged = lost.staged.filter((commit) => commit.count <= count)
-      if (commitState) last = { writer: lost.writer, count, state: commitState, recent: [], staged }
+      if (commitState) {
+        const staged = lost.staged.filter((commit) => commit.count <= count)
+        last = { writer: lost.writer, count, state: commitState, recent: [], staged }
+        continue
+      }
+
+      // No online member has this commit. That is a gap, unless it is merged here already.
+      const isMerged = hasSeen(state.state.vector, { writer: lost.writer, count })
+      if (!isMerged) break
     }
 
-    if (!last || this.#hasSeen(last)) return last
+    if (!last || this.#isMergedOrLost(last)) return last
 
     const root = await set.stateOf(last.state, manifestsIn(register), { signal })
     // This commit may build on another writer's lost commit. If nodes of its map are missing, try an earlier commit.

@@ -1,8 +1,8 @@
 // The history of a file or directory under the names that it had before. It follows the links of renames.ts backwards,
 // for as long as the versions that carry them are kept. Nothing here changes the map.
 //
-// The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A dot
-// identifies the write of each.
+// The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). Each has a
+// *dot*, the unique ID of the write that created it, and was current from `atMs` until `untilMs`.
 import { type Change, changesOf } from './changes.ts'
 import { entriesAt, keyOfDot } from './entries.ts'
 import { mapLimits } from './limits.ts'
@@ -16,7 +16,7 @@ export interface Stay {
   path: string
   row: Row
   untilMs: number
-  /** By the key of an entry's dot, the path from which it was renamed. */
+  /** The path from which each entry was renamed, by the entry's `keyOfDot`. */
   renamedFrom: ReadonlyMap<string, string>
 }
 
@@ -34,8 +34,8 @@ export async function lineageOf(nodes: Nodes, top: Directory | undefined, path: 
   const searched = new Set<string>()
   const isNew = ({ dot, atMs }: Entry): boolean => atMs > sinceMs && !searched.has(keyOfDot(dot))
 
-  // The loop also visits the stays that it adds to `waiting`.
-  for (const stay of waiting.values().take(mapLimits.renamesFollowedMax)) {
+  while (waiting.length > 0 && stays.length < mapLimits.renamesFollowedMax) {
+    const stay = waiting.shift()!
     const entries = [...stay.row.live, ...stay.row.past].filter(isNew)
     for (const { dot } of entries) searched.add(keyOfDot(dot))
 
@@ -53,14 +53,20 @@ function staysBefore(origins: readonly { path: string; row: Row; found: Version 
   const latestFirst = origins.toSorted((a, b) => b.found.untilMs - a.found.untilMs)
 
   return latestFirst.map(({ path, row, found }) => {
-    // A stay has only the renamed version and those before it.
-    const isUpToRename = (old: Version) => old === found || (old.atMs <= found.atMs && old.untilMs <= found.untilMs)
-    const past = row.past.filter(isUpToRename)
+    const past = row.past.filter((version) => isUpTo(version, found))
     return { path, row: { ...row, live: [], past }, untilMs: found.untilMs }
   })
 }
 
-/** The lineage of a path that was deleted before a directory above it was renamed. */
+/** True for `renamed` itself, and for a version that neither began nor ended after it. */
+function isUpTo(version: Version, renamed: Version): boolean {
+  return version === renamed || (version.atMs <= renamed.atMs && version.untilMs <= renamed.untilMs)
+}
+
+/**
+ * The lineage of a path that has no row. If `a/x` was deleted and `a` was then renamed to `b`, the history of `b/x` is
+ * in the row of `a/x`. So this tries the same name under each earlier path of the parent.
+ */
 async function underFormerParent(
   nodes: Nodes,
   top: Directory | undefined,
@@ -89,7 +95,9 @@ export async function formerPath(
   atMs: number,
 ): Promise<readonly string[]> {
   const stays = names.length === 0 ? [] : await lineageOf(nodes, top, names.join('/'), atMs)
-  // Fall back to the earliest stay with contents, since a directory may have had no entry of its own.
-  const stay = stays.find(({ row }) => entriesAt(row, atMs).length > 0) ?? stays.findLast(({ row }) => row.below)
+  const stayAtThatTime = stays.find(({ row }) => entriesAt(row, atMs).length > 0)
+
+  // A directory may have had contents (`below`) but no entry of its own. Then take its earliest stay with contents.
+  const stay = stayAtThatTime ?? stays.findLast(({ row }) => row.below)
   return stay?.path.split('/') ?? names
 }

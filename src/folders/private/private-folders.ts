@@ -5,6 +5,7 @@ import type { CID } from 'multiformats/cid'
 import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { chunksOf } from '../../base/parallel.ts'
+import { hourMs } from '../../base/quantities.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
 import { chore, runWorkers, type StepResult, WakeableWorker, type Worker } from '../../base/worker.ts'
@@ -52,10 +53,11 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
     // Wake the worker when the view of the members changes, or when a machine that has left is forgotten. The latter
     // only shortens the member list.
     let memberCount = membership.members().length
-    const onMembers = ({ view }: { view: boolean }): void => {
+    const onMembers = ({ view: hasViewChanged }: { view: boolean }): void => {
       const previousCount = memberCount
       memberCount = membership.members().length
-      if ((view || memberCount < previousCount) && !ledger.isEmpty) folders.wake()
+      const haveMembersChanged = hasViewChanged || memberCount < previousCount
+      if (haveMembersChanged && !ledger.isEmpty) folders.wake()
     }
     folders.#scope.defer(membership.onChange(onMembers))
     return folders
@@ -124,8 +126,12 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
 
   #aliasSweeper(): Worker {
     const { store, clock } = this.deps
-    const isUseless = (sealed: CID): boolean => !store.readable.has(store.aliases.get(sealed)?.hidden ?? sealed)
-    const step = chore({ firstMs: privateLimits.sweepMs / 24, everyMs: privateLimits.sweepMs }, async (signal) => {
+    const isUseless = (sealed: CID): boolean => {
+      const plaintextCid = store.aliases.get(sealed)?.hidden
+      return !store.readable.has(plaintextCid ?? sealed)
+    }
+
+    const step = chore({ firstMs: hourMs, everyMs: privateLimits.sweepMs }, async (signal) => {
       const found = await store.aliases.where(isUseless, { signal })
       // An alias is added just before its plaintext is stored, so wait and check again.
       if (found.length > 0) await sleep(clock, privateLimits.aliasGraceMs, signal)

@@ -21,6 +21,9 @@ interface Folders {
   startOver(folder: OpenFolder): Promise<void>
 }
 
+/** The longest pause between two steps: the usual interval of slow rechecks. */
+const pauseMostMs = times.pinsConfirmedMs
+
 const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
 
 export class MapRepair extends WakeableWorker implements Disposable {
@@ -79,7 +82,7 @@ export class MapRepair extends WakeableWorker implements Disposable {
       this.#noteDamaged(damaged)
     }
 
-    const delayMs = this.#dueMs === undefined ? times.pinsConfirmedMs : this.#dueMs - clock.monotonicMs()
+    const delayMs = this.#dueMs === undefined ? pauseMostMs : this.#dueMs - clock.monotonicMs()
     return { next: 'later', delayMs }
   }
 
@@ -92,7 +95,7 @@ export class MapRepair extends WakeableWorker implements Disposable {
     }
 
     this.#attempts++
-    this.#checkWithin(backOffMs(this.#attempts, { firstMs: times.recheckAfterMs, mostMs: times.pinsConfirmedMs }))
+    this.#checkWithin(backOffMs(this.#attempts, { firstMs: times.recheckAfterMs, mostMs: pauseMostMs }))
   }
 
   #checkWithin(delayMs: number): void {
@@ -106,16 +109,16 @@ export class MapRepair extends WakeableWorker implements Disposable {
     if (options.isPaused) return false
 
     await state.storeRoot()
-    const { cid, state: current } = state
+    const { cid, state: checkedState } = state
     if (!cid) return true
 
     const lost = await this.#fetchMap(folder, cid, signal)
-    if (lost === undefined) return false
+    if (lost === 'uncertain') return false
     if (lost.length === 0) return true
 
-    // Keep a partly readable state unless an intact one can replace it.
-    const isReadable = !lost.some((node) => node.equals(current.top?.names))
-    if (isReadable && !(await this.#hasSoundState(folder, signal))) return false
+    // While the map's top node exists, the state is partly readable. Keep it unless an intact one can replace it.
+    const isTopLost = lost.some((node) => node.equals(checkedState.top?.names))
+    if (!isTopLost && !(await this.#hasSoundState(folder, signal))) return false
     // The state has changed meanwhile, so the result may be outdated.
     if (state.cid !== cid) return false
 
@@ -124,10 +127,10 @@ export class MapRepair extends WakeableWorker implements Disposable {
   }
 
   /**
-   * Fetches the missing map nodes of a state, and returns the nodes that no member has. Returns undefined if that is
-   * uncertain, as when nodes are missing and a member is offline.
+   * Fetches the missing map nodes of a state, and returns the nodes that no member has. Returns `uncertain` if that
+   * is not known, as when nodes are missing and a member is offline.
    */
-  async #fetchMap({ state, others }: OpenFolder, root: CID, signal: AbortSignal): Promise<CID[] | undefined> {
+  async #fetchMap({ state, others }: OpenFolder, root: CID, signal: AbortSignal): Promise<CID[] | 'uncertain'> {
     const { store, pins, membership } = this.#deps
     const { groups } = pins.pool
     using _lease = store.lease('repair a file list')
@@ -143,21 +146,23 @@ export class MapRepair extends WakeableWorker implements Disposable {
       await state.fetchAll(elsewhere, { linksOf: () => [], signal })
     }
 
+    // Walk the current map, without the snapshots, and collect the nodes that stay unreadable.
     const unreadable: CID[] = []
-    const visit = (node: CID, kind: string): undefined => {
+    const noteUnreadable = (node: CID, kind: string): undefined => {
       if (kind === 'unreadable') unreadable.push(node)
     }
     const deps = { ...this.#deps, readable: store }
-    await walkBlocks({ ...deps, linksOf: currentLinksOf(root, mapLinksOf) }, root, visit, { fetch, signal })
+    await walkBlocks({ ...deps, linksOf: currentLinksOf(root, mapLinksOf) }, root, noteUnreadable, { fetch, signal })
 
     // Snapshots are repaired too, but a damaged one is no reason to give up the state.
-    if (root === state.cid && state.state.snapshots)
-      await walkBlocks({ ...deps, linksOf: mapLinksOf }, root, () => undefined, { fetch, signal })
+    const hasOwnSnapshots = root === state.cid && state.state.snapshots
+    if (hasOwnSnapshots) await walkBlocks({ ...deps, linksOf: mapLinksOf }, root, () => undefined, { fetch, signal })
 
-    if (unreadable.length === 0) return unreadable
+    if (unreadable.length === 0) return []
+
     const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
     const isCertain = !isAnyAway && unreadable.every((node) => absentEverywhere.has(node))
-    return isCertain ? unreadable : undefined
+    return isCertain ? unreadable : 'uncertain'
   }
 
   /** True if a state with an intact map is available to start over from. */
@@ -170,7 +175,7 @@ export class MapRepair extends WakeableWorker implements Disposable {
 
     for (const root of [...folder.others.map((head) => head.root), ...storedRoots.reverse()]) {
       const lost = await this.#fetchMap(folder, root, signal)
-      if (lost?.length === 0) return true
+      if (lost !== 'uncertain' && lost.length === 0) return true
     }
     return false
   }

@@ -1,4 +1,5 @@
-// The messages with which a member forwards a write to the bucket's preferred member; forwarding.ts explains them.
+// The messages with which a member forwards a write to the bucket's preferred member, which commits for the others.
+// The sender first makes an `offer`. If the answer is `ready`, it sends the `write`. forwarding.ts has the details.
 import { sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import {
@@ -44,6 +45,7 @@ const object = row('object', {
   mtimeMs: integer('time'),
   extension: maybe(extension),
 })
+/** A writer, and the number of its latest write. */
 const dot = tuple('dot', text('writer', limits.folderWriterCharactersMax), count('count'))
 
 const request = rows('request', 'type', {
@@ -51,10 +53,12 @@ const request = rows('request', 'type', {
   offer: { ...target, edits: list('version vector', dot, folderLimits.writersMax) },
   write: {
     ...target,
+    /** The write's random ID, by which the sender can find out later whether it was applied. */
     ticket,
+    /** The counter from the `ready` answer. Once the bucket's counter has grown, the write cannot be applied. */
     era: count('era'),
     isAppendOnly: flag,
-    /** For a conditional write, the `identityOf` the object with which its condition holds. */
+    /** For a conditional write: the hash (`identityOf`) of the object against which the sender checked the condition. */
     expected: maybe(digest),
     object: maybe(
       row('object', {
@@ -72,7 +76,9 @@ const answer = rows('answer', 'type', {
   unavailable: {},
   /** The write was not applied and never will be. The sender decides it itself. */
   declined: {},
+  /** `lastTicket` is the latest ticket that the bucket lists, and `current` the object that has the key now. */
   ready: { era: count('era'), lastTicket: ticket, current: maybe(object) },
+  /** Has the new object, or the S3 delete marker. `configuration` is a hash of the bucket's settings. */
   written: { object: maybe(object), marker: maybe(row('marker', version)), configuration: digest },
 })
 
@@ -86,6 +92,7 @@ const bounds = {
 export const forwardRequests = message(request, bounds)
 export const forwardAnswers = message(answer, bounds)
 
+/** The message type requires the optional fields to be present, so they are named even if they are undefined. */
 export function objectToSend(info: ObjectInfo): TypeOf<typeof object> {
   return { ...info, tags: info.tags, retention: info.retention ?? undefined, hold: info.hold }
 }

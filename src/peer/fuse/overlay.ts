@@ -12,6 +12,13 @@ import type { Attributes, Entry } from './protocol.ts'
 
 type LocalAttributes = Pick<Inode, 'mode' | 'atimeMs' | 'mtimeMs' | 'ctimeMs'>
 
+interface Remembered {
+  /** The version of the path when its place was dropped; null if the folder had none. */
+  tag: string | null
+  changedMs: number
+  attributes: LocalAttributes
+}
+
 export class Overlay {
   /** The places that differ from the folder. */
   readonly changed = new Set<Place>()
@@ -28,10 +35,7 @@ export class Overlay {
    * The mode and times that each path had when its place was dropped. They override the folder's values, because
    * otherwise sharing a file would change its times, which `tar` and `git` see as an edit.
    */
-  readonly #rememberedAttributes = new Lru<
-    string,
-    { tag: string | null; changedMs: number; attributes: LocalAttributes }
-  >(mountLimits.pathsRemembered)
+  readonly #rememberedAttributes = new Lru<string, Remembered>(mountLimits.pathsRemembered)
   #commitCount = 0
   /** Set while local files are being moved. */
   #moving: Promise<unknown> | undefined
@@ -77,8 +81,10 @@ export class Overlay {
 
   /** Returns the inode at a path, which the caller must not modify. To modify an inode, use `hold`. */
   find(path: string): Inode | Promise<Inode | undefined> {
+    // Answer without a promise if the entry is known without asking the peer.
     const listed = this.#places.has(path) ? undefined : this.#layers.listed(path)
     if (listed) return this.#inodeOf(path, listed)!
+
     return this.#withEntry(path, (place, entry) => (place ? place.inode : this.#inodeOf(path, entry)))
   }
 
@@ -89,7 +95,9 @@ export class Overlay {
       if (inode?.type === 'file' && entry?.local)
         inode.content.extents = this.#layers.extentsOf(path, entry.local.sizeBytes)
 
-      const place = existingPlace ?? this.add(path, entry?.tag || null, inode)
+      // An entry has an empty tag if the folder has no version of it. A place uses null for that.
+      const before = entry?.tag || null
+      const place = existingPlace ?? this.add(path, before, inode)
       place.holds++
       return holds.adopt(place, () => {
         place.holds--
@@ -107,8 +115,11 @@ export class Overlay {
     for (const child of this.#childrenInUse.get(path) ?? []) {
       const place = this.#places.get(child)
       const name = nameOf(child)
-      // A path that is in use but unchanged is listed with the folder's entry.
-      const shown = place && this.changed.has(place) ? place.inode : (listing.get(name) ?? this.#inodeOf(child))
+
+      let shown: Attributes | undefined
+      if (place && this.changed.has(place)) shown = place.inode
+      else shown = listing.get(name) ?? this.#inodeOf(child)
+
       if (shown) listing.set(name, shown)
       else listing.delete(name)
     }
@@ -200,9 +211,9 @@ export class Overlay {
     if (!remembered) return inode
 
     // The remembered attributes apply as long as nobody else has changed the entry.
-    const isCurrent =
-      (remembered.tag ?? '') === entry.tag && entry.changedMs <= Math.max(remembered.changedMs, this.ownUntilMs)
-    if (isCurrent) return Object.assign(inode, remembered.attributes)
+    const isSameVersion = (remembered.tag ?? '') === entry.tag
+    const lastOwnChangeMs = Math.max(remembered.changedMs, this.ownUntilMs)
+    if (isSameVersion && entry.changedMs <= lastOwnChangeMs) return Object.assign(inode, remembered.attributes)
 
     this.#rememberedAttributes.delete(path)
     return inode

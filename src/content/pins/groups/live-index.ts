@@ -12,7 +12,7 @@ import type { Contents } from './manifest.ts'
 /** The group number of a block that is not in any manifest's `live` section. */
 const unlisted = 0
 /** Bounds the set of unknown keys, because any holder can add groups whose labels name keys that do not exist. */
-const unreadableKeysMax = 1_024
+const missingFolderKeysMax = 1_024
 
 interface LiveIndexDeps {
   random: Random
@@ -23,10 +23,10 @@ export class LiveIndex {
   /** By group key, the blocks that the group has declared missing. */
   readonly missing = new Map<string, readonly Entry[]>()
   readonly #deps: LiveIndexDeps
-  /** Maps a live block to its group's position in `#keys`. If several groups list it, the lowest key wins. */
+  /** Maps a live block to its group's position in `#groupKeys`. If several groups list it, the lowest key wins. */
   #blocks: BlockIndex | undefined
   /** The groups' keys by their numbers. The empty string takes the position `unlisted`. */
-  #keys: string[] = ['']
+  #groupKeys: string[] = ['']
   /** By the ID of a folder key that has not arrived yet, one entry that needs it. */
   readonly #unreadable = new Map<string | undefined, Entry>()
 
@@ -36,12 +36,15 @@ export class LiveIndex {
 
   /** False if the index must be built. That includes when a key has arrived for entries that were unreadable. */
   get isBuilt(): boolean {
-    return this.#blocks !== undefined && !this.#unreadable.values().some((entry) => this.#deps.sealing?.plainOf(entry))
+    if (!this.#blocks) return false
+
+    const hasFolderKeyArrived = this.#unreadable.values().some((entry) => this.#deps.sealing?.plainOf(entry))
+    return !hasFolderKeyArrived
   }
 
   begin(): void {
     this.#blocks = new BlockIndex(this.#deps.random)
-    this.#keys = ['']
+    this.#groupKeys = ['']
     this.missing.clear()
     this.#unreadable.clear()
   }
@@ -51,60 +54,57 @@ export class LiveIndex {
   }
 
   groupOf(cid: CID): string | undefined {
-    return this.#keys[this.#blocks?.get(cid) ?? unlisted] || undefined
+    const number = this.#blocks?.get(cid) ?? unlisted
+    return this.#groupKeys[number] || undefined
   }
 
-  add(key: string, { live, missing }: Contents): void {
+  add(groupKey: string, { live, missing }: Contents): void {
     const blocks = this.#blocks
     if (!blocks) return
 
-    if (!this.#keys.includes(key)) this.#keys.push(key)
-    const number = this.#keys.indexOf(key)
+    if (!this.#groupKeys.includes(groupKey)) this.#groupKeys.push(groupKey)
+    const number = this.#groupKeys.indexOf(groupKey)
     for (const { cid } of this.#plain(live)) {
       const first = this.groupOf(cid)
-      if (first === undefined || key < first) blocks.set(cid, number)
+      if (first === undefined || groupKey < first) blocks.set(cid, number)
     }
 
-    if (missing.length > 0) this.missing.set(key, [...(this.missing.get(key) ?? []), ...this.#plain(missing)])
+    if (missing.length > 0) this.missing.set(groupKey, [...(this.missing.get(groupKey) ?? []), ...this.#plain(missing)])
   }
 
-  unlist(key: string, entries: readonly Entry[]): void {
+  unlist(groupKey: string, entries: readonly Entry[]): void {
     for (const { cid } of this.#plain(entries)) {
-      if (this.groupOf(cid) === key) this.#blocks?.set(cid, unlisted)
+      if (this.groupOf(cid) === groupKey) this.#blocks?.set(cid, unlisted)
     }
   }
 
   /** Decrypts the entries' CIDs where possible, and remembers which folder keys were lacking for the others. */
   #plain(entries: readonly Entry[]): readonly Entry[] {
-    if (!this.#deps.sealing) return entries
+    const { sealing } = this.#deps
+    if (!sealing) return entries
 
-    const plain = plainEntries(this.#deps, entries, { orSealed: true }) ?? []
-    for (const [at, entry] of entries.entries()) {
-      const isStillSealed = plain[at]!.cid === entry.cid
-      if (!entry.label || !isStillSealed) continue
-      if (this.#unreadable.size < unreadableKeysMax) this.#unreadable.set(keyIdIn(entry.label), entry)
-    }
+    return entries.map((entry) => {
+      const plainCid = sealing.plainOf(entry)
+      if (!plainCid) this.#noteUnreadable(entry)
+      return { ...entry, cid: plainCid ?? entry.cid }
+    })
+  }
 
-    return plain
+  #noteUnreadable(entry: Entry): void {
+    if (entry.label && this.#unreadable.size < missingFolderKeysMax) this.#unreadable.set(keyIdIn(entry.label), entry)
   }
 }
 
-/**
- * The entries with the CIDs of their plaintext. If a label cannot be decrypted, returns undefined, or with `orSealed`
- * leaves that entry's CID sealed.
- */
+/** The entries with the CIDs of their plaintext. Undefined if any label cannot be decrypted. */
 export function plainEntries(
   { sealing }: Pick<LiveIndexDeps, 'sealing'>,
   entries: readonly Entry[],
-  { orSealed = false } = {},
 ): readonly Entry[] | undefined {
   if (!sealing) return entries
 
-  const plain = entries.map((entry) => ({ ...entry, cid: sealing.plainOf(entry) ?? entry.cid }))
-  if (orSealed) return plain
-
-  const areAllDecrypted = plain.every(({ cid }, at) => cid !== entries[at]!.cid)
-  return areAllDecrypted ? plain : undefined
+  const plainCids = entries.map((entry) => sealing.plainOf(entry))
+  if (plainCids.includes(undefined)) return undefined
+  return entries.map((entry, at) => ({ ...entry, cid: plainCids[at]! }))
 }
 
 /** Decrypts a manifest's `basis` (see manifest.ts). On failure, returns it unchanged, so it matches no state. */

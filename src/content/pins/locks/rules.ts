@@ -1,6 +1,8 @@
 // A holder's decisions about locks: when one has run out, when a release ends it, and which manifests are merged.
 // Pure. A *notice* asks a holder to keep a manifest (a list of blocks) both for a period and until a date. Holders add
 // a small margin, the *slack*, and cut the total to their own `lock.max` (`maxMs`) plus its slack.
+//
+// `Seen` is a notice with the time of its arrival (`sinceMs`). `Kept` is a manifest that is kept for such a notice.
 import { wholeMs } from '../custody/formats.ts'
 import { isReleasableMode, type Now } from '../retention.ts'
 import type { Kept, LockedGroup, LockRelease, Seen } from './formats.ts'
@@ -18,6 +20,7 @@ export function remainingMs({ notice, sinceMs }: Seen, { elapsedMs, wallMs, maxM
   return Math.min(askedMs, allowedMs)
 }
 
+/** True if `lock.max` ends a lock before its period does. A legal hold is never reported as capped. */
 export function isCapped({ notice }: Seen, maxMs: number): boolean {
   return notice.mode !== 'hold' && notice.forMs > maxMs + slackOf(maxMs)
 }
@@ -26,23 +29,30 @@ export function isCapped({ notice }: Seen, maxMs: number): boolean {
  * True if an admin's release ends this lock. If the release promises a replacement notice, a machine that still holds
  * the group keeps the lock until that notice arrives.
  */
-export function isReleased(release: LockRelease, { notice }: Kept, { seen }: LockedGroup, isHolder: boolean): boolean {
+export function isReleased(
+  release: LockRelease,
+  { notice }: Kept,
+  { seen: received }: LockedGroup,
+  isHolder: boolean,
+): boolean {
   const isCovered = isReleasableMode(notice) && notice.serial <= release.serial
   if (!isCovered) return false
 
   const needsReplacement = release.isReplaced && isHolder
   if (!needsReplacement) return true
-  return seen.some((next) => isReleasableMode(next.notice) && next.notice.serial > release.serial)
+  return received.some((next) => isReleasableMode(next.notice) && next.notice.serial > release.serial)
 }
 
 /** The entry that replaces two entries when their manifests are merged. */
 export function joinKept(a: Kept, b: Kept): Kept {
   const notice = joinNotices(a.notice, b.notice)
   const sinceMs = Math.max(a.sinceMs, b.sinceMs)
+  const joinedPeriodEndMs = sinceMs + notice.forMs
 
   // `extraMs` is the most by which merges have prolonged any of the original locks.
   const extraMsOf = (entry: Kept): number => {
-    const periodAddedMs = sinceMs + notice.forMs - entry.sinceMs - entry.notice.forMs
+    const ownPeriodEndMs = entry.sinceMs + entry.notice.forMs
+    const periodAddedMs = joinedPeriodEndMs - ownPeriodEndMs
     const dateAddedMs = notice.untilMs - entry.notice.untilMs
     return entry.extraMs + Math.max(periodAddedMs, dateAddedMs)
   }

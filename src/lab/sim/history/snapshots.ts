@@ -14,10 +14,13 @@ import type { HistoryView } from './view.ts'
 
 export type Part = 'machine' | 'home' | 'files'
 
+/** What a disk has at a path: the CID of a file, null for a directory, or undefined for nothing. */
+type PathContent = string | null | undefined
+
 interface Snapshot {
   restoreHome: () => void
   restoreFiles: () => void
-  /** The file versions, and the words of the growing name (name.ts), that the machine had. */
+  /** What the machine had: file versions, and the words that users append to a replicated record (see name.ts). */
   kept: ReadonlySet<SharedVersion | string>
   atMs: number
   /** True if the disk matched the folder's state when the snapshot was taken. */
@@ -30,7 +33,7 @@ export class Snapshots {
   readonly #workload: HistoryView
   readonly #snapshotsByPeer = new Map<Peer, Snapshot[]>()
   /** For each machine whose folder's disk was rolled back, the outdated entries that it must not report as edits. */
-  readonly #outdatedEntries = new Map<Peer, ReadonlyMap<string, string | null | undefined>>()
+  readonly #outdatedEntries = new Map<Peer, ReadonlyMap<string, PathContent>>()
   /** Machines that have been rolled back. */
   readonly #rolledBack = new Set<Peer>()
 
@@ -117,6 +120,12 @@ export class Snapshots {
 
   /** True until the program has scanned a rolled-back disk. The user makes no edits there before that. */
   awaitsScan(peer: Peer): boolean {
+    this.#endCheckIfScanned(peer)
+    return this.#outdatedEntries.has(peer)
+  }
+
+  /** Once a rolled-back disk has been scanned, counts its outdated entries as checked, and forgets them. */
+  #endCheckIfScanned(peer: Peer): void {
     const status = this.#workload.folderAt(peer)?.disk.status()
     const isScanned = status?.scannedAtMs !== undefined && status.state !== 'scanning'
     const outdated = this.#outdatedEntries.get(peer)
@@ -124,7 +133,6 @@ export class Snapshots {
       this.#workload.stage.judged.add(checker, outdated.size)
       this.#outdatedEntries.delete(peer)
     }
-    return this.#outdatedEntries.has(peer)
   }
 
   /** Checks that an edit which the program has reported is not an outdated entry of its rolled-back disk. */
@@ -132,8 +140,7 @@ export class Snapshots {
     const outdated = this.#outdatedEntries.get(peer)
     if (!outdated?.has(path) || !this.#hasRightClock(peer)) return
 
-    const content = now && (now.type === 'folder' ? null : `${now.cid}`)
-    if (outdated.get(path) === content) {
+    if (outdated.get(path) === contentOf(now)) {
       this.#workload.stage.judged.check(checker, false, `${peer.name} has shared ${path} from its rolled-back disk`)
     }
   }
@@ -143,8 +150,7 @@ export class Snapshots {
     const areAllSuspect = reasons.every(({ reason }) => reason === 'suspect')
     const isExpected = areAllSuspect || this.#rolledBack.has(peer) || !this.#hasRightClock(peer)
     this.#workload.stage.judged.check('files are held for a reason', isExpected, `${peer.name} has held files`)
-    // The call also ends the check of outdated entries, if the disk has been scanned.
-    this.awaitsScan(peer)
+    this.#endCheckIfScanned(peer)
   }
 
   #hasRightClock(peer: Peer): boolean {
@@ -152,8 +158,13 @@ export class Snapshots {
   }
 }
 
+function contentOf(item: Edit['now']): PathContent {
+  if (!item) return undefined
+  return item.type === 'folder' ? null : `${item.cid}`
+}
+
 /** The paths at which two trees differ, each with its entry in `after`. */
-function changedEntries(before: UserDisk['tree'], after: UserDisk['tree']): Map<string, string | null | undefined> {
+function changedEntries(before: UserDisk['tree'], after: UserDisk['tree']): Map<string, PathContent> {
   const paths = [...before.keys(), ...after.keys()]
   const changed = paths.filter((path) => before.get(path) !== after.get(path))
   return new Map(changed.map((path) => [path, after.get(path)]))

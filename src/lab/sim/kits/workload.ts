@@ -30,6 +30,8 @@ export interface Paper {
 }
 
 const kitsMost = 3
+/** A step takes the first possible action whose bound exceeds its random number, and otherwise edits the folder. */
+const rollBelow = { create: 0.12, confirm: 0.25, revoke: 0.3, check: 0.38, revokeMaker: 0.55 }
 const cutOffChecker = 'a kit that is cut off opens nothing newer'
 
 /** Whether a ledger gives the private folder's new keys to a kit; undefined if it does not know the kit. */
@@ -42,6 +44,7 @@ export function isServed(state: State, { id }: Pick<Paper, 'id'>): boolean | und
 export class KitsWorkload implements Workload {
   readonly stage: Stage
   readonly rights: RightsWorkload
+  /** The listeners through which a kit, which lacks the cluster secret, reaches the machines. */
   readonly doors: Doors
   /** The disks that restores write to. Only the new machines in fire.ts use them. */
   readonly machines: FolderMachines
@@ -81,7 +84,7 @@ export class KitsWorkload implements Workload {
 
     const peer = pick(random, candidates)
     const roll = random.unit()
-    const makesKit = this.papers.length === 0 || (roll < 0.12 && this.#kitsBegunCount < kitsMost)
+    const makesKit = this.papers.length === 0 || (roll < rollBelow.create && this.#kitsBegunCount < kitsMost)
     if (makesKit) {
       void this.#create(peer)
       return
@@ -92,10 +95,10 @@ export class KitsWorkload implements Workload {
       void users.call(peer, `${what} the kit ${id}`, work)
     }
 
-    if (roll < 0.25) call('confirms', ({ kits }, options) => kits.confirm(id, options))
-    else if (roll < 0.3) call('revokes', ({ kits }, options) => kits.revoke(id, options))
-    else if (roll < 0.38) call('checks', ({ kits }, options) => kits.check(key, options))
-    else if (roll < 0.55 && maker !== peer && programOf(peer).levelOf() === 'write')
+    if (roll < rollBelow.confirm) call('confirms', ({ kits }, options) => kits.confirm(id, options))
+    else if (roll < rollBelow.revoke) call('revokes', ({ kits }, options) => kits.revoke(id, options))
+    else if (roll < rollBelow.check) call('checks', ({ kits }, options) => kits.check(key, options))
+    else if (roll < rollBelow.revokeMaker && maker !== peer && programOf(peer).levelOf() === 'write')
       call('revokes the maker of', ({ folders }, options) => folders.revoke(privateFolder.name, maker.peer, options))
     else this.rights.edit(peer)
   }
@@ -130,7 +133,9 @@ export class KitsWorkload implements Workload {
     for (const statement of statements) {
       if (knownIds.has(statement.id)) graph.add(statement)
     }
-    if (isServed(graph.state, paper) !== false) return false
+    // A ledger that does not know the kit has not denied it access.
+    const isDenied = isServed(graph.state, paper) === false
+    if (!isDenied) return false
 
     // A kit that regains access rightly gets the keys of the whole history. That happens if it is admitted again, or if
     // its revocation is overruled.
@@ -149,6 +154,7 @@ export class KitsWorkload implements Workload {
       const { secret } = parseKitKey(key)
       const seed = seedOf({ secret })
 
+      // The witness checks that no machine stores or sends the secret in any of these forms.
       for (const form of [secret, seed, key.slice(0, 40)]) {
         this.rights.witness.unkept.add(form, `the secret of the kit ${id}`)
       }
@@ -157,7 +163,7 @@ export class KitsWorkload implements Workload {
   }
 }
 
-/** True if the statement confirms the kit, or grants access or a role to one of the kit's sponsors. */
+/** True if the statement confirms the kit, or grants access or a role to a machine that made or confirmed it. */
 function mayAdmit({ content }: Statement, { id }: Paper, state: State): boolean {
   if (content.kind === 'confirm') return kitIdOf(content.kit) === id
 
