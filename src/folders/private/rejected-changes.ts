@@ -6,7 +6,7 @@
 import type { Abortable } from '../../base/abort.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { Inconclusive } from '../../core/inconclusive.ts'
-import { mergeable } from '../heads/subscriber.ts'
+import { mergeable } from '../heads/head-status.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open/open-folder.ts'

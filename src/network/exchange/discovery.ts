@@ -51,10 +51,11 @@ export class Discovery {
    * root. It still counts toward `blockLookupsMax`, which limits the rate of lookups.
    */
   readonly #lookups = new Map<Want, { stop: AbortController; isOver: boolean }>()
-  #lookupCount = 0
+  /** How many blocks have been picked for a lookup so far. It determines the next pick. */
+  #pickCount = 0
   /** The providers whose addresses have been looked up. */
   readonly #relocated = new Set<PeerId>()
-  #addressLookupCount = 0
+  #runningAddressLookups = 0
   readonly #endHeadStart = new AbortController()
 
   constructor(deps: DiscoveryDeps) {
@@ -78,6 +79,7 @@ export class Discovery {
       await this.#searchRoot()
       onSearched()
 
+      // Pause at least once, and then for as long as the known providers are enough.
       const pauseMs = Math.max(backoffMs, requestedPauseMs)
       do {
         await sleep(clock, pauseMs, signal).catch(waitCancelled)
@@ -96,19 +98,20 @@ export class Discovery {
   }
 
   /**
-   * A search ends after `providersMax` providers, all of which may have left. So while more are needed, a repeated
-   * search in the open network first looks for providers that are not known yet.
+   * A search ends after `providersMax` providers, all of which may have left. So a repeated search in the open network
+   * first skips the known providers. If that is not done, or finds nobody new, an ordinary search follows.
    */
   async #searchRoot(): Promise<void> {
     const { root, findAddresses, signal } = this.#deps
-    const earlierProviders = new Set(this.#providers)
+    const known = new Set(this.#providers)
 
-    const mayBeMore =
-      earlierProviders.size >= limits.providersMax && earlierProviders.size < exchangeLimits.providersTriedMax
-    if (findAddresses && mayBeMore) await this.#search(root, signal, (peer) => earlierProviders.has(peer))
+    const isOpenNetwork = findAddresses !== undefined
+    const mayBeMore = known.size >= limits.providersMax && known.size < exchangeLimits.providersTriedMax
+    const skipsKnown = (peer: PeerId): boolean => known.has(peer)
+    if (isOpenNetwork && mayBeMore) await this.#search(root, signal, skipsKnown)
 
-    const foundNoNewProvider = this.#providers.size === earlierProviders.size
-    if (foundNoNewProvider) await this.#search(root, signal)
+    const foundNobodyNew = this.#providers.size === known.size
+    if (foundNobodyNew) await this.#search(root, signal)
   }
 
   /** Looks up the current addresses of providers that could not be reached, once for each. */
@@ -121,14 +124,14 @@ export class Discovery {
     }
 
     for (const peer of unreached) {
-      if (this.#addressLookupCount === exchangeLimits.addressLookupsMax) return
+      if (this.#runningAddressLookups === exchangeLimits.addressLookupsMax) return
       if (this.#relocated.has(peer)) continue
 
       this.#relocated.add(peer)
-      this.#addressLookupCount++
+      this.#runningAddressLookups++
       void lookUp(peer)
         .catch(logged(log, 'look up the addresses of a provider', signal))
-        .finally(() => this.#addressLookupCount--)
+        .finally(() => this.#runningAddressLookups--)
     }
   }
 
@@ -178,8 +181,8 @@ export class Discovery {
     const freeLookups = exchangeLimits.blockLookupsMax - this.#lookups.size
 
     for (let picks = 0; picks < freeLookups; picks++) {
-      const index = Math.floor(spreadFraction(this.#lookupCount) * lacked.length)
-      this.#lookupCount++
+      const index = Math.floor(spreadFraction(this.#pickCount) * lacked.length)
+      this.#pickCount++
 
       const want = lacked[index]!
       if (!this.#lookups.has(want) && !want.cid.equals(this.#deps.root)) void this.#lookUp(want)
@@ -213,7 +216,7 @@ export class Discovery {
 
 /**
  * The fractional part of `index` times the golden ratio. Successive values cover [0, 1) evenly, so successive lookups
- * pick blocks of different groups.
+ * pick blocks that are far apart in the list.
  */
 function spreadFraction(index: number): number {
   return (index * 0.618_033_988_75) % 1

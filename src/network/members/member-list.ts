@@ -2,31 +2,21 @@
 // itself, or a notice that the peer was removed for good ("forgotten"). An "incarnation" is the counter that orders a
 // member's claims, and the "ledger" is the signed history of roles.
 //
-// A peer *refutes* what is said about it by signing a claim with a higher incarnation. It does so when others suspect
-// it of being down. It also does so when the cluster has a claim of its own that it does not remember, as after a lost
-// disk. It then *outbids* that claim: it jumps far ahead, past any others that it may have forgotten.
-//
-// This peer's own claim is stored before it is sent, so that a crash cannot make it reuse an incarnation. Received
-// entries are stored later, since they can be fetched again. The list sends nothing itself, and only notifies its
-// listener of new entries.
+// own-claims.ts signs this peer's own claims, and stored-entries.ts saves the received ones. The list sends nothing
+// itself, and only notifies its listener of new entries.
 import * as memberAdvice from '../../advice/members.ts'
-import { type Clock, sleep } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import { Turns } from '../../base/turns.ts'
-import { isLoopback, withoutPeerId } from '../../core/address.ts'
-import { limits } from '../../core/limits.ts'
 import { type Claim, type View, viewKey } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Signer, Table } from '../../core/ports.ts'
-import { isRendezvous } from '../../core/rendezvous.ts'
 import type { Rights } from '../../core/rights.ts'
-import { type ClaimEntry, decodeEntry, type Entry, idOf, isGenuine, signClaim, signNotice } from './claim.ts'
-import { Duplicates, outbidBy } from './duplicates.ts'
+import { type ClaimEntry, decodeEntry, type Entry, idOf, isGenuine, signNotice } from './claim.ts'
 import { MembersError } from './errors.ts'
-import { memberLimits, memberTimes } from './limits.ts'
 import { changesView, claimsOf, digestOf, type EntryMap, isNews, merge, viewOf } from './merge.ts'
-import { sentenceOfTrouble, usedTwice } from './problems.ts'
+import { OwnClaims } from './own-claims.ts'
+import { EntrySaver, entryPrefix } from './stored-entries.ts'
 
 /** What the ledger says about members. Once roles are in use, it overrides the member list. */
 export interface Admissions extends Pick<Rights, 'hasRoles' | 'roleOf' | 'wasAdmin' | 'onChange'> {
@@ -51,12 +41,9 @@ export type ClaimFields = Pick<Claim, 'state' | 'zone' | 'capacity' | 'addresses
  */
 export type OnNews = (news: { entries: Entry[]; by: PeerId | undefined; view: boolean }) => void
 
-const prefix = 'entry/'
-
 export class MemberList {
   readonly #deps: MemberListDeps
   readonly #stop = new AbortController()
-  #fields: ClaimFields
   #entries: EntryMap = new Map()
   #hasWarnedFull = false
 
@@ -66,22 +53,25 @@ export class MemberList {
   #view: View | undefined
   #digest: Uint8Array | undefined
 
-  readonly #unsaved = new Map<PeerId, Entry>()
-  #saving: Promise<void> | undefined
-
-  /** Serializes this peer's own claims, so that each gets a new incarnation. */
-  readonly #claimTurns = new Turns()
-  #refutedMs = Number.NEGATIVE_INFINITY
-  readonly #duplicates = new Duplicates()
-  /** After an outbid, our claims have higher incarnations than this. Unknown claims up to it need no further answer. */
-  #outbidIncarnation = 0
+  readonly #saver: EntrySaver
+  readonly #ownClaims: OwnClaims
 
   #onNews: OnNews = () => {}
   #onDuplicate = () => {}
 
   constructor(deps: MemberListDeps, fields: ClaimFields) {
     this.#deps = deps
-    this.#fields = fields
+
+    const logWriteFailure = (error: unknown): void => this.#logWriteFailure(error)
+    this.#saver = new EntrySaver(deps, logWriteFailure)
+    this.#ownClaims = new OwnClaims(deps, fields, {
+      own: () => this.own,
+      isForgotten: (peer) => this.isForgotten(peer),
+      onClaim: (entry) => this.#merge([entry], undefined),
+      onDuplicate: () => this.#onDuplicate(),
+      onWriteFailure: logWriteFailure,
+      stopSignal: this.#stop.signal,
+    })
   }
 
   /** Loads the stored entries. Damaged ones are dropped, since other members have them. */
@@ -89,11 +79,11 @@ export class MemberList {
     const { table, log } = this.#deps
     const entries: Entry[] = []
 
-    for (const [key, bytes] of table.range({ from: prefix, to: `${prefix}~` })) {
+    for (const [key, bytes] of table.range({ from: entryPrefix, to: `${entryPrefix}~` })) {
       try {
         entries.push(this.#requireGenuine(decodeEntry(bytes)))
       } catch (error) {
-        log.warn(`the stored entry of member ${key.slice(prefix.length)} is damaged: ${sentenceOf(error)}`)
+        log.warn(`the stored entry of member ${key.slice(entryPrefix.length)} is damaged: ${sentenceOf(error)}`)
       }
     }
 
@@ -109,7 +99,7 @@ export class MemberList {
 
   /** The location of another machine that runs with this peer's identity; undefined if none is known. */
   get duplicate(): string | undefined {
-    return this.#duplicates.duplicate(this.#deps.clock.monotonicMs())
+    return this.#ownClaims.duplicate
   }
 
   get entries(): EntryMap {
@@ -182,16 +172,14 @@ export class MemberList {
     return new Map([...this.#entries].filter(([peer]) => this.isAdmitted(peer)))
   }
 
-  /**
-   * Whether the ledger allows an entry. With roles, a claim must be from a peer that the ledger knows. Members are then
-   * forgotten in the ledger, so a notice counts only if it is about a peer without a role, and a current or former
-   * admin signed it.
-   */
-  #isAllowed({ kind, peer, author }: Entry): boolean {
+  /** Whether the ledger allows a received entry into the list. Without roles, it allows all. */
+  #mayBeListed({ kind, peer, author }: Entry): boolean {
     const { admissions } = this.#deps
     if (!admissions?.hasRoles) return true
     if (kind === 'claim') return admissions.standingOf(peer) !== undefined
 
+    // With roles, members are forgotten in the ledger. So a notice counts only for a peer without a role, and only if
+    // its author has been an admin at any time.
     const sinceEverMs = 0
     return admissions.roleOf(peer) === undefined && admissions.wasAdmin(author, sinceEverMs)
   }
@@ -212,7 +200,7 @@ export class MemberList {
 
       try {
         const entry = decodeEntry(bytes)
-        if (this.#accepts(entry)) entries.push(entry)
+        if (this.#screen(entry)) entries.push(entry)
       } catch (error) {
         this.#deps.log.debug(sentenceOf(error))
       }
@@ -220,14 +208,14 @@ export class MemberList {
     if (entries.length === 0) return entries
 
     const news = this.#merge(entries, by)
-    for (const entry of news) this.#unsaved.set(entry.peer, entry)
+    for (const entry of news) this.#saver.add(entry)
     if (news.length > 0) void this.save()
 
     return news
   }
 
-  /** Whether to merge a received entry. A claim in our own name is outbid instead. Throws CLAIM_INVALID if forged. */
-  #accepts(entry: Entry): boolean {
+  /** True if a received entry is to be merged. Answers a claim in our own name instead. Throws CLAIM_INVALID. */
+  #screen(entry: Entry): boolean {
     // Compare first: checking a signature costs a hundred times as much.
     if (!isNews(this.#entries, entry)) {
       // The first entry for a peer is always news, unless the list has no room for it.
@@ -236,11 +224,11 @@ export class MemberList {
       return false
     }
 
-    if (!this.#isAllowed(entry)) return false
+    if (!this.#mayBeListed(entry)) return false
     this.#requireGenuine(entry)
 
     if (entry.kind === 'claim' && entry.peer === this.#deps.signer.self) {
-      this.#onUnknownOwnClaim(entry.claim)
+      this.#ownClaims.answerUnknown(entry.claim)
       return false
     }
     return true
@@ -248,12 +236,12 @@ export class MemberList {
 
   /** Signs a claim with the changed fields, stores it and notifies the listener. Throws NOT_JOINED if forgotten. */
   claim(change: Partial<ClaimFields>): Promise<void> {
-    return this.#claimTurns.run(() => this.#claimNow(change, 0))
+    return this.#ownClaims.claim(change)
   }
 
   /** Claims a higher incarnation than the given one, which was suspected or dates from before our disk was lost. */
   refute(incarnation: number): void {
-    this.#claimTurns.run(() => this.#refuteNow(incarnation)).catch((error) => this.#logWriteFailure(error))
+    this.#ownClaims.refute(incarnation)
   }
 
   /**
@@ -273,72 +261,23 @@ export class MemberList {
     if (admissions?.hasRoles) return await admissions.assign(peer, 'forgotten')
 
     const notice = signNotice(signer, peer)
-    await table.write([{ put: prefix + peer, value: notice.bytes }])
+    await table.write([{ put: entryPrefix + peer, value: notice.bytes }])
     this.#merge([notice], undefined)
 
     // Store the notice again, since a concurrent save of the peer's claim may have overwritten it.
-    this.#unsaved.set(peer, notice)
+    this.#saver.add(notice)
     await this.save()
   }
 
   /** Writes the unsaved entries. If that fails, the next save retries them. */
   save(): Promise<void> {
-    this.#saving ??= this.#saveAll().finally(() => {
-      this.#saving = undefined
-    })
-    return this.#saving
+    return this.#saver.save()
   }
 
   async close(): Promise<void> {
     this.#stop.abort(new Error('this peer is stopping'))
-    // Wait for the claims that are still queued.
-    await this.#claimTurns.run(async () => {})
+    await this.#ownClaims.settled()
     await this.save()
-  }
-
-  async #saveAll(): Promise<void> {
-    // Yield, so that entries that arrive in the same tick share one write.
-    await Promise.resolve()
-    while (this.#unsaved.size > 0) {
-      const batch = [...this.#unsaved.values()]
-      this.#unsaved.clear()
-
-      try {
-        await this.#deps.table.write(batch.map(({ peer, bytes }) => ({ put: prefix + peer, value: bytes })))
-      } catch (error) {
-        for (const entry of batch) {
-          if (!this.#unsaved.has(entry.peer)) this.#unsaved.set(entry.peer, entry)
-        }
-        this.#logWriteFailure(error)
-        return
-      }
-    }
-  }
-
-  async #refuteNow(incarnation: number): Promise<void> {
-    const { clock } = this.#deps
-    const { own } = this
-    if (!own || own.incarnation > incarnation) return
-
-    const waitMs = this.#refutedMs + memberTimes.refuteEveryMs - clock.monotonicMs()
-    if (waitMs > 0) await sleep(clock, waitMs, this.#stop.signal)
-
-    await this.#claimNow({}, incarnation)
-    this.#refutedMs = clock.monotonicMs()
-  }
-
-  async #claimNow(change: Partial<ClaimFields>, aboveIncarnation: number): Promise<void> {
-    const { signer, table } = this.#deps
-    const { self } = signer
-    if (this.isForgotten(self)) throw new MembersError('NOT_JOINED', 'this peer was forgotten by its cluster')
-
-    const fields = { ...this.#fields, ...change }
-    const incarnation = Math.max(this.own?.incarnation ?? 0, aboveIncarnation) + 1
-    const entry = signClaim(signer, { peer: self, incarnation, ...fields, knowsPresence: true })
-
-    await table.write([{ put: prefix + self, value: entry.bytes }])
-    this.#fields = fields
-    this.#merge([entry], undefined)
   }
 
   #merge(entries: Entry[], by: PeerId | undefined): Entry[] {
@@ -369,32 +308,9 @@ export class MemberList {
     throw new MembersError('CLAIM_INVALID', `a membership entry for ${entry.peer} was not signed by ${entry.author}`)
   }
 
-  /** Handles an unknown claim signed with our key: our disk was lost or restored, or a copy of it is in use. */
-  #onUnknownOwnClaim(claim: Claim): void {
-    const { clock, log } = this.#deps
-    // Ignore a claim that is already being outbid, since it may arrive more than once.
-    if (claim.incarnation <= this.#outbidIncarnation) return
-
-    // Unknown claims that keep coming mean that another machine runs with our identity. Outbidding then stops.
-    const { claims: mustOutbid, isNews: isNewDuplicate } = this.#duplicates.noteUnknownClaim(claim, clock.monotonicMs())
-    if (isNewDuplicate) this.#reportDuplicate()
-    if (!mustOutbid) return
-
-    log.info(
-      `this peer has been a member before: the cluster has a membership entry for it (number ${claim.incarnation}) that its home directory lacks; replacing the entry with a newer one`,
-    )
-    this.#outbidIncarnation = claim.incarnation + outbidBy
-    this.refute(this.#outbidIncarnation)
-  }
-
   /** Records that a machine with this peer's identity has answered at `place`. */
   noteDuplicate(place: string): void {
-    if (this.#duplicates.seen(place, this.#deps.clock.monotonicMs())) this.#reportDuplicate()
-  }
-
-  #reportDuplicate(): void {
-    this.#deps.log.warn(sentenceOfTrouble(usedTwice(this.duplicate!)))
-    this.#onDuplicate()
+    this.#ownClaims.noteDuplicate(place)
   }
 
   #warnFull({ peer }: Entry): void {
@@ -412,30 +328,10 @@ export class MemberList {
   }
 }
 
-/** Normalizes addresses for a claim: no `/p2p/…` suffix, a stable order, and loopback after routable addresses. */
-export function claimedAddresses(addresses: string[]): string[] {
-  const withoutPeerIds = addresses.map(withoutPeerId)
-  const usable = [...new Set(withoutPeerIds)].filter((address) => address.length <= limits.addressCharactersMax).sort()
-
-  // potluck before 0.5.0 cannot dial WebSocket, so all WebSocket addresses but the first are ranked last.
-  // The pattern matches a `/ws` or `/wss` component.
-  const webSockets = withoutPeerIds.filter((address) => /\/wss?(\/|$)/.test(address))
-  const spareWebSockets = new Set(webSockets.slice(1))
-
-  const rank = (address: string): number => {
-    if (isRendezvous(address)) return 0
-    if (spareWebSockets.has(address)) return 3
-    return isLoopback(address) ? 2 : 1
-  }
-
-  // The last slot is reserved for the address that encodes presence (see claim.ts).
-  return usable.sort((a, b) => rank(a) - rank(b)).slice(0, memberLimits.claimAddressesMax - 1)
-}
-
 /** The claims in a table, for use while no peer runs. Their signatures are not checked again. */
 export function storedClaims(table: Table): Claim[] {
   const claims: Claim[] = []
-  for (const [, bytes] of table.range({ from: prefix, to: `${prefix}~` })) {
+  for (const [, bytes] of table.range({ from: entryPrefix, to: `${entryPrefix}~` })) {
     try {
       const entry = decodeEntry(bytes)
       if (entry.kind === 'claim') claims.push(entry.claim)

@@ -5,6 +5,12 @@ import { crowdLimits, crowdTimes } from './limits.ts'
 
 /** Helpers may take this many times as long as the seeder would, because the seeder's speed varies. */
 const tolerance = 1.5
+/** A helper that was waiting is excused for at most this many times the seeder's time for all owed bytes. */
+const excuseFactor = 3
+/** The helpers may fall behind by this many times the seeder's time for the oldest block. */
+const blockSlackFactor = 2
+/** Each regular measurement multiplies the interval until the next one by this. */
+const measureBackoff = 3
 /** The weight of a sample halves with each such amount of later data. */
 const halfLifeBytes = 1024 ** 2
 
@@ -37,16 +43,24 @@ export class Speed {
 /** `measure`: ask the seeder for a sample. `refuse`: give up on the helper that owes the oldest block. */
 export type Verdict = 'wait' | 'measure' | 'refuse'
 
+/** What has happened since the fetch last kept up with the seeder's speed. */
+interface Lag {
+  ms: number
+  bytes: number
+  /** The part of `ms` in which the helper was itself waiting. */
+  helperWaitedMs: number
+  /** True once this lag has led to a measurement of the seeder. */
+  isMeasured: boolean
+}
+
+const noLag = (): Lag => ({ ms: 0, bytes: 0, helperWaitedMs: 0, isMeasured: false })
+
 export class Patience {
   readonly #speed: Speed
-  /**
-   * The time waited and the bytes received since the fetch last kept up with the seeder's speed. `excusedMs` is the
-   * part of that time in which the helper was waiting itself. `isMeasured` is set once a delay has led to a
-   * measurement.
-   */
-  #sinceCaughtUp = { ms: 0, bytes: 0, excusedMs: 0, isMeasured: false }
+  #lag = noLag()
   /** The time waited and the bytes received since the seeder last sent a block or a sample. */
   #sinceMeasured = { ms: 0, bytes: 0 }
+  /** The time waited since any block arrived or a measurement began. */
   #withoutBlockMs = 0
   #measureAfterMs: number = crowdTimes.measureFirstMs
 
@@ -55,7 +69,7 @@ export class Patience {
   }
 
   received(bytes: number, { isFromSeeder }: { isFromSeeder: boolean }): void {
-    this.#sinceCaughtUp.bytes += bytes
+    this.#lag.bytes += bytes
     this.#sinceMeasured.bytes += bytes
     this.#withoutBlockMs = 0
     if (isFromSeeder) this.#sinceMeasured = { ms: 0, bytes: 0 }
@@ -73,31 +87,31 @@ export class Patience {
 
   /**
    * Call this every `checkMs` while a helper owes a block. It counts calls instead of reading a clock, so that a pause
-   * of this process is not blamed on a helper.
+   * of this process is not blamed on a helper. `isWaiting`: the helper that owes the oldest block is itself waiting.
    */
   check(oldestReferral: Referral, { isWaiting, owedBytes }: { isWaiting: boolean; owedBytes: number }): Verdict {
-    if (isWaiting) this.#sinceCaughtUp.excusedMs += crowdTimes.checkMs
-    this.#sinceCaughtUp.ms += crowdTimes.checkMs
+    if (isWaiting) this.#lag.helperWaitedMs += crowdTimes.checkMs
+    this.#lag.ms += crowdTimes.checkMs
     this.#sinceMeasured.ms += crowdTimes.checkMs
     this.#withoutBlockMs += crowdTimes.checkMs
 
     // How much longer the helpers have taken than the seeder would have.
-    const lostMs = this.#sinceCaughtUp.ms - tolerance * this.#speed.msFor(this.#sinceCaughtUp.bytes)
+    const lostMs = this.#lag.ms - tolerance * this.#speed.msFor(this.#lag.bytes)
     if (lostMs > this.#toleratedLossMs(oldestReferral, owedBytes)) return this.#onOverdue()
 
     if (lostMs <= 0) this.#startOver()
     return this.#onInTime()
   }
 
-  /** The sum of a fixed slack, extra time for a helper that was waiting, and twice the seeder's time for the block. */
+  /** The sum of a fixed slack, extra time for a helper that was waiting, and slack for the size of the block. */
   #toleratedLossMs({ depth, sizeBytes }: Referral, owedBytes: number): number {
     // A helper waits longer the more helpers are between it and the seeder. It gets only a little extra time if the
     // seeder could send the outstanding bytes quickly.
     const { firstMs, perDepthMs } = crowdTimes.waitingSlack
-    const excusableMs = Math.min(firstMs + depth * perDepthMs, 3 * this.#speed.msFor(owedBytes))
-    const excusedMs = Math.min(this.#sinceCaughtUp.excusedMs, excusableMs)
+    const excuseLimitMs = Math.min(firstMs + depth * perDepthMs, excuseFactor * this.#speed.msFor(owedBytes))
+    const excusedMs = Math.min(this.#lag.helperWaitedMs, excuseLimitMs)
 
-    return crowdTimes.slackMs + excusedMs + 2 * this.#speed.msFor(sizeBytes)
+    return crowdTimes.slackMs + excusedMs + blockSlackFactor * this.#speed.msFor(sizeBytes)
   }
 
   /** The seeder's speed may change, so it is measured when no block arrives for a while, and at growing intervals. */
@@ -105,22 +119,22 @@ export class Patience {
     if (this.#withoutBlockMs >= crowdTimes.quietMs) return 'measure'
     if (this.#sinceMeasured.ms < this.#measureAfterMs) return 'wait'
 
-    this.#measureAfterMs *= 3
+    this.#measureAfterMs *= measureBackoff
     return 'measure'
   }
 
   /** The seeder may be the slow one, so it is measured before a helper is blamed. */
   #onOverdue(): Verdict {
-    if (this.#sinceCaughtUp.isMeasured) {
+    if (this.#lag.isMeasured) {
       this.#startOver()
       return 'refuse'
     }
 
-    this.#sinceCaughtUp.isMeasured = true
+    this.#lag.isMeasured = true
     return 'measure'
   }
 
   #startOver(): void {
-    this.#sinceCaughtUp = { ms: 0, bytes: 0, excusedMs: 0, isMeasured: false }
+    this.#lag = noLag()
   }
 }

@@ -3,13 +3,12 @@
 // Failed attempts are repeated with a backoff while the relayed connection is open, and traffic uses the relay
 // meanwhile. After a success, the relayed connection is closed following a grace period.
 
-import { isIP } from 'node:net'
 import type { Connection, IdentifyResult, Libp2p, Stream } from '@libp2p/interface'
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { abortable, linkedController } from '../../../base/abort.ts'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { linkedController } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
-import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
 import { platform } from '../../../base/platform.ts'
@@ -19,11 +18,12 @@ import { relayOfAddress, tcpEndpoint } from '../addresses.ts'
 import { StreamChannel } from '../channel.ts'
 import { NetError } from '../errors.ts'
 import { type Interfaces, machineInterfaces } from '../ip.ts'
-import { isPortTaken, type TcpTransport } from '../libp2p/tcp.ts'
+import type { TcpTransport } from '../libp2p/tcp.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 import { libp2pPeerId, remotePeerOf } from '../peer-id.ts'
 import { allowedAddresses, movedToPort, type Observed } from './addresses.ts'
 import { answerPunch, type Punched, type PunchSide, type PunchStarter, punchProtocol, startPunch } from './dcutr.ts'
+import { hasDirectConnection, PunchDials, tcpAddress } from './punch-dials.ts'
 
 /** Must be called before the node starts, so that no connection is missed. */
 export async function startPunching(
@@ -39,24 +39,6 @@ interface Attempts {
   failures: number
   /** The monotonic time of the next attempt. */
   nextMs: number
-}
-
-/** In a hole punch both sides dial, so they agree beforehand which one acts as the client in the handshake. */
-type Role = 'client' | 'server'
-
-/**
- * A dial that may serve several attempts in turn. For example, one attempt starts it as the client and times out. The
- * next attempt, as the server, finds it still running and calls `setRole`. The dial reads its role again before each
- * retry and when its socket connects, so it then shakes hands as the server.
- */
-interface RunningDial {
-  setRole(role: Role): void
-  done: Promise<void>
-}
-
-interface Dialing {
-  localPort: number
-  role: Role
 }
 
 // Excludes loopback: peers on one machine need no hole punch, and a stranger must not make us dial local services.
@@ -80,8 +62,7 @@ export class Puncher {
   /** By peer, the running hole punches that this peer has started, and those that it is answering. */
   readonly #starting = new Map<PeerId, AbortController>()
   readonly #answering = new Map<PeerId, AbortController>()
-  /** The pending dials, by local port and remote address. */
-  readonly #dials = new Map<string, RunningDial>()
+  readonly #dials: PunchDials
   readonly #relayedBeingClosed = new Set<Connection>()
   #cancelTimer = () => {}
   #hasReportedFallback = false
@@ -92,6 +73,12 @@ export class Puncher {
     this.#clock = deps.clock
     this.#log = deps.log
     this.#interfaces = deps.interfaces ?? outerInterfaces
+    this.#dials = new PunchDials({
+      node: this.#node,
+      tcp: this.#tcp,
+      clock: this.#clock,
+      stopSignal: this.#stop.signal,
+    })
   }
 
   async start(): Promise<void> {
@@ -258,12 +245,13 @@ export class Puncher {
 
   /** The operations that dcutr.ts needs on either side of a hole punch. */
   #sideFor(peer: PeerId, connection: Connection, retryPort?: number): PunchSide {
+    // A retry uses `retryPort` in place of the observed port, provided that the NAT preserves port numbers.
     const observed = () => movedToPort(this.#observedBy(connection), retryPort)
     return {
       observedAddresses: () => [tcpAddress(observed().address)],
       allowed: (addresses) => allowedAddresses(addresses, this.#interfaces()),
       dial: (addresses, role, signal) =>
-        this.#dialAll(peer, addresses, { localPort: observed().localPort, role, signal }),
+        this.#dials.dialAll(peer, addresses, { localPort: observed().localPort, role, signal }),
     }
   }
 
@@ -303,113 +291,6 @@ export class Puncher {
     }
   }
 
-  // Dials all addresses in parallel. The other dials are not canceled when one connects, because the two sides might
-  // disagree about which was first. An inbound direct connection from the peer also counts as success.
-  async #dialAll(peer: PeerId, addresses: Multiaddr[], dialing: Dialing & { signal: AbortSignal }): Promise<void> {
-    const dials = addresses.map((to) => this.#startOrReuseDial(peer, tcpAddress(to, peer), dialing))
-
-    try {
-      const connected = Promise.any([...dials, this.#untilDirect(peer, dialing.signal)])
-      await abortable(connected, dialing.signal)
-    } catch (error) {
-      throw error instanceof AggregateError ? error.errors[0] : error
-    }
-  }
-
-  // Starts a dial, or reuses the pending one from an earlier attempt. A NAT remembers a connection's first SYN, and if
-  // the other side was first, it drops a new SYN between the same ports as forged. A reused dial takes the new
-  // attempt's role, unless it has already connected.
-  #startOrReuseDial(peer: PeerId, to: Multiaddr, dialing: Dialing): Promise<void> {
-    const key = `${dialing.localPort} ${to}`
-    const running = this.#dials.get(key)
-    if (running) {
-      running.setRole(dialing.role)
-      return running.done
-    }
-
-    return this.#startDial(key, peer, to, dialing)
-  }
-
-  /** The dial outlives its attempt: it ends after `punchHoldMs` at the latest, and is listed under `key` until then. */
-  #startDial(key: string, peer: PeerId, to: Multiaddr, dialing: Dialing): Promise<void> {
-    const { controller, detach } = linkedController(this.#stop.signal)
-    const tooLong = new NetError('DIAL_FAILED', 'no answer in time')
-    const cancel = this.#clock.timer(networkTimes.punchHoldMs, () => controller.abort(tooLong))
-
-    let { role } = dialing
-    const roleNow = () => role
-    const setRole = (newRole: Role) => {
-      role = newRole
-    }
-
-    const done = this.#dialUntilConnected(peer, to, { ...dialing, roleNow, signal: controller.signal }).finally(() => {
-      cancel()
-      detach()
-      this.#dials.delete(key)
-    })
-
-    this.#dials.set(key, { setRole, done })
-    return done
-  }
-
-  // Dials, and retries when refused. A refusal means that the NAT let the dial through, but the other peer was not
-  // dialing at that moment. On a fast link the two sides' dials may never overlap, so after `punchRefusalsMax` refusals
-  // the server side listens instead.
-  async #dialUntilConnected(
-    peer: PeerId,
-    to: Multiaddr,
-    { localPort, roleNow, signal }: { localPort: number; roleNow: () => Role; signal: AbortSignal },
-  ): Promise<void> {
-    let refusals = 0
-    const shouldListen = () => roleNow() === 'server' && refusals >= networkLimits.punchRefusalsMax
-
-    while (!shouldListen()) {
-      try {
-        await this.#tcp.dialFrom(localPort, to, { roleNow, signal })
-        return
-      } catch (error) {
-        signal.throwIfAborted()
-        // The port is in use while we listen on it for another peer, so retry in that case too.
-        if (codeOf(error) === 'ECONNREFUSED') refusals++
-        else if (!isPortTaken(error)) throw error
-      }
-
-      const doublings = Math.min(refusals, networkLimits.punchRefusalsMax)
-      await sleep(this.#clock, networkTimes.punchRefusedMs * 2 ** doublings, signal)
-    }
-
-    await this.#acceptInstead(peer, to, localPort, signal)
-  }
-
-  /** Listens for the peer's dial, until that or any other direct connection to it is open. */
-  async #acceptInstead(peer: PeerId, from: Multiaddr, localPort: number, signal: AbortSignal): Promise<void> {
-    const { controller, detach } = linkedController(signal)
-    try {
-      await Promise.race([
-        this.#tcp.acceptAt(localPort, from, controller.signal),
-        this.#untilDirect(peer, controller.signal),
-      ])
-    } finally {
-      detach()
-      controller.abort(new NetError('DIAL_FAILED', 'the wait for a direct connection has ended'))
-    }
-  }
-
-  async #untilDirect(peer: PeerId, signal: AbortSignal): Promise<void> {
-    const done = Promise.withResolvers<void>()
-    const onOpen = () => {
-      if (this.#isDirect(peer)) done.resolve()
-    }
-
-    this.#node.addEventListener('connection:open', onOpen)
-    try {
-      onOpen()
-      await abortable(done.promise, signal)
-    } finally {
-      this.#node.removeEventListener('connection:open', onOpen)
-    }
-  }
-
   // Closes a relayed connection after a grace period for its streams, if the direct connection is still open.
   async #closeRelayed(connection: Connection): Promise<void> {
     this.#relayedBeingClosed.add(connection)
@@ -424,17 +305,8 @@ export class Puncher {
   }
 
   #isDirect(peer: PeerId): boolean {
-    return this.#node.getConnections(libp2pPeerId(peer)).some(({ direct, status }) => direct && status === 'open')
+    return hasDirectConnection(this.#node, peer)
   }
-}
-
-/** Reduces an address to IP and TCP port. With `peer`, appends its ID, so that the handshake accepts no other peer. */
-function tcpAddress(address: Multiaddr, peer?: PeerId): Multiaddr {
-  const { host, port } = tcpEndpoint(address)!
-  const family = isIP(host) === 6 ? 'ip6' : 'ip4'
-  const tail = peer ? `/p2p/${peer}` : ''
-
-  return multiaddr(`/${family}/${host}/tcp/${port}${tail}`)
 }
 
 function describe(punched: Punched): string {
