@@ -1,13 +1,11 @@
 // The rules for when a machine may stop keeping blocks. Garbage collection keeps every block that is reachable from a
-// root, so blocks are deleted only after a root is released or replaced. Every such change has a `Reason` and goes
-// through `GcRoots.change`, which takes three steps:
+// root, so blocks are deleted only after a root is released or replaced. Every such change has a `Reason`, and the
+// store (`GcRoots.change`) handles it in three steps:
 // 1. It refuses a reason that the root does not permit (`isPermitted`).
-// 2. It lets locks and custody take over the blocks (`protectionOf`). A *lock* keeps content until a date. *Custody*
-//    keeps released content for a retention period, in case the release was not legitimate.
+// 2. It lets locks and custody take over the blocks (root-protection.ts).
 // 3. It logs the release (copy-log.ts).
 //
-// A *group* is a list of blocks that is replicated as a unit, and changes by *revisions*. A *holder* keeps a copy, and
-// *proves* it in an audit.
+// A *group* is a list of blocks that is replicated as a unit. A *holder* keeps a copy, and *proves* it in an audit.
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from './peer.ts'
 import type { BlockWriter, Deferrable, PreparedRows } from './ports.ts'
@@ -62,75 +60,6 @@ export function isPermitted(name: string, { kind }: Reason): boolean {
   return !Object.hasOwn(permittedReasons, prefix) || permittedReasons[prefix]!.includes(kind)
 }
 
-/** How locks and custody take over the blocks of a copy before its root is released. */
-export interface Protection {
-  /** The locks in the copy's record get roots of their own. */
-  locks: boolean
-  custody?: CustodyRule
-}
-
-type CustodyRule =
-  /** Custody keeps the root. */
-  | { rule: 'always' }
-  /** Custody keeps the root if `next` lacks any of its blocks. */
-  | { rule: 'unlessContained'; next: CID }
-  /**
-   * Custody keeps the root unless enough machines have proven copies (`isSafeMove`). Too few could be compromised, and
-   * delete theirs once this one is gone.
-   */
-  | { rule: 'unlessMoved'; provers: readonly PeerId[] }
-
-type Copy = 'replica' | 'own' | 'written'
-
-/**
- * Decides how the blocks of a copy are protected when its root is released. A `replica` is held for the cluster, an
- * `own` copy was pinned here, and a `written` group was made here and is not proven elsewhere yet. Other roots need no
- * protection: their content is also in one of these three, or is not promised to anybody.
- */
-export function protectionOf(copy: Copy, root: CID, reason: Reason): Protection {
-  const locks = needsLockRoots(copy, root, reason)
-  if (reason.isVoluntary) return { locks }
-
-  return { locks, custody: custodyRuleOf(copy, root, reason) }
-}
-
-/**
- * Locks get roots of their own, with two exceptions for a written group: holders have proven it, and so accepted its
- * locks, or a later revision keeps all its blocks here.
- */
-function needsLockRoots(copy: Copy, root: CID, reason: Reason): boolean {
-  if (copy !== 'written') return true
-
-  const isExtended = reason.kind === 'superseded' && reason.isExtension === true
-  return !isExtended && !isProofOf(root, reason)
-}
-
-function custodyRuleOf(copy: Copy, root: CID, reason: Reason): CustodyRule {
-  const successor = successorIn(reason)
-
-  // A written group may exist nowhere else, so custody keeps it unless a successor has all its blocks.
-  if (copy === 'written') return successor ? { rule: 'unlessContained', next: successor } : { rule: 'always' }
-
-  // A replica or an own copy is either replaced by a later revision, or dropped.
-  if (successor && reason.kind === 'superseded') return { rule: 'unlessContained', next: successor }
-
-  // Provers count only for a dropped replica.
-  const provers = copy === 'replica' && isProofOf(root, reason) ? reason.provers : []
-  return { rule: 'unlessMoved', provers }
-}
-
-/** True if the reason says that machines have proven this very root, and not another revision. */
-function isProofOf(root: CID, reason: Reason): reason is Extract<Reason, { kind: 'proven' }> {
-  return reason.kind === 'proven' && reason.root.equals(root)
-}
-
-/** The root that takes the place of the released one, if the reason names it. */
-function successorIn(reason: Reason): CID | undefined {
-  if (reason.kind === 'proven') return reason.root
-  if (reason.kind === 'superseded') return reason.by
-  return undefined
-}
-
 export interface RootEdit {
   /** A CID stands for the pin of that CID, which is a root without a name. */
   name: string | CID
@@ -147,7 +76,7 @@ export interface RootsChange extends Deferrable {
   reason: Reason
   /** For the log: the CID of the pin that these roots belong to, which a group's name does not contain. */
   subject?: string | undefined
-  /** A pin that exists under the other version of its CID is then pinned under both, instead of being replaced. */
+  /** If set, pinning a CIDv1 whose CIDv0 is pinned (or the reverse) leaves both pinned, instead of replacing one. */
   keepsOtherVersion?: boolean | undefined
   rows?: PreparedRows | undefined
   /** A writer to flush. Its last blocks are committed in the same transaction, unless the change is deferred. */
@@ -190,6 +119,16 @@ export function releasesOf(names: readonly string[]): RootEdit[] {
   return names.map((name) => ({ name, root: undefined }))
 }
 
+interface ViewOptions {
+  prefix?: string | undefined
+  /** Converts a CID of the view to the CID under which it is stored. */
+  stored?: ((cid: CID) => CID) | undefined
+  /** The inverse of `stored`. */
+  shown?: ((cid: CID) => CID) | undefined
+}
+
+const sameCid = (cid: CID): CID => cid
+
 /** Named roots that are stored with a prefix before their names, or under other CIDs. */
 export class RootsView extends NamedRoots {
   readonly #roots: NamedRoots
@@ -197,7 +136,7 @@ export class RootsView extends NamedRoots {
   readonly #toStoredCid: (cid: CID) => CID
   readonly #fromStoredCid: (cid: CID) => CID
 
-  constructor(roots: NamedRoots, { prefix = '', stored = (cid: CID): CID => cid, shown = (cid: CID): CID => cid }) {
+  constructor(roots: NamedRoots, { prefix = '', stored = sameCid, shown = sameCid }: ViewOptions) {
     super()
     this.#roots = roots
     this.#prefix = prefix

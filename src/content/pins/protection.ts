@@ -2,7 +2,8 @@
 // keeps that copy under a lock or in custody if `protectionOf` requires it, so that no caller of a release has to
 // remember locks or custody. *Custody* keeps removed content for a retention period, in case the removal was forged.
 import type { CID } from 'multiformats/cid'
-import { type Guard, protectionOf, type Reason } from '../../core/roots.ts'
+import { protectionOf } from '../../core/root-protection.ts'
+import type { Guard, Reason } from '../../core/roots.ts'
 import type { Copy, Custody } from './custody/custody.ts'
 import type { Locks } from './locks/locks.ts'
 import { isOfPin } from './pin.ts'

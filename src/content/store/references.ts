@@ -18,14 +18,16 @@ import type { BlockReference, ReferencedFile, References } from '../../core/port
 import type { Catalog } from './catalog.ts'
 import { rawCidOf } from './entry.ts'
 import { storeLimits, storeTimes } from './limits.ts'
-import { type FileLocations, type FileRow, fileIdOf, type Location, type LocationRow, uses } from './locations.ts'
+import { type FileLocations, fileIdOf, type Location, type LocationRow, uses } from './locations.ts'
+import { notMissing, ReferenceTidier } from './reference-tidier.ts'
 import type { UserFiles } from './user-files.ts'
 
-type Place = Omit<BlockReference, 'mtimeMs'>
+type FileRange = Omit<BlockReference, 'mtimeMs'>
 
-/** The `missingSinceMs` of a file that was there at the last check. */
-const notMissing = 0
-/** Setting a location's `uses`, the reasons for keeping it, to this value deletes the location. */
+/**
+ * A location's `uses` are bits that say why it is kept: `lasting` while its file matches, and `listed` while the
+ * catalog lists its block. Setting them to `noUses` deletes the location.
+ */
 const noUses = 0
 
 export class StoreReferences implements References {
@@ -37,16 +39,14 @@ export class StoreReferences implements References {
   readonly #missingUntilMs = new Lru<string, number>(storeLimits.missingFilesMax)
   /** Locations whose removal has not been committed yet. */
   readonly #removing = new Set<string>()
-  /** The ID of the file that `tidy` checked last. */
-  #tidiedUpTo: Uint8Array | undefined
+  readonly #tidier: ReferenceTidier
 
   constructor({ catalog, userFiles, clock }: { catalog: Catalog; userFiles: UserFiles; clock: Clock }) {
     this.#catalog = catalog
     this.#locations = catalog.locations
     this.#userFiles = userFiles
     this.#clock = clock
-    // Start at an arbitrary file, so that all files are checked eventually even if the peer never runs for long.
-    this.#tidiedUpTo = fileIdOf(String(clock.nowMs()))
+    this.#tidier = new ReferenceTidier({ catalog, userFiles, clock, references: this })
   }
 
   /** The size of a block that has a location in a file that is not known to be missing. */
@@ -108,8 +108,7 @@ export class StoreReferences implements References {
 
   /**
    * Within a transaction: records a location. Returns true if the file has changed since its other locations were
-   * recorded. `use` says how long the location is kept: while the file matches (`uses.lasting`), while the catalog
-   * lists the block (`uses.listed`), or both bits together.
+   * recorded. `use` is one of the bits in `uses`, or both.
    */
   record(key: Uint8Array, { path, offset, length, mtimeMs }: BlockReference, use: number): boolean {
     const fileId = fileIdOf(path)
@@ -193,41 +192,8 @@ export class StoreReferences implements References {
   }
 
   /** Checks the next batch of files, and removes outdated locations and those in files that have long been missing. */
-  async tidy({ signal }: Abortable = {}): Promise<void> {
-    const files = this.#nextToTidy()
-
-    const updated: FileRow[] = []
-    const expired: string[] = []
-    for (const file of files.values()) {
-      signal?.throwIfAborted()
-      const mtimeMs = await this.#userFiles.mtimeMs(file.path)
-      const nextRow = nextFileRow(file, mtimeMs, this.#clock.nowMs())
-      if (nextRow === 'expired') expired.push(file.path)
-      else if (nextRow !== file) updated.push(nextRow)
-      this.#tidiedUpTo = fileIdOf(file.path)
-    }
-
-    if (updated.length > 0) await this.#catalog.change(() => this.#updateFiles(updated))
-
-    const changed = updated.filter(({ path, mtimeMs }) => mtimeMs !== files.get(path)!.mtimeMs)
-    const changedPaths = changed.map(({ path }) => path)
-    await this.removeOutdated(changedPaths, { signal })
-    await this.forget(expired)
-  }
-
-  /** Within a transaction: stores the rows of files, except those whose last location has been removed meanwhile. */
-  #updateFiles(files: readonly FileRow[]): void {
-    for (const file of files) {
-      if (this.hasFile(file.path)) this.#locations.putFile(fileIdOf(file.path), file)
-    }
-  }
-
-  /** The files that follow the one checked last, by path. Continues with the first file after the last. */
-  #nextToTidy(): Map<string, FileRow> {
-    const limit = storeLimits.filesTidiedMax
-    const following = this.#locations.files(this.#tidiedUpTo, limit)
-    const wrapped = following.length < limit ? this.#locations.files(undefined, limit - following.length) : []
-    return new Map([...following, ...wrapped].map((file) => [file.path, file]))
+  tidy(options: Abortable = {}): Promise<void> {
+    return this.#tidier.tidy(options)
   }
 
   async *#outdatedIn(path: string, { signal }: Abortable): AsyncGenerator<LocationRow> {
@@ -285,9 +251,9 @@ export class StoreReferences implements References {
     this.#catalog.change(() => this.#remove(location)).then(done, done)
   }
 
-  async #readAt(cid: CID, place: Place, memory?: LentMemory): Promise<Block | 'missing' | 'changed'> {
-    const bytes = memory?.bytes ?? newBytes(place.length)
-    const length = await this.#userFiles.read(place.path, place.offset, bytes)
+  async #readAt(cid: CID, range: FileRange, memory?: LentMemory): Promise<Block | 'missing' | 'changed'> {
+    const bytes = memory?.bytes ?? newBytes(range.length)
+    const length = await this.#userFiles.read(range.path, range.offset, bytes)
     if (length === undefined) return 'missing'
 
     if (length !== bytes.byteLength) return 'changed'
@@ -306,22 +272,6 @@ export class StoreReferences implements References {
     const entry = this.#catalog.entry(cid.multihash.bytes)
     return entry?.kind === 'reference' ? entry.legacy : undefined
   }
-}
-
-/**
- * The row of a file after a check; the same object if nothing has changed. `mtimeMs` is undefined for a missing file.
- * Pure.
- */
-function nextFileRow(file: FileRow, mtimeMs: number | undefined, nowMs: number): FileRow | 'expired' {
-  if (mtimeMs === undefined) {
-    if (file.missingSinceMs === notMissing) return { ...file, missingSinceMs: nowMs }
-    return nowMs - file.missingSinceMs >= storeTimes.missingFileExpiryMs ? 'expired' : file
-  }
-
-  // Without two timestamps to compare, a change is detected only when a block is read from the file.
-  const isChanged = file.mtimeMs > 0 && mtimeMs > 0 && mtimeMs !== file.mtimeMs
-  if (!isChanged && file.missingSinceMs === notMissing) return file
-  return { path: file.path, mtimeMs: isChanged ? mtimeMs : file.mtimeMs, missingSinceMs: notMissing }
 }
 
 function nameOf({ key, fileId, offset }: Location): string {

@@ -40,11 +40,11 @@ export const diskLimits = {
    */
   watchAgainMs: 600_000,
   /**
-   * A first scan that has reported more changes than this blocks the puller, which would otherwise compare the whole
-   * folder repeatedly.
+   * The puller may write during the first scan until that scan has reported more local changes than this. It then
+   * waits, because it would otherwise compare the whole folder repeatedly.
    */
   earlyEditsMax: 4_000,
-  /** A batch of edits with no more content than this counts as small, and the next batch may have twice as many. */
+  /** If the files in a batch of edits total at most this size, the next batch may have twice as many edits. */
   editsBytes: 128 * MiB,
   /** A directory that has only directories and ignored files is searched to this depth for something to share. */
   leftoverLevelsMax: 16,
@@ -73,8 +73,8 @@ export const diskLimits = {
    */
   coldRoundsMax: 3,
   /**
-   * The count of cold rounds is reset after this many other ("warm") rounds in a row. They take half an hour, in which
-   * a disk can spin down.
+   * The count of cold rounds is reset after this many rounds in a row that did not read from the device. That many
+   * rounds take half an hour, which is long enough for a disk to spin down.
    */
   warmRoundsLeast: 36,
 
@@ -95,9 +95,9 @@ export const diskLimits = {
   /** A file that is read this soon after a change may still be memory-mapped by a program that potluck cannot see. */
   justChangedMs: 1_000,
   /**
-   * A second write within one tick of the disk's clock leaves a file's time unchanged. So a file that was inspected
-   * within one tick plus this margin of its last write is read again (`isRacy`). That is not needed if the tick is
-   * shorter than the margin, because the scanner always waits for the margin before it reads a file.
+   * A disk's timestamps advance in ticks, such as 2 s on FAT, so a second write may leave a file's time unchanged. A
+   * file is therefore read again if it was inspected less than one tick plus this margin after its last write
+   * (`isRacy`). Ticks shorter than the margin need no second read, since the scanner waits that long before the first.
    */
   racyMarginMs: 50,
   /** The longest wait before checking again whether a file is still in use. Each check reads all of /proc. */
@@ -184,8 +184,8 @@ export const diskLimits = {
   /** The shortest pause between two slices of rehashing. */
   rehashMs: 600_000,
   /**
-   * The pause after a slice of rehashing, in multiples of its duration. This allows one slice per `times.batchEveryMs`,
-   * so a terabyte at 200 MB/s is read once in 17 days.
+   * The pause after a slice of rehashing, in multiples of its duration. A full slice of 72 s gives 5 hours, so there
+   * is one slice in each 6-hour `times.batchEveryMs`. At 200 MB/s, a terabyte is then read once in 17 days.
    */
   rehashPauseFactor: 250,
 

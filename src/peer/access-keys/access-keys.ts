@@ -40,26 +40,25 @@ import type { Components } from '../node/assemble.ts'
 import { hasLeft } from '../node/departure.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import { foldersNamed, presentFolders, replacementIn, unlimited, withPlainIds } from './folders.ts'
+import { grantOf, onlyReads } from './grant.ts'
 import { apiFieldsOf, freeName, invalid, kindOf, named, newSecret, requireRoom } from './naming.ts'
 import {
   adminKeyContext,
   type EndedKey,
   endings,
   type Grant,
-  grantOf,
   idOf,
   isKeyId,
   type KeyTerms,
   type Known,
   keyLimits,
   keyPrefix,
-  onlyReads,
   type Refusal,
   refusals,
   type StoredKey,
-  secretOf,
   storedKeys,
 } from './record.ts'
+import { secretOf } from './secret.ts'
 
 export interface AccessKeysDeps {
   operations: Operations

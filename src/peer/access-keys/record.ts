@@ -6,13 +6,7 @@ import { base32upper } from 'multiformats/bases/base32'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Envelopes } from '../../core/rights.ts'
-import type { FolderKey } from '../../core/sealed.ts'
 import { bytes, flag, list, map, maybe, message, peerId, type TypeOf, text } from '../../core/shapes.ts'
-import type { FolderKeys } from '../../network/rights/keys.ts'
-import { recipientsIn } from '../../network/rights/keys.ts'
-import { levelIn, roleIn, type State } from '../../network/rights/state.ts'
-import { isPrivateId } from '../../network/rights/statement.ts'
 import { NodeError } from '../home/errors.ts'
 
 export const keyLimits = {
@@ -43,7 +37,7 @@ const stored = map('access key', {
   isAdmin: maybe(flag),
   /** An admin took the key over with `key keep`. The machine that created it may still know its secret. */
   isKept: maybe(flag),
-  /** A key for the remote API has `isKept` set too, so that no release gives it an admin's rights. */
+  /** The key may use the remote API. It also has `isKept` set, because all releases deny a kept key admin rights. */
   isApi: maybe(flag),
   /** The admins that handed the key over as they left. Their departure does not end a key for private folders. */
   handedOverBy: maybe(list('list of members', peerId, limits.membersMax)),
@@ -115,15 +109,6 @@ export function isKeyId(text: string): boolean {
   return /^PK[A-Z2-7]{18}$/.test(text)
 }
 
-interface Rights {
-  state: State
-  keys: Pick<FolderKeys, 'keyFor' | 'held'>
-  envelopes: Pick<Envelopes, 'open'>
-  self: PeerId
-  /** True for a machine that is leaving or has left by itself, and was not forgotten. */
-  hasDeparted?: (peer: PeerId) => boolean
-}
-
 /** A key's decoded record. `maker` is the machine that wrote the record, at the time `atMs`. */
 export interface Known {
   id: string
@@ -148,121 +133,10 @@ export const refusals = {
 }
 export type Refusal = keyof typeof refusals
 
-/**
- * Decrypts the secret. `isExposed`: a former reader of one of the key's private folders may know it too. The result is
- * `unreadable` if this machine cannot get through the folders' layers, and `damaged` if what is inside does not match
- * the key's ID.
- */
-export function secretOf(
-  rights: Rights,
-  { id, key }: Known,
-): { text: string; isExposed: boolean } | 'unreadable' | 'damaged' {
-  const { state, keys, envelopes, self, hasDeparted } = rights
-  const departedAdmins = key.handedOverBy?.filter((peer) => hasDeparted?.(peer)) ?? []
-  const privateIds = key.folders?.filter(isPrivateId) ?? []
-
-  // Becomes undefined if a layer fails to decrypt.
-  let secret: Uint8Array | undefined = key.secret
-  let isExposed = false
-
-  // Each private folder has added a layer of encryption, the last folder the outermost.
-  for (const folder of privateIds.toReversed()) {
-    if (!secret || levelIn(state, folder, self) === 'none') return 'unreadable'
-    const folderKey: FolderKey | undefined = keys.keyFor(folder, secret)
-    if (!folderKey) return 'unreadable'
-
-    if (isKnownToOthers(rights, folder, folderKey, departedAdmins)) isExposed = true
-    secret = folderKey.open(secret)?.plain
-  }
-  if (key.isAdmin && secret) secret = envelopes.open(secret, adminKeyContext)
-
-  const text = Buffer.from(secret ?? []).toString()
-  return idOf(text) === id ? { text, isExposed } : 'damaged'
-}
-
-/** Whether a private folder's key was ever given to somebody who is no longer entitled to it. */
-function isKnownToOthers(
-  { state, keys }: Rights,
-  folder: string,
-  folderKey: FolderKey,
-  departedAdmins: readonly PeerId[],
-): boolean {
-  const holders = keys.held(folder).find((held) => held.key.id === folderKey.id)?.holders
-  const entitled = new Set([...recipientsIn(state, folder), ...withRecoveryKeys(state, folder, departedAdmins)])
-
-  return holders === undefined || !holders.isSubsetOf(entitled)
-}
-
-/** Those of `departedAdmins` whose access was not revoked, plus their recovery keys and the keys of their kits. */
-function withRecoveryKeys(state: State, folder: string, departedAdmins: readonly PeerId[]): PeerId[] {
-  const folderRights = state.folders.get(folder)
-  const admins = departedAdmins.filter((peer) => folderRights?.readers.get(peer)?.level !== 'none')
-  const entitled = [...admins]
-
-  for (const [recoveryKey, maker] of folderRights?.recovery ?? []) {
-    if (admins.includes(maker)) entitled.push(recoveryKey)
-  }
-  for (const { key, isRevoked, sponsors } of state.kits.values()) {
-    if (!isRevoked && sponsors.some((sponsor) => admins.includes(sponsor))) entitled.push(key)
-  }
-
-  return entitled
-}
-
-/** The grant, or why the key does not work on this machine. */
-export function grantOf(rights: Rights, known: Known): Grant | Refusal {
-  const { state, self } = rights
-  const { id, key, maker } = known
-
-  const makerRole = roleIn(state, maker)
-  if (makerRole === undefined || makerRole === 'storage') return 'makerDemoted'
-  if (key.isAdmin && maker !== self) return 'adminElsewhere'
-  const isLostToMaker = (folder: string): boolean => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'
-  if (key.folders?.some(isLostToMaker)) return 'makerRevoked'
-
-  const secret = secretOf(rights, known)
-  if (typeof secret === 'string') return secret
-  if (secret.isExposed) return 'exposed'
-
-  const mayWrite = (folder: string): boolean => !isPrivateId(folder) || levelIn(state, folder, maker) === 'write'
-  const folders = key.folders && new Map(key.folders.map((folder) => [folder, mayWrite(folder)]))
-
-  return {
-    id,
-    name: key.name,
-    secret: secret.text,
-    isReadOnly: onlyReads(key),
-    isAppendOnly: key.isAppendOnly === true,
-    isAdmin: hasAdminRights(state, known),
-    ...(key.isApi && { isApi: true }),
-    folders,
-    plainIds: key.plainIds,
-  }
-}
-
-export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isAppendOnly
-
-/** A key has the rights of an admin only while every machine that may have read its secret is an admin. */
-export function hasAdminRights(state: State, { key, maker, atMs }: Known): boolean {
-  if (roleIn(state, maker) !== 'admin') return false
-  if (key.isReadOnly || key.isDevice || key.isKept) return false
-  // Only its maker can decrypt an admin key. Any other key qualifies only if it is not limited to some folders.
-  if (key.isAdmin) return true
-  if (key.folders) return false
-
-  // Any machine that has been an ordinary member since the key was made can have read its secret.
-  for (const { standing, memberUntilMs } of state.machines?.values() ?? []) {
-    if (standing === 'admin') continue
-
-    const mayHaveReadSecret = standing === 'member' || memberUntilMs >= atMs
-    if (mayHaveReadSecret) return false
-  }
-  return true
-}
-
 export interface EndedKey {
   id: string
   name: string
   why: keyof typeof endings
+  /** False for an admin key and a paired device, which another machine cannot take over with `key keep`. */
   mayBeKept: boolean
 }

@@ -2,16 +2,14 @@
 // its *ledger* (the signed history of roles and keys), whose signatures are verified here. It then sends every folder's
 // *heads* (published states) and *groups* (lists of blocks). The survey stores nothing. `kit check` and `kit restore`
 // both begin here.
-import * as recoveryAdvice from '../../advice/recovery.ts'
 import type { KitHolder } from '../../api/kits.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { varintBytes } from '../../base/frames.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel, Signer } from '../../core/ports.ts'
-import { FoldersError, invalid } from '../../folders/errors.ts'
+import { FoldersError } from '../../folders/errors.ts'
 import type { KitKey } from '../../folders/private/kit-key.ts'
 import {
   framesOf,
@@ -22,13 +20,12 @@ import {
 } from '../../folders/private/recovery-stream.ts'
 import { NetError } from '../../network/p2p/errors.ts'
 import { KeyRing } from '../../network/rights/keys.ts'
-import { kitIdOf } from '../../network/rights/kits.ts'
-import { ledgerLimits } from '../../network/rights/limits.ts'
 import { Graph } from '../../network/rights/resolve.ts'
 import type { Kit, State } from '../../network/rights/state.ts'
-import { decodeStatement, isSigned, type Statement } from '../../network/rights/statement.ts'
+import type { Statement } from '../../network/rights/statement.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Visitor } from '../node/recovery.ts'
+import { foreignText, kitIn, RevokedError, readAnswer } from './survey-answer.ts'
 
 export interface Visiting extends Abortable {
   /** The kit's ID. */
@@ -36,7 +33,7 @@ export interface Visiting extends Abortable {
   visitor: Visitor
   signer: Pick<Signer, 'verify'>
   clock: Clock
-  /** Only locked states are wanted, which a holder may serve even to a revoked kit. */
+  /** Asks only for folder states that a lock keeps until a date. A holder may serve those even to a revoked kit. */
   isLockedOnly?: boolean
   /** Asks the holders to check that the blocks exist on their disks. */
   isDrill?: boolean | undefined
@@ -70,8 +67,8 @@ export interface Survey {
 const surveyBytesMax = 256 * 1024 * 1024
 
 /**
- * Requests `folder` from one holder. If `folder` is omitted, requests the holder's survey answer instead. Throws the
- * errors of `knock` and `read`.
+ * Requests `folder` from one holder. If `folder` is omitted, requests the holder's survey answer instead. Throws if
+ * the holder cannot be reached, or if `read` throws.
  */
 export async function ask<T>(
   { kit, visitor, isDrill, clock, signal }: Visiting,
@@ -168,70 +165,20 @@ export function surveyOf(visiting: Visiting, key: KitKey, answers: Answer[]): Om
   return { kit, state: graph.state, statements, ring, answers }
 }
 
-class RevokedError extends FoldersError {
-  constructor() {
-    super(
-      'RECOVERY_REFUSED',
-      `this kit was revoked; use a newer kit, or the recovery key of a folder. ${recoveryAdvice.rescueLocked}`,
-    )
-  }
-}
-
-const foreignText = 'that machine does not know this kit'
-
-function kitIn({ kits }: State, { id }: KitKey): Kit | undefined {
-  return kits.entries().find(([statement]) => kitIdOf(statement) === id)?.[1]
-}
-
-async function readAnswer(
-  next: NextFrame,
-  holder: Pick<Answer, 'address' | 'peer'>,
-  { signer }: Visiting,
-  key: KitKey,
-): Promise<Answer> {
-  const graph = new Graph()
-  const folders = new Map<string, Holding>()
-  // The records and heads of a folder arrive first. The `holding` frame that follows says which folder they belong to.
-  let pendingFrames: RecoveryFrame[] = []
-
-  // A holder sends its ledger first, and closes the stream if it cannot read the records that list the folders. So if
-  // the stream fails after the ledger has shown this kit, report that likely cause, unless it was a timeout.
-  const throwWithCause = (error: unknown): never => {
-    if (codeOf(error) === 'TIMED_OUT' || !kitIn(graph.state, key)) throw error
-    const why = `that machine knows this kit, but did not list its folders (${sentenceOf(error)}); a machine that offers no storage space cannot list them`
-    throw new NetError('DIAL_FAILED', why, { retryable: true })
-  }
-
-  for (let frame = await next(); frame.kind !== 'end'; frame = await next().catch(throwWithCause)) {
-    if (frame.kind === 'refused')
-      throw frame.isRevoked ? new RevokedError() : new FoldersError('RECOVERY_REFUSED', foreignText)
-
-    const framesMax = limits.membersMax * limits.recordSiblingsHeldMax
-    if (graph.size > ledgerLimits.statementsMax || pendingFrames.length > framesMax) throw invalid('too long a list')
-
-    if (frame.kind === 'statement') {
-      const statement = decodeStatement(frame.statement)
-      if (isSigned(signer, statement)) graph.add(statement)
-    } else if (frame.kind === 'holding') {
-      folders.set(frame.folder, { ...frame, frames: pendingFrames })
-      pendingFrames = []
-    } else {
-      pendingFrames.push(frame)
-    }
-  }
-
-  if (!kitIn(graph.state, key)) throw new FoldersError('RECOVERY_REFUSED', foreignText)
-  return { ...holder, statements: graph.statements(), folders }
-}
-
 function whyOf(error: unknown): string {
   return codeOf(error) === 'PROTOCOL_UNSUPPORTED' ? foreignText : sentenceOf(error)
 }
 
-function unanswered(failures: readonly unknown[], holders: readonly KitHolder[]): Error {
-  const list = holders.map(({ address, why = '' }) => (why.includes(address) ? why : `${address}: ${why}`)).join('; ')
+/** `ADDRESS: REASON`, or the reason alone if it already names the address. */
+function failureText({ address, why = '' }: KitHolder): string {
+  return why.includes(address) ? why : `${address}: ${why}`
+}
 
-  if (failures.some((error) => whyOf(error) === foreignText))
+function unanswered(failures: readonly unknown[], holders: readonly KitHolder[]): Error {
+  const list = holders.map(failureText).join('; ')
+
+  const isKitUnknown = failures.some((error) => whyOf(error) === foreignText)
+  if (isKitUnknown)
     return new FoldersError(
       'RECOVERY_REFUSED',
       `no machine that answered knows this kit: the kit belongs to another cluster, the machines have been off since it was made, or the port is wrong; the default is 4101 (${list}). Name another machine with --from`,

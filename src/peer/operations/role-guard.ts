@@ -60,13 +60,20 @@ interface GuardDeps {
 
 type Method = (...args: never[]) => unknown
 
+/** An operation before it is guarded. */
+interface Original {
+  name: string
+  method: Method
+  restrictedActions: readonly Action[]
+}
+
 /** Replaces the methods of a peer with ones that check this machine's role first. */
 export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): void {
-  for (const { name, operation } of listOperations(operations)) {
-    // `name` is a path such as ['folders', 'list'], for which the owner is `peer.folders`.
+  for (const { name: path, operation } of listOperations(operations)) {
+    // For the path ['folders', 'list'], the owner is `peer.folders`.
     let owner: object = peer
-    for (const key of name.slice(0, -1)) owner = Reflect.get(owner, key)
-    guard(owner, name, operation.gives, deps)
+    for (const key of path.slice(0, -1)) owner = Reflect.get(owner, key)
+    guard(owner, path, operation.gives, deps)
   }
 
   // Guard the resolving of REFs too, because the gateway and links read content without calling an API operation.
@@ -77,34 +84,41 @@ export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): vo
 function guard(owner: object, path: readonly string[], gives: Gives, { home, online }: GuardDeps): void {
   const name = path.join('.')
   const restrictedActions = restrictedActionsOf(name)
-  if (storageOperations.has(name) && restrictedActions.length === 0) return
+  const needsRights = restrictedActions.length > 0
+  const isAlwaysAllowed = storageOperations.has(name) && !needsRights
+  if (isAlwaysAllowed) return
 
   const key = path.at(-1)!
   const method = (Reflect.get(owner, key) as Method).bind(owner)
+  const original: Original = { name, method, restrictedActions }
 
-  const checkAndCall = async (running: Online | undefined, args: never[]): Promise<unknown> => {
-    const isStorage = running ? isStorageMachine(running) : await hasStorageKey(home)
-    requireRights(online(), restrictedActions, args[0])
-
-    if (!isStorage || isAllowedOnStorage(name, args)) return method(...args)
-    if (emptyOnStorage.has(name)) return []
-    throw storageRefusal()
-  }
-
-  const guarded = (...args: never[]): unknown => {
+  Reflect.set(owner, key, (...args: never[]): unknown => {
     const running = online()
-    const needsNoCheck = running && !isStorageMachine(running) && restrictedActions.length === 0
+    const needsNoCheck = running && !isStorageMachine(running) && !needsRights
     if (needsNoCheck) return method(...args)
 
-    const answer = () => checkAndCall(running, args)
+    const answer = () => checkAndCall(original, args, { home, online, running })
     return gives === 'one' ? answer() : streamOf(answer)
-  }
+  })
+}
 
-  Reflect.set(owner, key, guarded)
+/** `running` is the result of `online()` when the operation was called. */
+async function checkAndCall(
+  { name, method, restrictedActions }: Original,
+  args: never[],
+  { home, online, running }: GuardDeps & { running: Online | undefined },
+): Promise<unknown> {
+  const isStorage = running ? isStorageMachine(running) : await hasStorageKey(home)
+  requireRights(online(), restrictedActions, args[0])
+
+  if (!isStorage || isAllowedOnStorage(name, args)) return method(...args)
+  if (emptyOnStorage.has(name)) return []
+  throw storageRefusal()
 }
 
 /** The actions, each of which needs a right, that an operation can perform. */
 function restrictedActionsOf(name: string): Action[] {
+  // `friendPreview` is checked as if it were `invite`.
   const operation = name === 'friendPreview' ? 'invite' : name
   return actions.filter((action) => permissions[action].operation === operation)
 }

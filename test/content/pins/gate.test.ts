@@ -10,7 +10,8 @@ import { protectCopies } from '../../../src/content/pins/protection.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
-import { protectionOf, RootsView } from '../../../src/core/roots.ts'
+import { protectionOf } from '../../../src/core/root-protection.ts'
+import { RootsView } from '../../../src/core/roots.ts'
 import { rootsOf } from '../../../src/peer/node/roots.ts'
 
 const [root, other] = [1, 2].map((byte) => Block.of(codecs.raw, Uint8Array.of(byte)).cid)

@@ -1,7 +1,7 @@
 // Which access keys have the rights of an admin.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { hasAdminRights } from '../../../src/peer/access-keys/record.ts'
+import { hasAdminRights } from '../../../src/peer/access-keys/grant.ts'
 
 test("a key is an admin's only if nobody else can know its secret", () => {
   for (const [expected, key, maker, standing, memberUntilMs] of [

@@ -2,24 +2,19 @@
 // message. A pin's coordinator is the first online owner of its record. If an owner does not coordinate a key, or does
 // not answer, the next owner is asked.
 
-import * as contentAdvice from '../../../advice/content.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
-import { formatSize, formatTime } from '../../../core/units.ts'
 import type { Context } from '../context.ts'
 import { pinLimits } from '../limits.ts'
-import type { Cause, CoordinatorReport, KeyedProgress, ReportedHolder } from '../messages.ts'
-import { copiesOf, encodePin, type Pin } from '../pin.ts'
-import type { Presence } from '../presence.ts'
-import { keptText } from '../verdict.ts'
+import type { CoordinatorReport, KeyedProgress } from '../messages.ts'
+import { encodePin } from '../pin.ts'
 import type { Coordinator } from './coordinator.ts'
-import type { Plan } from './plan.ts'
-import type { TrackedPin } from './tracked-pin.ts'
+import { whyNot } from './obstacles.ts'
+import { countCopies, holderOf } from './reported-holders.ts'
 
 export type ReportDeps = Pick<Context, 'presence' | 'peers' | 'log'> & { coordinator: Coordinator }
 
@@ -181,207 +176,4 @@ const nothingKnown = {
   possible: undefined,
   copiesWithAway: undefined,
   absent: undefined,
-}
-
-/** How a member appears in a report. Undefined if it is left out. */
-function holderOf(
-  tracked: TrackedPin,
-  peer: PeerId,
-  { target }: Plan,
-  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
-): ReportedHolder | undefined {
-  const answer = tracked.answers.get(peer)
-  const isRecorded = tracked.pin.holders.includes(peer)
-  const failing = (why: string, doneBytes: number): ReportedHolder => ({ peer, state: 'failing', doneBytes, why })
-
-  if (!presence.seesPeer(peer)) {
-    if (!isRecorded) return undefined
-    return { peer, state: 'away', doneBytes: answer?.doneBytes ?? 0, why: awayText(peer, presence) }
-  }
-
-  if (!answer && presence.isUnresponsive(peer, { hasCopy: false }))
-    return failing('the machine is online, but does not answer requests about pins', 0)
-  if (!answer) return { peer, state: 'asked', doneBytes: 0, why: undefined }
-
-  // Omit a member whose progress report arrived after it was released. It will not be asked or audited soon, so it
-  // would be shown as fetching indefinitely.
-  const isPending = answer.state === 'fetching' || (answer.awaitsProof && answer.failedAudits === 0)
-  const wasReleased = tracked.released.has(peer) && !isRecorded && !target.includes(peer)
-  if (isPending && wasReleased) return undefined
-
-  const { doneBytes, why } = answer
-  if (answer.failedAudits > 0)
-    return failing('the machine reports a complete copy, but the copy failed verification', doneBytes)
-  if (answer.awaitsProof) return { peer, state: 'fetching', doneBytes, why }
-
-  // This member has a copy but is not in the record. A target is shown as fetching until it is recorded. Any other
-  // member is about to be released, and is omitted.
-  if (answer.state === 'held' && !isRecorded)
-    return target.includes(peer) ? { peer, state: 'fetching', doneBytes, why } : undefined
-  if (answer.state === 'held' && !coordinator.confirms(tracked, peer))
-    return failing('the machine reports a complete copy, but the copy has not been proven recently', doneBytes)
-
-  return { peer, state: answer.state, doneBytes, why }
-}
-
-function awayText(peer: PeerId, presence: Presence): string {
-  const leftMs = presence.goneInMs(peer)
-  if (leftMs === undefined) return 'it does not answer'
-  if (leftMs === 0) return 'the machine has been offline for too long, so its copy is being replaced'
-
-  const wholeMinutesMs = Math.ceil(leftMs / 60_000) * 60_000
-  return `it does not answer; its copy will be replaced if it stays offline for ${formatTime(wholeMinutesMs)} more`
-}
-
-interface Obstacle {
-  cause: Cause
-  why: string
-}
-
-/**
- * Why there are fewer copies than wanted; undefined when nothing is in the way. The first cause that applies is given:
- * too few members, no majority online, a holder that is away or failing, lack of space, or targets that are offline.
- */
-function whyNot(
-  { pin }: TrackedPin,
-  plan: Plan,
-  { holders, kept }: { holders: ReportedHolder[]; kept: number },
-  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
-): Obstacle | undefined {
-  const wanted = copiesOf(pin)
-  const heldCount = holders.filter(({ state }) => state === 'held').length
-  if (heldCount >= wanted) return undefined
-
-  // `possible` is the number of members that could hold a copy, and `achievable` the most copies to expect.
-  const possible = coordinator.possibleFor(pin)
-  const achievable = Math.min(wanted, possible)
-  // A preferred member keeps the content anyway, so the content need not fit its capacity.
-  const isTooLarge = pin.sizeBytes > coordinator.largestRoom && !pin.group?.placement.preferred.length
-  const tooFewMembers = tooFewMembersFor(pin, pin.group ? Math.max(possible, heldCount) : possible)
-
-  // Every possible holder has a copy, so the cause is the number of members, even if some are offline.
-  if (heldCount >= possible && !isTooLarge && holders.length === heldCount) return tooFewMembers
-
-  // A group's reason omits the number of copies, since other groups may have fewer. `summarize` adds the number.
-  const keptNote = pin.group ? '' : keptText(kept)
-  const outage = outageAmong(holders, keptNote, presence)
-  if (outage) return outage
-
-  // Nothing is in the way if there are enough targets and one is fetching or has been asked to. Otherwise a lack of
-  // space is reported, even though full members will be asked again later.
-  const isMoving = holders.some(({ state }) => state === 'fetching' || state === 'asked')
-  const targetsNeeded = pin.group ? achievable : wanted
-  if (plan.target.length >= targetsNeeded && isMoving) return undefined
-
-  const fullCount = holders.filter(({ state }) => state === 'full').length
-  if (isTooLarge) return tooLarge(pin, coordinator)
-  if (fullCount > 0) return { cause: 'room', why: noRoomText(pin, fullCount) }
-
-  const onlineCount = plan.target.filter((peer) => presence.seesPeer(peer)).length
-  if (onlineCount < achievable) return offlineTargets(plan, { wanted, possible, onlineCount }, keptNote, presence)
-
-  return possible < wanted ? tooFewMembers : undefined
-}
-
-/** The obstacle if too few targets (the members that should hold a copy) are online. */
-function offlineTargets(
-  plan: Plan,
-  { wanted, possible, onlineCount }: { wanted: number; possible: number; onlineCount: number },
-  keptNote: string,
-  presence: Presence,
-): Obstacle {
-  // A target that has only just gone is not yet replaced, although other members may be online.
-  const absent = plan.target.find((peer) => !presence.seesPeer(peer))
-  if (absent && possible > plan.target.length) return { cause: 'away', why: awaitedText(absent, presence) + keptNote }
-
-  const onlineText = `only ${onlineCount} of the ${possible} machines that can hold a copy ${isOrAre(onlineCount)} online`
-  return { cause: 'away', why: `${wantedText(wanted)}, but ${onlineText}${keptNote}` }
-}
-
-/** The obstacle if no majority is online, or if a holder is away or failing. `keptNote` ends an `away` reason. */
-function outageAmong(holders: ReportedHolder[], keptNote: string, presence: Presence): Obstacle | undefined {
-  if (!presence.seesMajority && !presence.mayAdd) return { cause: 'away', why: noMajorityText(presence) + keptNote }
-
-  for (const { peer, state, why } of holders) {
-    if (state === 'failing') return { cause: 'failing', why: `${peer}: ${why}` }
-
-    // A holder that is gone is being replaced, so it is not waited for.
-    if (state === 'away' && !presence.isGone(peer))
-      return { cause: 'away', why: awaitedText(peer, presence) + keptNote }
-  }
-  return undefined
-}
-
-const isOrAre = (count: number): string => (count === 1 ? 'is' : 'are')
-
-function noMajorityText(presence: Presence): string {
-  const { joined, seen } = presence.votes
-  const onlySomeMembersVote = joined < presence.counted.joined
-  if (onlySomeMembersVote) return 'copying is on hold, because too few of the always-on machines are online'
-
-  return `only ${seen} of ${joined} machines ${isOrAre(seen)} online, and new copies are made only while more than half are online`
-}
-
-function awaitedText(peer: PeerId, presence: Presence): string {
-  const state = presence.sleeps(peer) ? 'offline (it is often off)' : 'offline'
-  return `${peer} is ${state}; if it stays offline, another machine gets a copy`
-}
-
-function noRoomText({ pinRequests }: Pin, fullCount: number): string {
-  const subject = fullCount === 1 ? 'member has' : 'members have'
-  const isOffloaded = pinRequests.some(({ offload }) => offload)
-  const exclusion = isOffloaded ? ', and the machine that offloaded it is excluded from holding a copy' : ''
-
-  return `${fullCount} ${subject} no room for it${exclusion}; ${contentAdvice.findRoomForPin}`
-}
-
-export function tooLarge(
-  { sizeBytes }: Pin,
-  { largestRoom, spreadAdvice }: Coordinator,
-): { cause: Cause; why: string } {
-  return {
-    cause: 'room',
-    why: `the content needs ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(largestRoom)}; ${spreadAdvice}`,
-  }
-}
-
-/**
- * Counts copies, including offline ones. `absent` lists the offline holders that have proven their copies and are
- * expected back. `copiesWithAway` is their number plus the online copies, or 0 if no copy is online.
- */
-function countCopies(
-  tracked: TrackedPin,
-  holders: ReportedHolder[],
-  { coordinator, presence }: Pick<ReportDeps, 'coordinator' | 'presence'>,
-): { copiesWithAway: number; absent: PeerId[] } {
-  const heldCount = holders.filter(({ state }) => state === 'held').length
-  const withFolderOpen = tracked.pin.series?.others.filter((peer) => presence.seesPeer(peer)) ?? []
-
-  // A machine that has the folder open counts beyond its grace period, as a laptop should after a long weekend,
-  // although its copy may have been replaced by then.
-  const isExpected = (peer: PeerId) =>
-    !presence.isGone(peer) ||
-    (tracked.pin.group?.placement.preferred.includes(peer) && presence.awayMs(peer) < times.folderAwayMs)
-  const expectedBack = holders.filter(({ peer, state }) => state === 'away' && isExpected(peer))
-  const absentWithCopy = expectedBack.filter(
-    ({ peer }) => tracked.pin.proven?.includes(peer) || coordinator.confirms(tracked, peer),
-  )
-
-  const onlineCount = heldCount + withFolderOpen.length
-  return {
-    copiesWithAway: onlineCount === 0 ? 0 : onlineCount + absentWithCopy.length,
-    absent: absentWithCopy.map(({ peer }) => peer),
-  }
-}
-
-const wantedText = (copies: number) => (copies === 1 ? '1 copy is wanted' : `${copies} copies are wanted`)
-
-function tooFewMembersFor(pin: Pin, possible: number): Obstacle {
-  // If the pin belongs to a folder, the machines that have the folder open also have a copy.
-  const openCount = pin.series?.others.length ?? 0
-  const most = possible + openCount
-  const members = most === 1 ? 'member' : 'members'
-
-  const why = `${wantedText(copiesOf(pin) + openCount)}, and ${most} ${members} can hold it; more copies are made when more machines join`
-  return { cause: 'members', why }
 }

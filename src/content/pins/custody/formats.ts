@@ -41,7 +41,8 @@ const observed = row('observation', {
   /** The highest number of copies that the record has ever asked for. */
   copies: count('number of copies'),
   /**
-   * The requests that the record has had, and when each was first seen. One more item stands for all beyond the limit.
+   * The requests that the record has had, and when each was first seen. Only `requestsMax` are listed by ID. All
+   * further ones share one extra item, which has the time when any of them was last seen.
    */
   pinRequests: list(
     'list of pin requests',
@@ -79,11 +80,13 @@ const span = row('span', {
   subject: cid,
   rank,
   sinceMs: time,
+  /** Undefined while the state is still the group's subject. */
   untilMs: maybe(time),
   /** When the holder first learned of a later subject, which may have become complete here much later. */
   outdatedMs: maybe(time),
   /**
-   * True if the span ended because a rewrite of the group cleared its subject, and not because a later state arrived.
+   * True if the span ended because the group got a new manifest that names no subject. No later state has replaced
+   * this one, so it still counts as current.
    */
   isCleared: flag,
 })

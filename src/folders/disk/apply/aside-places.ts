@@ -1,10 +1,11 @@
-// Locates set-aside files: those that a remote change replaced or deleted (asides.ts). An open file can be moved only
-// within its file system, so they are kept in the peer's home directory if that shares the file system, and otherwise
-// in a hidden directory at the folder's root or the nearest mount point. Lookups try both places, so the home directory
-// can be moved.
+// Locates set-aside files: those that a remote change replaced or deleted (asides.ts). Such a file gets a random name,
+// `Aside.file`. An open file can be moved only within its file system, so it goes to the first place that works:
+// 1. `ASIDES/FILE`, in the peer's home directory;
+// 2. `TOP/.potluck-replaced/FILE`, where TOP is the folder's root or the nearest mount point;
+// 3. `TOP/.potluck-replaced-FILE`, if the disk is too full to create that directory.
+// Lookups try all of them, so the home directory can be moved.
 //
-// A `path` is relative to the folder's root, and a `place` is absolute. `Aside.file` is the random name that a file has
-// while it is set aside.
+// A `path` is relative to the folder's root, and a `place` is absolute.
 import { codeOf } from '../../../base/errors.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import type { Root } from '../fs/root.ts'
@@ -60,22 +61,25 @@ export class AsidePlaces {
     const { files, asides } = this.#deps
     if (await files.rename(from, `${asides}/${file}`)) return `${asides}/${file}`
 
-    const place = `${await this.#makeHidden(path)}/${file}`
+    const place = `${await this.#makeHiddenDirectory(path)}/${file}`
     return (await files.rename(from, place)) ? place : undefined
   }
 
   /** The place `.potluck-replaced-FILE` in the directory that the file came from. `find` checks it too. */
   beside({ path, file }: Aside): string {
-    return `${this.#hiddenIn(parentOf(path))}-${file}`
+    return this.#hiddenFileIn(parentOf(path), file)
   }
 
-  /** Keeps a file for good as `NAME/PATH`, in a directory that is never cleaned up. Returns the directory `NAME`. */
+  /**
+   * Keeps a file for good: moves it into a directory called `name`, which is never cleaned up. With the name `saved`,
+   * `a/b.txt` becomes `ASIDES/saved/a/b.txt`. Returns the absolute path of that directory.
+   */
   async save(path: string, name: string): Promise<string> {
     const { asides } = this.#deps
     const subpath = `${name}/${path}`
     if (await this.#moveMakingParents(path, asides, subpath)) return `${asides}/${name}`
 
-    const hidden = await this.#makeHidden(path)
+    const hidden = await this.#makeHiddenDirectory(path)
     if (await this.#moveMakingParents(path, hidden, subpath)) return `${hidden}/${name}`
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a separate disk`)
   }
@@ -101,7 +105,7 @@ export class AsidePlaces {
    */
   async #moveToHiddenName(path: string, file: string): Promise<string | undefined> {
     const { files, root } = this.#deps
-    const place = `${this.#hiddenIn(this.#topOf(path))}-${file}`
+    const place = this.#hiddenFileIn(this.#topOf(path), file)
     if (!(await files.rename(root.at(path), place))) return undefined
 
     // No private directory protects the file here, so restrict its mode. Skip hard links, whose names share one mode.
@@ -115,9 +119,9 @@ export class AsidePlaces {
     return place
   }
 
-  async #makeHidden(path: string): Promise<string> {
+  async #makeHiddenDirectory(path: string): Promise<string> {
     const { files } = this.#deps
-    const folder = this.#hiddenIn(this.#topOf(path))
+    const folder = this.#hiddenDirectoryIn(this.#topOf(path))
     // Make the directory accessible only to its owner, since the file may come from one that others cannot read.
     const isNew = await files.makeFolder(folder)
     if (isNew) await files.setAttributes(folder, { mode: 0o700 }).catch(ignoreUnsupportedMode)
@@ -132,12 +136,11 @@ export class AsidePlaces {
 
     await root.require()
 
-    // Try each ancestor of the path: inside its hidden directory (`/`), and under the hidden name (`-`).
+    // Try both hidden places in each directory above the path.
     let folder = path
     while (folder !== '') {
       folder = parentOf(folder)
-      for (const separator of ['/', '-']) {
-        const place = this.#hiddenIn(folder) + separator + file
+      for (const place of [`${this.#hiddenDirectoryIn(folder)}/${file}`, this.#hiddenFileIn(folder, file)]) {
         const diskStat = await files.stat(place).catch(ignoreMissingParent)
         if (diskStat) return { place, diskStat }
       }
@@ -154,11 +157,18 @@ export class AsidePlaces {
 
   /** Call after a file has left `place`. Removes the hidden directory if it is empty. */
   async vacated(place: string): Promise<void> {
-    // An empty hidden directory does no harm, and is used again.
-    if (parentOf(place).endsWith(`/${hiddenName}`)) await this.#deps.files.removeFolder(parentOf(place)).catch(() => {})
+    const directory = parentOf(place)
+    if (directory.endsWith(`/${hiddenName}`))
+      await this.#deps.files.removeFolder(directory).catch(ignoreLeftoverDirectory)
   }
 
-  #hiddenIn(folder: string): string {
+  /** `FOLDER/.potluck-replaced-FILE` */
+  #hiddenFileIn(folder: string, file: string): string {
+    return `${this.#hiddenDirectoryIn(folder)}-${file}`
+  }
+
+  /** `FOLDER/.potluck-replaced` */
+  #hiddenDirectoryIn(folder: string): string {
     return `${this.#deps.root.at(folder)}/${hiddenName}`
   }
 
@@ -177,3 +187,6 @@ function ignoreMissingParent(error: unknown): Promise<never> | undefined {
 
 /** Not every disk supports modes. */
 function ignoreUnsupportedMode(): void {}
+
+/** A hidden directory that could not be removed does no harm, and is used again. */
+function ignoreLeftoverDirectory(): void {}

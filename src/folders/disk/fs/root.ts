@@ -9,21 +9,10 @@ import * as syncAdvice from '../../../advice/sync.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { joinNormalized } from '../../../content/files/write/names.ts'
 import { FoldersError } from '../../errors.ts'
-import { isShifted } from '../decide.ts'
-import { type FileIndex, nameOf } from '../index/file-index.ts'
+import type { FileIndex } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
+import { Recognizer } from './recognizer.ts'
 import type { FileStat, UserFiles } from './user-files.ts'
-
-/** The most entries that are examined to recognize a directory. */
-const examinedMax = 1_000
-
-/** What makes it easier for a directory to be recognized by its contents. */
-interface Leniency {
-  /** A path that exists but differs from its index entry does not count as missing. */
-  acceptsChanged: boolean
-  /** The directory has the same fingerprint and device as before. */
-  hasSameIdentity: boolean
-}
 
 export const silentText = (path: string): string => `the disk of '${path}' does not answer`
 
@@ -32,6 +21,7 @@ export class Root {
   readonly path: string
   readonly #files: UserFiles
   readonly #index: FileIndex
+  readonly #recognizer: Recognizer
   /** Directories that were recognized by their contents and have been present since. */
   readonly #verified = new Set<string>()
 
@@ -39,6 +29,7 @@ export class Root {
     this.path = path
     this.#files = deps.files
     this.#index = deps.index
+    this.#recognizer = new Recognizer({ files: this.#files, index: this.#index, at: (path) => this.at(path) })
   }
 
   at(path: string): string {
@@ -98,11 +89,11 @@ export class Root {
 
     // The identity does not decide, so look for indexed files in the directory.
     this.#verified.delete(path)
-    const hasIndexed = await this.#hasIndexed(path, {
+    const hasIndexed = await this.#recognizer.hasIndexed(path, {
       acceptsChanged: strength === 'weak',
       hasSameIdentity: hasSameFingerprint && before.device === diskStat.device,
     })
-    const isRecognized = hasIndexed || (diskStat.isFingerprintWeak && (await this.#hasRenamed(path)))
+    const isRecognized = hasIndexed || (diskStat.isFingerprintWeak && (await this.#recognizer.hasRenamed(path)))
     if (!isRecognized) return false
 
     this.#verified.add(path)
@@ -130,102 +121,9 @@ export class Root {
   isAway(path: string): void {
     this.#verified.delete(path)
   }
-
-  /**
-   * True if at least one indexed file below `top` is on disk unchanged, or if no indexed entry is missing. Finding one
-   * directory is not enough, since many disks have the same directory names.
-   */
-  async #hasIndexed(top: string, { acceptsChanged, hasSameIdentity }: Leniency): Promise<boolean> {
-    const folders = [top]
-    let examined = 0
-    let missing = 0
-
-    while (folders.length > 0) {
-      for (const { path, stat, isMount } of this.#index.in(folders.pop()!)) {
-        examined++
-        if (examined > examinedMax) return false
-
-        // A path that cannot be examined is no evidence that this is the right directory.
-        const diskStat = await this.#files.stat(this.at(path)).catch(() => undefined)
-        if (!diskStat) {
-          missing++
-          continue
-        }
-
-        // A mount point is verified separately, so its existence is enough where changed entries are accepted.
-        if (isMount && acceptsChanged) continue
-
-        if (diskStat.kind === 'folder' && stat.kind === 'folder') folders.push(path)
-        else if (stat.kind !== 'folder' && isAlike(stat, diskStat)) return true
-        else if (!acceptsChanged) missing++
-      }
-    }
-    if (missing === 0) return true
-
-    // Without this exception, removing the last empty directories would pause the folder forever.
-    return hasSameIdentity && this.#hadOnlyFolders(top)
-  }
-
-  #hadOnlyFolders(top: string): boolean {
-    const folders = [top]
-    for (const folder of folders) {
-      for (const { path, stat, isMount } of this.#index.in(folder)) {
-        if (stat.kind !== 'folder' || isMount) return false
-        folders.push(path)
-        if (folders.length > examinedMax) return false
-      }
-    }
-    return true
-  }
-
-  /** True if an indexed file is present after it, or a directory above it, was renamed in place. */
-  async #hasRenamed(top: string): Promise<boolean> {
-    // Each pairs an indexed directory with a directory on disk that it may have become.
-    const pairs = [{ folder: top, place: this.at(top) }]
-    let examined = 0
-
-    while (pairs.length > 0 && examined < examinedMax) {
-      const { folder, place } = pairs.pop()!
-      const entries = this.#index.in(folder).take(examinedMax).toArray()
-      const listing = await this.#files.list(place).catch(() => ({ names: [] }))
-      const names = listing.names.slice(0, examinedMax)
-      const found = await this.#files.statAll(names.map((name) => join(place, name)))
-      examined += 1 + names.length
-
-      for (const [at, name] of names.entries()) {
-        const diskStat = found[at]
-        if (!diskStat || diskStat instanceof Error) continue
-
-        // Compare with the indexed entry of this name. If there is none, any entry may have been renamed to it.
-        const sameName = entries.find(({ path }) => nameOf(path) === name)
-        const candidates = sameName ? [sameName] : entries
-        for (const { path, stat } of candidates) {
-          const areDirectories = stat.kind === 'folder' && diskStat.kind === 'folder'
-          if (areDirectories && pairs.length < examinedMax) pairs.push({ folder: path, place: join(place, name) })
-          else if (hasSameSizeAndTime(stat, diskStat)) return true
-        }
-      }
-    }
-
-    return false
-  }
 }
 
 function fingerprintStrengthOf({ fingerprint, isFingerprintWeak }: FileStat): 'none' | 'weak' | 'strong' {
   if (fingerprint === '') return 'none'
   return isFingerprintWeak === true ? 'weak' : 'strong'
-}
-
-/** Unlike `isAlike`, allows no time zone shift. Among many raw photos of one size, some would match by chance. */
-function hasSameSizeAndTime(before: FileStat, diskStat: FileStat): boolean {
-  return diskStat.sizeBytes > 0 && diskStat.sizeBytes === before.sizeBytes && diskStat.mtimeMs === before.mtimeMs
-}
-
-/** Compares kind, size and time, but not inodes, which differ in a copy and after each mount of a memory card. */
-function isAlike(before: FileStat, diskStat: FileStat): boolean {
-  return (
-    before.kind === diskStat.kind &&
-    before.sizeBytes === diskStat.sizeBytes &&
-    (before.mtimeMs === diskStat.mtimeMs || isShifted(before.mtimeMs, diskStat.mtimeMs))
-  )
 }

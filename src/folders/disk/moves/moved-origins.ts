@@ -1,9 +1,10 @@
 // Keeps a file ignored when its directory is moved several times before its ignore rule is updated.
 //
-// With the rule `/a/key`, moving `a` to `b` turns the file into `b/key`, which no rule matches. It stays ignored as a
-// "moved path" with the "origin" `a/key`, for as long as a rule matches one of its origins (ignore/moved-paths.ts).
-// If the folder's history shows that an origin's directory was moved, say `a` to `c`, this module adds `c/key` as a
-// further origin, because the rule may be changed to that. An extra origin never causes a file to be shared.
+// An example, with the ignore rule `/a/key`:
+// 1. `a` is moved to `b`. No rule matches `b/key`, so it is remembered as a *moved path* with the *origin* `a/key`. It
+//    stays ignored for as long as a rule matches one of its origins (ignore/moved-paths.ts).
+// 2. The folder's history shows that `a` was also moved to `c`, so the user may change the rule to `/c/key`.
+// 3. This module therefore adds `c/key` as a second origin. An extra origin never causes a file to be shared.
 import type { MovedPath, MovedPaths } from '../../ignore/moved-paths.ts'
 import { withAncestors } from '../../map/moved-directories.ts'
 import type { FolderState } from '../../types.ts'
@@ -19,7 +20,10 @@ export class MovedOrigins {
   readonly #moved: MovedPaths
   /** The directories above the origins, in NFC. */
   #directories = new Set<string>()
-  /** True if an origin is new or its directory may have moved. A move must be recorded before its history expires. */
+  /**
+   * True if `follow` should run, before the history of a move expires. It is set here when an origin's directory
+   * changes, and by scan/exclusions.ts when it adds an origin.
+   */
   isDue = false
 
   constructor(deps: Deps, moved: MovedPaths) {
@@ -32,7 +36,7 @@ export class MovedOrigins {
     })
   }
 
-  /** Adds the present paths of moved origins as further origins. Call it under the `turns` lock. */
+  /** Adds the present paths of moved origins as further origins. The caller must hold the disk's lock (`turns`). */
   async follow(): Promise<void> {
     const { all } = this.#moved
     // The history may have a name in either Unicode normal form, so ask for both.
@@ -67,9 +71,9 @@ function withMovedOrigins(
   for (const directory of withAncestors([parentOf(movedPath.origin)])) {
     const pathBelow = movedPath.origin.slice(directory.length)
 
-    // Follow only directories below which the path and its origin are the same. For the path `x/b/key` with the origin
-    // `x/a/key`, that is `x/a` but not `x`: the history of `x/a` has its moves. Without this limit, directories that
-    // were moved into each other would yield longer origins on every call.
+    // Take the path `x/b/key` with the origin `x/a/key`. Moves of `x/a` are followed, because both end in `/key`. Moves
+    // of `x` are not, because the path does not end in `/a/key`; they already appear in the history of `x/a`. Without
+    // this limit, directories that were moved into each other would yield longer origins on every call.
     const isSameBelow = movedPath.path.endsWith(pathBelow)
     if (!isSameBelow) continue
 

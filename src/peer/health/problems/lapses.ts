@@ -26,9 +26,9 @@ export type LapsesDeps = ConstructorParameters<typeof StoredRow>[0] & {
 const keeperShape = row('keeper', { peer: peerId, name: words, site: words, incarnation: count('incarnation') })
 const keeperListCodec = message(list('keepers', keeperShape, limits.membersMax), { refuse: refuseStored })
 /**
- * The value of a dismissal record. It is an incarnation: a counter that a member raises whenever it changes its
- * description. The dismissal applies only if the machine last offered space with a lower incarnation, so a machine that
- * returns and stops again is reported again.
+ * A dismissal record holds an incarnation, the counter that a member raises whenever it changes its description. A
+ * dismissal with the value 8 hides the alert for a keeper that last offered space at 7. If that keeper offers space
+ * again at 9 and then stops, it is reported again.
  */
 const incarnationCodec = message(count('incarnation'), { refuse: refuseStored })
 const dismissalKey = (peer: PeerId): string => `dismissed/${lapseId(peer)}`
@@ -36,8 +36,9 @@ const dismissalKey = (peer: PeerId): string => `dismissed/${lapseId(peer)}`
 export class Lapses {
   readonly #deps: LapsesDeps
   readonly #row: StoredRow<readonly Keeper[]>
+  /** The machines that keep the off-site copy, or that kept it last. */
   #keepers: readonly Keeper[]
-  /** There is no second zone any more. `#keepers` then lists the machines that used to provide it. */
+  /** True if there is no second zone any more. */
   #hasEnded = false
 
   constructor(deps: LapsesDeps) {
@@ -56,14 +57,7 @@ export class Lapses {
       name: machines.names.get(member.peer) ?? member.peer,
       incarnation: members.member(member.peer)?.incarnation ?? 0,
     }))
-    // Only guests count as keepers: other machines that are no admins, and that no admin has removed. If an admin stops
-    // keeping copies or removes a keeper, that is on purpose and needs no alert.
-    const isGuest = (peer: PeerId): boolean => {
-      if (peer === members.self || members.isForgotten(peer)) return false
-
-      const standing = ledger.standingOf(peer)
-      return standing === 'member' || standing === 'storage' || standing === 'left'
-    }
+    const isGuest = (peer: PeerId): boolean => isOtherNonAdmin({ members, ledger }, peer)
     const hasPrivateFolders = ledger.state.folders.size > 0
     const { keepers, hasEnded } = keepersAfter(this.#keepers, { members: vaultMembers, isGuest, hasPrivateFolders })
 
@@ -88,9 +82,9 @@ export class Lapses {
       (keeper): Finding => ({ cause: 'offSiteEnded', lapse: lapseOf(online, keeper) }),
     )
     const endedKeys = await this.#deps.endedKeys(options)
-    const ofKeys = endedKeys.map((key): Finding => ({ cause: 'keyEnded', key }))
-    const ofPapers = await paperFindings(online, options)
-    return [...lapses, ...ofKeys, ...ofPapers]
+    const keyFindings = endedKeys.map((key): Finding => ({ cause: 'keyEnded', key }))
+    const kitFindings = await paperFindings(online, options)
+    return [...lapses, ...keyFindings, ...kitFindings]
   }
 
   /** The machines whose off-site copy has ended. */
@@ -131,13 +125,25 @@ export class Lapses {
   }
 }
 
+/**
+ * True for another machine that is no admin, and that no admin has removed. Only those count as keepers: if an admin
+ * stops keeping copies or removes a keeper, that is on purpose and needs no alert.
+ */
+function isOtherNonAdmin({ members, ledger }: Pick<Online['components'], 'members' | 'ledger'>, peer: PeerId): boolean {
+  if (peer === members.self || members.isForgotten(peer)) return false
+
+  const standing = ledger.standingOf(peer)
+  return standing === 'member' || standing === 'storage' || standing === 'left'
+}
+
 /** True if an admin has dismissed the alert since the keeper last offered space. False if the record cannot be read. */
 async function isDismissed(
   { components }: Online,
   { peer, incarnation }: Keeper,
   options: Abortable,
 ): Promise<boolean> {
-  const found = await components.records.get(dismissalKey(peer), options).catch(() => options.signal?.throwIfAborted())
+  const ignoreUnlessAborted = () => options.signal?.throwIfAborted()
+  const found = await components.records.get(dismissalKey(peer), options).catch(ignoreUnlessAborted)
   const siblings = acceptPartial(found)?.siblings ?? []
 
   for (const { author, atMs, value } of siblings) {

@@ -1,0 +1,60 @@
+// Decides what a client with an access key (record.ts) may do on this machine, from the current rights of the machine
+// that made the key.
+import { levelIn, roleIn, type State } from '../../network/rights/state.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
+import type { Grant, Known, Refusal, StoredKey } from './record.ts'
+import { type Rights, secretOf } from './secret.ts'
+
+/** The grant, or why the key does not work on this machine. */
+export function grantOf(rights: Rights, known: Known): Grant | Refusal {
+  const { state, self } = rights
+  const { id, key, maker } = known
+
+  const makerRole = roleIn(state, maker)
+  if (makerRole === undefined || makerRole === 'storage') return 'makerDemoted'
+  if (key.isAdmin && maker !== self) return 'adminElsewhere'
+  const isLostToMaker = (folder: string): boolean => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'
+  if (key.folders?.some(isLostToMaker)) return 'makerRevoked'
+
+  const secret = secretOf(rights, known)
+  if (typeof secret === 'string') return secret
+  if (secret.isExposed) return 'exposed'
+
+  const mayWrite = (folder: string): boolean => !isPrivateId(folder) || levelIn(state, folder, maker) === 'write'
+  const folders = key.folders && new Map(key.folders.map((folder) => [folder, mayWrite(folder)]))
+
+  return {
+    id,
+    name: key.name,
+    secret: secret.text,
+    isReadOnly: onlyReads(key),
+    isAppendOnly: key.isAppendOnly === true,
+    isAdmin: hasAdminRights(state, known),
+    ...(key.isApi && { isApi: true }),
+    folders,
+    plainIds: key.plainIds,
+  }
+}
+
+export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isAppendOnly
+
+/** A key has the rights of an admin only while every machine that may have read its secret is an admin. */
+export function hasAdminRights(state: State, { key, maker, atMs }: Known): boolean {
+  if (roleIn(state, maker) !== 'admin') return false
+  if (key.isReadOnly || key.isDevice || key.isKept) return false
+
+  // Only its maker can decrypt the secret of an admin key.
+  if (key.isAdmin) return true
+
+  const isLimitedToFolders = Boolean(key.folders)
+  if (isLimitedToFolders) return false
+
+  // Any machine that has been an ordinary member since the key was made can have read its secret.
+  for (const { standing, memberUntilMs } of state.machines?.values() ?? []) {
+    if (standing === 'admin') continue
+
+    const mayHaveReadSecret = standing === 'member' || memberUntilMs >= atMs
+    if (mayHaveReadSecret) return false
+  }
+  return true
+}
