@@ -10,7 +10,7 @@ import type { Membership } from '../../core/ports.ts'
 import type { PartitionCoverage } from './coverage.ts'
 import { ExistenceUnknown, RecordsError } from './errors.ts'
 import type { Formation } from './formation.ts'
-import { majorityOf } from './quorum.ts'
+import { type Circumstances, mayHide } from './may-hide.ts'
 import type { Rings } from './rings.ts'
 import { isAsleep, type MachineLabels } from './strict/voting.ts'
 
@@ -23,53 +23,6 @@ export interface Attendance {
   empty: readonly PeerId[]
 }
 
-interface Circumstances {
-  /** The number of members that a write goes to. */
-  copies: number
-  silent: ReadonlySet<PeerId>
-  /** The silent members that are often off and have no vote. Writes do not rely on them, so they are not counted. */
-  asleep: ReadonlySet<PeerId>
-  /** The members that answered, but have no records yet. */
-  empty: ReadonlySet<PeerId>
-  /** True if a copy of some records may have been lost, and not replaced yet. */
-  mayLackCopy: boolean
-}
-
-/**
- * True if a record of these owners may be on silent members only. That is so if no owner answers. Otherwise it takes
- * two things:
- * 1. Enough members are silent to have every copy. A write goes to `copies` members, with stand-ins for absent owners,
- *    so with three copies, two silent members cannot hide it.
- * 2. No majority of the owners can testify that the record does not exist. If two of three owners answer, and both
- *    have their records, one of them would have it.
- *
- * Pure.
- */
-export function mayHide(
-  owners: readonly PeerId[],
-  { copies, silent, asleep, empty, mayLackCopy }: Circumstances,
-): boolean {
-  const answeringOwners = owners.filter((peer) => !silent.has(peer))
-  if (answeringOwners.length === 0) return owners.length > 0
-
-  const silentAwakeCount = silent.size - asleep.size
-  if (silentAwakeCount < certainCopiesOf({ copies, mayLackCopy })) return false
-
-  // An empty member has answered, but would lack the record in any case, so its answer proves nothing.
-  const awakeOwners = owners.filter((peer) => !asleep.has(peer))
-  const witnesses = answeringOwners.filter((peer) => !empty.has(peer))
-  return witnesses.length < majorityOf(awakeOwners.length)
-}
-
-/**
- * The number of copies that every record is assumed to have: one fewer if a copy may be lost, but not down to one.
- * Otherwise a single dead machine would make all listings fail while it is being replaced, because its new replacement
- * looks like a member that has lost its disk.
- */
-function certainCopiesOf({ copies, mayLackCopy }: Pick<Circumstances, 'copies' | 'mayLackCopy'>): number {
-  return mayLackCopy && copies > 2 ? copies - 1 : copies
-}
-
 interface Question {
   /** What cannot be known, as the start of the error message. */
   unknown: string
@@ -80,8 +33,8 @@ interface Question {
 }
 
 /**
- * Matches the key prefixes that select records by the random ID of a folder or of its groups: `group/ID`, and
- * `folder-KIND/ID` for any kind but `ended`.
+ * Matches keys that contain the random ID of a folder or of its groups: `group/ID`, and `folder-KIND/ID` for any kind
+ * but `ended`.
  */
 const prefixOfOneFolder = /^(group|folder-(?!ended)\w+)\/./
 
@@ -107,30 +60,32 @@ export class SilenceJudge {
    * The error for a read of one partition, or of all, if it is inconclusive. A member that owns every record relies on
    * its replica, so that a small cluster works offline.
    */
-  doubt(attendance: Attendance, { unknown: whatIsUnknown, partition, prefix = '' }: Question): Error | undefined {
+  doubt(attendance: Attendance, question: Question): Error | undefined {
     const { membership, coverage, formation, labels, log } = this.#deps
-    const ErrorClass = partition === undefined ? RecordsError : ExistenceUnknown
-    const errorFor = (why: string) =>
-      new ErrorClass('QUORUM_UNAVAILABLE', `${whatIsUnknown}: ${why}`, { retryable: true })
 
-    // `shortfall` is a message that is set while this member has met fewer members than it expects. The others may have
-    // any record. The exception is a folder's records while this member knows no other: that folder exists only here.
+    // `shortfall` is a message that is set while this member has met fewer members than it expects. Those that it has
+    // not met may have any record.
     const { shortfall } = formation
-    if (shortfall) {
-      const isFolderOnlyHere = prefixOfOneFolder.test(prefix) && membership.members().length === 1
-      if (!isFolderOnlyHere) return errorFor(shortfall)
-    }
+    if (shortfall && !this.#isAboutLocalFolder(question)) return inconclusiveError(question, shortfall)
 
     const { silent, established } = attendance
     if (silent.length === 0) return undefined
 
     const canRelyOnOwnReplica = coverage.hasAll && !silent.includes(membership.self)
     if (canRelyOnOwnReplica) return undefined
-    if (established.length > 0 && !this.#isHiding(attendance, partition)) return undefined
+
+    const hasNoUsefulAnswer = established.length === 0
+    const isInconclusive = hasNoUsefulAnswer || this.#isHiding(attendance, question.partition)
+    if (!isInconclusive) return undefined
 
     const cause = `${labels.list(silent)} did not answer`
     log.debug(`a read of records is inconclusive: ${cause}`)
-    return errorFor(`${cause}; ${quorumAdvice.awaitOrForget}`)
+    return inconclusiveError(question, `${cause}; ${quorumAdvice.awaitOrForget}`)
+  }
+
+  /** True for a read of one folder's records while this member knows no other. That folder exists only here. */
+  #isAboutLocalFolder({ prefix = '' }: Question): boolean {
+    return prefixOfOneFolder.test(prefix) && this.#deps.membership.members().length === 1
   }
 
   /** True if the silent members may hide a record in this partition, or in any if `partition` is undefined. */
@@ -139,7 +94,7 @@ export class SilenceJudge {
     const { copies } = rings
     const asleep = silent.filter((peer) => isAsleep(membership, peer))
     const mayLackCopy = empty.length > 0 || coverage.hasLostMember
-    const circumstances = {
+    const circumstances: Circumstances = {
       copies,
       silent: new Set(silent),
       asleep: new Set(asleep),
@@ -162,4 +117,10 @@ export class SilenceJudge {
       this.#lastVerdict = { situation, isHiding: Array(partitionCount).keys().some(hides) }
     return this.#lastVerdict.isHiding
   }
+}
+
+/** A read of one key gets its own class of error, which says that the key may or may not exist. */
+function inconclusiveError({ unknown, partition }: Question, why: string): Error {
+  const ErrorClass = partition === undefined ? RecordsError : ExistenceUnknown
+  return new ErrorClass('QUORUM_UNAVAILABLE', `${unknown}: ${why}`, { retryable: true })
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { mayHide } from '../../../src/content/records/silence.ts'
+import { mayHide } from '../../../src/content/records/may-hide.ts'
 
 const members = [...'abcdefg']
 const subsetsOf = ([first, ...rest]) => (first ? subsetsOf(rest).flatMap((set) => [set, [first, ...set]]) : [[]])

@@ -49,8 +49,8 @@ export function strictWrites({ seen }: SiblingSet, lineage: string): number {
 
 export class Change {
   /**
-   * How many votes this write may have received: the proposals sent to voters, minus the rejections. At zero no voter
-   * has the write, so no other proposer can complete it.
+   * How many votes this write may have received. compare-and-set.ts adds one for each voter that it asks,
+   * and subtracts one for each rejection. At zero no voter has the write, so no other proposer can complete it.
    */
   possibleVotes = 0
   readonly #rules: Rules
@@ -86,26 +86,33 @@ export class Change {
   async apply(value: SiblingSet, replicated: SiblingSet, lineage: string): Promise<Step> {
     const { key, sign, context, expected, mustExist } = this.#request
 
+    // Has an earlier attempt of this write taken effect?
     const completed = this.#proposals.find(({ write }) => knows(value, write.id))
     if (completed) return { value, result: completed.value }
-    if (this.#proposals.some((proposal) => mayBeForgotten(proposal.value, value))) {
+
+    const isOutcomeUnknown = this.#proposals.some((proposal) => mayBeForgotten(proposal.value, value))
+    if (isOutcomeUnknown) {
       const sentence = `'${shownKey(key)}' changed too often to tell whether this write happened; read it and try again`
       throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
     }
 
+    // A refused write leaves the value as it is.
     if (mustExist && isRemoved(value))
       return { value, result: new RecordsError('NAME_NOT_FOUND', `'${shownKey(key)}' does not exist`) }
     if (expected && !matches(value, expected)) return { value, result: mismatch(key, value) }
 
     // Under a strict policy, the replicas may hold plain writes that are not part of `value`. Count them as seen, so
     // that this write replaces them too.
-    const current = { ...versionOf(value), seen: joined(value.seen, replicated.seen) }
+    const currentVersion = { ...versionOf(value), seen: joined(value.seen, replicated.seen) }
     // A compare-and-set has just been checked against the current value, so it replaces that, whatever `context` says.
-    const replaced = context && !expected ? context : current
-    const write = await sign(replaced)
+    const versionToReplace = context && !expected ? context : currentVersion
+    const write = await sign(versionToReplace)
 
+    // Number the write after every strict write that the value or the writer has seen.
     const store = strictStoreOf(lineage)
-    const count = Math.max(value.seen.get(store) ?? 0, write.context.seen.get(store) ?? 0) + 1
+    const seenByWriter = write.context.seen.get(store) ?? 0
+    const count = Math.max(strictWrites(value, lineage), seenByWriter) + 1
+
     const next = this.#rules.issue(value, write, { store, count })
     const refusal = tooManySiblings(key, next)
     if (refusal) return { value, result: refusal }
@@ -118,14 +125,14 @@ export class Change {
 /**
  * True if a proposal may have been applied and replaced, without leaving a trace in the current value.
  *
- * A value remembers replaced writes in `past`. Each has a rank, which is the number of writes that its replacement had
- * seen. When the list is full, the lowest ranks are dropped.
+ * A value lists the writes that it has replaced in `past`. Each has a rank, which grows from older to newer writes, and
+ * a full list drops the lowest ranks. For example, a proposal that includes 7 writes gets a rank of at least 7 when it
+ * is replaced. If the list still has rank 5, it cannot have dropped that proposal.
  */
 function mayBeForgotten(proposed: SiblingSet, { past }: SiblingSet): boolean {
-  // Whatever replaced the proposal had seen at least the writes that the proposal includes.
-  const lowestPossibleRank = proposed.seen.values().reduce((sum, count) => sum + count, 0)
+  const writesInProposal = proposed.seen.values().reduce((sum, count) => sum + count, 0)
 
-  // If the list still has a lower rank than that, it cannot have dropped the proposal.
   const isFull = past.length >= recordLimits.pastIdsMax
-  return isFull && past.every(({ rank }) => rank >= lowestPossibleRank)
+  const hasOlderWrite = past.some(({ rank }) => rank < writesInProposal)
+  return isFull && !hasOlderWrite
 }
