@@ -18,27 +18,13 @@ import { Turns } from '../../base/turns.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
 import { Block } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { nodesSince } from '../commits/stagers.ts'
-import { type StageRequest, stageAnswers, stageRequests } from '../commits/staging.ts'
+import type { StageRequest } from '../commits/staging.ts'
 import { folderLimits } from '../limits.ts'
 import { mayHaveLocks } from '../locks/state-locks.ts'
 import type { Edited } from '../state/state.ts'
 import { planPush } from './push-plan.ts'
+import { PushSender, type Series } from './push-sender.ts'
 import type { OwningFolder, ReplicationDeps } from './types.ts'
-
-/** The limit for a whole request: the content, and as much again for the changed nodes of the file list. */
-const requestBytesMax = 2 * folderLimits.pushBytesMax
-
-/** The pushed edits since the last checkpoint. */
-interface Series {
-  /** The bytes that this machine has pushed in this series. */
-  sentBytes: number
-  /** This machine has pushed an edit in this series, and so is responsible for the checkpoint. */
-  isAuthor: boolean
-  /** The number of pushes that still lack a receipt. */
-  unanswered: number
-  cancelTimer: () => void
-}
 
 export class Pushes implements AsyncDisposable {
   /** Notified when grouping and publishing the head must not be delayed any longer. */
@@ -46,6 +32,7 @@ export class Pushes implements AsyncDisposable {
   readonly #folder: OwningFolder
   readonly #deps: ReplicationDeps
   readonly #set: FolderSet
+  readonly #sender: PushSender
   readonly #scope = new Scope()
   readonly #sending = new Turns()
   #series: Series | undefined
@@ -60,6 +47,7 @@ export class Pushes implements AsyncDisposable {
     this.#folder = folder
     this.#deps = deps
     this.#set = set
+    this.#sender = new PushSender(folder, deps, set)
     this.due = new Listeners(deps.log, 'the checkpoint of a folder')
 
     this.#scope.defer(folder.state.onChange(() => this.#noteChange()))
@@ -125,17 +113,21 @@ export class Pushes implements AsyncDisposable {
     const { state, options, isKnown: isKnownToCluster } = this.#folder
     if (!this.accepts || !this.#deps.staging!.isWriter(options.id, from)) return undefined
     if (!edit || !isKnownToCluster) return undefined
-    if (!edit.base.equals(state.cid) && !edit.state.equals(state.cid)) return undefined
+
+    // This machine must have the state before the edit, or already the one after it.
+    const fitsOwnState = edit.base.equals(state.cid) || edit.state.equals(state.cid)
+    if (!fitsOwnState) return undefined
 
     const verified = blocks.map(({ cid, bytes }) => Block.verify(cid, bytes))
     using _room = await this.#deps.headroom?.roomOf(options.id).claim(contentBytes)
     this.#incoming = { state: edit.state, from }
     await state.joinPushed(edit.state, verified, { signal })
+    // In a private folder, this saves storing the blocks a second time in encrypted form.
     await this.#set.recognize(verified, { signal })
     if (this.#isClosed || !edit.state.equals(state.cid)) return undefined
 
     // The author's head may have arrived first, in which case the merge has not started a series.
-    if (!this.#series && !this.#isGrouped(state.cid)) this.#extendSeries({ isAuthor: false })
+    if (!this.#series && !this.#isGrouped(state.cid)) this.#extendSeries({ isOwnEdit: false })
     return edit.state
   }
 
@@ -154,6 +146,7 @@ export class Pushes implements AsyncDisposable {
       this.#checkpointing = proven.catch(logged(log, 'complete a checkpoint'))
     }
 
+    // Forget the checkpoint once it has ended, unless another call has begun a newer one meanwhile.
     const checkpointing = this.#checkpointing
     await checkpointing
     if (this.#checkpointing === checkpointing) this.#checkpointing = undefined
@@ -181,7 +174,7 @@ export class Pushes implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
     await this.#scope.close()
-    if (this.#series?.isAuthor || this.#hasUngroupedPrivateState) await this.checkpoint()
+    if (this.#series?.hasOwnEdit || this.#hasUngroupedPrivateState) await this.checkpoint()
     this.#endSeries()
   }
 
@@ -205,8 +198,9 @@ export class Pushes implements AsyncDisposable {
     const { edited } = this.#folder.state
 
     this.#needsHead = false
-    if (this.author) {
-      this.#extendSeries({ isAuthor: false })
+    const wasPushedHere = Boolean(this.author)
+    if (wasPushedHere) {
+      this.#extendSeries({ isOwnEdit: false })
       return
     }
 
@@ -217,10 +211,10 @@ export class Pushes implements AsyncDisposable {
     }
 
     this.#needsHead = !plan.reachesAll
-    const series = this.#extendSeries({ isAuthor: true })
+    const series = this.#extendSeries({ isOwnEdit: true })
     series.unanswered++
     this.#sending
-      .run(() => this.#send(edited, plan.targets, series))
+      .run(() => this.#sender.send(edited, plan.targets, series))
       .catch((error: unknown) => {
         log.debug(
           `sending an edit of the folder '${this.#folder.options.name}' directly to the other machines failed, so it is replicated through the groups now: ${sentenceOf(error)}`,
@@ -250,79 +244,32 @@ export class Pushes implements AsyncDisposable {
   }
 
   #mayPush({ before, after, contentBytes }: Edited): boolean {
-    const series = this.#series
-    // The targets must have the state before the edit: from a series that has room for more, or from the groups.
-    const hasBase = series
-      ? series.unanswered < folderLimits.pushesWaitingMax && series.sentBytes < folderLimits.checkpointBytes
-      : this.#isGrouped(before.cid)
+    if (!this.#isEnabled || this.#folder.isKnown !== true) return false
+
     // `roots.whole` is set while members that predate groups rely on copies of whole states (legacy.ts).
-    const isOrdinary = this.#folder.isKnown === true && !this.#folder.state.roots.whole && !mayHaveLocks(after.state)
-    const isSmall = contentBytes <= folderLimits.pushBytesMax && before.state.form === after.state.form
-    return this.#isEnabled && hasBase && isOrdinary && isSmall
-  }
+    if (this.#folder.state.roots.whole || mayHaveLocks(after.state)) return false
 
-  /** Throws unless every target has given a receipt. */
-  async #send({ before, after, contents, contentBytes }: Edited, targets: PeerId[], series: Series): Promise<void> {
-    const { state, options } = this.#folder
-    const { store, staging } = this.#deps
+    const changesFormat = before.state.form !== after.state.form
+    if (contentBytes > folderLimits.pushBytesMax || changesFormat) return false
 
-    const blocks = await this.#set.blocksOf(contents, {})
-    const ungrouped = blocks.filter((cid) => !this.#set.groupOf(cid))
-    const unstored = ungrouped.filter((cid) => !store.has(cid))
-    await this.#copyIntoStore(unstored, contentBytes)
-
-    const nodes = await nodesSince(state.nodes, after.state.top, before.state.top)
-    const cids = [...ungrouped, ...nodes, after.cid]
-    const sizeBytes = cids.reduce((sum, cid) => sum + (store.sizeOf(cid) ?? 0), 0)
-    if (sizeBytes > requestBytesMax)
-      throw new Error('the edit and its changes to the file list are too large to send directly')
-    series.sentBytes += sizeBytes
-
-    const request = stageRequests.encode({
-      id: options.id,
-      manifests: [],
-      contentBytes,
-      mayUseReserve: false,
-      blocks: await Promise.all(cids.map(async (cid) => ({ cid, bytes: await store.unverified(cid) }))),
-      edit: { base: before.cid, state: after.cid },
-    })
-
-    const push = async (peer: PeerId): Promise<void> => {
-      const answer = await staging!.call(peer, request, { timeoutMs: folderLimits.receiptMs })
-      const { receipt } = stageAnswers.decode(answer)
-      if (!after.cid.equals(receipt)) throw new Error(`${peer} did not confirm that it has stored the edit`)
-    }
-    await Promise.all(targets.map(push))
-    series.unanswered--
-  }
-
-  /**
-   * Copies content that exists only as a file on disk into the store: the checkpoint needs it, and the next edit of the
-   * file would destroy it. The edit's garbage collection root protects the copy until the checkpoint.
-   */
-  async #copyIntoStore(blocks: readonly CID[], sizeBytes: number): Promise<void> {
-    if (blocks.length === 0) return
-
-    const { store, headroom } = this.#deps
-    using _room = await headroom?.roomOf(this.#folder.options.id).claim(sizeBytes)
-    using lease = store.lease('a pushed edit')
-    await using writer = store.writer(lease)
-    for (const cid of blocks) await writer.put(await this.#set.readable.get(cid))
-    await writer.flush()
-  }
-
-  /**
-   * Starts or continues a series. An author's checkpoint timer runs from its first edit. A receiver's restarts with
-   * each edit, so that it takes over only if the author is lost.
-   */
-  #extendSeries({ isAuthor }: { isAuthor: boolean }): Series {
-    this.#series ??= { sentBytes: 0, isAuthor: false, unanswered: 0, cancelTimer: () => {} }
+    // The targets must have the state before the edit: from the groups, or from a series that has room for more.
     const series = this.#series
-    if (series.isAuthor) return series
+    if (!series) return this.#isGrouped(before.cid)
+    return series.unanswered < folderLimits.pushesWaitingMax && series.sentBytes < folderLimits.checkpointBytes
+  }
 
-    series.isAuthor = isAuthor
-    series.cancelTimer()
-    series.cancelTimer = this.#deps.clock.timer(folderLimits.checkpointMs, () => this.#endSeries())
+  /** Starts or continues a series, and sets the timer for its checkpoint. */
+  #extendSeries({ isOwnEdit }: { isOwnEdit: boolean }): Series {
+    this.#series ??= { sentBytes: 0, hasOwnEdit: false, unanswered: 0, cancelTimer: () => {} }
+    const series = this.#series
+
+    // An author's timer runs from its first edit. A receiver's timer restarts with each edit, so that the receiver
+    // takes over only if the author is lost.
+    if (!series.hasOwnEdit) {
+      series.hasOwnEdit = isOwnEdit
+      series.cancelTimer()
+      series.cancelTimer = this.#deps.clock.timer(folderLimits.checkpointMs, () => this.#endSeries())
+    }
     return series
   }
 

@@ -2,7 +2,6 @@
 // checked against the state that it is committed on. *Annotations* are an object's tags, retention and legal hold.
 
 import { sameBytes } from '../../base/bytes.ts'
-import type { KeyVersion } from '../../folders/bucket/key-versions.ts'
 import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
 import { bucketLimits } from '../../folders/bucket/limits.ts'
 import {
@@ -14,6 +13,7 @@ import {
   withDefault,
 } from '../../folders/bucket/lock-rules.ts'
 import { configurationOf, documentPuts, settingsOf, settingsPuts } from '../../folders/bucket/tree.ts'
+import type { KeyVersion } from '../../folders/bucket/version-type.ts'
 import type { Change } from '../../folders/commits/changes.ts'
 import { settingsKey } from '../../folders/commits/register.ts'
 import { FoldersError } from '../../folders/errors.ts'

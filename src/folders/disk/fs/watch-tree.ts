@@ -3,7 +3,7 @@
 // of them on each removal.
 
 import { type FSWatcher, lstatSync, readdirSync, watch } from 'node:fs'
-import { lstat, readdir, statfs } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { onDisk } from '../../../base/disk-calls.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -11,6 +11,7 @@ import { useFallback } from '../../../base/failures.ts'
 import { platform } from '../../../base/platform.ts'
 import { countEvent, diskEvents } from '../../../content/files/system/disk-events.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
+import { deviceCountingLinks, identityOf, isKnownLeaf } from './directory-stats.ts'
 
 type ChangeListener = (path: string | undefined) => void
 
@@ -91,12 +92,13 @@ class WatchedTree implements Watcher {
       }
 
       await this.#start()
-      close(this.#previous)
+      closeSubtree(this.#previous)
       this.#previous = undefined
       if (!this.#top.isClosed) this.#onChange(undefined)
     }
   }
 
+  /** False while watchers are being set up, and after closing. An overflow during a setup is handled when that ends. */
   get #mayRestart(): boolean {
     const isRecovering = this.#previous !== undefined
     return !this.isStarting && !isRecovering && !this.#top.isClosed
@@ -105,6 +107,7 @@ class WatchedTree implements Watcher {
   /** Watches all existing subdirectories. It is asynchronous, since listing a million files would block for seconds. */
   async #start(): Promise<void> {
     const unlisted: Unlisted[] = [{ watched: this.#top, path: '' }]
+    // On some file systems, a directory's link count shows that it has no subdirectories, which saves listing it.
     const linkCountingDevice = await deviceCountingLinks(this.#root).catch(useFallback)
 
     const list = async ({ watched, path }: Unlisted): Promise<void> => {
@@ -138,12 +141,10 @@ class WatchedTree implements Watcher {
     try {
       const watched = this.#watch(path)
       parent.watched.below.set(name, watched)
-      if (linkCountingDevice === undefined) return { watched, path }
 
       // A synchronous call is acceptable here: adding the watcher has just cached the inode.
-      const { nlink, dev } = lstatSync(join(this.#root, path))
-      const hasNoSubdirectories = nlink === 2 && dev === linkCountingDevice
-      return hasNoSubdirectories ? undefined : { watched, path }
+      const isLeaf = isKnownLeaf(join(this.#root, path), linkCountingDevice)
+      return isLeaf ? undefined : { watched, path }
     } catch (error) {
       return ignoreIfUnwatchable(error)
     }
@@ -151,33 +152,39 @@ class WatchedTree implements Watcher {
 
   close(): void {
     this.#stopListening()
-    close(this.#top)
-    if (this.#previous) close(this.#previous)
+    closeSubtree(this.#top)
+    if (this.#previous) closeSubtree(this.#previous)
   }
 
   #watch(path: string): WatchedDirectory {
-    const below = new Map<string, WatchedDirectory>()
     // Read the identity before watching, so that a directory that is replaced in between does not count as watched.
     const identity = identityOf(join(this.#root, path))
 
-    const watcher = watch(join(this.#root, path), (event, name) => {
-      countEvent()
-      if (name === null) return this.#onChange(undefined)
-      if (isTemporary(name)) return
-
-      const childPath = path === '' ? name : `${path}/${name}`
-      try {
-        // 'rename' also covers creations, deletions and changes of a directory's attributes.
-        if (event === 'rename') this.#refresh(directory, childPath, name)
-      } catch (error) {
-        return this.#fail(error as Error)
-      }
-      this.#onChange(childPath)
-    })
+    const watcher = watch(join(this.#root, path), (event, name) => this.#onEvent(directory, path, event, name))
     watcher.on('error', this.#fail)
 
-    const directory = { watcher, below, identity, isClosed: false }
+    const directory: WatchedDirectory = { watcher, below: new Map(), identity, isClosed: false }
     return directory
+  }
+
+  /** Handles an event about the entry `name` of a watched directory. */
+  #onEvent(directory: WatchedDirectory, path: string, event: string, name: string | null): void {
+    countEvent()
+    if (name === null) {
+      this.#onChange(undefined)
+      return
+    }
+    if (isTemporary(name)) return
+
+    const childPath = path === '' ? name : `${path}/${name}`
+    try {
+      // 'rename' also covers creations, deletions and changes of a directory's attributes.
+      if (event === 'rename') this.#refresh(directory, childPath, name)
+    } catch (error) {
+      this.#fail(error as Error)
+      return
+    }
+    this.#onChange(childPath)
   }
 
   /** Updates the watchers of a path at which a directory may have been created, removed or replaced. */
@@ -188,7 +195,7 @@ class WatchedTree implements Watcher {
         existing.identity !== undefined && existing.identity === identityOf(join(this.#root, path))
       if (isSameDirectory) return
 
-      close(existing)
+      closeSubtree(existing)
       parent.below.delete(name)
     }
 
@@ -213,28 +220,6 @@ class WatchedTree implements Watcher {
   }
 }
 
-/**
- * A string that changes when a directory is replaced, or may have become readable. Inode numbers are reused at once, so
- * it is undefined without a birth time, or while a replacement could still get the same birth time.
- */
-function identityOf(path: string): string | undefined {
-  const stats = lstatSync(path, { bigint: true, throwIfNoEntry: false })
-  if (!stats?.birthtimeNs || stats.ctimeNs <= stats.birthtimeNs) return undefined
-  return [stats.dev, stats.ino, stats.birthtimeNs, stats.uid, stats.gid, stats.mode & 0o555n].join()
-}
-
-/** ext4, XFS and tmpfs, where a directory with two links has no subdirectories and need not be listed. */
-const typesCountingLinks = [0xef53, 0x58465342, 0x01021994]
-
-/** The device of a path if its file system is one of `typesCountingLinks`. */
-async function deviceCountingLinks(path: string): Promise<number | undefined> {
-  const { type } = await statfs(path)
-  if (!typesCountingLinks.includes(type)) return undefined
-
-  const { dev } = await lstat(path)
-  return dev
-}
-
 /** Rethrows unless the directory is missing or unreadable, in which case nothing in it is shared. */
 function ignoreIfUnwatchable(error: unknown): undefined {
   if (!['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM', 'ENAMETOOLONG'].includes(codeOf(error) ?? '')) throw error
@@ -245,8 +230,8 @@ function explained(error: Error): Error {
   return new Error('there are more directories than fs.inotify.max_user_watches allows', { cause: error })
 }
 
-function close(watched: WatchedDirectory): void {
+function closeSubtree(watched: WatchedDirectory): void {
   watched.isClosed = true
   watched.watcher.close()
-  for (const each of watched.below.values()) close(each)
+  for (const child of watched.below.values()) closeSubtree(child)
 }

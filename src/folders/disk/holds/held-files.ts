@@ -84,20 +84,17 @@ export class HeldFiles {
     const wanted = index.wanted(path)
     if (!hold) return []
 
-    // End the hold, and drop the queued change.
-    const endOfHold: IndexChange[] = [{ released: path }, { done: path }]
+    const endHold: IndexChange = { released: path }
+    const dropQueuedChange: IndexChange = { done: path }
 
     // If the folder has nothing at this path, remove its entry too. The next scan then finds a local file as new.
     const folderVersion = wanted ?? entry
-    if (!folderVersion?.item) return [...endOfHold, { forget: path }]
+    if (!folderVersion?.item) return [endHold, dropQueuedChange, { forget: path }]
 
     // Index the folder's version with a stat that makes the next scan read the local file, and share it as an edit.
     const { item, tag } = folderVersion
-    const matchingNothing: FileStat = { ...unmatchedStat, kind: item.type }
-    const lastStat = entry?.stat ?? hold.stat ?? matchingNothing
-    // A queued version was never on this disk, so nothing of the last stat may match. Otherwise a new ctime suffices.
-    const stat = wanted ? { ...lastStat, ...matchingNothing } : { ...lastStat, changedMs: 0 }
-    return [...endOfHold, { entry: { path, tag, item, stat, isMount: entry?.isMount ?? false } }]
+    const stat = statToRescan(entry?.stat ?? hold.stat, item, { isQueued: Boolean(wanted) })
+    return [endHold, dropQueuedChange, { entry: { path, tag, item, stat, isMount: entry?.isMount ?? false } }]
   }
 
   #updateReason(path: string, hold: Hold | undefined): void {
@@ -122,6 +119,15 @@ export class HeldFiles {
 /** A stat that matches no real file, so that the next scan reads the path. */
 export const unmatchedStat = { sizeBytes: 0, mode: 0, mtimeMs: 0, fingerprint: '', changedMs: 0, device: 0 }
 
+/** A stat for the index that differs from the file on disk. `changedMs` is the file's ctime. */
+function statToRescan(lastStat: FileStat | undefined, item: Item, { isQueued }: { isQueued: boolean }): FileStat {
+  // If the item was once on this disk, a different ctime is enough.
+  if (lastStat && !isQueued) return { ...lastStat, changedMs: 0 }
+
+  // Otherwise nothing of the stat may match. A queued item, for example, was never written here.
+  return { ...lastStat, ...unmatchedStat, kind: item.type }
+}
+
 /** The index entry for a held path whose content the folder now has too. Undefined if none has to be written. */
 function entryAfterHold(hold: Hold, { path, item, tag }: Wanted): IndexEntry | undefined {
   if (!item) return undefined
@@ -132,8 +138,10 @@ function entryAfterHold(hold: Hold, { path, item, tag }: Wanted): IndexEntry | u
     return { path, tag, item, stat, isMount: false }
   }
 
-  // A tag that starts with `@` means that the folder has no entry for this directory, only contents below it.
-  if (!tag?.startsWith('@')) return undefined
+  // An implied directory exists in the folder only through its contents. A tag lists the entries of a path before an
+  // `@` (map/tags.ts), so that of an implied directory begins with it.
+  const isImpliedDirectory = tag?.startsWith('@')
+  if (!isImpliedDirectory) return undefined
 
   // Index it with the folder's mode, so that the next scan shares a different local mode as a change.
   const stat = { ...hold.stat!, mode: item.mode }
@@ -142,7 +150,10 @@ function entryAfterHold(hold: Hold, { path, item, tag }: Wanted): IndexEntry | u
 
 /** True if an item, or its absence, is known to be what was held. Pure. */
 function isHeldContent({ stat, cid }: Hold, item: Item | undefined): boolean {
-  if (!stat || !item) return !stat && !item
+  // A hold without a stat means that nothing was at the path.
+  if (!stat) return !item
+  if (!item) return false
+
   return item.type === stat.kind && (item.type === 'folder' || item.cid.equals(cid))
 }
 
@@ -152,9 +163,10 @@ export function isStillHeld(hold: Hold, diskStat: FileStat | undefined, item: It
 
   // A file that was held without being read has no CID, so only its stat can be compared.
   const wasHeldUnread = !cid && stat && stat.kind !== 'folder'
-  if (!wasHeldUnread || !diskStat) return isHeldContent(hold, item)
+  if (wasHeldUnread && diskStat)
+    return stat.kind === diskStat.kind && stat.sizeBytes === diskStat.sizeBytes && stat.mtimeMs === diskStat.mtimeMs
 
-  return stat.kind === diskStat.kind && stat.sizeBytes === diskStat.sizeBytes && stat.mtimeMs === diskStat.mtimeMs
+  return isHeldContent(hold, item)
 }
 
 /** Returns the paths that are in `chosen` or below one that is. Returns all paths if `chosen` is undefined. Pure. */

@@ -9,11 +9,10 @@ import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Membership } from '../../../core/ports.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
-import type { DiskStatus } from '../../../folders/types.ts'
-import { diskFindings } from '../../health/findings/unshared.ts'
 import { waitReasonsOf } from '../../health/findings/views.ts'
 import { type BarrierDeps, commitPending } from '../barrier.ts'
-import { failureOf, replicationReasons, sufficeWithSleepers } from './decide.ts'
+import { replicationReasons, sufficeWithSleepers } from './decide.ts'
+import { diskReasons } from './disk-reasons.ts'
 
 export class FolderWork {
   readonly folder: OpenFolder
@@ -48,8 +47,8 @@ export class FolderWork {
     if (folder.access === 'none') return waitReasonsOf([{ cause: 'revoked', folder: name }])
     if (isPaused) return [{ kind: 'paused' }]
 
-    // Merge.
-    if (this.#isMerged && this.#isScannedElsewhere) this.#isMerged = false
+    // Merge. A machine that is on its first scan may still publish its first head, so an earlier merge does not count.
+    if (this.#isMerged && this.#isAnotherOnFirstScan) this.#isMerged = false
     const mergeReasons = this.#isMerged ? [] : await this.#merge(signal, onStep)
 
     // The next steps need the cluster to know the folder, and the other machines' state to have arrived.
@@ -92,7 +91,7 @@ export class FolderWork {
     if (reasons.length > 0) return reasons
 
     // Check again if the state has changed meanwhile, or while another machine is on its first scan.
-    if (folder.state.root !== root || this.#isScannedElsewhere) return [{ kind: 'merging' }]
+    if (folder.state.root !== root || this.#isAnotherOnFirstScan) return [{ kind: 'merging' }]
 
     this.settled = {
       name,
@@ -109,18 +108,20 @@ export class FolderWork {
     const reasons = replicationReasons(replication, { hasHolder: this.#hasHolder })
 
     // Do not wait for machines that are often off, if their copies are proven already.
-    return reasons.filter(
-      ({ kind }) => kind !== 'away' || !sufficeWithSleepers(this.#membership, copiesWithAway, wanted),
-    )
+    const isCovered = ({ kind }: WaitReason): boolean =>
+      kind === 'away' && sufficeWithSleepers(this.#membership, copiesWithAway, wanted)
+    return reasons.filter((reason) => !isCovered(reason))
   }
 
+  /** Merges the other machines' heads. Sets `#isMerged` if none is missing. */
   async #merge(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     onStep({ kind: 'merging' })
     await this.#folders.requireCurrent(this.folder, signal)
-    // Merge the writes that this machine has forwarded to another.
+    // The folder may lag behind while this machine forwards its writes to another. Catch up with those writes.
     await this.folder.lag.end(signal)
 
     const { unreached, unmerged, scanning: knownScanning } = await this.folder.mergeHeads(signal)
+    // Also wait for a machine that has shared the folder, but whose first list of files has not arrived.
     const scanning = knownScanning.length > 0 ? knownScanning : await this.folder.awaitedAuthors(signal)
     await this.folder.kept.snapshots.refresh({ signal })
 
@@ -133,6 +134,7 @@ export class FolderWork {
     return scanning.length > 0 ? [{ kind: 'scanning', peers: scanning }] : []
   }
 
+  /** Scans the directory. Sets `#isScanned` if no change is left pending. */
   async #scan(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     const { disk } = this.folder
     onStep({ kind: 'scanning' })
@@ -161,11 +163,8 @@ export class FolderWork {
     return isHopeless ? replicationReasons(replication, { hasHolder: true }) : [writing]
   }
 
-  /**
-   * Whether another live machine is still on its first scan of the folder. It may publish its first head after we have
-   * merged, so the merge has to be repeated.
-   */
-  get #isScannedElsewhere(): boolean {
+  /** Whether another live machine is still on its first scan of the folder. */
+  get #isAnotherOnFirstScan(): boolean {
     return this.folder.others.some(
       ({ peer, isScanning }) => isScanning && this.#membership.member(peer)?.liveness === 'alive',
     )
@@ -179,29 +178,4 @@ export class FolderWork {
 
     return this.#membership.view().members.some(({ peer, capacity }) => capacity > 0 && keepsOf.get(peer) !== 'files')
   }
-}
-
-/** The reasons to wait for a directory: the scan or write in progress, or else its findings. */
-export function diskReasons(disk: DiskStatus, folder: string): WaitReason[] {
-  // The findings are in order of importance: a pause or a failure first, then the changes held for a decision.
-  const reasons = waitReasonsOf(diskFindings(folder, disk))
-  const { files, bytes, cause, why } = disk.missing
-
-  const hasStopped = disk.state === 'paused' || disk.failure !== undefined
-  if (hasStopped) return reasons.slice(0, 1)
-  if (disk.state === 'scanning') return [{ kind: 'scanning' }]
-  if (disk.isWriting && disk.writeError !== undefined) return [failureOf(disk.writeError)]
-  if (disk.isWriting) return [{ kind: 'writing', files, bytes }]
-
-  // Files that could not be written come before all findings but the held changes.
-  if (cause) {
-    const kind = cause === 'full' ? 'full' : 'unwritten'
-    const position = disk.held ? 1 : 0
-    reasons.splice(position, 0, { kind, files, bytes, why })
-  }
-
-  const { deselecting } = disk
-  if (deselecting) reasons.push({ kind: 'deselecting', files: deselecting.files, bytes: deselecting.bytes })
-
-  return reasons
 }

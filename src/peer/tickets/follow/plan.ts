@@ -24,7 +24,9 @@ export interface Change {
   after: Link | undefined
 }
 
+/** What planning and applying an update need: the followed directory, and readers for its versions. */
 export interface Versions {
+  /** The followed directory on this disk. */
   top: string
   /** Reads the nodes of earlier versions, which the owner no longer serves. */
   stored: BlockReader
@@ -38,20 +40,24 @@ export interface Versions {
 }
 
 /**
- * The changes below a directory that exists on the disk, its children before itself. `bases` are the versions that may
- * have been written here, of which there are several after interrupted updates. An entry is undefined if that version
- * had nothing here. `next` is the new version.
+ * The changes below the directory at the path `above`, which exists on the disk. A subdirectory's contents come before
+ * the subdirectory itself.
+ *
+ * `earlierDirectories` has the directory's CID in each version that may have been written here. There are several after
+ * interrupted updates. A CID is undefined if its version has nothing at this path.
  */
 export async function* changesBelow(
   versions: Versions,
   above: readonly string[],
-  bases: readonly (CID | undefined)[],
-  next: CID | undefined,
+  earlierDirectories: readonly (CID | undefined)[],
+  newDirectory: CID | undefined,
 ): AsyncGenerator<Change> {
   const { top, stored, content, signal } = versions
-  const newEntries = await entriesOf(content, next, signal)
+  const newEntries = await entriesOf(content, newDirectory, signal)
   // Without the nodes of an earlier version, its files count as the follower's own, and so are kept.
-  const earlierEntries = await Promise.all(bases.map((base) => entriesOf(stored, base, signal).catch(missingBlock)))
+  const earlierEntries = await Promise.all(
+    earlierDirectories.map((cid) => entriesOf(stored, cid, signal).catch(missingBlock)),
+  )
 
   const deletedNames = deletedNamesOf(earlierEntries, newEntries)
   const foldedDeleted = new Set(deletedNames.map(foldedName))
@@ -70,7 +76,8 @@ export async function* changesBelow(
     // If the owner renames `a.txt` to `A.txt`, a disk that ignores case shows the old file under the new name too,
     // until the deletion has been applied. So do not look at the disk, and treat the name as new.
     const names = [...above, name]
-    const isRespelled = after !== undefined && earlierCids.includes(undefined) && foldedDeleted.has(foldedName(name))
+    const isAdded = after !== undefined && earlierCids.includes(undefined)
+    const isRespelled = isAdded && foldedDeleted.has(foldedName(name))
     if (isRespelled) yield { names, before: [], after }
     else yield* changesAt(versions, { names, earlierCids, after, isUnchanged })
   }
@@ -107,6 +114,8 @@ async function* changesAt(
   const { top, content, originals, signal } = versions
   const path = join(top, ...names)
   const stats = await describe(path)
+
+  // A file that the follower had first does not count as one that the owner has put here.
   const before = originals.has(path) ? [] : earlierCids.filter((cid) => cid !== undefined)
 
   // A directory on disk: its children change first. If it stays a directory, that is all.
@@ -114,17 +123,19 @@ async function* changesAt(
     yield* changesBelow(versions, names, earlierCids, after?.cid)
     if (after && (await isDirectory(content, after.cid, signal))) return
   }
+
+  // A repair only brings back unchanged paths that are missing, and this one exists.
   if (stats && isUnchanged) return
 
-  const isInPlace = after && (await isOnDisk(content, after.cid, path, signal))
-  if (!isInPlace) {
+  const hasNewContent = after && (await isOnDisk(content, after.cid, path, signal))
+  if (!hasNewContent) {
     yield { names, before, after }
     return
   }
 
   // The disk already has the new content. Unless an earlier version put it there, it is the follower's original.
-  const isNewToOwner = !earlierCids.some((cid) => cid?.equals(after.cid))
-  if (isNewToOwner) originals.add(path)
+  const isFromEarlierVersion = earlierCids.some((cid) => cid?.equals(after.cid))
+  if (!isFromEarlierVersion) originals.add(path)
 }
 
 /**
