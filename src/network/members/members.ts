@@ -18,14 +18,17 @@ import { limits } from '../../core/limits.ts'
 import type { Member, MemberState, Presence, Trouble, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Admission, AnswerCall, Broadcast, Calls, Membership, Network } from '../../core/ports.ts'
-import { type ClaimEntry, isZone } from './claim.ts'
+import { type Entry, isZone } from './claim.ts'
+import { claimedAddresses } from './claimed-addresses.ts'
+import { Diagnosis } from './diagnosis.ts'
 import { MembersError } from './errors.ts'
 import { Handshakes } from './handshake.ts'
 import { memberLimits, memberTimes } from './limits.ts'
-import { claimedAddresses, MemberList, type MemberListDeps, type OnNews } from './member-list.ts'
+import { MemberCache } from './member-cache.ts'
+import { MemberList, type MemberListDeps, type OnNews } from './member-list.ts'
 import { protocol, type Request, requests, rumours, topic } from './messages.ts'
 import { Probing } from './probing.ts'
-import { forgotten, hangsUp, otherSecret, sentenceOfTrouble, usedTwice } from './problems.ts'
+import { forgotten, sentenceOfTrouble } from './problems.ts'
 import { claimsToAttach, Reconciling } from './reconciling.ts'
 import { membershipText } from './status-text.ts'
 
@@ -82,17 +85,13 @@ export class Members implements Membership, AsyncDisposable {
   readonly #handshakes: Handshakes
   readonly #probing: Probing
   readonly #reconciling: Reconciling
+  readonly #diagnosis: Diagnosis
+  readonly #cache: MemberCache
   readonly #listeners: Listeners<{ view: boolean }>
   readonly #scope = new Scope()
   #calls: Calls | undefined
-  /** The last warning logged. Several members often cause the same one, which is not repeated. */
-  #lastWarning: string | undefined
   /** Whether the claim stored by the previous run was `leaving`. */
   #wasLeaving = false
-  /** The other machine with this peer's identity, if any, that was known when the cache was built. */
-  #duplicateInCache: string | undefined
-  /** A cache of `#membersByPeer`. */
-  #cachedMembers: ReadonlyMap<PeerId, Member> | undefined
 
   constructor(deps: MembersDeps, memberList: MemberList) {
     this.self = deps.signer.self
@@ -106,6 +105,9 @@ export class Members implements Membership, AsyncDisposable {
     this.#handshakes = this.#createHandshakes(calls)
     this.#probing = this.#createProbing(calls)
     this.workers = [this.#handshakes, this.#probing, this.#reconciling]
+
+    this.#diagnosis = new Diagnosis(deps, this.self, memberList, this.#handshakes)
+    this.#cache = new MemberCache({ self: this.self, memberList, probing: this.#probing, diagnosis: this.#diagnosis })
   }
 
   async open(): Promise<void> {
@@ -131,7 +133,7 @@ export class Members implements Membership, AsyncDisposable {
   }
 
   members(): readonly Member[] {
-    return [...this.#membersByPeer().values()]
+    return this.#cache.all()
   }
 
   /** Waits for the write of what was just learned. Call it before reading the stored list. */
@@ -141,7 +143,7 @@ export class Members implements Membership, AsyncDisposable {
 
   member(peer: PeerId): Member | undefined {
     const entry = this.#memberList.entries.get(peer)
-    return entry?.kind === 'claim' && this.#memberList.isAdmitted(peer) ? this.#memberOf(entry) : undefined
+    return entry?.kind === 'claim' && this.#memberList.isAdmitted(peer) ? this.#cache.describe(entry) : undefined
   }
 
   view(): View {
@@ -197,9 +199,10 @@ export class Members implements Membership, AsyncDisposable {
     return [...this.#probing.neighbours].filter(isAwaited).length > memberLimits.unconnectedMax
   }
 
-  /** How long background work should pause between its steps. */
+  /** How long background work should pause between its steps. The pause grows with the overload, and is 0 without. */
   get restMs(): number {
-    return this.isBehindOnConnections ? memberTimes.restMostMs : memberLimits.lagsPerRest * this.overloadMs
+    if (this.isBehindOnConnections) return memberTimes.restMostMs
+    return memberLimits.lagsPerRest * this.overloadMs
   }
 
   isForgotten(peer: PeerId): boolean {
@@ -222,7 +225,7 @@ export class Members implements Membership, AsyncDisposable {
 
   /** A problem with this peer's own membership that the user must fix. */
   get trouble(): Trouble | undefined {
-    return this.#duplicateTrouble() ?? this.#connectionTrouble()
+    return this.#diagnosis.ownTrouble()
   }
 
   /** Call this each time another machine answers with this peer's identity. `place` is its location. */
@@ -231,8 +234,8 @@ export class Members implements Membership, AsyncDisposable {
   }
 
   /**
-   * Connected members that run the potluck of December 2026. Their handshakes with each other fail while three cluster
-   * secrets are valid.
+   * Connected members that run the first release of potluck. Its handshake accepts proofs of at most two cluster
+   * secrets, so these members cannot connect to each other while three secrets are valid.
    */
   olderPeers(): PeerId[] {
     return this.#handshakes.provenPeers().filter((peer) => this.#handshakes.isOlder(peer))
@@ -247,7 +250,7 @@ export class Members implements Membership, AsyncDisposable {
   status(): string {
     if (this.standing === 'none') return 'this peer is a hub: it relays for a cluster and is not a member of it'
     if (this.standing === 'forgotten') return sentenceOfTrouble(this.forgetting())
-    return membershipText(this.self, [...this.#membersByPeer().values()])
+    return membershipText(this.self, this.#cache.all())
   }
 
   /** Exchanges member lists with a proven member now. */
@@ -344,9 +347,7 @@ export class Members implements Membership, AsyncDisposable {
       random,
       log,
       onLiveness: () => this.#emitChange({ view: false }),
-      onLatency: () => {
-        this.#cachedMembers = undefined
-      },
+      onLatency: () => this.#cache.invalidate(),
     }
     return new Probing(probingDeps, { self: this.self })
   }
@@ -418,37 +419,39 @@ export class Members implements Membership, AsyncDisposable {
 
   /** Handles new entries in the member list. `exchangedWith` is set if they came directly from that peer. */
   readonly #onNews: OnNews = ({ entries, by: exchangedWith, view: hasViewChanged }) => {
-    this.#cachedMembers = undefined
+    this.#cache.invalidate()
     for (const { kind, peer } of entries) {
       if (kind !== 'forgotten') continue
       this.#handshakes.requireProof(peer)
       if (peer === this.self && this.#isOpen) this.#deps.log.warn(this.status())
     }
 
-    // Piggyback local and gossiped entries on probes. Of those from a direct exchange, the other members already know
-    // all but the sender's own claim.
-    const shouldPiggyback = ({ peer }: { peer: PeerId }): boolean =>
-      exchangedWith === undefined || peer === exchangedWith
-    this.#probing.listChanged(entries, { isTold: shouldPiggyback })
-
-    // Broadcast entries that we signed or received from their subject. Other members only piggyback them on probes.
-    const firstHand = entries.filter(({ author, peer }) => author === this.self || peer === exchangedWith)
-    if (this.#isOpen && firstHand.length > 0) this.#probing.publish(firstHand)
-
+    this.#spread(entries, exchangedWith)
     this.#emitChange({ view: hasViewChanged })
   }
 
-  #onOtherSecret(peer: PeerId): void {
-    const sentence = sentenceOfTrouble(this.#troubleOf(peer)!)
-    if (sentence !== this.#lastWarning) this.#deps.log.warn(sentence)
+  /** Passes new entries on to the other members, attached to probes and by broadcast. */
+  #spread(entries: Entry[], exchangedWith: PeerId | undefined): void {
+    const isAboutSender = ({ peer }: Entry): boolean => peer === exchangedWith
 
-    this.#lastWarning = sentence
-    this.#cachedMembers = undefined
+    // Attach the entries to probes. Of a direct exchange, the others already know all but the sender's own entry.
+    const isNewToOthers = (entry: Entry): boolean => exchangedWith === undefined || isAboutSender(entry)
+    this.#probing.listChanged(entries, { isTold: isNewToOthers })
+
+    // Broadcast an entry only if this peer wrote it, or got it directly from the peer that it describes.
+    const firstHand = entries.filter((entry) => entry.author === this.self || isAboutSender(entry))
+    if (this.#isOpen && firstHand.length > 0) this.#probing.publish(firstHand)
+  }
+
+  #onOtherSecret(peer: PeerId): void {
+    this.#diagnosis.warnOfOtherSecret(peer)
+    this.#cache.invalidate()
   }
 
   #onLedgerChange(): void {
     if (!this.#deps.admissions?.hasRoles) return
 
+    // The roles decide who is admitted, and so which members are monitored and connected.
     const hasViewChanged = this.#memberList.readmit()
     this.#probing.feedRoster()
     this.#handshakes.retryAll()
@@ -461,61 +464,7 @@ export class Members implements Membership, AsyncDisposable {
   }
 
   #emitChange(change: { view: boolean }): void {
-    this.#cachedMembers = undefined
+    this.#cache.invalidate()
     this.#listeners.emit(change)
-  }
-
-  #membersByPeer(): ReadonlyMap<PeerId, Member> {
-    // The record of a duplicate expires without any event, so check here whether the cache is stale.
-    const { duplicate } = this.#memberList
-    if (duplicate !== this.#duplicateInCache) this.#cachedMembers = undefined
-    this.#duplicateInCache = duplicate
-
-    this.#cachedMembers ??= new Map(this.#memberList.claims().map((entry) => [entry.peer, this.#memberOf(entry)]))
-    return this.#cachedMembers
-  }
-
-  #memberOf({ peer, claim }: ClaimEntry): Member {
-    const trouble = this.#troubleOf(peer)
-    if (peer === this.self) return { ...claim, liveness: 'alive', trouble }
-
-    // Members that have left are not monitored, and count as dead.
-    const liveness = this.#probing.livenessOf(peer) ?? 'dead'
-    return { ...claim, liveness, latencyMs: this.#probing.latencyOf(peer), trouble }
-  }
-
-  #duplicateTrouble(): Trouble | undefined {
-    const { duplicate } = this.#memberList
-    return duplicate === undefined ? undefined : usedTwice(duplicate)
-  }
-
-  #connectionTrouble(): Trouble | undefined {
-    if (this.isForgotten(this.self) || this.#handshakes.provenPeers().length > 0) return undefined
-
-    const claims = this.#memberList.claims()
-    const withOtherSecret = claims.find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
-    if (withOtherSecret) return this.#otherSecretTrouble(withOtherSecret.peer, { isSelfAccepted: false })
-
-    const hangingUp = claims.find(({ peer }) => this.#handshakes.keepsHangingUp(peer))
-    return hangingUp && hangsUp(hangingUp.peer, this.#roleToRestore(this.self))
-  }
-
-  #troubleOf(peer: PeerId): Trouble | undefined {
-    if (peer === this.self) return this.#duplicateTrouble()
-    if (!this.#handshakes.hasOtherSecret(peer)) return undefined
-    return this.#otherSecretTrouble(peer, { isSelfAccepted: this.#handshakes.provenPeers().length > 0 })
-  }
-
-  /** `peer` has another secret. If some member accepts this machine, `peer` must join again; if not, this one must. */
-  #otherSecretTrouble(peer: PeerId, { isSelfAccepted }: { isSelfAccepted: boolean }): Trouble {
-    const outsider = isSelfAccepted ? peer : this.self
-    return otherSecret(peer, { isMet: isSelfAccepted, role: this.#roleToRestore(outsider) })
-  }
-
-  #roleToRestore(peer: PeerId): string | undefined {
-    const { admissions } = this.#deps
-    // A forgotten machine has no role any more. The advice then shows the placeholder ROLE instead of suggesting a
-    // role, since the machine may have been a friend's storage machine.
-    return admissions && (admissions.roleOf(peer) ?? 'ROLE')
   }
 }

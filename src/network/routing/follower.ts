@@ -5,30 +5,24 @@
 // After a change, the worker makes a pass over the regions that have roots, and looks up their servers. If more than a
 // quarter of a root's nearest servers lack it, the root is announced to the ones lacking it. After a successful pass,
 // no further one runs while all its servers stay connected and no new server appears.
-import { withDeadline } from '../../base/abort.ts'
-import { backOffMs } from '../../base/backoff.ts'
 import { Lru } from '../../base/lru.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
-import { isSha256Key } from '../../core/dht-key.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Dht, ServerWatch } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
 import { type ExploreDeps, explore, type Region } from './explore.ts'
 import { isWithin, lastPositionIn, type Prefix } from './keyspace.ts'
 import { routingLimits } from './limits.ts'
+import { PassSchedule } from './pass-schedule.ts'
+import { RecordLoss } from './record-loss.ts'
 import type { Roots } from './roots.ts'
 import { type SendDeps, sendProviderRecords } from './send-records.ts'
 import { lacksHolders, nearest, type Root } from './sweep.ts'
 
-/** The pause before a pass, which gathers changes. It grows while passes find nothing to do. */
-const pause = { firstMs: 15_000, mostMs: 120_000 }
 /** Limits the rate of region lookups, and so the cost in a large network, where servers change constantly. */
 const regionRate = { perSecond: 1 / 20, burst: 32 }
-/** Minimum time between full resends, so that servers that drop every record are not sent all of them in each pass. */
-const resendMs = 600_000
 const sleepMostMs = 3_600_000
 /** The pause between two steps of a pass. */
 const stepPauseMs = 1
@@ -46,7 +40,7 @@ interface Pass {
   after?: Uint8Array
   region?: Region
   /** Whether the servers of `region` have lost the records that they accepted. */
-  isLost?: boolean
+  hasLostRecords?: boolean
   /** The servers of all regions so far. */
   servers: Set<PeerId>
 }
@@ -68,21 +62,21 @@ export class Follower extends WakeableWorker {
    * For each region, a fingerprint of the roots and of its servers at the last check. An unchanged region is skipped.
    */
   readonly #checkedRegions = new Lru<Prefix, string>(routingLimits.serversKnownMax)
-  readonly #resentAtMs = new Lru<Prefix, number>(routingLimits.serversKnownMax)
+  readonly #schedule: PassSchedule
+  readonly #recordLoss: RecordLoss
   /** The pass in progress; undefined between passes. */
   #pass: Pass | undefined
-  /** Monotonic time of the next pass, if one is needed. */
-  #dueMs: number | undefined
-  /** The passes since the last one that sent a record. */
-  #quietPasses = 0
   #sentRecordCount = 0
 
   constructor(deps: FollowerDeps) {
     super()
     this.#deps = deps
     this.#lookupBudget = new TokenBucket(deps.clock, regionRate)
-    deps.servers.onChange(() => this.#schedule())
-    this.#schedule()
+    this.#recordLoss = new RecordLoss(deps)
+    this.#schedule = new PassSchedule(deps.clock, () => this.wake())
+
+    deps.servers.onChange(() => this.#schedule.request())
+    this.#schedule.request()
   }
 
   status(): string {
@@ -91,26 +85,23 @@ export class Follower extends WakeableWorker {
 
   /** Waits until a pass is due, and then advances it by one region or batch on each call until it ends. */
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, dht, followName } = this.#deps
+    const { dht, followName } = this.#deps
 
-    // Between passes: sleep until the next one is due. It counts as quiet unless it sends a record.
     if (!this.#pass) {
-      const waitMs = (this.#dueMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs()
+      const waitMs = this.#schedule.waitMs()
       if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, sleepMostMs) }
-      this.#dueMs = undefined
-      this.#quietPasses++
+      this.#schedule.notePassBegun()
     }
 
     try {
       // Without servers, skip the pass: the first one that connects schedules another.
       if (dht.size() > 0) {
         this.#pass ??= { servers: new Set(await followName(signal)) }
-        const delayMs = await this.#advance(this.#pass, signal)
-        const hasMoreRoots = delayMs !== undefined
-        if (hasMoreRoots) return { next: 'later', delayMs }
+        const outcome = await this.#advance(this.#pass, signal)
+        if (outcome !== 'finished') return { next: 'later', delayMs: outcome.pauseMs }
       }
     } catch (error) {
-      this.#schedule()
+      this.#schedule.request()
       throw error
     }
 
@@ -124,7 +115,7 @@ export class Follower extends WakeableWorker {
 
     // Schedule another pass if a server is not connected, because no event would report its loss.
     const hasDisconnected = pass?.servers.values().some((peer) => !servers.isConnected(peer))
-    if (hasDisconnected) this.#schedule()
+    if (hasDisconnected) this.#schedule.request()
 
     // If the pass ended for lack of servers, its current region may be unfinished. Make the next pass check it again.
     if (dht.size() === 0 && pass?.region) this.#checkedRegions.delete(pass.region.prefix)
@@ -132,29 +123,23 @@ export class Follower extends WakeableWorker {
     this.#pass = undefined
   }
 
-  #schedule(): void {
-    if (this.#dueMs !== undefined) return
-    this.#dueMs = this.#deps.clock.monotonicMs() + backOffMs(this.#quietPasses + 1, pause)
-    this.wake()
-  }
-
-  /** Checks the next roots. Returns the time until it can go on, or undefined after the last root. */
-  async #advance(pass: Pass, signal: AbortSignal): Promise<number | undefined> {
+  /** Checks the next roots of the pass, which visits them in the order of their positions in the keyspace. */
+  async #advance(pass: Pass, signal: AbortSignal): Promise<{ pauseMs: number } | 'finished'> {
     const [first, second] = this.#deps.roots.after(pass.after, wholeKeyspace, 2)
-    if (!first) return undefined
+    if (!first) return 'finished'
 
     if (pass.region && isWithin(first.position, pass.region.prefix)) {
       await this.#checkBatch(pass, pass.region, first, signal)
-      return stepPauseMs
+      return { pauseMs: stepPauseMs }
     }
 
     // The next root is in another region, whose servers have to be looked up.
     const waitMs = this.#lookupBudget.waitMs(1)
-    if (waitMs > 0) return Math.ceil(waitMs)
+    if (waitMs > 0) return { pauseMs: Math.ceil(waitMs) }
     this.#lookupBudget.take(1)
 
     await this.#enterRegion(pass, first, second, signal)
-    return stepPauseMs
+    return { pauseMs: stepPauseMs }
   }
 
   /**
@@ -162,16 +147,16 @@ export class Follower extends WakeableWorker {
    * check, and otherwise checks its first batch. `second` is the root after `first`.
    */
   async #enterRegion(pass: Pass, first: Root, second: Root | undefined, signal: AbortSignal): Promise<void> {
-    // `explore` asks whether a prefix has no further root to announce. Roots are sorted, so only `second` matters.
-    const isAlone = (prefix: string): boolean => !second || !isWithin(second.position, prefix)
-    const region = await explore(this.#deps, first.key, isAlone, { signal })
+    // `explore` asks whether `first` is the last root with a prefix. Roots are sorted, so only `second` matters.
+    const isLastRootIn = (prefix: string): boolean => !second || !isWithin(second.position, prefix)
+    const region = await explore(this.#deps, first.key, isLastRootIn, { signal })
     pass.region = region
     for (const peer of region.servers.keys()) pass.servers.add(peer)
 
     const fingerprint = this.#fingerprintOf(region)
-    pass.isLost = await this.#haveServersLostRecords(first, region, signal)
+    pass.hasLostRecords = await this.#recordLoss.detect(first, region, signal)
 
-    const isUnchanged = !pass.isLost && this.#checkedRegions.get(region.prefix) === fingerprint
+    const isUnchanged = !pass.hasLostRecords && this.#checkedRegions.get(region.prefix) === fingerprint
     if (isUnchanged) {
       pass.after = lastPositionIn(region.prefix)
       return
@@ -190,49 +175,24 @@ export class Follower extends WakeableWorker {
   /** Announces the region's next roots where they are missing, and moves the pass on, at least past `first`. */
   async #checkBatch(pass: Pass, region: Region, first: Root, signal: AbortSignal): Promise<void> {
     const stored = this.#deps.roots.after(pass.after, region.prefix, limits.announcedAtOnce)
-    const batch = pass.isLost ? stored.map((root) => ({ ...root, holders: [] })) : stored
+    // If the servers have lost their records, none of them counts as a holder, so all are sent the roots again.
+    const batch = pass.hasLostRecords ? stored.map((root) => ({ ...root, holders: [] })) : stored
     await this.#announceMissing(batch, region, signal)
 
     const lastChecked = batch.at(-1) ?? first
     pass.after = lastChecked.position
   }
 
-  /**
-   * True if a lookup no longer finds a root that the servers had accepted, as after a restart that lost records. It is
-   * true at most once per region within `resendMs`.
-   */
-  async #haveServersLostRecords(
-    { key, position, holders }: Root,
-    { prefix, servers }: Region,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const { dht, clock } = this.#deps
-    const resentAtMs = this.#resentAtMs.get(prefix) ?? Number.NEGATIVE_INFINITY
-    const wasResent = clock.monotonicMs() - resentAtMs < resendMs
-    if (!dht.listsSelf || wasResent || !isSha256Key(key)) return false
-
-    // The lookup proves a loss only if the nearest servers had accepted the root.
-    const nearestServers = nearest([...servers.values()], position)
-    if (lacksHolders(holders, nearestServers)) return false
-
-    const lookUp = (deadline: AbortSignal): Promise<boolean> => dht.listsSelf!(key, { signal: deadline })
-    const isListed = await withDeadline(clock, times.lookUpMs, 'checking an announcement in the DHT', lookUp, {
-      signal,
-    })
-    if (isListed) return false
-
-    this.#resentAtMs.set(prefix, clock.monotonicMs())
-    return true
-  }
-
   async #announceMissing(batch: Root[], region: Region, signal: AbortSignal): Promise<void> {
     const { roots, phase, clock } = this.#deps
     const servers = [...region.servers.values()]
 
-    // announcer.ts takes care of new roots and of those that are due. Roots whose announcement has failed are handled
-    // here too, because announcer.ts might not retry them for an hour.
-    const isOurs = (root: Root): boolean => !isNew(root) && root.dueMs > clock.nowMs()
-    const lacking = batch.filter((root) => isOurs(root) && lacksHolders(root.holders, nearest(servers, root.position)))
+    // Skip the roots that announcer.ts is about to send: new ones, and those that are due. A root whose announcement
+    // has failed is not skipped, because its retry may be an hour away.
+    const isLeftToAnnouncer = (root: Root): boolean => isNew(root) || root.dueMs <= clock.nowMs()
+    const lacking = batch.filter(
+      (root) => !isLeftToAnnouncer(root) && lacksHolders(root.holders, nearest(servers, root.position)),
+    )
     if (lacking.length === 0) return
 
     const options = { atATime: routingLimits.sweepServersInFlight, phase, signal }
@@ -241,11 +201,11 @@ export class Follower extends WakeableWorker {
     // Store the new holders but keep the due times, because the records on the earlier holders were not renewed.
     await roots.noteHolders(sent.roots)
     this.#sentRecordCount += sent.records
-    if (sent.records > 0) this.#quietPasses = 0
+    if (sent.records > 0) this.#schedule.noteRecordsSent()
     if (sent.failed.length === 0) return
 
     this.#checkedRegions.delete(region.prefix)
-    this.#schedule()
+    this.#schedule.request()
   }
 }
 

@@ -3,8 +3,7 @@
 // review.ts finds those that need work.
 //
 // Holders are not asked about each dormant pin. Instead, a holder *claims* a whole partition (a range of key hashes) if
-// its summary of its copies there matches the records (claims.ts). Counting uses the *tally*, which has the number of
-// stored pins for each partition and *kind* (pins with the same state, copies and holders).
+// its summary of its copies there matches the records (claims.ts).
 import type { Random } from '../../../base/random.ts'
 import { partitionCount } from '../../../core/limits.ts'
 import { viewKey } from '../../../core/member.ts'
@@ -12,9 +11,10 @@ import type { PeerId } from '../../../core/peer.ts'
 import { ringOf } from '../../placement/ring.ts'
 import { isWanted, pinOf, pinPrefix } from '../pin.ts'
 import type { LocalPinRecords, PinRecord } from '../ports.ts'
-import { atStartMs, kindOf, kindsIn, mayBeDormant, type PinKind } from '../summary.ts'
+import { atStartMs, kindsIn, mayBeDormant } from '../summary.ts'
 import { isUndecided } from '../verdict.ts'
 import { type ClaimsDeps, PartitionClaims } from './claims.ts'
+import { countByExample, wantedKinds } from './dormant-counts.ts'
 import type { ClusterState } from './situation.ts'
 import { type HolderAnswer, isConfirmed, noteDecision, type TrackedPin, track } from './tracked-pin.ts'
 
@@ -46,7 +46,10 @@ export class DormantPins {
     return this.#deps.stored.isIndexed
   }
 
-  /** The pins to load at the start. Undefined if there are at most `most`, and all are to be loaded. */
+  /**
+   * Call at the start. If more than `most` pins are stored, this sets `hasAny` and returns the few that must be loaded.
+   * Undefined means that all are to be loaded.
+   */
   initialKeys(most: number): string[] | undefined {
     const { stored } = this.#deps
     const count = kindsIn(stored.tally).reduce((sum, { name }) => sum + stored.tally.totalOf(name).count, 0)
@@ -96,9 +99,14 @@ export class DormantPins {
     return this.from(key, () => this.#deps.stored.peek(key))
   }
 
-  /** Builds a pin from any version of its record, even one that is not stored any more. */
+  /**
+   * Builds a pin from any version of its record, even one that is not stored any more. `recordOf` is called only if the
+   * key may be that of a dormant pin.
+   */
   from(key: string, recordOf: () => PinRecord | undefined): TrackedPin | undefined {
-    const record = this.hasAny && key.startsWith(pinPrefix) ? recordOf() : undefined
+    if (!this.hasAny || !key.startsWith(pinPrefix)) return undefined
+
+    const record = recordOf()
     const pin = record && pinOf(record)
     if (!pin) return undefined
 
@@ -116,7 +124,7 @@ export class DormantPins {
     return dormantKeys.flatMap((key) => this.read(key) ?? [])
   }
 
-  /** True unless a member is fetching the pin or is in doubt, which neither its record nor a claim would show. */
+  /** True if the pin may become dormant: its record and the claims are enough to rebuild what is known about it. */
   mayLeaveMemory(tracked: TrackedPin): boolean {
     const { stored, presence, clock } = this.#deps
     const { key, pin, isSplit, answers } = tracked
@@ -127,6 +135,7 @@ export class DormantPins {
     // and the next comparison could load the pin again, over and over.
     if (this.claims.unconfirmedHolders(tracked).some((peer) => presence.seesPeer(peer))) return false
 
+    // Every online member must have a confirmed copy, or have refused to hold one.
     const hasRefused = (answer: HolderAnswer): boolean => answer.state === 'full' && !isUndecided(answer)
     const isAtRest = ([peer, answer]: [PeerId, HolderAnswer]): boolean =>
       !presence.seesPeer(peer) || hasRefused(answer) || isConfirmed(tracked, peer, clock.monotonicMs())
@@ -134,16 +143,20 @@ export class DormantPins {
   }
 
   /**
-   * The wanted dormant pins that this machine coordinates. Each example stands for a number of pins with the same kind
-   * and answers.
+   * Summarizes the wanted dormant pins that this machine coordinates. Pins with the same state, copies, holders and
+   * answers are represented by one example and their number.
    */
   examples(): [example: TrackedPin, count: number][] {
     if (!this.hasAny) return []
 
     const coordinated = this.coordinated()
     const fingerprint = [this.#deps.stored.tally.changes, this.claims.changes].join()
-    if (fingerprint !== this.#examples.fingerprint)
-      this.#examples = { fingerprint, counts: this.#countByExample(coordinated) }
+    if (fingerprint !== this.#examples.fingerprint) {
+      const { stored, inMemory } = this.#deps
+      const readAll = (partition: number): TrackedPin[] => this.readAll(partition)
+      const counts = countByExample({ stored, claims: this.claims, inMemory, coordinated, readAll })
+      this.#examples = { fingerprint, counts }
+    }
 
     const examples: [TrackedPin, number][] = []
     for (const [key, count] of this.#examples.counts) {
@@ -171,7 +184,7 @@ export class DormantPins {
     const { stored, random } = this.#deps
     const anyOf = <T>(items: readonly T[]): T | undefined => items[Math.floor(random.unit() * items.length)]
     const coordinated = this.coordinated()
-    const occupiedPartitions = this.#wantedKinds().flatMap(({ name }) => [...stored.tally.partitionsOf(name)])
+    const occupiedPartitions = wantedKinds(stored).flatMap(({ name }) => [...stored.tally.partitionsOf(name)])
     const partitions = occupiedPartitions.filter((partition) => coordinated.has(partition))
     if (partitions.length === 0) return []
 
@@ -197,54 +210,5 @@ export class DormantPins {
       keys.push(key)
     }
     return keys
-  }
-
-  #wantedKinds(): PinKind[] {
-    return kindsIn(this.#deps.stored.tally).filter(({ state }) => state === 'wanted')
-  }
-
-  /**
-   * Counts the dormant pins of each kind and *standing* (what the claims say about their holders in a partition). Each
-   * count is returned under the key of one such pin.
-   */
-  #countByExample(coordinated: ReadonlySet<number>): Map<string, number> {
-    const { stored, inMemory } = this.#deps
-
-    // The tally also counts the pins in memory, so those must be subtracted.
-    const isInTally = ({ key, pin, partition }: TrackedPin): boolean =>
-      !pin.group && coordinated.has(partition) && !stored.isStandInFor(key)
-    const loaded = Map.groupBy(inMemory.values().filter(isInTally), ({ partition }) => partition)
-
-    const counts = new Map<string, number>()
-    for (const kind of this.#wantedKinds()) {
-      for (const { partition, count } of this.#countByStanding(kind, coordinated, loaded)) {
-        const example = this.readAll(partition).find(({ pin }) => kindOf(pin) === kind.name)
-        if (example) counts.set(example.key, count)
-      }
-    }
-    return counts
-  }
-
-  /** For each standing, the number of dormant pins of one kind, and a partition that has one of them. */
-  #countByStanding(
-    { name, proven }: PinKind,
-    coordinated: ReadonlySet<number>,
-    loadedByPartition: ReadonlyMap<number, TrackedPin[]>,
-  ): Iterable<{ partition: number; count: number }> {
-    const { stored } = this.#deps
-    const byStanding = new Map<string, { partition: number; count: number }>()
-
-    for (const partition of stored.tally.partitionsOf(name)) {
-      if (!coordinated.has(partition)) continue
-
-      const loadedCount = loadedByPartition.get(partition)?.filter(({ pin }) => kindOf(pin) === name).length ?? 0
-      const count = stored.tally.countOf(name, partition) - loadedCount
-      if (count <= 0) continue
-
-      const standing = this.claims.standingIn(partition, proven)
-      const countSoFar = byStanding.get(standing)?.count ?? 0
-      byStanding.set(standing, { partition, count: countSoFar + count })
-    }
-    return byStanding.values()
   }
 }

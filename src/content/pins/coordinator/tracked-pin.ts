@@ -46,7 +46,7 @@ interface TrackedRecord {
 export interface Timers {
   /** When the holders were last asked again although the pin was settled. */
   readonly settledAtMs?: number | undefined
-  /** Since when the record has lacked a proof that is known here. */
+  /** Since when the record's list of proven holders has been out of date. */
   readonly unrecordedAtMs?: number | undefined
 }
 
@@ -86,7 +86,9 @@ export function noteRecord(tracked: TrackedPin, record: TrackedRecord, nowMs: nu
   // when the pin ends.
   const remainsEnded = before.pinRequests.length === 0 && pinRequests.length === 0
   const released = remainsEnded ? tracked.released : nobody
-  // The holders of a small pin need the new record only if its pin requests have changed.
+
+  // Clearing `settledAtMs` makes the next decision for a settled pin send the record to its holders. Those of a small
+  // pin need it only if its pin requests have changed.
   const holdersAreCurrent = isSmall(record.pin) && JSON.stringify(before.pinRequests) === JSON.stringify(pinRequests)
   const settledAtMs = holdersAreCurrent ? tracked.settledAtMs : undefined
   change(tracked, { ...record, released, settledAtMs })
@@ -117,19 +119,37 @@ export function noteDecision(tracked: TrackedPin, timers: Timers, asked: readonl
     change(tracked, { released: tracked.released.difference(new Set(asked)) })
 }
 
-/** Stores a member's answer or progress report. For an answer, `asked` is the encoded record that the request had. */
+/** Stores a member's answer or progress report. For an answer, `sentRecord` is the encoded record of the request. */
 export function noteAnswer(
   tracked: TrackedPin,
   peer: PeerId,
   given: HolderProgress,
   nowMs: number,
-  asked?: Uint8Array,
+  sentRecord?: Uint8Array,
 ): void {
-  const { group, cid, sizeBytes } = tracked.pin
   const before = tracked.answers.get(peer)
+  answersOf(tracked).set(peer, nextAnswer(tracked.pin, before, { peer, given, nowMs, sentRecord }))
+}
 
-  // The member knows the locks of the record that it was sent. A progress report leaves that knowledge unchanged.
-  const toldLocks = group?.locks && asked ? decodePin(asked).group?.locks : before?.toldLocks
+interface Report {
+  peer: PeerId
+  given: HolderProgress
+  nowMs: number
+  /** The encoded record in the request that the member answers. Undefined if it reports progress by itself. */
+  sentRecord: Uint8Array | undefined
+}
+
+/** Combines what a member has just reported with its previous answer. */
+function nextAnswer(
+  pin: Pin,
+  before: HolderAnswer | undefined,
+  { peer, given, nowMs, sentRecord }: Report,
+): HolderAnswer {
+  const { group, cid, sizeBytes } = pin
+
+  // The member knows the locks of the last record that it was sent.
+  let toldLocks = before?.toldLocks
+  if (group?.locks && sentRecord) toldLocks = decodePin(sentRecord).group?.locks
 
   // A copy counts only once its holder has the group's locks and its latest manifest.
   const reportsCopy = given.state === 'held'
@@ -137,24 +157,31 @@ export function noteAnswer(
   const hasOtherRevision = reportsCopy && group !== undefined && given.root !== cid
   const state = lacksLocks || hasOtherRevision ? 'fetching' : given.state
 
+  // An answer that looks old makes the next decision send the locks at once.
+  const atMs = lacksLocks ? never : nowMs
+
   const doneBytes = Math.min(given.doneBytes, sizeBytes)
   const { bytesPerSecond, advancedAtMs } = paceSince(before, { state, doneBytes }, nowMs)
-  const awaitsProof = state === 'held' && needsFirstAudit(tracked.pin, peer, before)
 
-  answersOf(tracked).set(peer, {
+  // Keep the results of audits only while the member reports a complete copy. Its next copy is audited again.
+  const provenAtMs = before?.state === 'held' ? before.provenAtMs : nowMs
+  const failedAudits = state === 'held' ? (before?.failedAudits ?? 0) : 0
+
+  const answer = {
     ...given,
     state,
     doneBytes,
     ...(toldLocks && { toldLocks }),
-    // An answer that looks old makes the next decision send the locks at once.
-    atMs: lacksLocks ? never : nowMs,
+    atMs,
     bytesPerSecond,
     advancedAtMs,
-    provenAtMs: before?.state === 'held' ? before.provenAtMs : nowMs,
-    // Reset the count when the member no longer reports a complete copy. Its next copy is audited again.
-    failedAudits: state === 'held' ? (before?.failedAudits ?? 0) : 0,
-    ...(group && { awaitsProof, hadEarlier: before?.hadEarlier === true }),
-  })
+    provenAtMs,
+    failedAudits,
+  }
+  if (!group) return answer
+
+  const awaitsProof = state === 'held' && needsFirstAudit(pin, peer, before)
+  return { ...answer, awaitsProof, hadEarlier: before?.hadEarlier === true }
 }
 
 /** The rate of a member's fetch since its previous answer, and when it last made progress. */
@@ -251,8 +278,8 @@ function isStuck({ state, advancedAtMs }: HolderAnswer, nowMs: number): boolean 
 
 /**
  * True for a member that should not be chosen as a holder. With `isOptimistic`, failures that are old enough for a
- * retry are ignored. A failed fetch counts only if another holder has a copy, because otherwise the member
- * may have had no source.
+ * retry are ignored. `others` says that another holder has a copy. A failed fetch counts only then, because otherwise
+ * the member may have had no source.
  */
 export function isUnfit(
   answer: HolderAnswer,
