@@ -30,21 +30,23 @@ export async function copyNeeded(
   root: CID,
   { lease, signal, onProgress }: CopyOptions,
 ): Promise<void> {
+  // The vault replicates private folders. This view of it takes plain CIDs, and looks for their encrypted forms.
   const vault = await deps.private.deps.openVault()
-  const { groups } = vault.pins.pool.sealed(target.sealing)
+  const { groups: encryptedGroups } = vault.pins.pool.sealed(target.sealing)
   await using writer = target.store.writer(lease)
   await using session = deps.fetcher.session(root, undefined, { signal, hints: deps.pins.pool.groups.reachable() })
 
   const copier = new Copier(deps, target, { writer, session, signal, onProgress })
   await copier.walk(root, async (nodes, leaves) => {
-    const { absent } = await groups.probe(copier.lacking(leaves), { signal })
-    await copier.copy([...copier.lacking(nodes), ...absent])
+    const { absent: unencryptedLeaves } = await encryptedGroups.probe(copier.lacking(leaves), { signal })
+    await copier.copy([...copier.lacking(nodes), ...unencryptedLeaves])
   })
 }
 
 /**
- * For a machine that keeps the whole folder: copies its locally stored content, as far as there is room. Each block is
- * also sealed, so that its ciphertext can be derived instead of fetched, and ciphertext already fetched can be freed.
+ * For a machine that keeps the whole folder: copies its locally stored content, as far as there is room. It also
+ * encrypts (seals) each block once, to learn the CID of its ciphertext. From then on the machine can compute that
+ * ciphertext from its own copy, and need neither fetch nor store it.
  */
 export async function copyStored(
   deps: ConversionDeps,
@@ -56,9 +58,12 @@ export async function copyStored(
   const copier = new Copier(deps, target, { writer, signal })
 
   try {
+    // These copies are optional. Claiming extra space for the duration makes them stop before the disk is nearly full.
     using _spare = await claimRoom(deps, reserves.optionalCopyBytes)
     await copier.walk(root, async (nodes, leaves) => {
       await copier.copy(copier.lacking(leaves))
+
+      // `seal` reads only the CIDs of the entries.
       const entries = [...nodes, ...leaves].map((cid) => ({ cid, sizeBytes: 0 }))
       await target.sealing.seal(entries, { signal })
     })

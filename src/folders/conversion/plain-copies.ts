@@ -7,7 +7,7 @@
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
 import { missingBlock } from '../../base/failures.ts'
-import { Inconclusive, joinReads, requireConclusive } from '../../core/inconclusive.ts'
+import { requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { registerPrefix } from '../commits/register.ts'
 import { registerIn } from '../commits/register-record.ts'
@@ -17,7 +17,7 @@ import type { State } from '../map/types.ts'
 import { forgetFolder } from '../registry/closed-folders.ts'
 import { keptState } from '../state/roots.ts'
 import { readState } from '../state/state.ts'
-import { awaitedMachines } from './awaited.ts'
+import { awaitedPeers } from './awaited-peers.ts'
 import type { ConversionDeps, Job, Obstacle } from './jobs.ts'
 import { conversionLimits } from './limits.ts'
 import type { Successor } from './successor.ts'
@@ -54,25 +54,27 @@ export class PlainCopies {
   async releaseGroups(successor: Successor, signal: AbortSignal): Promise<Obstacle | undefined> {
     const { ids } = this.#job
 
-    const peers = await this.#awaitedPeers(signal)
+    const peers = await awaitedPeers(this.#deps, this.#job, signal)
     if (peers.length > 0) return { waitingFor: 'machines', peers }
 
     const roots = await this.#requiredStates(successor, signal)
     const obstacle = roots.length > 0 ? await this.#mergeAndProve(successor, roots, signal) : undefined
     if (obstacle) return obstacle
 
-    // Check again before releasing, since a machine that did not know of the conversion may have written meanwhile.
-    // The next attempt then merges the new state, or reports the machine.
-    const secured = new Set(roots.map(String))
+    // A machine that did not know of the conversion may have written meanwhile, so repeat both checks. If one fails, the
+    // next attempt merges the new state or names that machine.
+    const mergedRoots = new Set(roots.map(String))
     const rootsNow = await this.#requiredStates(successor, signal)
-    if (!rootsNow.every((root) => secured.has(`${root}`))) return { waitingFor: 'copies' }
-    const awaitedNow = await this.#awaitedPeers(signal)
+    const hasNewState = rootsNow.some((root) => !mergedRoots.has(`${root}`))
+    if (hasNewState) return { waitingFor: 'copies' }
+
+    const awaitedNow = await awaitedPeers(this.#deps, this.#job, signal)
     if (awaitedNow.length > 0) return { waitingFor: 'copies' }
 
-    // Groups without a known state were not covered by `#mergeAndProve`, so check the private folder's copies here.
+    // If no state was found, nothing has been proven above. Remaining groups still need proven encrypted copies.
     if (roots.length === 0 && (await this.#hasGroups(signal))) {
-      const unproven = await successor.unproven()
-      if (unproven) return unproven
+      const proofObstacle = await successor.unproven()
+      if (proofObstacle) return proofObstacle
     }
 
     for (const id of ids) await this.#removePlainCopies(id, signal)
@@ -88,7 +90,10 @@ export class PlainCopies {
     if (pinned.length > 0) await records.setPinned(id, [], { signal })
 
     await pins.pool.remove(id, { signal, skipsTrash: true })
-    await pins.history.releaseEarlier(id, new Map(), { signal })
+
+    // Holders keep removed groups for a while, unless an admin releases them.
+    const noRemainingGroups = new Map()
+    await pins.history.releaseEarlier(id, noRemainingGroups, { signal })
   }
 
   /**
@@ -157,7 +162,9 @@ export class PlainCopies {
    */
   async #requiredStates(successor: Successor, signal: AbortSignal): Promise<CID[]> {
     const { records } = this.#deps
-    const roots = requireConclusive(await records.kept(this.#job.ids, { signal }))
+    const statesKeptByMembers = await records.kept(this.#job.ids, { signal })
+    const roots = requireConclusive(statesKeptByMembers)
+
     for (const id of this.#job.ids) {
       // The register is the record that lists each writer's last commit. Accept its values from any author.
       const record = requireConclusive(await records.access.get(registerPrefix + id, { signal }))
@@ -178,36 +185,5 @@ export class PlainCopies {
       if (await this.#deps.pins.pool.hasGroups(id, { signal })) return true
     }
     return false
-  }
-
-  /** The machines that must finish before the plain groups may be released. Gathers the facts for awaited.ts. */
-  async #awaitedPeers(signal: AbortSignal): Promise<PeerId[]> {
-    const { records, membership, pins } = this.#deps
-    const readers = this.#deps.private.deps.ledger.state.folders.get(this.#job.to)?.readers
-    const unreached = new Set<PeerId>()
-    const reads = await Promise.all(this.#job.ids.map((id) => records.heads(id, { signal, unreached })))
-    const heads = joinReads(reads)
-    if (heads instanceof Inconclusive) return [...unreached].sort()
-
-    const members = membership
-      .members()
-      .filter(({ state }) => state !== 'left')
-      .map(({ peer }) => peer)
-    const isAway = (peer: PeerId): boolean => pins.pool.groups.isAway(peer)
-    const isExcluded = (peer: PeerId): boolean => {
-      // A member that the private folder does not list counts as a writer, so it is not excluded from the wait.
-      const level = readers?.get(peer)?.level ?? 'write'
-      return !members.includes(peer) || level !== 'write'
-    }
-
-    const otherHeads = heads.filter(({ peer }) => peer !== membership.self)
-    const others = otherHeads.map(({ peer, keeps }) => ({
-      peer,
-      keeps,
-      isAway: isAway(peer),
-      isExcluded: isExcluded(peer),
-    }))
-    const silent = members.filter((peer) => unreached.has(peer) || (peer !== membership.self && isAway(peer)))
-    return awaitedMachines(others, silent, members.length)
   }
 }

@@ -16,12 +16,18 @@ import { diskLimits } from './limits.ts'
 export function isUntouched(before: FileStat, after: FileStat): boolean {
   if (!hasSameBytes(before, after)) return false
 
-  // Ignore a placeholder's ctime, which changes when the file is evicted to the cloud. The file is read again when
-  // its content is back. An indexed ctime of 0 requests another read, and that request still holds.
+  return isCtimeUnchanged(before, after) && before.mode === after.mode && before.journal === after.journal
+}
+
+function isCtimeUnchanged(before: FileStat, after: FileStat): boolean {
+  if (before.changedMs === after.changedMs) return true
+
+  // The index stores a ctime of 0 or less for a file that must be read again.
   const isMarkedForReading = before.changedMs <= 0
-  const isEvicted = after.isPlaceholder === true && !isMarkedForReading
-  const hasSameCtime = before.changedMs === after.changedMs || isEvicted
-  return hasSameCtime && before.mode === after.mode && before.journal === after.journal
+  if (isMarkedForReading) return false
+
+  // Evicting a file to the cloud changes its ctime, and leaves a placeholder. It is read when its content is back.
+  return after.isPlaceholder === true
 }
 
 export function isSameStat(before: FileStat | undefined, after: FileStat | undefined): boolean {
@@ -55,6 +61,7 @@ function hasStableInode({ fingerprint }: FileStat): boolean {
   return !fingerprint.startsWith('-')
 }
 
+/** The CID and sizes of a file's or link's content. */
 export type Content = Pick<Extract<Item, { type: 'link' }>, 'cid' | 'sizeBytes' | 'dagBytes'>
 
 /**
@@ -196,17 +203,26 @@ export type Step =
   /** The path has a local change, which must be scanned first. */
   | 'scan'
 
+/** Chooses the step for a remote change. `stat` is undefined if nothing is at the path. */
 export function stepTo({ item, tag }: Wanted, entry: IndexEntry | undefined, stat: FileStat | undefined): Step {
-  if (!item) {
-    if (!stat || !entry) return 'none'
-    return isAsIndexed(entry, stat) ? 'remove' : 'scan'
-  }
+  if (!item) return stepToRemove(entry, stat)
 
-  if (entry && entry.tag === tag) return 'none'
+  const isUpToDate = entry !== undefined && entry.tag === tag
+  return isUpToDate ? 'none' : stepToWrite(item, entry, stat)
+}
+
+function stepToRemove(entry: IndexEntry | undefined, stat: FileStat | undefined): Step {
+  if (!stat || !entry) return 'none'
+  return isAsIndexed(entry, stat) ? 'remove' : 'scan'
+}
+
+function stepToWrite(item: Item, entry: IndexEntry | undefined, stat: FileStat | undefined): Step {
+  // An indexed path that is vacant has been deleted here, which is a local change.
   if (!stat) return entry ? 'scan' : 'put'
   if (stat.kind === 'folder' && item.type === 'folder') return 'adjust'
 
-  if (!entry || !isAsIndexed(entry, stat)) return 'scan'
+  const hasLocalChange = !entry || !isAsIndexed(entry, stat)
+  if (hasLocalChange) return 'scan'
   return isSameContent(entry.item, item) ? 'adjust' : 'replace'
 }
 

@@ -10,10 +10,11 @@
 // identifies one write, and a tag lists the dots of one version. A `Departure` is the write that took a version from
 // its path, and renames.ts finds out where it led.
 import type { TaggedPath } from '../types.ts'
+import { isDiscarded } from './discarded-paths.ts'
 import { keyOfDot } from './entries.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
-import { type Departure, departureOf, destinationsOf, isDiscarded, lastOf } from './renames.ts'
+import { type Departure, departureOf, destinationsOf, lastOf } from './renames.ts'
 import { parseTag } from './tags.ts'
 import type { Directory, Entry, Row } from './types.ts'
 

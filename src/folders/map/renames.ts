@@ -1,4 +1,4 @@
-// Records renames in the map (a folder's tree of names), and follows them in both directions.
+// Follows renames in the map (a folder's tree of names), in both directions. link-renames.ts records them.
 //
 // A row has the current entries (`live`) and the earlier versions (`past`) of one name. A dot identifies one write, and
 // a version's `by` is the write that ended it. After the write 7 has renamed `a` to `b`:
@@ -6,25 +6,17 @@
 //   row a:  past [{ dot: 3, by: 7 }]
 //   row b:  live [{ dot: 7 }]
 //
-// So a version was edited if its `by` is in the same row, renamed if it is in another row, and otherwise deleted. To
-// *link* a rename is to set that `by`. A search for the other row reads only nodes that changed around or after then.
+// So a version was edited if its `by` is in the same row, renamed if it is in another row, and otherwise deleted.
+//
+// Finding the other row takes a search. The `Summary` of each subtree lets it skip most of them: `latestMs` is the time
+// of the subtree's last change, and `oldestMs` is the earliest time at which one of its versions ended.
 import { posix } from 'node:path'
-import type { Edit } from '../types.ts'
 import { mayBeCopyName } from './conflict-names.ts'
-import type { UpdateDeps } from './directories.ts'
-import { addEntry, endEntries, isSameDot, keyOfDot } from './entries.ts'
+import { isSameDot, keyOfDot } from './entries.ts'
 import { mapLimits } from './limits.ts'
 import type { Nodes } from './nodes.ts'
-import { changeRows, searchRows } from './paths.ts'
-import { isShown } from './shown.ts'
-import { parseTag } from './tags.ts'
+import { searchRows } from './paths.ts'
 import type { Directory, Dot, Entry, Row, Summary, Version } from './types.ts'
-
-/** An edit with `from`, and the entry that it added. */
-export interface Rename {
-  from: NonNullable<Edit['from']>
-  entry: Entry
-}
 
 /** A write to a path by a machine that did not know that the path had been renamed. */
 export interface Stranded {
@@ -52,156 +44,6 @@ export interface Located<T> {
   found: T
 }
 
-/** The *change* (one batch of edits by one writer) whose renames are being linked. */
-interface Linking {
-  nowMs: number
-  /** The writer's count of writes before this change. */
-  countBefore: number
-  nextDot: () => Dot
-  /** True for a write from the same disk as this change. */
-  isOwn: (dot: Dot) => boolean
-}
-
-/**
- * The directories into which desktops, file servers and programs like Obsidian and digiKam move deleted files, such as
- * `.Trash/`, `.Trashes/`, `.Trash-1000/`, `.dtrash/`, `#recycle/` and `$RECYCLE.BIN/`.
- */
-const inTrash = /(^|\/)([._]?d?trash(es|-\d+)?|[.#@$]recycle(\.bin)?)\//i
-/**
- * The names that editors and office suites give the old file during a save, such as `a.txt~`, `a.bak`,
- * `a.txt___jb_old___` and `~a.doc`. They delete or replace it afterwards.
- */
-const asBackup = /(~|\.(tmp|temp|bak|old|orig|backup)|___jb_old___|\/~[^/]*)$/i
-
-const hasBackupName = (path: string): boolean => asBackup.test(`/${path}`)
-
-export const isIntoTrash = (from: string, to: string): boolean => inTrash.test(to) && !inTrash.test(from)
-
-export const isToBackup = (from: string, to: string): boolean => hasBackupName(to) && !hasBackupName(from)
-
-/** True for a move into the trash, to a backup name, or into a directory with a backup name. */
-export function isDiscarded(from: string, to: string): boolean {
-  if (isIntoTrash(from, to)) return true
-
-  const oldNames = new Set(from.split('/'))
-  return to.split('/').some((name) => !oldNames.has(name) && hasBackupName(name))
-}
-
-/** Links the versions that have ended at the old paths to their new entries. */
-export async function linkRenames(
-  deps: UpdateDeps,
-  top: Directory | undefined,
-  renames: readonly Rename[],
-  linking: Linking,
-): Promise<{ top: Directory | undefined; stranded: Stranded[] }> {
-  const byPath = Map.groupBy(renames, oldRowPathOf)
-
-  const linker = new RenameLinker(linking)
-  const linkAll = (path: string, row: Row): Row => {
-    let linked = row
-    for (const rename of byPath.get(path)!) linked = linker.link(path, linked, rename)
-    return linked
-  }
-
-  return { top: await changeRows(deps, top, byPath.keys(), linkAll), stranded: linker.stranded }
-}
-
-/** The path of the row that a rename starts from. For a conflict copy, that is the row of its original. */
-function oldRowPathOf({ from }: Rename): string {
-  const directoryPrefix = from.path.slice(0, from.path.lastIndexOf('/') + 1)
-  return directoryPrefix + parseTag(from.tag).row
-}
-
-/** Links the renames of one change, and collects the writes of other machines that they leave behind. */
-class RenameLinker {
-  readonly stranded: Stranded[] = []
-  readonly #linking: Linking
-
-  constructor(linking: Linking) {
-    this.#linking = linking
-  }
-
-  /** Returns the row of a rename's old path, with its ended versions pointing to the new entry. */
-  link(path: string, row: Row, { from, entry: renamed }: Rename): Row {
-    // The tag lists the dots of what the disk had at the old path.
-    const { dots } = parseTag(from.tag)
-    const versions = row.past.filter((version) => dots.has(keyOfDot(version.dot)))
-
-    if (renamed.item.type === 'folder') return this.#linkDirectory(path, row, versions, renamed)
-    return this.#linkVersions(path, row, versions, renamed)
-  }
-
-  /** Links a directory only if it has left: its row is vacant, or this change has put another directory there. */
-  #linkDirectory(path: string, row: Row, versions: readonly Version[], renamed: Entry): Row {
-    const isVacant = row.live.length === 0
-    if (!isVacant) {
-      const isNewDirectory = ({ dot, item }: Entry): boolean => item.type === 'folder' && this.#isOfChange(dot, renamed)
-      const isReplaced = versions.length > 0 && row.live.every(isNewDirectory)
-      return isReplaced ? this.#linkVersions(path, row, versions, renamed) : row
-    }
-
-    // A vacant row is still shown if there are files below it that did not move with the directory.
-    if (isShown(row)) this.stranded.push({ path, by: renamed.dot, atMs: this.#linking.nowMs, base: undefined })
-
-    if (versions.length === 0) return this.#linkImplied(row, renamed)
-    return this.#linkVersions(path, row, versions, renamed)
-  }
-
-  /** Links a directory that had no entry of its own, by making a version to carry the link. */
-  #linkImplied(row: Row, { dot, item }: Entry): Row {
-    const { nextDot, nowMs } = this.#linking
-
-    // Date its start 2 ms back, since a shorter version would be taken as the sign of a wrong clock.
-    const implied: Entry = { dot: nextDot(), item, atMs: Math.max(0, nowMs - 2), isCopy: false }
-    return endEntries(addEntry(row, implied), (entry) => entry === implied, dot, nowMs)
-  }
-
-  #linkVersions(path: string, row: Row, versions: readonly Version[], renamed: Entry): Row {
-    const { nowMs } = this.#linking
-    const [latest] = versions
-    if (!latest?.by) return row
-
-    // The usual case: this change has removed the old path.
-    if (this.#isOfChange(latest.by, renamed)) return withEndedBy(row, versions, renamed.dot, nowMs)
-
-    // An earlier change has replaced the version, so there is nothing to link.
-    if (successorOf(row, latest)) {
-      this.#noteEditElsewhere(path, row, latest, renamed)
-      return row
-    }
-
-    // An earlier change has recorded the version as deleted, and other machines may have that deletion. A merge keeps
-    // the later of two end times, so date the rename after it.
-    return withEndedBy(row, versions, renamed.dot, Math.max(nowMs, latest.untilMs + 1))
-  }
-
-  /** If only other machines have written what is now at a renamed file's old path, notes their edit as stranded. */
-  #noteEditElsewhere(path: string, row: Row, base: Version, renamed: Entry): void {
-    const { nowMs, isOwn } = this.#linking
-    const isOfOthers = ({ dot }: Entry): boolean => !isOwn(dot) && !this.#isOfChange(dot, renamed)
-    const isEditedElsewhere = row.live.length > 0 && row.live.every(isOfOthers)
-    if (!isEditedElsewhere || renamed.item.type === 'folder') return
-
-    const backup = departureOf(row, base)
-    this.stranded.push({ path, by: renamed.dot, atMs: nowMs, base, entries: row.live, backup })
-  }
-
-  /** True if a write belongs to the present change, which has also written the entry `renamed`. */
-  #isOfChange({ writer, count }: Dot, renamed: Entry): boolean {
-    return writer === renamed.dot.writer && count > this.#linking.countBefore
-  }
-}
-
-/** The row with a new `by` and end time for some of its versions. */
-function withEndedBy(row: Row, versions: readonly Version[], by: Dot, untilMs: number): Row {
-  const isAffected = ({ dot }: Entry): boolean => versions.some((version) => isSameDot(version.dot, dot))
-  const otherVersions = row.past.filter((version) => !isAffected(version))
-
-  // `endEntries` keeps the history in order, but only ends live entries. So pass the versions to it as live ones.
-  const revived = { ...row, live: [...row.live, ...versions], past: otherVersions }
-  return endEntries(revived, isAffected, by, untilMs)
-}
-
 function entryOf({ live, past }: Row, dot: Dot): Entry | Version | undefined {
   const hasDot = (entry: Entry): boolean => isSameDot(entry.dot, dot)
   return live.find(hasDot) ?? past.find(hasDot)
@@ -217,9 +59,13 @@ export function successorOf(row: Row, version: Version): Entry | undefined {
 
   // An editor may save `a` by renaming it to `a~` and writing a new `a`. Then `by` leads to `a~`, and the successor is
   // the entry that the same writer added to this row at the same moment.
-  const isVersionOrOlder = (dot: Dot): boolean => dot.writer === version.dot.writer && dot.count <= version.dot.count
-  const isAddedBySameChange = ({ dot, atMs }: Entry): boolean =>
-    atMs === untilMs && dot.writer === by.writer && !isVersionOrOlder(dot)
+  const isAddedBySameChange = ({ dot, atMs }: Entry): boolean => {
+    if (atMs !== untilMs || dot.writer !== by.writer) return false
+
+    // The version itself and its predecessors may have the same time too.
+    const isVersionOrOlder = dot.writer === version.dot.writer && dot.count <= version.dot.count
+    return !isVersionOrOlder
+  }
   return row.live.find(isAddedBySameChange) ?? row.past.find(isAddedBySameChange)
 }
 
@@ -252,10 +98,7 @@ export async function originsOf(
   entries: readonly Entry[],
 ): Promise<Map<string, Located<Version>>> {
   const timeByDot = new Map(entries.map(({ dot, atMs }) => [keyOfDot(dot), atMs]))
-  // A node can have an origin only if versions in it ended around the time at which one of the entries was written.
-  const isWanted = ({ oldestMs, latestMs }: Summary): boolean =>
-    oldestMs !== undefined &&
-    timeByDot.values().some((atMs) => latestMs >= atMs && oldestMs <= atMs + mapLimits.renameSkewMs)
+  const isWanted = (summary: Summary): boolean => timeByDot.values().some((atMs) => mayHaveEndAt(summary, atMs))
 
   const origins = new Map<string, Located<Version>>()
   for await (const [otherPath, row] of searchRows(nodes, top, isWanted, path)) {
@@ -270,6 +113,12 @@ export async function originsOf(
     if (timeByDot.size === 0) break
   }
   return origins
+}
+
+/** True if a subtree may have a version that was ended at this time, allowing for clocks that differ. */
+function mayHaveEndAt({ oldestMs, latestMs }: Summary, atMs: number): boolean {
+  const hasVersions = oldestMs !== undefined
+  return hasVersions && oldestMs <= atMs + mapLimits.renameSkewMs && atMs <= latestMs
 }
 
 /** True if the apparent rename only gave a conflict copy its own row, while the file kept its name. */
@@ -316,17 +165,19 @@ async function followLeads<T extends Departure>(
   const isWanted = ({ latestMs }: Summary): boolean => latestMs >= sinceMs - mapLimits.renameSkewMs
 
   const nextLeads: Lead<T>[] = []
+  const follow = (first: T, path: string, row: Row, arrived: Entry): void => {
+    if (isFirstHop && isConflictCopyOf(first.path, path, arrived)) return
+
+    const found = lastOf(row, arrived)
+    const nextDeparture = departureOf(row, found)
+    if (nextDeparture) nextLeads.push({ first, path, ...nextDeparture })
+    else if (row.live.includes(found)) destinations.set(first, { path, row, found })
+  }
+
   for await (const [path, row] of searchRows(nodes, top, isWanted, leads[0]!.path)) {
     for (const entry of [...row.live, ...row.past]) {
       const key = keyOfDot(entry.dot)
-      for (const { first } of leadsByDot.get(key) ?? []) {
-        if (isFirstHop && isConflictCopyOf(first.path, path, entry)) continue
-
-        const found = lastOf(row, entry)
-        const further = departureOf(row, found)
-        if (further) nextLeads.push({ first, path, ...further })
-        else if (row.live.includes(found)) destinations.set(first, { path, row, found })
-      }
+      for (const { first } of leadsByDot.get(key) ?? []) follow(first, path, row, entry)
       leadsByDot.delete(key)
     }
     if (leadsByDot.size === 0) break

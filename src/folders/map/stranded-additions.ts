@@ -12,11 +12,12 @@
 // tag lists the dots of one version, and a state's version vector says which dots it has seen. A `Departure` is the
 // write (`by`) that took a directory from its `path`.
 import type { Edit, TaggedPath } from '../types.ts'
+import { isDiscarded } from './discarded-paths.ts'
 import { hasSeen, isAmong, isSameContent, keyOfDot, type Side } from './entries.ts'
 import { departureOfReplaced, departuresOfReplaced, targetsOfReplaced } from './moved-directories.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
-import { type Departure, isDiscarded } from './renames.ts'
+import type { Departure } from './renames.ts'
 import { parseTag } from './tags.ts'
 import type { Directory, Entry, Row, State, Version } from './types.ts'
 

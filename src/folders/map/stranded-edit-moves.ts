@@ -2,11 +2,12 @@
 // if the file moved together with its directory. Otherwise the edit stays: many programs save by renaming the old file
 // and writing a new one, and then the new file is the one that was edited.
 import { posix } from 'node:path'
+import { isDiscarded } from './discarded-paths.ts'
 import { emptyRow, isSameContent, keyOfDot } from './entries.ts'
 import { traceDirectories } from './moved-directories.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
-import { type Departure, departureOf, destinationsOf, isDiscarded, lastOf } from './renames.ts'
+import { type Departure, departureOf, destinationsOf, lastOf } from './renames.ts'
 import { type Move, movesOfAdded, type Replaced } from './stranded-additions.ts'
 import type { StrandedEdit } from './stranded-edits.ts'
 import type { Directory, Row, Version } from './types.ts'

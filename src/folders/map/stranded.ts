@@ -17,22 +17,13 @@ import { posix } from 'node:path'
 import { folderLimits } from '../limits.ts'
 import type { Edit, EditOptions } from '../types.ts'
 import type { DirectoriesDeps } from './directories.ts'
+import { isDiscarded, isIntoTrash, isToBackup } from './discarded-paths.ts'
 import { type Author, editState, repeatsOf } from './edits.ts'
 import { hasSeen, isAmong, isSameContent, isSameDot, keyOfDot } from './entries.ts'
 import { includes, joinStates } from './join.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
-import {
-  type Departure,
-  departureOf,
-  destinationsOf,
-  isDiscarded,
-  isIntoTrash,
-  isToBackup,
-  lastOf,
-  type Stranded,
-  successorOf,
-} from './renames.ts'
+import { type Departure, departureOf, destinationsOf, lastOf, type Stranded, successorOf } from './renames.ts'
 import { isShown } from './shown.ts'
 import {
   type Move,

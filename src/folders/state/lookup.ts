@@ -18,13 +18,14 @@ import { folderLimits } from '../limits.ts'
 import { machineOfCopy, mayBeCopyName, originalOf } from '../map/conflict-names.ts'
 import { hasSeen, machineOf } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
-import { type Shown, shownIn } from '../map/shown.ts'
+import { shownIn } from '../map/shown.ts'
 import { parseTag, tagOf } from '../map/tags.ts'
-import type { Directory, Entry, Row, State, Version } from '../map/types.ts'
+import type { Directory, Row, State } from '../map/types.ts'
 import { markerName } from '../objects/keys.ts'
 import { isMarker } from '../objects/markers.ts'
 import type { Arrival } from '../open/arrival.ts'
 import type { Edit, FolderState, Item, PathVersion, SharedLookup, SharedRuleFile } from '../types.ts'
+import { rowNamesOf, versionsOfName } from './path-versions.ts'
 
 type Source = Pick<FolderState, 'reader' | 'fetchDag'> & { readonly nodes: Nodes; readonly state: State }
 
@@ -34,13 +35,18 @@ type Source = Pick<FolderState, 'reader' | 'fetchDag'> & { readonly nodes: Nodes
  */
 type SavedContent = (cid: CID) => Uint8Array | undefined
 
+/** The rows of ignore files and of their conflict copies, in the top directory whose rows have the CID `rowsCid`. */
+interface RuleRows {
+  rowsCid: CID
+  rows: ReadonlyMap<string, Row>
+}
+
 export class StateLookup implements SharedLookup {
   readonly folderId: string
   readonly #arrival: Pick<Arrival, 'isComplete'>
   readonly untilListed: SharedLookup['untilListed']
   readonly #source: Source
-  /** The rows of ignore files and of their conflict copies, as of one top directory. */
-  #ruleRows: { names: CID; rows: ReadonlyMap<string, Row> } | undefined
+  #ruleRows: RuleRows | undefined
 
   constructor(
     source: Source,
@@ -75,35 +81,24 @@ export class StateLookup implements SharedLookup {
     return files
   }
 
-  async #ruleRowsIn({ names }: Directory): Promise<ReadonlyMap<string, Row>> {
+  async #ruleRowsIn({ names: rowsCid }: Directory): Promise<ReadonlyMap<string, Row>> {
     const { nodes } = this.#source
     const cached = this.#ruleRows
 
     // Finding the conflict copies takes a pass over the whole top directory. Skip it if there is no ignore file.
     if (!cached) {
-      const ruleFiles = await nodes.rowsOf(names, ruleFileNames)
+      const ruleFiles = await nodes.rowsOf(rowsCid, ruleFileNames)
       if (ruleFiles.size === 0) return new Map()
-    }
-
-    const rowsUpdatedFrom = async (from: typeof cached): Promise<Map<string, Row>> => {
-      const rows = new Map(from?.rows)
-      for await (const differences of nodes.differences(from?.names, names)) {
-        for (const [name, _rowBefore, row] of differences) {
-          const isRuleFile = row && ruleFileNames.includes(originalOf(name) ?? name)
-          if (isRuleFile) rows.set(name, row)
-          else rows.delete(name)
-        }
-      }
-      return rows
     }
 
     // If the incremental update fails, read all rows: garbage collection may have deleted the nodes of the previous top
     // directory.
-    const rows = await rowsUpdatedFrom(cached).catch(() => rowsUpdatedFrom(undefined))
-    this.#ruleRows = { names, rows }
+    const rows = await readRuleRows(nodes, rowsCid, cached).catch(() => readRuleRows(nodes, rowsCid, undefined))
+    this.#ruleRows = { rowsCid, rows }
     return rows
   }
 
+  /** Returns an `Error` for a file that the user must fix. Throws if the content cannot be fetched. */
   async #contentOf(
     item: Exclude<Item, { type: 'folder' }>,
     saved: SavedContent | undefined,
@@ -130,6 +125,7 @@ export class StateLookup implements SharedLookup {
     return new Map(names.map((name) => [name, versionsOfName(name, rows, conflictCopies.get(name))]))
   }
 
+  /** The edits that delete these directories' markers, the objects such as `photos/` that S3 clients create. */
   async markerDeletions(directories: readonly string[]): Promise<Edit[]> {
     const { nodes, state } = this.#source
     const paths = directories.map((path) => `${path}/${markerName}`)
@@ -142,47 +138,26 @@ export class StateLookup implements SharedLookup {
   /** True if the state has seen every write in a tag. Each is given as `WRITER.COUNT`. */
   hasSeen(tag: string): boolean {
     return [...parseTag(tag).dots].every((key) => {
-      const lastDot = key.lastIndexOf('.')
+      const separatorAt = key.lastIndexOf('.')
       return hasSeen(this.#source.state.vector, {
-        writer: key.slice(0, lastDot),
-        count: Number(key.slice(lastDot + 1)),
+        writer: key.slice(0, separatorAt),
+        count: Number(key.slice(separatorAt + 1)),
       })
     })
   }
 }
 
-/** The rows that may have versions of a name. A conflict copy is in its original's row until one of them is edited. */
-function rowNamesOf(name: string): string[] {
-  return [...new Set([name, originalOf(name) ?? name])]
-}
-
-/** `conflictCopy` is the item that is shown under the name, if the name has the form of a conflict copy's. */
-function versionsOfName(name: string, rows: ReadonlyMap<string, Row>, conflictCopy: Shown | undefined): PathVersion[] {
-  const shown = conflictCopy ? [{ item: conflictCopy.item, tag: tagOf(conflictCopy), isCurrent: true }] : []
-  const inRows = rowNamesOf(name).flatMap((rowName) =>
-    versionsInRow(rowName, rows.get(rowName), { isOwnRow: rowName === name }),
-  )
-  return [...shown, ...inRows]
-}
-
-/** `isOwnRow` is false for the row of a conflict copy's original, whose entries are not current for the copy. */
-function versionsInRow(rowName: string, row: Row | undefined, { isOwnRow }: { isOwnRow: boolean }): PathVersion[] {
-  if (!row) return []
-
-  const describe = (entry: Entry | Version, { isCurrent }: { isCurrent: boolean }): PathVersion => ({
-    item: entry.item,
-    tag: tagOf({ entries: [entry], row: rowName }),
-    isCurrent,
-    ended: 'by' in entry && entry.by ? { machine: machineOf(entry.by), atMs: entry.untilMs } : undefined,
-  })
-  const live = row.live.map((entry) => describe(entry, { isCurrent: isOwnRow }))
-  const past = row.past.map((version) => describe(version, { isCurrent: false }))
-  const versions = [...live, ...past]
-  if (!row.below) return versions
-
-  // Add a version for the directory, which can exist through its contents alone, without an entry of its own.
-  const tag = tagOf({ entries: [], row: rowName })
-  return [...versions, { item: { type: 'folder', mode: 0o755 }, tag, isCurrent: row.below.items > 0 }]
+/** Finds the rows of ignore files. Given an earlier result, it reads only the rows that have changed since. */
+async function readRuleRows(nodes: Nodes, rowsCid: CID, earlier: RuleRows | undefined): Promise<Map<string, Row>> {
+  const rows = new Map(earlier?.rows)
+  for await (const differences of nodes.differences(earlier?.rowsCid, rowsCid)) {
+    for (const [name, _rowBefore, row] of differences) {
+      const isRuleFile = row && ruleFileNames.includes(originalOf(name) ?? name)
+      if (isRuleFile) rows.set(name, row)
+      else rows.delete(name)
+    }
+  }
+  return rows
 }
 
 /** A file of the folder, fetched if necessary. The caller limits its size. */

@@ -2,62 +2,47 @@
 // all machines, so it goes only by time that has demonstrably passed here, and another machine's removal is accepted
 // only if it is plausible. A state's `forgottenMs` is its cutoff: versions that ended before it have been removed.
 //
-// `pins.passed` measures the time that has demonstrably passed, which a jump of the wall clock does not advance. Events
-// are stamped with its upper bound `elapsedAtMostMs` and aged by `elapsedMs`, so that no age is overestimated.
+// `pins.passed` measures the time that has demonstrably passed, which a jump of the wall clock does not advance.
 // `retention.keepMs` is the period that is set. `enforcedMs` is the same, except that it is infinite for a while after
 // a very short period was set, which may have been a typing mistake.
 
-import { decode, encode } from '@ipld/dag-cbor'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { may } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
 import { folderLimits } from '../limits.ts'
-import { hasSeen, unknownForgottenMs } from '../map/entries.ts'
-import { oldestEndMs, trees } from '../map/trees.ts'
-import type { State, Version } from '../map/types.ts'
-import type { Head } from '../registry/records.ts'
+import { unknownForgottenMs } from '../map/entries.ts'
+import { oldestEndMs } from '../map/trees.ts'
+import type { State } from '../map/types.ts'
 import type { ReplicationDeps } from '../replication/types.ts'
 import type { ExpiryChecks } from '../state/remote-states.ts'
-import type { SharedState } from '../state/state.ts'
+import type { ExpiringFolder } from './expiring-folder.ts'
 import { LateVersions, lateVersionsKey } from './late-versions.ts'
+import { MisdatedVersions, misdatedKey } from './misdated-versions.ts'
 import { ReleaseIntent } from './release-intent.ts'
-import type { Retention } from './retention.ts'
 
-interface Folder {
-  readonly state: SharedState
-  readonly options: { name: string; id: string }
-  readonly others: readonly Head[]
-  readonly ids: readonly string[]
-  readonly retention: Pick<Retention, 'enforcedMs' | 'keepMs'>
-  refresh(signal: AbortSignal): Promise<boolean>
-}
-
-/** When the state first had changes that are dated in the future, and the writes that it had seen then. */
-type Misdated = [atMs: number, vector: [writer: string, count: number][]]
-
-const notedAtMsOf = ([atMs]: Misdated): number => atMs
-
-const misdatedKey = (id: string): string => `misdated/${id}`
 export const expiryKeys = (id: string): string[] => [lateVersionsKey(id), misdatedKey(id)]
 
 export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
   readonly name: string
-  readonly #folder: Folder
+  readonly #folder: ExpiringFolder
   readonly #deps: ReplicationDeps
+  /** Remembers that an admin shortened the period, so that holders may free the expired versions at once. */
   readonly #intent: ReleaseIntent
   readonly #lateVersions: LateVersions
+  readonly #misdated: MisdatedVersions
   /** The retention period that was last announced to the holders. */
   #claimedMs: number | undefined
   /** The last `forgottenMs` of another machine that was not plausible yet. */
   #rejectedCutoffMs = 0
 
-  constructor(folder: Folder, deps: ReplicationDeps) {
+  constructor(folder: ExpiringFolder, deps: ReplicationDeps) {
     super()
     this.name = `versions of folder ${folder.options.name}`
     this.#folder = folder
     this.#deps = deps
     this.#intent = new ReleaseIntent(deps, folder.options.id)
     this.#lateVersions = new LateVersions({ table: deps.table, time: deps.pins.passed }, folder.options.id)
+    this.#misdated = new MisdatedVersions(folder, deps)
     folder.state.onChange(() => this.wake())
   }
 
@@ -85,7 +70,7 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
       if (isCertain) await state.forget(() => this.#expiredBeforeMs(), { signal })
     }
 
-    if (!this.#isLeftToAdmin) await this.#expireMisdated(signal)
+    if (!this.#isLeftToAdmin) await this.#misdated.expire(signal)
     if (this.#deps.rights?.hasRoles) await this.#announceRetention(signal)
 
     // The next step may wait while the peer is idle, unless a new period has yet to take effect.
@@ -100,61 +85,6 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     const isAccepted = isPlausible(forgottenMs, state.state, this.#deps.clock.nowMs(), retention.keepMs)
     if (!isAccepted) this.#rejectedCutoffMs = forgottenMs
     return isAccepted
-  }
-
-  /**
-   * Expires versions whose end a wrong clock dated in the future. They would otherwise stay until that date. It notes
-   * the time and the writes seen so far, and one retention period later purges the misdated versions among those
-   * writes.
-   */
-  async #expireMisdated(signal: AbortSignal): Promise<void> {
-    const { table, clock, pins } = this.#deps
-    const { state, options } = this.#folder
-    const key = misdatedKey(options.id)
-    const nowMs = clock.nowMs()
-    const futureMs = nowMs + times.folderForgetEveryMs
-    const stored = table.get(key)
-
-    const hasMisdated = trees.some((tree) => (state.state[tree]?.latestMs ?? 0) > futureMs)
-    if (!hasMisdated) {
-      if (stored) await table.write([{ delete: key }])
-      return
-    }
-
-    // A note that is dated later than the time that can have passed is invalid, and is simply replaced.
-    const { elapsedAtMostMs } = pins.passed
-    const note = stored && decode<Misdated>(stored)
-    if (note && notedAtMsOf(note) <= elapsedAtMostMs) {
-      const isPurged = await this.#purgeMisdated(note, { nowMs, futureMs, signal })
-      if (!isPurged) return
-    }
-
-    const nextNote: Misdated = [elapsedAtMostMs, [...state.state.vector]]
-    await table.write([{ put: key, value: encode(nextNote) }])
-  }
-
-  /** Purges the noted versions that end after `futureMs`. Returns false if they must be kept for longer. */
-  async #purgeMisdated(
-    [notedAtMs, notedVector]: Misdated,
-    { nowMs, futureMs, signal }: { nowMs: number; futureMs: number; signal: AbortSignal },
-  ): Promise<boolean> {
-    const { state, retention } = this.#folder
-    const ageMs = this.#deps.pins.passed.elapsedMs - notedAtMs
-    const hasPeriodPassed = (): boolean => ageMs >= Math.max(retention.enforcedMs(nowMs), times.folderForgetEveryMs)
-    if (!hasPeriodPassed()) return false
-
-    // Read the retention period again, since it may have been extended.
-    const isCertain = await this.#folder.refresh(signal)
-    if (!isCertain || !hasPeriodPassed()) return false
-
-    const vector = new Map(notedVector)
-    const isNotedAndMisdated = (version: Version): boolean => {
-      // The write that ended the version or, if that is unknown, the one that created it.
-      const write = version.by ?? version.dot
-      return version.untilMs > futureMs && hasSeen(vector, write)
-    }
-    await state.purge([], { only: isNotedAndMisdated, signal })
-    return true
   }
 
   /** Tells the holders the retention period, and lets them give up what a shortened period has removed. */

@@ -1,70 +1,19 @@
 // The baseline compares the files that are already in a directory with the folder, before the first scan. Without it,
 // deleted files would return and old copies would displace current ones. It fills the file index, holds files and makes
-// conflict copies as existing-files.ts decides. It deletes nothing, and can be repeated after a crash.
+// conflict copies (see baseline-walk.ts). It deletes nothing, and can be repeated after a crash.
 //
 // - The *index* has the last known state of each path. The *closed index* is the one that was saved when the folder was
 //   last closed.
-// - A *held* file is neither shared nor overwritten until the user decides.
-// - A *leftover* is a directory that is still on disk although the folder no longer has it there.
 // - A *relocation* is a move of the folder to another directory. Either potluck moved the files (the ways `copy` and
 //   `rename`), or the user did and potluck was only told where they are (`find`).
 // - A *fingerprint* identifies a file or directory on its disk.
-import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
-import { logged } from '../../../base/failures.ts'
-import { chunksOf } from '../../../base/parallel.ts'
-import { discardingWriter } from '../../../content/files/add/add.ts'
-import { AddRun } from '../../../content/files/add/add-file.ts'
-import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
-import { symlinkBlock } from '../../../content/files/unixfs/unixfs.ts'
-import { ruleFileNames } from '../../ignore/patterns.ts'
-import { conflictName } from '../../map/conflict-names.ts'
-import { machineOf } from '../../map/entries.ts'
-import { parseTag } from '../../map/tags.ts'
-import type { Comparison, DiskOptions, HoldReason, PathVersion, SharedLookup } from '../../types.ts'
-import { isUntouched } from '../decide.ts'
-import { type Inspected, isInaccessible, pathIn, statsAtOnce } from '../fs/inspector.ts'
-import type { FileStat } from '../fs/user-files.ts'
-import { baselineOver, pendingKey, type Relocation, relocationOf, saveIndex } from '../index/closed-index.ts'
-import {
-  closedIndex,
-  type FileIndex,
-  type IndexChange,
-  type IndexEntry,
-  nameOf,
-  parentOf,
-} from '../index/file-index.ts'
-import { diskLimits } from '../limits.ts'
-import { isUnversioned } from '../moves/remote/leftovers.ts'
+import type { Comparison, DiskOptions } from '../../types.ts'
+import { baselineOver, pendingKey, relocationOf, saveIndex } from '../index/closed-index.ts'
+import { closedIndex } from '../index/file-index.ts'
 import type { DiskParts } from '../parts.ts'
-import { toBeRead } from './bit-rot.ts'
-import { type Existing, fateOf, needsHash } from './existing-files.ts'
-import { unmatchedStat } from './held-files.ts'
-
-interface Walk extends Abortable {
-  /** Looks up the versions that the shared folder has of a path. */
-  shared: SharedLookup
-  closed: FileIndex
-  /** The index from before the folder was closed describes this very directory. */
-  isSameRoot: boolean
-  /** The move that brought the folder to this directory, if any. */
-  relocation: Relocation | undefined
-}
-
-/** What is known about an existing path before its content is read. */
-interface Evidence {
-  /** The versions of the path that the shared folder still has. */
-  retainedVersions: PathVersion[]
-  /** The path's entry in the closed index, if the shared state has seen its write. */
-  usableEntry: IndexEntry | undefined
-  /** The closed index describes this directory, and lacks the path. */
-  hasAppeared: boolean
-  /** True for a directory that contains something that will be shared. False for any file. */
-  hasSharedContents: boolean
-}
-
-/** `cid` is undefined if it was not needed, or the file cannot be read. */
-type Found = Inspected & Existing & { cid: CID | undefined }
+import { BaselineWalk } from './baseline-walk.ts'
+import { Displacer } from './displacer.ts'
 
 /** The stored byte that marks a baseline as pending. It says what the directory contained when it was opened. */
 const pendingMarks = { hasFiles: 1, wasEmpty: 2 } as const
@@ -72,13 +21,14 @@ const pendingMarks = { hasFiles: 1, wasEmpty: 2 } as const
 export class Baseline {
   readonly #deps: DiskParts
   readonly #options: DiskOptions
-  #conflictCopies = 0
-  /** Directories with renames that are not durable yet. */
-  readonly #unsynced = new Set<string>()
+  readonly #displacer: Displacer
+  readonly #walk: BaselineWalk
 
   constructor(deps: DiskParts, options: DiskOptions) {
     this.#deps = deps
     this.#options = options
+    this.#displacer = new Displacer(deps, options)
+    this.#walk = new BaselineWalk(deps, options, this.#displacer)
   }
 
   /** Records durably that a newly opened disk needs a baseline. */
@@ -94,7 +44,7 @@ export class Baseline {
   /** A baseline of a directory that was empty has nothing to compare, and is not shown as pending. */
   get status(): Comparison {
     const hasFilesToCompare = this.#pendingMark?.[0] === pendingMarks.hasFiles
-    return { isPending: hasFilesToCompare, conflictCopies: this.#conflictCopies }
+    return { isPending: hasFilesToCompare, conflictCopies: this.#displacer.conflictCopies }
   }
 
   /** Runs the comparison if it is pending. It must finish before anything is scanned. */
@@ -110,11 +60,13 @@ export class Baseline {
 
       const closed = closedIndex(table, shared.folderId)
       const relocation = relocationOf(table, id)
+
+      // An index's `opening` describes the root directory that it was made for.
       const hasSameFingerprint =
         Boolean(closed.opening?.fingerprint) && closed.opening?.fingerprint === index.opening?.fingerprint
       const wasMovedByPotluck = relocation?.way === 'copy' || relocation?.way === 'rename'
       const isSameRoot = hasSameFingerprint || wasMovedByPotluck
-      await this.#walk('', { shared, closed, isSameRoot, relocation, signal })
+      await this.#walk.compare('', { shared, closed, isSameRoot, relocation, signal })
 
       if (closed.hasIgnoreRecords) await index.write([{ hasIgnoreRecords: true }])
 
@@ -133,255 +85,5 @@ export class Baseline {
 
   get #pendingMark(): Uint8Array | undefined {
     return this.#deps.table.get(pendingKey(this.#options.id))
-  }
-
-  /** Compares a directory recursively. Returns true if it contains something that will be shared. */
-  async #walk(directory: string, walk: Walk): Promise<boolean> {
-    const { files, root, inspector, exclusions, index, held, twins } = this.#deps
-    // The scan reports directories that cannot be read.
-    const { names } = await inspector.list(directory).catch(() => ({ names: [] as string[] }))
-
-    for (const group of chunksOf(names, statsAtOnce)) {
-      const versions = await twins.versionsIn(walk.shared, directory, group)
-      // Only paths that the folder or the closed index knows are compared. The scan handles the rest as new files.
-      const isFamiliar = (path: string): boolean =>
-        Boolean(versions.get(nameOf(path))?.length || walk.closed.get(path) || walk.closed.hold(path))
-      const familiar = group.map((name) => pathIn(directory, name)).filter(isFamiliar)
-
-      const changes: IndexChange[] = []
-      for (const inspected of await inspector.at(familiar)) {
-        walk.signal?.throwIfAborted()
-        if (isInaccessible(inspected) || !this.#isIncluded(inspected)) continue
-
-        const { path, entry, diskStat } = inspected
-        let hasSharedContents = false
-        if (diskStat!.kind === 'folder') hasSharedContents = await this.#walk(path, walk)
-
-        // A path that is already indexed or held needs no decision.
-        if (entry || held.has(path)) continue
-
-        const retainedVersions = versions.get(nameOf(path))!
-        changes.push(...(await this.#changesFor(inspected, { retainedVersions, hasSharedContents }, walk)))
-      }
-
-      if (changes.length > 0) await index.write(changes)
-    }
-
-    if (this.#unsynced.delete(directory))
-      await files.sync(root.at(directory)).catch(logged(this.#deps.log, 'flush a directory to its disk'))
-
-    const staysLocal = (path: string): boolean => {
-      const isFolder = false
-      return held.has(path) || exclusions.has(path, isFolder) || isUnversioned(index.get(path))
-    }
-    return names.some((name) => !staysLocal(pathIn(directory, name)))
-  }
-
-  /** True if something is at the path, and it is neither ignored nor unselected. */
-  #isIncluded({ path, diskStat }: Inspected): boolean {
-    return diskStat !== undefined && !this.#deps.exclusions.has(path, diskStat.kind === 'folder')
-  }
-
-  /** The index changes for one existing path. The closed index decides if it can, and the path's versions otherwise. */
-  async #changesFor(
-    inspected: Inspected,
-    { retainedVersions, hasSharedContents }: Pick<Evidence, 'retainedVersions' | 'hasSharedContents'>,
-    walk: Walk,
-  ): Promise<IndexChange[]> {
-    const { path, isMount, isJournal } = inspected
-    const diskStat = inspected.diskStat!
-    const closedEntry = walk.closed.get(path)
-    const usableEntry = isUsable(closedEntry, diskStat, walk) ? closedEntry : undefined
-
-    // A file that was held stays held.
-    const hasSameFiles = walk.isSameRoot || walk.relocation !== undefined
-    const hold = hasSameFiles ? walk.closed.hold(path) : undefined
-    if (hold) return usableEntry ? [{ hold }, { entry: usableEntry }] : [{ hold }]
-
-    // A leftover stays a leftover, unless the folder has something at its path again.
-    if (wasLeftover(closedEntry, diskStat, walk) && !retainedVersions.some(({ isCurrent }) => isCurrent))
-      return [{ entry: { ...closedEntry!, stat: diskStat, isMount } }]
-
-    // In the same directory as before, the old entry still applies, unless the path is or was a mount point.
-    if (usableEntry && walk.isSameRoot && !usableEntry.isMount && !isMount) {
-      const wasMovedUntouched = walk.relocation && isUntouched(usableEntry.stat, diskStat)
-      return wasMovedUntouched ? [{ entry: usableEntry }] : [this.#indexForRereading(usableEntry, diskStat)]
-    }
-
-    // Keep the old entry of a crash-damaged file even if the root seems to be another directory. On some disks, a power
-    // cut changes the fingerprints of directories.
-    if (usableEntry && (await this.#deps.damage.isRemnantOf(usableEntry, diskStat)))
-      return [this.#indexForRereading(usableEntry)]
-
-    // Database journals and special files are not compared.
-    if (isJournal || diskStat.kind === 'other') return []
-
-    const hasAppeared = walk.isSameRoot && !closedEntry
-    const evidence = { retainedVersions, usableEntry, hasAppeared, hasSharedContents }
-    return await this.#compareWithVersions(inspected, evidence, walk)
-  }
-
-  /** The index changes for an existing path, judging by which of its known versions it equals. */
-  async #compareWithVersions(inspected: Inspected, evidence: Evidence, walk: Walk): Promise<IndexChange[]> {
-    const { retainedVersions, usableEntry, hasAppeared, hasSharedContents } = evidence
-    const { path, isMount } = inspected
-    const diskStat = inspected.diskStat!
-
-    const versions = usableEntry
-      ? [...retainedVersions, { item: usableEntry.item, tag: usableEntry.tag!, isCurrent: false }]
-      : retainedVersions
-    const existing = { diskStat, versions, hasAppeared }
-    const cid = needsHash(existing) ? await this.#hash(path, diskStat, walk).catch(leaveUnhashed(walk)) : undefined
-    const found = { ...inspected, ...existing, cid }
-
-    const fate = fateOf(existing, cid)
-    if (fate.is === 'new') return []
-    if (fate.is === 'different') return await this.#displace(found, 'different')
-
-    const { item, tag } = fate.version
-    const indexAsVersion = this.#indexForRereading({ path, tag, item, stat: diskStat, isMount })
-
-    // A file that equals the current version is left to the scan. The exception is a conflict copy that the map stores
-    // under its original's name: the scan would not find that version, so index it here.
-    if (fate.is === 'current') {
-      const isStoredUnderOwnName = parseTag(tag).row === nameOf(path)
-      return isStoredUnderOwnName ? [] : [indexAsVersion]
-    }
-
-    // Hold what the folder has deleted, so that it does not return. A directory with something to share has to return.
-    if (fate.is === 'deleted') {
-      if (hasSharedContents || this.#wasMovedHere(fate.version, walk)) return []
-      return this.#hold(found, 'deleted')
-    }
-
-    // The file equals an outdated version.
-    // If the folder was moved here and the file is unchanged since its last sync, index it as that old version. The
-    // puller may then replace it, since the history still has its content.
-    const isLastSynchronized = usableEntry && usableEntry.item.type !== 'folder' && usableEntry.item.cid.equals(cid)
-    if (walk.relocation && isLastSynchronized && retainedVersions.includes(fate.version)) return [indexAsVersion]
-    return await this.#displace(found, 'outdated')
-  }
-
-  /** True if this machine recently shared the file's deletion only because the user moved the running folder here. */
-  #wasMovedHere({ ended }: PathVersion, { relocation }: Walk): boolean {
-    const wasMovedByUser = relocation?.way === 'find'
-    if (!wasMovedByUser) return false
-
-    const isRecent = ended !== undefined && this.#deps.clock.nowMs() - ended.atMs < diskLimits.movedOutMs
-    return isRecent && ended.machine === machineOf({ writer: this.#options.id })
-  }
-
-  /** The index changes that hold a file. */
-  #hold({ path, diskStat, cid, versions, isMount }: Found, reason: HoldReason): IndexChange[] {
-    const { mode } = this.#options
-    // A receive-only folder reports a local change instead.
-    if (mode === 'receive') return []
-
-    const hold = { path, reason, stat: diskStat, cid }
-    if (mode !== 'send') return [{ hold }]
-
-    // A send-only folder has no queue of remote changes, so also index the version that accepting the file would
-    // replace. `unmatchedStat` matches no real file.
-    const current = versions.find(({ isCurrent }) => isCurrent)
-    if (!current) return [{ hold }]
-
-    const { item, tag } = current
-    return [{ hold }, { entry: { path, tag, item, stat: { ...unmatchedStat, kind: item.type }, isMount } }]
-  }
-
-  /**
-   * Renames a local file to a conflict copy, to free its path for the folder's version. Holds it instead if it cannot
-   * be renamed safely. Does nothing in a receive-only folder, or for an ignore file.
-   */
-  async #displace(found: Found, reason: 'outdated' | 'different'): Promise<IndexChange[]> {
-    const { files, root, index, inspector, exclusions, clock } = this.#deps
-    const { path, diskStat, cid } = found
-    // Do not rename an ignore file: under another name, its rules would not apply until it is shared.
-    if (this.#options.mode === 'receive' || ruleFileNames.includes(path)) return []
-
-    if (diskStat.kind === 'folder') await this.#holdBelow(path)
-    const name = conflictName(nameOf(path), machineOf({ writer: this.#options.id }), clock.nowMs())
-    const copy = pathIn(parentOf(path), name)
-
-    const isMovable = this.#options.mode === 'both' && diskStat.kind !== 'folder' && found.journals.paths.length === 0
-    if (!isMovable || !exclusions.tracked.has(copy)) return this.#hold(found, reason)
-    const used = await inspector.inUse([found])
-    if (used.size > 0) return this.#hold(found, reason)
-
-    // The conflict copy of an outdated file is held instead of shared, since the folder's history has its content.
-    // Inside `.git` it is shared anyway, so that the repair of git repositories sees it.
-    const isShared = reason === 'different' || path.split('/').includes('.git')
-    if (!isShared) await index.write([{ hold: { path: copy, reason, stat: diskStat, cid } }])
-
-    const isMoved = await files.move(root.at(path), root.at(copy)).catch(() => false)
-    if (!isMoved) return [{ released: copy }, ...this.#hold(found, reason)]
-
-    this.#unsynced.add(parentOf(path))
-    if (isShared) this.#conflictCopies++
-    return []
-  }
-
-  /**
-   * Holds everything in a local directory at whose path the folder has a file. Sharing anything inside the directory
-   * would displace that file.
-   */
-  async #holdBelow(directory: string): Promise<void> {
-    const { inspector, index } = this.#deps
-    const { names } = await inspector.list(directory).catch(() => ({ names: [] as string[] }))
-
-    const holds: IndexChange[] = []
-    for (const inspected of await inspector.at(names.map((name) => pathIn(directory, name)))) {
-      if (isInaccessible(inspected) || !this.#isIncluded(inspected)) continue
-
-      const { path, diskStat } = inspected
-      if (diskStat!.kind === 'folder') await this.#holdBelow(path)
-      holds.push({ hold: { path, reason: 'different', stat: diskStat, cid: undefined } })
-    }
-
-    if (holds.length > 0) await index.write(holds)
-  }
-
-  /**
-   * Indexes an entry so that the next scan reads the file, because its blocks may be in no store. Directories are
-   * indexed unchanged, and so is everything in a receive-only folder, whose scans store no blocks. If `diskStat` equals
-   * the entry's stat, the file shows no write, so the scan will not take different content for an edit (bit-rot.ts).
-   */
-  #indexForRereading(entry: IndexEntry, diskStat?: FileStat): IndexChange {
-    if (this.#options.mode === 'receive' || entry.stat.kind === 'folder') return { entry }
-    return { entry: { ...entry, stat: toBeRead(entry.stat, diskStat) } }
-  }
-
-  async #hash(path: string, { kind }: FileStat, { signal }: Abortable): Promise<CID> {
-    const { files, root } = this.#deps
-    if (kind === 'link') return symlinkBlock(defaultProfile, await files.readLink(root.at(path))).cid
-
-    const run = new AddRun(discardingWriter, { profile: defaultProfile, signal })
-    const { cid } = await files.add(run, root.at(path))
-    return cid
-  }
-}
-
-/**
- * An entry of the closed index is used only if the shared state has seen its write. Otherwise the file's absence from
- * that state would be mistaken for a deletion.
- */
-function isUsable(closedEntry: IndexEntry | undefined, diskStat: FileStat, { shared }: Walk): boolean {
-  if (closedEntry?.tag === undefined) return false
-  return closedEntry.stat.kind === diskStat.kind && shared.hasSeen(closedEntry.tag)
-}
-
-/** True if the directory on disk is one that the closed index has as a leftover (moves/remote/leftovers.ts). */
-function wasLeftover(closedEntry: IndexEntry | undefined, diskStat: FileStat, { relocation }: Walk): boolean {
-  if (diskStat.kind !== 'folder') return false
-
-  // Moving the folder may have changed the directory's fingerprint, so it is not compared with the disk then.
-  return relocation ? isUnversioned(closedEntry) : isUnversioned(closedEntry, diskStat)
-}
-
-/** An error handler that compares an unreadable file without its hash, unless the baseline was aborted. */
-function leaveUnhashed({ signal }: Abortable): () => undefined {
-  return () => {
-    signal?.throwIfAborted()
-    return undefined
   }
 }

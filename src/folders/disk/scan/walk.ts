@@ -5,7 +5,6 @@
 // "leftover": a directory that is still on disk although another machine has deleted or moved it. A "stub" is the file
 // that iCloud leaves in place of an evicted one.
 
-import * as syncAdvice from '../../../advice/sync.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'
@@ -21,7 +20,6 @@ import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
 import type { Volumes } from '../fs/volumes.ts'
 import { type FileIndex, type IndexEntry, nameOf } from '../index/file-index.ts'
-import { diskLimits } from '../limits.ts'
 import { isUnversioned, type Leftovers } from '../moves/remote/leftovers.ts'
 import type { Reports } from '../reports.ts'
 import { specialReason } from '../reports.ts'
@@ -29,6 +27,7 @@ import { databaseOf } from '../sqlite/journals.ts'
 import type { Storage } from '../storage.ts'
 import type { Exclusions } from './exclusions.ts'
 import type { Stubs } from './stubs.ts'
+import { reportUnselected, shouldShare } from './unshared-contents.ts'
 
 interface WalkDeps {
   log: Log
@@ -57,8 +56,6 @@ interface IndexedPath {
   isFolder: boolean
 }
 
-const unselectedReason = `it is outside the part of the folder that this machine keeps; ${syncAdvice.moveOrSelect}`
-
 const indexedPathOf = ({ path, item }: IndexEntry): IndexedPath => ({ path, isFolder: item.type === 'folder' })
 
 export class Walk {
@@ -86,6 +83,8 @@ export class Walk {
   async *at(paths: Iterable<string>): AsyncGenerator<string> {
     const { files, root, exclusions } = this.#deps
     const { tracked } = exclusions
+
+    // A path outside this machine's selection is replaced by its topmost unselected directory.
     const all = [...new Set(Array.from(paths, (path) => tracked.unselectedRoot(path) ?? path))]
     this.#reported = new Set(all)
     this.#searched = new Set()
@@ -130,7 +129,7 @@ export class Walk {
    */
   async *#differingAtReported(path: string, diskStat: FileStat | undefined): AsyncGenerator<string> {
     const { index, exclusions } = this.#deps
-    if (!exclusions.tracked.has(path)) return await this.#reportUnselected(path, diskStat)
+    if (!exclusions.tracked.has(path)) return await reportUnselected(this.#deps, path, diskStat)
 
     const isFolder = diskStat?.kind === 'folder'
     if (path === '') {
@@ -146,7 +145,7 @@ export class Walk {
       // The watcher reports changes inside an indexed directory separately.
       if (isAsIndexed) return
 
-      if (!isUnversioned(entry, diskStat) || (await this.#shouldShare(path, diskStat))) yield path
+      if (!isUnversioned(entry, diskStat) || (await shouldShare(this.#deps, path, diskStat))) yield path
       const isOtherDirectory = entry?.stat.fingerprint !== diskStat.fingerprint
       yield* this.#differingIn(path, { isDeep: isOtherDirectory })
     } else if (entry?.item.type === 'folder') {
@@ -233,14 +232,9 @@ export class Walk {
       if (evictedBy(path)) await this.#deps.stubs.note(path, statOrError)
       if (!entry && diskStat && exclusions.isSystemFile(path, isFolder))
         await exclusions.sharedSystemFiles.recognize(path, diskStat)
-      if (!exclusions.tracked.has(path)) await this.#reportUnselected(path, statOrError)
+      if (!exclusions.tracked.has(path)) await reportUnselected(this.#deps, path, statOrError)
 
-      const mayBeFolder = isFolder || statOrError instanceof Error
-      if (isTemporary(path) || exclusions.has(path, mayBeFolder)) continue
-      if (statOrError instanceof Error) {
-        reports.problems.set(path, sentenceOf(statOrError))
-        continue
-      }
+      if (!this.#isComparable(path, statOrError)) continue
 
       if (!isFolder) this.files++
       const isNewMount = entry && !entry.isMount && this.#mounts.has(root.at(path))
@@ -251,7 +245,9 @@ export class Walk {
         if (isUnversioned(entry, diskStat)) this.#deps.leftovers.note(path)
 
         // A directory that has a shared version is compared with its entry. Any other may have to be shared now.
-        const isChanged = entry?.tag ? !isUntouched(entry.stat, diskStat) : await this.#shouldShare(path, diskStat)
+        const isChanged = entry?.tag
+          ? !isUntouched(entry.stat, diskStat)
+          : await shouldShare(this.#deps, path, diskStat)
         if (isChanged) yield path
 
         const needsSearch = isDeep || entry?.item.type !== 'folder'
@@ -265,6 +261,17 @@ export class Walk {
     }
   }
 
+  /** False for a path that is temporary or excluded, or that cannot be examined. The last is reported as a problem. */
+  #isComparable(path: string, statOrError: FileStat | Error | undefined): boolean {
+    const { exclusions, reports } = this.#deps
+    const hasFailed = statOrError instanceof Error
+    const mayBeFolder = hasFailed || statOrError?.kind === 'folder'
+    if (isTemporary(path) || exclusions.has(path, mayBeFolder)) return false
+
+    if (hasFailed) reports.problems.set(path, sentenceOf(statOrError))
+    return !hasFailed
+  }
+
   /** Compares a path that is a directory neither on disk nor in the index. Also applies `checksStorage` to it. */
   #checkFile(path: string, entry: IndexEntry | undefined, diskStat: FileStat | undefined): 'same' | 'differs' {
     const { storage } = this.#deps
@@ -276,65 +283,6 @@ export class Walk {
 
     // A date before 1970 could not be shared when the file was read. The scanner checks whether it now can.
     return entry.losses?.includes('early date') ? 'differs' : 'same'
-  }
-
-  async #reportUnselected(path: string, diskStat: FileStat | Error | undefined): Promise<void> {
-    const { index, reports } = this.#deps
-    const database = databaseOf(path)
-    const isJournal = database !== undefined && index.get(database) !== undefined
-    if (!isJournal && (await this.#hasUnignoredFile(path, diskStat))) reports.problems.set(path, unselectedReason)
-  }
-
-  async #hasUnignoredFile(path: string, diskStat: FileStat | Error | undefined): Promise<boolean> {
-    const { files, root, exclusions } = this.#deps
-    const isFolder = !(diskStat instanceof Error) && diskStat?.kind === 'folder'
-    if (!diskStat || isTemporary(path) || exclusions.ignores(path, isFolder)) return false
-
-    if (!isFolder) return true
-
-    // A directory that cannot be listed is assumed to have files.
-    const listed = await files.list(root.at(path)).catch(() => undefined)
-    if (!listed || listed.misnamed.length > 0) return true
-
-    for (const name of listed.names) {
-      const child = pathIn(path, name)
-      const [stat] = await files.statAll([root.at(child)])
-      if (await this.#hasUnignoredFile(child, stat)) return true
-    }
-    return false
-  }
-
-  /**
-   * False for a directory that may be left over from a remote deletion: it contains only excluded paths, or it is
-   * indexed as a leftover and has been emptied since.
-   */
-  async #shouldShare(folder: string, diskStat: FileStat, level = 0): Promise<boolean> {
-    const { files, root, exclusions, index } = this.#deps
-
-    // A directory that is queued for creation is not left over from a deletion.
-    if (level === 0 && index.wanted(folder)?.item?.type === 'folder') return true
-
-    // A directory that cannot be listed is shared, and the scan reports it.
-    const listed = await files.list(root.at(folder)).catch(() => undefined)
-    if (!listed || level >= diskLimits.leftoverLevelsMax) return true
-
-    const isLeftover = isUnversioned(index.get(folder), diskStat)
-    const isEmpty = listed.names.length + listed.misnamed.length === 0
-    if (isEmpty && isLeftover) this.#deps.leftovers.note(folder, { isEmpty: true })
-
-    const isEmptyButForSystemFiles = listed.names.every((name) => exclusions.isSystemFile(pathIn(folder, name), false))
-    if (isEmptyButForSystemFiles) return !isLeftover
-
-    for (const name of listed.names) {
-      const path = pathIn(folder, name)
-      if (exclusions.has(path, false)) continue
-
-      const [stat] = await files.statAll([root.at(path)])
-      if (stat instanceof Error || stat?.kind !== 'folder') return true
-      if (!exclusions.has(path, true) && (await this.#shouldShare(path, stat, level + 1))) return true
-    }
-
-    return false
   }
 
   /** The indexed paths at and below a path, deepest first: a directory must leave the index after its contents. */

@@ -17,7 +17,8 @@ import { commitPendingDeletions } from '../barrier.ts'
 import { requireFlag, requireTimeOrSnapshot } from './arguments.ts'
 import { type FolderFilesDeps, pathOf } from './files.ts'
 import { fileLimits } from './limits.ts'
-import { type LockedDeps, restoreCopy } from './locked.ts'
+import type { LockedDeps } from './locked.ts'
+import { restoreCopy } from './locked-restore.ts'
 import { restoreInPlace } from './restore.ts'
 
 type Deps = Pick<FolderFilesDeps, 'operations' | 'needFolders' | 'clock'> &

@@ -4,16 +4,16 @@
 //
 // The puller applies remote changes. The index has the last known state of each path, and queues those changes.
 import type { Turns } from '../../../../base/turns.ts'
-import { withAncestors } from '../../../map/moved-directories.ts'
 import type { FolderState, Warning } from '../../../types.ts'
 import { type Inspected, type Inspector, isInaccessible } from '../../fs/inspector.ts'
 import type { Root } from '../../fs/root.ts'
 import type { UserFiles } from '../../fs/user-files.ts'
-import { type FileIndex, type IndexEntry, parentOf } from '../../index/file-index.ts'
+import type { FileIndex, IndexEntry } from '../../index/file-index.ts'
 import { diskLimits } from '../../limits.ts'
 import type { Exclusions } from '../../scan/exclusions.ts'
 import type { Destinations } from './destinations.ts'
 import type { DiskFollowers, MakeDirectory } from './followers.ts'
+import { withoutLeftovers } from './leftover-filter.ts'
 
 interface LeftoversDeps {
   files: UserFiles
@@ -65,51 +65,16 @@ export class Leftovers {
     return paths.map((path) => ({ path, losses: ['left behind'] }))
   }
 
-  /** Schedules a directory without a version for `tidy`, unless it is non-empty and was already fully handled. */
+  /** Schedules a directory without a version for `tidy`. One whose files need no move is due again only once empty. */
   note(path: string, { isEmpty = false } = {}): void {
     const staying = this.#stayingByLeftover.get(path)
-    const wasFullyHandled = staying !== undefined && staying.length === 0
-    if (isEmpty || !wasFullyHandled) this.#due.add(path)
+    const mayHaveFilesToMove = staying === undefined || staying.length > 0
+    if (isEmpty || mayHaveFilesToMove) this.#due.add(path)
   }
 
-  /**
-   * Filters out the local changes that would share a leftover or its ignored files. Call it under the `turns` lock.
-   *
-   * For example, another machine has moved `a` to `b`, and the rule `a/*.log` has become `b/*.log`. A scan here then
-   * finds `a` and `a/x.log`, and both look like additions by the user.
-   */
-  async screen(changed: Inspected[]): Promise<Inspected[]> {
-    const { destinations } = this.#deps
-    // An addition is on the disk, but has no version in the folder.
-    const added = changed.filter(({ entry, diskStat }) => diskStat && entry?.tag === undefined)
-    if (added.length === 0) return changed
-
-    const pullerDirectories = new Set(added.filter((each) => this.#isFromPuller(each)).map(({ path }) => path))
-
-    // Look up where the folder now has the directories that contain the additions.
-    const indexedAncestors = this.#indexedAncestors(added.map(({ path }) => parentOf(path)))
-    const directories = new Set([...pullerDirectories, ...indexedAncestors.values()])
-    directories.delete('')
-    const currentPaths = await destinations.locate([...directories])
-
-    // Drop the additions that would be ignored at the new path of their directory.
-    const isIgnored = (addition: Inspected): boolean => {
-      const ancestor = indexedAncestors.get(parentOf(addition.path))!
-      return this.#isIgnoredAfterMove(addition, ancestor, currentPaths.get(ancestor))
-    }
-    const ignored = new Set(added.filter(isIgnored))
-    const unignored = changed.filter((inspected) => !ignored.has(inspected))
-    if (pullerDirectories.size === 0) return unignored
-
-    // Drop the puller's directories, unless the user has added something to them or the folder still has them.
-    const userAdditions = added.filter((inspected) => !pullerDirectories.has(inspected.path) && !ignored.has(inspected))
-    const filledByUser = withAncestors(userAdditions.map(({ path }) => path))
-    return unignored.filter(({ path }) => {
-      if (!pullerDirectories.has(path)) return true
-
-      const isStillInFolder = currentPaths.get(path) === path
-      return filledByUser.has(path) || isStillInFolder
-    })
+  /** Filters out the local changes that would share a leftover or its ignored files. Call it under the `turns` lock. */
+  screen(changed: Inspected[]): Promise<Inspected[]> {
+    return withoutLeftovers(this.#deps, changed, (addition) => this.#isFromPuller(addition))
   }
 
   /** True for a directory that the user did not add: the puller has made it, or has left it over. */
@@ -119,23 +84,13 @@ export class Leftovers {
   }
 
   /**
-   * True if an ancestor of an entry was moved, and the path that the entry would have there is ignored. A rule that
-   * names the ancestor may have been updated along with the move.
-   */
-  #isIgnoredAfterMove({ path, diskStat }: Inspected, ancestor: string, movedTo: string | undefined): boolean {
-    if (movedTo === undefined || movedTo === ancestor) return false
-
-    const pathAfterMove = movedTo + path.slice(ancestor.length)
-    return this.#deps.exclusions.ignores(pathAfterMove, diskStat!.kind === 'folder')
-  }
-
-  /**
    * Moves ignored files and queues the removal of empty leftovers; true if it queued any. No download may be running.
    */
   async tidy(makeDirectory: MakeDirectory): Promise<boolean> {
     const { files, index, root, state, turns, inspector, destinations } = this.#deps
 
-    const isLeftBehind = (path: string): boolean => isUnversioned(index.get(path)) && !index.wanted(path)
+    const hasQueuedChange = (path: string): boolean => Boolean(index.wanted(path))
+    const isLeftBehind = (path: string): boolean => isUnversioned(index.get(path)) && !hasQueuedChange(path)
     const deepestFirst = [...this.#due].filter(isLeftBehind).sort().reverse()
     this.#due.clear()
     if (deepestFirst.length === 0 || !state.locateDirectories) return false
@@ -169,17 +124,6 @@ export class Leftovers {
     this.#stayingByLeftover.delete(path)
   }
 
-  /** Maps each directory to itself if it is indexed, and otherwise to its nearest indexed ancestor. */
-  #indexedAncestors(directories: readonly string[]): Map<string, string> {
-    const indexedAncestors = new Map([['', '']])
-
-    for (const path of [...withAncestors(directories)].sort()) {
-      const base = this.#deps.index.get(path) ? path : indexedAncestors.get(parentOf(path))!
-      indexedAncestors.set(path, base)
-    }
-    return indexedAncestors
-  }
-
   /** Has the ignored entries of a leftover follow its move. Returns the paths that stay behind. */
   async #follow(from: string, to: string, makeDirectory: MakeDirectory): Promise<string[]> {
     const { index, followers } = this.#deps
@@ -191,8 +135,8 @@ export class Leftovers {
       if (isUnversioned(index.get(path)) && !hasStayingFiles) this.#due.add(path)
     }
 
-    // Keep the entries ignored at their old paths. `screen` is not enough for that: it stops filtering them out if the
-    // folder gets another directory at the leftover's path.
+    // `hold` keeps the entries ignored at their old paths. Without it, they would be shared as soon as the folder gets
+    // another directory at the leftover's path.
     await followers.hold(found)
     return await followers.move(found, makeDirectory)
   }
