@@ -53,29 +53,35 @@ export class NameTargets {
 
   /** Call once a change of a record is durable. */
   replace(key: string, before: SiblingSet, after: SiblingSet): void {
-    const isUsed = this.#isBuilt || this.#builtUpTo !== undefined
-    if (!isUsed || !key.startsWith(namePrefix)) return
+    const hasBuildBegun = this.#isBuilt || this.#builtUpTo !== undefined
+    if (!hasBuildBegun || !key.startsWith(namePrefix)) return
 
     for (const fingerprint of fingerprintsIn(before)) this.#delete(fingerprint, key)
     for (const fingerprint of fingerprintsIn(after)) this.#add(fingerprint, key)
   }
 
   /**
-   * The keys after `after` that may point at content with this fingerprint, in order. If `more` is true, they end with
-   * the last key that was examined, whatever it points at, and the caller continues after that.
+   * One page of the keys after `after` that may point at content with this fingerprint, in order. While the index is
+   * incomplete, the page covers only the indexed keys, and `more` is true.
    */
   find(fingerprint: number, after: string): { keys: string[]; more: boolean } {
-    const isAfter = (key: string | undefined): boolean => key !== undefined && compareByCodePoint(key, after) > 0
-    do {
-      this.#buildSlice()
-    } while (!this.#isBuilt && !isAfter(this.#builtUpTo))
+    this.#buildBeyond(after)
 
-    const keys = this.#keysOf(fingerprint).filter(isAfter).sort(compareByCodePoint)
-    const last = this.#builtUpTo
-    if (this.#isBuilt || last === undefined) return { keys, more: false }
+    const keys = this.#keysOf(fingerprint)
+      .filter((key) => isAfter(key, after))
+      .sort(compareByCodePoint)
+    const lastIndexed = this.#builtUpTo
+    if (this.#isBuilt || lastIndexed === undefined) return { keys, more: false }
 
-    const beforeLast = keys.filter((key) => compareByCodePoint(key, last) < 0)
-    return { keys: [...beforeLast, last], more: true }
+    // The caller continues after the last key of a page. So end it with the last indexed key, even if that is no match.
+    const matches = keys.filter((key) => compareByCodePoint(key, lastIndexed) < 0)
+    return { keys: [...matches, lastIndexed], more: true }
+  }
+
+  /** Indexes at least one more slice of names, and goes on until the index reaches beyond `key` or is complete. */
+  #buildBeyond(key: string): void {
+    this.#buildSlice()
+    while (!this.#isBuilt && !isAfter(this.#builtUpTo, key)) this.#buildSlice()
   }
 
   #buildSlice(): void {
@@ -112,4 +118,8 @@ export class NameTargets {
     const isEmptied = keys instanceof Set ? keys.size === 0 : keys === key
     if (isEmptied) this.#keys.delete(fingerprint)
   }
+}
+
+function isAfter(key: string | undefined, other: string): boolean {
+  return key !== undefined && compareByCodePoint(key, other) > 0
 }

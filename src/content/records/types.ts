@@ -7,6 +7,9 @@
 // linearizable: it needs a majority of the key's *voters*, which the *layout* lists. A strict write is *chosen*, and
 // can no longer be undone, once that majority has accepted it. Only then is it copied to the owners' replicas. A
 // *strict policy* on a key makes its operations strict even if the caller does not ask for that.
+//
+// A voter stores the last write that it accepted as its *vote*. If a majority is lost for good, a *recovery* continues
+// from what the surviving members have.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -74,8 +77,8 @@ export interface GetOptions extends Abortable {
    */
   ownersOnly?: boolean
   /**
-   * Changes `r: 'quorum'` in a cluster where some members have no vote, such as laptops that are often off. The read
-   * then waits for a majority of the key's voters instead of its owners.
+   * Makes `r: 'quorum'` wait for a majority of the key's voters instead of its owners. This matters only if some members
+   * have no vote, such as laptops that are often off.
    */
   amongVoters?: boolean
 }
@@ -101,8 +104,8 @@ export interface PutOptions extends Abortable {
    */
   mayReturnChosen?: boolean | undefined
   /**
-   * Called before a strict write is refused, if a minority of the voters may have accepted it. A recovery could apply
-   * such a write, unless the caller erases it with `Votes.eraseOutvoted`.
+   * Called if a strict write is about to be refused although some voters may have accepted it. Their votes remain, so a
+   * later recovery could apply the refused write. To prevent that, call `Votes.eraseOutvoted`.
    */
   onOutvoted?: (() => void) | undefined
 }
@@ -112,7 +115,10 @@ export type RemoveOptions = PutOptions
 
 export interface RecoverOptions extends Abortable {
   acceptLoss?: boolean | undefined
-  /** The keys that are written with `mayReturnChosen`. Their values are also taken from the survivors' votes. */
+  /**
+   * Lists the keys that are written with `mayReturnChosen`. Their last write may not have reached the replicas, so the
+   * recovery also reads the survivors' votes for them.
+   */
   votedKeys?: () => Promise<string[]>
 }
 
@@ -153,8 +159,8 @@ export interface GetResult extends Found {
   wanted: number
   from: Sources
   /**
-   * Members whose potluck does not support layouts. With them, a strict operation is safe only while membership is
-   * stable.
+   * Members that run a version of potluck too old for layouts. With them, a strict operation is safe only while
+   * membership is stable.
    */
   older?: PeerId[]
   /** For a strict read that is `stale`: which machines are missing, and what to do. */
@@ -211,7 +217,8 @@ export interface Votes {
   /** False if a strict operation on this key would probably fail. */
   hasMajority(key: string): boolean
   /**
-   * The local record. `hasAllAcknowledged`: this member is one of two voters and has every acknowledged strict write.
+   * Reads this member's own copy of a record. `hasAllAcknowledged` is true if this member is one of two voters, and its
+   * copy has every strict write that was acknowledged.
    */
   readAlone(key: string): Found & { hasAllAcknowledged: boolean }
   /** The local record merged with this member's last vote, as a recovery with no other survivor would find it. */
@@ -222,8 +229,8 @@ export interface Votes {
    */
   eraseOutvoted(key: string, options: Abortable): Promise<void>
   /**
-   * Updates the voters after a change of presence. Returns the members that the update waits for (possibly none), or
-   * undefined if the caller need not wait.
+   * Updates the voters after a change of the `presence` setting, which says whether a machine is often off. Returns
+   * undefined if the caller need not wait for the update. Otherwise returns the offline members that delay it, if any.
    */
   followPresence(options: Abortable): Promise<PeerId[] | undefined>
   /** Names these absent machines, and the commands that end the wait for them. */

@@ -62,6 +62,7 @@ export class RecentBlocks {
   }
 
   get bytes(): number {
+    // Loading the index sets `#bytes`.
     this.#loaded ??= this.#load()
     return this.#bytes
   }
@@ -99,8 +100,10 @@ export class RecentBlocks {
     await this.#measureSpace()
     if (costOf(sizeBytes) > this.bytesMax) return false
 
-    // Start an eviction when the cache is nearly full, but wait for it only if the block does not fit at all.
-    if (!this.#fits(sizeBytes, storeLimits.evictFromPart)) this.#evict()
+    const isNearlyFull = !this.#fits(sizeBytes, storeLimits.evictFromPart)
+    if (isNearlyFull) this.#evict()
+
+    // Wait for the eviction only if the block does not fit without it.
     if (!this.#fits(sizeBytes)) await this.#evicting
     if (!this.#fits(sizeBytes)) return false
 
@@ -146,7 +149,10 @@ export class RecentBlocks {
     return collected
   }
 
-  /** Removes the blocks up to `evictedOrder` from the index. Leaves that still count go to its end, as if just read. */
+  /**
+   * Removes the blocks up to `evictedOrder` from the index. A leaf that the collection could not delete is treated as if
+   * it had just been read. It must still count against the cache's size, or reading could add such blocks without limit.
+   */
   #removeEvicted(evictedOrder: number): void {
     const survivors: [string, Use][] = []
     for (const [row, use] of this.#uses) {
@@ -159,15 +165,13 @@ export class RecentBlocks {
     for (const [row, use] of survivors) this.#set(row, { ...use, order: this.#nextOrder() })
   }
 
-  /**
-   * True for a block that was only ever cached, which generation 0 shows, but has survived the collection. Some root
-   * keeps it, such as that of a group whose copy is not proven yet. It must still count against the cache's size, or
-   * reading could add such blocks without limit.
-   */
+  /** True if a block is still stored, although it was only ever written for the cache and is not held for the cluster. */
   #isStillOnlyCached(row: string): boolean {
     const { catalog } = this.#deps
     const entry = catalog.listed(Buffer.from(row, 'base64url'))
-    return entry?.generation === 0 && !catalog.countsAsHeld(entry)
+    // Writes for the cache leave an entry's generation at 0.
+    const wasOnlyCached = entry?.generation === 0
+    return wasOnlyCached && !catalog.countsAsHeld(entry)
   }
 
   /** Writes the changed rows of the index. Never rejects: a block without a row is only collected sooner. */

@@ -3,7 +3,7 @@
 //
 // A "local file" stays on this machine. `before` is the tag of the folder's version that a change replaces, or null if
 // the folder has nothing at that path.
-import { isDiscarded } from '../../folders/map/renames.ts'
+import { isDiscarded } from '../../folders/map/discarded-paths.ts'
 import type { Content, Inode, Place } from './inode.ts'
 import { parentOf } from './paths.ts'
 import type { Attributes, Change, Stored } from './protocol.ts'
@@ -20,7 +20,7 @@ export interface BatchEntry extends Pick<Place, 'path' | 'before' | 'changes' | 
   stored: Stored | undefined
   /** Set if the entry stays on this machine as a local file: `due` until that file is written. */
   local?: 'due' | 'written' | undefined
-  /** The entry was a local file until now, so it must not replace the folder's entry at that path. */
+  /** The entry was a local file until now, so it goes beside the folder's entry as a conflict copy if they differ. */
   isBeside?: true | undefined
 }
 
@@ -73,7 +73,7 @@ export function changesOf(batch: readonly BatchEntry[]): Change[] {
   const byPath = new Map(batch.map((entry) => [entry.path, entry]))
   const renamed = batch.filter((entry) => isRenamed(entry, byPath))
   const renames = { byPath, targets: directoryTargetsOf(renamed) }
-  const moved = new Set(renamed.filter((entry) => isMove(entry, renames)))
+  const moved = new Set(renamed.filter((entry) => takesHistory(entry, renames)))
 
   return batch.map((entry) => {
     const { path, before, now, stored, origin, isBeside } = entry
@@ -84,7 +84,7 @@ export function changesOf(batch: readonly BatchEntry[]): Change[] {
       before,
       now: now && { ...now, stored },
       from: isMoved ? origin : undefined,
-      isDistinct: before !== null && hasUnrelatedEntry(entry, isMoved, renames),
+      isDistinct: before !== null && isDistinct(entry, isMoved, renames),
       isBeside,
     }
   })
@@ -108,11 +108,14 @@ function directoryTargetsOf(renamed: readonly BatchEntry[]): Renames['targets'] 
  * True if what a path has now is unrelated to what it had before. For a directory, that is so if a directory has moved
  * to or from the path. For anything else, it is so if the former file has left with its directory.
  */
-function hasUnrelatedEntry(entry: BatchEntry, isMoved: boolean, renames: Renames): boolean {
-  const hasDirectoryLeft = renames.targets.has(entry.path)
-  if (entry.now?.type === 'folder') return isMoved || hasDirectoryLeft
+function isDistinct(entry: BatchEntry, isMoved: boolean, renames: Renames): boolean {
+  const wasMovedDirectory = renames.targets.has(entry.path)
+  if (entry.now?.type === 'folder') return isMoved || wasMovedDirectory
 
-  return hasLeftWithParent(entry, renames) && !hasDirectoryLeft
+  // The path had a directory before, so there is no former file.
+  if (wasMovedDirectory) return false
+
+  return hasLeftWithParent(entry, renames)
 }
 
 /** True if the path's former entry has left with its directory, and another directory has replaced that one. */
@@ -131,18 +134,21 @@ function hasLeftWithParent({ path, origin }: BatchEntry, { byPath, targets }: Re
 }
 
 /** True if a renamed entry takes its history with it. */
-function isMove({ path, before, now, origin, stored }: BatchEntry, renames: Renames): boolean {
+function takesHistory({ path, before, now, origin, stored }: BatchEntry, renames: Renames): boolean {
   if (now?.type === 'folder') return true
 
   // If the old path has been filled again, as by an editor that keeps a backup, the history stays there.
   const source = renames.byPath.get(origin!.path)!
-  if (source.now && !hasLeftWithParent(source, renames)) return false
+  const isRefilled = source.now !== undefined && !hasLeftWithParent(source, renames)
+  if (isRefilled) return false
 
   const movesWithDirectory = renames.targets.get(parentOf(source.path)) === parentOf(path)
   if (movesWithDirectory) return true
 
   // A file that is renamed by itself over another continues the history of the replaced file, so it is not a move.
-  const replacesNothing = before === null
-  const hasSameContent = origin!.cid === stored?.cid
-  return replacesNothing && hasSameContent
+  const replacesFile = before !== null
+  if (replacesFile) return false
+
+  // A file that was both renamed and edited in this batch counts as a new one.
+  return origin!.cid === stored?.cid
 }

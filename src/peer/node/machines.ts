@@ -14,12 +14,13 @@ import { basicMachineName } from '../../core/input/names.ts'
 import { limits } from '../../core/limits.ts'
 import { surveyRestMs } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Table, TableOperation } from '../../core/ports.ts'
+import type { Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
 import { counted } from '../../core/units.ts'
 import type { Members } from '../../network/members/members.ts'
 import { isMachineName } from '../home/config.ts'
 import { nodeTimes } from './limits.ts'
+import { changesToStore, storedNames } from './machine-name-table.ts'
 
 export interface MachinesDeps {
   members: Pick<Members, 'self' | 'standing' | 'members' | 'onChange'>
@@ -37,7 +38,6 @@ export const machinePrefix = 'machine/'
  * a second record, whose key ends in this suffix, has the full name.
  */
 const fullSuffix = '/full'
-const nameRow = 'name/'
 
 const machinesMax = limits.membersMax + limits.forgottenMax
 
@@ -72,8 +72,8 @@ export class MachineNameSync extends WakeableWorker {
 
     this.#stops = [
       deps.records.watch(machinePrefix, (found) => this.#learn(found)),
-      deps.members.onChange(({ view }) => {
-        if (view) this.#onMembersChanged()
+      deps.members.onChange(({ view: hasMemberListChanged }) => {
+        if (hasMemberListChanged) this.#onMembersChanged()
       }),
     ]
   }
@@ -86,6 +86,7 @@ export class MachineNameSync extends WakeableWorker {
     this.wake()
   }
 
+  /** The shortest pause between steps. In a large cluster, it keeps many joins from causing an exchange each. */
   restMs(): number {
     return this.#knowsAllNames() ? 0 : surveyRestMs(this.#deps.members.members())
   }
@@ -102,7 +103,8 @@ export class MachineNameSync extends WakeableWorker {
 
     // A step that was woken only by a new name just stores that name.
     const isExchangeRequested = this.#handledRequests !== this.#exchangeRequests
-    const needsExchange = isExchangeRequested || !this.#hasNewName
+    const isOnlyForNewName = this.#hasNewName && !isExchangeRequested
+    const needsExchange = !isOnlyForNewName
     this.#hasNewName = false
 
     await this.#store()
@@ -181,7 +183,8 @@ export class MachineNameSync extends WakeableWorker {
   #knowsAllNames(): boolean {
     const { members, ledger } = this.#deps
     // A storage machine cannot read the names of admins and members, so it is done once it watches the vault.
-    if (ledger?.roleOf(members.self) === 'storage') return this.#stopWatchingVault !== undefined
+    const isWatchingVault = this.#stopWatchingVault !== undefined
+    if (ledger?.roleOf(members.self) === 'storage') return isWatchingVault
 
     return members.members().every(({ peer, state }) => state === 'left' || this.#names.has(peer))
   }
@@ -215,12 +218,24 @@ export class MachineNameSync extends WakeableWorker {
     if (!this.#names.has(peer) && this.#names.size >= machinesMax) return
 
     // A forgotten machine that rejoins has the same name under a new ID. The ID that is a member keeps the name.
-    const namesakes = [...this.#names.keys()].filter((other) => other !== peer && this.#names.get(other) === name)
+    const namesakes = this.#othersCalled(name, peer)
     if (namesakes.length > 0 && !this.#isMember(peer)) return
-    for (const other of namesakes) {
-      if (!this.#isMember(other)) this.#names.delete(other)
-    }
 
+    this.#forgetNonMembers(namesakes)
+    this.#setName(peer, name)
+  }
+
+  #othersCalled(name: string, peer: PeerId): PeerId[] {
+    return [...this.#names.keys()].filter((other) => other !== peer && this.#names.get(other) === name)
+  }
+
+  #forgetNonMembers(peers: readonly PeerId[]): void {
+    for (const peer of peers) {
+      if (!this.#isMember(peer)) this.#names.delete(peer)
+    }
+  }
+
+  #setName(peer: PeerId, name: string): void {
     if (this.#names.get(peer) === name) return
 
     this.#names.set(peer, name)
@@ -230,16 +245,7 @@ export class MachineNameSync extends WakeableWorker {
 
   async #store(): Promise<void> {
     const { table } = this.#deps
-    const stored = storedNames(table)
-    const changes: TableOperation[] = []
-
-    for (const peer of stored.keys()) {
-      if (!this.#names.has(peer)) changes.push({ delete: nameRow + peer })
-    }
-    for (const [peer, name] of this.#names) {
-      if (stored.get(peer) !== name) changes.push({ put: nameRow + peer, value: Buffer.from(name) })
-    }
-
+    const changes = changesToStore(table, this.#names)
     if (changes.length > 0) await table.write(changes)
   }
 
@@ -259,11 +265,6 @@ export class MachineNameSync extends WakeableWorker {
   #isMember(peer: PeerId): boolean {
     return this.#deps.members.members().some((member) => member.peer === peer && member.state !== 'left')
   }
-}
-
-function storedNames(table: Table): Map<PeerId, string> {
-  const rows = table.range({ from: nameRow, to: 'name0' })
-  return new Map(Array.from(rows, ([row, name]) => [row.slice(nameRow.length) as PeerId, bytesToString(name)]))
 }
 
 /** The machine and the name in a record; undefined if another machine wrote it. */

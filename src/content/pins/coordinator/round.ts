@@ -109,7 +109,8 @@ function applyAnswer(
   const answer = hasReportedMeanwhile ? reconciledWith(received, known) : received
 
   noteAnswer(tracked, peer, answer, clock.monotonicMs(), request.pin)
-  // `noteQueued` makes the coordinator expect a report, but one that has just arrived may have been the last.
+
+  // For a queued pin, the coordinator waits for the member's report. If one has just arrived, no other may follow.
   if (!hasReportedMeanwhile) noteQueued(tracked, peer)
 
   if (answer.state !== known?.state) {
@@ -117,9 +118,9 @@ function applyAnswer(
     return
   }
 
-  // The state is unchanged. If this request was the retry after a failure, the member has thus failed again.
-  const wasRetry = isWorthAsking(known, clock.monotonicMs())
-  if (wasRetry) outcome.refused.add(tracked.key)
+  // The state is unchanged. If the member had failed and was due for a retry, it has now failed again.
+  const wasDueForRetry = isWorthAsking(known, clock.monotonicMs())
+  if (wasDueForRetry) outcome.refused.add(tracked.key)
   else if (answer.doneBytes !== known.doneBytes) outcome.isMoving = true
 }
 
@@ -134,8 +135,11 @@ function reconciledWith(answer: HolderProgress, report: HolderProgress | undefin
 
 function contradicts(report: HolderProgress, answer: HolderProgress): boolean {
   if (answer.state === 'held') return report.state !== 'held'
+
+  // A member that is fetching is asked again anyway.
   if (answer.state === 'fetching') return false
 
+  // The answer says that the member neither has the pin nor fetches it.
   return report.state === 'fetching' || report.state === 'held'
 }
 

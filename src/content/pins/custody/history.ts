@@ -8,17 +8,17 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { logged } from '../../../base/failures.ts'
 import { eachOf } from '../../../base/parallel.ts'
-import { parseCid } from '../../../core/cid.ts'
 import { acceptPartial, requireConclusive } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { may, type Role } from '../../../core/rights.ts'
+import { may } from '../../../core/rights.ts'
 import type { GroupsContext } from '../groups/groups.ts'
 import { groupLimits } from '../groups/limits.ts'
 import { lockReleasePrefix, lockReleases } from '../locks/formats.ts'
 import { lastSerial } from '../locks/notices.ts'
 import type { Answer, Request } from '../messages.ts'
 import { type GroupPin, isOfPin, type Pin, pinKey } from '../pin.ts'
-import { isReleasableMode, type Snapshot, type Source } from '../retention.ts'
+import { isReleasableMode } from '../retention.ts'
+import { type Answered, mostTrustedFirst, type Snapshots, snapshotsIn } from './custody-answers.ts'
 import {
   claimedPeriodKey,
   durations,
@@ -33,14 +33,6 @@ import {
 } from './formats.ts'
 import { custodyTimes } from './limits.ts'
 import { rankOf, valuesOf } from './rules.ts'
-
-export interface Snapshots {
-  bySource: Record<Source, Snapshot[]>
-  /** Manifests in custody that may list the blocks of these states. */
-  manifests: CID[]
-}
-
-const rolesByTrust: readonly Role[] = ['admin', 'storage', 'member']
 
 /** What to do with a record's release: write this one, remove the existing one, or leave it as it is. */
 type ReleaseChange = Release | 'withdraw' | 'keep'
@@ -59,8 +51,8 @@ export class CustodyHistory {
   }
 
   /**
-   * Publishes the retention period that a user chose for a folder. Unless this machine is an admin, the period has only
-   * the effect of `claimPeriod`.
+   * Publishes the retention period that a user chose for a folder. An admin *states* it, which is binding. Any other
+   * machine can only *claim* it (see `claimPeriod`).
    */
   async statePeriod(set: string, keepMs: number, options: Abortable): Promise<void> {
     if (!this.mayRelease) return await this.claimPeriod(set, keepMs, options)
@@ -90,16 +82,16 @@ export class CustodyHistory {
 
     await this.#changeReleases(all.keys(), options, (key) => {
       const pin = all.get(key)!
-      if (pin.pinRequests.length === 0) return this.#releaseOfRequests(pin, 0)
-      if (!current.has(key)) return 'keep'
+      const hasEnded = pin.pinRequests.length === 0
+      if (hasEnded) return this.#releaseOfRequests(pin, 0)
 
-      return this.#releaseOfEarlierManifests(pin)
+      return current.has(key) ? this.#releaseOfEarlierManifests(pin) : 'keep'
     })
   }
 
   /**
    * Ends the governance-mode locks and legal holds of these groups. Holders accept that only from an admin.
-   * `isReplaced` says that the folder still has some such locks, and that a later notice announces them.
+   * Set `isReplaced` if only some of the locks end. A later notice then tells the holders which remain.
    */
   async releaseLocks(
     groups: ReadonlyMap<string, GroupPin>,
@@ -140,7 +132,8 @@ export class CustodyHistory {
   /** True if an admin has removed the folder. Undefined if too few members answered to tell. */
   async isFolderReleased(set: string, options: Abortable): Promise<boolean | undefined> {
     const record = acceptPartial(await this.#deps.records.get(endedKey(set), options))
-    if (valuesOf(record, durations, this.#deps.rights).length > 0) return true
+    const writtenByAdmins = valuesOf(record, durations, this.#deps.rights)
+    if (writtenByAdmins.length > 0) return true
 
     return record.stale ? undefined : false
   }
@@ -174,26 +167,7 @@ export class CustodyHistory {
   /** Asks the holders which state a folder had at `atMs`. Empty unless `mayRelease` is true. */
   async snapshots(set: string, atMs: number, options: Abortable): Promise<Snapshots> {
     const answers = await this.#askAll({ kind: 'snapshots', set, atMs: wholeMs(atMs) }, 'snapshots', options)
-    const manifests = new Set(answers.flatMap(({ answer }) => answer.manifests))
-
-    // Each machine counts once for a subject, however many groups name it.
-    const reported = answers.flatMap(({ answer }) => [...new Set(answer.snapshots.map(({ subject }) => subject))])
-    const reportsBySubject = Map.groupBy(reported, (subject) => subject)
-
-    // A snapshot's source is its reporter's role, or `members` if another machine confirms an ordinary member's report.
-    const bySource: Snapshots['bySource'] = { admin: [], storage: [], members: [], member: [] }
-    for (const { role, answer } of answers) {
-      for (const snapshot of answer.snapshots) {
-        const isConfirmed = role === 'member' && reportsBySubject.get(snapshot.subject)!.length > 1
-        const source = isConfirmed ? 'members' : role
-        bySource[source].push(snapshot)
-      }
-    }
-
-    return {
-      bySource,
-      manifests: [...manifests].flatMap((text) => parseCid(text) ?? []),
-    }
+    return snapshotsIn(answers)
   }
 
   /** The machines that have part of a pin in custody, with the copies and label that the most trusted one reports. */
@@ -211,11 +185,7 @@ export class CustodyHistory {
   }
 
   /** Asks this machine and all online members, and returns the answers that arrive, the most trusted role first. */
-  async #askAll<K extends Answer['kind']>(
-    request: Request,
-    kind: K,
-    { signal }: Abortable,
-  ): Promise<{ peer: PeerId; role: Role; answer: Answer & { kind: K } }[]> {
+  async #askAll<K extends Answer['kind']>(request: Request, kind: K, { signal }: Abortable): Promise<Answered<K>[]> {
     if (!this.mayRelease) return []
 
     const { self, rights, groups, peers } = this.#deps
@@ -230,7 +200,7 @@ export class CustodyHistory {
     const asked = [self, ...groups.here()]
     const answers = (await Promise.all(asked.map(ask))).flat()
     signal?.throwIfAborted()
-    return answers.sort((a, b) => rolesByTrust.indexOf(a.role) - rolesByTrust.indexOf(b.role))
+    return mostTrustedFirst(answers)
   }
 
   async #keysOfPin(cid: CID, { set }: Pin, options: Abortable): Promise<string[]> {
@@ -248,7 +218,7 @@ export class CustodyHistory {
     return { atMs, notBeforeMs, rank: lowestRank, root: undefined, pinRequests: ids, pin: undefined }
   }
 
-  /** A release, with immediate effect, of a group's manifests that rank below its present one. */
+  /** A release, with immediate effect, of a group's manifests that are older (of a lower `rank`) than its present one. */
   #releaseOfEarlierManifests(pin: GroupPin): Release {
     const atMs = wholeMs(this.#deps.clock.nowMs())
     return { atMs, notBeforeMs: 0, rank: rankOf(pin), root: pin.cid, pinRequests: undefined, pin: undefined }

@@ -12,42 +12,24 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
-import { acceptPartial, Inconclusive } from '../../../core/inconclusive.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { counted } from '../../../core/units.ts'
-import { hasAllBlocks, type Kind, walkBlocks } from '../../../core/walk.ts'
-import type { Context } from '../context.ts'
-import type { Coordinator } from '../coordinator/coordinator.ts'
+import { type Kind, walkBlocks } from '../../../core/walk.ts'
 import { removalOfAll } from '../coordinator/holder-changes.ts'
 import type { TrackedPin } from '../coordinator/tracked-pin.ts'
 import { PinsError } from '../errors.ts'
-import { pinLimits } from '../limits.ts'
-import {
-  copiesOf,
-  type GroupPin,
-  isGroup,
-  isWanted,
-  keysOfSet,
-  mergePins,
-  offloadersOf,
-  type Pin,
-  pinKey,
-  pinOf,
-  pinPrefix,
-  setOfKey,
-  withoutRequests,
-} from '../pin.ts'
+import { type GroupPin, isGroup, isWanted, keysOfSet, type Pin, pinKey, pinPrefix, setOfKey } from '../pin.ts'
 import { holdersProve } from '../proof.ts'
 import { byHolders } from '../safety/deletion.ts'
 import { type GroupState, holdersOf, isUntracked, proversOf } from '../verdict.ts'
-import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
-import type { LocalGroups } from './local-groups.ts'
-import { isStuck } from './maintenance.ts'
-import { type GroupSet, stagedRequestId } from './record.ts'
+import type { GroupSet } from './record.ts'
+import { Regrouping } from './regrouping.ts'
 import { SetBuilder, type SetOptions } from './set-builder.ts'
-
-type PinSetsDeps = Context & { coordinator: Coordinator; groups: Groups; local: LocalGroups }
+import type { BuildOptions, PinSetsDeps } from './set-operations.ts'
+import { SetParents } from './set-parents.ts'
+import { hasRequests, isAligned, parentOf, withRequestsOf } from './set-records.ts'
 
 /** A sweep is due `alignMs` after the last one. Pretending that the last one ran at this time makes it due sooner. */
 function backdatedSweepMs(nowMs: number, { dueInMs }: { dueInMs: number }): number {
@@ -57,6 +39,8 @@ function backdatedSweepMs(nowMs: number, { dueInMs }: { dueInMs: number }): numb
 export class PinSets extends WakeableWorker {
   readonly name = 'pins that are held as groups'
   readonly #deps: PinSetsDeps
+  readonly #parents: SetParents
+  readonly #regrouping: Regrouping
   /** Keys of coordinated pins whose groups need a check. */
   readonly #due = new Set<string>()
   /** Roots that are announced because groups of them are held here. */
@@ -73,6 +57,8 @@ export class PinSets extends WakeableWorker {
   constructor(deps: PinSetsDeps) {
     super()
     this.#deps = deps
+    this.#parents = new SetParents(deps, this)
+    this.#regrouping = new Regrouping(deps, this)
     this.#sweptAtMs = backdatedSweepMs(deps.clock.monotonicMs(), { dueInMs: groupTimes.maintainMs })
   }
 
@@ -102,7 +88,7 @@ export class PinSets extends WakeableWorker {
     this.#retriedAtMs = Number.NEGATIVE_INFINITY
   }
 
-  /** True if content of this size is held as groups now. */
+  /** True if content of this size should be divided into groups: it is large, and no member needs an upgrade first. */
   async isGrouped(
     { sizeBytes, blocks = 0 }: { sizeBytes: number; blocks?: number | undefined },
     options: Abortable,
@@ -120,10 +106,7 @@ export class PinSets extends WakeableWorker {
   }
 
   /** Groups a DAG whose blocks are all here and kept. Throws NOT_KEPT if one is not. */
-  async build(
-    root: CID,
-    { sizeBytes, ...options }: Omit<SetOptions, 'setBytes'> & { sizeBytes: number },
-  ): Promise<SetBuilder> {
+  async build(root: CID, { sizeBytes, ...options }: BuildOptions): Promise<SetBuilder> {
     const { store } = this.#deps
     const builder = this.builder({
       ...options,
@@ -244,17 +227,17 @@ export class PinSets extends WakeableWorker {
 
     for (const [id, groupPin] of groupBySet) {
       const failure = `could not compare the set ${id} with its pin's record`
-      await this.#checkParent(groupPin, signal).catch(this.#sweepAgain(failure, signal))
+      await this.#parents.check(groupPin, signal).catch(this.#sweepAgain(failure, signal))
     }
 
     for (const key of this.#deps.holdings.ownKeys()) {
       const failure = `could not check or rebuild the groups of ${key}`
-      await this.#rebuild(key, signal).catch(this.#sweepAgain(failure, signal))
+      await this.#regrouping.rebuild(key, signal).catch(this.#sweepAgain(failure, signal))
     }
 
-    for (const key of this.#convertible()) {
+    for (const key of this.#regrouping.convertible()) {
       const failure = `${key} was not divided into groups`
-      await this.#convert(key, signal).catch(this.#sweepAgain(failure, signal))
+      await this.#regrouping.convert(key, signal).catch(this.#sweepAgain(failure, signal))
     }
   }
 
@@ -321,161 +304,6 @@ export class PinSets extends WakeableWorker {
   }
 
   /**
-   * Compares the set of `groupPin` with its parent's record. That record may be lost or deleted, may have been
-   * rewritten by an older potluck that knows no sets, or may name a newer set.
-   */
-  async #checkParent(groupPin: GroupPin, signal: AbortSignal): Promise<void> {
-    const { records, groups, presence } = this.#deps
-    const set = groupPin.group.set!
-    const parentKey = pinKey(CID.parse(groupPin.group.subject!))
-
-    // Act only on a reliable read. The parent counts as missing only if all the owners that were wanted have answered.
-    const record = await records.get(parentKey, { ownersOnly: true, signal })
-    if (record instanceof Inconclusive) return
-    const parent = pinOf(record)
-    const mayBeOutOfReach = !parent && record.acks < record.wanted
-    if (record.stale || mayBeOutOfReach) return
-
-    // The record has no trace of the parent, not even of a deletion. It was lost, so restore it from the group.
-    if (!parent && record.siblings.length === 0) {
-      await groups.update(parentKey, (stored) => stored ?? parentOf(groupPin), { signal })
-      return
-    }
-
-    // If the record was deleted, a holder has restored this group after the parent ended, so end the set. But first
-    // wait until the requesting machines have delivered their writes, which may include a new add of the pin.
-    if (!parent) {
-      const isDeleted = record.siblings.every(({ value }) => !value)
-      if (isDeleted && groupPin.pinRequests.every(({ by }) => presence.isCaughtUp(by))) await this.#endSet(set, signal)
-      return
-    }
-
-    if (parent.set?.id === set.id) return
-
-    // The parent names another set, or none. This set is needed until another one has proven copies of all its groups.
-    // `areJustified` is false for an empty list, so without another set, this one stays.
-    const otherGroups = parent.set ? await this.states(parent.set, { signal }) : []
-    const isReplaced = await groups.areJustified(otherGroups.map(byHolders), { signal })
-    if (isReplaced) await this.#endSet(set, signal)
-    else await this.align(parent, set, { signal })
-  }
-
-  /** Ends all pin requests of a set's groups. */
-  #endSet(set: GroupSet, signal: AbortSignal): Promise<void> {
-    const { groups, time } = this.#deps
-    const endAllRequests = (groupPin: GroupPin): Pin => withoutRequests(groupPin, () => true, time.nowMs())
-
-    return groups.updateAll(keysOfSet(set), endAllRequests, { signal })
-  }
-
-  /** Large ungrouped pins that this peer may convert: it is their first online holder, or added them. */
-  #convertible(): string[] {
-    const { holdings, groups, presence, self } = this.#deps
-    const isLarge = (pin: Pin | undefined): boolean => {
-      if (!pin) return false
-      if (pin.group || pin.set || pin.series) return false
-      return isWanted(pin) && pin.sizeBytes > groups.bytesMax
-    }
-    const isFirst = ({ holders }: Pin): boolean => {
-      const firstOnline = holders.find((peer) => presence.seesPeer(peer))
-      return firstOnline === undefined || firstOnline === self
-    }
-
-    const held = [...holdings.all()].filter(({ pin, isHeld }) => isHeld && isLarge(pin) && isFirst(pin))
-    const ownKeys = holdings.ownKeys().filter((key) => isLarge(holdings.ownPin(key)))
-    return [...new Set([...held.map(({ key }) => key), ...ownKeys])]
-  }
-
-  /** Divides a large ungrouped pin into groups, unless that has to wait or another machine should do it. */
-  async #convert(key: string, signal: AbortSignal): Promise<void> {
-    const { records, groups, holdings } = this.#deps
-    const pin = pinOf(acceptPartial(await records.get(key, { signal })))
-    if (!pin) return
-
-    // The pin has been converted already, and this machine only has to note its set.
-    if (pin.set) {
-      await holdings.notePlacement(key, pin)
-      return
-    }
-
-    const needsGroups = isWanted(pin) && (await this.isGrouped(pin, { signal }))
-    if (!needsGroups) return
-
-    // Wait until the record lists its proven holders, because only their copies count during the conversion.
-    if (pin.holders.length > 0 && !pin.proven) return this.sweepSoon()
-
-    // Wait for an offline holder. It could not prove the groups, so another member would fetch them in its place.
-    if (pin.holders.some((peer) => groups.isAwaited(peer))) return
-
-    // If this machine only added the pin, leave the conversion to a holder that is online.
-    const isHolder = holdings.get(key)?.isHeld
-    if (!isHolder && pin.proven?.some((peer) => !groups.isAway(peer))) return
-
-    await this.#buildNewSet(key, pin, pin.holders, signal)
-  }
-
-  /**
-   * Builds a new set from this machine's own copy of a pin, if a group has lost its record, its pin requests or its
-   * manifest. The manifest is lost when all holders of the group are.
-   */
-  async #rebuild(key: string, signal: AbortSignal): Promise<void> {
-    const { records, holdings, groups, membership } = this.#deps
-    const own = holdings.ownPin(key)
-    if (!own?.set) return
-
-    const states = await this.states(own.set, { signal })
-    const isHealthy = states.every((state) => !isStuck(state) && hasRequests(state))
-    if (isHealthy) return
-
-    const pin = pinOf(acceptPartial(await records.get(key, { signal })))
-    if (pin) await holdings.notePlacement(key, pin)
-
-    // A group without a record or pin request counts as lost only if all members are online. Otherwise its record may
-    // just be out of reach.
-    const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
-    let isBroken = !isAnyAway && !states.every(hasRequests)
-
-    // A group is stuck if its holders fail to fetch it. It needs a new set only if its manifest is lost, because the
-    // holders can get any other block from this machine.
-    for (const state of states.filter(isStuck)) {
-      if (isBroken) break
-      isBroken = await groups.isManifestLost(state.pin!, { signal })
-    }
-    if (!isBroken) return
-
-    const isSetInUse = pin?.set?.id === own.set.id && isWanted(pin)
-    if (isSetInUse) await this.#buildNewSet(key, pin, states.flatMap(holdersOf), signal)
-  }
-
-  async #buildNewSet(key: string, pin: Pin, holders: readonly PeerId[], signal: AbortSignal): Promise<void> {
-    const { groups, holdings, self } = this.#deps
-
-    // Check for all blocks first. Building publishes groups as it goes, so a failed attempt would leave records behind.
-    if (!(await hasAllBlocks(this.#deps, CID.parse(pin.cid), { signal }))) return
-
-    const how = {
-      sizeBytes: pin.sizeBytes,
-      holders,
-      copies: copiesOf(pin),
-      offload: offloadersOf(pin).has(self),
-      offloaders: offloadersOf(pin),
-      signal,
-    }
-    const builder = await this.build(CID.parse(pin.cid), how)
-
-    // Of two sets, a merge keeps the one with the higher stamp. So the new set replaces the old, but not a later one.
-    const stamp = pin.set ? pin.set.stamp + 1 : 0
-    const set = { ...builder.set, stamp }
-    const withNewSet = (stored: Pin | undefined) => stored && mergeInto(stored, { set })
-
-    const updated = await groups.update(key, withNewSet, { signal })
-    if (!updated) return
-
-    await holdings.notePlacement(key, updated)
-    await this.align(updated, set, { signal })
-  }
-
-  /**
    * Announces the roots of the pins whose groups are held here, as holders of ungrouped pins do, and withdraws the
    * roots that are no longer held. `isAgain` repeats the earlier announcements too.
    */
@@ -492,50 +320,5 @@ export class PinSets extends WakeableWorker {
 
     const toAnnounce = isAgain ? this.#announcedRoots : this.#announcedRoots.difference(before)
     for (const root of toAnnounce) await provide?.(CID.parse(root), true)
-  }
-}
-
-/**
- * Merges fields into a pin as if another machine had written them. Unlike overwriting them, this keeps the pin's other
- * requests, and does not revive those that have ended.
- */
-function mergeInto(pin: Pin, fields: Partial<Pin>): Pin {
-  return mergePins(pin, { ...pin, ...fields })
-}
-
-/** Copies a pin's requests to one of its groups, and ends the temporary request that kept it during the add. Pure. */
-export function withRequestsOf(groupPin: GroupPin, parent: Pin, nowMs: number): Pin {
-  const { cid, pinRequests, ended, label, set } = parent
-  const group = { ...groupPin.group, subject: cid, set }
-
-  const merged = mergeInto(groupPin, { pinRequests, ended, label, group })
-  return withoutRequests(merged, ({ id }) => id.startsWith(stagedRequestId), nowMs)
-}
-
-/** True if a group names its set, and copying the parent's requests to it would not change its own. */
-function isAligned(groupPin: GroupPin | undefined, parent: Pin): boolean {
-  if (groupPin?.group.set === undefined) return false
-
-  const idsOf = ({ pinRequests }: Pin): string => pinRequests.map(({ id }) => id).join()
-  const merged = mergeInto(groupPin, { pinRequests: parent.pinRequests, ended: parent.ended })
-  return idsOf(merged) === idsOf(groupPin)
-}
-
-/** True if the group has a record with at least one pin request. */
-function hasRequests({ pin }: GroupState): boolean {
-  return Boolean(pin?.pinRequests.length)
-}
-
-/** Reconstructs a parent's record from one of its groups. */
-function parentOf({ pinRequests, ended, label, group }: GroupPin): Pin {
-  const sizeBytes = group.placement.setBytes
-  return {
-    cid: group.subject!,
-    sizeBytes,
-    pinRequests: pinRequests.slice(0, pinLimits.requestsMax),
-    ended,
-    holders: [],
-    label,
-    set: group.set,
   }
 }

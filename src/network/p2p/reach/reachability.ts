@@ -13,11 +13,12 @@ import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
-import { ipOfAddress, isLocalAddress } from '../addresses.ts'
+import { ipOfAddress } from '../addresses.ts'
 import { isSameIpv6Network } from '../ip.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 import { remotePeerOf } from '../peer-id.ts'
 import type { DialBackAnswer } from './dial-back.ts'
+import { chooseAmong, networkOf } from './dial-back-choice.ts'
 import { confirmedAddresses, type DialBackResult, type Verdict, verdictOf } from './verdict.ts'
 
 export interface ReachabilityDeps {
@@ -179,27 +180,9 @@ export class Reachability extends WakeableWorker {
     }
 
     const coveredNetworks = [...this.#answers.keys()].map((peer) => networkOf(open.get(peer)))
-    return [...due, ...this.#chooseAmong(unasked, coveredNetworks)]
-  }
-
-  /**
-   * Prefers one new peer per network, public networks first. Several peers of one network add no information, and must
-   * not fill all slots.
-   */
-  #chooseAmong(unasked: readonly Connection[], coveredNetworks: readonly string[]): Connection[] {
-    const { dialBackAskedMax, dialBackNetworksMax } = networkLimits
-
-    const { inNewNetworks, others } = splitByNetwork(unasked, coveredNetworks)
-
-    // There are `dialBackAskedMax` slots for answers. Peers of new networks get `dialBackNetworksMax` extra ones.
-    const freeSlots = dialBackAskedMax - this.#currentAnswers.length
-    const chosen = inNewNetworks.slice(0, Math.max(0, freeSlots + dialBackNetworksMax))
-
-    const isOnePerNetwork = this.#deps.clock.monotonicMs() < this.#onePerNetworkUntilMs
-    if (isOnePerNetwork) return chosen
-
-    const slotsLeft = Math.max(0, freeSlots - inNewNetworks.length)
-    return [...chosen, ...others.slice(0, slotsLeft)]
+    const answerCount = this.#currentAnswers.length
+    const isOnePerNetwork = clock.monotonicMs() < this.#onePerNetworkUntilMs
+    return [...due, ...chooseAmong(unasked, { coveredNetworks, answerCount, isOnePerNetwork })]
   }
 
   async #ask(connection: Connection, addresses: string[], signal: AbortSignal): Promise<void> {
@@ -227,13 +210,13 @@ export class Reachability extends WakeableWorker {
     const failures = worked.length > 0 ? 0 : (previousAnswer?.failures ?? 0) + 1
     const waitMs = failures === 0 ? networkTimes.reachEveryMs : retryDelayMs(failures)
     const aheadMs = nowMs === undefined ? undefined : nowMs - clock.nowMs()
-    const update = { aheadMs, dueMs: clock.monotonicMs() + waitMs, failures, isOutdated: false }
+    const dueMs = clock.monotonicMs() + waitMs
 
     // Keep the previous result on the first failure after a success, which may only mean that a machine was busy.
     // Otherwise this peer would stop relaying, and all peers that use it would look for other relays.
     const isFirstFailure = failures === 1 && previousAnswer !== undefined && previousAnswer.worked.length > 0
     const result = isFirstFailure ? previousAnswer : { observed, worked }
-    this.#answers.set(peer, { ...result, ...update })
+    this.#answers.set(peer, { ...result, aheadMs, dueMs, failures, isOutdated: false })
   }
 
   /** Schedules the next request to a peer that gave no usable answer. */
@@ -278,24 +261,6 @@ export class Reachability extends WakeableWorker {
   }
 }
 
-/** Separates the first connection to each network that is not covered yet from the others. Public ones come first. */
-function splitByNetwork(
-  connections: readonly Connection[],
-  coveredNetworks: readonly string[],
-): { inNewNetworks: Connection[]; others: Connection[] } {
-  const networks = new Set(coveredNetworks)
-  const inNewNetworks: Connection[] = []
-  const others: Connection[] = []
-
-  for (const connection of connections.toSorted((a, b) => nearness(a) - nearness(b))) {
-    const network = networkOf(connection)
-    if (networks.has(network)) others.push(connection)
-    else inNewNetworks.push(connection)
-    networks.add(network)
-  }
-  return { inNewNetworks, others }
-}
-
 /**
  * The address to record for this peer, given the one that the other side has observed. A peer on our own IPv6 network
  * sees a public address without crossing the firewall, so its result counts as local.
@@ -317,18 +282,4 @@ function retryDelayMs(failures: number): number {
 /** With such a round trip, a dial-back times out even at a reachable address. Relays would then add to the load. */
 function isOverloaded({ rtt = 0 }: Connection): boolean {
   return rtt > networkTimes.pingSlowMs
-}
-
-/** A sort key that puts public addresses before local ones. */
-function nearness({ remoteAddr }: Connection): number {
-  return isLocalAddress(remoteAddr) ? 1 : 0
-}
-
-/** Groups connections by network: returns the first 16 bits of the remote IPv4 address, or 32 bits for IPv6. */
-function networkOf(connection: Connection | undefined): string {
-  const ip = connection && ipOfAddress(connection.remoteAddr)
-  if (!ip) return ''
-
-  const separator = ip.includes(':') ? ':' : '.'
-  return ip.split(separator).slice(0, 2).join(separator)
 }
