@@ -51,7 +51,7 @@ export type ReadRecord = PinRecord & { stale?: boolean; acks: number; wanted: nu
 export interface LocalPinRecords {
   /** Counts and digests of the records (summary.ts). */
   readonly tally: Tally
-  /** False while there are too few records to need a stored index. `due` then lists nothing. */
+  /** True once there are so many records that their index is stored on disk. Until then, `due` lists nothing. */
   readonly isIndexed: boolean
   peek(key: string): PinRecord
   keysIn(partition: number, prefix: string): string[]
@@ -64,7 +64,7 @@ export interface LocalPinRecords {
 
 /** The records of the cluster, as pins need them. */
 export interface PinRecords {
-  /** Without it, every pin stays in memory. */
+  /** Direct access to the records on this machine. If it is absent, every pin has to stay in memory. */
   readonly stored?: LocalPinRecords
   /** With `ownersOnly`, answers from stand-ins do not count, and `stale` means that too few owners answered. */
   get(key: string, options?: Abortable & { ownersOnly?: boolean }): Promise<Concluded<ReadRecord>>
@@ -104,11 +104,11 @@ export interface Roots {
   /** All roots, in no particular order. */
   list(): Iterable<CID>
   /**
-   * Durable when it resolves; the blocks must be held by a lease until then. `more` is part of the same transaction.
+   * Durable when it resolves; the blocks must be held by a lease until then. `change` is part of the same transaction.
    */
-  add(cid: CID, more?: RootsChange): Promise<void>
+  add(cid: CID, change?: RootsChange): Promise<void>
   /** Returns false if `cid` was not a root. Durable when it resolves. */
-  remove(cid: CID, more: RootsChange): Promise<boolean>
+  remove(cid: CID, change: RootsChange): Promise<boolean>
 }
 
 /** A block as a manifest lists it. */
@@ -157,7 +157,10 @@ export interface PinsDeps extends ActivityDeps {
   membership: Membership
   /** Default: everybody is an admin. */
   rights?: Rights
-  /** Selects a subset of members whose majority may repair copies, even without a majority of the whole cluster. */
+  /**
+   * Repairing copies usually needs a majority of all members online. A majority of the members that this selects is
+   * also enough. For encrypted content, it selects the storage machines.
+   */
   standby?: (peer: PeerId) => boolean
   records: PinRecords
   /** `whole` remembers the DAGs that recent fetches have found complete. */
@@ -183,8 +186,8 @@ export interface PinsDeps extends ActivityDeps {
   /** Stores which copies this peer holds or has agreed to hold. */
   table: TransactionalTable
   /**
-   * A peer has a second instance of the pins for encrypted content, the *vault*. That instance gets the `table` of the
-   * first one here, to look up the software versions of members that it has never met.
+   * A peer runs the pins twice: for readable content, and for encrypted content (the *vault*). Only the vault has this
+   * field. It is the other instance's `table`, which has the software versions of members that the vault has never met.
    */
   readableTable?: Table | undefined
   /** Stores this peer's locks, which remain when it leaves the cluster. Default: a part of `table`. */
@@ -265,8 +268,8 @@ export interface Shortage {
   /** Why the answer may be incomplete, although the members that it needs are online. */
   doubt?: Doubt | undefined
   /**
-   * Present if requested: the content that is at only one site, and the members that did not report. It includes even
-   * the folders that the request's `except` leaves out of the other fields.
+   * Present if requested. `onOne` is the content whose copies are all at one site, and `silent` the members that did
+   * not report. The request's `except`, which leaves folders out of the other fields, does not apply here.
    */
   sites?: { onOne: OnOneSite[]; silent: PeerId[] }
 }

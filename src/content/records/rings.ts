@@ -13,8 +13,8 @@ import { count, list, message, row, type Shape, text } from '../../core/shapes.t
 import { viewOf } from '../placement/ring.ts'
 import { peer } from './encoding.ts'
 import { invalid } from './errors.ts'
+import { isHandOffComplete } from './hand-off-progress.ts'
 import { recordLimits } from './limits.ts'
-import { majorityOf } from './quorum.ts'
 import { ringsRow } from './rows.ts'
 import type { Rules } from './rules.ts'
 import { recordOwners, recordOwnersIn } from './strict/voting.ts'
@@ -134,7 +134,7 @@ export class Rings {
     return owners
   }
 
-  /** False once this peer is leaving or has left. Records that it accepted as a stand-in would then be lost. */
+  /** False once this peer is leaving or has left. It must then not store records in place of an offline owner. */
   get stays(): boolean {
     const { membership } = this.#deps
     return membership.member(membership.self)?.state === 'joined'
@@ -155,8 +155,8 @@ export class Rings {
     if (this.#earlier.length === 0) return [present]
 
     const earlier = this.#earlier.map((view) => this.#withoutDeparted(recordOwners(view, partition, this.#copies)))
-    const answering = earlier.filter((owners) => owners.length > 0)
-    return this.#deps.rules.groups(present, answering)
+    const nonEmpty = earlier.filter((owners) => owners.length > 0)
+    return this.#deps.rules.groups(present, nonEmpty)
   }
 
   /** Members that come after the owners on the ring, and may stand in for them. */
@@ -181,10 +181,8 @@ export class Rings {
   }
 
   #findShared(peer: PeerId, copies: number): number[] {
+    // This peer's own partitions take a pass over the whole ring. Those shared with another peer are a subset of them.
     const { self } = this.#deps.membership
-
-    // `sharedWith(self)` lists this peer's own partitions, which takes a pass over the whole ring. For any other peer,
-    // it is enough to go through that cached list.
     const candidates = peer === self ? Array(partitionCount).keys() : this.sharedWith(self, copies)
     const ownersOf = recordOwnersIn(this.#present, copies)
 
@@ -216,29 +214,9 @@ export class Rings {
     await this.#save()
   }
 
-  // True if the hand-off from an earlier ring is complete. Any quorum of a partition's earlier owners has every write
-  // that a quorum acknowledged, so it is enough that one quorum has finished its hand-off.
-  #isSettled(view: View, done: ReadonlySet<PeerId>): boolean {
-    const stillMembers = new Set(this.#withoutDeparted(view.members.map(({ peer }) => peer)))
-    if (stillMembers.isSubsetOf(done)) return true
-    const knownAndDone = stillMembers.intersection(done)
-
-    const ownersThen = recordOwnersIn(view, this.#copies)
-    const ownersNow = recordOwnersIn(this.#present, this.#copies)
-    for (let partition = 0; partition < partitionCount; partition++) {
-      const former = ownersThen(partition)
-      const formerCount = countIn(former, stillMembers)
-      const finishedCount = countIn(former, knownAndDone)
-      const hasQuorumFinished = formerCount === 0 || finishedCount >= majorityOf(formerCount)
-      if (hasQuorumFinished) continue
-
-      // An unfinished hand-off matters only if the partition's owners have changed.
-      const present = ownersNow(partition)
-      const hasLostOwner = former.some((owner) => stillMembers.has(owner) && !present.includes(owner))
-      const haveOwnersChanged = hasLostOwner || formerCount !== present.length
-      if (haveOwnersChanged) return false
-    }
-    return true
+  #isSettled(earlier: View, done: ReadonlySet<PeerId>): boolean {
+    const remaining = new Set(this.#withoutDeparted(earlier.members.map(({ peer }) => peer)))
+    return isHandOffComplete({ earlier, present: this.#present, copies: this.#copies, remaining, done })
   }
 
   /** Omits members that were forgotten or have left, since they no longer answer. */
@@ -262,14 +240,6 @@ function knownRings({ table, membership }: RingsDeps, view: View): View[] {
   // A new member has no stored ring. It assumes an earlier ring without itself, whose owners hold its partitions.
   const others = view.members.filter(({ peer }) => peer !== membership.self)
   return others.length > 0 ? [viewOf(others)] : []
-}
-
-function countIn(peers: readonly PeerId[], set: ReadonlySet<PeerId>): number {
-  let count = 0
-  for (const peer of peers) {
-    if (set.has(peer)) count++
-  }
-  return count
 }
 
 function firstAtLeast(ascending: readonly number[], wanted: number): number {

@@ -10,8 +10,8 @@
 // `packs-SHARD/ID`. Each added disk has a *tag*, a letter with which the IDs of its files begin (file-ids.ts).
 
 import { constants } from 'node:fs'
-import { chmod, copyFile, type FileHandle, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { chmod, copyFile, type FileHandle, lstat, mkdir, open, rename, rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import { boundedCalls, type DiskCalls, onDisk, unbounded } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
 import { useFallback } from '../../base/failures.ts'
@@ -21,12 +21,14 @@ import type { Random } from '../../base/random.ts'
 import { sharingRetry } from '../../base/sharing-retry.ts'
 import { limits } from '../../core/limits.ts'
 import type { Clone } from '../../core/ports.ts'
+import { fileName, parseFileName, shardOf } from './block-file-names.ts'
 import { BlockMemory } from './block-memory.ts'
 import { DurableFiles } from './durable-files.ts'
 import { StoreError, writeError } from './errors.ts'
-import { homeTag, isPack, newFileId, tagOf } from './file-ids.ts'
+import { homeTag, isPack, newFileId } from './file-ids.ts'
 import type { HomeWatch } from './home-watch.ts'
 import { storeLimits } from './limits.ts'
+import { makeDirectory, namesIn, ShardDirectories } from './shard-directories.ts'
 import { syncDirectory } from './sync-directory.ts'
 
 /** Identifies a block's file by the block's catalog key and the file's ID. */
@@ -69,7 +71,7 @@ export interface BlockFiles {
   sizeOf(name: FileName): Promise<number | undefined>
   /** Reads the whole file, or the range `place`. Undefined if there is no such file. */
   read(name: FileName, place?: Place): Promise<Uint8Array | undefined>
-  /** Fills `bytes` from `offset` on. Returns the file's change time, or undefined if the file is too short. */
+  /** Fills `bytes` from `offset` on. Returns the later of the file's ctime and mtime; undefined if it is too short. */
   readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined>
   remove(names: FileName[]): Promise<void>
   /** Moves a damaged file to the quarantine directory, where the user can inspect it. */
@@ -114,10 +116,7 @@ export class DiskFiles implements BlockFiles {
    * the peer.
    */
   readonly #limitCalls: DiskCalls
-  /** By shard name: resolves when the shard's directory exists. */
-  readonly #shardCreations = new Map<string, Promise<void>>()
-  /** The sync of `#directory`, which makes its shard directories durable. Undefined if a new sync is needed. */
-  #shardNamesSynced: Promise<void> | undefined
+  readonly #shards: ShardDirectories
   /** IDs of files that are written but not yet in the catalog, and must not be taken for orphans. */
   readonly #underway = new Set<string>()
   /** Device numbers of the file systems whose files cannot be cloned to this disk. */
@@ -134,6 +133,12 @@ export class DiskFiles implements BlockFiles {
     this.#syncTogether = platform.syncFlushesDrive ? deps.trySyncWithOneFlush : undefined
     this.#random = deps.random
     this.#homeWatch = deps.home
+    this.#shards = new ShardDirectories({
+      directory: this.#directory,
+      isInHome: this.#tag === homeTag,
+      homeWatch: this.#homeWatch,
+      limitCalls: this.#limitCalls,
+    })
   }
 
   async write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
@@ -151,14 +156,14 @@ export class DiskFiles implements BlockFiles {
   }
 
   async #writeTo(shard: string, path: string, bytes: Uint8Array): Promise<void> {
-    await this.#makeShard(shard)
+    await this.#shards.create(shard)
     try {
       await this.#durable.write(path, bytes)
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw error
       // The shard directory was deleted, so recreate it. Later reads and checks detect the loss of its files.
-      this.#shardCreations.clear()
-      await this.#makeShard(shard)
+      this.#shards.forgetCreated()
+      await this.#shards.create(shard)
       await this.#durable.write(path, bytes)
     }
   }
@@ -176,7 +181,7 @@ export class DiskFiles implements BlockFiles {
     this.#underway.add(fileId)
 
     try {
-      await this.#makeShard(shardOf(name))
+      await this.#shards.create(shardOf(name))
       await whenFree(() => copyFile(path, to, constants.COPYFILE_FICLONE_FORCE))
       await chmod(to, 0o600)
 
@@ -209,7 +214,7 @@ export class DiskFiles implements BlockFiles {
 
   async #syncFilesAndNames(names: FileName[]): Promise<void> {
     // A clone's content was synced when it was made.
-    const needsSync = (name: FileName): boolean => name.key.byteLength > 0 || isPack(name.fileId)
+    const needsSync = (name: FileName): boolean => !isClone(name) || isPack(name.fileId)
     const written = names.filter(needsSync)
     const paths = written.map((name) => this.#path(name))
     const shards = Array.from(new Set(names.map(shardOf)), (shard) => join(this.#directory, shard))
@@ -222,7 +227,7 @@ export class DiskFiles implements BlockFiles {
     }
 
     await this.#durable.sync(paths, this.#limitCalls)
-    await this.#syncShardNames()
+    await this.#shards.syncNames()
     await Promise.all(shards.map((shard) => this.#limitCalls(() => syncDirectory(shard))))
   }
 
@@ -322,100 +327,13 @@ export class DiskFiles implements BlockFiles {
     return this.#underway.has(fileId)
   }
 
-  /** Makes the names of the shards durable. Callers share one sync, until a new shard is used or the sync fails. */
-  #syncShardNames(): Promise<void> {
-    if (this.#shardNamesSynced) return this.#shardNamesSynced
-
-    const synced = this.#limitCalls(() => syncDirectory(this.#directory))
-    this.#shardNamesSynced = synced
-
-    // Forget a failed sync, unless a newer one has replaced it, so that the next caller tries again.
-    synced.catch(() => {
-      if (this.#shardNamesSynced === synced) this.#shardNamesSynced = undefined
-    })
-    return synced
-  }
-
-  /** Creates a shard's directory at its first use. All callers share the result, unless it is a failure. */
-  #makeShard(shard: string): Promise<void> {
-    const existing = this.#shardCreations.get(shard)
-    if (existing) return existing
-
-    const creation = this.#makeDirectories(join(this.#directory, shard)).then(() => {
-      // Ask for a new sync even if the directory existed: the process that created it may have died before syncing it.
-      this.#shardNamesSynced = undefined
-    })
-    creation.catch(() => this.#shardCreations.delete(shard))
-    this.#shardCreations.set(shard, creation)
-    return creation
-  }
-
-  // Never creates the home directory itself: if that is gone, an empty one must not appear in its place.
-  async #makeDirectories(shard: string): Promise<void> {
-    this.#homeWatch.requireBlocks()
-    if (this.#tag === homeTag) {
-      const wasMissing = await makeDirectory(this.#directory)
-      if (wasMissing) await syncDirectory(dirname(this.#directory))
-    }
-    await makeDirectory(shard)
-  }
-
   #path(name: FileName): string {
     return join(this.#directory, shardOf(name), fileName(name))
   }
-}
-
-// Multihashes share a prefix (hash code and length), so the shard is taken from the last byte.
-function shardOf({ key, fileId }: FileName): string {
-  if (key.byteLength > 0) return Buffer.from(key.subarray(-1)).toString('hex')
-  return isPack(fileId) ? `packs-${fileId.at(-1)}` : 'clones'
-}
-
-function fileName({ key, fileId }: FileName): string {
-  const idWithoutTag = fileId.slice(tagOf(fileId).length)
-  if (key.byteLength === 0) return idWithoutTag
-
-  return `${Buffer.from(key).toString('base64url')}-${idWithoutTag}`
-}
-
-/**
- * `KEY-ID` or only `ID`. The key is in base64url. On an added disk, the ID lacks its first character, the disk's tag.
- */
-const homeFilePattern = /^(?:([\w-]+)-)?([0-9a-f]{12})$/
-const addedDiskFilePattern = /^(?:([\w-]+)-)?([0-9a-z]{11})$/
-
-function parseFileName(text: string, tag: string): FileName | undefined {
-  const pattern = tag === homeTag ? homeFilePattern : addedDiskFilePattern
-  const match = pattern.exec(text)
-  if (!match) return undefined
-
-  const [, key = '', id] = match
-  return { key: new Uint8Array(Buffer.from(key, 'base64url')), fileId: tag + id! }
 }
 
 /** Creates the directory for blocks if it is missing. */
 export async function makeBlocksDirectory(home: string): Promise<void> {
   await mkdir(join(home, 'blocks'), { recursive: true, mode: 0o700 })
   await syncDirectory(home)
-}
-
-/** Returns false if the directory already exists. */
-async function makeDirectory(path: string): Promise<boolean> {
-  try {
-    await mkdir(path, { mode: 0o700 })
-    return true
-  } catch (error) {
-    if (codeOf(error) !== 'EEXIST') throw error
-    return false
-  }
-}
-
-/** The names in a directory; empty if the path is missing or is a file. */
-async function namesIn(folder: string): Promise<string[]> {
-  try {
-    return await whenFree(() => readdir(folder))
-  } catch (error) {
-    if (!['ENOENT', 'ENOTDIR'].includes(codeOf(error) ?? '')) throw error
-    return []
-  }
 }

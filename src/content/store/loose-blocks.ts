@@ -1,6 +1,9 @@
 // Loose blocks are those that an application has put through the blockstore API. They belong to no root, count as held
 // for the cluster, and survive automatic garbage collections. Deleting a loose block only withdraws that protection,
 // because only a collection can tell whether anything else needs the block.
+//
+// A *lease* protects the blocks of a running write. Leases and blocks have a *generation*, a counter of the catalog,
+// and a lease covers every block of its own generation or a later one.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -16,6 +19,11 @@ export interface LooseSize {
   bytes: number
 }
 
+/** The result of a collection. `threshold` is the generation from which leases protected blocks against it. */
+interface Collected {
+  leased: { threshold: number }
+}
+
 export class LooseBlocks {
   readonly #catalog: Catalog
   readonly #kept: TransactionalTable
@@ -23,6 +31,7 @@ export class LooseBlocks {
   readonly #deleted: TransactionalTable
   /** False only if `#kept` is known to be empty, so that lookups can be skipped. */
   #mayKeepAny: boolean | undefined
+  /** Returns the generation of the oldest lease; undefined if there is none. */
   readonly #oldestLease: () => number | undefined
 
   constructor(catalog: Catalog, oldestLease: () => number | undefined) {
@@ -93,10 +102,7 @@ export class LooseBlocks {
   }
 
   /** Runs a collection. If the user requested it, all loose blocks lose their protection first. */
-  async during<T extends { leased: { threshold: number } }>(
-    { isRequested }: { isRequested: boolean },
-    collect: () => Promise<T>,
-  ): Promise<T> {
+  async during<T extends Collected>({ isRequested }: { isRequested: boolean }, collect: () => Promise<T>): Promise<T> {
     if (isRequested) await removeRows(this.#kept, batchesOf(this.#kept))
 
     const pendingDeletions = [...batchesOf(this.#deleted)]
@@ -109,10 +115,9 @@ export class LooseBlocks {
     return collected
   }
 
-  /** True if a lease (a running write's protection) of generation `threshold` covers the block. */
-  #isLeased(row: string, threshold = Number.POSITIVE_INFINITY): boolean {
+  #isLeased(row: string, leaseGeneration = Number.POSITIVE_INFINITY): boolean {
     const entry = this.#catalog.listed(Buffer.from(row, 'base64url'))
-    return entry !== undefined && entry.generation >= threshold
+    return entry !== undefined && entry.generation >= leaseGeneration
   }
 }
 

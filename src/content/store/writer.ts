@@ -25,7 +25,7 @@ import type { BlockReference, BlockStore, BlockWriter, Clone, CloneRange, Prepar
 import { cloneName, type FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import { staysInCatalog } from './disks/packs.ts'
-import type { Packed, SpreadFiles } from './disks/spread-files.ts'
+import type { SpreadFiles } from './disks/spread-files.ts'
 import { type Entry, isBrokenReference } from './entry.ts'
 import { diskGone, isUnreadable, StoreError, writeError } from './errors.ts'
 import { tagOf } from './file-ids.ts'
@@ -34,50 +34,7 @@ import { uses } from './locations.ts'
 import { applyPendingBlock, type PendingBlock } from './pending-block.ts'
 import type { StoreReferences } from './references.ts'
 import { packsOf } from './rewrite.ts'
-
-interface WaitingLocation {
-  key: Uint8Array
-  reference: BlockReference
-  /** Why the location is kept: one of `uses`. */
-  use: number
-}
-
-/** What waits for the next commit. */
-class Queue {
-  readonly blocks = new Map<string, PendingBlock>()
-  readonly locations: WaitingLocation[] = []
-  /** The bytes of `blocks` that are in memory. */
-  memoryBytes = 0
-  /** The bytes of `blocks` that are in written files. Bounding them limits what a crash loses of a long fetch. */
-  fileBytes = 0
-
-  get isEmpty(): boolean {
-    return this.blocks.size === 0 && this.locations.length === 0
-  }
-
-  get hasEnoughBlocks(): boolean {
-    return this.memoryBytes >= commitBytes || this.fileBytes >= commitFileBytes || this.blocks.size >= commitBlocks
-  }
-}
-
-/** The work of one commit. */
-interface Batch {
-  readonly blocks: readonly PendingBlock[]
-  readonly locations: readonly WaitingLocation[]
-  /** The bytes of `blocks` that are in memory. */
-  readonly bytes: number
-  /** Writes the caller's rows, in the same transaction. */
-  readonly writeRows: PreparedRows | undefined
-  /** Where the commit has put those small blocks that go into packs. */
-  readonly packed: Map<PendingBlock & { kind: 'inline' }, Packed>
-  /** What the commit has added to the lease's `newBytes`. */
-  newBytes: number
-}
-
-/** A commit starts when this many bytes are waiting in memory, or when one of the next two limits is reached. */
-const commitBytes = storeLimits.writeBytesMax / 4
-const commitFileBytes = 4 * storeLimits.writeBytesMax
-const commitBlocks = storeLimits.writeBlocksMax / 4
+import { type Batch, clonesOf, Queue, smallLeavesOf } from './write-queue.ts'
 
 type Reader = Pick<BlockStore, 'get' | 'unverified'>
 
@@ -152,7 +109,7 @@ export class StoreWriter implements BlockWriter {
 
     const key = block.cid.multihash.bytes
     // A concurrent call may have put the same block meanwhile.
-    if (this.#isPending(textOf(key), { mayRefer: false })) return
+    if (this.#isPending(textOf(key), { countsReference: false })) return
 
     const sizeBytes = block.bytes.byteLength
     this.#backlog.memoryBytes += sizeBytes
@@ -185,12 +142,12 @@ export class StoreWriter implements BlockWriter {
     this.#backlog.items++
     this.#queue.locations.push({ key, reference, use })
 
-    const needsEntry = use === uses.listed && !this.#isPending(textOf(key), { mayRefer: true })
+    const needsEntry = use === uses.listed && !this.#isPending(textOf(key), { countsReference: true })
     if (needsEntry) {
       this.#backlog.items++
       this.#enqueue({ kind: 'reference', key, sizeBytes: reference.length })
     }
-    if (this.#queue.locations.length >= commitBlocks) this.#commit()
+    if (this.#queue.hasEnoughLocations) this.#commit()
   }
 
   async clone(path: string): Promise<Clone | undefined> {
@@ -206,7 +163,7 @@ export class StoreWriter implements BlockWriter {
     this.#throwFailure()
 
     const key = cid.multihash.bytes
-    if (this.#isPending(textOf(key), { mayRefer: false })) return
+    if (this.#isPending(textOf(key), { countsReference: false })) return
 
     this.#backlog.items++
     this.#enqueue({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset })
@@ -218,7 +175,7 @@ export class StoreWriter implements BlockWriter {
 
     const key = cid.multihash.bytes
     const name = textOf(key)
-    if (this.#isPending(name, { mayRefer: true })) return true
+    if (this.#isPending(name, { countsReference: true })) return true
 
     const entry = this.#catalog.entry(key)
     if (!entry || isBrokenReference(entry)) return false
@@ -290,7 +247,7 @@ export class StoreWriter implements BlockWriter {
   async #isAlreadyStored(block: Block, options: Abortable): Promise<boolean> {
     this.#throwFailure()
     const { cid } = block
-    if (impliedBytes(cid) || this.#isPending(textOf(cid.multihash.bytes), { mayRefer: false })) return true
+    if (impliedBytes(cid) || this.#isPending(textOf(cid.multihash.bytes), { countsReference: false })) return true
 
     const entry = this.#catalog.entry(cid.multihash.bytes)
     if (!entry || entry.kind === 'reference') return false
@@ -302,7 +259,7 @@ export class StoreWriter implements BlockWriter {
       const stored = await this.#reader.unverified(cid, options)
       if (Buffer.compare(stored, bytes) === 0) return true
 
-      // The stored bytes differ. A verified read quarantines the corrupt copy.
+      // The bytes differ, so verify the stored copy. If it is corrupt, this quarantines it and throws.
       await this.#reader.get(cid, options)
       return true
     } catch (error) {
@@ -311,10 +268,13 @@ export class StoreWriter implements BlockWriter {
     }
   }
 
-  /** True if this writer is writing the block or has queued it. With `mayRefer`, a queued reference counts too. */
-  #isPending(name: string, { mayRefer }: { mayRefer: boolean }): boolean {
+  /** True if this writer is writing the block or has queued it, or with `countsReference` a reference to it. */
+  #isPending(name: string, { countsReference }: { countsReference: boolean }): boolean {
     if (this.#writing.has(name)) return true
-    return providesBlock(this.#queue.blocks.get(name), mayRefer) || providesBlock(this.#committing.get(name), mayRefer)
+    return (
+      providesBlock(this.#queue.blocks.get(name), countsReference) ||
+      providesBlock(this.#committing.get(name), countsReference)
+    )
   }
 
   #isFull(): boolean {
@@ -377,14 +337,7 @@ export class StoreWriter implements BlockWriter {
   #commit(writeRows?: PreparedRows): void {
     if (!writeRows && this.#queue.isEmpty) return
 
-    const batch: Batch = {
-      blocks: [...this.#queue.blocks.values()],
-      locations: this.#queue.locations,
-      bytes: this.#queue.memoryBytes,
-      writeRows,
-      packed: new Map(),
-      newBytes: 0,
-    }
+    const batch = this.#queue.toBatch(writeRows)
     this.#queue = new Queue()
 
     for (const pending of batch.blocks) {
@@ -411,6 +364,7 @@ export class StoreWriter implements BlockWriter {
 
       unneeded = await this.#catalog.change(() => this.#listBatch(batch))
     } catch (error) {
+      // Undo what `#listBatch` has added, if the transaction got that far.
       this.#leased.newBytes -= batch.newBytes
       this.#fail(error)
     }
@@ -472,20 +426,7 @@ export class StoreWriter implements BlockWriter {
   }
 }
 
-/** The blocks that go into packs if the store has added disks. Nodes stay in the catalog. */
-function smallLeavesOf(blocks: readonly PendingBlock[]): (PendingBlock & { kind: 'inline' })[] {
-  return blocks.filter((pending) => pending.kind === 'inline').filter(({ isNode }) => !isNode)
-}
-
-function clonesOf(blocks: readonly PendingBlock[]): FileName[] {
-  const fileIds = new Set<string>()
-  for (const pending of blocks) {
-    if (pending.kind === 'cloned') fileIds.add(pending.fileId)
-  }
-  return Array.from(fileIds, cloneName)
-}
-
-function providesBlock(pending: PendingBlock | undefined, mayRefer: boolean): boolean {
+function providesBlock(pending: PendingBlock | undefined, countsReference: boolean): boolean {
   if (!pending || pending.kind === 'touch') return false
-  return mayRefer || pending.kind !== 'reference'
+  return countsReference || pending.kind !== 'reference'
 }

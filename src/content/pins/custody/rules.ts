@@ -1,7 +1,6 @@
-// The pure rules of custody, in which a holder keeps content that is no longer pinned: what it remembers of a pin's
-// record, when a root may be freed, and which past folder states stay in its journal. A *release* here is an admin's
-// permission to end custody. The times in a release come from the admin's clock, and all others from the holder's.
-// A *rank* orders the successive manifests of a group. A *span* is the period in which one folder state was current.
+// The pure rules of custody. In custody, a holder keeps content that is no longer pinned, until an admin's *release*
+// permits freeing it. The rules say what a holder remembers of a pin's record, what a release covers, and which past
+// folder states stay in the holder's journal.
 
 import { parseCid } from '../../../core/cid.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -19,6 +18,7 @@ import { custodyLimits, custodyTimes } from './limits.ts'
  */
 const overflowId = ''
 
+/** A rank orders the successive manifests (lists of blocks) of a group. A pin without groups has the lowest. */
 export function rankOf({ group }: Pin): Rank {
   return group ? { revision: group.revision, rewrites: group.rewrites } : lowestRank
 }
@@ -58,8 +58,11 @@ function withRequest(requests: Observed['pinRequests'], id: string, nowMs: numbe
 /** The key of the pin that a record belongs to. Undefined for the groups of a folder or of an unfinished add. */
 function pinKeyOf(key: string, { group }: Pin): string | undefined {
   if (!group) return key
-  if (!isOfPin(key) || !group.set) return undefined
 
+  const isOfFinishedPin = isOfPin(key) && group.set !== undefined
+  if (!isOfFinishedPin) return undefined
+
+  // The subject of a pin's group is the pin's root.
   const subject = parseCid(group.subject)
   return subject && pinKey(subject)
 }
@@ -72,8 +75,8 @@ export function isSafeMove(rights: Pick<Rights, 'roleOf'>, copies: number, prove
 }
 
 /**
- * True if a release covers a root in custody or a state in the journal. A release names either pin requests or a rank.
- * It never covers what was pinned after it. "After" means by `skewMs` or more, since the two clocks may differ.
+ * True if a release covers a root in custody or a state in the journal. A release names either pin requests or a rank,
+ * and never covers what was pinned after it. Its time is by the admin's clock, which may be off by `skewMs`.
  */
 export function isReleased(
   release: Release,
@@ -88,8 +91,11 @@ export function isReleased(
 
   if (release.pinRequests) return coversRequests(release.pinRequests, release.atMs, observed.pinRequests)
 
-  const isSuperseded = compareRanks(kept.rank, release.rank) < 0 && kept.root !== release.root
-  return isSuperseded && observed.sinceMs < release.atMs + custodyTimes.skewMs
+  // A release by rank covers all older manifests, except the one that it names as `root`.
+  const isOlder = compareRanks(kept.rank, release.rank) < 0
+  const isExempt = kept.root === release.root
+  const wasSeenBeforeRelease = observed.sinceMs < release.atMs + custodyTimes.skewMs
+  return isOlder && !isExempt && wasSeenBeforeRelease
 }
 
 /** True if a release that lists `releasedIds` covers every pin request that the holder has seen. */
@@ -98,20 +104,24 @@ function coversRequests(releasedIds: readonly string[], releasedMs: number, seen
   const clearlyAfterMs = releasedMs + custodyTimes.skewMs
 
   return seen.every(({ id, seenMs }) => {
+    // A listed request is covered, unless it first appeared clearly after the release.
     if (releasedIds.includes(id)) return seenMs < clearlyAfterMs
 
-    // An old request is unlisted because a newer one had replaced it. A recent one may be unknown to the admin.
+    // An unlisted request is covered only if it is clearly older than the release: a newer request had then replaced
+    // it in the record. A more recent one may be missing just because the admin had not seen it yet.
     return seenMs < clearlyBeforeMs
   })
 }
 
+/** The retention period that an admin has stated. Without one, the longest claimed by a member, or the default. */
 export function folderPeriodMs({ statedMs, longestMs }: Period): number {
   return statedMs ?? Math.max(longestMs, custodyTimes.folderMs)
 }
 
 /**
- * True if the journal keeps a span: it must contain a time that is a multiple of the step for its age (see
- * `resolutions`). The result depends on no other span, so later writes cannot push a state out of the journal.
+ * True if the journal keeps a folder state that was current from `sinceMs` until `untilMs`. With a step of one hour,
+ * for example, it keeps the states that were current on the hour. The step depends on the state's age (`resolutions`).
+ * The result depends on no other state, so later writes cannot push a state out of the journal.
  */
 export function spansBoundary(sinceMs: number, untilMs: number, nowMs: number): boolean {
   const { stepMs } = custodyTimes.resolutions.find(({ ageMs }) => nowMs - untilMs < ageMs)!

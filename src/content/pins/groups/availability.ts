@@ -13,7 +13,10 @@ import type { Groups } from './groups.ts'
 import type { Contents } from './manifest.ts'
 import { sortedPeers } from './record.ts'
 
-/** Returns a lookup for the unavailable blocks of these groups; undefined if every block is available. */
+/**
+ * Returns undefined if every block of these groups is available. Otherwise the result's `absent` function picks the
+ * unavailable blocks out of any list, and `away` has the unreachable members that may have them.
+ */
 export async function lossesOf(
   { groups, random }: { groups: Groups; random: Random },
   states: readonly GroupState[],
@@ -23,6 +26,8 @@ export async function lossesOf(
   const { down = [], up = [] } = Object.groupBy(states, (state) => (isDown(state) ? 'down' : 'up'))
   const damaged = [...down, ...up.filter(({ pin }) => pin?.group.missing)]
   const peers = damaged.flatMap(peersOf)
+
+  // All results below share this `away` list, to which `askMembers` adds the members that do not answer.
   const { away, absent: askMembers } = probedLosses(groups, sortedPeers(peers), options)
 
   // Ask the members which blocks of the damaged groups they lack.
@@ -30,7 +35,7 @@ export async function lossesOf(
   let areManifestsKnown = true
   for (const state of damaged) {
     const contents = await contentsOf(groups, state, options)
-    areManifestsKnown &&= contents !== undefined
+    if (contents === undefined) areManifestsKnown = false
 
     const suspects = suspectsIn(contents, { isGroupDown: down.includes(state) })
     for (const cid of await askMembers(suspects)) absentBlocks.set(cid)

@@ -171,6 +171,8 @@ export class Groups {
    */
   async justified<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
     const { presence, clock } = this.#deps
+
+    // Only the cases that would be justified if every online member answered are worth asking about.
     const onlineProvers = new Set(cases.flatMap(({ provers }) => provers).filter((peer) => presence.seesPeer(peer)))
     const possibleCases = cases.filter((planned) => isJustified(planned, onlineProvers))
 
@@ -197,8 +199,9 @@ export class Groups {
 
   /** True if `cases` is not empty and `justified` accepts all of them. */
   async areJustified(cases: readonly Justification[], options: Abortable = {}): Promise<boolean> {
-    const isPromising = cases.length > 0 && cases.every((planned) => isJustified(planned, new Set(planned.provers)))
-    if (!isPromising) return false
+    // Ask nobody if some case would fail even with an answer from each of its provers.
+    const hasEnoughProvers = (planned: Justification): boolean => isJustified(planned, new Set(planned.provers))
+    if (cases.length === 0 || !cases.every(hasEnoughProvers)) return false
 
     const justified = await this.justified(cases, options)
     return justified.length === cases.length
@@ -218,20 +221,22 @@ export class Groups {
     const { sealing } = this.#deps
     if (!sealing || blocks.every(isSealed)) return await this.#probe(blocks, options)
 
-    // A plaintext block can have several sealed CIDs, its *names*. It is absent only if all of them are.
-    const elsewhere = blocks.filter((cid) => !sealing.store.readable.has(cid))
-    const plain = elsewhere.filter((cid) => !isSealed(cid))
-    const namesOfPlain = await sealing.namesOf(plain, options)
+    const remote = blocks.filter((cid) => !sealing.store.readable.has(cid))
+    const plain = remote.filter((cid) => !isSealed(cid))
+    const sealedForms = await sealing.namesOf(plain, options)
 
-    // A block that is sealed already is its own only name.
-    const namesByPlain = new Map(plain.map((cid, at) => [cid, namesOfPlain[at]!]))
-    const sought = elsewhere.map((cid) => ({ cid, names: namesByPlain.get(cid) ?? [cid] }))
-    const allNames = sought.flatMap(({ names }) => names)
+    // Members know a block only by its sealed CIDs, of which it can have several. It is absent only if all of them are.
+    const sealedFormsByPlain = new Map(plain.map((cid, at) => [cid, sealedForms[at]!]))
+    const sealedFormsOf = (cid: CID): CID[] => sealedFormsByPlain.get(cid) ?? [cid]
+    const sought = remote.map((cid) => ({ cid, forms: sealedFormsOf(cid) }))
 
-    const probed = await this.#probe(allNames, options)
-    const absentNames = new Set(probed.absent)
-    const absentBlocks = sought.filter(({ names }) => names.every((name) => absentNames.has(name)))
-    return { ...probed, absent: absentBlocks.map(({ cid }) => cid) }
+    const probed = await this.#probe(
+      sought.flatMap(({ forms }) => forms),
+      options,
+    )
+    const absentForms = new Set(probed.absent)
+    const absent = sought.filter(({ forms }) => forms.every((form) => absentForms.has(form)))
+    return { ...probed, absent: absent.map(({ cid }) => cid) }
   }
 
   async #probe(
@@ -253,6 +258,8 @@ export class Groups {
         signal?.throwIfAborted()
 
         if (!answer) silent.add(peer)
+
+        // The answer has one byte for each block, which is 1 if the member has it.
         stillAbsent.push(...batch.filter((_, at) => answer?.present[at] !== 1))
       }
       absent = stillAbsent
@@ -313,11 +320,13 @@ export class Groups {
       hints: this.reachable(pin.holders),
     })
 
+    // Errors of `readManifest` are only logged, so `get` notes here if every online member lacks a node.
     let isLost = false
     const get = async (cid: CID): Promise<Block> => {
       const { absent, isComplete } = await this.probe([cid], { ...options, first: pin.holders })
       if (absent.length === 0) return await session.get(cid, options)
-      isLost ||= isComplete
+
+      if (isComplete) isLost = true
       throw new PinsError('NOT_KEPT', `no member that answered has ${cid}`)
     }
 
