@@ -1,8 +1,5 @@
 // The admin's part of making a folder private: it creates the private folder, fills it, grants it to the members and
 // announces it in the plain folder's record. Until that record is written, the plain folder works as before everywhere.
-//
-// The new folder appears in three forms: `target` has its keys, store and records, `privateFolder` is the open folder
-// with its files, and `successor` opens it and copies plain states into it.
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Reporting } from '../../core/progress.ts'
@@ -45,6 +42,7 @@ export async function copyFirst(
     // Check for room first: the ledger keeps a folder forever, so none is created for an attempt that cannot succeed.
     const folderBytes = folder.state.state.top?.bytes ?? 0
     const room = await claimRoom(deps, folderBytes)
+    // This is only a check, so release the space at once.
     room?.[Symbol.dispose]()
 
     const { keys } = deps.private.deps
@@ -81,6 +79,9 @@ async function unusedFolder(
 /**
  * Publishes the private folder, grants access and records the conversion; returns an obstacle if it must wait. Throws
  * ROLE_REFUSED, DISK_FULL, FOLDER_PAUSED and the errors of writing a record.
+ *
+ * `successor.target` has the private folder's keys, store and records. `successor.open()` returns the folder with its
+ * files, and opens it only if it is not open yet.
  */
 export async function announce(
   deps: ConversionDeps,
@@ -102,6 +103,7 @@ export async function announce(
       keepMs: plainDefinition.keepMs,
       signal,
     })
+
   await copySettings(plain, await successor.open(), target, signal)
 
   // Merge the plain state only once, or a busy folder might never finish. Later edits follow when the directory moves.
@@ -110,26 +112,26 @@ export async function announce(
     if (!state.cid) await successor.mergePlain(plain.state.cid)
   }
 
-  const privateFolder = await successor.open()
+  const openTarget = await successor.open()
   // `takeOver` waits for a state to be encrypted and added to the private folder's groups.
-  const isTakenOver = await privateFolder.takeOver(signal)
+  const isTakenOver = await openTarget.takeOver(signal)
   if (!isTakenOver) {
-    const { cause, why } = await privateFolder.replication.status({ signal })
+    const { cause, why } = await openTarget.replication.status({ signal })
     if (cause === 'failing') throw new FoldersError('FOLDER_PAUSED', `the folder's blocks cannot be encrypted: ${why}`)
+
+    // Encryption is still running, so this machine cannot move to the private folder yet.
     return { waitingFor: 'move' }
   }
 
   // Publish the head before announcing. If this machine is then lost, the head is how other readers find the state.
-  await privateFolder.publishNow(signal)
+  await openTarget.publishNow(signal)
 
   await grantToReaders(deps, target, signal)
+
+  // Announce the conversion in the plain folder's definition.
   const converted = { ids: job.ids, to: target.id }
-  await deps.records.set(
-    name,
-    { id: job.ids[0]!, keepMs: plainDefinition.keepMs, converted },
-    plainDefinition.version,
-    { signal },
-  )
+  const definition = { id: job.ids[0]!, keepMs: plainDefinition.keepMs, converted }
+  await deps.records.set(name, definition, plainDefinition.version, { signal })
   return undefined
 }
 
@@ -146,21 +148,21 @@ async function grantToReaders(deps: ConversionDeps, target: PrivateFolder, signa
 
 async function copySettings(
   plain: OpenFolder,
-  privateFolder: OpenFolder,
+  openTarget: OpenFolder,
   { folders, name }: PrivateFolder,
   signal: AbortSignal,
 ): Promise<void> {
   await plain.retention.refresh(plain.ids, { signal })
   const { keepMs, historyMaxBytes } = plain.retention
-  if (keepMs !== privateFolder.retention.keepMs || historyMaxBytes !== privateFolder.retention.historyMaxBytes)
+  if (keepMs !== openTarget.retention.keepMs || historyMaxBytes !== openTarget.retention.historyMaxBytes)
     await folders.setRetention(name, { keepMs, historyMaxBytes: historyMaxBytes ?? 0 }, { signal })
 
   const reads = await readPolicyOf(plain, { signal })
-  if (reads !== (await readPolicyOf(privateFolder, { signal }))) await setReadPolicy(privateFolder, reads, { signal })
+  if (reads !== (await readPolicyOf(openTarget, { signal }))) await setReadPolicy(openTarget, reads, { signal })
 
   // Copy the list of removed snapshots, or the state of an offline machine would bring them back.
   await plain.kept.snapshots.removals.refresh({ signal })
   const { removed, dismissedMs } = plain.kept.snapshots.removals
-  const { removals } = privateFolder.kept.snapshots
+  const { removals } = openTarget.kept.snapshots
   if (!removed.isSubsetOf(removals.removed)) await removals.add([...removed], { dismissedMs, signal })
 }

@@ -1,13 +1,12 @@
-// Applies edits from a disk to the map. An edit replaces only the version that was on that disk; concurrent writes by
-// other machines stay beside it. When a file is edited, deleted or renamed, its conflict copies get rows of their own,
-// under the names by which they are shown. Otherwise one of them would take over the file's name.
+// Applies edits from a disk to the map, directory by directory. An edit replaces only the version that was on that
+// disk; concurrent writes by other machines stay beside it. When a file is edited, deleted or renamed, its conflict
+// copies get rows of their own, or one of them would take over the file's name.
 //
-// The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A dot
-// identifies one write, and a tag lists the dots and the row of the version that a disk has. To "end" an entry is to
-// turn it into a version. An entry is "stranded" if it was written under a name that has meanwhile been renamed.
+// The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). In an edit,
+// `now` is the new item, or undefined for a deletion, and `before` is the tag of the version that the disk had. A
+// *dot* identifies one write. An edit `isDistinct` if a different file has taken over the path.
 
 import { posix } from 'node:path'
-import { sameBytes } from '../../base/bytes.ts'
 import { invalid } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
 import type { Edit } from '../types.ts'
@@ -15,17 +14,23 @@ import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './direct
 import { addEntry, emptyRow, endEntries, isSameContent, isSameDot, isSuspect, keyOfDot } from './entries.ts'
 import { withExtensions } from './extensions.ts'
 import { mapLimits } from './limits.ts'
-import type { Nodes } from './nodes.ts'
-import { departureOf, lastOf, linkRenames, type Rename, type Stranded } from './renames.ts'
+import { linkRenames, type Rename } from './link-renames.ts'
+import { isTakenByOtherRow, LoadedRows, type Rows } from './loaded-rows.ts'
+import { departureOf, lastOf, type Stranded } from './renames.ts'
+import {
+  actionFor,
+  isOwnWrite,
+  isSameItem,
+  liveDotsFor,
+  type Replaced,
+  type WriterIdentity,
+} from './replaced-entries.ts'
 import { hasConflict, isShown, shownOf } from './shown.ts'
 import { parseTag, type Tag, tagOf } from './tags.ts'
 import type { Directory, Dot, Entry, Row, State, StoredItem } from './types.ts'
 
-export interface Author {
-  writer: string
+export interface Author extends WriterIdentity {
   nowMs: number
-  /** Recognizes this disk's own writes, also under earlier writer IDs. Default: all writes by `writer`. */
-  disk?: { isFromDisk(dot: Dot): boolean } | undefined
   /**
    * True if the edits come from stranded.ts, which moves stranded entries to the renamed path. The entries that stay
    * behind in a row then keep its name, instead of becoming conflict copies as they would after a user's deletion.
@@ -59,10 +64,10 @@ export async function editState(
   top = await editing.recordRenames(top)
 
   const tags = edits.map((_, index) => editing.tags.get(index))
-  const { stranded } = editing
+  const { stranded, writeCount } = editing.editor
   if (!editing.hasWritten) return { state, tags, stranded }
 
-  const vector = new Map(state.vector).set(author.writer, editing.writeCount)
+  const vector = new Map(state.vector).set(author.writer, writeCount)
   return { state: { ...state, vector, top }, tags, stranded }
 }
 
@@ -92,59 +97,12 @@ interface RowEdit {
   tag: Tag | undefined
 }
 
-/** The live entries that an edit replaces. */
-interface Replaced {
-  tag: Tag | undefined
-  /** The name of their row. It differs from the edit's name if they were shown as a conflict copy. */
-  rowName: string
-  dots: Set<string>
-}
-
-type Rows = Map<string, Row>
-
-/** The rows of one directory that edits have touched, as they are now and as they were read. */
-class LoadedRows {
-  readonly rows: Rows = new Map()
-  readonly before = new Map<string, Row>()
-  readonly #nodes: Nodes
-  readonly #directory: Directory | undefined
-
-  constructor(nodes: Nodes, directory: Directory | undefined) {
-    this.#nodes = nodes
-    this.#directory = directory
-  }
-
-  async load(names: Iterable<string>): Promise<void> {
-    const missing = new Set(names).difference(this.rows)
-    if (missing.size === 0) return
-
-    const storedRows = await this.#nodes.rowsOf(this.#directory?.names, missing)
-    for (const name of missing) {
-      const row = storedRows.get(name) ?? emptyRow
-      this.rows.set(name, row)
-      this.before.set(name, row)
-    }
-  }
-
-  /** An edit may move conflict copies to rows of their own, and has to know which of their possible names are taken. */
-  async loadCopyNames(names: readonly string[]): Promise<void> {
-    let unknown = unknownCopyNames(this.rows, names)
-    while (unknown.length > 0) {
-      await this.load(unknown)
-      unknown = unknownCopyNames(this.rows, names)
-    }
-  }
-}
-
-/** One call of `editState`. It changes the rows, numbers the writes, and collects the results. */
+/** One call of `editState`. It loads the rows of each directory, has `editor` change them, and stores them. */
 class Editing {
   /** The tag of each edit's result, by the edit's index. */
   readonly tags = new Map<number, string>()
-  stranded: Stranded[] = []
-  /** The author's total number of writes, including those made here so far. */
-  writeCount: number
+  readonly editor: RowEditor
   readonly #countBefore: number
-  readonly #renames: Rename[] = []
   readonly #deps: UpdateDeps
   readonly #author: Author
 
@@ -152,11 +110,11 @@ class Editing {
     this.#deps = deps
     this.#author = author
     this.#countBefore = countBefore
-    this.writeCount = countBefore
+    this.editor = new RowEditor(author, countBefore)
   }
 
   get hasWritten(): boolean {
-    return this.writeCount > this.#countBefore
+    return this.editor.writeCount > this.#countBefore
   }
 
   /** Records the collected renames in the rows of their old paths, and returns the new top directory. */
@@ -164,11 +122,11 @@ class Editing {
     const linking = {
       nowMs: this.#author.nowMs,
       countBefore: this.#countBefore,
-      nextDot: () => this.#nextDot(),
+      nextDot: () => this.editor.nextDot(),
       isOwn: (dot: Dot) => isOwnWrite(this.#author, dot),
     }
-    const { top, stranded } = await linkRenames(this.#deps, edited, this.#renames, linking)
-    this.stranded = this.stranded.concat(stranded)
+    const { top, stranded } = await linkRenames(this.#deps, edited, this.editor.renames, linking)
+    this.editor.stranded = this.editor.stranded.concat(stranded)
     return top
   }
 
@@ -214,14 +172,14 @@ class Editing {
       if (hasConflict(rows.get(name)!)) await loaded.loadCopyNames([name])
 
       const isPlainDeletion = !edit.now && !edit.isDistinct && !this.#author.isMover
-      if (isPlainDeletion && tag?.row === name) this.#beforeDeletion(rows, name, tag, deleted)
+      if (isPlainDeletion && tag?.row === name) this.editor.beforeDeletion(rows, name, tag, deleted)
 
       if (edit.isSuspect) {
-        this.#addSuspect(rows, name, edit.now!)
+        this.editor.addSuspect(rows, name, edit.now!)
         continue
       }
 
-      const resultTag = this.#edit(rows, name, tag, edit)
+      const resultTag = this.editor.edit(rows, name, tag, edit)
       if (resultTag !== undefined) this.tags.set(edit.index, resultTag)
     }
   }
@@ -235,20 +193,35 @@ class Editing {
       const isGoneDirectory = lastEnded?.item.type === 'folder' && !isShown(row)
       if (isGoneDirectory && editsBelow.some(({ now }) => now)) {
         const path = editsBelow[0]!.names.slice(0, level + 1).join('/')
-        this.#noteStranded(path, row, lastEnded)
+        this.editor.noteStranded(path, row, lastEnded)
       }
 
       rows.set(name, { ...row, below: await this.applyBelow(row.below, editsBelow, level + 1) })
     }
   }
+}
+
+/** Changes rows, numbers the writes, and collects the renames and stranded entries. */
+class RowEditor {
+  /** The author's total number of writes, including those made here so far. */
+  writeCount: number
+  /** Entries that were written under a name that has meanwhile been renamed or deleted. */
+  stranded: Stranded[] = []
+  readonly renames: Rename[] = []
+  readonly #author: Author
+
+  constructor(author: Author, writeCount: number) {
+    this.#author = author
+    this.writeCount = writeCount
+  }
 
   /** Applies one edit to its row. Returns the tag of the result, or undefined if the edit leaves no item. */
-  #edit(rows: Rows, name: string, tag: Tag | undefined, edit: Edit): string | undefined {
+  edit(rows: Rows, name: string, tag: Tag | undefined, edit: Edit): string | undefined {
     const { now } = edit
     const replaced = this.#replacedBy(rows, name, tag)
 
     if (!now) {
-      if (replaced.dots.size > 0) this.#end(rows, [replaced.rowName, name], replaced.dots, this.#nextDot())
+      if (replaced.dots.size > 0) this.#end(rows, [replaced.rowName, name], replaced.dots, this.nextDot())
       return undefined
     }
 
@@ -287,10 +260,10 @@ class Editing {
     // The entry is stranded if the file that it edits had already been deleted or renamed.
     const goneBase = rowBefore.live.length === 0 ? rowBefore.past.find(isTagged) : undefined
     if (goneBase && goneBase.item.type !== 'folder' && !isDistinct)
-      this.#noteStranded(path, rowBefore, goneBase, [entry])
+      this.noteStranded(path, rowBefore, goneBase, [entry])
 
     if (origin) {
-      for (const source of [origin, ...alsoFrom]) this.#renames.push({ from: source, entry })
+      for (const source of [origin, ...alsoFrom]) this.renames.push({ from: source, entry })
     }
   }
 
@@ -301,13 +274,14 @@ class Editing {
     // An unrelated file that takes over the path must not look like an edit, so the old file gets its own deletion.
     const needsOwnDeletion = isDistinct && isFile && dots.size > 0 && !this.#author.isMover
     if (needsOwnDeletion) {
-      this.#end(rows, [rowName, name], dots, this.#nextDot())
-      return this.#nextDot()
+      this.#end(rows, [rowName, name], dots, this.nextDot())
+      return this.nextDot()
     }
 
-    const dot = this.#nextDot()
+    const dot = this.nextDot()
 
-    // Only an edit of the row's own file separates the conflict copies. If that file has moved away, they follow it.
+    // An edit of the row's own file first gives its conflict copies their own rows. If a different file has taken over
+    // the path (`isDistinct`), the copies stay in the row, so that they can follow the old file to its new path.
     const continuesFile = tag !== undefined && rowName === name && isFile && !isDistinct
     if (continuesFile) this.#moveCopiesToOwnRows(rows, name, dots)
 
@@ -316,26 +290,30 @@ class Editing {
   }
 
   /** Gives the conflict copies of a file that is about to be deleted their own rows, unless they are deleted too. */
-  #beforeDeletion(rows: Rows, name: string, { dots }: Tag, deleted: ReadonlySet<string>): void {
+  beforeDeletion(rows: Rows, name: string, { dots }: Tag, deleted: ReadonlySet<string>): void {
     const row = rows.get(name)!
     if (!hasConflict(row)) return
 
     const replacedDots = liveDotsFor(dots, this.#author, row)
-    // Check `below` too: a deleted directory may have no entry of its own, and exist only because it has contents.
-    if (replacedDots.size > 0 || row.below?.items) this.#moveCopiesToOwnRows(rows, name, replacedDots.union(deleted))
+    // A deleted directory may have no entry of its own, and exist only because it has contents.
+    const deletesSomething = replacedDots.size > 0 || Boolean(row.below?.items)
+    if (deletesSomething) this.#moveCopiesToOwnRows(rows, name, replacedDots.union(deleted))
   }
 
   /** Keeps content that may be damaged in the history only. Its own write ends it, so that it is never current. */
-  #addSuspect(rows: Rows, name: string, item: StoredItem): void {
+  addSuspect(rows: Rows, name: string, item: StoredItem): void {
     if (rows.get(name)!.past.some((version) => isSuspect(version) && isSameContent(version.item, item))) return
 
-    const dot = this.#nextDot()
+    const dot = this.nextDot()
     rows.set(name, addEntry(rows.get(name)!, { dot, item, atMs: this.#author.nowMs, isCopy: false }))
     this.#end(rows, [name], new Set([keyOfDot(dot)]), dot)
   }
 
-  #noteStranded(path: string, row: Row, base: Entry, entries?: Entry[]): void {
-    const departure = departureOf(row, lastOf(row, base))
+  /** Notes a write that was based on `base`, if that has been deleted or renamed since. */
+  noteStranded(path: string, row: Row, base: Entry, entries?: Entry[]): void {
+    // Follow the later edits of `base` to the deletion or rename that took it out of the row.
+    const latest = lastOf(row, base)
+    const departure = departureOf(row, latest)
     if (!departure) return
 
     const baseFile = base.item.type === 'folder' ? undefined : base
@@ -355,13 +333,14 @@ class Editing {
       // the row, where the order of the CIDs decides which content gets the name.
       if (!latest || shown.name === name) continue
 
-      const dot = this.#nextDot()
+      const dot = this.nextDot()
       this.#end(rows, [name], new Set(others.map((entry) => keyOfDot(entry.dot))), dot)
       const copy = { dot, item: shown.item, atMs: latest.atMs, isCopy: true }
       rows.set(shown.name, addEntry(rows.get(shown.name) ?? emptyRow, copy))
     }
   }
 
+  /** Turns the live entries with these dots into earlier versions, which the write `by` has replaced. */
   #end(rows: Rows, names: string[], dots: ReadonlySet<string>, by: Dot): void {
     for (const name of names) {
       const row = rows.get(name)!
@@ -370,82 +349,10 @@ class Editing {
     }
   }
 
-  #nextDot(): Dot {
+  nextDot(): Dot {
     this.writeCount++
     return { writer: this.#author.writer, count: this.writeCount }
   }
-}
-
-/**
- * Decides whether an edit that leaves an item writes a new entry, reuses the `existing` live entries that have the same
- * content, or is dropped.
- */
-function actionFor(edit: Edit, existing: readonly Entry[], replaced: Replaced): 'write' | 'reuse' | 'drop' {
-  const { now, isLate, isDistinct } = edit
-  const isUnchanged = existing.some(({ dot, item }) => replaced.dots.has(keyOfDot(dot)) && isSameItem(item, now!))
-
-  // A late edit writes a file again only to record where it was renamed from. That is void if the file has changed.
-  if (isLate) return isUnchanged ? 'write' : 'drop'
-
-  // The row has this content in an entry that the edit does not replace, as when another machine has added it.
-  const isAlreadyAdded = existing.length > 0 && replaced.dots.size === 0
-
-  // A distinct item is a different file that has taken over the path, so it is written even if it equals the old one.
-  if (isDistinct) return isAlreadyAdded && replaced.tag !== undefined ? 'reuse' : 'write'
-
-  return isAlreadyAdded || isUnchanged ? 'reuse' : 'write'
-}
-
-function isOwnWrite({ writer, disk }: Author, dot: Dot): boolean {
-  return disk?.isFromDisk(dot) ?? dot.writer === writer
-}
-
-/** The names that the conflict copies of these rows would get, except names that are already loaded into `rows`. */
-function unknownCopyNames(rows: Rows, names: readonly string[]): string[] {
-  return names
-    .filter((name) => hasConflict(rows.get(name)!))
-    .flatMap((name) => shownOf([name, rows.get(name)!], isTakenByOtherRow(rows, name)))
-    .map(({ name }) => name)
-    .filter((name) => !rows.has(name))
-}
-
-function isTakenByOtherRow(rows: Rows, name: string): (other: string) => boolean {
-  return (other) => other !== name && isShown(rows.get(other))
-}
-
-/**
- * The live dots that an edit replaces, given the `dots` of the version that the disk has. One of those may have ended
- * and still live on under a later dot:
- * - This disk has replaced it itself, and a crash kept it from recording the new tag.
- * - It is a conflict copy that has moved from `originalRow` to its own `row`. `originalRow` is given only for a copy.
- */
-function liveDotsFor(dots: ReadonlySet<string>, author: Author, row: Row, originalRow?: Row): Set<string> {
-  const rows = originalRow ? [row, originalRow] : [row]
-  const live = rows.flatMap(({ live }) => live)
-  const past = rows.flatMap(({ past }) => past)
-
-  const liveDots = new Set<string>()
-  const waiting = [...dots]
-  const seen = new Set(waiting)
-
-  // Follow each dot to the write that ended it, for as long as those writes continue the disk's version.
-  while (waiting.length > 0) {
-    const key = waiting.pop()!
-    if (live.some(({ dot }) => keyOfDot(dot) === key)) liveDots.add(key)
-
-    const version = past.find(({ dot }) => keyOfDot(dot) === key)
-    const endedBy = version?.by
-    if (!endedBy || seen.has(keyOfDot(endedBy))) continue
-
-    const isMovedCopy = (entry: Entry): boolean =>
-      entry.isCopy && isSameDot(entry.dot, endedBy) && isSameContent(entry.item, version.item)
-    const livesOn = isOwnWrite(author, endedBy) || (originalRow !== undefined && live.some(isMovedCopy))
-    if (!livesOn) continue
-
-    seen.add(keyOfDot(endedBy))
-    waiting.push(keyOfDot(endedBy))
-  }
-  return liveDots
 }
 
 /**
@@ -457,12 +364,4 @@ export function repeatsOf({ live, past }: Row, isBase: (version: Entry) => boole
     past.some((old) => old.by && isSameDot(old.by, dot) && isSameItem(old.item, item) && isBase(old))
 
   return live.filter((entry) => entry.item.type === 'file' && repeatsBase(entry))
-}
-
-/** Compares content and attributes. A disk does not store `extension`, so it is compared only if `b` has one. */
-function isSameItem(a: StoredItem, b: StoredItem): boolean {
-  if (b.extension && !(a.extension && sameBytes(a.extension, b.extension))) return false
-  if (a.type === 'file' && b.type === 'file') return a.mode === b.mode && a.mtimeMs === b.mtimeMs && isSameContent(a, b)
-  if (a.type === 'folder' && b.type === 'folder') return a.mode === b.mode
-  return isSameContent(a, b)
 }

@@ -34,16 +34,16 @@ import { SnapshotParts } from '../snapshots/parts.ts'
 import type { SnapshotsDeps } from '../snapshots/types.ts'
 import type { Headroom } from '../space/headroom.ts'
 import { StateLookup } from '../state/lookup.ts'
-import type { StatePolicy } from '../state/policy.ts'
 import { keptState } from '../state/roots.ts'
 import { SharedState, type StateDeps } from '../state/state.ts'
-import { isDiskWriter, Writers } from '../state/writers.ts'
+import { Writers } from '../state/writers.ts'
 import type { DiskOptions, FolderDisk, FolderState } from '../types.ts'
 import { Retention, type RetentionDeps } from '../versions/retention.ts'
 import { Arrival, untilListed } from './arrival.ts'
 import { Completeness } from './completeness.ts'
 import { noDisk, pausedDisk } from './idle-disks.ts'
 import { Lag } from './lag.ts'
+import { mayScanAtOnce, policyOf } from './opening-rules.ts'
 import { selectionKeeper } from './selection-keeper.ts'
 
 export type BeforeSnapshot = (folder: OpenFolder, signal: AbortSignal) => Promise<FindingInfo[]>
@@ -154,7 +154,10 @@ export class OpenFolder implements AsyncDisposable {
     const heads = new Map(before?.others.map((head) => [head.peer, head]))
     // The parts below are built before the folder. Their callbacks reach it through this variable once it exists.
     let folder: OpenFolder | undefined
-    const sources = () => peersOf(deps.membership, folder?.lag.likelySources([...heads.values()]) ?? heads.values())
+    const sources = (): PeerInfo[] => {
+      const likelyHeads = folder?.lag.likelySources([...heads.values()])
+      return peersOf(deps.membership, likelyHeads ?? heads.values())
+    }
     const isSafe = async (state: State) => (await folder?.replication.isSafe(state)) ?? false
 
     // Open the state.
@@ -236,6 +239,7 @@ export class OpenFolder implements AsyncDisposable {
     return this.#deps.pins.pool.upgrades.mayLackForm3
   }
 
+  /** True if the latest edits were sent directly to the holders, so that adding them to groups can wait. */
   get delaysGroups(): boolean {
     return this.replication.pushes.delaysGroups
   }
@@ -256,6 +260,7 @@ export class OpenFolder implements AsyncDisposable {
     return othersOf(this.#deps.membership, this.#heads.values())
   }
 
+  /** The head of another machine whose first scan has not arrived in full. */
   get firstScanner(): Head | undefined {
     return this.#subscriber.firstScanner
   }
@@ -325,9 +330,12 @@ export class OpenFolder implements AsyncDisposable {
     if (closedState) await this.state.join(closedState, { signal })
     await this.#subscriber.catchUp(signal)
 
+    // `doubt` is the error of a listing that may have missed heads. It matters only if there is no state to serve here.
     const { doubt, hasListedAll } = this.#subscriber
+    if (!doubt) return
+
     const hasOwnState = isView ? closedState !== undefined : this.#isLocal || hasListedAll
-    if (doubt && !hasOwnState) throw doubt
+    if (!hasOwnState) throw doubt
   }
 
   /** Machines whose first file list has not arrived yet. */
@@ -437,6 +445,7 @@ export class OpenFolder implements AsyncDisposable {
     const stateWorkers = this.#stateWorkers()
     if (!isPaused) workers.push(...stateWorkers)
 
+    // Without a directory or offline files, the workers may fall behind (see `lag`).
     const paced = this.disk === noDisk ? workers.map((worker) => this.lag.pacing(worker)) : workers
     runWorkers(this.#scope, { ...this.#deps, activity: this.activity }, paced)
     if (isPaused) return
@@ -452,27 +461,6 @@ export class OpenFolder implements AsyncDisposable {
     const gitWorkers = repairsGit ? [new GitRepairer({ ...this.#deps, state: this.state }, name)] : []
     const firstScan = this.completeness.isFirstScan ? [this.completeness] : []
     return [...firstScan, ...this.replication.workers, ...this.kept.workers, ...gitWorkers]
-  }
-}
-
-/** False if the first scan has to wait for the other machines' state. `before` is the folder's previous instance. */
-function mayScanAtOnce(state: SharedState, options: OpenFolderOptions, before: OpenFolder | undefined): boolean {
-  const hasAppliedState = state.done !== undefined
-  const hasScanned = hasAppliedState || state.state.vector.keys().some((writer) => isDiskWriter(options, writer))
-  const hasArrived = before !== undefined && before.options.path !== undefined && before.arrival.isComplete
-  return hasScanned || hasArrived
-}
-
-/** The folder's parts are built on its state, so `folder` returns undefined until the state and the disk are open. */
-function policyOf(folder: () => OpenFolder | undefined, { mode, isView, keepMs }: OpenFolderOptions): StatePolicy {
-  return {
-    followsRenames: mode !== 'receive' && !isView,
-    mayUpgrade: () => folder()?.replication.mayUpgrade ?? false,
-    requireUpgraded: async (feature, options) => await folder()?.replication.upgrades.requireForm3(feature, options),
-    longNamesRefusal: async (options) => await folder()?.replication.upgrades.longNamesRefusal(options),
-    keepMs: () => Math.min(keepMs, folder()?.retention.keepMs ?? 0),
-    expiry: () => folder()?.replication.expiry,
-    admit: (other) => folder()?.kept.admit(other) ?? other,
   }
 }
 

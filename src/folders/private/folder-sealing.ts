@@ -1,10 +1,12 @@
 // Encrypts (*seals*) and decrypts (*opens*) the blocks of one private folder.
 //
-// Other machines replicate the sealed blocks, which the folder's groups list by their sealed CIDs. A sealed block
-// begins with a *label*, the encrypted hash of its plaintext, so a reader can tell its plaintext CID from the label.
+// Each block has three CIDs:
+// - The *plaintext* CID, by which the folder refers to it.
+// - The *sealed* CID of its encrypted form, which other machines replicate. That form begins with a *label*, the
+//   encrypted hash of the plaintext, from which a reader can tell the plaintext CID.
+// - The *hidden* CID, under which this machine stores the plaintext. Outsiders cannot derive it (hidden-store.ts).
 //
-// This machine stores the plaintext, under a *hidden* CID that outsiders cannot derive (hidden-store.ts). An *alias*
-// maps each sealed CID to that hidden CID and a key, so that the store can recreate the sealed block on request.
+// An *alias* maps a sealed CID to the hidden CID and a key, so that the store can recreate the sealed block on request.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -67,13 +69,11 @@ export class FolderSealing implements Sealing, Disposable {
         if (!plain) return
 
         const key = await keys.current(this.#id)
-        const { cid: encryptedCid, label } = key.nameOf(plain.bytes, cid.multihash.digest)
-        aliases.add(encryptedCid, { hidden: store.hide(cid), keyId: key.id })
-        sealed[at] = {
-          cid: encryptedCid,
-          sizeBytes: plain.bytes.byteLength + sealingBytes,
-          label: new Uint8Array(label),
-        }
+        const sealedForm = key.nameOf(plain.bytes, cid.multihash.digest)
+        aliases.add(sealedForm.cid, { hidden: store.hide(cid), keyId: key.id })
+
+        const sizeBytes = plain.bytes.byteLength + sealingBytes
+        sealed[at] = { cid: sealedForm.cid, sizeBytes, label: new Uint8Array(sealedForm.label) }
       } finally {
         plain?.memory?.release()
       }
@@ -121,14 +121,7 @@ export class FolderSealing implements Sealing, Disposable {
     if (!actualCid.equals(cid.toV1())) return undefined
 
     aliases.add(sealed.cid, { hidden: store.hide(plainCid(opened.digest)), keyId: key.id })
-
-    // Memory from the store's writer is aligned, and so can be written to disk directly.
-    const memory = cid.code === codecs.raw ? lender?.lend?.(opened.plain.byteLength) : undefined
-    if (!memory) return Block.known(cid, opened.plain)
-
-    memory.bytes.set(opened.plain)
-    free(opened.plain)
-    return Block.known(cid, memory.bytes, memory)
+    return blockInLentMemory(cid, opened.plain, lender)
   }
 
   flush(): Promise<void> {
@@ -153,6 +146,7 @@ export class FolderSealing implements Sealing, Disposable {
     await using session = fetcher.session(subject, undefined, { ...options, hints: pool.groups.reachable() })
     const { absent } = await pool.groups.probe([subject, ...earlier], options)
 
+    // The state's blocks may be listed only in these manifests, so index those that some member still has.
     for (const root of earlier) {
       if (absent.includes(root)) continue
       await this.index
@@ -168,4 +162,14 @@ export class FolderSealing implements Sealing, Disposable {
     // A label does not record the codec. That of a state is DAG-CBOR.
     return plainCid(rawCid.multihash.digest, codecs.dagCbor)
   }
+}
+
+/** Moves a raw block into memory from the store's writer, if it lends any. That can be written to disk directly. */
+function blockInLentMemory(cid: CID, plain: Uint8Array, lender: Pick<BlockWriter, 'lend'> | undefined): Block {
+  const memory = cid.code === codecs.raw ? lender?.lend?.(plain.byteLength) : undefined
+  if (!memory) return Block.known(cid, plain)
+
+  memory.bytes.set(plain)
+  free(plain)
+  return Block.known(cid, memory.bytes, memory)
 }

@@ -2,7 +2,7 @@
 // although `a` still exists. To put it there, map/stranded-additions.ts needs two facts from the scans, which this file
 // finds: that `a` is now a different directory (`replacedAmong`), and to which version of `a` the file was added
 // (`enclosingDirectories`).
-import { isDiscarded } from '../../../map/renames.ts'
+import { isDiscarded } from '../../../map/discarded-paths.ts'
 import type { TaggedPath } from '../../../types.ts'
 import { type FileIndex, parentOf } from '../../index/file-index.ts'
 import type { Read } from '../../scan/read-items.ts'
@@ -18,12 +18,15 @@ export function replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string
   const changedDirectories = pathsWithOtherDirectory(read)
   if (changedDirectories.size === 0) return changedDirectories
 
-  // Begin with the directories that have changed through a move, from or to their path.
-  const renamedPaths = new Set(renamed.entries().flatMap(([to, { entry }]) => [to, entry.path]))
-  const replaced = changedDirectories.intersection(renamedPaths)
+  const newPathByOld = new Map<string, string>()
+  const movedFromOrTo = new Set<string>()
+  for (const [newPath, { entry }] of renamed) {
+    newPathByOld.set(entry.path, newPath)
+    movedFromOrTo.add(newPath).add(entry.path)
+  }
 
-  // Add the files that have left with them.
-  const newPathByOld = new Map(renamed.entries().map(([to, { entry }]) => [entry.path, to]))
+  // Begin with the directories that have changed through a move, and add the files that have left with them.
+  const replaced = changedDirectories.intersection(movedFromOrTo)
   for (const { inspected } of read) {
     const directory = parentOf(inspected.path)
     if (!replaced.has(directory)) continue
@@ -44,13 +47,15 @@ function pathsWithOtherDirectory(read: readonly Read[]): Set<string> {
   return paths
 }
 
-/** True if an indexed file has left its path, and its directory was moved to `newParent` without being discarded. */
+/** True if an indexed file has left its path, and its directory was moved to `newParent`. */
 function hasLeftWithParent({ path, entry, diskStat }: Read['inspected'], newParent: string | undefined): boolean {
   if (!entry || newParent === undefined) return false
 
-  // Judge by what is at the path now, or by what was there if it is empty.
-  const isDirectory = (diskStat ?? entry.stat).kind === 'folder'
-  if (isDirectory || isDiscarded(parentOf(path), newParent)) return false
+  const lastKnownStat = diskStat ?? entry.stat
+  if (lastKnownStat.kind === 'folder') return false
+
+  // A move into the trash or to a backup name does not count.
+  if (isDiscarded(parentOf(path), newParent)) return false
 
   const isStillThere = diskStat !== undefined && isSameObject(entry.stat, diskStat)
   return !isStillThere
@@ -65,18 +70,20 @@ export function enclosingDirectories(
   index: FileIndex,
   read: readonly Read[],
 ): (path: string) => TaggedPath | undefined {
-  // A cache. The root and the changed directories are entered beforehand, so that the search stops at them.
-  const enclosingByDirectory = new Map<string, TaggedPath | undefined>([['', undefined]])
-  for (const { inspected } of read)
-    if (inspected.entry?.item.type === 'folder') enclosingByDirectory.set(inspected.path, undefined)
+  const changedDirectories = new Set<string>()
+  for (const { inspected } of read) {
+    if (inspected.entry?.item.type === 'folder') changedDirectories.add(inspected.path)
+  }
 
+  const cache = new Map<string, TaggedPath | undefined>()
   const enclosing = (inner: string): TaggedPath | undefined => {
     const path = parentOf(inner)
-    if (enclosingByDirectory.has(path)) return enclosingByDirectory.get(path)
+    if (path === '' || changedDirectories.has(path)) return undefined
+    if (cache.has(path)) return cache.get(path)
 
     const tag = index.get(path)?.tag
     const directory = tag === undefined ? enclosing(path) : { path, tag }
-    enclosingByDirectory.set(path, directory)
+    cache.set(path, directory)
     return directory
   }
   return enclosing
