@@ -16,6 +16,9 @@ import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
 import type { S3Request } from './request.ts'
 
+/** Without the grant of an access key, `served.ifOpen` finds only folders that are not private. */
+const noGrant = undefined
+
 export async function getCors(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('read')
   const rules = decoded(corsRules, await bucket.document('cors'))
@@ -73,7 +76,7 @@ export class Cors {
     if (!origin || bucket === '' || response.hasHeader('access-control-allow-origin')) return
 
     const rules = await rulesOf(async () =>
-      grant ? await served.open(grant, bucket, 'read', { signal }) : served.ifOpen(undefined, bucket),
+      grant ? await served.open(grant, bucket, 'read', { signal }) : served.ifOpen(noGrant, bucket),
     )
     const headers = corsHeaders(rules, { origin, method, headers: [] }) ?? {}
     response.setHeaders(new Map(Object.entries(headers)))
@@ -89,7 +92,7 @@ export class Cors {
     signal: AbortSignal,
   ): Promise<OpenFolder | undefined> {
     const { keys, served } = this.#peer
-    const publicFolder = served.ifOpen(undefined, bucket)
+    const publicFolder = served.ifOpen(noGrant, bucket)
     if (publicFolder) return publicFolder
 
     const id = query.get('X-Amz-Credential')?.split('/')[0] ?? query.get('AWSAccessKeyId')
@@ -97,11 +100,16 @@ export class Cors {
 
     const grant = await keys.byId(id)
     const openFolder = grant && served.ifOpen(grant, bucket)
-    // Check the limit again: other lookups may have failed meanwhile.
-    if (!openFolder && this.#failedLookups.waitMs(incoming, id) > 0) return undefined
-    this.#failedLookups.note(incoming, id, openFolder !== undefined)
+    if (openFolder) {
+      this.#failedLookups.note(incoming, id, true)
+      return openFolder
+    }
 
-    if (openFolder) return openFolder
+    // Any other lookup counts as failed, even with a valid key, which limits how often a client can have folders opened.
+    // Check the limit again first: other lookups may have failed meanwhile.
+    if (this.#failedLookups.waitMs(incoming, id) > 0) return undefined
+    this.#failedLookups.note(incoming, id, false)
+
     return grant && (await served.open(grant, bucket, 'read', { signal }))
   }
 }

@@ -33,12 +33,15 @@ export async function answerForwarded(request: ForwardRequest, context: RequestC
   const { isPaused, mode } = folder.options
   const { view, takesForwarded } = online.objects!.committerOf(folder)
   const isWritable = folder.access === 'write' && mode === 'both' && !isPaused
-  if (!isWritable || !takesForwarded || view.id !== request.id) return { type: 'unavailable' }
+  if (!isWritable || !takesForwarded) return { type: 'unavailable' }
+
+  // A folder can have several IDs, each with a register. Both members must use the same one.
+  if (view.id !== request.id) return { type: 'unavailable' }
 
   return request.type === 'offer' ? await answerOffer(folder, request, context) : await commit(folder, request, context)
 }
 
-/** Says whether this member is ready to commit a write of `key`. It writes nothing yet. */
+/** Says whether this member is ready to commit a write of `key`. It commits nothing yet. */
 async function answerOffer(
   folder: OpenFolder,
   { key, edits }: Extract<ForwardRequest, { type: 'offer' }>,
@@ -53,10 +56,11 @@ async function answerOffer(
   const { era, preferred } = register
   if (preferred?.peer !== folder.self) return { type: 'unavailable' }
 
+  // If the answer to its write is lost, the sender needs an earlier ticket to find out whether it was committed.
   const lastTicket = preferred.tickets.at(-1)
   if (!lastTicket) return { type: 'unavailable' }
 
-  // After many writes in a row from one sender, that sender should become the preferred member.
+  // Count this write. After many in a row from one sender, that sender should become the preferred member.
   const shouldHandOver = preference.countWrite(from)
   if (shouldHandOver) {
     // The sender is about to name itself in the register, which makes the cached one outdated.
@@ -88,8 +92,10 @@ async function commit(
     const latest = await bucket.writeHere(write, { ticket, era })
     const configuration = await configurationOf(folder.state.nodes, folder.state.state)
 
-    if (latest && 'cid' in latest)
-      return { type: 'written', object: objectToSend(latest), marker: undefined, configuration }
+    const isObject = latest !== undefined && 'cid' in latest
+    if (isObject) return { type: 'written', object: objectToSend(latest), marker: undefined, configuration }
+
+    // The write was a deletion, which may have left a delete marker.
     return { type: 'written', object: undefined, marker: latest, configuration }
   } catch (error) {
     if (error instanceof DeclinedWrite) return { type: 'declined' }

@@ -1,9 +1,9 @@
-// Carries out the plan of folders/moves/plan.ts in a mount: when another machine moves a directory, this moves the
-// mount's ignored files in it too. A file whose new path is taken stays for good, and any other waits until it can
-// move. Each step is a rename to a free path, so after a crash a move is done exactly if its source is gone.
+// When another machine moves a directory, this moves the mount's *local* files in it too. Those are the ignored files,
+// which exist only on this machine. A file whose new path is taken is not moved; one that is in use is moved later.
 //
-// Ignored files are *local*: they stay on this machine. `due.targets` is the durable list of their moves that remain. A
-// plan has rounds of moves whose targets are free, and cycles of entries that want each other's paths.
+// `due.targets` is the durable list of the moves that remain. Each step is a rename to a free path, so after a crash a
+// move is done exactly if its source is gone. folders/moves/plan.ts orders the moves into rounds, whose targets are
+// free, and cycles, whose entries want each other's paths.
 import type { Clock } from '../../base/clock.ts'
 import { conflictName } from '../../folders/map/conflict-names.ts'
 import { withAncestors } from '../../folders/map/moved-directories.ts'
@@ -60,8 +60,10 @@ export class LocalMoves {
   async follow(): Promise<void> {
     const { due, journal, overlay, rules } = this.#deps
 
+    // Find the new moves, and drop those that are done.
     await due.update()
     await this.#saveProgress()
+
     // An ignore rule may match only a file's new path. Keep the file ignored at its old path until it has moved.
     await rules.keepLeftBehind(due.targets)
 
@@ -85,13 +87,15 @@ export class LocalMoves {
   async noteBatch(batch: readonly BatchEntry[]): Promise<void> {
     const { due, journal } = this.#deps
 
-    // These paths no longer have what the folder has there: something was created, deleted or moved to them.
-    const replaced = batch.filter(({ path, origin }) => origin?.path !== path)
-    const hasForgottenDirectory = due.forget(replaced.map(({ path }) => path))
+    // Forget the moves out of each directory that a program has created, deleted or replaced by a move.
+    const replaced = batch.filter((entry) => !isEditInPlace(entry))
+    const hasReplacedDirectory = due.forget(replaced.map(({ path }) => path))
 
-    // If two directories have swapped paths, the batch overwrites the local files of each. Their bytes then exist only
-    // in the journal's copies, so make those durable first.
-    if (hasForgottenDirectory && batch.some(({ local }) => local)) await journal.sync()
+    // The batch may then overwrite local files that it also moves, as when two directories swap paths. Their bytes would
+    // exist only in the journal's copies, so make those durable first.
+    const mayOverwriteLocalFiles = hasReplacedDirectory && batch.some(({ local }) => local)
+    if (mayOverwriteLocalFiles) await journal.sync()
+
     await due.save()
   }
 
@@ -162,7 +166,9 @@ export class LocalMoves {
       const first = cycle[0]!
       const temporaryPath = childOf(parentOf(first.target), conflictName(nameOf(first.target), 'a move', clock.nowMs()))
       const isFolder = local.entryAt(first.path)?.type === 'folder'
-      if (local.entryAt(temporaryPath) || !rules.matches(temporaryPath, isFolder)) continue
+      // The temporary path must be free and ignored. Otherwise this cycle is not broken.
+      const isUsable = !local.entryAt(temporaryPath) && rules.matches(temporaryPath, isFolder)
+      if (!isUsable) continue
 
       temporaryPaths.set(first, temporaryPath)
       due.targets.set(temporaryPath, first.target)
@@ -196,8 +202,14 @@ export class LocalMoves {
     if (overlay.isInUse(path)) return true
 
     const ancestors = withAncestors([parentOf(path)])
-    return ancestors.values().some((ancestor) => overlay.changed.has(overlay.placeAt(ancestor)!))
+    const hasUncommittedChange = (directory: string): boolean => overlay.changed.has(overlay.placeAt(directory)!)
+    return ancestors.values().some(hasUncommittedChange)
   }
+}
+
+/** True if the entry changes an item that the folder already has at the same path. */
+function isEditInPlace({ path, origin }: BatchEntry): boolean {
+  return origin?.path === path
 }
 
 function targetsOf({ rounds, cycles }: MoveOrder): Set<string> {

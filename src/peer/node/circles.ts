@@ -27,6 +27,8 @@ interface CirclesDeps {
 export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Circle> & Disposable {
   const { members, ledger, sync } = deps
   const isStorage = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
+
+  // A storage machine exchanges readable data with nobody, so its own readable circle lists only itself.
   const sharesReadableData = (peer: PeerId): boolean => !isStorage(peer) && !isStorage(members.self)
 
   // Only a machine that has always been a storage machine is an outsider. One that had another role may have voted or
@@ -35,6 +37,7 @@ export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Cir
 
   const readable = new Circle(deps, {
     includes: sharesReadableData,
+    // This machine is always listed. If it is a storage machine, it offers no space for readable data.
     adjust: (member) => (isStorage(member.peer) ? { ...member, capacity: 0 } : member),
     isOutsider,
   })
@@ -124,6 +127,7 @@ export class Circle {
     this.#listeners.emit({ view: hasViewChanged })
   }
 
+  /** A circle always lists this machine, whatever its role. */
   #isListed(peer: PeerId): boolean {
     return peer === this.#deps.members.self || this.includes(peer)
   }
@@ -148,6 +152,7 @@ export class Circle {
     const { members, ledger } = this.#deps
     const all = members.view()
     const { state } = ledger
+    // Without roles there are no storage machines, so both circles have all members.
     if (!ledger.hasRoles) return all
 
     const cached = this.#cached
@@ -164,12 +169,12 @@ export class Circle {
     const { members, ledger } = this.#deps
     const listed = all.members.filter(({ peer }) => this.#isListed(peer))
 
-    return viewOf(
-      listed.map((entry) => ({
-        ...entry,
-        capacity: this.#adjust(members.member(entry.peer)!).capacity,
-        ...(ledger.roleOf(entry.peer) === 'storage' && { isStorage: true }),
-      })),
-    )
+    // A view does not record liveness, so capacity is the only adjustment that applies to it.
+    const entries = listed.map((entry) => {
+      const { capacity } = this.#adjust(members.member(entry.peer)!)
+      const isStorage = ledger.roleOf(entry.peer) === 'storage'
+      return isStorage ? { ...entry, capacity, isStorage } : { ...entry, capacity }
+    })
+    return viewOf(entries)
   }
 }

@@ -14,15 +14,15 @@ import { CoreError } from '../../core/block.ts'
 import { openCalls as openCallsOverNetwork } from '../../core/calls/calls.ts'
 import { membersOnly, restricted } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Admission, AnswerCall, Calls, Network, Table } from '../../core/ports.ts'
+import type { AnswerCall, Calls, Network, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { type Members, type MembersDeps, type MembersOptions, openMembers } from '../../network/members/members.ts'
-import { Ledger, type LedgerLinks } from '../../network/rights/ledger.ts'
+import { Ledger } from '../../network/rights/ledger.ts'
 import { permitsReadable } from '../../network/rights/permits.ts'
 import { LedgerSync, ledgerProtocol } from '../../network/rights/sync.ts'
-import { watchZones } from '../home/zone-warnings.ts'
 import { type Circle, openCircles } from './circles.ts'
 import { nodeLimits, nodeTimes } from './limits.ts'
+import { admissionByRole, followChanges, linksOf, restUnderOverload } from './membership-wiring.ts'
 
 export interface ClusterPorts extends Omit<MembersDeps, 'table' | 'openCalls' | 'admissions'> {
   tables: { members: Table; records: Table }
@@ -104,7 +104,7 @@ export async function openMembership(
   await using scope = new Scope()
 
   const ledger = new Ledger({ table, signer, clock, log })
-  const admission = admissionByRole(ports.admission, ledger)
+  const roleAdmission = admissionByRole(ports.admission, ledger)
   const openUnrestrictedCalls = callOpenerOver({ network, clock, log })
 
   // The ledger's sync is built first, but needs three things that are built from it or after it:
@@ -131,20 +131,21 @@ export async function openMembership(
 
   // Register the ledger protocol before opening the members: others assume that an authenticated member without this
   // protocol runs an older release.
-  if (admission.proof()) {
+  const hasProofOfAdmission = Boolean(roleAdmission.proof())
+  if (hasProofOfAdmission) {
     ledgerCalls = scope.use(
       await openUnrestrictedCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }),
     )
   }
 
-  // Record writes do not count as activity here, so they do not make members probe each other more often. That is not
-  // needed, since a failed request starts a probe anyway.
+  // Only membership activity makes the members probe each other more often. Record writes need not, since a failed
+  // request starts a probe anyway.
   const activity = activities?.members
   const membersDeps = {
     network,
     broadcast,
     signer,
-    admission,
+    admission: roleAdmission,
     admissions: ledger,
     openCalls: openUnrestrictedCalls,
     table,
@@ -165,64 +166,6 @@ export async function openMembership(
   const loops = runWorkers(scope, { clock, log, activity }, workers)
   const closing = scope.move()
   return { members, ledger, circles, loops, [Symbol.asyncDispose]: () => closing.close() }
-}
-
-/**
- * Makes the workers of replication and upkeep rest between steps while the peer is overloaded. That leaves the
- * processor to the workers that keep the cluster together.
- */
-function restUnderOverload(activities: NonNullable<ClusterPorts['activities']>, members: Members): void {
-  activities.cluster.restMs = () => members.restMs
-  activities.store.restMs = () => members.restMs
-}
-
-/** With roles, a peer needs only a role in the ledger, since Noise has verified its identity and the network key. */
-function admissionByRole(bySecret: Admission, ledger: Ledger): Admission {
-  return {
-    proof: (to) => bySecret.proof(to),
-    proves(peer, proof) {
-      // The proof is still checked first, because the keyring records the result.
-      const hasSecret = bySecret.proves(peer, proof)
-      return (hasSecret || ledger.hasRoles) && ledger.roleOf(peer) !== undefined
-    },
-  }
-}
-
-/** Syncs the ledger, and counts it as activity, when the members, the ledger or the connections change. */
-function followChanges(
-  { network, activities, log }: Pick<ClusterPorts, 'network' | 'activities' | 'log'>,
-  { members, ledger, sync }: { members: Members; ledger: Ledger; sync: LedgerSync },
-  scope: Scope,
-): void {
-  scope.defer(network.onPeer(({ peer }) => sync.reset(peer)))
-  scope.defer(ledger.onChange(() => sync.wake()))
-  scope.defer(
-    members.onChange(() => {
-      if (!ledger.isEmpty) sync.wake()
-    }),
-  )
-
-  const noteActivity = (): void => activities?.members.note()
-  scope.defer(members.onChange(noteActivity))
-  scope.defer(watchZones(members, log))
-  scope.defer(ledger.onChange(noteActivity))
-  scope.defer(
-    network.onPeer(({ peer }) => {
-      if (members.member(peer)) noteActivity()
-    }),
-  )
-}
-
-function linksOf(members: Members, sync: LedgerSync): LedgerLinks {
-  const roster = (): { present: PeerId[]; former: PeerId[] } => {
-    const all = members.members()
-    const present = all.filter(({ state }) => state !== 'left').map(({ peer }) => peer)
-    const left = all.filter(({ state }) => state === 'left').map(({ peer }) => peer)
-
-    return { present, former: [...left, ...members.formerPeers()] }
-  }
-
-  return { roster, syncWith: (peer, options) => sync.syncWith(peer, options), push: () => sync.push() }
 }
 
 /** Returns a function that registers a request protocol which only the members of a circle may use. */

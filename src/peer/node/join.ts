@@ -8,17 +8,14 @@ import { equals } from 'uint8arrays/equals'
 import * as commands from '../../advice/commands.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { Random } from '../../base/random.ts'
-import type { Store } from '../../content/store/open.ts'
 import { nodesIn, underSetting } from '../../core/rendezvous.ts'
 import type { Role } from '../../core/rights.ts'
 import { isAddress } from '../../network/p2p/addresses.ts'
 import { NetError } from '../../network/p2p/errors.ts'
-import { identityFromSeed, newIdentity, peerIdOf } from '../../network/p2p/identity.ts'
+import { identityFromSeed, peerIdOf } from '../../network/p2p/identity.ts'
 import { clusterCharacters, decodeInvite, type Invite, type Ticket } from '../../network/p2p/secrets/invite.ts'
 import { decodeSecrets, encodeSecrets, type Secrets, secretsOf } from '../../network/p2p/secrets/secrets.ts'
-import { Ed25519Signer } from '../../network/p2p/signer.ts'
-import { Ledger, ledgerRows } from '../../network/rights/ledger.ts'
+import { ledgerRows } from '../../network/rights/ledger.ts'
 import { Graph } from '../../network/rights/resolve.ts'
 import { roleIn } from '../../network/rights/state.ts'
 import { decodeStatement } from '../../network/rights/statement.ts'
@@ -29,22 +26,14 @@ import { NodeError } from '../home/errors.ts'
 import { type Home, secretText } from '../home/home.ts'
 import { clusterTables } from '../home/tables.ts'
 import { type OwnLedger, requireNoPrivateFolders, requireNoReadableContent } from './access/own-content.ts'
-import { issuerOf, type RedeemDeps, type Redeemed, redeem, refused } from './access/redeem.ts'
+import { issuerOf, type Redeemed, redeem, refused } from './access/redeem.ts'
 import { arrivalDue } from './arriving.ts'
 import { departed, notDeparted } from './departure.ts'
 import { expectedByInvite, expectedRow } from './expected-members.ts'
 import { withFormerRights } from './former-rights.ts'
 import { isRenewal } from './membership.ts'
-import type { Online } from './online.ts'
 import { knowsOthers, withFormerMembers } from './open-network.ts'
-
-interface JoinDeps extends RedeemDeps {
-  home: Home
-  random: Random
-  store: Pick<Store, 'table' | 'pins'>
-}
-
-type Running = Pick<Online, 'components' | 'folders'> | undefined
+import { identityOf, type JoinDeps, knowsAny, ownLedger, type Running, sharesStatement } from './own-cluster.ts'
 
 interface Joining {
   bootstrap: string[]
@@ -109,7 +98,7 @@ export async function planJoin(
 
 /**
  * Decodes an invite, keeping only the addresses that this machine may use. The invite's `rendezvous` is adopted only if
- * the user has never set one. Throws INVITE_INVALID.
+ * the user has never set one. `isDeclined`: it names one, but the setting is `off`. Throws INVITE_INVALID.
  */
 export async function readInvite(
   home: Home,
@@ -145,9 +134,9 @@ export async function originOf(
   invite: Invite | Ticket,
   online: Running,
 ): Promise<'own' | 'outdated' | 'other'> {
-  const clusterId = isTicket(invite) && invite.cluster
-  const ownLedgerState = clusterId ? await ownLedger(deps, online) : undefined
-  const isInOwnLedger = ownLedgerState?.ledger.all().some(({ id }) => id.slice(0, clusterCharacters) === clusterId)
+  const clusterId = isTicket(invite) ? invite.cluster : undefined
+  const own = clusterId ? await ownLedger(deps, online) : undefined
+  const isInOwnLedger = own?.ledger.all().some(({ id }) => id.slice(0, clusterCharacters) === clusterId)
   if (isInOwnLedger) return 'own'
 
   const addresses = [...invite.addresses, ...(invite.further ?? [])]
@@ -162,14 +151,15 @@ export async function originOf(
 async function withSecret(deps: JoinDeps, invite: Invite, online: Running, options: Abortable): Promise<Joining> {
   const { key, generation, addresses } = invite
   const components = online?.components
-  const ownLedgerState = await ownLedger(deps, online)
+  const own = await ownLedger(deps, online)
 
+  // A running peer looks for the inviter among its members. Otherwise the stored members are searched.
   const isFromKnownMember = (): boolean => {
     if (components) return isRenewal(components, addresses)
-    return ownLedgerState !== undefined && knowsAny(deps, addresses)
+    return own !== undefined && knowsAny(deps, addresses)
   }
   const isSame = (await hasSecret(deps.home, key.bytes)) || isFromKnownMember()
-  if (!isSame) await requireNoPrivateFolders(ownLedgerState, options)
+  if (!isSame) await requireNoPrivateFolders(own, options)
 
   const plan = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, invite, isSame)
   if (components?.members.standing === 'forgotten') plan.change.files['identity.key'] = null
@@ -177,6 +167,7 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
   const mayBeForgotten = !online && key.kind === 'member' && knowsOthers(deps.store)
   if (mayBeForgotten) plan.change.tables[rejoinTable] = [[rejoinRow, rejoinValue]]
 
+  // Save the old ledger and keys that locked folders still need.
   return { ...plan, change: await withFormerRights(deps, plan.change) }
 }
 
@@ -199,17 +190,17 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   const self = peerIdOf(currentIdentity)
   if (issuer === self) throw ownTicketError()
 
-  const ownLedgerState = await ownLedger(deps, online)
-  const ledger = ownLedgerState?.ledger
+  const own = await ownLedger(deps, online)
+  const ledger = own?.ledger
   const components = online?.components
-  const requireNoLoss = await lossCheckOf(deps, ownLedgerState, options)
+  const requireNoLoss = await lossCheckOf(deps, own, options)
 
   // Guess the effects from the ticket. A machine keeps its role if it stays in its cluster under the same identity.
   // Without a ledger, the cluster has no roles yet, and the machine does not need one.
   const seemsSame = components ? isRenewal(components, ticket.addresses) : knowsAny(deps, ticket.addresses)
   const isForgotten = components?.members.standing === 'forgotten' || ledger?.standingOf(self) === 'forgotten'
-  const lacksRole = ledger !== undefined && ledger.roleOf(self) === undefined
-  const keepsRole = seemsSame && !isForgotten && !lacksRole
+  const isAdmitted = ledger === undefined || ledger.roleOf(self) !== undefined
+  const keepsRole = seemsSame && !isForgotten && isAdmitted
   await requireNoLoss({ isSame: seemsSame, becomesStorage: ticket.role === 'storage' && !keepsRole })
 
   const attempt = { currentIdentity, isForgotten, seemsSame, requireNoLoss }
@@ -223,6 +214,7 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   const plan = await changeTo(deps.home, redeemed, ticket, isSame)
   if (identity !== currentIdentity) plan.change.files['identity.key'] = secretText(identity)
 
+  // A machine that stays in its cluster may have kept a role other than the ticket's.
   const role = isSame ? roleInStatements(redeemed.statements, identity) : undefined
   const keptRole = role === ticket.role ? undefined : role
   return { ...plan, keptRole, change: await withFormerRights(deps, plan.change, identity) }
@@ -235,13 +227,13 @@ function ownTicketError(): NetError {
 /** Returns a check that throws if a join with the given effects would lose content of this machine. */
 async function lossCheckOf(
   { home, store }: JoinDeps,
-  ownLedgerState: OwnLedger | undefined,
+  own: OwnLedger | undefined,
   options: Abortable,
 ): Promise<LossCheck> {
   const isStorage = (await secretsIn(home))?.current.kind === 'storage'
 
   return async ({ isSame, becomesStorage }) => {
-    if (!isSame) await requireNoPrivateFolders(ownLedgerState, options)
+    if (!isSame) await requireNoPrivateFolders(own, options)
     if (becomesStorage && !isStorage) requireNoReadableContent(store)
   }
 }
@@ -333,51 +325,4 @@ export async function secretsIn(home: Home): Promise<Secrets | undefined> {
 async function hasSecret(home: Home, key: Uint8Array): Promise<boolean> {
   const held = await secretsIn(home)
   return held !== undefined && equals(held.current.bytes, key)
-}
-
-async function identityOf(home: Home): Promise<Uint8Array> {
-  const present = await home.readSecret('identity.key')
-  if (present) return present
-
-  const made = newIdentity()
-  await home.writeSecret('identity.key', made)
-  return made
-}
-
-/** This machine's ledger; undefined if it is empty. */
-async function ownLedger(deps: JoinDeps, online: Running): Promise<OwnLedger | undefined> {
-  if (online) {
-    const { ledger, members } = online.components
-    return ledger.isEmpty ? undefined : { ledger, self: members.self, folders: online.folders }
-  }
-
-  const { home, store, clock, log } = deps
-  const table = store.table(clusterTables.members)
-  // Look into the table first, because opening the ledger would create an identity.
-  if (!table.get(firstLedgerKey())) return undefined
-
-  const signer = new Ed25519Signer(await identityOf(home))
-  return { ledger: new Ledger({ table, signer, clock, log }), self: signer.self, folders: undefined }
-}
-
-/** The table key of a ledger's first statement. It does not depend on the statement, so an empty one will do. */
-function firstLedgerKey(): string {
-  const [key] = ledgerRows([new Uint8Array(0)])[0]!
-  return key
-}
-
-/** Whether one of these addresses belongs to a stored member. It works without a running peer. */
-function knowsAny({ store }: JoinDeps, addresses: readonly string[]): boolean {
-  const table = store.table(clusterTables.members)
-
-  return addresses.some((address) => {
-    // The address comes from an invite, so its peer ID is cut to a length that is safe for a table key.
-    const peer = address.split('/p2p/').at(-1)?.slice(0, 100)
-    return table.get(`entry/${peer}`) !== undefined
-  })
-}
-
-function sharesStatement(ledger: Ledger, statements: readonly Uint8Array[]): boolean {
-  const knownIds = new Set(ledger.all().map(({ id }) => id))
-  return statements.some((bytes) => knownIds.has(decodeStatement(bytes).id))
 }

@@ -13,31 +13,27 @@ import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { measureDag } from '../../content/files/read/dag.ts'
 import type { DagEstimate, DagSizes } from '../../content/files/read/dag-sizes.ts'
-import { PinsError, upgradeText } from '../../content/pins/errors.ts'
-import { isClusterPin, pinKey, registeredRow, repinnedPrefix, unpinnedPrefix } from '../../content/pins/pin.ts'
+import { PinsError } from '../../content/pins/errors.ts'
 import type { Pins } from '../../content/pins/pins.ts'
-import type { Roots } from '../../content/pins/ports.ts'
 import type { PinOptions, WaitOptions } from '../../content/pins/types.ts'
 import { FingerprintSet, seededHash } from '../../content/store/marks.ts'
 import type { Store } from '../../content/store/open.ts'
-import { otherVersionOf, parseCid } from '../../core/cid.ts'
+import { parseCid } from '../../core/cid.ts'
 import { limits } from '../../core/limits.ts'
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Progress } from '../../core/progress.ts'
 import { lastName, parseRef } from '../../core/ref.ts'
-import { superseded } from '../../core/roots.ts'
 import { times } from '../../core/times.ts'
-import { formatSize, lastDateMs } from '../../core/units.ts'
-import { sentenceOfTrouble } from '../../network/members/problems.ts'
+import { lastDateMs } from '../../core/units.ts'
 import { lostText } from '../health/findings/sentences.ts'
 import { lostFilesOfPin } from '../health/lost.ts'
 import { NodeError } from '../home/errors.ts'
-import { clusterTables } from '../home/tables.ts'
 import type { Components } from '../node/assemble.ts'
 import { requireMember } from '../node/membership.ts'
-import { rootsOf } from '../node/roots.ts'
-import { fewMembersNote, overruledNote } from './pin-notes.ts'
+import { otherLocalVersion, pinLocally, removeLocalRoot, rootsIn, unpinOneVersion } from './local-pins.ts'
+import { missingCopiesNote } from './missing-copies.ts'
+import { overruledNote } from './pin-notes.ts'
 import { requireWithin, type SizeLimit } from './size-limit.ts'
 
 export interface PinningDeps {
@@ -128,8 +124,10 @@ export async function pinContent(
     await pinLocally(pinning, cid, options.writer)
 
     const members = pinning.components?.members
-    const note = members?.standing === 'forgotten' && `only this machine keeps it: ${members.status()}`
-    return { ...localInfo(pinning, cid), ...(note && { note }) }
+    if (members?.standing !== 'forgotten') return localInfo(pinning, cid)
+
+    const note = `only this machine keeps it: ${members.status()}`
+    return { ...localInfo(pinning, cid), note }
   }
 
   const pinned = await pins.pin(cid, { ...clusterPinOptions(request, estimate), ...options })
@@ -168,21 +166,6 @@ async function estimateOf(
   if (estimate.dagBytes <= maxSize) return estimate
 
   return { ...estimate, dagBytes: (await measureDag(store, cid, { signal })).dagBytes }
-}
-
-/**
- * Adds a root to the local store. When this peer next runs as a member, it turns its local roots into cluster pins.
- * It would skip a root that it already keeps for a cluster pin, and the content would then be released when that pin
- * ends. So such a root gets a `repinned` row in the table.
- */
-async function pinLocally(pinning: PinningDeps, cid: CID, writer: PinOptions['writer']): Promise<void> {
-  const table = pinning.store.table(clusterTables.pins)
-  const repinned = isClusterPin(table, cid) ? [{ put: repinnedPrefix + cid.toString(), value: cid.bytes }] : []
-  // `registeredRow` says that every local root has a record in the cluster, which is no longer certain.
-  const rows = table.prepare([{ delete: registeredRow }, ...repinned])
-
-  // The rows are written in the same transaction as the root. No other root changes, so `edits` is empty.
-  await rootsIn(pinning).add(cid, { edits: [], reason: superseded, rows, writer, keepsOtherVersion: true })
 }
 
 /** The cluster's pins, if enough other members can take content while it is still being added; else undefined. */
@@ -325,12 +308,10 @@ export async function unpinContent(
   if (await pins?.unpin(cid, { isFinal: now, isAutomatic, onStillPinned, signal })) return info
   if (await pins?.isRemoved(cid, { signal })) throw notPinned(cid)
 
-  // Otherwise the pin is local. If both versions of its CID are pinned, the content stays: adding its root again under
-  // the other version drops only this one.
+  // Otherwise the pin is local.
   const otherVersion = otherLocalVersion(pinning, cid)
   if (otherVersion) {
-    const rows = pinning.store.table(clusterTables.pins).prepare([{ delete: repinnedPrefix + cid.toString() }])
-    await rootsIn(pinning).add(otherVersion, { edits: [], reason: superseded, rows })
+    await unpinOneVersion(pinning, { cid, kept: otherVersion })
     return { ...info, final: true, ...stillPinned(otherVersion.toString()) }
   }
 
@@ -340,30 +321,11 @@ export async function unpinContent(
   return { ...info, final: true }
 }
 
-/**
- * Removes a root from the local store, and returns whether it was there. If the root was kept for a cluster pin, a row
- * tells src/content/pins that it was unpinned here.
- */
-function removeLocalRoot(pinning: PinningDeps, cid: CID): Promise<boolean> {
-  const table = pinning.store.table(clusterTables.pins)
-  const unpinned = isClusterPin(table, cid) ? [{ put: unpinnedPrefix + pinKey(cid), value: cid.bytes }] : []
-  const rows = table.prepare(unpinned)
-  const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true }, rows } as const
-
-  return rootsIn(pinning).remove(cid, change)
-}
-
 function stillPinned(alsoAs: string): Pick<PinInfo, 'alsoAs' | 'note'> {
   return {
     alsoAs,
     note: `the content is still pinned under its other CID; '${commands.pinRm(alsoAs)}' unpins that too`,
   }
-}
-
-/** The other version of `cid`, if both are local pins. */
-function otherLocalVersion(pinning: PinningDeps, cid: CID): CID | undefined {
-  const versions = rootsIn(pinning).versionsOf?.(cid) ?? []
-  return versions.length > 1 ? otherVersionOf(cid) : undefined
 }
 
 export function unpinnedInfo(cid: string): PinInfo {
@@ -446,10 +408,6 @@ export function clusterPins({ components }: PinningDeps): Pins | undefined {
   return components?.members.standing === 'member' ? components.pins : undefined
 }
 
-function rootsIn({ components, store }: PinningDeps): Roots {
-  return components?.roots ?? rootsOf(store.pins)
-}
-
 function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
   const isHere = pinning.store.has(cid)
   const holders = isHere && pinning.components ? [pinning.components.members.self] : []
@@ -491,12 +449,6 @@ function canHold({ state, capacity }: Member): boolean {
   return state === 'joined' && capacity > 0
 }
 
-/** The largest capacity of any member. */
-function largestRoom({ components }: PinningDeps): number {
-  const members = components?.members.members().filter(({ state }) => state === 'joined') ?? []
-  return members.reduce((most, { capacity }) => Math.max(most, capacity), 0)
-}
-
 /** The default number of copies that other members must hold before an offloaded pin is released here. */
 function defaultOffloadCopies(pinning: PinningDeps): number {
   const possibleHolders = holdersPossible(pinning, pinning.components?.members.self)
@@ -516,47 +468,15 @@ function withNotes(
   request: PinRequestOptions,
   { status, pinned }: { status: PinInfo; pinned: PinInfo | undefined },
 ): PinInfo {
-  const notes = [pinned && overruledNote(request, pinned), missingCopiesNote(pinning, request, status)]
+  const cluster = {
+    members: pinning.components?.members,
+    pins: () => clusterPins(pinning),
+    countHolders: (except: PeerId | undefined) => holdersPossible(pinning, except),
+  }
+  const notes = [pinned && overruledNote(request, pinned), missingCopiesNote(cluster, request, status)]
   const note = notes.filter((text) => text !== undefined).join('; ')
 
   return { ...status, ...(pinned?.overruled && { overruled: pinned.overruled }), ...(note && { note }) }
-}
-
-// Explains why a pin lacks copies. Too few members are mentioned only if the caller asked for a number of copies,
-// because the default adapts to the size of the cluster.
-function missingCopiesNote(
-  pinning: PinningDeps,
-  { copies, offload }: PinRequestOptions,
-  status: PinInfo,
-): string | undefined {
-  const { held, places, why } = status
-  const { self, trouble } = pinning.components?.members ?? {}
-
-  if (trouble) {
-    const prefix = held === 1 ? 'only this machine keeps it: ' : ''
-    return `${prefix}${sentenceOfTrouble(trouble)}`
-  }
-
-  const sizeBytes = status.size ?? 0
-  const roomBytes = largestRoom(pinning)
-  if (sizeBytes > roomBytes && status.groups === undefined) return tooLargeNote(pinning, sizeBytes, roomBytes)
-
-  const possibleHolders = holdersPossible(pinning, offload ? self : undefined)
-  const isHindered = places.some(({ state }) => state === 'full' || state === 'away' || state === 'failing')
-  const lacksCopies = held < Math.min(status.copies, possibleHolders)
-  if (why !== undefined && isHindered && lacksCopies)
-    return `${held} of ${status.copies} copies are made, and no more can be made for now: ${why}`
-
-  if (copies === undefined || copies <= possibleHolders) return undefined
-  return fewMembersNote(possibleHolders, { offload })
-}
-
-function tooLargeNote(pinning: PinningDeps, sizeBytes: number, roomBytes: number): string {
-  const pendingUpgrades = clusterPins(pinning)?.pool.upgrades.pending() ?? []
-  const advice =
-    pendingUpgrades.length > 0 ? upgradeText('spreading it', pendingUpgrades) : "raise 'capacity' on some machines"
-
-  return `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(roomBytes)}; ${advice}`
 }
 
 function notPinned(cid: CID): NodeError {

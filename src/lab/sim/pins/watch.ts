@@ -5,25 +5,11 @@
 import { type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import type { FetchSession } from '../../../core/ports.ts'
 import type { Ports } from '../../../peer/node/assemble.ts'
-import { graceMs, type Peer, type PeerProgram, programOf } from '../peer/program.ts'
+import { type Peer, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
 import type { Pinned, PoolWorkload } from '../pool/workload.ts'
 import { type Moved, neededBytesOf } from './moves.ts'
-
-/** Members that reach one another, and are at most half of the cluster. */
-interface Minority {
-  /** The time by which these members must have detected that they are cut off. */
-  detectedByMs: number
-  /** The holders that these members' pin records list, as `holder of CID`. */
-  recorded: Set<string>
-}
-
-const isolationChecker = 'an isolated peer names no new holders'
-/** Time to detect a partition. A member that has just started or woken distrusts its measurements, and needs longer. */
-const noticeMs = 20_000
-const noticeAfterStartMs = 60_000
-/** An absence is counted this much early, since the other members measure from their last contact with the peer. */
-const absenceMarginMs = 5_000
+import { IsolationCheck, isolationChecker, LongAbsences, sidesOf } from './partitions.ts'
 
 /** By CID, the pins whose records a member owns. */
 export function pinsKnownTo(peer: Peer): Map<string, Pin> {
@@ -59,7 +45,7 @@ export class PinsWatch {
     this.#pool = pool
     this.#arrivals = new ArrivedBytes(stage)
     this.#absences = new LongAbsences(stage)
-    this.#isolation = new IsolationCheck(stage)
+    this.#isolation = new IsolationCheck(stage, pinsKnownTo)
     stage.judged.add(isolationChecker, 0)
   }
 
@@ -92,6 +78,7 @@ export class PinsWatch {
     this.#isolation.observe(awake, sides)
   }
 
+  /** The bytes that the members have fetched, and the bytes that they had to fetch (see `neededBytesOf`). */
   get moved(): Moved {
     let needed = 0
     for (const [pinned, { gains }] of this.#copies) needed += this.#neededBytesOf(pinned, gains)
@@ -106,12 +93,16 @@ export class PinsWatch {
     const { root, requests, blocks, sizeBytes } = pinned
     const countIn = (peers: readonly Peer[], peer: Peer): number => peers.filter((other) => other === peer).length
 
+    // A member has lost the pin as often as it has lost any one of its blocks.
+    const lossCountOf = (peer: Peer): number =>
+      Math.max(...blocks.map(({ cid }) => countIn(ledger.losersOf(cid), peer)))
+
     const ids = [...(this.#listedHolders.get(`${root}`) ?? [])]
     const listed = ids.flatMap((id) => cluster.peers.filter(({ peer }) => peer === id))
     const holders = listed.map((peer) => ({
       hasAdded: hasAdded(peer, pinned),
       isNewcomer: !this.#founders?.includes(peer),
-      losses: Math.max(...blocks.map(({ cid }) => countIn(ledger.losersOf(cid), peer))),
+      losses: lossCountOf(peer),
       absences: countIn(this.#absences.peers, peer),
     }))
 
@@ -171,6 +162,7 @@ class ArrivedBytes {
         this.#stored.add(key)
         if (storedBefore.has(key)) continue
 
+        // A member that has added the pin had its blocks from its user, unless it has lost them since.
         const isReplicated = !isAdder || this.#stage.ledger.losersOf(cid).includes(peer)
         if (isReplicated) arrivedSizes.set(key, bytes.byteLength)
       }
@@ -178,119 +170,4 @@ class ArrivedBytes {
 
     for (const sizeBytes of arrivedSizes.values()) this.total += sizeBytes
   }
-}
-
-/** Notes when a member is away from the majority for longer than the grace period. */
-class LongAbsences {
-  /** Lists a member once for each such absence. */
-  readonly peers: Peer[] = []
-  readonly #stage: Stage
-  readonly #ongoing = new Map<Peer, { sinceMs: number; isCounted: boolean }>()
-
-  constructor(stage: Stage) {
-    this.#stage = stage
-  }
-
-  observe(sides: readonly Peer[][]): void {
-    const { cluster, ledger } = this.#stage
-    const { nowMs } = cluster.time
-    const members = ledger.members()
-    const majority = sides.find((side) => 2 * side.length > members.length) ?? []
-
-    for (const peer of members) {
-      const absence = this.#ongoing.get(peer) ?? { sinceMs: nowMs, isCounted: false }
-      const isLong = nowMs - absence.sinceMs >= graceMs - absenceMarginMs
-      if (isLong && !absence.isCounted) {
-        absence.isCounted = true
-        this.peers.push(peer)
-      }
-
-      if (majority.includes(peer)) this.#ongoing.delete(peer)
-      else this.#ongoing.set(peer, absence)
-    }
-  }
-}
-
-/** Checks that a minority records no new holders once it has had time to detect that it is cut off. */
-class IsolationCheck {
-  readonly #stage: Stage
-  /** Since when each program has been running and awake. */
-  #upSinceMs = new Map<PeerProgram, number>()
-  /** By the names of their members. */
-  #minorities = new Map<string, Minority>()
-
-  constructor(stage: Stage) {
-    this.#stage = stage
-  }
-
-  observe(awake: readonly Peer[], sides: readonly Peer[][]): void {
-    const { nowMs } = this.#stage.cluster.time
-    this.#upSinceMs = new Map(awake.map(programOf).map((program) => [program, this.#upSinceMs.get(program) ?? nowMs]))
-
-    const before = this.#minorities
-    this.#minorities = new Map()
-    for (const side of sides) {
-      const isMajority = side.some((peer) => 2 * side.length > memberCountKnownTo(peer))
-      if (!isMajority) this.#checkMinority(side, before)
-    }
-  }
-
-  /** `before`: the minorities after the previous step. */
-  #checkMinority(side: readonly Peer[], before: ReadonlyMap<string, Minority>): void {
-    const { cluster, judged } = this.#stage
-    const { nowMs } = cluster.time
-    const name = side.map((peer) => peer.name).join(' ')
-    const lastStartMs = Math.max(...side.map((peer) => this.#upSinceMs.get(programOf(peer))!))
-    const recorded = holdersRecordedBy(side)
-
-    // If a member of this side has started or woken in this very step, the side counts as a new minority.
-    const earlier = lastStartMs === nowMs ? undefined : before.get(name)
-    if (!earlier) {
-      const hasStartedRecently = nowMs - lastStartMs < noticeAfterStartMs
-      const detectionMs = hasStartedRecently ? noticeAfterStartMs : noticeMs
-      this.#minorities.set(name, { detectedByMs: nowMs + detectionMs, recorded })
-      return
-    }
-
-    if (nowMs > earlier.detectedByMs) {
-      const [added] = recorded.difference(earlier.recorded)
-      judged.check(isolationChecker, !added, `${name} recorded ${added} while isolated`)
-    }
-    this.#minorities.set(name, { detectedByMs: earlier.detectedByMs, recorded })
-  }
-}
-
-function memberCountKnownTo(peer: Peer): number {
-  return programOf(peer).components.members.view().members.length
-}
-
-function holdersRecordedBy(side: readonly Peer[]): Set<string> {
-  const recorded = new Set<string>()
-  for (const peer of side) {
-    for (const { cid, holders } of pinsKnownTo(peer).values()) {
-      for (const holder of holders) recorded.add(`${holder} as a holder of ${cid}`)
-    }
-  }
-  return recorded
-}
-
-/** Groups peers into connected components. A link counts if it works in either direction. */
-function sidesOf({ cluster: { fabric } }: Stage, peers: Peer[]): Peer[][] {
-  const areLinked = (a: Peer, b: Peer): boolean =>
-    fabric.reaches(a.machine, b.machine) || fabric.reaches(b.machine, a.machine)
-  const unassignedPeers = new Set(peers)
-  const sides: Peer[][] = []
-
-  for (const first of unassignedPeers) {
-    unassignedPeers.delete(first)
-    const side = [first]
-    // This loop also visits the peers that it appends.
-    for (const peer of side) {
-      const neighbors = [...unassignedPeers].filter((other) => areLinked(peer, other))
-      for (const neighbor of neighbors) unassignedPeers.delete(neighbor)
-      side.push(...neighbors)
-    }
-    sides.push(side)
-  }
-  return sides
 }

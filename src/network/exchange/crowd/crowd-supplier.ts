@@ -18,6 +18,7 @@ import { type Referral, tagOf } from '../blocks-protocol.ts'
 import { exchangeLimits } from '../limits.ts'
 import type { Helped, Seeder, Supplier, SupplierEvents } from '../supplier.ts'
 import type { Crowd } from './crowd.ts'
+import { HelperCount } from './helper-count.ts'
 import { crowdLimits, crowdTimes } from './limits.ts'
 import { Patience, type Speed } from './patience.ts'
 import { ReferredStream } from './referred-stream.ts'
@@ -42,9 +43,6 @@ interface Request {
   referrals: number
 }
 
-/** How long the result of `helpersFor` is reused to decide whether referrals are accepted. */
-const reviewMs = 1_000
-
 export class CrowdSupplier implements Supplier {
   readonly peer: PeerId
   readonly #deps: CrowdSupplierDeps
@@ -63,8 +61,7 @@ export class CrowdSupplier implements Supplier {
   #measuring: AbortController | undefined
   /** When the seeder last sent an answer, or was given a request while it had none. */
   #busySinceMs = 0
-  /** The cache of `#helperCount`. `#pauseReferrals` sets it to 0 for a while. */
-  #helperAvailability = { count: 0, untilMs: Number.NEGATIVE_INFINITY }
+  readonly #helperCount: HelperCount
   #askedBlockCount = 0
   #isClosed = false
   #cancelCheck: (() => void) | undefined
@@ -76,6 +73,7 @@ export class CrowdSupplier implements Supplier {
   constructor(deps: CrowdSupplierDeps, attach: (events: SupplierEvents) => Seeder, events: SupplierEvents) {
     this.#deps = deps
     this.#events = events
+    this.#helperCount = new HelperCount(deps, () => deps.helpersFor(this.peer).length)
     this.#seeder = attach({
       ...events,
       onAnswer: (_cid, bytes, memory) => this.#onAnswer(bytes, memory),
@@ -92,10 +90,13 @@ export class CrowdSupplier implements Supplier {
     // Most fetches are for one small block, and need no crowd.
     this.#askedBlockCount += cids.length
     const isShared = this.#askedBlockCount > 1 && this.#acceptsReferrals()
-    if (isShared) for (const cid of cids) this.#deps.crowd.recent.expect(cid)
+    if (isShared) {
+      // Peers that are referred here for these blocks can then wait for them, until `#finishRequest`.
+      for (const cid of cids) this.#deps.crowd.recent.expect(cid)
+    }
 
     // Any peer that could help this one could also be referred to it.
-    const otherFetchers = this.#helperAvailability.count
+    const otherFetchers = this.#helperCount.last
     const requests = cids.map((cid) => ({ cid, isShared, otherFetchers, referrals: 0 }))
     this.#askSeeder(requests, isShared ? 'share' : 'want')
   }
@@ -118,20 +119,7 @@ export class CrowdSupplier implements Supplier {
   /** False if the seeder is so fast that helpers gain nothing, or there are no helpers. */
   #acceptsReferrals(): boolean {
     const isSeederFast = this.#speed.bytesPerSecond >= crowdLimits.fastBytesPerSecond
-    return !isSeederFast && this.#helperCount() > 0
-  }
-
-  /** The number of peers to which the seeder could refer. It is counted again once the cache has expired. */
-  #helperCount(): number {
-    const nowMs = this.#deps.clock.monotonicMs()
-    if (nowMs >= this.#helperAvailability.untilMs)
-      this.#helperAvailability = { count: this.#deps.helpersFor(this.peer).length, untilMs: nowMs + reviewMs }
-
-    return this.#helperAvailability.count
-  }
-
-  #pauseReferrals(): void {
-    this.#helperAvailability = { count: 0, untilMs: this.#deps.clock.monotonicMs() + crowdTimes.silentMs }
+    return !isSeederFast && this.#helperCount.current() > 0
   }
 
   #askSeeder(requests: Request[], question: 'want' | 'share'): void {
@@ -211,7 +199,7 @@ export class CrowdSupplier implements Supplier {
     }
 
     for (const helper of this.#helpers.values()) helper.send()
-    for (const tag of unusableTags) this.#seeder.refuse(this.#deps.crowd.refuse(tag, { isSlow: false }))
+    for (const tag of unusableTags) this.#stopReferralsTo(tag, { isSlow: false })
     this.#askAgain(requestsToRepeat)
     this.#checkSoon()
   }
@@ -243,9 +231,14 @@ export class CrowdSupplier implements Supplier {
     this.#deps.log.debug(`stopped fetching blocks from the helper ${helper.peer}: ${reason}`)
 
     // A helper that is itself waiting for the block is not at fault, so it is not reported to the seeder as slow.
-    const refusal = this.#deps.crowd.refuse(tag, { isSlow: !helper.isWaiting })
-    this.#seeder.refuse(refusal)
+    this.#stopReferralsTo(tag, { isSlow: !helper.isWaiting })
     this.#askAgain(helper.owed)
+  }
+
+  /** Notes that a helper is not to be used for a while, and tells the seeder. */
+  #stopReferralsTo(tag: number, { isSlow }: { isSlow: boolean }): void {
+    const refusal = this.#deps.crowd.refuse(tag, { isSlow })
+    this.#seeder.refuse(refusal)
   }
 
   #checkSoon(): void {
@@ -274,7 +267,7 @@ export class CrowdSupplier implements Supplier {
     else if (verdict === 'refuse') this.#refuseSlowHelper(oldestReferral.tag)
   }
 
-  /** True if the seeder has owed this peer its next block for a while. Asking it for more would then gain nothing. */
+  /** True if the seeder has owed this peer its next block for a while. Returning requests to it would gain nothing. */
   #isSeederBusy(): boolean {
     if (this.#seederRequests.length === 0) return false
 
@@ -285,7 +278,7 @@ export class CrowdSupplier implements Supplier {
   #refuseSlowHelper(tag: number): void {
     // If the seeder can send a whole window in less time than it takes to judge another helper, pause the referrals.
     const windowMs = this.#speed.msFor(exchangeLimits.fetchWindowBytes)
-    if (windowMs < crowdTimes.slackMs) this.#pauseReferrals()
+    if (windowMs < crowdTimes.slackMs) this.#helperCount.pause(crowdTimes.silentMs)
 
     this.#refuseHelper(tag, 'it is slower than the seeder')
   }

@@ -37,17 +37,24 @@ export async function spaceOf(folder: OpenFolder, options: Abortable & { measure
   const history = measured ?? { size: 0, largest: [] }
   const topDirectory = folder.state.state.top
   const sizes = { currentBytes: topDirectory?.bytes ?? 0, historyBytes: history.size }
-  // A folder that is not lean gets here only because its `headroom` has refused it space.
+  // A lean folder always blames its history. A waiting one has a `headroom`, since that is what refused it space.
   const blamesHistory = isLean || isHistoryToBlame(sizes, await folder.headroom!.space())
 
-  const { name } = folder.options
+  return { ...budget, history, shortage: shortageOf(folder.options.name, history, { isLean, blamesHistory }) }
+}
+
+function shortageOf(
+  name: string,
+  history: NonNullable<Space['history']>,
+  { isLean, blamesHistory }: { isLean: boolean; blamesHistory: boolean },
+): NonNullable<Space['shortage']> {
   const [largestFile] = history.largest
-  const trouble =
+  const { what, mend } =
     blamesHistory && largestFile
       ? historyTrouble(name, { isLean, historyBytes: history.size, largestPath: largestFile.path })
       : fullDiskTrouble(name, { isLean })
 
-  return { ...budget, history, shortage: { state: isLean ? 'lean' : 'waiting', why: trouble.what, mend: trouble.mend } }
+  return { state: isLean ? 'lean' : 'waiting', why: what, mend }
 }
 
 /** The size of the earlier versions, and the files with the largest share. Undefined if they cannot be read. */
@@ -75,6 +82,7 @@ export function requireBudget(historyMax: unknown): void {
   )
 }
 
+/** True if the store has refused the folder space, and its disk reports a failure or missing files. */
 function isWaitingForSpace({ headroom, options, disk }: OpenFolder): boolean {
   const { failure, missing } = disk.status()
   return headroom?.refused.has(options.id) === true && (failure !== undefined || missing.files > 0)

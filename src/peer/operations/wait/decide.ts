@@ -34,10 +34,12 @@ export function decide(reasons: readonly WaitReason[], before: FirstSeen, nowMs:
 }
 
 function patienceOf({ kind, copies, pin }: WaitReason): number {
-  // Be more patient with a folder that has no copies. Until replication has taken up a new change, the folder reports
-  // the obstacle of the previous change, although it may still get its first copies.
-  const awaitsFirstCopy = copies === 0 && pin === undefined
-  return awaitsFirstCopy ? Math.max(patienceMs[kind], waitLimits.firstCopyMs) : patienceMs[kind]
+  const isFolder = pin === undefined
+  const awaitsFirstCopy = isFolder && copies === 0
+  if (!awaitsFirstCopy) return patienceMs[kind]
+
+  // Right after a change, a folder may still report an obstacle from before it. Allow time for the first copy anyway.
+  return Math.max(patienceMs[kind], waitLimits.firstCopyMs)
 }
 
 /** The reasons to wait for a folder's copies. `hasHolder` is true if some member can hold a complete copy. */
@@ -53,37 +55,42 @@ export function replicationReasons(
     return [{ kind: 'lost', files: lost?.files, paths, peers: lost?.away }]
   }
 
-  // Waiting would not help: further copies need more members.
+  // If further copies need more members, waiting helps only for a first copy that some member can hold.
   const lacksMembers = state === 'waiting' && cause === 'members'
-  if (lacksMembers && (copies > 0 || !hasHolder)) return []
+  const mayGetFirstCopy = copies === 0 && hasHolder
+  if (lacksMembers && !mayGetFirstCopy) return []
 
   const kind = state === 'unknown' ? 'untracked' : obstacleOf(cause)
   return [{ kind, copies, wanted, why }]
 }
 
 export function pinReasons(info: PinInfo): WaitReason[] {
-  const { cid: pin, state, cause, held, open = 0, copies: wanted, size, places, why } = info
+  const { cid: pin, state, cause, held, open: openOnMachines = 0, copies: wanted, size, why } = info
   if (state === 'incomplete') return [{ kind: 'lost', pin }]
   // A null size marks a local pin, of which the cluster has no record yet.
   if (size === null) return [{ kind: 'untracked', pin, why }]
   if (state === 'held') return []
 
   const lacksMembers = state === 'waiting' && cause === 'members'
-  if (lacksMembers && held + open > 0) return []
+  const hasSomeCopy = held + openOnMachines > 0
+  if (lacksMembers && hasSomeCopy) return []
 
-  // If the pin reports an obstacle, count it as copying only while a member is fetching it. A member that was merely
-  // asked for a copy may never start, for example if it is cut off from the majority.
-  const isUnhindered = state === 'copying' && (why === undefined || cause === 'members')
-  const isCopying = isUnhindered || places.some((place) => place.state === 'fetching' || isUndecided(place))
-  const kind = isCopying ? 'copying' : obstacleOf(cause)
-
+  const kind = isCopying(info) ? 'copying' : obstacleOf(cause)
   return [{ kind, pin, copies: held, wanted, why }]
 }
 
+function isCopying({ state, cause, why, places }: PinInfo): boolean {
+  // A lack of members limits the number of copies, but does not hinder those that are being made.
+  const isHindered = why !== undefined && cause !== 'members'
+  if (state === 'copying' && !isHindered) return true
+
+  // A member that was merely asked for a copy does not count. It may never start, as when it is cut off.
+  return places.some((place) => place.state === 'fetching' || isUndecided(place))
+}
+
 /**
- * Whether there is no need to wait for the offline members that offer space: all of them are sleepers (machines that
- * are often off), and with their proven copies the content has as many as are wanted and possible. False if none is
- * offline.
+ * True if some members that offer space are offline, but need not be waited for. They must all be sleepers (machines
+ * that are often off), and there must be enough copies once theirs are counted (`copiesWithAway`).
  */
 export function sufficeWithSleepers(membership: Membership, copiesWithAway: number, wanted: number): boolean {
   const holders = membership.view().members.filter(({ capacity }) => capacity > 0)
@@ -93,6 +100,7 @@ export function sufficeWithSleepers(membership: Membership, copiesWithAway: numb
   return areOnlySleepersAway && hasPossibleCopies(copiesWithAway, wanted, holders.length)
 }
 
+/** A lack of members is not an obstacle of its own, so it is reported like an unknown cause. */
 export function obstacleOf(cause: Replication['cause']): WaitReason['kind'] {
   return cause === undefined || cause === 'members' ? 'untracked' : cause
 }
