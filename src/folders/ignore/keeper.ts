@@ -2,8 +2,8 @@
 //
 // Suppose that a user moves `old` to `new`, and changes the rule `/old/key` to `/new/key`. The new rule may reach this
 // machine before the move does. No rule matches `old/key` then, and a scan would share it. So this class *holds back*
-// that path: it adds it to `moved` with the *origin* `new/key`, and the path stays ignored while a rule matches its
-// origin. `MovedRules` compares old and new rules, and its `targetsOf` computes these origins.
+// that path: it adds it to `moved` together with its future path, `new/key`. It stays ignored while a rule matches
+// that other path, which `moved` calls its *origin*. `MovedRules` compares old and new rules to find such paths.
 //
 // Sometimes the paths to hold back are unknown, because a directory is unreadable or the stored records are lost. The
 // directory is then *unsearched*. `search` later holds back every unshared path in it that a rule would match after
@@ -14,20 +14,17 @@ import { posix } from 'node:path'
 import { type MovedPath, MovedPaths } from './moved-paths.ts'
 import { type LocalEntry, MovedRules } from './moved-rules.ts'
 import { IgnoreRecords, type RecordStorage } from './records.ts'
+import { type ListableTree, walkLocal } from './walk-local.ts'
 
-export interface LocalTree {
-  /** Lists a directory. Empty if it is missing, and undefined if it is unreadable. */
-  list(directory: string): Promise<LocalEntry[] | undefined>
+export interface LocalTree extends ListableTree {
   isShared(path: string): Promise<boolean>
-  /** The directories in which, by evidence other than the records, a path may have escaped these rules by a move. */
+  /** The directories to which a move may have taken files that these rules ignored. Used if records may be lost. */
   suspects(rules: MovedRules): Promise<string[]>
-  /** Throws if the listings may have been of a disk that was unmounted. */
-  confirm?(): Promise<void>
 }
 
 /**
- * Determines the last rules if their record has no checksum, by checking it against other evidence. Undefined if they
- * are unknown.
+ * Finds the rules of the last run when their record has no checksum, and so may be wrong. `recorded` is the text of
+ * that record, and `present` has the current rules. Returns undefined if the last rules cannot be determined.
  */
 export type InferRules = (recorded: string, present: string) => string | undefined
 
@@ -59,6 +56,7 @@ export class IgnoreKeeper {
     this.#isSaved = records.state !== 'damaged'
     this.moved = new MovedPaths(records.get('moved-ignores'), (bytes) => this.#saveMoved(bytes))
 
+    // If the list of held-back paths is lost, any directory may have some.
     const isLost = records.state === 'damaged' || (records.state === 'unchecked' && this.moved.wasDamaged)
     if (isLost) this.#markAllUnsearched()
   }
@@ -69,22 +67,21 @@ export class IgnoreKeeper {
 
   /** Call it before new rules (see `rulesText`) take effect, and then call `search` and `save`. */
   async setRules(rules: string, tree: LocalTree): Promise<void> {
-    // The first call takes the previous rules from the records. They are undefined if they are unknown, and '' if
-    // empty.
+    // The first call takes the previous rules from the records. They are undefined if they are unknown.
     const isFirstCall = this.#rules === undefined
     const previousRules = this.#rules ?? this.#storedRules(rules)
-    if (isFirstCall && previousRules) await this.#suspectLoss(previousRules, tree)
+    if (isFirstCall && previousRules) await this.#markSuspectsUnsearched(previousRules, tree)
 
     // The saves below must still store the previous rules, so that the next start repeats this work after a crash.
     this.#rules = previousRules ?? ''
     if (previousRules === undefined) this.#markAllUnsearched()
 
+    // Unknown rules cannot be compared, so the update is then empty. `search` finds the paths instead.
+    const update = new MovedRules(previousRules ?? rules, rules)
+
     // Hold back the paths whose rule has been updated for a move that has not happened here yet. Paths that are held
     // back already get new origins.
-    const update = new MovedRules(previousRules ?? rules, rules)
-    const { found, unreadable } = await walk(update, [top], tree, async ({ path, isFolder }) =>
-      update.targetsOf(path, isFolder).map((origin) => ({ path, origin, isFolder })),
-    )
+    const { found, unreadable } = await walkLocal(update, [top], tree, async (entry) => withFuturePaths(entry, update))
     await this.searchLater(unreadable)
     const withNewOrigins = update.originsFor(this.moved.all)
     await this.moved.update([...withNewOrigins, ...found])
@@ -108,7 +105,7 @@ export class IgnoreKeeper {
     if (directories.length === 0) return
 
     this.#records.unsearched = this.#records.unsearched.union(new Set(directories))
-    await this.#records.save(this.#rulesRecord())
+    await this.#records.save(this.#prepareRulesRecord())
   }
 
   /** Searches the unsearched directories that have become readable, and holds back the paths that may need it. */
@@ -127,8 +124,8 @@ export class IgnoreKeeper {
     // An empty listing may mean that a directory was moved, and it could be anywhere now.
     const starts = hasEmptyDirectory ? [top] : [...readable]
     const anyUpdate = updateFromUnknown(this.#rules!)
-    const { found, unreadable } = await walk(anyUpdate, starts, tree, (entry) =>
-      this.#possibleEscapesOf(entry, anyUpdate, tree),
+    const { found, unreadable } = await walkLocal(anyUpdate, starts, tree, (entry) =>
+      this.#holdsFor(entry, anyUpdate, tree),
     )
     await this.moved.update(found)
 
@@ -148,10 +145,10 @@ export class IgnoreKeeper {
     const found: MovedPath[] = []
     for (const update of this.#recentUpdates) {
       for (const entry of entries) {
-        const possibleEscapes = await this.#possibleEscapesOf(entry, update, tree)
-        for (const possibleEscape of possibleEscapes) {
-          const hasMoveArrived = await tree.isShared(posix.dirname(possibleEscape.origin))
-          if (!hasMoveArrived) found.push(possibleEscape)
+        const holds = await this.#holdsFor(entry, update, tree)
+        for (const hold of holds) {
+          const hasMoveArrived = await tree.isShared(posix.dirname(hold.origin))
+          if (!hasMoveArrived) found.push(hold)
         }
       }
     }
@@ -160,7 +157,7 @@ export class IgnoreKeeper {
     const inUnsearched = entries.filter(({ path }) => this.#isUnsearched(path))
     if (inUnsearched.length > 0) {
       const anyUpdate = updateFromUnknown(this.#rules)
-      for (const entry of inUnsearched) found.push(...(await this.#possibleEscapesOf(entry, anyUpdate, tree)))
+      for (const entry of inUnsearched) found.push(...(await this.#holdsFor(entry, anyUpdate, tree)))
     }
 
     const added = found.filter(({ path }) => !this.moved.has(path))
@@ -171,7 +168,7 @@ export class IgnoreKeeper {
   async save(): Promise<void> {
     if (this.#isSaved) return
 
-    await this.#records.save(this.#rulesRecord())
+    await this.#records.save(this.#prepareRulesRecord())
     this.#isSaved = true
   }
 
@@ -183,9 +180,13 @@ export class IgnoreKeeper {
     return this.#records.unsearched.values().some((directory) => directory === top || path.startsWith(`${directory}/`))
   }
 
-  /** Marks suspect directories as unsearched. Without checksums, a lost list of moved paths looks like an empty one. */
-  async #suspectLoss(rules: string, tree: LocalTree): Promise<void> {
-    if (this.#records.state !== 'unchecked' || this.#records.get('moved-ignores')) return
+  /**
+   * Without checksums, a lost list of held-back paths looks like an empty one. So if there is no list, this marks the
+   * directories that may have such paths as unsearched.
+   */
+  async #markSuspectsUnsearched(rules: string, tree: LocalTree): Promise<void> {
+    const mayBeLost = this.#records.state === 'unchecked' && !this.#records.get('moved-ignores')
+    if (!mayBeLost) return
 
     const anyUpdate = updateFromUnknown(rules)
     if (anyUpdate.isEmpty) return
@@ -197,31 +198,31 @@ export class IgnoreKeeper {
   /**
    * The entries for `moved` that would hold back a path, one for each possible origin. None if it is shared already.
    */
-  async #possibleEscapesOf(
+  async #holdsFor(
     { path, isFolder }: LocalEntry,
     update: MovedRules,
     tree: Pick<LocalTree, 'isShared'>,
   ): Promise<MovedPath[]> {
-    // `moved.after` makes the entry, or returns undefined if the rules suffice.
-    const origins = update.targetsOf(path, isFolder)
-    const escapes = origins.flatMap((origin) => this.moved.after(origin, path, isFolder) ?? [])
-    if (escapes.length === 0) return []
+    // `moved.after` returns the entry that a move between the two paths requires, or undefined if the rules suffice.
+    const futurePaths = update.targetsOf(path, isFolder)
+    const holds = futurePaths.flatMap((futurePath) => this.moved.after(futurePath, path, isFolder) ?? [])
+    if (holds.length === 0) return []
 
     const isShared = await tree.isShared(path)
-    return isShared ? [] : escapes
+    return isShared ? [] : holds
   }
 
   #saveMoved(bytes: Uint8Array): Promise<void> {
-    return this.#records.save(['moved-ignores', bytes], this.#rulesRecord())
+    return this.#records.save(['moved-ignores', bytes], this.#prepareRulesRecord())
   }
 
   /**
-   * The record of the rules. Every write includes it, so that a damaged one never gets a valid checksum. If the rules
-   * are unknown, the record is empty, and this also marks the whole folder as unsearched so that the loss is not
-   * forgotten.
+   * Returns the record of the rules for a save. Every save includes it, so that a damaged one never gets a valid
+   * checksum.
    */
-  #rulesRecord(): ['last-rules', Uint8Array] {
+  #prepareRulesRecord(): ['last-rules', Uint8Array] {
     const rules = this.#rules ?? this.#storedRules('')
+    // Unknown rules are saved as empty ones. The mark is saved with them, so that the loss is not forgotten.
     if (rules === undefined) this.#markAllUnsearched()
 
     return ['last-rules', Buffer.from(rules ?? '')]
@@ -237,30 +238,7 @@ export class IgnoreKeeper {
   }
 }
 
-/** Collects what `keep` returns for the entries below `starts`. Skips directories that are held back or ignored. */
-async function walk(
-  rules: MovedRules,
-  starts: readonly string[],
-  tree: LocalTree,
-  keep: (entry: LocalEntry) => Promise<MovedPath[]>,
-): Promise<{ found: MovedPath[]; unreadable: string[] }> {
-  const found: MovedPath[] = []
-  const unreadable: string[] = []
-  if (rules.isEmpty) return { found, unreadable }
-
-  const directories = new Set(starts)
-  // This loop also visits the directories that it adds.
-  for (const directory of directories) {
-    const entries = await tree.list(directory)
-    if (!entries) unreadable.push(directory)
-
-    for (const entry of entries ?? []) {
-      const kept = await keep(entry)
-      found.push(...kept)
-      if (entry.isFolder && kept.length === 0 && !rules.skips(entry.path)) directories.add(entry.path)
-    }
-  }
-  await tree.confirm?.()
-
-  return { found, unreadable }
+/** The entries for `moved` that hold back a path, one for each path that the updated rules expect it to move to. */
+function withFuturePaths({ path, isFolder }: LocalEntry, update: MovedRules): MovedPath[] {
+  return update.targetsOf(path, isFolder).map((origin) => ({ path, origin, isFolder }))
 }

@@ -13,18 +13,24 @@ import { decodeHead, type Head, keepMsIn, retentionSettings } from '../registry/
 import type { RecoveryFrame } from './recovery-stream.ts'
 
 export class RecoveredRecords {
+  /** True if a head could not be decrypted. */
   hasLockedHead = false
+  /** True if a setting could not be decrypted. */
   hasLockedSettings = false
+  /** True if a holder has sent a definition of the folder, readable or not. */
   isDefined = false
+  /** True if a holder has reported that the folder was removed. */
   isRemoved = false
   /** Every state that a writer has published, even if another holder has a newer head of that writer. */
   readonly states: CID[] = []
   readonly #decrypt: (sealed: Uint8Array) => Uint8Array | undefined
   readonly #digestIn: (label: Uint8Array) => Uint8Array | undefined
-  readonly #ungrouped = new Map<PeerId, readonly Uint8Array[]>()
+  /** By holder, the labels of the states that it stores and that no head names. */
+  readonly #unannouncedLabels = new Map<PeerId, readonly Uint8Array[]>()
   readonly #heads = new Map<PeerId, Head>()
   #definitions: Uint8Array[] = []
   #retentions: Uint8Array[] = []
+  /** Whether the folder, as an S3 bucket, answers reads without a majority. Undefined until a holder sends that. */
   #readPolicies: Uint8Array[] | undefined
 
   constructor(ring: KeyRing, id: string) {
@@ -37,7 +43,7 @@ export class RecoveredRecords {
    * decrypted.
    */
   get ungrouped(): { machine: string; root: CID | undefined }[] {
-    return [...this.#ungrouped].flatMap(([peer, labels]) =>
+    return [...this.#unannouncedLabels].flatMap(([peer, labels]) =>
       labels.map(this.#digestIn).map((digest) => ({
         machine: this.#heads.get(peer)?.machine ?? peer,
         root: digest && plainCid(digest, codecs.dagCbor),
@@ -57,39 +63,43 @@ export class RecoveredRecords {
   }
 
   get settings(): { keepMs: number; historyMaxBytes: number | undefined; readsAvailable: boolean } {
-    const budgets = this.#retentions
-      .flatMap((value) => decoded(retentionSettings, value))
-      .map(({ historyMaxBytes }) => historyMaxBytes ?? Number.POSITIVE_INFINITY)
-    const budget = Math.max(...budgets)
-    const reads = this.#readPolicies ?? []
+    const historyMaxBytes = largestHistoryLimit(this.#retentions)
+    const policies = (this.#readPolicies ?? []).map((value) => Buffer.from(value).toString())
 
     return {
       keepMs: keepMsIn(this.#definitions, this.#retentions) ?? times.folderKeepMs,
-      historyMaxBytes: Number.isFinite(budget) ? budget : undefined,
-      readsAvailable: reads.length > 0 && reads.every((value) => Buffer.from(value).toString() === 'available'),
+      historyMaxBytes,
+      readsAvailable: policies.length > 0 && policies.every((policy) => policy === 'available'),
     }
   }
 
   /** Adds the head or the settings in a frame. Ignores frames of other kinds. Throws FOLDER_INVALID. */
   take(frame: RecoveryFrame): void {
     if (frame.kind === 'head') this.#takeHead(frame.head)
-    if (frame.kind !== 'records') return
+    if (frame.kind === 'records') this.#takeRecords(frame)
+  }
 
-    const decryptAll = (values: readonly Uint8Array[]): Uint8Array[] => {
-      const opened = values.map(this.#decrypt).filter((value) => value !== undefined)
-      this.hasLockedSettings ||= opened.length < values.length
-      return opened
-    }
-
-    if (frame.ungrouped) this.#ungrouped.set(frame.ungrouped.peer, frame.ungrouped.labels)
+  #takeRecords(frame: Extract<RecoveryFrame, { kind: 'records' }>): void {
+    if (frame.ungrouped) this.#unannouncedLabels.set(frame.ungrouped.peer, frame.ungrouped.labels)
     this.isDefined ||= frame.definitions.length > 0
     this.isRemoved ||= frame.isRemoved
 
-    // Keep the first definitions and read policies that arrive, and the retention settings that were changed last.
-    if (this.#definitions.length === 0) this.#definitions = decryptAll(frame.definitions)
-    const retentions = decryptAll(frame.retentions)
+    // Keep the first definitions that arrive.
+    if (this.#definitions.length === 0) this.#definitions = this.#decryptSettings(frame.definitions)
+
+    // Keep the retention settings that were changed last.
+    const retentions = this.#decryptSettings(frame.retentions)
     if (changedMs(retentions) > changedMs(this.#retentions)) this.#retentions = retentions
-    if (frame.reads?.length) this.#readPolicies ??= decryptAll(frame.reads)
+
+    // Keep the first read policies that arrive.
+    if (frame.reads?.length) this.#readPolicies ??= this.#decryptSettings(frame.reads)
+  }
+
+  /** Leaves out the values that cannot be decrypted, and sets `hasLockedSettings` if there are any. */
+  #decryptSettings(values: readonly Uint8Array[]): Uint8Array[] {
+    const opened = values.map(this.#decrypt).filter((value) => value !== undefined)
+    this.hasLockedSettings ||= opened.length < values.length
+    return opened
   }
 
   #takeHead({ peer, sealed }: { peer: PeerId; sealed: Uint8Array }): void {
@@ -98,10 +108,22 @@ export class RecoveredRecords {
     if (!bytes) return
 
     const head = decodeHead(peer, bytes)
+    // `grouped` is the writer's last state that is completely in replication groups. Other machines merge it.
     const { grouped, sequence = 0 } = head
     if (grouped && !this.states.some((state) => state.equals(grouped))) this.states.push(grouped)
-    if (sequence >= (this.#heads.get(peer)?.sequence ?? 0)) this.#heads.set(peer, head)
+
+    const isNewest = sequence >= (this.#heads.get(peer)?.sequence ?? 0)
+    if (isNewest) this.#heads.set(peer, head)
   }
+}
+
+/** The largest limit on the history's size. Undefined if there are no settings, or one of them has no limit. */
+function largestHistoryLimit(retentions: readonly Uint8Array[]): number | undefined {
+  const settings = retentions.flatMap((value) => decoded(retentionSettings, value))
+  if (settings.length === 0) return undefined
+
+  const largest = Math.max(...settings.map(({ historyMaxBytes }) => historyMaxBytes ?? Number.POSITIVE_INFINITY))
+  return Number.isFinite(largest) ? largest : undefined
 }
 
 /** The time of the latest of these settings; -1 if there is none. */

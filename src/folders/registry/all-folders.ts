@@ -1,16 +1,12 @@
 // Gives access to the plain and the private folders of this machine by name or ID.
 //
-// One `Folders` instance (a *set*) manages all plain folders, and each private folder has a set of its own. Most
-// methods here find the right set (`#route`), and pass the call on to it.
-//
-// Names are unique among the plain folders, but a private folder may have the name of any other: they are *namesakes*.
-// A name then means the folder that is open here, or else the only one of that name that this machine knows.
+// Most methods ask router.ts which `Folders` instance (a *set*) manages the folder, and pass the call on to it. That
+// file also explains what a name means if several folders have it.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
 import { requireName } from '../../content/records/names.ts'
-import { CoreError } from '../../core/block.ts'
 import { acceptPartial, type Concluded, joinReads, mapRead, requireConclusive } from '../../core/inconclusive.ts'
 import type { Conversions } from '../conversion/conversions.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
@@ -21,18 +17,12 @@ import type { RetentionChange } from '../versions/retention.ts'
 import type { Definition } from './definitions.ts'
 import type { Folders } from './folders.ts'
 import type { ShareOptions } from './folders-deps.ts'
-import { ambiguousName, type Namesake, plainIdIn, takenByNamesake } from './namesakes.ts'
+import { ambiguousName, takenByNamesake } from './namesakes.ts'
 import { type OpenFolderRequest, requireApart } from './open-options.ts'
 import type { Ended, FolderRecords, RetentionSetting } from './records.ts'
+import { FolderRouter, isDefined } from './router.ts'
 import type { EndOptions } from './trash.ts'
 import type { Unopened } from './unopened.ts'
-
-/** The result of resolving a name or ID: the set that manages the folder, and the folder's name in it. */
-interface Route {
-  folders: Folders
-  name: string
-  private?: PrivateFolder
-}
 
 export class AllFolders implements AsyncDisposable {
   readonly plain: Folders
@@ -40,6 +30,7 @@ export class AllFolders implements AsyncDisposable {
   readonly conversions: Conversions
   /** The records of the plain folders. */
   readonly #records: FolderRecords
+  readonly #router: FolderRouter
   /** Serializes sharing and opening, so that two folders cannot take the same name or directory. */
   readonly #opening = new Turns()
 
@@ -48,6 +39,7 @@ export class AllFolders implements AsyncDisposable {
     this.#records = records
     this.plain = plain
     this.private = privateFolders
+    this.#router = new FolderRouter(plain, records, privateFolders, conversions)
   }
 
   all(): OpenFolder[] {
@@ -61,63 +53,63 @@ export class AllFolders implements AsyncDisposable {
   }
 
   get(name: string): OpenFolder | undefined {
-    const route = this.#routeToOpen(name)
-    return route?.folders.get(route.name)
+    return this.#router.get(name)
   }
 
-  /** The UnixFS root of a folder that is open here, from its local state alone. */
+  /** The UnixFS root of a folder that is open here, from its local state alone. `space` is set if it is private. */
   localUnixfsRoot(name: string): { root: CID; space: PrivateFolder | undefined } | undefined {
     const root = this.get(name)?.state.state.top?.unixfsRoot
-    return root && { root, space: this.#routeToOpen(name)?.private }
+    return root && { root, space: this.#router.routeToOpen(name)?.private }
   }
 
   /** Throws FOLDER_UNKNOWN. */
   need(name: string): OpenFolder {
+    // If no folder is open under this name, the plain set throws the error.
     return this.get(name) ?? this.plain.need(name)
   }
 
   readonly read: Folders['read'] = (nameOrId, signal, options) =>
-    this.#withRoute(nameOrId, { signal }, ({ folders, name }) => folders.read(name, signal, options))
+    this.#router.withRoute(nameOrId, { signal }, ({ folders, name }) => folders.read(name, signal, options))
 
   readonly requireNotClosed: Folders['requireNotClosed'] = (nameOrId, options) =>
-    this.#withRoute(nameOrId, options, ({ folders, name }) => folders.requireNotClosed(name, options))
+    this.#router.withRoute(nameOrId, options, ({ folders, name }) => folders.requireNotClosed(name, options))
 
   readonly attach: Folders['attach'] = async (nameOrId, signal) => {
-    const route = await this.#route(nameOrId, { signal })
-    this.#requireNameStays(route)
+    const route = await this.#router.route(nameOrId, { signal })
+    this.#router.requireNameStays(route)
     return await route.folders.attach(route.name, signal)
   }
 
   readonly convertedNames: FolderRecords['convertedNames'] = (options) => this.#records.convertedNames(options)
 
   readonly configure: Folders['configure'] = (nameOrId, changes, options = {}) =>
-    this.#withRoute(nameOrId, options, ({ folders, name }) => folders.configure(name, changes, options))
+    this.#router.withRoute(nameOrId, options, ({ folders, name }) => folders.configure(name, changes, options))
 
   readonly relocate: Folders['relocate'] = (nameOrId, ...rest) =>
-    this.#withRoute(nameOrId, {}, ({ folders, name }) => folders.relocate(name, ...rest))
+    this.#router.withRoute(nameOrId, {}, ({ folders, name }) => folders.relocate(name, ...rest))
 
   readonly unixfsRoot: Folders['unixfsRoot'] = (nameOrId, options = {}) =>
-    this.#withRoute(nameOrId, options, ({ folders, name }) => folders.unixfsRoot(name, options))
+    this.#router.withRoute(nameOrId, options, ({ folders, name }) => folders.unixfsRoot(name, options))
 
   readonly top: Folders['top'] = (nameOrId, options = {}) =>
-    this.#withRoute(nameOrId, options, ({ folders, name }) => folders.top(name, options))
+    this.#router.withRoute(nameOrId, options, ({ folders, name }) => folders.top(name, options))
 
   readonly close: Folders['close'] = (nameOrId, options) =>
-    this.#withRoute(nameOrId, {}, ({ folders, name }) => folders.close(name, options))
+    this.#router.withRoute(nameOrId, {}, ({ folders, name }) => folders.close(name, options))
 
   async write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T> {
-    const route = await this.#writable(name, { signal })
-    this.#requireNameStays(route)
+    const route = await this.#router.writable(name, { signal })
+    this.#router.requireNameStays(route)
     return await route.folders.write(route.name, signal, change)
   }
 
   async setRetention(name: string, change: RetentionChange, options: Abortable = {}): Promise<RetentionSetting> {
-    const route = await this.#writable(name, options)
+    const route = await this.#router.writable(name, options)
     return await route.folders.setRetention(route.name, change, options)
   }
 
   async end(name: string, options: EndOptions = {}): Promise<void> {
-    const route = await this.#writable(name, options)
+    const route = await this.#router.writable(name, options)
     const open = route.private ? undefined : this.plain.get(route.name)
     if (open && this.conversions.obstacleOf(open.options.id)) throw beingConverted(name)
 
@@ -127,26 +119,26 @@ export class AllFolders implements AsyncDisposable {
 
   readonly history: Pick<Folders['history'], 'purge' | 'evidence'> = {
     purge: async (name, names, signal) => {
-      const route = await this.#writable(name, { signal })
-      this.#requireNameStays(route)
+      const route = await this.#router.writable(name, { signal })
+      this.#router.requireNameStays(route)
       return await route.folders.history.purge(route.name, names, signal)
     },
-    evidence: (folder, ...rest) => this.#setWithId(folder.options.id).history.evidence(folder, ...rest),
+    evidence: (folder, ...rest) => this.#router.setWithId(folder.options.id).history.evidence(folder, ...rest),
   }
 
   readonly ended: Pick<Folders['ended'], 'list' | 'restore'> = {
     list: async (options) => {
-      const sets = await this.#readableSets()
+      const sets = await this.#router.readableSets()
       const lists = await Promise.all(sets.map(({ ended }) => ended.list(options)))
       return mapRead(joinReads(lists), (all) => all.sort((a, b) => b.atMs - a.atMs))
     },
     restore: async (ended: Ended, options) => {
-      await this.#setWithId(ended.ids[0]!).ended.restore(ended, options)
+      await this.#router.setWithId(ended.ids[0]!).ended.restore(ended, options)
     },
   }
 
   async known(options: Abortable = {}): Promise<Concluded<Definition[]>> {
-    const sets = await this.#readableSets()
+    const sets = await this.#router.readableSets()
     return joinReads(await Promise.all(sets.map((folders) => folders.known(options))))
   }
 
@@ -160,15 +152,15 @@ export class AllFolders implements AsyncDisposable {
 
   /** True if the members know a plain folder of this name. Throws QUORUM_UNAVAILABLE. */
   async isPlain(name: string, options: Abortable): Promise<boolean> {
-    return requireConclusive(await this.#plainDefinition(name, options)) !== undefined
+    return requireConclusive(await this.#router.plainDefinition(name, options)) !== undefined
   }
 
   /**
-   * Rereads the folder's definition, since a notification may be late. Throws FOLDER_UNKNOWN if it was removed, and
-   * FOLDER_PAUSED if it was replaced or is being made private.
+   * Rereads a plain folder's definition, since a notification may be late. Throws FOLDER_UNKNOWN if it was removed, and
+   * FOLDER_PAUSED if it was replaced or is being made private. Does nothing for a private folder.
    */
   readonly requireCurrent = async ({ options: { id, name } }: OpenFolder, signal: AbortSignal): Promise<void> => {
-    if (this.#setWithId(id) !== this.plain) return
+    if (this.#router.setWithId(id) !== this.plain) return
     const definition = acceptPartial(await this.#records.read(name, { signal }))
     if (!definition) return
 
@@ -205,7 +197,7 @@ export class AllFolders implements AsyncDisposable {
 
   join(request: OpenFolderRequest & Abortable): Promise<OpenFolder> {
     return this.#opening.run(async () => {
-      const { folders, name } = await this.#route(request.name, request)
+      const { folders, name } = await this.#router.route(request.name, request)
 
       // Do not look up an unknown name among the plain folders: it may belong to a private folder whose keys have not
       // arrived yet, and the lookup could reveal it.
@@ -213,12 +205,12 @@ export class AllFolders implements AsyncDisposable {
       if (mayBePrivate && !(await this.isPlain(name, request))) throw unknownFolder(name)
 
       // A folder of this name may be open already. That is fine if it is this very folder and has no directory yet.
-      const taken = this.get(name)?.options
-      const isOpenInThisSet = folders.get(name) !== undefined
-      const mayGetDirectory = isOpenInThisSet && taken?.path === undefined
-      if (taken && !mayGetDirectory) {
-        const namesakes = await this.#namesakes(name, request)
-        if (namesakes.length > 1) throw takenByNamesake(name, taken)
+      const openOptions = this.get(name)?.options
+      const isSameFolder = folders.get(name) !== undefined
+      const onlyGetsDirectory = isSameFolder && openOptions?.path === undefined
+      if (openOptions && !onlyGetsDirectory) {
+        const namesakes = await this.#router.namesakes(name, request)
+        if (namesakes.length > 1) throw takenByNamesake(name, openOptions)
       }
 
       await this.requireUnambiguous(request.name, request)
@@ -232,18 +224,18 @@ export class AllFolders implements AsyncDisposable {
 
   /** Throws FOLDER_EXISTS if several folders have this name, even if only one of them is open here. */
   async requireUnambiguous(name: string, options: Abortable): Promise<void> {
-    const namesakes = await this.#namesakes(name.normalize('NFC'), options)
+    const namesakes = await this.#router.namesakes(name.normalize('NFC'), options)
     if (namesakes.length > 1) throw ambiguousName(name, namesakes)
   }
 
   /** The name of the plain folder with this name or ID; undefined if the members know none. */
-  async plainName(nameOrId: string, options: Abortable): Promise<string | undefined> {
-    return requireConclusive(await this.#plainDefinition(nameOrId, options))?.name
+  plainName(nameOrId: string, options: Abortable): Promise<string | undefined> {
+    return this.#router.plainName(nameOrId, options)
   }
 
   /** The private folder with this name or ID. Undefined for a plain or unknown folder. */
   async privateOf(name: string, options: Abortable = {}): Promise<PrivateFolder | undefined> {
-    const route = await this.#route(name, options)
+    const route = await this.#router.route(name, options)
     return route.private
   }
 
@@ -260,136 +252,6 @@ export class AllFolders implements AsyncDisposable {
     await this.plain[Symbol.asyncDispose]()
   }
 
-  async #withRoute<T>(nameOrId: string, options: Abortable, call: (route: Route) => Promise<T>): Promise<T> {
-    const route = await this.#route(nameOrId, options)
-    return await call(route)
-  }
-
-  async #readableSets(): Promise<Folders[]> {
-    const current = await this.private.current()
-    const readable = current.filter(({ access, id }) => access !== 'none' && !this.conversions.isHidden(id))
-    return [this.plain, ...readable.map(({ folders }) => folders)]
-  }
-
-  #setWithId(id: string): Folders {
-    return this.private.all().find((folder) => folder.id === id)?.folders ?? this.plain
-  }
-
-  /**
-   * Finds a plain folder by name or ID. It lists all plain folders, since a lookup by name could reveal a private
-   * folder's name.
-   */
-  async #plainDefinition(nameOrId: string, options: Abortable): Promise<Concluded<Definition | undefined>> {
-    const id = plainIdIn(nameOrId)
-    const read = await this.#records.list(options)
-    const all = acceptPartial(read)
-
-    const withId = all.find(({ ids }) => id !== undefined && ids.includes(id))
-    const found = withId ?? all.find(({ name }) => name === nameOrId.normalize('NFC'))
-    if (found) return found
-
-    // The folder's absence is only as certain as the listing is.
-    return mapRead(read, () => undefined)
-  }
-
-  /** All folders of this name, if one of them is private. Otherwise empty, because plain names are unique. */
-  async #namesakes(name: string, options: Abortable): Promise<Namesake[]> {
-    const found: Namesake[] = []
-    for (const folder of await this.private.current()) {
-      if (folder.name !== name || folder.access === 'none' || this.conversions.isHidden(folder.id)) continue
-      const exists = folder.folders.get(name) !== undefined || requireConclusive(await isDefined(folder, options))
-      if (exists) found.push({ id: folder.id, path: folder.folders.get(name)?.options.path })
-    }
-    if (found.length === 0) return found
-
-    const plain = requireConclusive(await this.#plainDefinition(name, options))
-    return plain ? [...found, { id: plain.ids[0]!, path: this.plain.get(name)?.options.path }] : found
-  }
-
-  /**
-   * Throws FOLDER_EXISTS if opening this plain folder would take its name from an open private folder, and so redirect
-   * the writes to that name.
-   */
-  #requireNameStays({ folders, name }: Route): void {
-    const isUnopenedPlain = folders === this.plain && !folders.get(name)
-    if (!isUnopenedPlain) return
-
-    // A private folder with a directory would keep the name (see `#routeToOpen`).
-    const openPrivate = this.get(name)
-    if (openPrivate && openPrivate.options.path === undefined) throw takenByNamesake(name, openPrivate.options)
-  }
-
-  /**
-   * Resolves a name or ID among the open folders. Of several with one name, a folder with a directory is preferred. If
-   * that does not decide, the plain folder wins, because clients with access keys ask for it by name.
-   */
-  #routeToOpen(nameOrId: string): Route | undefined {
-    const plainId = plainIdIn(nameOrId)
-    if (plainId !== undefined) {
-      const plain = this.plain.all().find(({ ids }) => ids.includes(plainId))
-      if (plain) return { folders: this.plain, name: plain.options.name }
-    }
-
-    const isOpenMatch = (folder: PrivateFolder): boolean => {
-      if (folder.id === nameOrId) return folder.folders.get(folder.name) !== undefined
-      return folder.folders.get(nameOrId) !== undefined
-    }
-    const routes = this.private.all().filter(isOpenMatch).map(routeTo)
-    if (this.plain.get(nameOrId)) routes.unshift({ folders: this.plain, name: nameOrId })
-
-    const withDirectory = routes.find(({ folders, name }) => folders.get(name)?.options.path !== undefined)
-    return withDirectory ?? routes[0]
-  }
-
-  /**
-   * Resolves a name or ID, whether or not the folder is open. Throws FOLDER_EXISTS for an ambiguous name, and
-   * ROLE_REFUSED if this machine may no longer read the folder.
-   */
-  async #route(nameOrId: string, options: Abortable): Promise<Route> {
-    const privateFolders = await this.private.current()
-
-    // What looks like the ID of a plain folder is translated to that folder's name.
-    if (plainIdIn(nameOrId)) {
-      const name = this.#routeToOpen(nameOrId)?.name ?? (await this.plainName(nameOrId, options))
-      if (name && name !== nameOrId) return { folders: this.plain, name }
-    }
-
-    // If no private folder matches, only a plain one can be meant.
-    const candidates = privateFolders.filter(
-      (folder) => folder.id === nameOrId || folder.name === nameOrId.normalize('NFC'),
-    )
-    if (candidates.length === 0) return { folders: this.plain, name: nameOrId }
-
-    return this.#routeToOpen(nameOrId) ?? (await this.#routeToUnopened(nameOrId, candidates, options))
-  }
-
-  /** Finds out which folders of a name exist, when none of them is open here. `named` are the private candidates. */
-  async #routeToUnopened(name: string, named: readonly PrivateFolder[], options: Abortable): Promise<Route> {
-    const defined: PrivateFolder[] = []
-    for (const folder of named) {
-      if (folder.access !== 'none' && requireConclusive(await isDefined(folder, options))) defined.push(folder)
-    }
-    const plainDefinition = requireConclusive(await this.#plainDefinition(name, options))
-    const plainId = plainDefinition?.ids[0]
-
-    const namesakes = plainId === undefined ? defined : [...defined, { id: plainId }]
-    if (namesakes.length > 1) throw ambiguousName(name, namesakes)
-    if (defined[0]) return routeTo(defined[0])
-    if (plainId !== undefined) return { folders: this.plain, name }
-
-    // None is known to exist. Choose a private set, so that the name is not looked up among the plain folders.
-    if (named.some(({ access }) => access === 'none')) throw noAccess(name)
-    return { folders: named[0]!.folders, name: named[0]!.name }
-  }
-
-  async #writable(name: string, options: Abortable): Promise<Route> {
-    const route = await this.#route(name, options)
-    const access = route.private?.access ?? 'write'
-    if (access === 'write') return route
-    if (access === 'none') throw noAccess(name)
-    throw new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'`)
-  }
-
   /** Throws FOLDER_EXISTS if the name of a new folder is taken, or its directory overlaps that of an open folder. */
   async #requireNew(request: OpenFolderRequest & Abortable, { isPrivate }: { isPrivate: boolean }): Promise<void> {
     const name = request.name.normalize('NFC')
@@ -397,7 +259,7 @@ export class AllFolders implements AsyncDisposable {
     // A partial answer is accepted, so that a folder can be created offline. If its name turns out to be taken, IDs
     // tell the two apart.
     let exists = false
-    if (isPrivate) exists = acceptPartial(await this.#plainDefinition(name, request)) !== undefined
+    if (isPrivate) exists = acceptPartial(await this.#router.plainDefinition(name, request)) !== undefined
     for (const folder of await this.private.current()) {
       if (exists) break
       if (folder.name === name && folder.access !== 'none') exists = acceptPartial(await isDefined(folder, request))
@@ -413,21 +275,6 @@ export class AllFolders implements AsyncDisposable {
   }
 }
 
-function routeTo(folder: PrivateFolder): Route {
-  return { folders: folder.folders, name: folder.name, private: folder }
-}
-
-async function isDefined(
-  { records, name }: { records: FolderRecords; name: string },
-  options: Abortable,
-): Promise<Concluded<boolean>> {
-  return mapRead(await records.read(name, options), (found) => found?.isEnded === false)
-}
-
 function beingConverted(name: string): FoldersError {
   return new FoldersError('FOLDER_PAUSED', `the folder '${name}' is being made private; try again`, { retryable: true })
-}
-
-function noAccess(name: string): CoreError {
-  return new CoreError('ROLE_REFUSED', `this machine no longer has access to the private folder '${name}'`)
 }

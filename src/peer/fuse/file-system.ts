@@ -8,19 +8,18 @@ import { MountDatabases } from './databases.ts'
 import { DueMoves } from './due-moves.ts'
 import { EntryCache } from './entry-cache.ts'
 import { loggedByPeer } from './failures.ts'
-import { cutOff, type Inode, newInode } from './inode.ts'
 import { MountJournal } from './journal.ts'
-import type { PathRecord } from './journal-format.ts'
 import { Layers } from './layers.ts'
 import { LocalFiles } from './local-files.ts'
 import { LocalMoves } from './local-moves.ts'
 import { OpenFiles, type OpenFilesDeps } from './open-files.ts'
 import { Overlay } from './overlay.ts'
 import { PathOperations } from './path-operations.ts'
-import type { Entry, MountCalls, PeerCalls, Pending } from './protocol.ts'
+import type { MountCalls, PeerCalls, Pending } from './protocol.ts'
 import { RemoteReader } from './remote-reader.ts'
 import { RemovedPaths } from './removed.ts'
 import { ReplacedFiles } from './replaced.ts'
+import { restoreChange } from './restore-change.ts'
 import { StagingRoom } from './room.ts'
 import { Rules } from './rules.ts'
 import { StagedFiles } from './staging.ts'
@@ -44,9 +43,8 @@ export interface FileSystem extends OpenFilesDeps {
   takeIn: MountCalls['takeIn']
 }
 
-export async function openFileSystem(deps: FileSystemDeps, directory: string): Promise<FileSystem> {
-  const { peer, clock, boot } = deps
-
+/** Creates the parts of a file system, and connects them. */
+function assemble({ peer, clock, boot }: FileSystemDeps, directory: string) {
   // Where entries and bytes come from: the folder, through the peer, and files on this machine.
   const entries = new EntryCache({ peer, clock })
   const staging = new StagedFiles(directory)
@@ -90,13 +88,20 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
   const files: OpenFiles = new OpenFiles(parts)
   const replaced = new ReplacedFiles({ ...parts, layers }, files)
 
+  return { parts, entries, local, removed, rules, moves, files, replaced }
+}
+
+export async function openFileSystem(deps: FileSystemDeps, directory: string): Promise<FileSystem> {
+  const { parts, entries, local, removed, rules, moves, files, replaced } = assemble(deps, directory)
+  const { overlay, journal, databases, committer } = parts
+
   // Take over what an earlier process has left in the journal.
   const damagedCopy = `${directory}-damaged-${Math.floor(deps.clock.nowMs())}`
   const { records, isDamaged } = journal.read(damagedCopy)
   if (isDamaged) deps.warn(`the record of some staged changes is damaged; their bytes are kept in ${damagedCopy}`)
   for (const record of records) {
     const entry = record.sent === undefined ? undefined : await entries.lookup(record.path)
-    restore(overlay, record, entry)
+    restoreChange(overlay, record, entry)
   }
 
   // Only log failures: an SQLite log whose database cannot be looked up stays local, and is reported to the peer.
@@ -106,7 +111,10 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
   // Only log failures: the next commit tries again and reports them.
   await moves.resume().catch(loggedByPeer(deps.peer, 'move the local files of a mount'))
 
-  if (records.length > 0 || local.mayExist || !removed.isEmpty) committer.schedule()
+  const mayHaveUnshared = records.length > 0 || local.mayExist || !removed.isEmpty
+  if (mayHaveUnshared) committer.schedule()
+
+  // Drop the entries that the steps above have cached.
   entries.clear()
 
   const changed = async (): Promise<void> => {
@@ -117,46 +125,10 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
 
   const takeIn = (): Promise<Pending> => {
     local.mayExist = true
+    // Make the commit scan the local files again, although the ignore rules have not changed.
     rules.forgetWalk()
     return committer.flush()
   }
 
   return { ...parts, files, replaced, local, names: new PathOperations(parts, files, rules), changed, takeIn }
-}
-
-/**
- * Puts a path with its unshared change back into the overlay. `entry` is what the folder has at that path now. It is
- * needed only if the record names content that was sent in an unconfirmed commit.
- */
-function restore(overlay: Overlay, record: PathRecord, entry: Entry | undefined): void {
-  const { path, before: baseTag, sent: sentCid, now: file, isPinned } = record
-
-  // The earlier process may have ended before its commit was confirmed. If the folder has the content that was sent,
-  // base the path on that version, so that a later write does not conflict with it.
-  const wasCommitted = entry !== undefined && entry.stored?.cid === sentCid
-  const inode = restoredInode(record)
-  const place = overlay.add(path, wasCommitted ? entry.tag : baseTag, inode)
-  place.isPinned = isPinned
-
-  // An SQLite database is recorded while it has a journal (`isPinned`), even if it is unchanged. Every other record
-  // is a change that has yet to be shared.
-  const isUnchangedDatabase = isPinned && file?.content.stored && file.origin?.path === path
-  if (!isUnchangedDatabase) place.changes++
-  overlay.settle(place)
-}
-
-/** Undefined for a deletion. */
-function restoredInode({ now: file, fragment }: PathRecord): Inode | undefined {
-  if (!file) return undefined
-
-  // `newInode` does not take `origin` and `copyOfMs`, so copy all recorded fields over it.
-  const inode: Inode = Object.assign(newInode(file, file.content), file)
-
-  // A file that was only partly written must not replace a complete one (fragments.ts). Only its last complete content,
-  // if there is any, may be committed.
-  if (fragment) {
-    inode.closed = fragment.whole
-    inode.failed = cutOff()
-  }
-  return inode
 }

@@ -1,25 +1,25 @@
 // Prepares the directories that files are about to be written into: it makes missing ones, unlocks read-only ones, and
 // never follows a symbolic link.
 //
-// The index records the last known state of each path on disk, and queues the remote changes still to apply (`wanted`).
-// A directory is "unversioned" if its index entry has no version tag. A "leftover" is one that the folder no longer has
-// at this path, but that is still on disk.
+// Many downloads need the same directories at once, so there is one request for each directory, which they share. A
+// request for a missing directory first requests its parent. The index, which records the last known state of each path
+// on disk, gets an entry for each directory that is created.
 
 import type { Clock } from '../../../base/clock.ts'
 import { useFallback } from '../../../base/failures.ts'
 import type { Turns } from '../../../base/turns.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
-import { foldedName } from '../../../content/files/write/names.ts'
 import { FoldersError } from '../../errors.ts'
 import type { FolderState } from '../../types.ts'
 import { itemOf } from '../decide.ts'
-import { type Inspected, type Inspector, isDeep, isInaccessible, pathIn } from '../fs/inspector.ts'
+import { type Inspected, type Inspector, isDeep, isInaccessible } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
-import { type FileIndex, type IndexChange, nameOf, parentOf } from '../index/file-index.ts'
+import { type FileIndex, type IndexChange, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import { isUnversioned, type Leftovers } from '../moves/remote/leftovers.ts'
+import type { Leftovers } from '../moves/remote/leftovers.ts'
+import { queueLeftoverParents, renameToNewCase } from './leftover-parents.ts'
 import { nameTaken } from './placer.ts'
 import type { ReadOnlyDirectories } from './read-only.ts'
 
@@ -131,7 +131,7 @@ export class Parents {
     await this.need(parentOf(folder))
     if (inspected.isTaken) {
       // The disk has a name that it treats as equal, such as `Photos` for `photos`.
-      await this.#renameToNewCase(folder)
+      await renameToNewCase(this.#deps, folder)
     } else {
       const isCreated = await files.makeFolder(root.at(folder))
       if (!isCreated) {
@@ -141,14 +141,14 @@ export class Parents {
       }
     }
 
-    await this.#indexCreated(folder, inspected)
+    await this.#completeAndIndex(folder, inspected)
   }
 
   /**
    * Creates the directories that wait below a new one, and indexes them all. This cannot be left to their own queue
    * entries, because a removal may arrive before those are applied.
    */
-  async #indexCreated(folder: string, { isTaken, volume }: Inspected): Promise<void> {
+  async #completeAndIndex(folder: string, { isTaken, volume }: Inspected): Promise<void> {
     const { files, root, index } = this.#deps
     const stat = await files.stat(root.at(folder))
     if (!stat) return
@@ -190,59 +190,14 @@ export class Parents {
   }
 
   #indexChangeOf({ path, stat }: CreatedDirectory, volume: Capabilities): IndexChange {
+    // A new directory has neither an earlier index entry nor content.
     const item = itemOf(undefined, stat, undefined, volume)
     return { entry: { path, tag: undefined, item, stat, isMount: false, receivedAtMs: this.#deps.clock.nowMs() } }
   }
 
-  /**
-   * Applies a case-only rename to a directory that was kept under its old name for ignored files such as `.DS_Store`.
-   */
-  async #renameToNewCase(folder: string): Promise<void> {
-    const { files, root, index, inspector } = this.#deps
-    const fold = (name: string): string => foldedName(name.toUpperCase())
-
-    // Require exactly one similar name. Disks differ in which names they treat as equal, so with several it is unclear
-    // which one is in the way.
-    const { names } = await inspector.list(parentOf(folder))
-    const foldedTarget = fold(nameOf(folder))
-    const similar = names.filter((name) => fold(name) === foldedTarget)
-    const oldEntry = similar.length === 1 ? index.get(pathIn(parentOf(folder), similar[0]!)) : undefined
-
-    const isLeftover = oldEntry && isUnversioned(oldEntry) && !index.wanted(oldEntry.path)
-    if (!isLeftover) throw nameTaken(folder)
-    const diskStat = await files.stat(root.at(oldEntry.path))
-    if (diskStat?.kind !== 'folder') throw nameTaken(folder)
-
-    await files.rename(root.at(oldEntry.path), root.at(folder))
-    await index.write([{ forget: oldEntry.path }])
-  }
-
-  /**
-   * A remotely deleted directory stays on disk while it contains files. Now that these files are removed, queues such
-   * parent directories for removal again. Returns true if it found any.
-   */
-  async listLeftBehind(removed: readonly { path: string }[]): Promise<boolean> {
-    const { index, turns, state } = this.#deps
-    const isLeftBehind = (path: string): boolean => isUnversioned(index.get(path)) && !index.wanted(path)
-
-    const gone = removed.filter(({ path }) => !index.get(path))
-    const parents = new Set(gone.map(({ path }) => parentOf(path)))
-    const unversioned = [...parents].filter(isLeftBehind)
-
-    // Keep the directories that the folder's state still has. Such a directory lacks a version tag if it was deleted
-    // here and created again before a scan saw the deletion.
-    const currentPaths = unversioned.length > 0 ? await state.locateDirectories?.(unversioned) : undefined
-    const isInState = (path: string): boolean => currentPaths?.get(path) === path
-    const leftBehind = unversioned.filter((path) => !isInState(path))
-    if (leftBehind.length === 0) return false
-
-    await turns.run(() => {
-      // Check again, since the index may have changed during the wait. A wanted path without an item is a removal.
-      const stillLeftBehind = leftBehind.filter(isLeftBehind)
-      const removals = stillLeftBehind.map((path) => ({ wanted: { path, item: undefined, tag: undefined } }))
-      return index.write(removals)
-    })
-    return true
+  /** Queues for removal the remotely deleted directories that held these removed files. True if there were any. */
+  listLeftBehind(removed: readonly { path: string }[]): Promise<boolean> {
+    return queueLeftoverParents(this.#deps, removed)
   }
 
   /** Restores the modes of read-only directories. No download may be in progress. */

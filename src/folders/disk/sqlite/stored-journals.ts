@@ -2,6 +2,9 @@
 // were uploaded, or shared by potluck 0.1. They are normally not written to disk, so a scan cannot see them change:
 // - If their database is renamed, they are renamed with it.
 // - If it is overwritten, they are kept under another name, with a copy of its old content.
+//
+// In the `Read` of a scanned path, `item` is its new content, and is undefined if the file is gone. `inspected.entry`
+// is its index entry, which still describes the old content.
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { nameBeside, timeInName } from '../../map/conflict-names.ts'
@@ -12,6 +15,7 @@ import type { FileStat } from '../fs/user-files.ts'
 import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { Read } from '../scan/read-items.ts'
+import { DatabaseRenames, type Departure } from './database-renames.ts'
 import type { Databases } from './databases.ts'
 import { hasDatabaseSize, journalPaths } from './journals.ts'
 import { walHeaderBytes } from './wal.ts'
@@ -22,12 +26,6 @@ interface StoredJournalsDeps {
   clock: Clock
 }
 
-/** A database that has left its path. */
-interface Departure {
-  path: string
-  journals: IndexEntry[]
-}
-
 /** A path has new content, to which its stored journals do not belong. */
 interface Overwrite {
   /** The database that they do belong to. Undefined if it had left the path before. */
@@ -36,16 +34,9 @@ interface Overwrite {
 
 export class StoredJournals {
   readonly #deps: StoredJournalsDeps
-  /**
-   * Databases that have left a path, by `identityOf`. They are matched with `#arrived`, since either half of a rename
-   * may be noticed first. An identity is `ambiguous` if databases at several paths had it.
-   */
-  readonly #departed = new Lru<string, Departure | 'ambiguous'>(diskLimits.databaseMovesKept)
-  /** The paths at which databases have appeared, by `identityOf`. */
-  readonly #arrived = new Lru<string, string>(diskLimits.databaseMovesKept)
-
+  readonly #renames = new DatabaseRenames()
   /** By path, the content of a database that has gone and left its journals in the folder. */
-  readonly #vacated = new Lru<string, Item>(diskLimits.databaseMovesKept)
+  readonly #lastContentAt = new Lru<string, Item>(diskLimits.databaseMovesKept)
 
   constructor(deps: StoredJournalsDeps) {
     this.#deps = deps
@@ -74,17 +65,16 @@ export class StoredJournals {
     // Match the two halves of each rename.
     const writtenPaths = new Set(edited.filter(({ item }) => item).map(({ inspected }) => inspected.path))
     for (const identity of identities) {
-      const from = this.#departed.get(identity)
-      const to = this.#arrived.get(identity)
-      if (from === undefined || from === 'ambiguous') continue
-      if (to === undefined || to === from.path) continue
+      const rename = this.#renames.find(identity)
+      if (!rename) continue
+      const { from, to } = rename
 
       // The arrival may be from an earlier batch, and the file may have left that path since.
       const isStillThere = writtenPaths.has(to) || this.#deps.index.get(to)
       if (!isStillThere) continue
 
       edits.push(...(await this.#editsForRename(from, to)))
-      this.#departed.delete(identity)
+      this.#renames.forget(identity)
     }
 
     return edits
@@ -95,23 +85,21 @@ export class StoredJournals {
     if (diskStat === undefined || !isDatabaseLike(item)) return undefined
 
     const identity = identityOf(item, diskStat)
-    this.#arrived.set(identity, path)
+    this.#renames.noteArrival(identity, path)
     return identity
   }
 
   /** If a database with stored journals has left the path, remembers that and returns its identity. */
   #noteDeparture({ inspected: { path, entry }, item }: Read): string | undefined {
-    if (item || !entry || !isDatabaseLike(entry.item)) return undefined
+    const isGone = !item
+    if (!isGone || !entry || !isDatabaseLike(entry.item)) return undefined
 
     const journals = this.#journalsOf(path)
     if (journals.length === 0) return undefined
 
     const identity = identityOf(entry.item, entry.stat)
-    this.#vacated.set(path, entry.item)
-
-    const earlier = this.#departed.get(identity)
-    const isAmbiguous = earlier === 'ambiguous' || (earlier !== undefined && earlier.path !== path)
-    this.#departed.set(identity, isAmbiguous ? 'ambiguous' : { path, journals })
+    this.#lastContentAt.set(path, entry.item)
+    this.#renames.noteDeparture(identity, { path, journals })
     return identity
   }
 
@@ -124,7 +112,7 @@ export class StoredJournals {
     }
 
     // A new file must not get the journals that another database has left at its path.
-    const previousContent = this.#vacated.get(path)
+    const previousContent = this.#lastContentAt.get(path)
     if (!previousContent || isSameContent(previousContent, item)) return undefined
     return { oldContent: undefined }
   }
@@ -139,12 +127,14 @@ export class StoredJournals {
     const { index, databases } = this.#deps
     const edits: Edit[] = []
     for (const journal of from.journals) {
-      const path = to + journal.path.slice(from.path.length)
+      const path = pathBeside(journal, { from: from.path, to })
       if (index.get(path)) continue
 
       const { removal, addition } = moveEdits(journal, path)
-      if (isSkipped(journal)) {
-        if (index.get(journal.path)?.tag === journal.tag) edits.push(removal, addition)
+      if (isNotOnDisk(journal)) {
+        // This journal exists only in the shared folder. Move its entry, unless that has changed since the departure.
+        const isUnchanged = index.get(journal.path)?.tag === journal.tag
+        if (isUnchanged) edits.push(removal, addition)
       } else if (!hasPages(journal) && (await databases.isJournal(path))) {
         // This journal is on disk because it was received before its database. The scan reports the deletion of its old
         // path but skips the new one, so add only the new entry. A journal with pages needs none: the database's
@@ -157,17 +147,17 @@ export class StoredJournals {
 
   /**
    * The edits that move journals away from an overwritten database, since SQLite would apply their old pages to the new
-   * content. `item`: the old content, which is kept beside them.
+   * content. `oldContent` is kept beside them.
    */
-  async #editsForOverwrite(path: string, item: Item | undefined): Promise<Edit[]> {
+  async #editsForOverwrite(path: string, oldContent: Item | undefined): Promise<Edit[]> {
     const { databases, clock } = this.#deps
     const name = nameBeside(nameOf(path), `with its journal, ${timeInName(clock.nowMs())}`)
     const copy = pathIn(parentOf(path), name)
 
     const edits: Edit[] = []
     for (const journal of this.#journalsOf(path).filter(hasPages)) {
-      if (isSkipped(journal)) {
-        const { removal, addition } = moveEdits(journal, copy + journal.path.slice(path.length))
+      if (isNotOnDisk(journal)) {
+        const { removal, addition } = moveEdits(journal, pathBeside(journal, { from: path, to: copy }))
         edits.push(removal, addition)
       } else if (await databases.isJournal(journal.path)) {
         // This journal is on disk, so the database's new content includes its commits. Delete its entry.
@@ -175,8 +165,9 @@ export class StoredJournals {
       }
     }
 
+    // An edit without `now` is a deletion. The others add a journal at its new path.
     const hasMovedJournal = edits.some(({ now }) => now)
-    if (item && hasMovedJournal) edits.unshift({ path: copy, before: undefined, now: item })
+    if (oldContent && hasMovedJournal) edits.unshift({ path: copy, before: undefined, now: oldContent })
     return edits
   }
 }
@@ -184,6 +175,12 @@ export class StoredJournals {
 /** False if the path still has its indexed content, as when only its mode or time has changed. */
 function hasOtherContent({ inspected: { entry }, item }: Read): boolean {
   return !entry || !item || !isSameContent(entry.item, item)
+}
+
+/** A journal's path after its database has moved: `a.db-wal` becomes `b.db-wal` if `a.db` moves to `b.db`. */
+function pathBeside(journal: IndexEntry, { from, to }: { from: string; to: string }): string {
+  const suffix = journal.path.slice(from.length)
+  return to + suffix
 }
 
 function moveEdits({ path, tag, item }: IndexEntry, to: string): { removal: Edit; addition: Edit } {
@@ -208,7 +205,7 @@ function identityOf({ cid }: FileItem, { fingerprint }: FileStat): string {
 }
 
 /** True for a journal that is indexed but was not written to the disk. */
-function isSkipped({ losses }: IndexEntry): boolean {
+function isNotOnDisk({ losses }: IndexEntry): boolean {
   return losses?.includes('journal') ?? false
 }
 
