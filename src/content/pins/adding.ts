@@ -8,8 +8,8 @@ import type { CID } from 'multiformats/cid'
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { sentenceOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
+import { groupsFor, type ResolvedOptions, withGroupsAndPlacement } from './added-groups.ts'
 import { PinsError } from './errors.ts'
-import { isUneven } from './groups/placement.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
 import type { PendingRequest } from './holder/holdings.ts'
 import type { Parts } from './parts.ts'
@@ -17,15 +17,12 @@ import {
   cutLabel,
   encodePin,
   hasRequest,
-  isWanted,
-  offloadersOf,
   type Pin,
   type PinRequest,
   pinKey,
   pinOf,
   withCidVersion,
   withLabel,
-  withoutRequests,
   withRequest,
 } from './pin.ts'
 import type { PinRecord } from './ports.ts'
@@ -34,14 +31,13 @@ import type { PinOptions } from './types.ts'
 
 const requestIdBytes = 12
 
-type ResolvedOptions = PinOptions & { copies: number; offload: boolean }
-
 /** See `Pins.pin`. Returns the record that was written. */
 export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promise<Pin> {
   const { copies = parts.coordinator.copies, offload = false } = options
   if (!Number.isInteger(copies) || copies < 1 || copies > limits.copiesMax)
     throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
 
+  // A pin that extends (`base`) or replaces an earlier one may inherit its series, and so its holders.
   const followsEarlier = options.base || options.replaced
   const inheritedSeries = followsEarlier ? await seriesFor(parts, cid, { ...options, copies }) : undefined
 
@@ -81,6 +77,7 @@ class PinAttempt {
     }
   }
 
+  /** `startOver` makes a new attempt, with a new request. */
   async run({ startOver }: { startOver: () => Promise<Pin> }): Promise<Pin> {
     const { writer } = this.#options
 
@@ -112,7 +109,7 @@ class PinAttempt {
     }
   }
 
-  /** True if the new groups, if there are any, are the ones that the caller has passed as `streamed`. */
+  /** True if `#newGroups` are the caller's (`streamed`), and also if neither exist. */
   get #usesCallersGroups(): boolean {
     return this.#newGroups === this.#options.streamed
   }
@@ -180,7 +177,7 @@ class PinAttempt {
     if (this.#options.series) return this.#options.series
 
     // A pin that exists already keeps its series, so that its copies do not move.
-    const exists = pin?.pinRequests.length || pin?.set
+    const exists = pin !== undefined && (pin.pinRequests.length > 0 || Boolean(pin.set))
     return exists ? pin.series : this.#inheritedSeries
   }
 }
@@ -207,78 +204,17 @@ function newRequest(
   }
 }
 
-/** Adds the pin's groups and its kind of placement to `next`, which is `currentPin` plus the new request. */
-function withGroupsAndPlacement(
-  { membership, upgrades, time }: Parts,
-  next: Pin,
-  facts: { currentPin: Pin | undefined; newGroups: SetBuilder | undefined; hasSeries: boolean },
-): Pin {
-  const { currentPin, newGroups, hasSeries } = facts
-
-  // The stamp is the version number of the set, so new groups get a higher one than those that they replace.
-  const nextStamp = currentPin?.set ? currentPin.set.stamp + 1 : 0
-  const set = newGroups ? { ...newGroups.set, stamp: nextStamp } : currentPin?.set
-
-  // Balanced placement (see `walkOfPin`) applies only to new pins, so that no copy moves, and only if every member's
-  // software version supports it.
-  const mayBalance = !currentPin && !hasSeries && upgrades.pending().length === 0
-  const isBalanced = mayBalance && isUneven(membership.view())
-
-  const ended = endedRequestsOf(next, currentPin, time)
-  return { ...next, ended, set, ...(isBalanced && { isBalanced }) }
-}
-
-/**
- * If the pin has groups, the requests that `next` has dropped are marked as ended. Requests are merged into the groups'
- * records, so a request that was only left out would remain there.
- */
-function endedRequestsOf(next: Pin, currentPin: Pin | undefined, time: Parts['time']): Pin['ended'] {
-  if (!currentPin?.set) return next.ended
-
-  const isDropped = ({ id }: PinRequest): boolean => !next.pinRequests.some((kept) => kept.id === id)
-  return withoutRequests(currentPin, isDropped, time.nowMs()).ended
-}
-
 /**
  * The empty record of a small pin, if this machine owns the key and has missed nothing. That saves asking the other
  * owners. If one of them is writing the record too, the two values become siblings and are merged.
  */
 function knownAbsent({ records }: Parts, key: string, { sizeBytes }: PinOptions): PinRecord | undefined {
-  const isKnown = sizeBytes <= limits.smallPinBytesMax && records.isOwner?.(key) && records.isInformed()
-  const record = isKnown ? records.stored?.peek(key) : undefined
+  const isSmall = sizeBytes <= limits.smallPinBytesMax
+  if (!isSmall) return undefined
 
+  const hasSeenAllWrites = records.isOwner?.(key) && records.isInformed()
+  if (!hasSeenAllWrites) return undefined
+
+  const record = records.stored?.peek(key)
   return record?.siblings.length === 0 ? record : undefined
-}
-
-/** Builds new groups for a pin. Undefined if the pin stays ungrouped, or its existing groups are usable. */
-async function groupsFor(
-  { pinSets }: Parts,
-  cid: CID,
-  currentPin: Pin | undefined,
-  options: ResolvedOptions,
-): Promise<SetBuilder | undefined> {
-  const { sizeBytes, copies, offload, series, streamed, signal } = options
-
-  // Prefer the groups that the pin already has, and then those that the caller has built.
-  if (currentPin?.set && !options.regroups && (await pinSets.isUsable(currentPin.set, { signal }))) {
-    await streamed?.abandon()
-    return undefined
-  }
-  if (streamed) return streamed
-
-  // A pin that had groups always gets new ones. Any other stays whole if it is in a series, or needs no groups.
-  if (!currentPin?.set) {
-    if (series) return undefined
-    if (!(await pinSets.isGrouped(options, { signal }))) return undefined
-  }
-
-  const offloaders = currentPin && isWanted(currentPin) ? offloadersOf(currentPin) : undefined
-  return await pinSets.build(cid, {
-    sizeBytes,
-    copies,
-    offload,
-    offloaders,
-    holders: currentPin?.holders ?? [],
-    signal,
-  })
 }

@@ -48,7 +48,7 @@ export class HintDelivery extends WakeableWorker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { replica, membership } = this.#deps
+    const { replica } = this.#deps
     let hasMore = false
 
     for (const owner of replica.hints.owners()) {
@@ -64,7 +64,7 @@ export class HintDelivery extends WakeableWorker {
       this.#delivering = undefined
     }
 
-    if (hasMore && membership.members().length > 1) return { next: 'now' }
+    if (hasMore && !this.#isOnlyMember()) return { next: 'now' }
     return { next: 'later', delayMs: recordTimes.hintsPollMs, idleMs: times.idlePollMs }
   }
 
@@ -72,7 +72,7 @@ export class HintDelivery extends WakeableWorker {
   async #deliver(owner: PeerId, signal: AbortSignal): Promise<boolean> {
     const { replica, peers } = this.#deps
     const keys = replica.hints.keysOf(owner, recordLimits.perMessage)
-    const deliverable = keys.filter((key) => this.#isOwnedBy(key, owner) && !this.#cannotWaitFor(owner))
+    const deliverable = keys.filter((key) => this.#isOwnedBy(key, owner) && !this.#isBypassed(owner))
     for (const key of keys) {
       if (!deliverable.includes(key)) await this.#redirect(key, owner)
     }
@@ -101,35 +101,40 @@ export class HintDelivery extends WakeableWorker {
     return keys.length === recordLimits.perMessage
   }
 
-  // Replaces a hint with hints for the key's current owners. If this peer is one of them, its copy becomes an owner's
-  // copy instead, and the others get it through anti-entropy.
+  /** Replaces a hint with hints for the key's current owners. */
   async #redirect(key: string, owner: PeerId): Promise<void> {
     const { replica, rings, membership } = this.#deps
     const bytes = replica.bytesOf(key)
     if (!bytes) return
 
     const partition = partitionOf(key)
-    const otherOwners = rings.owners(partition).filter((peer) => peer !== membership.self && !this.#cannotWaitFor(peer))
-    const ownersToHint = rings.isOwner(partition) ? [] : otherOwners
+    const otherOwners = rings.owners(partition).filter((peer) => peer !== membership.self && !this.#isBypassed(peer))
+    // If this peer owns the key itself, no hints are needed: the other owners get its copy through anti-entropy.
+    const isSelfOwner = rings.isOwner(partition)
+    const ownersToHint = isSelfOwner ? [] : otherOwners
 
     // Merging the record with itself stores the new hints. `delivered` then deletes the old one.
     await replica.merge(key, bytes, ownersToHint)
     await replica.delivered(key, owner, bytes, undefined)
   }
 
+  #isOnlyMember(): boolean {
+    return this.#deps.membership.members().length <= 1
+  }
+
   #isOwnedBy(key: string, owner: PeerId): boolean {
     return this.#deps.rings.isOwner(partitionOf(key), owner)
   }
 
-  /** True if this peer is leaving and `owner` is an offline sleeper. Its hints then go to the other owners. */
-  #cannotWaitFor(owner: PeerId): boolean {
+  /** A peer that is leaving cannot wait for an offline sleeper, so it gives that owner's hints to the other owners. */
+  #isBypassed(owner: PeerId): boolean {
     const isLeaving = !this.#deps.rings.stays
     return isLeaving && isAsleep(this.#deps.membership, owner)
   }
 
   /** True if the owner is offline, and its hints are kept until it returns. */
   #mustWaitFor(owner: PeerId): boolean {
-    if (this.#cannotWaitFor(owner)) return false
+    if (this.#isBypassed(owner)) return false
     const member = this.#deps.membership.member(owner)
     // A forgotten member is not waited for: its hints are redirected, which works without it.
     return member !== undefined && member.state === 'joined' && member.liveness === 'dead'

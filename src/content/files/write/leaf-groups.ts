@@ -43,15 +43,16 @@ export function isGrouped({ cid, tsize }: Link): boolean {
 }
 
 /**
- * A block's links, except for the raw leaves of large files and for grouped files, which are written as they arrive.
+ * A block's links without the *pieces*, which are the blocks that are written as they arrive: the raw leaves of a large
+ * file, and the grouped files of a directory.
  */
 export const linksBesidesPieces: LinksOf = (block) => {
   if (block.cid.code !== codecs.dagPb) return linksOf(block)
   const node = unixfsOf(block)
   if (node.type === 'symlink' || node.type === 'node') return linksOf(block)
 
-  const isPiece = node.type === 'file' ? ({ cid }: Link) => cid.code === codecs.raw : isGrouped
-  return node.links.filter((link) => !isPiece(link)).map(({ cid }) => cid)
+  if (node.type === 'file') return node.links.map(({ cid }) => cid).filter((cid) => cid.code !== codecs.raw)
+  return node.links.filter((link) => !isGrouped(link)).map(({ cid }) => cid)
 }
 
 export class LeafGroups implements AsyncDisposable {
@@ -142,10 +143,11 @@ export class LeafGroups implements AsyncDisposable {
     const { reader, isKept, write } = this.#deps
     const { signal } = this.#lanes
 
-    // A duplicate is not requested, so it ends up postponed. `add` returns false for a CID that was seen before.
-    const requested = mayPostpone ? files.filter(({ cid }) => this.#seen.add(cid)) : files
-    const declaredSizes = new Map(requested.map(({ cid, sizeBytes }) => [cid, sizeBytes]))
+    // A duplicate is not requested, so it ends up postponed.
+    const requested = mayPostpone ? this.#withoutDuplicates(files) : files
 
+    // Both maps are keyed by the CID object of a file. `onLeaf` receives the same object that was requested.
+    const declaredSizes = new Map(requested.map(({ cid, sizeBytes }) => [cid, sizeBytes]))
     const arrivedBlocks = new Map<CID, Block>()
     const onLeaf = (cid: CID, { bytes, memory }: Block) => {
       const isAsDeclared = bytes.byteLength <= declaredSizes.get(cid)!
@@ -164,6 +166,16 @@ export class LeafGroups implements AsyncDisposable {
     }
 
     return files.filter(({ cid }) => !arrivedBlocks.has(cid))
+  }
+
+  /** Leaves out the files whose CID has been seen before, and remembers the CIDs of the others. */
+  #withoutDuplicates(files: LeafFile[]): LeafFile[] {
+    const distinct: LeafFile[] = []
+    for (const file of files) {
+      const isNew = this.#seen.add(file.cid)
+      if (isNew) distinct.push(file)
+    }
+    return distinct
   }
 
   /** Starts fetching files into the store, from which `end` writes them. */

@@ -5,7 +5,6 @@
 // Nothing here is stored: after a start, the summaries are compared again. Times are monotonic.
 import { backOffMs } from '../../../base/backoff.ts'
 import { sentenceOf } from '../../../base/errors.ts'
-import { partitionCount } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Tally } from '../../../core/summary/tally.ts'
 import { times } from '../../../core/times.ts'
@@ -13,44 +12,12 @@ import { compareWith } from '../comparison.ts'
 import type { Context } from '../context.ts'
 import { pinLimits, pinTimes } from '../limits.ts'
 import { isWanted } from '../pin.ts'
-import { kindsIn, provenOf, provenOn } from '../summary.ts'
+import { kindsIn, provenOn } from '../summary.ts'
 import { isUndecided } from '../verdict.ts'
+import { type Claim, impliedAnswer, longAgoMs, needsComparison, newClaim, partitionState } from './member-claim.ts'
 import { type HolderAnswer, isConfirmed, noteClaim, type TrackedPin } from './tracked-pin.ts'
 
 export type ClaimsDeps = Pick<Context, 'peers' | 'presence' | 'clock' | 'log' | 'activity'>
-
-/** What is known about one member's copies in one partition. */
-const partitionState = {
-  /** The summaries have yet to be compared. */
-  unknown: 0,
-  /** The member has the copies that the records list. */
-  claimed: 1,
-  /** The summaries differ, so the member must be asked about each pin. */
-  differs: 2,
-  /** The member has failed audits, so it must prove each pin. */
-  suspect: 3,
-}
-const never = Number.NEGATIVE_INFINITY
-
-interface Claim {
-  /** By partition, a value of `partitionState`. */
-  readonly states: Uint8Array
-  /** True if some partitions must be compared without waiting for the periodic refresh. */
-  hasUnknown: boolean
-  /** When all partitions were last compared. */
-  comparedAtMs: number
-  /** Consecutive comparisons without a result. */
-  failures: number
-  retryAtMs: number
-  /** When the member last passed an audit. */
-  provenAtMs: number
-  /** When its partitions last became `suspect`. */
-  suspectedAtMs: number
-  /** When a withdrawn copy last caused a new comparison. */
-  doubtedAtMs: number
-  /** The member's answer about the smallest pin for which it recently had no room. */
-  refusal?: { answer: HolderAnswer; sizeBytes: number }
-}
 
 export class PartitionClaims {
   /** Grows whenever the state of a partition changes. */
@@ -63,8 +30,7 @@ export class PartitionClaims {
   readonly #claims = new Map<PeerId, Claim>()
   /** The partitions that this machine coordinates, ascending. */
   #partitions: readonly number[] = []
-  /** False until there are dormant pins. */
-  #isNeeded = false
+  #hasDormantPins = false
 
   constructor(deps: ClaimsDeps, tally: Tally) {
     this.#deps = deps
@@ -77,9 +43,9 @@ export class PartitionClaims {
 
   /** The time of the next comparison that is needed in order to count copies. Infinite if there is none. */
   get dueAtMs(): number {
-    if (!this.#isNeeded) return Number.POSITIVE_INFINITY
+    if (!this.#hasDormantPins) return Number.POSITIVE_INFINITY
 
-    const open = this.#onlineHolders().filter((peer) => this.#claimOf(peer).hasUnknown)
+    const open = this.#onlineHolders().filter((peer) => this.#claimOf(peer).isComparisonDue)
     return Math.min(...open.map((peer) => this.#claimOf(peer).retryAtMs))
   }
 
@@ -89,7 +55,7 @@ export class PartitionClaims {
     for (const partition of lost) this.toAsk.delete(partition)
     for (const claim of this.#claims.values()) {
       for (const partition of lost) claim.states[partition] = partitionState.unknown
-      claim.hasUnknown = true
+      claim.isComparisonDue = true
     }
 
     this.#partitions = [...partitions]
@@ -126,8 +92,9 @@ export class PartitionClaims {
   }
 
   /**
-   * Call once every pin of the partition is in memory, where its members are asked about each. Their claims, even
-   * suspect ones, can then count again, because `noteDormant` keeps a claim from covering an unconfirmed copy.
+   * Call once all pins of a partition in `toAsk` have been loaded. The members are then asked about each pin, so the
+   * partition counts as claimed again, even for a suspect member. That is safe: if one of these pins becomes dormant
+   * while a member's copy is unconfirmed, `noteDormant` withdraws that member's claim.
    */
   noteAsked(partition: number): void {
     for (const peer of this.toAsk.get(partition) ?? []) this.#claimOf(peer).states[partition] = partitionState.claimed
@@ -146,12 +113,12 @@ export class PartitionClaims {
 
   /** Call when a pin becomes dormant. A claim must not cover a copy that is not confirmed. */
   noteDormant(tracked: TrackedPin): void {
-    this.#isNeeded = true
+    this.#hasDormantPins = true
 
     for (const peer of this.unconfirmedHolders(tracked)) {
       const claim = this.#claimOf(peer)
       claim.states[tracked.partition] = partitionState.unknown
-      claim.hasUnknown = true
+      claim.isComparisonDue = true
       this.changes++
     }
   }
@@ -178,8 +145,8 @@ export class PartitionClaims {
     if (!claim || nowMs - claim.doubtedAtMs < pinTimes.holderRetryMs) return
 
     claim.doubtedAtMs = nowMs
-    claim.comparedAtMs = never
-    claim.hasUnknown = true
+    claim.comparedAtMs = longAgoMs
+    claim.isComparisonDue = true
   }
 
   noteAudit(peer: PeerId, { failedAudits }: HolderAnswer): void {
@@ -201,9 +168,9 @@ export class PartitionClaims {
     for (const claim of this.#claims.values()) claim.provenAtMs += sleptMs
   }
 
-  /** Compares the summaries that are due. Returns true if it has learned about unknown partitions. */
+  /** Compares the summaries that are due. Returns true if it has completed a comparison that `dueAtMs` waited for. */
   async update(signal: AbortSignal): Promise<boolean> {
-    this.#isNeeded = true
+    this.#hasDormantPins = true
 
     const comparing = this.#onlineHolders().map((peer) => this.#compare(peer, this.#claimOf(peer), signal))
     return (await Promise.all(comparing)).includes(true)
@@ -215,12 +182,13 @@ export class PartitionClaims {
     return [...holders].filter((peer) => this.#deps.presence.seesPeer(peer))
   }
 
-  /** Compares one member's summary with the records, if that is due. Returns true if unknown partitions were settled. */
+  /** Compares one member's summary with the records, if that is due. Returns what `update` does. */
   async #compare(peer: PeerId, claim: Claim, signal: AbortSignal): Promise<boolean> {
     const { clock, activity } = this.#deps
     const nowMs = clock.monotonicMs()
-    const isRefresh = nowMs - claim.comparedAtMs >= times.pinsConfirmedMs && !activity?.isIdle
-    const isDue = isRefresh || claim.hasUnknown
+    const isLastComparisonOld = nowMs - claim.comparedAtMs >= times.pinsConfirmedMs
+    const isRefresh = isLastComparisonOld && !activity?.isIdle
+    const isDue = isRefresh || claim.isComparisonDue
     if (!isDue || nowMs < claim.retryAtMs) return false
 
     const coordinated = this.#partitions
@@ -238,15 +206,15 @@ export class PartitionClaims {
 
     // Filter again, because the states may have changed during the request.
     const stillOpen = partitions.filter((partition) => needsComparison(claim, partition, isRefresh))
-    if (result === 'outdated') this.#noteOutdated(peer, claim, stillOpen)
+    if (result === 'outdated') this.#noteOldSoftware(peer, claim, stillOpen)
     else this.#noteCompared(peer, claim, { compared: stillOpen, differing: new Set(result) })
 
-    const hadUnknown = claim.hasUnknown
-    claim.hasUnknown = false
+    const wasDue = claim.isComparisonDue
+    claim.isComparisonDue = false
     claim.failures = 0
     if (isRefresh) claim.comparedAtMs = nowMs
     this.changes++
-    return hadUnknown
+    return wasDue
   }
 
   #retryLater(claim: Claim): void {
@@ -266,15 +234,18 @@ export class PartitionClaims {
     }
   }
 
-  /** A member with older software is asked about each pin. Its existing claims count until it has answered. */
-  #noteOutdated(peer: PeerId, claim: Claim, partitions: readonly number[]): void {
+  /** Older software sends no summary, so the member is asked about each pin. Its claims count until it has answered. */
+  #noteOldSoftware(peer: PeerId, claim: Claim, partitions: readonly number[]): void {
     for (const partition of partitions) {
       const wasClaimed = claim.states[partition] === partitionState.claimed
       this.#markToAsk(peer, partition, wasClaimed ? partitionState.claimed : partitionState.differs)
     }
   }
 
-  /** Asks a member in which of these partitions its copies differ from those that the records list for it. */
+  /**
+   * Asks a member in which of these partitions its copies differ from those that the records list for it. Returns
+   * 'outdated' if its software is too old for that, and 'unsure' if the comparison has to be repeated.
+   */
   async #differing(peer: PeerId, partitions: number[], signal: AbortSignal): ReturnType<typeof compareWith> {
     const { peers, presence, log } = this.#deps
     const kindsHeld = provenOn(this.#tally, peer)
@@ -302,57 +273,8 @@ export class PartitionClaims {
   }
 
   #claimOf(peer: PeerId): Claim {
-    const claim = this.#claims.get(peer) ?? {
-      states: new Uint8Array(partitionCount),
-      hasUnknown: true,
-      comparedAtMs: never,
-      failures: 0,
-      retryAtMs: never,
-      provenAtMs: this.#deps.clock.monotonicMs(),
-      suspectedAtMs: never,
-      doubtedAtMs: never,
-    }
+    const claim = this.#claims.get(peer) ?? newClaim(this.#deps.clock.monotonicMs())
     this.#claims.set(peer, claim)
     return claim
-  }
-}
-
-/** Unknown partitions are always compared, and claimed ones only in the periodic refresh. */
-function needsComparison(claim: Claim, partition: number, isRefresh: boolean): boolean {
-  const state = claim.states[partition]
-  return state === partitionState.unknown || (isRefresh && state === partitionState.claimed)
-}
-
-/** The answer about one pin that follows from what is known of a member. Undefined if the member has to be asked. */
-function impliedAnswer(peer: PeerId, claim: Claim, { pin, partition }: TrackedPin): HolderAnswer | undefined {
-  const { provenAtMs, refusal } = claim
-
-  const isListedAsProven = provenOf(pin).includes(peer)
-  if (isListedAsProven) {
-    const state = claim.states[partition]
-    if (state === partitionState.claimed) return heldAnswer(pin.sizeBytes, { provenAtMs, awaitsProof: false })
-    if (state === partitionState.suspect) return heldAnswer(pin.sizeBytes, { provenAtMs, awaitsProof: true })
-  }
-
-  // A member that had no room for a pin has none for a larger one either.
-  const wouldRefuse = refusal && pin.sizeBytes >= refusal.sizeBytes && !pin.holders.includes(peer)
-  return wouldRefuse ? { ...refusal.answer } : undefined
-}
-
-function heldAnswer(
-  doneBytes: number,
-  { provenAtMs, awaitsProof }: { provenAtMs: number; awaitsProof: boolean },
-): HolderAnswer {
-  return {
-    state: 'held',
-    doneBytes,
-    why: undefined,
-    root: undefined,
-    atMs: never,
-    bytesPerSecond: 0,
-    advancedAtMs: provenAtMs,
-    provenAtMs,
-    failedAudits: 0,
-    awaitsProof,
   }
 }

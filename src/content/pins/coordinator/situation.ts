@@ -25,6 +25,7 @@ export interface ClusterState {
 /** `nowMs` is monotonic. With `isOptimistic`, members whose failure is old enough for a retry count as usable. */
 type When = { nowMs: number; isOptimistic?: boolean }
 
+/** Caches the members of a view by peer ID, because `walkOfPin` needs them for every pin. */
 const membersOfView = new WeakMap<View, ReadonlyMap<PeerId, RingMember>>()
 
 export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Plan {
@@ -34,6 +35,7 @@ export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Pl
   const offloaders = offloadersOf(pin)
 
   const standing = (peer: PeerId): Standing => standingOf(deps, tracked, peer, when)
+  // Without a majority, the planner removes no copies. `mayAdd` says whether it may still add some.
   const { seesMajority, mayAdd } = presence
   const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees: seesMajority, mayAdd }
 
@@ -56,7 +58,8 @@ function planForGroup(
   // Only a folder's groups get an always-on holder, through which its machines exchange changes.
   const isAlwaysOn = (peer: PeerId): boolean => membership.member(peer)?.presence === 'always'
   const staysOn = isOfPin(key) ? undefined : isAlwaysOn
-  const plan = planPin({ ...situation, staysOn, ...walkWithout(offloaders.union(outdated)) })
+  const eligible = walkWithout(offloaders.union(outdated))
+  const plan = planPin({ ...situation, staysOn, ...eligible })
 
   const hasNowhereToGo = plan.target.length === 0 && named.some((peer) => standing(peer).holds)
   if (!hasNowhereToGo) return plan
@@ -118,7 +121,9 @@ export function possibleHolders(
     if (offloaders.has(peer) || full.has(peer)) return false
     if (pin.group && upgrades.isOutdated(peer)) return false
 
-    return pin.group?.placement.preferred.includes(peer) || (capacity > 0 && capacity >= pin.sizeBytes)
+    // A preferred member keeps the content anyway, so it needs no capacity.
+    if (pin.group?.placement.preferred.includes(peer)) return true
+    return capacity > 0 && capacity >= pin.sizeBytes
   }
 
   return membership.view().members.filter(mayHold).length
@@ -158,14 +163,11 @@ export function standingOf(
   const answer = tracked.answers.get(peer)
   const isHeldByOther = holders.some((other) => other !== peer && isConfirmed(tracked, other, nowMs))
 
-  // If no other member has a complete copy of a group, this one may have a needed part. It then does not count as full,
-  // which would remove it as a holder.
-  const mayHaveNeededPart = group !== undefined && !isHeldByOther && !group.placement.excluded.includes(peer)
-  const isFull = answer?.state === 'full' && !isOptimistic && !mayHaveNeededPart
+  const isFull = answer?.state === 'full' && !isOptimistic && !mayHaveOnlyPart(group, peer, { isHeldByOther })
 
   const absence = absenceOf(presence, tracked, peer, nowMs)
   const isUnfitByAnswer = answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others: isHeldByOther })
-  const hasCopy = holders.includes(peer)
+  const isNamed = holders.includes(peer)
 
   return {
     lags: absence === 'will catch up',
@@ -173,8 +175,21 @@ export function standingOf(
     gone: presence.isGone(peer),
     left: presence.hasLeft(peer),
     full: isFull,
-    unfit: isUnfitByAnswer || presence.isUnresponsive(peer, { hasCopy }) || absence === 'written off',
+    unfit: isUnfitByAnswer || presence.isUnresponsive(peer, { hasCopy: isNamed }) || absence === 'written off',
   }
+}
+
+/**
+ * True if a member may have a part of a group that exists nowhere else. It must then not count as full, which would
+ * remove it as a holder.
+ */
+function mayHaveOnlyPart(
+  group: Group | undefined,
+  peer: PeerId,
+  { isHeldByOther }: { isHeldByOther: boolean },
+): boolean {
+  if (!group || isHeldByOther) return false
+  return !group.placement.excluded.includes(peer)
 }
 
 /**
@@ -187,14 +202,14 @@ function absenceOf(
   peer: PeerId,
   nowMs: number,
 ): 'will catch up' | 'written off' | undefined {
-  if (mayHaveCopy(tracked, peer, nowMs) || !presence.isAwayForLong(peer)) return undefined
+  if (mayHaveCurrentCopy(tracked, peer, nowMs) || !presence.isAwayForLong(peer)) return undefined
 
   const { holders, group } = tracked.pin
   const isMeantToHold = holders.includes(peer) || group?.placement.preferred.includes(peer)
   return presence.sleeps(peer) && isMeantToHold ? 'will catch up' : 'written off'
 }
 
-function mayHaveCopy(tracked: TrackedPin, peer: PeerId, nowMs: number): boolean {
+function mayHaveCurrentCopy(tracked: TrackedPin, peer: PeerId, nowMs: number): boolean {
   const { holders, group, proven } = tracked.pin
   if (!holders.includes(peer)) return false
   if (!group) return true

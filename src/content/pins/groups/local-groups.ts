@@ -5,7 +5,6 @@
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
-import { backOffMs } from '../../../base/backoff.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
 import { limits } from '../../../core/limits.ts'
@@ -22,6 +21,7 @@ import type { GroupState } from '../verdict.ts'
 import type { GroupsContext } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { readManifest } from './manifest.ts'
+import { PendingChecks } from './pending-checks.ts'
 import { withNotices } from './record.ts'
 
 export interface LocalGroup {
@@ -46,8 +46,7 @@ export class LocalGroups extends WakeableWorker {
   readonly name = 'waiting for proofs of new groups'
   readonly #deps: GroupsContext
   readonly #all = new Map<string, LocalGroup>()
-  /** For each pending group: when its coordinator is asked next (monotonic), and the attempts since its last change. */
-  readonly #pending = new Map<string, { dueMs: number; attempts: number }>()
+  readonly #pending: PendingChecks
   /** Pending groups of removed content, which no holder will prove. */
   readonly #unwanted = new Set<string>()
   readonly #turns = new TurnsByKey<string>()
@@ -57,6 +56,7 @@ export class LocalGroups extends WakeableWorker {
   private constructor(deps: GroupsContext) {
     super()
     this.#deps = deps
+    this.#pending = new PendingChecks(deps)
   }
 
   /** Loads the groups, and repairs mismatches of table rows and roots: before 0.4.0 a crash could separate them. */
@@ -89,7 +89,7 @@ export class LocalGroups extends WakeableWorker {
     return this.#all.get(key)
   }
 
-  /** The copy that a named root keeps. Undefined unless its group is pending: otherwise only the manifest is kept. */
+  /** The copy that the named root `name` protects. Undefined unless its group is pending, and so keeps its blocks. */
   copyUnder(name: string | CID): GuardedCopy | undefined {
     if (typeof name !== 'string' || !name.startsWith(prefix)) return undefined
 
@@ -122,9 +122,10 @@ export class LocalGroups extends WakeableWorker {
       const { custody } = this.#deps
       const before = this.#all.get(key)
       const marksPending = flags.isPending === true
-      const wasPending = before?.isPending ?? false
-      const group = { pin, isMine: flags.isMine, isPending: marksPending || wasPending }
-      // An append only adds blocks, so the new manifest keeps everything that the old one kept.
+      const isPending = marksPending || (before?.isPending ?? false)
+      const group = { pin, isMine: flags.isMine, isPending }
+
+      // `rewrites` is 0 if the last change was an append. The new manifest then lists all the earlier blocks too.
       const isExtension = marksPending && pin.group.rewrites === 0
 
       // `#write` stores the manifest's blocks together with the root. Store them sooner if they may be read before
@@ -160,28 +161,12 @@ export class LocalGroups extends WakeableWorker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock } = this.#deps
-    const waits = { firstMs: groupTimes.releaseFirstMs, mostMs: groupTimes.releaseMostMs }
-
-    const due = [...this.#pending].filter(([, { dueMs }]) => dueMs <= clock.monotonicMs())
-    for (const [, next] of due) {
-      next.attempts++
-      next.dueMs = clock.monotonicMs() + backOffMs(next.attempts, waits)
-    }
-
-    const dueKeys = due.map(([key]) => key)
-    await this.releaseProven(dueKeys, { signal })
-
-    let nextMs = Number.POSITIVE_INFINITY
-    for (const { dueMs } of this.#pending.values()) nextMs = Math.min(nextMs, dueMs)
-    const untilNextMs = Math.max(0, nextMs - clock.monotonicMs())
-    return whileActive(Math.min(groupTimes.alignMs, untilNextMs))
+    await this.releaseProven(this.#pending.takeDue(), { signal })
+    return whileActive(Math.min(groupTimes.alignMs, this.#pending.untilNextMs()))
   }
 
   #askSoon(key: string): void {
-    const soonMs = this.#deps.clock.monotonicMs() + groupTimes.releaseFirstMs
-    const dueMs = Math.min(soonMs, this.#pending.get(key)?.dueMs ?? soonMs)
-    this.#pending.set(key, { dueMs, attempts: 0 })
+    this.#pending.checkSoon(key)
     this.wake()
   }
 
@@ -202,6 +187,7 @@ export class LocalGroups extends WakeableWorker {
 
     for (const { key, pin: clusterPin, report } of states) {
       const local = askedGroups.get(key)!
+      // A group is unwanted if its requests have all ended or are in the trash. The trash still needs the blocks.
       if (clusterPin && !isWanted(clusterPin)) this.#unwanted.add(key)
       else this.#unwanted.delete(key)
 
@@ -210,7 +196,7 @@ export class LocalGroups extends WakeableWorker {
         // failed, between writing the group and publishing it.
         await groups.publish(key, local.pin, options)
       } else if (clusterPin?.pinRequests.length === 0) {
-        // Nobody asks for the content any more, so no proof is needed.
+        // No request is left, not even in the trash, so no proof is needed.
         await this.#release(key, local, { kind: 'ended' })
       } else if (clusterPin && proversByKey.has(key)) {
         if (await this.#mayHaveOnlyCopy(clusterPin, options)) continue
@@ -252,8 +238,9 @@ export class LocalGroups extends WakeableWorker {
     return this.#turns.run(key, async () => {
       if (this.#all.get(key) !== checked) return
 
-      if (isOfPin(key)) await this.#drop(key, reason)
-      else await this.#write(key, { ...checked, isPending: false }, reason)
+      const isOfFolder = !isOfPin(key)
+      if (isOfFolder) await this.#write(key, { ...checked, isPending: false }, reason)
+      else await this.#drop(key, reason)
     })
   }
 
@@ -276,6 +263,7 @@ export class LocalGroups extends WakeableWorker {
       reason,
       rows,
       writer,
+      // Only a pending group has to be durable at once.
       isDeferred: !isPending,
     })
     this.#remember(key, group)

@@ -39,6 +39,7 @@ export interface Release {
    * its holders prove their copies.
    */
   provenFor: Pin | undefined
+  /** As for `keep`: check the replica again later. */
   retries: boolean
 }
 
@@ -74,8 +75,10 @@ export function decide(
 
   const { self, own } = copies
   const pin = pinOf(record)
-  const lost = pin && lostUpdate(copies, pin)
-  if (lost) return { action: 'publish', pin: { ...mergePins(pin, lost), holders: pin.holders } }
+
+  // If the record lacks something that this machine has, repair the record before anything is released.
+  const newerLocalPin = pin && localPinIfNewer(copies, pin)
+  if (newerLocalPin) return { action: 'publish', pin: { ...mergePins(pin, newerLocalPin), holders: pin.holders } }
 
   const replicaFate = isRequestedAgain ? 'keep' : fateOfReplica(copies, pin, { isReplicated })
   const retries = replicaFate === 'check again'
@@ -115,10 +118,12 @@ function needsProof(
   pin: Pin | undefined,
   releases: Pick<Release, 'own' | 'replica'>,
 ): boolean {
-  if (own && !releases.own) return false
-  if (!replica) return true
+  const ownStays = own && !releases.own
+  const replicaStays = replica && !releases.replica
+  if (ownStays || replicaStays) return false
 
-  return releases.replica && !isUnfinishedTrash(replica, pin)
+  const isExempt = replica && isUnfinishedTrash(replica, pin)
+  return !isExempt
 }
 
 /**
@@ -131,14 +136,12 @@ export function decideWithoutRecord(
   { wasAway, ruling }: { wasAway: boolean; ruling?: Ruling | undefined },
 ): Decision {
   const pin = replica?.pin ?? own
-  if (!pin || record.acks < record.wanted) return keep
+  if (!pin) return keep
 
-  // Release on an admin's ruling, or if the copy has no request to publish. A failed `pin add` on a full disk leaves
-  // such an own copy. A replica without requests is released only after a long absence, and is otherwise published.
-  const isOnlyOwnCopy = !replica
-  const isOnlyOldReplica = wasAway && !own
-  const hasNothingToPublish = pin.pinRequests.length === 0 && (isOnlyOwnCopy || isOnlyOldReplica)
-  if (ruling === 'release' || hasNothingToPublish) {
+  // An owner that has not answered may have the record.
+  if (record.acks < record.wanted) return keep
+
+  if (ruling === 'release' || isAbandoned({ replica, own }, pin, { wasAway })) {
     return { action: 'release', own: !!own, replica: !!replica, provenFor: undefined, retries: false }
   }
 
@@ -146,12 +149,28 @@ export function decideWithoutRecord(
   return { action: 'publish', pin: { ...pin, holders: [], proven: undefined } }
 }
 
+/** True for a copy without a record that has no request to publish, and can be released without a ruling. */
+function isAbandoned(
+  { replica, own }: Pick<LocalCopies, 'replica' | 'own'>,
+  pin: Pin,
+  { wasAway }: { wasAway: boolean },
+): boolean {
+  if (pin.pinRequests.length > 0) return false
+
+  // A failed `pin add` on a full disk leaves an own copy without requests.
+  if (!replica) return true
+
+  // A replica without requests is released only after a long absence, and only if it is the only copy here.
+  return wasAway && !own
+}
+
 /** The local value, if it has a newer revision than the record, or an unended request that the record lacks. */
-function lostUpdate({ self, replica, own }: LocalCopies, pin: Pin): Pin | undefined {
+function localPinIfNewer({ self, replica, own }: LocalCopies, pin: Pin): Pin | undefined {
   if (own && !hasOwnRequest(own, pin, self)) {
     // The record lacks this machine's request. A merge drops requests that the record lists as ended, so one that
     // survives the merge was lost.
-    const wasLost = hasOwnRequest(own, mergePins(pin, own), self)
+    const merged = mergePins(pin, own)
+    const wasLost = hasOwnRequest(own, merged, self)
     if (wasLost) return own
   }
 

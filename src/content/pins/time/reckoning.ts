@@ -7,12 +7,10 @@
 // 16:00, and 13:00 is kept as a *low*, so that what was stamped before the jump does not expire three hours early.
 
 import { pinLimits, pinTimes } from '../limits.ts'
+import { addLow, type Low, lowestZeroSince } from './lows.ts'
 
 /** A member and a time on its wall clock. */
 type Reading = readonly [peer: string, wallMs: number]
-
-/** A past zero, and the elapsed time until which it applied. */
-type Low = readonly [untilMs: number, zeroMs: number]
 
 export interface Reckoning {
   readonly elapsedMs: number
@@ -22,7 +20,7 @@ export interface Reckoning {
   readonly setBackMs?: number
   /** The zeros of other members' clocks, as of their last readings. */
   readonly members: readonly (readonly [peer: string, zeroMs: number])[]
-  /** Both values rise along the list, since a later, lower zero makes earlier ones redundant. */
+  /** Past zeros that still delay expiry. */
   readonly lows: readonly Low[]
 }
 
@@ -37,7 +35,7 @@ export function startReckoning(wallMs: number): Reckoning {
   return { elapsedMs: 0, zeroMs: wallMs, setBackMs, members: [], lows: [beforeStart] }
 }
 
-/** How far the wall clock has advanced beyond the count. Zero for a difference that drift explains. */
+/** The gap: how far the wall clock is ahead of the count, negative if behind. 0 if drift explains the difference. */
 export function unprovenMs({ elapsedMs, zeroMs }: Reckoning, wallMs: number): number {
   const gapMs = wallMs - elapsedMs - zeroMs
   return Math.abs(gapMs) > pinTimes.clockDriftMs ? gapMs : 0
@@ -51,9 +49,10 @@ export function advanced(before: Reckoning, ranMs: number, wallMs: number, clust
   let after: Reckoning = { ...before, elapsedMs: before.elapsedMs + ranMs }
 
   // If the wall clock has fallen behind the count, it was set back. Its new, lower zero applies at once.
-  const backMs = -unprovenMs(after, wallMs)
-  if (backMs > 0) {
-    after = { ...after, zeroMs: wallMs - after.elapsedMs, setBackMs: (after.setBackMs ?? 0) + backMs }
+  const gapMs = unprovenMs(after, wallMs)
+  if (gapMs < 0) {
+    const setBackMs = (after.setBackMs ?? 0) + Math.abs(gapMs)
+    after = { ...after, zeroMs: wallMs - after.elapsedMs, setBackMs }
   }
 
   // Timestamps from a cluster time that lags this clock look older than they are, so keep its zero as a low.
@@ -67,15 +66,7 @@ export function advanced(before: Reckoning, ranMs: number, wallMs: number, clust
  * otherwise.
  */
 export function compared(before: Reckoning, wallMs: number, readings: readonly Reading[]): Reckoning {
-  const ownGapMs = unprovenMs(before, wallMs)
-
-  // Do not count a gap that seems to correct a clock that was set back. A power cut can set back all clocks of a house,
-  // and when they are corrected together they would confirm each other's gap. A jump forward is taken for a correction
-  // if it makes up for at least half of the time by which the clock was set back.
-  const backMs = before.setBackMs ?? 0
-  const isCorrection = backMs > 0 && ownGapMs >= backMs / 2
-  const setBackMs = isCorrection ? Math.max(0, backMs - ownGapMs) : backMs
-  const countedMs = isCorrection ? 0 : confirmedMs(ownGapMs, gapsOfMembers(before, readings))
+  const { countedMs, setBackMs } = judgeGap(before, wallMs, readings)
 
   const elapsedMs = before.elapsedMs + countedMs
   const after = { ...before, elapsedMs, setBackMs, members: membersAfter(before, readings, elapsedMs) }
@@ -85,6 +76,24 @@ export function compared(before: Reckoning, wallMs: number, readings: readonly R
 
   // Discard the unconfirmed gap: the old zero becomes a low, and the new one fits the clock.
   return { ...withLow(after, after.zeroMs), zeroMs: wallMs - elapsedMs }
+}
+
+/** Decides how much of this clock's gap is added to the count, and how far the clock remains set back. */
+function judgeGap(
+  before: Reckoning,
+  wallMs: number,
+  readings: readonly Reading[],
+): { countedMs: number; setBackMs: number } {
+  const ownGapMs = unprovenMs(before, wallMs)
+  const setBackMs = before.setBackMs ?? 0
+
+  // Do not count a gap that seems to correct a clock that was set back. A power cut can set back all clocks of a house,
+  // and when they are corrected together they would confirm each other's gap. A jump forward is taken for a correction
+  // if it makes up for at least half of the time by which the clock was set back.
+  const isCorrection = setBackMs > 0 && ownGapMs >= setBackMs / 2
+  if (isCorrection) return { countedMs: 0, setBackMs: Math.max(0, setBackMs - ownGapMs) }
+
+  return { countedMs: confirmedMs(ownGapMs, gapsOfMembers(before, readings)), setBackMs }
 }
 
 /** How far each clock that was read before has advanced beyond the count. */
@@ -116,48 +125,14 @@ export function expiredBeforeMs({ elapsedMs, zeroMs, lows }: Reckoning, periodMs
   const periodStartMs = elapsedMs - periodMs
 
   // Use the lowest zero that has applied since the period began, so that no jump of the clock shortens the period.
-  const firstLowInPeriod = lows.find((low) => endOf(low) > periodStartMs)
-  const lowestZeroMs = firstLowInPeriod ? Math.min(zeroOf(firstLowInPeriod), zeroMs) : zeroMs
+  const lowestZeroMs = lowestZeroSince(lows, periodStartMs, zeroMs)
 
   // This is what a clock with that zero would show now.
   const provenNowMs = lowestZeroMs + elapsedMs
   return Math.min(wallMs, provenNowMs) - periodMs
 }
 
-const endOf = ([untilMs]: Low): number => untilMs
-const zeroOf = ([, zeroMs]: Low): number => zeroMs
-
 /** Records that `zeroMs` has applied until now. */
 function withLow(reckoning: Reckoning, zeroMs: number): Reckoning {
-  // Only the lows that are clearly lower stay. They are at the start of the list, because it is sorted.
-  const kept = reckoning.lows.filter((low) => zeroOf(low) < zeroMs - pinTimes.clockDriftMs)
-  const [firstReplaced] = reckoning.lows.slice(kept.length)
-
-  // The new low replaces the others. One of them may be slightly lower, and its zero then carries over.
-  const newZeroMs = firstReplaced ? Math.min(zeroMs, zeroOf(firstReplaced)) : zeroMs
-  const lows: Low[] = [...kept, [reckoning.elapsedMs, newZeroMs]]
-
-  const isTooLong = lows.length > pinLimits.clockJumpsRemembered
-  return { ...reckoning, lows: isTooLong ? joinClosestLows(lows) : lows }
-}
-
-/**
- * Shortens `lows` by joining the two adjacent entries that span the least time relative to their age. The lower zero
- * then applies to the whole span, which can only delay expiry.
- */
-function joinClosestLows(lows: readonly Low[]): Low[] {
-  const nowMs = endOf(lows.at(-1)!)
-
-  // A pair spans the time from the end of the low before it to the end of its second low.
-  const costOfPairAt = (index: number): number => {
-    const sinceMs = index === 0 ? 0 : endOf(lows[index - 1]!)
-    const untilMs = endOf(lows[index + 1]!)
-    const ageMs = nowMs - untilMs
-    return (untilMs - sinceMs) / (1 + ageMs)
-  }
-  const costs = Array.from({ length: lows.length - 1 }, (_, index) => costOfPairAt(index))
-  const cheapest = costs.indexOf(Math.min(...costs))
-
-  const joined: Low = [endOf(lows[cheapest + 1]!), zeroOf(lows[cheapest]!)]
-  return lows.toSpliced(cheapest, 2, joined)
+  return { ...reckoning, lows: addLow(reckoning.lows, { zeroMs, untilMs: reckoning.elapsedMs }) }
 }
