@@ -1,76 +1,36 @@
 // The block exchange. It serves both potluck's block protocol and Bitswap, and fetches over whichever a peer supports,
 // preferring potluck's own.
 //
-// A "session" is one fetch, and a "supplier" is its stream to one peer. Peers that fetch the same blocks at the same
-// time form a "crowd": the peer that has the content, the "seeder", refers them to each other as "helpers".
-// A "sealed" block is an encrypted one. A "blind" peer is a storage machine, which may see only sealed blocks.
+// A "session" is one fetch, and a "supplier" is its stream to one peer (connector.ts). A "sealed" block is an encrypted
+// one. A "blind" peer is a storage machine, which may see only sealed blocks.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
-import { useFallback } from '../../base/failures.ts'
-import type { Log } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
-import { httpsUrlOf } from '../../core/address.ts'
 import { isSealed } from '../../core/block.ts'
-import { restricted } from '../../core/members-only.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
-import type {
-  BlockStore,
-  BlockWriter,
-  Channel,
-  Connected,
-  Dht,
-  Fetcher,
-  FetchOptions,
-  FindProviders,
-  HttpsGet,
-  Lease,
-  LinksOf,
-  Network,
-} from '../../core/ports.ts'
+import type { BlockStore, BlockWriter, Connected, Fetcher, FetchOptions, Lease } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
-import { Bitswap } from './bitswap.ts'
+import { peersToAsk } from './askable-peers.ts'
+import type { Bitswap } from './bitswap.ts'
 import { bitswapProtocol } from './bitswap-message.ts'
 import { askHave } from './blocks-client.ts'
-import { blocksProtocol, crowdProtocol } from './blocks-protocol.ts'
-import { serveBlocks } from './blocks-server.ts'
+import { blocksProtocol } from './blocks-protocol.ts'
+import { Connector } from './connector.ts'
 import { Crowd } from './crowd/crowd.ts'
-import { CrowdSupplier } from './crowd/crowd-supplier.ts'
 import { ExchangeError } from './errors.ts'
+import type { ExchangeDeps, ExchangeStatus } from './exchange-deps.ts'
 import { Session } from './fetch-session.ts'
-import { GatewaySupplier } from './gateway-supplier.ts'
 import { Gateways } from './gateways.ts'
 import { IdleSuppliers } from './idle-suppliers.ts'
 import { LastSupplier } from './last-supplier.ts'
-import { exchangeLimits } from './limits.ts'
-import { type MemoryBudgets, newMemoryBudgets } from './memory-budgets.ts'
-import { MovingSupplier } from './moving-supplier.ts'
+import { newMemoryBudgets } from './memory-budgets.ts'
 import { Pacing } from './pacing.ts'
+import { serveAllProtocols } from './serve-protocols.ts'
 import { Siblings } from './siblings.ts'
 import { withStreamSlots } from './stream-slots.ts'
-import type { Seeder, Supplier, SupplierEvents } from './supplier.ts'
+import type { Supplier, SupplierEvents } from './supplier.ts'
 import { newThrottles, type Throttles, throttledNetwork } from './throttled-network.ts'
-
-export interface ExchangeDeps {
-  network: Network
-  store: BlockStore
-  linksOf: LinksOf
-  findProviders: FindProviders
-  /** Given only in the open network, as is `https`. */
-  findAddresses?: Dht['findAddresses']
-  https?: HttpsGet | undefined
-  /** The members that are believed to be running. A fetch asks them for blocks that none of its suppliers has. */
-  members?: () => readonly PeerInfo[]
-  /** Returns false while connected peers would not answer this peer. For example, members do not answer a hub. */
-  asksConnected?: () => boolean
-  /** True for a storage machine. Such a machine is sent, and asked for, only encrypted blocks. */
-  isBlind?: (peer: PeerId) => boolean
-  /** False for a block that is reported as missing to every peer. */
-  mayServe?: ((cid: CID) => boolean) | undefined
-  clock: Clock
-  log: Log
-}
 
 export interface ExchangeOptions {
   /** Bytes per second for all background fetches together; undefined is no limit. */
@@ -79,14 +39,6 @@ export interface ExchangeOptions {
   uploadRate?: number | undefined
   /** Bytes per second for all incoming block traffic; 0 or undefined is no limit. */
   downloadRate?: number | undefined
-}
-
-export interface ExchangeStatus {
-  /** Bytes of blocks sent and received since this peer started. */
-  bytesSent: number
-  bytesReceived: number
-  /** Bytes currently buffered for other peers' requests and answers. */
-  readonly heldBytes: number
 }
 
 /** Starts serving both protocols, and returns the exchange through which this peer fetches. */
@@ -105,53 +57,12 @@ export async function openExchange(givenDeps: ExchangeDeps, options: ExchangeOpt
   }
 
   await using scope = new Scope()
-  const crowd = scope.use(new Crowd(givenDeps.clock, givenDeps.store))
+  const crowd = scope.use(new Crowd(deps.clock, deps.store))
   const bitswap = await serveAllProtocols(deps, { crowd, held, status }, scope)
 
   const pacing = new Pacing(deps, { bytesPerSecond: options.backgroundRate })
   return new Exchange({ ...deps, pacing, crowd }, bitswap, status, scope.move())
 }
-
-/**
- * Serves Bitswap, the block protocol and the crowd protocol until the scope ends. Storage machines get only the block
- * protocol, and only sealed blocks.
- */
-async function serveAllProtocols(
-  deps: ExchangeDeps & Throttles,
-  { crowd, held, status }: { crowd: Crowd; held: MemoryBudgets; status: ExchangeStatus },
-  scope: Scope,
-): Promise<Bitswap> {
-  const { network, isBlind = () => false, mayServe = () => true } = deps
-  const withoutStorageMachines = restricted(network, (peer) => !isBlind(peer))
-  const onSent = (bytes: number) => {
-    status.bytesSent += bytes
-  }
-
-  const bitswap = await Bitswap.open({
-    ...deps,
-    network: withoutStorageMachines,
-    held,
-    onSent: (_peer, bytes) => onSent(bytes),
-  })
-  scope.use(bitswap)
-
-  const servingDepsFor = (peer: PeerId) => {
-    const mayGet = (cid: CID): boolean => mayServe(cid) && (!isBlind(peer) || isSealed(cid))
-    const referrer = () => (isBlind(peer) || isBlind(network.self) ? undefined : crowd.referrerFor(peer))
-    return { ...deps, held, onSent, mayGet, referrer }
-  }
-  const serve = (channel: Channel) => serveBlocks(channel, servingDepsFor(channel.peer))
-  const serveAsHelper = (channel: Channel) =>
-    serveBlocks(channel, { ...servingDepsFor(channel.peer), recent: crowd.recent })
-
-  const handlerOptions = { streamsMax: exchangeLimits.blocksStreamsMax }
-  scope.defer(await network.handle(blocksProtocol, handlerOptions, serve))
-  scope.defer(await withoutStorageMachines.handle(crowdProtocol, handlerOptions, serveAsHelper))
-  return bitswap
-}
-
-/** Directs the answers of a stream to these handlers, and returns the stream. */
-type Attach = (events: SupplierEvents) => Seeder
 
 type ExchangeParts = ExchangeDeps & Throttles & { pacing: Pacing; crowd: Crowd }
 
@@ -166,7 +77,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
   readonly #siblings = new Siblings()
   /** The streams of finished fetches, kept for reuse. */
   readonly #idle: IdleSuppliers
-  readonly #gateways: Gateways | undefined
+  readonly #connector: Connector
 
   constructor(deps: ExchangeParts, bitswap: Bitswap, status: ExchangeStatus, scope: Scope) {
     const network = withStreamSlots(deps.network, (peer) => this.#idle.closeOne(peer))
@@ -175,8 +86,9 @@ export class Exchange implements Fetcher, AsyncDisposable {
     this.#status = status
     this.#scope = scope
 
-    this.#gateways = deps.https && new Gateways({ https: deps.https, download: deps.download, clock: deps.clock })
+    const gateways = deps.https && new Gateways({ https: deps.https, download: deps.download, clock: deps.clock })
     this.#idle = scope.use(new IdleSuppliers(deps.clock, network.isAwaited))
+    this.#connector = new Connector(this.#deps, bitswap, this.#idle, gateways)
 
     this.lastSupplier = scope.use(
       new LastSupplier({
@@ -222,7 +134,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
       connect: async (provider: PeerInfo, events: SupplierEvents, connectOptions: Abortable) => {
         if (!this.#mayAsk(provider.peer, root))
           throw new ExchangeError('CLOSED', 'a storage machine exchanges only encrypted blocks')
-        return await this.#connectAnyWay(provider, this.#countingReceivedBytes(events), connectOptions)
+        return await this.#connector.connect(provider, this.#countingReceivedBytes(events), connectOptions)
       },
       pacing,
       siblings: this.#siblings,
@@ -274,7 +186,10 @@ export class Exchange implements Fetcher, AsyncDisposable {
    */
   #mayAsk(peer: PeerId, cid: CID): boolean {
     const { isBlind, network } = this.#deps
-    return isSealed(cid) || !(isBlind?.(peer) || isBlind?.(network.self))
+    if (isSealed(cid)) return true
+
+    const involvesStorageMachine = isBlind?.(peer) || isBlind?.(network.self)
+    return !involvesStorageMachine
   }
 
   #mayAskConnected(peer: PeerId, cid: CID): boolean {
@@ -288,35 +203,6 @@ export class Exchange implements Fetcher, AsyncDisposable {
       return await askHave(await network.open(peer.peer, [blocksProtocol], { signal }), cid, { signal })
     if (peer.protocols.includes(bitswapProtocol)) return await this.#bitswap.askHave(peer.peer, cid, { signal })
     return false
-  }
-
-  /**
-   * The peers to which a seeder may refer this one: only those that a search would ask too. Storage machines take no
-   * part, since they would learn who reads what.
-   */
-  #helpersFor(seeder: PeerId): PeerId[] {
-    const { network, isBlind } = this.#deps
-    const takesPart = ({ peer, protocols }: Connected): boolean => protocols.includes(crowdProtocol) && !isBlind?.(peer)
-
-    const connected = network.connected()
-    if (isBlind?.(network.self)) return []
-
-    const canSeederRefer = connected.some((candidate) => candidate.peer === seeder && takesPart(candidate))
-    if (!canSeederRefer) return []
-
-    const helpers = peersToAsk(connected).filter(
-      (candidate) => candidate.peer !== seeder && !candidate.relayed && takesPart(candidate),
-    )
-    return helpers.map(({ peer }) => peer)
-  }
-
-  /** Wraps the stream to a seeder in a supplier that also follows the seeder's referrals. */
-  #inCrowd(attach: Attach, events: SupplierEvents): Supplier {
-    const { network, crowd, clock, log } = this.#deps
-    const helpersFor = (seeder: PeerId): PeerId[] => this.#helpersFor(seeder)
-    const open = (helper: PeerId, options: Abortable): Promise<Channel> =>
-      network.open(helper, [crowdProtocol], options)
-    return new CrowdSupplier({ crowd, helpersFor, open, clock, log }, attach, events)
   }
 
   #countingReceivedBytes(events: SupplierEvents): SupplierEvents {
@@ -340,69 +226,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
     )
     if (!provider) return undefined
 
-    return this.#connect(provider, this.#countingReceivedBytes(events), {})
+    return this.#connector.connectOverLibp2p(provider, this.#countingReceivedBytes(events), {})
   }
-
-  /** Prefers libp2p, and falls back on the provider's HTTPS addresses. */
-  async #connectAnyWay(provider: PeerInfo, events: SupplierEvents, { signal }: Abortable): Promise<Supplier> {
-    const { peer, addresses } = provider
-    const overLibp2p = (): Promise<Supplier> => this.#connect(provider, events, { signal, joinsCrowds: true })
-    if (!this.#gateways || !addresses.some(httpsUrlOf)) return await overLibp2p()
-
-    const urls = addresses.flatMap((address) => httpsUrlOf(address) ?? [])
-    const hasLibp2pAddress = urls.length < addresses.length
-    const supplier = hasLibp2pAddress ? await overLibp2p().catch(useFallback) : undefined
-    if (supplier) return supplier
-
-    const reached = await this.#gateways.reach(urls.slice(0, exchangeLimits.gatewayUrlsMax), { signal })
-    return new GatewaySupplier(this.#gateways, { peer, urls: reached }, events)
-  }
-
-  /** Returns a supplier over libp2p: on an idle stream if there is one, or else on a new one of either protocol. */
-  async #connect(
-    provider: PeerInfo,
-    events: SupplierEvents,
-    { signal, joinsCrowds = false }: Abortable & { joinsCrowds?: boolean },
-  ): Promise<Supplier> {
-    const supplierOn = (attach: Attach): Supplier => (joinsCrowds ? this.#inCrowd(attach, events) : attach(events))
-
-    const attachIdleStream = this.#idle.take(provider.peer)
-    if (attachIdleStream) return supplierOn(attachIdleStream)
-
-    const channel = await this.#openStream(provider, [blocksProtocol, bitswapProtocol], { signal })
-    if (channel.protocol === blocksProtocol) return supplierOn(this.#attachNewStream(provider, channel))
-
-    // This stream only served to negotiate the protocol. Bitswap uses one shared stream for all fetches.
-    channel.abort(new ExchangeError('CLOSED', 'this stream was needed only to negotiate the protocol'))
-    return this.#bitswap.supplier(provider.peer, events)
-  }
-
-  /** The stream moves to a better connection when there is one, and may be kept for reuse after the fetch. */
-  #attachNewStream(provider: PeerInfo, channel: Channel): Attach {
-    const { network } = this.#deps
-    const reopen = (options: Abortable) => this.#openStream(provider, [blocksProtocol], options)
-
-    return (events) => this.#idle.lend(new MovingSupplier({ network, reopen }, channel, events))
-  }
-
-  #openStream(provider: PeerInfo, protocols: string[], options: Abortable): Promise<Channel> {
-    const { network, clock } = this.#deps
-    const dial = (signal: AbortSignal) => network.open(provider, protocols, { signal })
-    return withDeadline(clock, times.dialMs, `connecting to ${provider.peer}`, dial, options)
-  }
-}
-
-/**
- * The connected peers that may learn what this one wants. potluck peers come first, because in the open network most
- * connections lead to DHT servers.
- */
-function peersToAsk(connected: readonly Connected[]): readonly Connected[] {
-  if (connected.length <= exchangeLimits.askedPeersMax) return connected
-
-  const { own = [], other = [] } = Object.groupBy(connected, ({ protocols }) =>
-    protocols.includes(blocksProtocol) ? 'own' : 'other',
-  )
-  return [...own, ...other].slice(0, exchangeLimits.askedPeersMax)
 }
 
 /** A writer that discards all blocks. */

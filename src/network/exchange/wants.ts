@@ -8,11 +8,14 @@
 //
 // A supplier that may have only part of the content is "tracked": it is asked only for the blocks that locations.ts
 // expects it to have. That file groups consecutive wants into "runs", which are probably stored on the same peers.
+// After a run has changed, `locations.publish` queues it for the tracked suppliers that should be asked about it.
 
 import type { CID } from 'multiformats/cid'
 import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { hasAllPeers, hasPeer, holders, type Locatable, type PeerSet, SupplierLocations } from './locations.ts'
+import { allPeers, noPeers, PeerBits } from './peer-bits.ts'
+import { WantQueue } from './want-queue.ts'
 
 /**
  * A block that the fetch needs. To save memory, all wants share one empty `wrongAt` map until they get a corrupt copy:
@@ -42,18 +45,16 @@ const noReasons: ReadonlyMap<PeerId, string> = new Map()
 
 export class Wants {
   readonly #wants = new Map<string, Want>()
-  /** Wants that are not assigned to a supplier, in FIFO order. `#urgent` is served first. */
-  readonly #queue = new Set<Want>()
-  readonly #urgent = new Set<Want>()
+  readonly #queue = new WantQueue<Want>()
+  /** For each supplier, the wants that it has been asked for and has not answered. */
   readonly #outstanding = new Map<PeerId, Set<Want>>()
   /** Wants that another fetch of this machine has asked for. */
   readonly #awaitedFromOtherFetch = new Set<Want>()
   readonly #locations = new SupplierLocations<Want>()
-  /** A `PeerSet` is a bit mask with one bit for each peer. A peer's `bit` is thus the set of only that peer. */
-  readonly #bits = new Map<PeerId, PeerSet>()
-  #suppliers: PeerSet = 0n
+  readonly #bits = new PeerBits()
+  #suppliers: PeerSet = noPeers
   /** Peers that have failed to supply a requested block. */
-  #lackingSome: PeerSet = 0n
+  #lackingSome: PeerSet = noPeers
 
   get size(): number {
     return this.#wants.size
@@ -115,12 +116,12 @@ export class Wants {
 
   /** The number of outstanding block requests and presence queries to a supplier. */
   owedBy(peer: PeerId): number {
-    return this.outWith(peer) + this.#locations.pendingWith(this.#bitOf(peer))
+    return this.outWith(peer) + this.#locations.pendingWith(this.#bits.of(peer))
   }
 
   /** False if there is nothing to assign to this supplier and nothing for it to steal. */
   mayHaveAny(peer: PeerId): boolean {
-    const bit = this.#bitOf(peer)
+    const bit = this.#bits.of(peer)
     if (this.#locations.isTracked(bit)) return this.#locations.mayHaveAny(bit)
 
     // An untracked supplier that has never lacked a block is assumed to have them all, so skip the search.
@@ -130,25 +131,22 @@ export class Wants {
 
   /** Adds a supplier. Until `track` is called, it is assumed to have everything. */
   join(peer: PeerId): void {
-    this.#suppliers |= this.#bitOf(peer)
+    this.#suppliers |= this.#bits.of(peer)
   }
 
   /** From now on, the supplier is asked which blocks it has before any are requested from it. */
   track(peer: PeerId): void {
-    this.#locations.track(this.#bitOf(peer))
+    this.#locations.track(this.#bits.of(peer))
   }
 
   /** Adds a want. Returns false if it already exists; `urgent` then still moves it to the urgent queue. */
   add(cid: CID, { urgent = false }: { urgent?: boolean } = {}): boolean {
     const key = keyOfBlock(cid)
     const existingWant = this.#wants.get(key)
-    const want = existingWant ?? this.#create(cid, urgent)
+    const want = existingWant ?? this.#createAndQueue(cid, urgent)
     this.#wants.set(key, want)
 
-    if (urgent && this.#queue.has(want)) {
-      this.#queue.delete(want)
-      this.#urgent.add(want)
-    }
+    if (urgent) this.#queue.makeUrgent(want)
     want.run.isUrgent ||= urgent
     this.#locations.publish(want.run)
     return !existingWant
@@ -159,14 +157,14 @@ export class Wants {
    * also stops once the known sizes of the assigned blocks reach `mostBytes`.
    */
   assign(peer: PeerId, most: number, mostBytes = Number.POSITIVE_INFINITY): CID[] {
-    const bit = this.#bitOf(peer)
+    const bit = this.#bits.of(peer)
     if (this.#locations.isTracked(bit)) {
       const offered = this.#locations.offers(bit, most, mostBytes, isWaiting)
       return offered.map((want) => this.#assignTo(want, peer))
     }
 
     const assigned: CID[] = []
-    for (const queue of [this.#urgent, this.#queue]) {
+    for (const queue of this.#queue.byPriority) {
       for (const want of queue) {
         if (assigned.length >= most) return assigned
         if (!hasPeer(want.missingAt, bit)) assigned.push(this.#assignTo(want, peer))
@@ -177,12 +175,12 @@ export class Wants {
 
   /** Blocks to query a tracked supplier about. Its answers go to `presence`, in the same order. */
   queries(peer: PeerId): CID[] {
-    return this.#locations.queries(this.#bitOf(peer)).map(({ cid }) => cid)
+    return this.#locations.queries(this.#bits.of(peer)).map(({ cid }) => cid)
   }
 
   /** Records the answer to a supplier's oldest query. `sizeBytes` is undefined if it lacks the block. */
   presence(peer: PeerId, sizeBytes: number | undefined): void {
-    const bit = this.#bitOf(peer)
+    const bit = this.#bits.of(peer)
     const want = this.#locations.answered(bit)
     if (!want) return
 
@@ -194,7 +192,7 @@ export class Wants {
   /** Assigns to an idle supplier some wants that are outstanding at others, the latest first. */
   steal(peer: PeerId, { most, few = most, moreAskers = 0, silent = nobody }: StealOptions): CID[] {
     const stolen: CID[] = []
-    const bit = this.#bitOf(peer)
+    const bit = this.#bits.of(peer)
 
     for (const [other, wants] of this.#outstanding) {
       if (other === peer) continue
@@ -223,7 +221,7 @@ export class Wants {
     if (!want) return false
 
     this.#wants.delete(key)
-    this.#dequeue(want)
+    this.#queue.delete(want)
     this.#awaitedFromOtherFetch.delete(want)
     this.#locations.remove(want)
     for (const peer of want.askedOf) this.#outstanding.get(peer)?.delete(want)
@@ -235,11 +233,12 @@ export class Wants {
     const want = this.get(cid)
     if (!want) return
 
+    // The want may be suspended for another fetch. If so, it stops waiting for that fetch.
     this.resume(cid)
     this.#outstanding.get(peer)?.delete(want)
 
-    this.#lackingSome |= this.#bitOf(peer)
-    this.#locations.missing(this.#bitOf(peer), want, this.#suppliers)
+    this.#lackingSome |= this.#bits.of(peer)
+    this.#locations.missing(this.#bits.of(peer), want, this.#suppliers)
     this.#requeue(want, peer)
   }
 
@@ -257,8 +256,8 @@ export class Wants {
   drop(peer: PeerId): void {
     const wants = this.#outstanding.get(peer) ?? []
     this.#outstanding.delete(peer)
-    this.#suppliers &= ~this.#bitOf(peer)
-    this.#locations.untrack(this.#bitOf(peer))
+    this.#suppliers &= ~this.#bits.of(peer)
+    this.#locations.untrack(this.#bits.of(peer))
     for (const want of wants) this.#requeue(want, peer)
   }
 
@@ -267,8 +266,9 @@ export class Wants {
    * Returns their count.
    */
   askAgain(): number {
-    const wants = [...this.#wants.values()].filter((want) => want.missingAt !== 0n && !this.isLocated(want))
-    for (const want of wants) this.#locations.reset(want, this.#setOf(want.wrongAt.keys()))
+    const mustAskAgain = (want: Want): boolean => want.missingAt !== noPeers && !this.isLocated(want)
+    const wants = [...this.#wants.values()].filter(mustAskAgain)
+    for (const want of wants) this.#locations.reset(want, this.#bits.ofAll(want.wrongAt.keys()))
 
     const runs = new Set(wants.map(({ run }) => run))
     for (const run of runs) this.#locations.publish(run)
@@ -279,12 +279,12 @@ export class Wants {
   isLocated(want: Want): boolean {
     // `received` removes a want from its run.
     const isReceived = !want.run.wants.has(want)
-    return isReceived || holders(want, this.#suppliers) !== 0n
+    return isReceived || isLikelyAt(want, this.#suppliers)
   }
 
   /** The wants that every one of these suppliers lacks. */
   lackedBy(peers: Iterable<PeerId>): Want[] {
-    const peerSet = this.#setOf(peers)
+    const peerSet = this.#bits.ofAll(peers)
     return [...this.#wants.values().filter(({ missingAt }) => hasAllPeers(missingAt, peerSet))]
   }
 
@@ -293,7 +293,7 @@ export class Wants {
    * together from several, so they are queried about each of its blocks from now on.
    */
   relyOn(peers: Iterable<PeerId>): void {
-    this.#locations.mixStranded(this.#setOf(peers))
+    this.#locations.mixStranded(this.#bits.ofAll(peers))
   }
 
   /** True if the block is wanted and every current supplier lacks it. */
@@ -304,44 +304,42 @@ export class Wants {
 
   /** Returns a predicate: whether one of these suppliers is likely to have a given want's block. */
   heldBy(peers: Iterable<PeerId>): (want: Want) => boolean {
-    const set = this.#setOf(peers)
-    return (want) => holders(want, set) !== 0n
+    const set = this.#bits.ofAll(peers)
+    return (want) => isLikelyAt(want, set)
   }
 
   /** Returns a predicate: whether a given peer is known to lack the blocks of all these wants. */
   lacksAll(wants: readonly Want[]): (peer: PeerId) => boolean {
-    const everyPeer: PeerSet = -1n
-    const lackingAll = wants.reduce((peers, { missingAt }) => peers & missingAt, everyPeer)
-    return (peer) => hasPeer(lackingAll, this.#bits.get(peer) ?? 0n)
+    const lackingAll = wants.reduce((peers, { missingAt }) => peers & missingAt, allPeers)
+    return (peer) => hasPeer(lackingAll, this.#bits.ofKnown(peer))
   }
 
   /** A tracked supplier must be likely to have the block. Any other is assumed to have it until it says otherwise. */
   #mayHave(bit: PeerSet, want: Want): boolean {
-    if (this.#locations.isTracked(bit)) return holders(want, bit) !== 0n
+    if (this.#locations.isTracked(bit)) return isLikelyAt(want, bit)
     return !hasPeer(want.missingAt, bit)
   }
 
-  #create(cid: CID, isUrgent: boolean): Want {
+  #createAndQueue(cid: CID, isUrgent: boolean): Want {
     const run = this.#locations.nextRun(isUrgent)
     const want: Want = {
       cid,
       run,
       askedOf: [],
       wrongAt: noReasons,
-      missingAt: 0n,
-      heldAt: 0n,
-      queriedAt: 0n,
+      missingAt: noPeers,
+      heldAt: noPeers,
+      queriedAt: noPeers,
       sizeBytes: undefined,
     }
 
     this.#locations.add(want)
-    const queue = isUrgent ? this.#urgent : this.#queue
-    queue.add(want)
+    this.#queue.add(want, { isUrgent })
     return want
   }
 
   #assignTo(want: Want, peer: PeerId): CID {
-    this.#dequeue(want)
+    this.#queue.delete(want)
     want.askedOf = want.askedOf.concat(peer)
 
     const outstanding = this.#outstanding.get(peer) ?? new Set<Want>()
@@ -350,26 +348,19 @@ export class Wants {
     return want.cid
   }
 
-  #dequeue(want: Want): void {
-    const wasInQueue = this.#queue.delete(want)
-    if (!wasInQueue) this.#urgent.delete(want)
-  }
-
+  /** Withdraws the request to one supplier. The want is queued again unless another supplier has been asked too. */
   #requeue(want: Want, askedInVain: PeerId): void {
     want.askedOf = want.askedOf.filter((asked) => asked !== askedInVain)
     if (!isWaiting(want)) return
-    if (!this.#queue.has(want)) this.#urgent.add(want)
+
+    this.#queue.putBack(want)
     this.#locations.publish(want.run)
   }
+}
 
-  #bitOf(peer: PeerId): PeerSet {
-    if (!this.#bits.has(peer)) this.#bits.set(peer, 1n << BigInt(this.#bits.size))
-    return this.#bits.get(peer)!
-  }
-
-  #setOf(peers: Iterable<PeerId>): PeerSet {
-    return [...peers].reduce((set, peer) => set | this.#bitOf(peer), 0n)
-  }
+/** True if one of these peers is likely to have the want's block. */
+function isLikelyAt(want: Want, peers: PeerSet): boolean {
+  return holders(want, peers) !== noPeers
 }
 
 function isWaiting({ askedOf }: Want): boolean {
