@@ -14,7 +14,7 @@ import type { Context } from './context.ts'
 import { readManifest } from './groups/manifest.ts'
 import type { Replica } from './holder/copy-index.ts'
 import { pinLimits } from './limits.ts'
-import { randomDescent } from './proof.ts'
+import { randomDescent } from './sampling.ts'
 
 /** What the checks of one pass share. */
 interface Pass {

@@ -6,15 +6,14 @@ import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import { missingBlock } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
-import { type Block, codecs, sha256 } from '../../core/block.ts'
+import { type Block, sha256 } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { LinksOf } from '../../core/ports.ts'
 import type { Context } from './context.ts'
 import { readManifest, sampleManifest } from './groups/manifest.ts'
-import { pinLimits, pinTimes } from './limits.ts'
+import { pinTimes } from './limits.ts'
 import type { Pin } from './pin.ts'
+import { localBatches, randomDescent } from './sampling.ts'
 
 export type ProofDeps = Pick<
   Context,
@@ -38,7 +37,8 @@ export type PickBlock = (read: (cid: CID) => Promise<Block>) => Promise<Block>
  * is still in use: at random, or the newest if `random` is undefined. Undefined for an ordinary pin.
  */
 export function pickOf({ cid, group }: Pick<Pin, 'cid' | 'group'>, random: Random | undefined): PickBlock | undefined {
-  return group && ((read) => sampleManifest(read, CID.parse(cid), random))
+  if (!group) return undefined
+  return (read) => sampleManifest(read, CID.parse(cid), random)
 }
 
 const nonceBytes = 32
@@ -114,7 +114,8 @@ export async function allProve(
   }
   if (pick) return await auditRandomSamples()
 
-  for await (const batch of blocksHere(deps, listed ?? root, signal)) {
+  // Without `whole`, the first batch decides. It is empty if no block is readable here.
+  for await (const batch of localBatches(deps, { root, listed }, signal)) {
     const hasNoLocalSample = !whole && batch.length === 0
     if (hasNoLocalSample) return await auditRandomSamples()
 
@@ -203,93 +204,4 @@ export async function randomSamples(
     log.debug(`could not fetch block ${lastRequested} of ${root} for an audit: ${sentenceOf(error)}`)
     return [{ cid: lastRequested }]
   }
-}
-
-/**
- * Follows random links from the root. Returns the block at which it ends and, if it is another, a random block of the
- * path, so that inner blocks are audited too.
- */
-export async function randomDescent(
-  { linksOf, random }: Pick<ProofDeps, 'linksOf' | 'random'>,
-  root: CID,
-  read: (cid: CID) => Promise<Block>,
-  isLate = (): boolean => false,
-): Promise<Block[]> {
-  let block = await read(root)
-  let pathSample = block
-
-  // A file is always followed to a leaf. A deeper DAG may be a long chain, so there the descent can stop at any block.
-  // With this chance per step, it reads about 8 sqrt(n) of a chain's n blocks, and can still reach each of them.
-  const stopsEarly = (depth: number): boolean => {
-    if (depth <= pinLimits.descentDepth) return false
-    return isLate() || random.unit() < 1 / (2 * depth)
-  }
-
-  for (let depth = 1; ; depth++) {
-    const links = linksIn(block, linksOf)
-    if (links.length === 0 || stopsEarly(depth)) break
-
-    // The whole part and the fraction of one random number serve as two independent draws.
-    const draw = random.unit() * links.length
-    const linkIndex = Math.floor(draw)
-    const fraction = draw % 1
-
-    // Reservoir sampling: every block of the path has the same chance to end up as the sample.
-    if (fraction < 1 / depth) pathSample = block
-    block = await read(links[linkIndex]!)
-  }
-
-  return pathSample === block ? [block] : [block, pathSample]
-}
-
-/** A block that cannot be decoded is treated as having no links. */
-function linksIn(block: Block, linksOf: LinksOf): CID[] {
-  try {
-    return linksOf(block)
-  } catch {
-    return []
-  }
-}
-
-/** Yields the local blocks of a list or a DAG in random order, in batches of one audit. Skips unreadable blocks. */
-async function* blocksHere(
-  { store, linksOf, random }: Pick<ProofDeps, 'store' | 'linksOf' | 'random'>,
-  from: CID | CID[],
-  signal: AbortSignal | undefined,
-): AsyncGenerator<Block[], undefined> {
-  let blocks: Block[] = []
-  const queuedLinks = new Set<string>()
-  const unvisited = [from].flat()
-
-  while (unvisited.length > 0) {
-    const cid = removeRandom(unvisited, random)
-
-    const block = await store.get(cid, { signal }).catch(missingBlock)
-    signal?.throwIfAborted()
-    if (!block) continue
-    blocks.push(block)
-
-    const followsLinks = cid.code !== codecs.raw && !Array.isArray(from)
-    const links = followsLinks ? linksOf(block) : []
-    for (const link of links) {
-      if (queuedLinks.has(link.toString())) continue
-      queuedLinks.add(link.toString())
-      unvisited.push(link)
-    }
-
-    if (blocks.length < pinLimits.audited) continue
-    yield blocks
-    blocks = []
-  }
-
-  yield blocks
-}
-
-/** Removes a random item from a list that is not empty. The last item takes its place. */
-function removeRandom<T>(items: T[], random: Random): T {
-  const at = Math.floor(random.unit() * items.length)
-  const item = items[at]!
-  items[at] = items.at(-1)!
-  items.pop()
-  return item
 }

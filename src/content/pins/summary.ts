@@ -1,8 +1,12 @@
-// Describes pins for the summaries (src/core/summary), which keep a count and a digest for each *kind* of row. Pure.
+// Describes pins for the summaries (src/core/summary), which keep a count and a digest for each *kind* of row. Pins are
+// of one kind if they want the same number of copies and list the same holders. Pure.
 //
-// Pins are of one kind if they want the same number of copies and list the same holders. The owners of the pin records
-// summarize the records, and each member summarizes its copies. Both use the same hashes, so a member and a coordinator
-// agree on a partition if their digests are equal (comparison.ts).
+// Summaries let two members check many pins at once. One summarizes the pin records, which say who should have a copy.
+// The other summarizes the copies that it really has, with the same hashes. Equal digests mean that the two agree
+// (comparison.ts).
+//
+// Each row also has a *due time*, at which the pin next needs work. Until then the pin is *dormant*: it stays on disk
+// and is not loaded into memory.
 import { Lru } from '../../base/lru.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { RowFacts } from '../../core/summary/summarized-table.ts'
@@ -24,10 +28,7 @@ export interface PinKind {
   readonly offloaders: readonly PeerId[]
 }
 
-/**
- * The due time of a pin that must be loaded when the peer starts. Any other pin may be *dormant*: it stays on disk
- * until it needs work.
- */
+/** The due time of a pin that is never dormant, and is loaded when the peer starts. */
 export const atStartMs = 0
 
 const parsedKinds = new Lru<string, PinKind>(pinLimits.kindsKnown)
@@ -39,7 +40,10 @@ export function provenOf({ holders, proven = [] }: Pin): PeerId[] {
 
 /** The name of a pin's kind, such as `wanted 2 A,B A C` with peer IDs for the letters. `parseKind` reads it. */
 export function kindOf(pin: Pin): string {
-  if (!isWanted(pin)) return pin.pinRequests.length === 0 && pin.holders.length > 0 ? 'ending' : 'other'
+  if (!isWanted(pin)) {
+    const isEnding = pin.pinRequests.length === 0 && pin.holders.length > 0
+    return isEnding ? 'ending' : 'other'
+  }
 
   const holders = pin.holders.join(',')
   const proven = provenOf(pin).join(',')
@@ -72,16 +76,19 @@ export function provenOn(tally: Tally, peer: PeerId): string[] {
   return kinds.map(({ name }) => name)
 }
 
-/** Includes the requests, so that a holder which has missed a change of them is noticed. */
+/** The hash of a holder's copy. It includes the pin's requests, so that a holder which has missed one is noticed. */
 export function replicaDigest(key: string, { pinRequests }: Pin): Uint8Array {
   return digestOf([key, ...pinRequests.map(({ id }) => id)].join(' '))
 }
 
+/** The hash of the copy that a member keeps because it has requested the pin itself. */
 export const ownDigest = (key: string): Uint8Array => digestOf(key)
 
-/** Large content is divided into groups. Groups, the pins with a `set` of them, and folder states are never dormant. */
+/** Only ordinary pins may be dormant. Large content is divided into groups, each with a pin of its own. */
 export function mayBeDormant(pin: Pin): boolean {
-  return !pin.group && !pin.set && !isFolderState(pin)
+  const isGroup = Boolean(pin.group)
+  const isDividedIntoGroups = Boolean(pin.set)
+  return !isGroup && !isDividedIntoGroups && !isFolderState(pin)
 }
 
 /** The cluster time at which a request expires, or the record of an ended pin may be deleted. */
@@ -105,6 +112,7 @@ function factsOf(record: Pick<PinRecord, 'key' | 'siblings'>): RowFacts {
   const pin = pinOf(record)
   if (!pin) return { shares: [] }
 
+  // The pin is counted once under its kind, and once for each member that keeps its own copy.
   const share: Share = { kind: kindOf(pin) }
   if (isWanted(pin)) share.digest = replicaDigest(key, pin)
   const shares = [share]

@@ -23,6 +23,8 @@ export interface GroupState {
   isBehind?: boolean
 }
 
+// The copies of a group
+
 /** The online members with a proven copy. */
 export function holdersOf({ report }: Pick<GroupState, 'report'>): PeerId[] {
   const held = report?.holders.filter(({ state }) => state === 'held') ?? []
@@ -69,6 +71,8 @@ export function isSubject(states: readonly GroupState[], root: { toString(): str
   return states.some(({ pin }) => pin?.group.subject === root.toString())
 }
 
+// The progress of copying
+
 /** True if no coordinator reports on the group: its record was lost, or is only on offline members. */
 export function isUntracked({ report, isBehind }: GroupState): boolean {
   return !report && !isBehind
@@ -86,8 +90,8 @@ export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBe
 }
 
 /**
- * True for a member that does not know yet whether it has room. It says `full` without a reason: another member is then
- * asked, but a wait for the copy continues.
+ * True for a member that does not know yet whether it has room, which it reports as `full` without a reason. The
+ * coordinator then asks another member too, but the copy still counts as in progress.
  */
 export function isUndecided({ state, why }: Pick<PlaceInfo, 'state' | 'why'>): boolean {
   return state === 'full' && why === undefined
@@ -127,6 +131,8 @@ export function isDown(group: GroupState): boolean {
   return report.holders.some(({ state }) => state === 'failing') || !isMoving(group)
 }
 
+// The verdict on a whole pin or folder
+
 function needsMoreCopies(group: GroupState, wanted: number, zoneOf: ZoneOf): boolean {
   if (!isReplicated(group)) return true
 
@@ -148,6 +154,7 @@ export function summarize(all: readonly GroupState[], wanted: number, zoneOf: Zo
   if (groups.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
 
   const shortGroups = groups.filter((group) => needsMoreCopies(group, wanted, zoneOf))
+  // Content that has no blocks in groups yet is not safe. It is reported as `copying` below.
   if (shortGroups.length === 0 && groups.length > 0) return { ...counts, state: 'safe' }
 
   // Of the groups that make no progress, report the one with the fewest copies.
@@ -157,8 +164,8 @@ export function summarize(all: readonly GroupState[], wanted: number, zoneOf: Zo
   if (!blocked) return { ...counts, state: 'copying' }
 
   const { why, cause } = blocked.report ?? {}
-  const kept = cause === 'away' ? keptText(counts.copiesWithAway) : ''
-  return { ...counts, state: 'waiting', ...(why !== undefined && { why: why + kept }), ...(cause && { cause }) }
+  const offlineNote = cause === 'away' ? keptText(counts.copiesWithAway) : ''
+  return { ...counts, state: 'waiting', ...(why !== undefined && { why: why + offlineNote }), ...(cause && { cause }) }
 }
 
 /**
@@ -175,6 +182,8 @@ function countCopies(states: readonly GroupState[]): { copies: number; copiesWit
 
   return { copies, copiesWithAway, holders }
 }
+
+// Corrections of a folder's verdict
 
 /** Resets a verdict to zero copies, for a folder state whose blocks are not all in groups yet. */
 export function withoutCopies({ tolerates: _, ...verdict }: Replication): Replication {
@@ -210,7 +219,8 @@ export function withRecentCopies(verdict: Replication, states: readonly GroupSta
   const doubted = new Set(doubtedPlaces.map(({ peerId }) => peerId))
   const recentHolders = recent.map((peers) => peers.filter((peer) => !doubted.has(peer)))
 
-  // A group that is no longer being copied still limits the count, by its reported holders.
+  // The recent copies only stand in for groups that are being copied. For every other group the report is up to date,
+  // so the folder cannot have more copies than such a group has.
   const settledGroups = states.filter((group) => !isEmpty(group) && !isMoving(group) && isPlaced(group))
   const fewestCopies = spreadOf([...recentHolders, ...settledGroups.map(holdersOf)])
 
@@ -218,6 +228,9 @@ export function withRecentCopies(verdict: Replication, states: readonly GroupSta
   return { ...verdict, copies, copiesWithAway: Math.max(verdict.copiesWithAway, copies) }
 }
 
+// Explanations of missing copies
+
+/** The end of a sentence about offline holders, which says that they still have their copies. */
 export function keptText(copiesWithAway: number): string {
   return copiesWithAway >= 2 ? `; ${copiesWithAway} machines have it, counting those that are offline` : ''
 }
@@ -248,6 +261,7 @@ export function causeOf(
   const count = (wanted: string): number => places.filter(({ state }) => state === wanted).length
   // `open` counts the machines that have a shared folder open without being among its holders.
   const online = held + open
+  // Offline copies are counted only in addition to an online one.
   const copies = online === 0 ? 0 : online + count('away')
 
   if (count('failing') > 0) return { cause: 'failing', copies }

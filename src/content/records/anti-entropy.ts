@@ -2,8 +2,11 @@
 // ranges of partitions, to partitions, to keys. Identical stores thus cost one small request, and any difference left
 // by writes, hints and read repair is eventually found. Each step compares with the next live member that offers space.
 //
-// Keys are divided into *partitions*, and the *ring* says which members own each. `readiness` tracks whether this store
-// is up to date, which it may not be if it is new or has been offline for long.
+// Keys are divided into *partitions*, and the *ring* says which members own each. The comparisons also tell `readiness`
+// when this store can be trusted again:
+// - A new store must have compared with every other owner (`readiness.compared`).
+// - After a long absence, this peer must have compared with one owner, and must have handed off the partitions that it
+//   no longer owns (`readiness.met`).
 
 import { sameBytes } from '../../base/bytes.ts'
 import { chunksOf } from '../../base/parallel.ts'
@@ -60,7 +63,7 @@ export class AntiEntropyWorker implements Worker {
     const isHandOffDone = true
     if (readiness.isLastOwner) await readiness.met(isHandOffDone)
 
-    // A new store is incomplete until it has compared with every other owner, and uses `fillEveryMs` until then.
+    // A new store compares at shorter intervals until it is complete. Without a peer, this only checks whether it is.
     await readiness.compared(peer)
     if (readiness.isIncomplete) return { next: 'later', delayMs: recordTimes.fillEveryMs, idleMs: times.idlePollMs }
 
@@ -73,8 +76,7 @@ export class AntiEntropyWorker implements Worker {
     const { readiness, replica, rings } = this.#deps
     const repairedCount = await this.compareWith(peer, signal)
 
-    // Record the contact with another owner. After a long absence it counts only once this peer stores no partition
-    // that it does not own. The comparison has shown that both peers agree on the ring.
+    // The comparison has shown that both peers agree on the ring, so `isOwner` is up to date.
     const isHandOffDone = replica.digests.held().every((partition) => rings.isOwner(partition))
     await readiness.met(isHandOffDone)
 
@@ -126,8 +128,8 @@ export class AntiEntropyWorker implements Worker {
 
     const mayHaveChanged = changes === undefined || changes !== this.#changes.get(peer)
     if (!ownsAll && mayHaveChanged) {
+      // Wake the idle workers, and tell the watchers that they may have missed a change.
       activities?.members.note()
-      // Tell the watchers that they may have missed a change.
       watchers.gaps.emit('possible')
     }
     this.#changes.set(peer, changes)

@@ -1,6 +1,6 @@
 // Names: records that users set, whose value is text, usually a CID. Concurrent values are all kept and shown, in the
-// same order on every peer, until a user resolves the conflict. This file validates names and converts records for
-// display; records.ts stores them.
+// same order on every peer, until a user resolves the conflict. records.ts stores them, each under the key `namePrefix`
+// plus its name. The option `r` says how many members must answer a read.
 
 import type { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
@@ -11,22 +11,14 @@ import type { Log } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
 import { runWorkers } from '../../base/worker.ts'
 import { acceptPartial, Inconclusive, itemsOf, pagesBelow, requireConclusive } from '../../core/inconclusive.ts'
-import { limits } from '../../core/limits.ts'
 import { type ChangeSource, Changes } from './changes.ts'
 import { keyFault } from './encoding.ts'
 import { RecordsError } from './errors.ts'
-import { fingerprintOf, namePrefix as prefix, targetOf } from './name-targets.ts'
+import { infoOf, infoOfListed, infoOfWritten, textOf, timeOf } from './name-info.ts'
+import { keyOf, quoted } from './name-keys.ts'
+import { fingerprintOf, namePrefix, targetOf } from './name-targets.ts'
 import type { Records } from './records.ts'
-import type {
-  Found,
-  GetOptions,
-  Level,
-  PutOptions,
-  PutResult,
-  RemoveOptions,
-  ShownSibling,
-  StaleOptions,
-} from './types.ts'
+import type { Found, GetOptions, Level, PutOptions, RemoveOptions, StaleOptions } from './types.ts'
 
 export interface SetOptions extends PutOptions {
   /** Write only if there is a conflict, in place of all its values. */
@@ -72,7 +64,9 @@ export class Names {
 
     // If a strict read missed its majority, the name may exist after all. Go on to the write, which then reports the
     // missing majority.
-    if (!present.winner && !(reading.strict && present.stale)) throw notFound(name)
+    const mayExistUnseen = reading.strict && present.stale
+    if (!present.winner && !mayExistUnseen) throw notFound(name)
+
     return infoOfWritten(await this.#records.remove(keyOf(name), { ...options, mustExist: true }))
   }
 
@@ -87,21 +81,21 @@ export class Names {
     if (!canBeginName) throw new RecordsError('KEY_INVALID', `no name can begin with ${quoted(start)}`)
 
     const normalized = start.normalize('NFC')
-    const unreached = await this.#records.setPolicy(prefix + normalized, policy === 'strict', options)
+    const unreached = await this.#records.setPolicy(namePrefix + normalized, policy === 'strict', options)
     return { prefix: normalized, policy, unreached }
   }
 
   async *policies(): AsyncGenerator<NamePolicy> {
     for (const each of this.#records.policies())
-      yield { prefix: each.prefix.slice(prefix.length), policy: each.isStrict ? 'strict' : 'available' }
+      yield { prefix: each.prefix.slice(namePrefix.length), policy: each.isStrict ? 'strict' : 'available' }
   }
 
-  /** Names that begin with the prefix, in order. Throws QUORUM_UNAVAILABLE at the end if there may be more. */
+  /** The names that begin with `start`, in order. Throws QUORUM_UNAVAILABLE at the end if there may be more. */
   async *list(
     start: string,
     { after = '', limit = Number.POSITIVE_INFINITY, ...options }: PageOptions = {},
   ): AsyncGenerator<NameInfo> {
-    const cursor = after === '' ? '' : prefix + after.normalize('NFC')
+    const cursor = after === '' ? '' : namePrefix + after.normalize('NFC')
     if (cursor !== '' && keyFault(cursor) !== undefined)
       throw new RecordsError('KEY_INVALID', `no list of names can continue after ${quoted(after)}`)
 
@@ -109,7 +103,7 @@ export class Names {
     const paging = { ...options, after: cursor, limit: Math.max(limit, shortestPage) }
     let listingError: Error | undefined
     let remainingCount = limit
-    for await (const page of pagesBelow(this.#records, prefix + start.normalize('NFC'), paging)) {
+    for await (const page of pagesBelow(this.#records, namePrefix + start.normalize('NFC'), paging)) {
       if (page instanceof Inconclusive) listingError = page.error
       const entries = acceptPartial(page).entries.slice(0, remainingCount)
       for (const found of entries) yield infoOfListed(listingError ? { ...found, stale: true } : found)
@@ -118,11 +112,15 @@ export class Names {
       if (remainingCount === 0) break
     }
 
-    const allowsPartial = options.partial ?? options.r === 'one'
+    const acceptsOneAnswer = options.r === 'one'
+    const allowsPartial = options.partial ?? acceptsOneAnswer
     if (listingError && !allowsPartial) throw listingError
   }
 
-  /** A name that points at this content, or into it, by any of its values. Throws QUORUM_UNAVAILABLE if one may. */
+  /**
+   * A name that points at this content, or into it, by any of its values. Throws QUORUM_UNAVAILABLE if it finds none,
+   * but too few members answered to be sure.
+   */
   async pointingAt(cid: CID, { signal }: Abortable): Promise<string | undefined> {
     const root = cid.toV1()
     const isPointing = ({ siblings }: Found): boolean =>
@@ -130,14 +128,15 @@ export class Names {
     const reading = { r: 'one', signal } as const
     let listingError: Error | undefined
 
-    for await (const page of pagesBelow(this.#records, prefix, { ...reading, target: fingerprintOf(root) })) {
+    // With `target`, each member may leave out the names that, in its replica, do not point at the content.
+    for await (const page of pagesBelow(this.#records, namePrefix, { ...reading, target: fingerprintOf(root) })) {
       if (page instanceof Inconclusive) listingError = page.error
 
       for (const { key } of acceptPartial(page).entries.filter(isPointing)) {
-        // The members that have a newer value have omitted the name, so ask all of them again.
+        // A member with a newer value may have left this name out. Read it again without `target` to get that value.
         const again = await this.#records.list(key, { ...reading, limit: 1 })
         const current = acceptPartial(again).entries.find((found) => found.key === key)
-        if (current && isPointing(current)) return key.slice(prefix.length)
+        if (current && isPointing(current)) return key.slice(namePrefix.length)
         if (again instanceof Inconclusive) listingError = again.error
       }
     }
@@ -172,7 +171,7 @@ export async function* watchNames(
   start: string,
   { initial, signal }: { initial: boolean | undefined; signal: AbortSignal },
 ): AsyncGenerator<NameInfo> {
-  const keyPrefix = prefix + start.normalize('NFC')
+  const keyPrefix = namePrefix + start.normalize('NFC')
   if (keyFault(keyPrefix) !== undefined)
     throw new RecordsError('KEY_INVALID', `no name can begin with ${quoted(start)}`)
 
@@ -214,74 +213,8 @@ function readBefore({ strict = false, ifVersion, signal }: RemoveOptions): GetOp
   return { strict: strict || ifVersion !== undefined, signal }
 }
 
-function keyOf(name: string): string {
-  const fault = nameFault(name)
-  if (fault) throw new RecordsError('KEY_INVALID', `${quoted(name)} cannot be a name: ${fault}`)
-
-  // Normalize, because Unicode can encode the same letter in several ways that users cannot distinguish.
-  return prefix + name.normalize('NFC')
-}
-
-/** What is wrong with a name; undefined if nothing is. */
-function nameFault(name: string): string | undefined {
-  if (name === '') return 'it is empty'
-  if (Buffer.byteLength(name) > limits.nameKeyBytesMax) return `it has more than ${limits.nameKeyBytesMax} bytes`
-  if (controlCharacters.test(name) || !name.isWellFormed()) return 'it has control characters'
-
-  const segments = name.split('/')
-  if (segments.includes('.') || segments.includes('..')) return "it has '.' or '..' as a path segment"
-  if (segments.includes('')) return "it begins or ends with '/', or has two in a row"
-  return undefined
-}
-
-/** Control and invisible formatting characters, and line and paragraph separators. */
-const controlCharacters = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u
-
-function quoted(name: string): string {
-  const shortened = name.length > 80 ? `${name.slice(0, 80)}…` : name
-  return JSON.stringify(shortened)
-}
-
 function notFound(name: string): RecordsError {
   return new RecordsError('NAME_NOT_FOUND', `there is no name ${quoted(name)}; ${contentAdvice.listNames}`)
-}
-
-function infoOf(found: Found & { acks: number; wanted: number; older?: string[] | undefined }): NameInfo {
-  const { key, siblings, winner, context, acks, wanted, stale, older } = found
-  const others = siblings.filter((sibling) => sibling !== winner && sibling.writeId !== winner?.writeId)
-  return {
-    name: key.slice(prefix.length),
-    value: winner ? shownValue(winner) : null,
-    version: context,
-    // Concurrent removals conflict only with a value, not with each other.
-    conflicts: winner ? others.map(shownValue) : [],
-    acks,
-    wanted,
-    ...(stale && { stale }),
-    ...(older && { olderMembers: older }),
-  }
-}
-
-function infoOfListed(found: Found): NameInfo {
-  return infoOf({ ...found, acks: 0, wanted: 0 })
-}
-
-function infoOfWritten({ key, version, siblings, acks, wanted, older }: PutResult): NameInfo {
-  const winner = siblings.find(({ value }) => value !== undefined)
-  return infoOf({ key, siblings, winner, context: version, acks, wanted, older })
-}
-
-function shownValue({ value }: ShownSibling): string | null {
-  return value ? textOf(value) : null
-}
-
-function textOf(value: Uint8Array): string {
-  return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString()
-}
-
-function timeOf(atMs: number): string {
-  const date = new Date(atMs)
-  return Number.isNaN(date.getTime()) ? 'unknown' : date.toISOString()
 }
 
 /** Parses `one`, `quorum`, `all` or a number. Throws LEVEL_INVALID. */

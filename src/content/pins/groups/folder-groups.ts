@@ -1,10 +1,8 @@
-// Implements `FolderSet`, mostly by querying a folder's groups for their blocks and proven copies. folder-set.ts
-// documents the methods and terms, and grouping.ts has the worker that changes the groups.
+// Implements `FolderSet`: answers a folder's questions about its replication. folder-set.ts documents the methods, and
+// grouping.ts has the worker that changes the groups.
 //
-// A *group* is a list of blocks that is replicated as a unit, and its *manifest* stores that list. A folder's state is
-// *covered* once all its blocks are in groups. Until then, other machines *stage* a commit: they temporarily hold
-// manifests of its new blocks. A copy is *proven* once its holder has passed an audit. A private folder's manifests
-// list *sealed* (encrypted) blocks. A state's `top.names` is the root of its file list.
+// A *group* is a list of blocks that is replicated as a unit. A folder's state is *covered* once all its blocks are in
+// groups, and a copy is *proven* once its holder has passed an audit.
 //
 // From `LiveSet` come `covered`, the last covered state, and two flags. `isCurrent` is false while a group has a change
 // that has not been read here. `mayHaveShrunk` is true if that change may have removed blocks, so that `covered` cannot
@@ -14,10 +12,7 @@ import { CID } from 'multiformats/cid'
 import type { Replication } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { loggedUnlessAborted } from '../../../base/failures.ts'
-import { lazy } from '../../../base/lazy.ts'
-import { chunksOf } from '../../../base/parallel.ts'
-import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
-import { BlockIndex } from '../../../core/block-index.ts'
+import type { Block } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { walkBlocks } from '../../../core/walk.ts'
 import type {
@@ -32,34 +27,19 @@ import type {
 } from '../folder-set.ts'
 import type { FolderDeps } from '../locks/announcer.ts'
 import { inForce } from '../locks/notices.ts'
-import { copiesOf, type GroupPin } from '../pin.ts'
-import type { Entry } from '../ports.ts'
+import type { GroupPin } from '../pin.ts'
 import { byOtherHolders } from '../safety/deletion.ts'
 import { type Parts, spreadOf, zonesIn } from '../safety/tolerance.ts'
-import {
-  type GroupState,
-  holdersOf,
-  isDown,
-  isSubject,
-  summarize,
-  withoutCopies,
-  withRecentCopies,
-} from '../verdict.ts'
+import { type GroupState, holdersOf, isSubject, summarize, withoutCopies, withRecentCopies } from '../verdict.ts'
+import { blockLevels, type RatedGroup } from './block-levels.ts'
+import { GroupProofs, hasEnoughProvers } from './group-proofs.ts'
 import { Grouping } from './grouping.ts'
-import { groupLimits } from './limits.ts'
 import { plainEntries } from './live-index.ts'
 import { LiveSet } from './live-set.ts'
 import { LostFileFinder } from './lost-files.ts'
-import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
+import { entryOf } from './manifest.ts'
 import { RecentCopies } from './recent-copies.ts'
-
-/** What `provenBy` has found out, from which it later decides whether a staged manifest is redundant. */
-interface Proofs {
-  /** The blocks that are in no group, by `keyOfBlock`. */
-  ungroupedBlocks: ReadonlySet<string>
-  /** The keys of the groups that lack proven copies. The members are asked only at the first call. */
-  unconfirmedGroups: () => Promise<ReadonlySet<string>>
-}
+import { StagedManifests } from './staged-manifests.ts'
 
 export class FolderGroups extends LiveSet implements FolderSet {
   readonly worker: Grouping
@@ -68,6 +48,8 @@ export class FolderGroups extends LiveSet implements FolderSet {
   readonly #deps: FolderDeps
   readonly #recent: RecentCopies
   readonly #lostFiles: LostFileFinder
+  readonly #staged: StagedManifests
+  readonly #proofs: GroupProofs
   readonly #stopListening: () => void
 
   constructor(folder: ReplicatedFolder, deps: FolderDeps) {
@@ -76,6 +58,8 @@ export class FolderGroups extends LiveSet implements FolderSet {
     this.#folder = folder
     this.#deps = deps
     this.#recent = new RecentCopies(deps.clock)
+    this.#staged = new StagedManifests(deps, this)
+    this.#proofs = new GroupProofs(deps, this)
     this.worker = new Grouping(folder, deps, this)
     this.#lostFiles = new LostFileFinder(folder, deps.hooks, this)
 
@@ -113,40 +97,43 @@ export class FolderGroups extends LiveSet implements FolderSet {
 
   /** The copies of the current state, and the files that are lost. */
   async status(options: Abortable): Promise<Replication> {
-    const { state, options: opened } = this.#folder
-    const { cid } = state
-    const { top } = state.state
+    // The folder may change during the queries. The result is about the state that it has now.
+    const { state: folderState, options: opened } = this.#folder
+    const root = folderState.cid
+    const mapRoot = folderState.state.top?.names
 
-    const wasCovered = this.covered?.equals(cid) === true
-    const knowsAll = await this.knowsAllGroups(options)
-    const states = await this.states(options)
+    const wasCovered = this.covered?.equals(root) === true
+    const knowsAllGroups = await this.knowsAllGroups(options)
+    const groups = await this.states(options)
 
     // A view or a paused folder does not group its states itself, so it relies on what the groups' records say.
     const groupsItself = !opened.isView && !opened.isPaused
     let isCovered = wasCovered && !this.mayHaveShrunk
-    if (!isCovered && !groupsItself && cid) isCovered = await this.#isRecordedAsCovered(states, cid, options)
+    if (!isCovered && !groupsItself && root) isCovered = await this.#isRecordedAsCovered(groups, root, options)
 
     const { hooks, membership } = this.#deps
-    const summary = summarize(states, hooks.copies(), zonesIn(membership))
-    const { lost, isOutdated } = await this.#lostFiles.find(states, options)
+    const copiesOfGroups = summarize(groups, hooks.copies(), zonesIn(membership))
+    const { lost, isOutdated } = await this.#lostFiles.find(groups, options)
 
-    const noCopies = { ...withoutCopies(summary), ...(lost && { lost }) }
+    const noCopies = { ...withoutCopies(copiesOfGroups), ...(lost && { lost }) }
     if (lost?.files) return { ...noCopies, state: 'unavailable' }
-    if (!knowsAll)
+    if (!knowsAllGroups)
       return { ...noCopies, state: 'waiting', why: 'too few machines answer to count its copies', cause: 'away' }
 
-    // The groups' copies are copies of the folder if the groups cover it, and the search for losses is still valid.
-    const isSearchValid = !isOutdated && (!lost || cid === state.cid)
-    if (isCovered && isSearchValid) {
-      return lost ? { ...summary, lost } : this.#withRecentCopies({ ...summary }, states, top?.names)
+    // The groups' copies are copies of the folder if they cover it, and the search for losses is up to date. A search
+    // that has found losses is also outdated if the folder has changed since this call began.
+    const hasChangedDespiteLosses = lost && root !== folderState.cid
+    if (isCovered && !isOutdated && !hasChangedDespiteLosses) {
+      return lost ? { ...copiesOfGroups, lost } : this.#withRecentCopies(copiesOfGroups, groups, mapRoot)
     }
 
+    // The state has no proven copies yet. Say why, if it will not get any for now.
     const why = opened.isPaused
       ? 'the folder is paused on this machine, and its latest changes have no proven copies'
       : this.worker.failure
     if (why !== undefined) return { ...noCopies, state: 'waiting', why, cause: 'failing' }
 
-    return lost ? noCopies : this.#withRecentCopies(noCopies, states, top?.names)
+    return lost ? noCopies : this.#withRecentCopies(noCopies, groups, mapRoot)
   }
 
   /** Machines that have just confirmed a commit count as copies for a short time, while its groups are being proven. */
@@ -158,20 +145,27 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return withRecentCopies(verdict, states, online)
   }
 
-  /** Remembers who has the next state, for `#withRecentCopies`. `stagers`: who staged each of its manifests. */
+  /**
+   * Remembers who has the next state, for `#withRecentCopies`. That state consists of the present one and the manifests
+   * of a commit. `stagers` lists, for each of those manifests, the machines that hold it.
+   */
   noteStaged({ top: next }: OpaqueState, stagers: Parts): void {
-    const { cid } = this.#folder.state
     const { top } = this.#folder.state.state
-    const isCovered = this.covered?.equals(cid) && this.isCurrent && !this.mayHaveShrunk
-
-    // The next state consists of the present one and the staged manifests. Take the holders of the present one from the
-    // records or from the last commit, whichever are spread more widely.
-    const recorded = isCovered ? this.#nonEmptyGroups().map(([, { proven = [] }]) => proven) : []
-    const recent = this.#recent.of(top?.names) ?? []
-    const presentHolders = spreadOf(recorded) > spreadOf(recent) ? recorded : recent
+    const presentHolders = this.#holdersOfPresentState(top?.names)
 
     const isPresentAccountedFor = !top || presentHolders.length > 0
     if (next && isPresentAccountedFor) this.#recent.note(next.names, [...presentHolders, ...stagers])
+  }
+
+  /**
+   * Who has each part of the present state, by the groups' records or by the last commit, whichever has more copies.
+   */
+  #holdersOfPresentState(mapRoot: CID | undefined): Parts {
+    const isCovered = this.covered?.equals(this.#folder.state.cid) && this.isCurrent && !this.mayHaveShrunk
+    const byRecords = isCovered ? this.#nonEmptyGroups().map(([, { proven = [] }]) => proven) : []
+    const byLastCommit = this.#recent.of(mapRoot) ?? []
+
+    return spreadOf(byRecords) > spreadOf(byLastCommit) ? byRecords : byLastCommit
   }
 
   /** The groups that list any block. */
@@ -193,10 +187,13 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const { self, readable, groups } = this.#deps
     const isHolder = this.#folder.state.roots.keeps === 'all'
     const states = (await this.states({})).filter(({ pin }) => pin?.group.blocks !== 0)
-    const cases = states.map((state) => ({ ...byOtherHolders(state, self, isHolder), ...(needed && { needed }) }))
+    const proofs = states.map((state) => ({ ...byOtherHolders(state, self, isHolder), ...(needed && { needed }) }))
+    const haveEnoughProversAnswered = await groups.areJustified(proofs)
+    if (!haveEnoughProversAnswered || this.mayHaveShrunk) return false
 
-    const isHeld = await groups.areJustified(cases)
-    return isHeld && !this.mayHaveShrunk && !this.ungrouped().some((cid) => readable.has(cid))
+    // No proof covers a block that the groups list as missing, so this machine may have its only copy.
+    const hasMissingBlock = this.ungrouped().some((cid) => readable.has(cid))
+    return !hasMissingBlock
   }
 
   async survey(options: Abortable): ReturnType<FolderSet['survey']> {
@@ -219,29 +216,8 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return states
   }
 
-  /** Gives each block the lowest risk level of any group that lists it. */
-  async levels(all: readonly (GroupState & { level: number })[], { signal }: Abortable): Promise<BlockLevels> {
-    const { groups, sealing, readable, random } = this.#deps
-    const listed = new BlockIndex(random)
-    const heldSealed = new BlockIndex(random)
-
-    let isComplete = true
-    // The highest level goes first, so that lower ones overwrite it.
-    for (const { pin, level } of all.toSorted((a, b) => b.level - a.level)) {
-      const contents = pin && (await groups.contents(pin, { signal }))
-      if (!contents || contents === 'lost') {
-        isComplete = false
-        continue
-      }
-
-      for (const entry of contents.live) {
-        const plain = sealing?.plainOf(entry)
-        listed.set(plain ?? entry.cid, level)
-        if (plain && level > 0 && readable.has(entry.cid)) heldSealed.set(plain)
-      }
-    }
-
-    return { levelOf: (cid) => listed.get(cid), isHere: (cid) => readable.has(cid) || heldSealed.has(cid), isComplete }
+  levels(groups: readonly RatedGroup[], options: Abortable): Promise<BlockLevels> {
+    return blockLevels(this.#deps, groups, options)
   }
 
   /** Returns the blocks of the groups that no holder has proven, and keeps them here until one has. */
@@ -273,55 +249,16 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return blocks
   }
 
-  /** Builds the manifests with which other machines stage these blocks. Undefined if a block cannot be read. */
-  async list(
-    given: readonly (CID | Block)[],
+  list(
+    blocks: readonly (CID | Block)[],
     inlineMax: { bytes: number; blocks: number },
     options: Abortable,
   ): Promise<Listed | undefined> {
-    const { readable, sealing, random } = this.#deps
-
-    const blocks = given.map((block) => (block instanceof Block ? block : { cid: block, bytes: undefined }))
-    const unsealed = blocks.map(({ cid, bytes }) => entryOf(cid, bytes?.byteLength ?? readable.sizeOf(cid) ?? 0))
-    const entries = (await sealing?.seal(unsealed, options)) ?? unsealed
-    // `seal` leaves out the blocks that it cannot read.
-    if (entries.length < unsealed.length) return undefined
-
-    // Random bytes make the manifests unique. Otherwise two commits of the same content would share a manifest, and
-    // releasing the first would release the second too.
-    const basis = random.bytes(8)
-    const manifests = Array.from(chunksOf(entries, groupLimits.blocksMax), (live) =>
-      buildManifest({ ...noContents, live }, basis, this.isSealed),
-    )
-    const nodes = manifests.flatMap(({ blocks }) => blocks)
-
-    // For a small commit, return the bytes too, so that they can be sent along with the manifests.
-    const sizeBytes = bytesOf(entries)
-    const isSmall = sizeBytes <= inlineMax.bytes && entries.length <= inlineMax.blocks
-    const read = async ({ cid }: { cid: CID }, at: number): Promise<Listed['blocks'][number]> => {
-      const givenBytes = sealing ? undefined : blocks[at]!.bytes
-      return { cid, bytes: givenBytes ?? (await readable.unverified(cid)) }
-    }
-    const inlineBlocks = isSmall ? [...(await Promise.all(entries.map(read))), ...nodes] : []
-
-    const last = this.isSealed ? entries.at(-1)!.cid : blocks.at(-1)!.cid
-    return { manifests: manifests.map(({ root }) => root), blocks: inlineBlocks, last, sizeBytes, nodes }
+    return this.#staged.list(blocks, inlineMax, options)
   }
 
-  /** The state of a staged commit, which is the last block in its last manifest. Undefined if that cannot be read. */
-  async stateIn(manifest: CID, options: Abortable): Promise<CID | undefined> {
-    const { groups } = this.#deps
-    const { absent } = await this.probe([manifest], options)
-    if (absent.length > 0) return undefined
-
-    const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
-    if (!contents || contents === 'lost') return undefined
-
-    const last = contents.live.at(-1)?.cid
-    if (!last || this.isSealed) return last
-
-    // Manifests list every block with the raw codec, so restore the codec that a state has.
-    return CID.createV1(codecs.dagCbor, last.multihash)
+  stateIn(manifest: CID, options: Abortable): Promise<CID | undefined> {
+    return this.#staged.stateIn(manifest, options)
   }
 
   /** The last states that holders have received completely. */
@@ -361,10 +298,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return new Set(this.records.values().flatMap(({ holders }) => holders))
   }
 
-  /**
-   * Finds out what at least `count` machines have proven of the covered state. In the result, `hasMap` says whether
-   * that includes the file list, and `replaces` whether a staged manifest is redundant. Undefined while groups change.
-   */
+  /** Finds out what at least `count` machines have proven of the covered state. Undefined while groups change. */
   async provenBy(
     count: number,
     { top }: OpaqueState,
@@ -372,8 +306,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
   ): Promise<Proven | undefined> {
     if (!this.isCurrent) return undefined
 
-    // Ask the coordinators about the groups whose records list too few provers. A group is *weak* if it still has too
-    // few.
+    // Take the provers from each group's record. Where that lists too few, ask the group's coordinator instead.
     const wanted = { count, voters }
     const nonEmptyGroups = this.#nonEmptyGroups()
     const unproven = nonEmptyGroups.filter(([, pin]) => !hasEnoughProvers(pin, pin.proven ?? [], wanted))
@@ -390,69 +323,6 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const isNewest = top?.names.equals(this.#folder.state.state.top?.names)
     if (top && isNewest && !this.mayHaveShrunk) this.#recent.note(top.names, [...proversByGroup.values()])
 
-    // Index groups contain the blocks that have links, and therefore the file list.
-    const weakIndexGroups = weakGroups.filter(({ pin }) => pin?.group.kind !== 'data')
-    const hasMap = weakIndexGroups.length === 0
-    const nothingIsRedundant = { hasMap, replaces: async () => false }
-
-    // Keep all staged manifests while an index group is weak, unless no online machine has that group at all.
-    const isIndexSettled = weakIndexGroups.every((state) => state.report && isDown(state))
-    if (!isIndexSettled) return nothingIsRedundant
-
-    // Also keep them while the root is in no group, which means that the index groups are being rebuilt.
-    if (this.groupOf(covered) === undefined) return nothingIsRedundant
-
-    const proofs: Proofs = {
-      ungroupedBlocks: new Set(this.ungrouped().map(keyOfBlock)),
-      unconfirmedGroups: lazy(() => this.#unconfirmedGroups({ proversByGroup, weakGroups, count }, options)),
-    }
-    return { hasMap, replaces: (manifest) => this.#hasProvenAllOf(manifest, proofs, options) }
+    return this.#proofs.judge(covered, { proversByGroup, weakGroups, count }, options)
   }
-
-  /** The keys of the weak groups, and of those whose proofs fail now: a record may list machines that are offline. */
-  async #unconfirmedGroups(
-    found: { proversByGroup: Map<string, readonly PeerId[]>; weakGroups: GroupState[]; count: number },
-    options: Abortable,
-  ): Promise<Set<string>> {
-    const { proversByGroup, weakGroups, count } = found
-    const cases = Array.from(proversByGroup, ([key, provers]) => ({ key, provers, needed: count }))
-    const confirmed = await this.#deps.groups.justified(cases, options)
-
-    const unconfirmed = new Set(proversByGroup.keys())
-    for (const { key } of confirmed) unconfirmed.delete(key)
-    for (const { key } of weakGroups) unconfirmed.add(key)
-    return unconfirmed
-  }
-
-  /** True if no block of a staged manifest is ungrouped or in an unconfirmed group. */
-  async #hasProvenAllOf(
-    manifest: CID,
-    { ungroupedBlocks, unconfirmedGroups }: Proofs,
-    options: Abortable,
-  ): Promise<boolean> {
-    const { groups, sealing } = this.#deps
-    const unconfirmedKeys = await unconfirmedGroups()
-    if (unconfirmedKeys.size === 0 && ungroupedBlocks.size === 0) return true
-
-    const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
-    if (!contents || contents === 'lost') return false
-
-    const plainOf = (entry: Entry): CID | undefined => (sealing ? sealing.plainOf(entry) : entry.cid)
-    const blocks = contents.live.map(plainOf).filter((cid) => cid !== undefined)
-    const isProven = (cid: CID): boolean =>
-      !unconfirmedKeys.has(this.groupOf(cid) ?? '') && !ungroupedBlocks.has(keyOfBlock(cid))
-    return blocks.every(isProven)
-  }
-}
-
-/** A group needs `count` provers. With `voters`, one of them must be a voter, unless it has all its wanted copies. */
-function hasEnoughProvers(
-  pin: GroupPin | undefined,
-  provers: readonly PeerId[],
-  { count, voters }: { count: number; voters: ProvenOptions['voters'] },
-): boolean {
-  if (provers.length < count) return false
-  if (!voters || !pin) return true
-
-  return provers.some((peer) => voters.has(peer)) || provers.length >= copiesOf(pin)
 }

@@ -8,12 +8,15 @@
 //   but writers no longer rely on them, and every machine checks its state again and appends what it still needs.
 //   Later, `releaseRetired` removes them.
 //
-// The *covered* state is the last state of the folder whose blocks were all found in groups. `set.groupOf(cid)` is the
-// key of the first group that lists a block as live, or undefined if none does.
+// Between rewrites, `keepUnproven` keeps newly written blocks on this machine until the holders have proven their
+// copies.
+//
+// The *covered* state is the last state of the folder whose blocks were all found in groups. A manifest's `basis`
+// identifies the state for which the group was last appended to. `set.groupOf(cid)` is the key of the first group that
+// lists a block as live, or undefined if none does.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { logged, loggedUnlessAborted } from '../../../base/failures.ts'
-import { keyOfBlock } from '../../../core/block.ts'
 import { BlockIndex } from '../../../core/block-index.ts'
 import { walkBlocks } from '../../../core/walk.ts'
 import type { GroupPin } from '../pin.ts'
@@ -22,7 +25,8 @@ import { byHolders } from '../safety/deletion.ts'
 import { type GroupState, holdersOf } from '../verdict.ts'
 import { openBasis, plainEntries } from './live-index.ts'
 import type { LiveSet } from './live-set.ts'
-import { type Contents, noContents } from './manifest.ts'
+import { hasEarlierRevisions, isManifestLost, largestRevision, splitByAbsence, withSubject } from './lost-manifest.ts'
+import { noContents } from './manifest.ts'
 
 /** True if holders are failing to fetch the group, none has it, and none is offline. Pure. */
 export function isStuck(state: GroupState): boolean {
@@ -44,31 +48,31 @@ export async function declareMissing(
   const pin = set.records.get(key)
   if (!pin) return
 
-  // Choose the revision of the manifest to start from. Normally that is the newest one, which is stored here.
-  let base = await set.contents(key, { signal }).catch(logged(set.deps.log, 'read a manifest', signal))
+  // Normally this machine has the newest revision of the manifest, and the rewrite starts from that.
+  let contents = await set.contents(key, { signal }).catch(logged(set.deps.log, 'read a manifest', signal))
+  let rewrittenPin = pin
   signal?.throwIfAborted()
-  const hasNewestManifest = base !== undefined && local.get(key)?.pin.cid === pin.cid
-  let basePin = pin
+  const hasNewestManifest = contents !== undefined && local.get(key)?.pin.cid === pin.cid
 
+  // Otherwise go on only if the newest revision is lost, and start from the largest one that is left. Holders release
+  // whatever the new manifest omits.
   if (!hasNewestManifest) {
     if (suspects) return
     if (!(await isManifestLost(set, pin, { signal }))) return
 
-    // Holders release whatever the new manifest omits, so prefer a holder's revision if it is larger than the local
-    // one.
     const { held, isComplete: haveAllAnswered } = await groups.heldContents(key, pin, { signal })
-    const largerRevision = largestRevision(held, { above: base?.live.length ?? 0 })
+    const largerRevision = largestRevision(held, { above: contents?.live.length ?? 0 })
     if (largerRevision) {
-      base = largerRevision
-      basePin = withSubject(pin, largerRevision.subject)
+      contents = largerRevision
+      rewrittenPin = withSubject(pin, largerRevision.subject)
     }
 
     // If no revision was found, the new manifest is empty. That is unsafe while a silent holder may have a revision.
-    if (!base && !haveAllAnswered && hasEarlierRevisions(pin)) return
+    if (!contents && !haveAllAnswered && hasEarlierRevisions(pin)) return
   }
 
   // Ask the online members for the blocks.
-  const { live, retired, missing, basis } = base ?? { ...noContents, basis: new Uint8Array() }
+  const { live, retired, missing, basis } = contents ?? { ...noContents, basis: new Uint8Array() }
   const sought = (suspects ?? live).map(({ cid }) => cid)
   const { absent, isComplete } = await groups.probe(sought, { first: pin.holders, signal })
   if (!isComplete) return
@@ -76,47 +80,7 @@ export async function declareMissing(
   // A lost manifest is replaced even if none of its blocks is gone.
   const { gone, kept } = splitByAbsence(live, absent)
   if (hasNewestManifest && gone.length === 0) return
-  await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of: basePin, signal })
-}
-
-/**
- * Each append (`revision`) and each rewrite makes a new manifest, so only a total of 1 means that there is no other.
- */
-function hasEarlierRevisions({ group }: GroupPin): boolean {
-  return group.revision + group.rewrites > 1
-}
-
-/** Sets the group's `subject`, the last state of the folder whose root block was appended to it, if one is given. */
-function withSubject(pin: GroupPin, subject: CID | undefined): GroupPin {
-  if (!subject) return pin
-  return { ...pin, group: { ...pin.group, subject: `${subject}` } }
-}
-
-function splitByAbsence(entries: readonly Entry[], absent: readonly CID[]): { gone: Entry[]; kept: Entry[] } {
-  const absentKeys = new Set(absent.map(keyOfBlock))
-  const isAbsent = ({ cid }: Entry): boolean => absentKeys.has(keyOfBlock(cid))
-  return { gone: entries.filter(isAbsent), kept: entries.filter((entry) => !isAbsent(entry)) }
-}
-
-/** The revision with the most live blocks, if it has more than `above`. */
-function largestRevision<T extends Contents>(revisions: readonly T[], { above }: { above: number }): T | undefined {
-  const larger = revisions.filter(({ live }) => live.length > above)
-  return larger.sort((a, b) => b.live.length - a.live.length)[0]
-}
-
-/**
- * True if the online members lack part of the manifest, and none of the group's writers is offline. Always false while
- * no state is covered, because only coverage shows that the blocks still needed are in other groups.
- */
-async function isManifestLost(set: LiveSet, pin: GroupPin, options: Abortable): Promise<boolean> {
-  const { groups } = set.deps
-  if (set.covered === undefined) return false
-
-  const writers = pin.pinRequests.map(({ by }) => by)
-  if (pin.label) writers.push(pin.label.by)
-  if (writers.some((peer) => groups.isAway(peer))) return false
-
-  return await groups.isManifestLost(pin, options)
+  await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of: rewrittenPin, signal })
 }
 
 /** Reads a group's newest manifest locally. Returns undefined on failure, so that other groups can proceed. */
@@ -126,10 +90,7 @@ async function currentContents(set: LiveSet, key: string, { signal }: Abortable)
 }
 
 export interface Compaction extends Abortable {
-  /**
-   * True if the folder's state has every change of `basis`, the state for which the group was last appended to.
-   * Otherwise the group is not compacted.
-   */
+  /** True if the folder's state has every change of a manifest's `basis`. Otherwise the group is not compacted. */
   includes: (basis: Uint8Array, pin: GroupPin) => boolean
   /** True if every group has its copies. A block that several groups list is then retired from all but the first. */
   mayDeduplicate: boolean
@@ -171,6 +132,7 @@ export async function retireUnused(
     const contents = await currentContents(set, key, { signal })
     if (!contents || !includes(openBasis(set.deps, contents.basis), pin)) continue
 
+    // In a private folder, the manifest lists encrypted blocks, whereas `needed` has the CIDs of their plaintext.
     const liveEntries = plainEntries(set.deps, contents.live)
     const missingEntries = plainEntries(set.deps, contents.missing)
     if (!liveEntries || !missingEntries) continue
@@ -235,9 +197,9 @@ export async function releaseRetired(set: LiveSet, keys: Iterable<string>, { sig
 }
 
 /**
- * Marks as pending the under-replicated groups that list blocks below the `written` roots, so that those blocks stay
- * here until holders have proven them. Call it before releasing the roots. `set.covered` must include these writes, and
- * `set.isCurrent` must be true.
+ * Keeps the blocks below the `written` roots on this machine until holders have proven them. It does so by marking
+ * their under-replicated groups as *pending*. Call it before releasing the roots. `set.covered` must include these
+ * writes, and `set.isCurrent` must be true.
  */
 export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options: Abortable): Promise<void> {
   const { local, groups, store } = set.deps
@@ -245,10 +207,10 @@ export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options
   const notPending = [...set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0)
   const states = await groups.states(new Map(notPending), options)
 
-  // A group is proven if enough online holders have proven the same manifest that is stored here.
+  // A group is proven if enough holders have proven the same manifest that is stored here, and still answer.
   const withLocalManifest = states.filter(({ key, pin }) => pin?.cid === local.get(key)?.pin.cid)
-  const proofs = withLocalManifest.map((state) => ({ ...byHolders(state), key: state.key }))
-  const proven = await groups.justified(proofs, options)
+  const reportedProofs = withLocalManifest.map((state) => ({ ...byHolders(state), key: state.key }))
+  const proven = await groups.justified(reportedProofs, options)
   const unprovenKeys = new Set(states.map(({ key }) => key))
   for (const { key } of proven) unprovenKeys.delete(key)
 
