@@ -10,7 +10,6 @@
 // There are two locks: `#passes` keeps whole passes apart, and `turns` keeps scanning and writing apart.
 // A worker that returns `whileActive` sleeps while the folder is idle, unless it still has work.
 
-import * as syncAdvice from '../../advice/sync.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -40,9 +39,11 @@ import { ScanScheduler } from './scan/scheduler.ts'
 import { WatchQueue, wakeDelayMs } from './scan/watch-queue.ts'
 import { Deselection, recordSelection } from './selection/deselection.ts'
 import { Selection } from './selection/selection.ts'
+import { diskStatus } from './status.ts'
 import { isLean } from './storage.ts'
 
-const alteredReason = `they were changed or deleted on a receive-only machine; ${syncAdvice.revertThere}`
+/** The path of the root directory, relative to itself. */
+const rootPath = ''
 
 export class Disk implements FolderDisk {
   readonly workers: readonly Worker[]
@@ -84,6 +85,7 @@ export class Disk implements FolderDisk {
     const index = new FileIndex(deps.table, options.id)
     await index.migrate()
 
+    // A baseline is needed at the first opening, which alone reads `rootStat`, and when more of the folder is selected.
     const isFirstOpening = !index.opening
     const rootStat = isFirstOpening ? await deps.files.stat(options.path) : undefined
     const hasSelectionGrown = () => !new Selection(index.selection.tracked).includes(new Selection(options.only))
@@ -153,7 +155,8 @@ export class Disk implements FolderDisk {
       hasReported: (isRelevant) => {
         if (!this.#scheduler.isScanned) return false
 
-        const unreported = [...this.#scanner.again.keys(), ...this.#deps.deletions.delayed]
+        const pathsToRecheck = this.#scanner.again.keys()
+        const unreported = [...pathsToRecheck, ...this.#deps.deletions.delayed]
         return !unreported.some(isRelevant)
       },
       onProgress: () => {
@@ -256,56 +259,19 @@ export class Disk implements FolderDisk {
     return this.#isWriting || this.#puller.underWay > 0 || this.#deps.state.done !== this.#deps.state.root
   }
 
-  /** True while files remain to be written or removed. A file that has failed counts only while it is being retried. */
-  get #hasWrites(): boolean {
-    const { done, root } = this.#deps.state
-    const isNeverEdited = root === ''
-    if (this.#mode === 'send' || isNeverEdited) return false
-
-    return done !== root || this.#exclusions.areNew || this.#puller.isBusy || this.#puller.isTrying
-  }
-
   status(): DiskStatus {
-    const { reports, localChanges, volumes } = this.#deps
-    const missing = this.#puller.missing
-    const altered = localChanges.missing
-    const isOnlyAltered = missing.files === 0 && altered.files > 0
-    const why = this.#root.silence ?? this.#pauseReason
-    const deselectedAsides = this.#mode === 'send' ? undefined : this.#asides.deselecting
-
-    return {
-      state: why === undefined ? this.#runningState(missing.files) : 'paused',
-      why,
-      failure: this.#scanFailure,
-      isWriting: this.#hasWrites,
+    return diskStatus(this.#deps, {
+      scanner: this.#scanner,
+      scheduler: this.#scheduler,
+      puller: this.#puller,
+      asides: this.#asides,
+      baseline: this.#baseline,
+      rehash: this.#rehash,
+      deselection: this.#deselection,
+      pauseReason: this.#pauseReason,
+      scanFailure: this.#scanFailure,
       writeError: this.#writeError,
-      missing: isOnlyAltered ? { ...altered, why: alteredReason } : missing,
-      extraBytes: this.#asides.bytes,
-      referencedBytes: this.#index.leanBytes,
-      ...reports.shown,
-      warnings: [
-        ...this.#exclusions.warnings,
-        ...this.#deps.leftovers.warnings,
-        ...this.#deps.pendingFollowers.warnings,
-        ...this.#deps.stubs.warnings,
-        ...reports.shown.warnings,
-      ],
-      systemFiles: this.#exclusions.systemPatterns,
-      pending: this.#scanner.pending,
-      isDeleting: this.#deps.deletions.delayed.size > 0,
-      localChanges: localChanges.shown,
-      held: this.#deps.held.shown,
-      comparison: this.#baseline.status,
-      scannedAtMs: this.#scheduler.last?.atMs,
-      rehashedAtMs: this.#rehash.doneAtMs,
-      volumes: volumes.all,
-      deselecting: this.#deselection.status ?? deselectedAsides,
-    }
-  }
-
-  #runningState(missingFiles: number): DiskStatus['state'] {
-    if (!this.#scheduler.isScanned) return 'scanning'
-    return missingFiles > 0 ? 'writing' : 'watching'
+    })
   }
 
   async prepare(options: Abortable = {}): Promise<void> {
@@ -342,6 +308,7 @@ export class Disk implements FolderDisk {
     const { deletions, clock } = this.#deps
     const signal = this.#untilClosed(options)
 
+    // A mass deletion is shared only once it has ended. Wait for the current one, but not for one that begins later.
     const { roundId } = deletions
     while (deletions.isSettling && deletions.roundId === roundId) {
       const remainingMs = Math.ceil(deletions.settlesAtMs - clock.monotonicMs())
@@ -458,16 +425,17 @@ export class Disk implements FolderDisk {
     const { volumes, damage, rollbackDetector, turns } = this.#deps
     const rootStat = await this.#root.require()
 
-    // The recovery has three steps. First finish interrupted directory moves, and then check whether the disk was
-    // rolled back or has lost writes.
+    // Recover in two parts. First finish interrupted directory moves, and look for a rollback of the disk and for lost
+    // writes. Those checks rely on the times of directories, which the probe of the file system changes.
     if (!this.#isRecovered) await turns.run(() => this.#puller.directoryMoves.finish())
     if (!this.#isRecovered)
       await turns.run(() => rollbackDetector.beforeWriting(rootStat).then(() => damage.suspect(rootStat)))
 
-    await volumes.at('', rootStat)
+    // Probe what the root's file system supports, unless that is known.
+    await volumes.at(rootPath, rootStat)
     this.#noteRootFingerprint(rootStat.fingerprint)
 
-    // The last step of the recovery is for the files that were set aside.
+    // Then recover the files that were being set aside, which the scan would otherwise report as deleted.
     if (!this.#isRecovered) await turns.run(() => this.#asides.recover())
     this.#isRecovered = true
 
@@ -551,12 +519,13 @@ export class Disk implements FolderDisk {
       // Stop the watcher, since another disk may be at this path when the folder resumes.
       this.#watchQueue.stop()
 
-      // The error only says that the root is unavailable, and the pause is already logged.
+      // If the root is gone, recover when it returns. Files that seemed to be deleted just before it vanished are
+      // restored in the shared state. The error of this check adds nothing to the pause that was logged above.
       const rootStat = await this.#root.require().catch(() => undefined)
       if (!rootStat) {
         this.#isRecovered = false
         this.#scheduler.restart()
-        this.#deps.volumes.forget('')
+        this.#deps.volumes.forget(rootPath)
         await this.#deps.turns.run(() => this.#deps.deletions.takeBack())
       }
 

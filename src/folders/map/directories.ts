@@ -2,11 +2,7 @@
 // totals of everything below. Reads and writes are normally proportional to the rows that change, and the result
 // depends only on the rows and the form (format revision).
 //
-// Two fields of a `Directory` need explaining: `names` is the root CID of the tree of rows, and `odd` counts the
-// conflict copies that have no row of their own.
-//
-// A row is "entangled" if it has a conflict, or if a conflict copy could have its name. The names under which such rows
-// are shown depend on each other.
+// The field `names` of a `Directory` is the root CID of its tree of rows.
 import type { CID } from 'multiformats/cid'
 import { changeDirectoryLinks, putDirectory } from '../../content/files/unixfs/change-directory.ts'
 import { type PackedLink, packed } from '../../content/files/unixfs/dag-pb.ts'
@@ -15,18 +11,18 @@ import type { Part } from '../../content/files/unixfs/unixfs.ts'
 import { mapLimits } from './limits.ts'
 import type { Nodes } from './nodes.ts'
 import { isEntangled, type Tree } from './related.ts'
-import { candidatesOf, type Shown, shownIn } from './shown.ts'
+import { type Shown, shownIn } from './shown.ts'
 import { emptySummary, mergeSummaries, summarize, summaryAfter } from './summary.ts'
+import { noTotals, type Totals, withoutRows, withRows } from './totals.ts'
 import { noBytes } from './trees.ts'
 import type { Difference, Directory, Form, NamedRow, Row, State } from './types.ts'
 
+/** What changing a map needs. Only merges use the optional fields. */
 export interface DirectoriesDeps {
-  /**
-   * For a merge: both states still have the versions that ended after this time. By default no such time is assumed.
-   */
-  keptSinceMs?: number
   nodes: Nodes
-  /** Reads a state's ignore rules, so that no entry follows a rename to a path that no disk would write. */
+  /** Neither of the merged states has expired a version that ended after this time (join.ts). */
+  keptSinceMs?: number
+  /** Reads a state's ignore rules, so that a merge does not move an entry to an ignored path (stranded.ts). */
   readRules?: (state: State) => Promise<(path: string, isFolder: boolean) => boolean>
 }
 
@@ -43,9 +39,6 @@ const laterProfile: Profile = {
   shardBits: mapLimits.shardBits,
 }
 const profiles: Record<Form, Profile> = { 1: unixfsV1, 2: laterProfile, 3: laterProfile, 4: laterProfile }
-
-type Totals = Pick<Directory, 'items' | 'files' | 'bytes' | 'odd'>
-const noTotals: Totals = { items: 0, files: 0, bytes: 0, odd: 0 }
 
 /** Collects changed rows and writes them in batches, so that memory holds only a compact link for each. */
 export class DirectoryUpdate {
@@ -128,7 +121,8 @@ export class DirectoryUpdate {
 
     this.#isSaturated ||= this.#totals.bytes === Number.MAX_SAFE_INTEGER
     this.#rowsRoot = await nodes.change(this.#rowsRoot, new Map(added), form)
-    this.#totals = addTotals(addTotals(this.#totals, removed, -1), added, 1)
+    this.#totals = withoutRows(this.#totals, removed)
+    this.#totals = withRows(this.#totals, added)
     this.#removedSummary = mergeSummaries(this.#removedSummary, summarize(removed))
     this.#addedSummary = mergeSummaries(this.#addedSummary, summarize(added))
 
@@ -136,9 +130,9 @@ export class DirectoryUpdate {
 
     // One changed row can affect several names, such as those of its conflict copies. Link each affected name to what
     // it shows now. A name that shows nothing any more gets no link.
-    const affectedNames = nodes.related.changes(treeBefore, this.#tree(), [batch])
-    for await (const changes of affectedNames) {
-      for (const [name, _shownBefore, shown] of changes) {
+    const treeAfter = this.#tree()
+    for await (const affectedNames of nodes.related.changes(treeBefore, treeAfter, [batch])) {
+      for (const [name, _shownBefore, shown] of affectedNames) {
         const link = shown && (await linkTo(this.#deps, shown))
         this.#links.set(name, link)
       }
@@ -175,8 +169,10 @@ async function rebuild(deps: UpdateDeps, rowsRoot: CID): Promise<{ unixfs: Part;
     for (const shown of shownIn(rows)) links.set(shown.name, await linkTo(deps, shown))
   }
 
+  // A row is "entangled" if it has a conflict, or if a conflict copy could have its name. The names under which such
+  // rows are shown depend on each other, so they are linked together at the end. All others are linked batch by batch.
   for await (const rows of nodes.groups(rowsRoot)) {
-    totals = addTotals(totals, rows, 1)
+    totals = withRows(totals, rows)
     entangled.push(...rows.filter((row) => isEntangled(...row)))
     await addLinks(rows.filter((row) => !isEntangled(...row)))
   }
@@ -192,25 +188,6 @@ async function linkTo({ nodes, form }: UpdateDeps, { name, item, below }: Shown)
   if (below) return packed({ name, cid: below.unixfsRoot, tsize: below.unixfsBytes })
   const { cid, tsize } = await putDirectory({ profile: profiles[form], writer: nodes }, [])
   return packed({ name, cid, tsize })
-}
-
-function addTotals(totals: Totals, rows: readonly NamedRow[], sign: 1 | -1): Totals {
-  let { items, files, bytes, odd } = totals
-  for (const row of rows) {
-    // Each distinct content of a row is one item. All but the first are conflict copies without a row.
-    for (const [index, { item, below }] of candidatesOf(row).entries()) {
-      const ownFiles = item.type === 'folder' ? 0 : 1
-      const ownBytes = item.type === 'folder' ? 0 : item.sizeBytes
-
-      items += sign * (1 + (below?.items ?? 0))
-      files += sign * (ownFiles + (below?.files ?? 0))
-      bytes += sign * (ownBytes + (below?.bytes ?? 0))
-      // Cap the sum: other machines may claim any size, and a number that is not a safe integer could not be decoded.
-      bytes = Math.min(bytes, Number.MAX_SAFE_INTEGER)
-      if (index > 0) odd += sign
-    }
-  }
-  return { items, files, bytes, odd }
 }
 
 function isDefined<T>(value: T | undefined): value is T {

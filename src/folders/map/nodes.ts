@@ -3,7 +3,8 @@
 // name share all but a few blocks, and the differences between two trees are found without reading the rest.
 //
 // A row holds everything known about one name. A node has either rows, or up to 16 children (`parts`), one for each
-// next hexadecimal digit of the hash. A parameter `at` is the hash prefix of a node, and is empty for the root.
+// next hexadecimal digit of the hash (node-layout.ts). A parameter `at` is the hash prefix of a node: it is empty for
+// the root, and `a3` for child 3 of the root's child 10.
 //
 // A `Summary` lets a search skip a subtree, for example by the time of its latest change. A `Form` is a revision of the
 // folder's format: from form 2 on, a node stores the summaries of its children.
@@ -11,13 +12,26 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
 import { Lru } from '../../base/lru.ts'
-import { Block, codecs, sha256Text } from '../../core/block.ts'
+import { Block, codecs } from '../../core/block.ts'
 import type { BlockReader, BlockWriter } from '../../core/ports.ts'
-import { invalid } from '../errors.ts'
-import { nodes, rowBytes } from './encoding.ts'
-import { compareTexts, isEmpty } from './entries.ts'
+import { nodes as nodeFormat } from './encoding.ts'
+import { compareTexts } from './entries.ts'
+import { findShown } from './find-shown.ts'
 import { mapLimits } from './limits.ts'
 import { NodeCache } from './node-cache.ts'
+import {
+  byDigit,
+  type Change,
+  digitsOf,
+  fitsOneNode,
+  type HashedName,
+  requirePlace,
+  rowsAfter,
+  sumOf,
+  type WeighedRow,
+  type Weight,
+  weighed,
+} from './node-layout.ts'
 import { RelatedRows } from './related.ts'
 import { isSameRow } from './same.ts'
 import type { Shown } from './shown.ts'
@@ -26,22 +40,6 @@ import type { Difference, Directory, Form, NamedRow, Node, Part, Row, Summary } 
 
 /** The new row of each changed name; undefined removes the row. */
 export type RowChanges = ReadonlyMap<string, Row | undefined>
-
-interface HashedName {
-  name: string
-  /** Hexadecimal digits of the hash: one for each level. */
-  digits: string
-}
-
-interface Change extends HashedName {
-  row: Row | undefined
-}
-
-/** A path to look up, and the names that it consists of. */
-interface SoughtPath {
-  path: string
-  names: string[]
-}
 
 /** A decoded node with its hash prefix `at`, the only position in a tree at which it is valid. */
 interface CachedNode {
@@ -124,7 +122,7 @@ export class Nodes {
 
   /** Decodes, validates and caches a node. Throws FOLDER_INVALID. */
   decodeAndCache({ cid, bytes }: Block, at: string): Node {
-    const node = nodes.decode(bytes)
+    const node = nodeFormat.decode(bytes)
     requirePlace(node, at)
     this.#cache.set(textOf(cid.bytes), { node, at, weight: decodedBytes(bytes) })
     return node
@@ -191,10 +189,10 @@ export class Nodes {
   }
 
   /** Looks up the rows of several names, reading each block only once. */
-  async rowsOf(root: CID | undefined, names: Iterable<string>, from = ''): Promise<Map<string, Row>> {
+  async rowsOf(root: CID | undefined, names: Iterable<string>, at = ''): Promise<Map<string, Row>> {
     const found = new Map<string, Row>()
     const sought = Array.from(names, (name) => ({ name, digits: digitsOf(name) }))
-    await this.#findRows(root, sought, from, found)
+    await this.#findRows(root, sought, at, found)
     return found
   }
 
@@ -226,35 +224,8 @@ export class Nodes {
   async shownAtAll(top: Directory | undefined, paths: readonly string[]): Promise<Map<string, Shown>> {
     const found = new Map<string, Shown>()
     const sought = paths.map((path) => ({ path, names: path.split('/') }))
-    await this.#findShown(top, sought, 0, found)
+    await findShown(this.related, top, sought, 0, found)
     return found
-  }
-
-  /** Adds the items at the `sought` paths to `found`. The first `level` names of each path lead to `directory`. */
-  async #findShown(
-    directory: Directory | undefined,
-    sought: SoughtPath[],
-    level: number,
-    found: Map<string, Shown>,
-  ): Promise<void> {
-    if (!directory) return
-
-    const pathsByName = Map.groupBy(sought, ({ names }) => names[level]!)
-    const items = await this.related.shown(directory, pathsByName.keys())
-    const shownByName = new Map(items.map((shown) => [shown.name, shown]))
-
-    for (const [name, paths] of pathsByName) {
-      const shown = shownByName.get(name)
-      if (!shown) continue
-
-      const deeper: SoughtPath[] = []
-      for (const candidate of paths) {
-        const endsHere = candidate.names.length === level + 1
-        if (endsHere) found.set(candidate.path, shown)
-        else deeper.push(candidate)
-      }
-      if (deeper.length > 0) await this.#findShown(shown.below, deeper, level + 1, found)
-    }
   }
 
   /** The tree after some names have changed; undefined when none is left. */
@@ -368,26 +339,20 @@ export class Nodes {
 
   /** Writes a node, and returns the entry that its parent needs. `contents`: the rows or parts below the node. */
   async #save(node: Node, at: string, contents: readonly Weight[], form: Form): Promise<Part> {
-    const block = Block.of(codecs.dagCbor, nodes.encode(node))
+    const block = Block.of(codecs.dagCbor, nodeFormat.encode(node))
     await this.put(block)
     this.#cache.set(textOf(block.cid.bytes), { node, at, weight: decodedBytes(block.bytes) })
 
     const part = { cid: block.cid, ...sumOf(contents) }
-    if (form === 1) return part
-    const summaries = (node.parts ?? []).map((child) => child?.summary ?? emptySummary)
-    return { ...part, summary: summaries.reduce(mergeSummaries, summarize(node.rows ?? [])) }
+    return form === 1 ? part : { ...part, summary: summaryFromContents(node) }
   }
 }
 
-/** The rows of a leaf after the changes. */
-function rowsAfter(leaf: Node | undefined, changes: readonly Change[]): WeighedRow[] {
-  const unchanged = new Map(leaf?.rows)
-  const changed: WeighedRow[] = []
-  for (const { name, digits, row } of changes) {
-    unchanged.delete(name)
-    if (row && !isEmpty(row)) changed.push({ name, digits, row, weight: weightOf(name, row), count: 1 })
-  }
-  return changed.concat(Array.from(unchanged, weighed))
+/** The summary of a node's rows, or of its children, which from form 2 on carry their own. */
+function summaryFromContents({ rows = [], parts = [] }: Node): Summary {
+  let summary = summarize(rows)
+  for (const child of parts) summary = mergeSummaries(summary, child?.summary ?? emptySummary)
+  return summary
 }
 
 /** Memory that a block takes besides its bytes, mostly for its CID. */
@@ -398,86 +363,13 @@ function decodedBytes(bytes: Uint8Array): number {
   return 10 * bytes.byteLength
 }
 
-/** The encoded size of some rows, and their number. These decide when a node is split. */
-interface Weight {
-  weight: number
-  count: number
-}
-
-interface WeighedRow extends Change, Weight {
-  row: Row
-}
-
-/**
- * Caches the size and name hash of rows, so that unchanged ones are not encoded and hashed again. The values omit the
- * row, since a reference to it would delay freeing its memory.
- */
-const measures = new WeakMap<Row, Pick<WeighedRow, 'name' | 'digits' | 'weight'>>()
-
-function weighed([name, row]: [string, Row]): WeighedRow {
-  let measure = measures.get(row)
-  if (measure?.name !== name) {
-    measure = { name, digits: digitsOf(name), weight: weightOf(name, row) }
-    measures.set(row, measure)
-  }
-  return { name, digits: measure.digits, row, weight: measure.weight, count: 1 }
-}
-
-function weightOf(name: string, row: Row): number {
-  return rowBytes.encode([name, row]).byteLength
-}
-
-/** True if the rows belong in one node. This depends only on the rows, so every machine builds the same tree. */
-function fitsOneNode(rows: readonly Weight[]): boolean {
-  const { weight, count } = sumOf(rows)
-  return weight <= mapLimits.nodeBytes || count <= 1
-}
-
-function sumOf(rows: readonly Weight[]): Weight {
-  let weight = 0
-  let count = 0
-  for (const row of rows) {
-    weight += row.weight
-    count += row.count
-  }
-  return { weight, count }
-}
-
-function byDigit<T extends HashedName>(changes: readonly T[], level: number): Map<number, T[]> {
-  return Map.groupBy(changes, ({ digits }) => digitAt(digits, level))
-}
-
 /** Sorts names in the order of the tree's nodes, so that adding a batch of neighbors changes few nodes. */
 export function inTreeOrder(names: Iterable<string>): string[] {
   const hashed = Array.from(names, (name) => ({ name, hash: digitsOf(name).slice(0, 16) }))
   return hashed.sort((a, b) => compareTexts(a.hash, b.hash)).map(({ name }) => name)
 }
 
-function digitsOf(name: string): string {
-  return sha256Text(name, 'hex')
-}
-
-function digitAt(digits: string, level: number): number {
-  return Number.parseInt(digits[level]!, 16)
-}
-
 /** The hash prefix of a node's child. */
 export function below(at: string, digit: number): string {
   return at + digit.toString(16)
-}
-
-/**
- * Checks that a node's names are sorted and match its hash prefix. Otherwise a malicious tree could contain a name
- * twice, or link one node so often that reading it would never finish.
- */
-function requirePlace({ rows, parts }: Node, at: string): void {
-  const isWellFormed = rows ? rows.length > 0 && !parts : parts?.some((part) => part !== undefined)
-  const isMisplaced = ([name]: readonly [string, Row], index: number): boolean => {
-    if (at !== '' && !digitsOf(name).startsWith(at)) return true
-    const previous = index > 0 ? rows![index - 1] : undefined
-    return previous !== undefined && compareTexts(previous[0], name) >= 0
-  }
-
-  if (!isWellFormed || rows?.some(isMisplaced))
-    throw invalid('a block of the file list is malformed, or has names that are unsorted or belong in another block')
 }

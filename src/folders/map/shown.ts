@@ -3,7 +3,7 @@
 // their machine and time. Machines with the same rows compute the same names. Pure.
 //
 // A directory has one row for each name, with the current entries (`live`) and the contents of a subdirectory
-// (`below`).
+// (`below`). An entry is the result of one write, and its `dot` identifies that write and the machine that made it.
 
 import { sha256Text } from '../../core/block.ts'
 import type { Item } from '../types.ts'
@@ -26,7 +26,14 @@ export interface Shown {
   isCopy: boolean
 }
 
-type Rows = readonly (readonly [name: string, row: Row])[]
+type Rows = readonly NamedRow[]
+
+/** The `contentKey` of every directory. It sorts before the keys of files. */
+const directoryKey = ''
+/** The usual length of a CID's text, with which a file's `contentKey` begins. */
+const cidCharacters = 59
+/** How much of a CID or a hash is added to the name of a conflict copy to make it unique. */
+const suffixCharacters = 12
 
 /** The visible items of a directory in the order of its rows, followed by the conflict copies that have no row. */
 export function shownIn(rows: Rows): Shown[] {
@@ -39,15 +46,14 @@ export function shownIn(rows: Rows): Shown[] {
   }
 
   const taken = new Set(shown.map(({ name }) => name))
-  giveNames(copies, (name) => taken.has(name), taken)
+  renameCopies(copies, (name) => taken.has(name))
   return [...shown, ...copies]
 }
 
 /** The visible items of one row. `isTaken` reports the names that other rows use. */
-export function shownOf(row: readonly [name: string, row: Row], isTaken: (name: string) => boolean): Shown[] {
+export function shownOf(row: NamedRow, isTaken: (name: string) => boolean): Shown[] {
   const [first, ...copies] = candidatesOf(row)
-  const own = new Set<string>()
-  giveNames(copies, (name) => own.has(name) || isTaken(name), own)
+  renameCopies(copies, isTaken)
   return first ? [first, ...copies] : []
 }
 
@@ -56,11 +62,12 @@ export function isShown(row: Row | undefined): boolean {
   return row !== undefined && (row.live.length > 0 || (row.below?.items ?? 0) > 0)
 }
 
-/** Renames each copy to a free name, and adds that name to `taken`. */
-function giveNames(copies: Shown[], isTaken: (name: string) => boolean, taken: Set<string>): void {
+/** Gives each copy a name that is neither taken nor given to an earlier copy. */
+function renameCopies(copies: Shown[], isTaken: (name: string) => boolean): void {
+  const given = new Set<string>()
   for (const copy of copies) {
-    copy.name = freeName(copy, isTaken)
-    taken.add(copy.name)
+    copy.name = freeName(copy, (name) => given.has(name) || isTaken(name))
+    given.add(copy.name)
   }
 }
 
@@ -82,9 +89,8 @@ export function candidatesOf([name, row]: NamedRow): Shown[] {
   const byContent = Map.groupBy(row.live, ({ item }) => contentKey(item))
   const { below } = row
   // A directory with contents exists even without an entry of its own.
-  if (below && below.items > 0 && !byContent.has('')) byContent.set('', [])
+  if (below && below.items > 0 && !byContent.has(directoryKey)) byContent.set(directoryKey, [])
 
-  // A directory's key is the empty string, so it sorts first.
   return [...byContent]
     .sort(([a], [b]) => compareTexts(a, b))
     .map(([key, entries], at) => {
@@ -95,7 +101,7 @@ export function candidatesOf([name, row]: NamedRow): Shown[] {
         row: name,
         item,
         entries,
-        below: key === '' ? below : undefined,
+        below: key === directoryKey ? below : undefined,
         isCopy: at > 0 || latest?.isCopy === true,
       }
     })
@@ -106,7 +112,8 @@ const usualFolderMode = 0o755
 function latestOf(entries: readonly Entry[]): Entry | undefined {
   let latest: Entry | undefined
   for (const entry of entries) {
-    if (!latest || !isLater(latest, entry)) latest = entry
+    if (latest && isLater(latest, entry)) continue
+    latest = entry
   }
   return latest
 }
@@ -122,16 +129,20 @@ function freeName({ row, entries, item }: Shown, isTaken: (name: string) => bool
   const name = nameWith()
   if (!isTaken(name)) return name
 
-  // Part of the CID distinguishes copies with the same machine and time. A CID's text usually has 59 characters.
-  const cidEnd = contentKey(item).slice(0, 59).slice(-12)
+  // Part of the CID distinguishes copies with the same machine and time.
+  const cidText = contentKey(item).slice(0, cidCharacters)
+  const cidEnd = cidText.slice(-suffixCharacters)
   const byContent = nameWith(cidEnd)
   if (!isTaken(byContent)) return byContent
 
   // As a last resort, use a hash that covers the full name, since long names may differ only in their truncated part.
-  return nameWith(sha256Text(`${row}/${contentKey(item)}`, 'hex').slice(0, 12))
+  const hash = sha256Text(`${row}/${contentKey(item)}`, 'hex')
+  return nameWith(hash.slice(0, suffixCharacters))
 }
 
 /** True if the longest name that one of the row's conflict copies can get may be shortened. */
 export function mayHaveShortenedCopy(row: NamedRow): boolean {
-  return shownOf(row, () => true).some(({ name }) => mayBeShortened(name))
+  // Pretend that every name is taken, so that each copy gets its last and longest choice.
+  const withLongestNames = shownOf(row, () => true)
+  return withLongestNames.some(({ name }) => mayBeShortened(name))
 }
