@@ -3,26 +3,20 @@
 //
 // A "local file" is one that stays on this machine, and a "shared" one is in the folder. A "moved path" is ignored
 // although no rule matches it: with the rule `/old/key`, the file `new/key` stays ignored after `old` was renamed to
-// `new`. The path that the rule does match is called its origin. `IgnoreKeeper` maintains the list of moved paths.
+// `new`. `IgnoreKeeper` maintains the list of moved paths.
 //
 // In a `BatchEntry`, `now` is the entry after the change (absent for a deletion), `origin` is where a rename took it
 // from, and `before` is the folder's version that the change replaces (null if there is none).
 
-import { readFileSync } from 'node:fs'
-import { join, posix } from 'node:path'
-import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { sentenceOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
-import { limits } from '../../core/limits.ts'
 import { IgnoreKeeper, type InferRules, type LocalTree } from '../../folders/ignore/keeper.ts'
 import { ignoring, isNeverShared, rulesText } from '../../folders/ignore/left-out.ts'
 import type { MovedPath, MovedPaths } from '../../folders/ignore/moved-paths.ts'
-import type { MovedRules } from '../../folders/ignore/moved-rules.ts'
 import { parseRules, ruleFileNames } from '../../folders/ignore/patterns.ts'
-import type { RecordStorage } from '../../folders/ignore/records.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../folders/ignore/syncthing.ts'
 import { SystemFiles } from '../../folders/ignore/system-files.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
-import { withAncestors } from '../../folders/map/moved-directories.ts'
 import type { BatchEntry } from './batch.ts'
 import type { ContentReader } from './content-reader.ts'
 import type { MountDatabases } from './databases.ts'
@@ -32,11 +26,12 @@ import { isFragment } from './fragments.ts'
 import type { Place } from './inode.ts'
 import { mountLimits } from './limits.ts'
 import type { LocalFiles } from './local-files.ts'
+import { localTreeOf, top } from './local-tree.ts'
 import type { Overlay } from './overlay.ts'
 import { childOf, nameOf, parentOf } from './paths.ts'
 import type { PeerCalls, Pending } from './protocol.ts'
 import type { RemovedPaths } from './removed.ts'
-import { replaceFile } from './replace-file.ts'
+import { parseRuleFile, readRuleFile, recordsIn } from './rule-files.ts'
 
 interface RulesDeps {
   peer: PeerCalls
@@ -48,9 +43,6 @@ interface RulesDeps {
   databases: MountDatabases
 }
 
-/** The path of the mount's top directory. */
-const top = ''
-
 /** The path with each conflict copy's name replaced by that of its original. */
 const originalPathOf = (path: string): string => path.replace(/[^/]+/g, (name) => originalOf(name) ?? name)
 
@@ -58,24 +50,10 @@ const originalPathOf = (path: string): string => path.replace(/[^/]+/g, (name) =
 function pathBeforeDirectoryMove({ path, now, origin, stored }: BatchEntry): string | undefined {
   if (!origin || nameOf(origin.path) !== nameOf(path)) return undefined
 
+  // A file's CID is known only once the peer has stored its content. A directory has none.
   const hasKnownContent = now?.type === 'folder' || stored !== undefined
-  return hasKnownContent && origin.cid === stored?.cid ? origin.path : undefined
-}
-
-function recordsIn(directory: string): RecordStorage {
-  return {
-    read(name) {
-      try {
-        return readFileSync(join(directory, name))
-      } catch (error) {
-        // An unreadable record counts as damaged.
-        return codeOf(error) === 'ENOENT' ? undefined : new Uint8Array()
-      }
-    },
-    async write(records) {
-      for (const [name, bytes] of records) await replaceFile(join(directory, name), bytes)
-    },
-  }
+  const isUnchanged = hasKnownContent && origin.cid === stored?.cid
+  return isUnchanged ? origin.path : undefined
 }
 
 export class Rules {
@@ -86,7 +64,7 @@ export class Rules {
   readonly #keeper: IgnoreKeeper
   #isRead = false
   #rulesText = ''
-  #ignores = ignoring('')
+  #matchesRule = ignoring('')
   #systemFiles = new SystemFiles('')
   /** The rules that applied when `released` last scanned the local files. */
   #scannedRulesText: string | undefined
@@ -118,12 +96,12 @@ export class Rules {
     for (const name of ruleFileNames) {
       const isChangedOrLocal = overlay.changed.has(overlay.placeAt(name)!) || local.entryAt(name)
       if (isChangedOrLocal && (await overlay.find(name)))
-        ownRules.push(await this.#parse(name, async () => parseRules(await this.#bytesOf(name))))
+        ownRules.push(await parseRuleFile(name, async () => parseRules(await readRuleFile(this.#deps, name))))
     }
 
     const hasSyncthingRules = (await overlay.find(syncthingRulesName))?.type === 'file'
-    const readSyncthing = () => readSyncthingRules((name) => this.#bytesOf(name), platform.name)
-    const syncthing = hasSyncthingRules ? await this.#parse(syncthingRulesName, readSyncthing) : undefined
+    const readSyncthing = () => readSyncthingRules((name) => readRuleFile(this.#deps, name), platform.name)
+    const syncthing = hasSyncthingRules ? await parseRuleFile(syncthingRulesName, readSyncthing) : undefined
 
     const sharedRulesOrReason = await peer.rules().catch(sentenceOf)
     if (typeof sharedRulesOrReason === 'string') return sharedRulesOrReason
@@ -141,46 +119,18 @@ export class Rules {
   }
 
   #apply(text: string): void {
-    const ignores = ignoring(text)
+    const matchesRule = ignoring(text)
     const systemFiles = new SystemFiles(text)
 
     this.#rulesText = text
-    this.#ignores = ignores
+    this.#matchesRule = matchesRule
     this.#systemFiles = systemFiles
   }
 
-  /** What the keeper searches for moved paths: the local files, and the staged ones (written, but not shared yet). */
   #localTree(): LocalTree {
     const { local, overlay } = this.#deps
-    const written = [...overlay.changed].filter(({ inode }) => inode).map(({ path }) => path)
-    const stagedByDirectory = Map.groupBy(withAncestors(written), parentOf)
-    const isFolder = (path: string): boolean =>
-      stagedByDirectory.has(path) || (overlay.placeAt(path)?.inode ?? local.entryAt(path))?.type === 'folder'
-
-    const list: LocalTree['list'] = async (directory) => {
-      const paths = new Set(stagedByDirectory.get(directory))
-      for (const name of local.namesIn(directory)) paths.add(childOf(directory, name))
-      return Array.from(paths, (path) => ({ path, isFolder: isFolder(path) }))
-    }
-
-    // The keeper asks this if its list of moved paths may have been lost. One sign of that makes it search everything.
-    const suspects: LocalTree['suspects'] = async (rules) => (this.#mayHaveMovedPaths(rules, top) ? [top] : [])
-
-    return { list, isShared: this.#isShared, suspects }
-  }
-
-  /** True if no rule matches some local file below `directory`, but one would if the file were in another directory. */
-  #mayHaveMovedPaths(rules: MovedRules, directory: string): boolean {
-    const { local } = this.#deps
-
-    return local.namesIn(directory).some((name) => {
-      const path = childOf(directory, name)
-      const isFolder = local.entryAt(path)?.type === 'folder'
-      if (this.#systemFiles.has(path, isFolder) || isFragment(path)) return false
-
-      if (isFolder) return !rules.skips(path) && this.#mayHaveMovedPaths(rules, path)
-      return rules.targetsOf(path, false).length > 0
-    })
+    const isSystemFile = (path: string, isFolder: boolean): boolean => this.#systemFiles.has(path, isFolder)
+    return localTreeOf({ local, overlay, isShared: this.#isShared, isSystemFile })
   }
 
   readonly #isShared = async (path: string): Promise<boolean> => {
@@ -198,7 +148,7 @@ export class Rules {
   /** Like `ignores`, but false for a path that is ignored only because of a move. */
   matches(path: string, isFolder: boolean): boolean {
     const original = originalPathOf(path)
-    return this.#ignores(path, isFolder) || (original !== path && this.#ignores(original, isFolder))
+    return this.#matchesRule(path, isFolder) || (original !== path && this.#matchesRule(original, isFolder))
   }
 
   /**
@@ -264,6 +214,7 @@ export class Rules {
     if (isNeverShared(path)) return true
 
     const isFolder = now.type === 'folder'
+    // A new entry may be a moved path that no search has seen yet. `screen` then adds it to the list.
     if (!origin) await this.#keeper.screen([{ path, isFolder }], { isShared: this.#isShared })
 
     // An ignored entry that is already in the folder stays shared if it only moves with its directory.
@@ -280,6 +231,7 @@ export class Rules {
       if (!wasSharedSystemFile) return !(await this.#deps.entries.lookup(path))
     }
 
+    // Of the rest, only incomplete files and the journals of SQLite databases stay local.
     if (now.type !== 'file' || movesWithDirectory) return false
     return isFragment(path) || (await this.#deps.databases.isJournal(path, content!))
   }
@@ -295,7 +247,9 @@ export class Rules {
       if (origin && !local) renamedFrom.add(origin.path)
     }
 
-    const deletions = batch.filter(({ path, now }) => !now && !renamedFrom.has(path) && this.#mayIgnore(path))
+    const deletions = batch.filter(
+      ({ path, now }) => !now && !renamedFrom.has(path) && this.#ignoresAsFileOrFolder(path),
+    )
     const hiddenOnly: BatchEntry[] = []
     for (const deletion of deletions) {
       const shared = await entries.lookup(deletion.path)
@@ -310,7 +264,7 @@ export class Rules {
     }
   }
 
-  readonly #mayIgnore = (path: string): boolean => this.ignores(path, true) || this.ignores(path, false)
+  readonly #ignoresAsFileOrFolder = (path: string): boolean => this.ignores(path, true) || this.ignores(path, false)
 
   /** Makes the next call of `released` scan the local files even if the rules are unchanged. */
   forgetWalk(): void {
@@ -326,7 +280,7 @@ export class Rules {
     if (this.#scannedRulesText === this.#rulesText) return []
 
     // Keep hiding only the deleted paths that are still ignored. If others reappear, cached lookups are outdated.
-    const hasReappeared = await removed.update([], this.#mayIgnore)
+    const hasReappeared = await removed.update([], this.#ignoresAsFileOrFolder)
     if (hasReappeared) overlay.noteCommit()
 
     // A "frozen" entry is read-only, so a local file there cannot be shared.
@@ -368,24 +322,5 @@ export class Rules {
     const heldBack = this.#movedPaths.paths.filter(isHeldBack).take(mountLimits.pathsNamed).toArray()
 
     return heldBack.length > 0 ? { stranded, heldBack } : { stranded }
-  }
-
-  async #parse<T>(name: string, parse: () => Promise<T>): Promise<T> {
-    return await parse().catch((error: unknown) => {
-      throw new Error(`the rules in '${name}' cannot be read: ${sentenceOf(error)}`)
-    })
-  }
-
-  async #bytesOf(name: string): Promise<Uint8Array> {
-    const path = posix.normalize(name)
-    const isOutside = path.startsWith('/') || path.startsWith('../')
-    if (isOutside) throw new Error(`'${name}' is outside the mount`)
-
-    using holds = new DisposableStack()
-    const { inode } = await this.#deps.overlay.hold(path, holds)
-    if (inode?.type !== 'file') throw new Error(`'${name}' is not a file`)
-    if (inode.content.sizeBytes > limits.folderRulesBytesMax) throw new Error(`'${name}' is too large`)
-
-    return await this.#deps.contents.bytes(inode.content)
   }
 }

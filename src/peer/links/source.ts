@@ -7,21 +7,15 @@
 import type { Abortable } from '../../base/abort.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { idsMeantAt } from '../../folders/registry/definitions.ts'
-import { plainIdIn, typedIdOf } from '../../folders/registry/namesakes.ts'
-import { folderIdOf, isPrivateId } from '../../network/rights/statement.ts'
+import { folderIdOf } from '../../network/rights/statement.ts'
 import type { NameResolvers } from '../operations/refs.ts'
+import { FolderIdentities } from './folder-identities.ts'
 import type { Link, Source } from './link-table.ts'
 
 /** `shown` is the CID that the REF last resolved to. A `source` without `folderIds` is a name, not a folder. */
 interface StoredLink extends Pick<Link, 'source' | 'shown' | 'madeMs'> {
   /** The CID under which the store keeps `shown`. The two differ for the encrypted content of a private folder. */
   kept: Link['shown']
-}
-
-interface FolderIdentity {
-  /** The text that resolves to the folder: its name or its ID. */
-  route: string
-  ids: string[]
 }
 
 type FolderResolver = NonNullable<NameResolvers['folder']>
@@ -31,22 +25,31 @@ export class SourceLookup {
   /** What the REF has resolved through. Undefined for a CID, an IPNS name or a pin. */
   found: Source | undefined
   readonly #folders: () => AllFolders
+  readonly #identities: FolderIdentities
   readonly #link: StoredLink | undefined
 
   /** `link` is undefined while the link is being created. */
   constructor(folders: () => AllFolders, link: StoredLink | undefined) {
     this.#folders = folders
+    this.#identities = new FolderIdentities(folders)
     this.#link = link
   }
 
   /** Wraps the resolvers of REFs, so that they find only this link's source. */
-  readonly restrict = ({ folder, names, ipns, pinsLabeled }: NameResolvers): NameResolvers => ({
-    ipns,
-    folder: async (name, options) => folder && (await this.#resolveFolder(folder, name.normalize('NFC'), options)),
-    names: { get: (name, options = {}) => this.#resolveName(names, name, options) },
-    // A link to a pin is fixed to its CID when it is created.
-    ...(pinsLabeled && !this.#link && { pinsLabeled }),
-  })
+  readonly restrict = ({ folder, names, ipns, pinsLabeled }: NameResolvers): NameResolvers => {
+    const restricted: NameResolvers = {
+      ipns,
+      folder: async (name, options) => {
+        if (!folder) return undefined
+        return await this.#resolveFolder(folder, name.normalize('NFC'), options)
+      },
+      names: { get: (name, options = {}) => this.#resolveName(names, name, options) },
+    }
+
+    // Only a new link may look up a pin, because a link to a pin is fixed to its CID when it is created.
+    const isNewLink = !this.#link
+    return pinsLabeled && isNewLink ? { ...restricted, pinsLabeled } : restricted
+  }
 
   /** The root of the folder `name`, if that is the one that the link was made for. `rootOf` resolves any folder. */
   async #resolveFolder(
@@ -57,14 +60,9 @@ export class SourceLookup {
     const source = this.#link?.source
     if (source && source.name !== name) return undefined
 
+    // A new or legacy link has no source yet, so first check that the name means a folder at all.
     if (!source) {
-      // For a legacy link, go on to check the identity of a folder that cannot be read: its error must surface only if
-      // it is the right folder, and then the read below throws it again.
-      const assumeExisting = (error: unknown): true => {
-        if (!this.#link) throw error
-        return true
-      }
-      const exists = await rootOf(name, options).catch(assumeExisting)
+      const exists = await rootOf(name, options).catch((error: unknown) => this.#assumeFolderExists(error))
       if (!exists) return undefined
     }
 
@@ -72,18 +70,28 @@ export class SourceLookup {
     const linkedIds = source ? source.folderIds : await this.#inferFolderIds(name, options)
     if (!linkedIds) return undefined
 
-    const current = await this.#currentIdentity(name, linkedIds, options)
+    const current = await this.#identities.current(name, linkedIds, options)
     if (!current) return undefined
 
-    const root = await rootOf(current.route, options)
+    const root = await rootOf(current.nameOrId, options)
     if (!root) return undefined
 
     // Check again, because another folder may have taken the name during the read.
-    const afterRead = await this.#currentIdentity(name, current.ids, options)
+    const afterRead = await this.#identities.current(name, current.ids, options)
     if (!afterRead) return undefined
 
     this.found = { name, folderIds: current.ids }
     return root
+  }
+
+  /**
+   * Handles a folder that cannot be read. A new link fails at once. A legacy link must not show the error of an
+   * unrelated folder, so it goes on. If the folder turns out to be the link's own, the next read throws the error
+   * again.
+   */
+  #assumeFolderExists(error: unknown): true {
+    if (!this.#link) throw error
+    return true
   }
 
   /**
@@ -103,7 +111,7 @@ export class SourceLookup {
       if (isFromThisFolder) return [privateFolder.id]
 
       // Otherwise the link may have been made for a plain folder that was later converted into this private one. A
-      // conversion after the link was made has left a statement in the ledger of rights since then.
+      // conversion adds a statement to the ledger of rights, so there must be one that is not older than the link.
       if (!this.#hasStatementSince(privateFolder.id, legacyLink.madeMs)) return []
 
       const convertedFolders = await folders.convertedNames(options)
@@ -113,7 +121,8 @@ export class SourceLookup {
     const openFolder = folders.get(name)
     if (openFolder && !legacyLink) return openFolder.ids
 
-    const record = await folders.plainRecord(await this.#plainName(name, options), options)
+    const plainName = await this.#identities.plainName(name, options)
+    const record = await folders.plainRecord(plainName, options)
     if (!legacyLink) return record?.ids ?? []
 
     // This plain folder is not the link's if the link's content is encrypted, or if the folder is newer than the link.
@@ -125,56 +134,6 @@ export class SourceLookup {
   #hasStatementSince(folderId: string, sinceMs: number): boolean {
     const statements = this.#folders().private.deps.ledger.all()
     return statements.some((statement) => folderIdOf(statement) === folderId && sinceMs <= statement.atMs)
-  }
-
-  /**
-   * The folder's present IDs, which change when it is made private, and the text that resolves to it. Undefined if it
-   * was removed or merged into another, or this machine may no longer read it.
-   */
-  async #currentIdentity(
-    name: string,
-    ids: readonly string[],
-    options: Abortable,
-  ): Promise<FolderIdentity | undefined> {
-    if (ids.length === 0) return undefined
-
-    const privateId = ids.find(isPrivateId)
-    if (privateId) return this.#privateIdentity(privateId)
-
-    const folders = this.#folders()
-
-    const isMeant = (id: string): boolean => ids.includes(id)
-    // If a private folder has the same name, only the ID leads to the plain one.
-    const hasNamesake = folders.private.all().some((folder) => folder.name === name)
-    const plainIdentity = (id: string) => ({ route: hasNamesake ? typedIdOf(id) : name, ids: [...ids] })
-
-    const openFolder = folders.plain.get(name)
-    if (openFolder?.ids.some(isMeant)) return plainIdentity(openFolder.options.id)
-
-    // The folder is not open here. Its record says whether it still exists, or has been made private.
-    const record = await folders.plainRecord(await this.#plainName(name, options), options)
-    const successor = record?.converted.find((conversion) => conversion.ids.some(isMeant))
-    if (successor) return await this.#currentIdentity(name, [successor.to], options)
-
-    const id = record?.ids.find(isMeant)
-    if (id === undefined) return undefined
-
-    // If an unrelated folder is open here under this name, reading by the name would give that folder's files.
-    const isNameTaken = openFolder !== undefined && !record?.ids.includes(openFolder.options.id)
-    return isNameTaken ? undefined : plainIdentity(id)
-  }
-
-  #privateIdentity(privateId: string): FolderIdentity | undefined {
-    const privateFolders = this.#folders().private.all()
-    const mayRead = privateFolders.some(({ id, access }) => id === privateId && access !== 'none')
-    return mayRead ? { route: privateId, ids: [privateId] } : undefined
-  }
-
-  /** Converts a plain folder's ID, which users type as `plain-ID`, to its name. Any other text stays as it is. */
-  async #plainName(typed: string, options: Abortable): Promise<string> {
-    if (plainIdIn(typed) === undefined) return typed
-
-    return (await this.#folders().plainName(typed, options)) ?? typed
   }
 
   async #resolveName(

@@ -19,13 +19,15 @@ import { dueInMs, isDue, type Lack, lacksAfter, lacksWith } from './content.ts'
 import { CopiesWatch } from './copies-watch.ts'
 import { type EvidenceDeps, localEvidence } from './evidence.ts'
 import { ReportExchange } from './exchange.ts'
-import { emptyState, isKnownKind, type MonitorState, monitorStates, type Report, reports } from './formats.ts'
+import { emptyState, type MonitorState, monitorStates, type Report, reports } from './formats.ts'
 import { kitEvents } from './kits.ts'
 import { Lapses, type LapsesDeps } from './lapses.ts'
 import { soon as cappedByAlertDelay, problemLimits } from './limits.ts'
 import { type MachineEvidence, problemsOf } from './list.ts'
+import { MemberReports } from './member-reports.ts'
 import { Notices } from './notices.ts'
-import { forOutside, type Problem } from './problem.ts'
+import type { Problem } from './problem.ts'
+import { StepTimer } from './step-timer.ts'
 import { StoredRow } from './stored.ts'
 
 export interface MonitorDeps
@@ -34,8 +36,6 @@ export interface MonitorDeps
     Pick<OnlineDeps, 'random' | 'log' | 'environment'> {
   operations: Operations
 }
-
-type Reported = NonNullable<Report['problems']>
 
 export class Monitor implements Worker, Observer, AsyncDisposable {
   readonly name = 'looking for problems'
@@ -48,35 +48,22 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   readonly #lapses: Lapses
   readonly #copiesWatch: CopiesWatch
   readonly #exchange: ReportExchange
+  readonly #reports: MemberReports
+  readonly #timer: StepTimer
 
-  // What is known about problems.
-  /** The problems that each other member has last reported about itself. */
-  readonly #reportedByPeer: Map<PeerId, Reported>
   #lacks: Lack[]
-  /** The number of damaged blocks that were found lately, and the time since the last one. */
+  /** The number of damaged blocks that were found lately, and the time since the last one. It is stored as `rot`. */
   #damage: MonitorState['rot']
   /** The IDs of the problems in the last list. */
   #listedIds: ReadonlySet<string>
-  /** This machine's problems as reported to the other members; undefined until they are known. */
-  #ownProblems: Reported | undefined
-
-  // When to run a step, and when to save.
   /** The current `Online`, and the monotonic time of the first step that used it. */
   #started: { online: Online | undefined; atMs: number } | undefined
-  /** The monotonic time of the last step. */
-  #steppedMs = Number.NEGATIVE_INFINITY
-  /** The monotonic time at which the next step is due. */
-  #dueMs = Number.POSITIVE_INFINITY
-  /** How long after the last step an event may trigger the next. */
-  #restMs = 0
   /** The `#signature` at the last save, and the monotonic time of that save. */
   #saved: { signature: string; atMs: number }
-  #cancelStep: (() => void) | undefined
-  /** Wakes this worker alone. `wake` also wakes the check of copies and the alerts. */
-  #stepNow = (): void => {}
 
   constructor(deps: MonitorDeps) {
     this.#deps = deps
+    this.#timer = new StepTimer(deps.clock)
     this.#row = new StoredRow(deps, 'monitor', monitorStates)
     const state = this.#row.read() ?? emptyState
     this.#tracker = new AbsenceTracker(state)
@@ -86,7 +73,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#lacks = state.lacks.map((lack) => ({ ...lack, isConfirmed: false }))
     this.#damage = state.rot
     this.#listedIds = new Set(state.listed)
-    this.#reportedByPeer = new Map(state.reported.map(({ peer, problems }) => [peer, problems]))
+    this.#reports = new MemberReports(state.reported)
     this.#saved = { signature: this.#signature, atMs: deps.clock.monotonicMs() }
 
     this.alerts = new Alerts({ ...deps, names: () => deps.online()?.machines.names ?? new Map() })
@@ -114,7 +101,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   }
 
   onWork(wake: () => void): void {
-    this.#stepNow = wake
+    this.#timer.onWork(wake)
   }
 
   status(): string {
@@ -122,7 +109,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   }
 
   wake(): void {
-    this.#stepNow()
+    this.#timer.stepNow()
     this.#copiesWatch.checkSoon()
     this.alerts.wake()
   }
@@ -130,7 +117,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   membersChanged(): void {
     this.#exchange.membersChanged()
     if (this.#started) this.#advanceCounters()
-    this.#stepNow()
+    this.#timer.stepNow()
   }
 
   folderChanged(): void {
@@ -145,7 +132,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   /** Ends the problem of damaged blocks. Called when `potluck verify` has read every block and found no damage. */
   verified(): void {
     this.#damage = emptyState.rot
-    this.#stepNow()
+    this.#timer.stepNow()
   }
 
   /** Throws REQUEST_INVALID for a problem that cannot be dismissed. */
@@ -176,11 +163,12 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const copies = await safetyFacts(online, own, options)
     const hasLooseBlocks = !store.loose.isEmpty
 
-    const protections = await this.#lapses.find(online, options)
-    if (lockedHere(online.components).some(({ incomplete }) => incomplete)) protections.push({ cause: 'lock' })
+    const lapses = await this.#lapses.find(online, options)
+    const hasIncompleteLock = lockedHere(online.components).some(({ incomplete }) => incomplete)
+    if (hasIncompleteLock) lapses.push({ cause: 'lock' })
 
     this.#advanceCounters()
-    const facts = { ...copies, hasLooseBlocks, mounts: mountInfos, protections, ...this.#absenceFacts(online) }
+    const facts = { ...copies, hasLooseBlocks, mounts: mountInfos, protections: lapses, ...this.#absenceFacts(online) }
     this.#updateLacks(online, facts)
 
     return facts
@@ -241,7 +229,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const isChanged = listed.symmetricDifference(this.#listedIds).size > 0
     if (local.self !== undefined && isChanged) {
       this.#listedIds = listed
-      this.#stepNow()
+      this.#timer.stepNow()
       // A new problem, such as damaged blocks or a failed disk, may have destroyed copies.
       this.#copiesWatch.checkSoon()
     }
@@ -267,12 +255,14 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
     const beganMs = clock.monotonicMs()
     const problems = await this.list({ signal })
-    this.#restAfterListing(beganMs)
+    this.#timer.noteListing(beganMs)
 
     // Shortly after a start, folders and disks may not have reported their faults yet, so the list may lack problems.
-    const startLeftMs = this.#started.atMs + problemLimits.startMs - this.#steppedMs
+    const startLeftMs = this.#started.atMs + problemLimits.startMs - this.#timer.listedMs
     const isComplete = online !== undefined && startLeftMs <= 0
-    this.#shareOwnProblems(problems, isComplete)
+
+    // Other members would take the problems that an incomplete list lacks as resolved.
+    if (isComplete) this.#shareOwnProblems(problems)
     if (online) await this.#notices.update(kitEvents(online), clock.nowMs(), (news) => this.alerts.announce(news))
     if (this.#isSaveDue()) await this.#save()
 
@@ -280,44 +270,38 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     return this.#scheduleNextStep({ alertsDueMs, startLeftMs })
   }
 
-  /** Sets the rest before an event may trigger the next step. The longer the listing took, the longer is the rest. */
-  #restAfterListing(beganMs: number): void {
-    this.#steppedMs = this.#deps.clock.monotonicMs()
-    const tookMs = this.#steppedMs - beganMs
-    this.#restMs = Math.max(problemLimits.folderLookMs, tookMs * problemLimits.folderLookFactor)
-  }
-
   /** The next step is due at the earliest deadline of the alerts, the start-up period, the absences and the lacks. */
   #scheduleNextStep({ alertsDueMs, startLeftMs }: { alertsDueMs: number; startLeftMs: number }): StepResult {
     const startDueMs = startLeftMs > 0 ? startLeftMs : Number.POSITIVE_INFINITY
     const delayMs = Math.min(alertsDueMs, startDueMs, this.#intervalMs(), this.#tracker.dueInMs, dueInMs(this.#lacks))
 
-    this.#dueMs = this.#deps.clock.monotonicMs() + delayMs
+    this.#timer.dueMs = this.#deps.clock.monotonicMs() + delayMs
     return { next: 'later', delayMs }
   }
 
   #isSaveDue(): boolean {
     if (this.#signature !== this.#saved.signature) return true
 
+    // Otherwise save the counters now and then, unless this machine is idle and no absence or lack is being timed.
     const { activity, config } = this.#deps
-    const { isWatching } = this.#tracker
-    const mayWait = activity?.isIdle && !isWatching && this.#lacks.length === 0
-    if (mayWait) return false
+    const isTimingAbsence = this.#tracker.isWatching
+    if (activity?.isIdle && !isTimingAbsence && this.#lacks.length === 0) return false
 
-    const intervalMs = isWatching ? cappedByAlertDelay(problemLimits.saveWatchedMs, config()) : problemLimits.saveMs
-    return this.#steppedMs - this.#saved.atMs >= intervalMs
+    const intervalMs = isTimingAbsence
+      ? cappedByAlertDelay(problemLimits.saveWatchedMs, config())
+      : problemLimits.saveMs
+    return this.#timer.listedMs - this.#saved.atMs >= intervalMs
   }
 
   /** The longest time between two steps. */
   #intervalMs(): number {
-    const hasPausedFolder = this.#ownProblems?.some(({ kind }) => kind === 'paused')
+    const hasPausedFolder = this.#reports.own?.some(({ kind }) => kind === 'paused')
     const usualMs = hasPausedFolder ? problemLimits.pausedLookMs : problemLimits.lookMs
     return cappedByAlertDelay(usualMs, this.#deps.config())
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#cancelStep?.()
-    this.#stepNow = () => {}
+    this.#timer.stop()
     if (this.#started) this.#advanceCounters()
     const isChanged = this.#started !== undefined || this.#signature !== this.#saved.signature
 
@@ -326,16 +310,9 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     if (isChanged) await this.#save()
   }
 
-  /** Schedules a step, but no sooner than `#restMs` after the last one. */
   #stepAfterRest(): void {
-    const { clock } = this.#deps
-    const delayMs = this.#steppedMs + this.#restMs - clock.monotonicMs()
-    if (!this.#started) return
-
-    this.#cancelStep ??= clock.timer(delayMs, () => {
-      this.#cancelStep = undefined
-      this.#stepNow()
-    })
+    const delayMs = this.#timer.restLeftMs()
+    if (this.#started) this.#timer.stepIn(delayMs)
   }
 
   #others(): Member[] {
@@ -355,18 +332,20 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const monotonicMs = clock.monotonicMs()
     const others = this.#others().map((member) => ({ ...member, isProven: members.proven(member.peer) }))
     const networks = others.length > 0 ? environment.alerts.networks() : []
-    const times = { monotonicMs, nowMs: clock.nowMs(), dueMs: this.#dueMs }
+    const times = { monotonicMs, nowMs: clock.nowMs(), dueMs: this.#timer.dueMs }
     const passedMs = this.#tracker.observe({ ...times, settings: config(), others, networks })
 
-    // The tracker takes a step that is long overdue for a sign that the machine slept. Report each delay only once.
-    this.#dueMs = Math.max(this.#dueMs, monotonicMs)
+    // If a step is long overdue, the tracker concludes that this machine has slept. Move a missed deadline to the
+    // present, so that the next call does not count the same sleep again.
+    this.#timer.dueMs = Math.max(this.#timer.dueMs, monotonicMs)
+
     this.#lacks = lacksAfter(this.#lacks, passedMs)
     this.#ageDamage(passedMs)
-    this.#dropReportsExceptOf(others)
+    this.#reports.keepOnly(others)
 
     if (this.#tracker.signature === before) return
     this.#copiesWatch.checkSoon()
-    this.#stepNow()
+    this.#timer.stepNow()
   }
 
   /** Forgets the damaged blocks once no more have been found for `rotMs`. */
@@ -374,12 +353,6 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const quietMs = this.#damage.quietMs + passedMs
     const isRecent = this.#damage.blocks > 0 && quietMs < problemLimits.rotMs
     this.#damage = isRecent ? { ...this.#damage, quietMs } : emptyState.rot
-  }
-
-  #dropReportsExceptOf(members: readonly Member[]): void {
-    for (const peer of this.#reportedByPeer.keys()) {
-      if (!members.some((member) => member.peer === peer)) this.#reportedByPeer.delete(peer)
-    }
   }
 
   #machines(): MachineEvidence[] {
@@ -398,7 +371,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
         name: isUnique ? name : peer,
         watchedMs: absence.watchedMs,
         seenAgoMs: seenAgoMs(absence, this.#deps.clock.nowMs()),
-        reported: this.#reportedByPeer.get(peer) ?? [],
+        reported: this.#reports.of(peer),
       }
     })
   }
@@ -414,20 +387,9 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     return isOffline === true || (this.#lacks.length === 0 && !isUnsettled)
   }
 
-  #shareOwnProblems(problems: readonly Problem[], isComplete: boolean): void {
-    // Share nothing right after a start. The list is still incomplete, and other members would take the missing
-    // problems as resolved.
-    if (!isComplete) return
-
+  #shareOwnProblems(problems: readonly Problem[]): void {
     const self = this.#deps.online()?.components.members.self
-    const own = problems.filter(({ peer }) => peer !== undefined && peer === self).slice(0, problemLimits.problemsMax)
-    const idsOf = (list: readonly Pick<Problem, 'id'>[] | undefined): string | undefined =>
-      list?.map(({ id }) => id).join()
-    if (idsOf(own) !== idsOf(this.#ownProblems)) this.#exchange.problemsChanged()
-
-    this.#ownProblems = own
-      .map(forOutside)
-      .map(({ id, kind, folder, what, mend }) => ({ id, kind, folder, what, mend }))
+    this.#reports.updateOwn(problems, self, () => this.#exchange.problemsChanged())
   }
 
   #report(): Report {
@@ -435,18 +397,15 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
     const dead = this.#others().filter(({ liveness }) => liveness === 'dead')
     const away = new Set(dead.map(({ peer }) => peer))
-    return { problems: this.#ownProblems, absences: this.#machines().filter(({ peer }) => away.has(peer)) }
+    return { problems: this.#reports.own, absences: this.#machines().filter(({ peer }) => away.has(peer)) }
   }
 
   #onReport(from: PeerId, { problems, absences }: Report): void {
     this.#advanceCounters()
 
-    // An empty list clears the member's problems. Undefined means that it does not know them yet, and changes nothing.
-    if (problems?.length) this.#reportedByPeer.set(from, problems.filter(isKnownKind))
-    else if (problems) this.#reportedByPeer.delete(from)
-
+    this.#reports.receive(from, problems)
     for (const { peer, ...absence } of absences) this.#tracker.mergeReport(peer, absence, this.#deps.clock.nowMs())
-    this.#stepNow()
+    this.#timer.stepNow()
   }
 
   /** Changes when the state must be saved at once. */
@@ -464,7 +423,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       ...this.#tracker.state,
       lacks: this.#lacks.map(toStoredLack),
       rot: this.#damage,
-      reported: Array.from(this.#reportedByPeer, ([peer, problems]) => ({ peer, problems })),
+      reported: this.#reports.stored,
       listed: [...this.#listedIds],
     })
   }

@@ -29,29 +29,34 @@ export function untracked({ level, obstacles }: Exposure): Exposure {
   return level === levels.proven ? proven : { level: levels.unknown, obstacles }
 }
 
-/**
- * Whether a finding about records can be left out, because the findings about content already say the same: they report
- * a loss, or they name all the machines that it names.
- */
+/** Whether a finding about records can be left out of the report, because it repeats the findings about content. */
 export function repeats(
   { obstacles }: RiskFinding,
   contentFindings: readonly RiskFinding[],
   folders: readonly RiskFolder[],
 ): boolean {
-  // Keep the finding if some plain folder would otherwise seem safe, since the records at risk may be that folder's.
-  const foldersWithFindings = new Set(contentFindings.map(({ folder }) => folder))
-  const seemsSafe = (folder: RiskFolder): boolean =>
-    folder.complete && !folder.private && !foldersWithFindings.has(folder.name)
-  if (folders.some(seemsSafe)) return false
+  // The records at risk may belong to any plain folder. If one of those has no finding, the report would call it safe.
+  if (hasPlainFolderWithoutFinding(folders, contentFindings)) return false
 
-  const machinesNamed = new Set(contentFindings.flatMap((finding) => finding.obstacles.map(({ peerId }) => peerId)))
-  const isNamed = obstacles.length > 0 && obstacles.every(({ peerId }) => machinesNamed.has(peerId))
-  return isNamed || contentFindings.some(({ severity }) => severity === 'loss')
+  const reportsLoss = contentFindings.some(({ severity }) => severity === 'loss')
+  return reportsLoss || namesAllMachines(contentFindings, obstacles)
+}
+
+function hasPlainFolderWithoutFinding(folders: readonly RiskFolder[], findings: readonly RiskFinding[]): boolean {
+  const foldersWithFindings = new Set(findings.map(({ folder }) => folder))
+  const checkedPlainFolders = folders.filter((folder) => folder.complete && !folder.private)
+  return checkedPlainFolders.some(({ name }) => !foldersWithFindings.has(name))
+}
+
+/** True if there are `obstacles`, and the findings already name the machine of each. */
+function namesAllMachines(findings: readonly RiskFinding[], obstacles: readonly Obstacle[]): boolean {
+  const machinesNamed = new Set(findings.flatMap((finding) => finding.obstacles.map(({ peerId }) => peerId)))
+  return obstacles.length > 0 && obstacles.every(({ peerId }) => machinesNamed.has(peerId))
 }
 
 /**
- * `heirs` are the readers of a folder, or the admins, that would survive. If all of them are absent, they may be lost
- * already, which is reported as an unknown risk.
+ * Returns a finding of unknown risk if all `heirs` are absent, since they may be lost already. The heirs are the
+ * readers of a folder, or the admins, that would remain after the loss of the targets.
  */
 export function absentHeirs(
   kind: 'soleReader' | 'soleAdmin',
