@@ -7,10 +7,7 @@
 // cluster, and `store.lostBytes` is the running total of what it has ever lost of that. The *holdings* add up the sizes
 // of whole replicas (copies of pins), so shared blocks count repeatedly: `holdings.heldBytes` for the complete ones,
 // and `holdings.brokenBytes` for those that were complete and have lost blocks.
-//
-// Of the lost bytes, those that are neither repaired nor written off are *missing*, and their space stays reserved.
-// For example, 10 MB are lost and a fetch brings 4 MB back, so 6 MB are missing. If a check of all replicas then finds
-// none broken, no replica needs those 6 MB, and they are written off.
+// lost-bytes.ts works out how much space stays reserved for repairs.
 
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../../base/bytes.ts'
@@ -18,6 +15,7 @@ import type { HeldCount, Lease } from '../../core/ports.ts'
 import type { Custody } from './custody/custody.ts'
 import type { Holdings } from './holder/holdings.ts'
 import type { Locks } from './locks/locks.ts'
+import { LostBytes, type RunningFetch } from './lost-bytes.ts'
 import type { PinsDeps } from './ports.ts'
 
 type RoomDeps = Pick<PinsDeps, 'store' | 'diskFreeBytes' | 'storedBytes' | 'onReleased'> & {
@@ -67,8 +65,8 @@ const releasesAtStart = 1
 export class HolderSpace {
   readonly #deps: RoomDeps
   #capacity: number
-  /** One entry per running fetch. `needBytes`: what was missing at its start. `leftBytes`: what is still to come. */
-  readonly #reservations = new Set<{ lease: Lease; needBytes: number; leftBytes: number }>()
+  readonly #reservations = new Set<RunningFetch>()
+  readonly #lost: LostBytes
   /** Counts how often content was released, and so became garbage. */
   #releaseCount = releasesAtStart
   /**
@@ -77,21 +75,13 @@ export class HolderSpace {
   #collectedReleaseCount = 0
   /** Incremented whenever a pin that was refused may now fit. */
   changes = 0
-  /** The part of `store.lostBytes` that is repaired or written off, without the repairs of running fetches. */
-  #settledLostBytes: number
-  /** The value of `store.lostBytes` when the last check of all replicas ended. */
-  #lostBytesAtLastCheck: number
   /** The value of `usedBytes` at the last `#recalculate`. */
   #lastUsedBytes = 0
-  #isRepairing = false
 
   constructor(deps: RoomDeps, { capacity }: { capacity: number }) {
     this.#deps = deps
     this.#capacity = capacity
-
-    const { store } = deps
-    this.#lostBytesAtLastCheck = store.lostBytes
-    this.#settledLostBytes = store.lostBytes - missingBytesAtStart(deps)
+    this.#lost = new LostBytes(deps, this.#reservations)
   }
 
   /** The bytes that this peer offers to the cluster. */
@@ -111,34 +101,17 @@ export class HolderSpace {
 
     // Cap at the capacity: a lost block that returned another way, such as by a user's read, still counts as missing.
     const unusedBytes = Math.max(0, this.capacity - store.heldBytes)
-    const awaitedBytes = Math.max(0, this.#missingBytes - this.#unneededLostBytes)
-    return store.heldBytes + Math.min(unusedBytes, awaitedBytes)
-  }
-
-  /** Bytes that were lost and have not come back. */
-  get #missingBytes(): number {
-    let bytes = this.#deps.store.lostBytes - this.#settledLostBytes
-    for (const reservation of this.#reservations) bytes -= repairedBytes(reservation)
-    return bytes
-  }
-
-  /** The missing bytes that no replica needs any more. 0 until all replicas have been checked after the latest loss. */
-  get #unneededLostBytes(): number {
-    const { store, holdings } = this.#deps
-    const areAllChecked = !this.#isRepairing && store.lostBytes === this.#lostBytesAtLastCheck
-    if (!areAllChecked) return 0
-
-    // The broken replicas cannot lack more than their whole size.
-    return Math.max(0, this.#missingBytes - holdings.brokenBytes)
+    return store.heldBytes + Math.min(unusedBytes, this.#lost.awaitedBytes)
   }
 
   /** Set while replicas are checked and repaired. The space of all lost blocks stays reserved meanwhile. */
   set isRepairing(isRepairing: boolean) {
-    this.#isRepairing = isRepairing
-    if (isRepairing) return
-
-    this.#lostBytesAtLastCheck = this.#deps.store.lostBytes
-    this.#recalculate()
+    if (isRepairing) {
+      this.#lost.beginCheck()
+    } else {
+      this.#lost.endCheck()
+      this.#recalculate()
+    }
   }
 
   /** Bytes on their way here, at most: some may turn out to be here already. */
@@ -169,11 +142,11 @@ export class HolderSpace {
     const { capacity, usedBytes } = this
 
     // Count reservations in full, because `usedBytes` may not include the received blocks yet.
-    let comingBytes = 0
-    for (const reservation of this.#reservations) comingBytes += reservation.needBytes
+    let reservedBytes = 0
+    for (const reservation of this.#reservations) reservedBytes += reservation.needBytes
 
     const isExact = this.#releaseCount === this.#collectedReleaseCount && this.#deps.store.heldBytes !== undefined
-    const verdict = verdictOn({ needBytes, capacity, usedBytes, comingBytes, isExact })
+    const verdict = verdictOn({ needBytes, capacity, usedBytes, comingBytes: reservedBytes, isExact })
 
     if (verdict === 'later' && !isExact) this.collect()
     return verdict
@@ -210,8 +183,7 @@ export class HolderSpace {
         // The blocks of an unfinished fetch are garbage.
         if (!isKept && needBytes > 0) this.noteReleased()
 
-        const settledBytes = this.#settledLostBytes + repairedBytes(reservation)
-        this.#settledLostBytes = Math.min(this.#deps.store.lostBytes, settledBytes)
+        this.#lost.noteFetchEnded(reservation)
         this.#recalculate()
       },
     }
@@ -255,27 +227,12 @@ export class HolderSpace {
 
   /** Writes off the missing bytes that no replica needs, and counts a change if `usedBytes` has changed. */
   #recalculate(): void {
-    this.#settledLostBytes += this.#unneededLostBytes
+    this.#lost.writeOffUnneeded()
 
     const { usedBytes } = this
     if (usedBytes !== this.#lastUsedBytes) this.changes++
     this.#lastUsedBytes = usedBytes
   }
-}
-
-/** The previous process's losses are unknown, so this is the most that can be missing, as if pins shared no blocks. */
-function missingBytesAtStart({ store, holdings }: RoomDeps): number {
-  if (!holdings.isRechecking) return holdings.brokenBytes
-
-  // A check of all replicas was interrupted, so those that count as complete may lack blocks too.
-  const expectedBytes = holdings.heldBytes + holdings.brokenBytes
-  const presentBytes = store.heldBytes ?? 0
-  return Math.max(0, expectedBytes - presentBytes)
-}
-
-/** The bytes that a fetch has stored beyond its reservation. They count as lost bytes that have come back. */
-function repairedBytes({ lease, needBytes }: { lease: Lease; needBytes: number }): number {
-  return Math.max(0, lease.newBytes - needBytes)
 }
 
 /** A key that is equal for CIDv0 and CIDv1. It is faster than `toString`, which matters with very many roots. */

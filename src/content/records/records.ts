@@ -21,20 +21,21 @@ import { BatchSigner } from './batch-signer.ts'
 import { BatchedPuts } from './batched-puts.ts'
 import { type Asked, type Outcome, QuorumCoordinator } from './coordinator.ts'
 import { CatchUpWorker } from './coverage.ts'
-import { decodeSet, keyFault, parseVersion } from './encoding.ts'
+import { keyFault, parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
 import type { Followed } from './followers.ts'
 import type { Formation } from './formation.ts'
-import { Gossip, type News } from './gossip.ts'
+import type { Gossip } from './gossip.ts'
 import { HandOffWorker } from './hand-off.ts'
 import { HintDelivery } from './hint-delivery.ts'
 import { historyOf, listRecords } from './listing.ts'
 import { RecordsClient } from './peers.ts'
 import { needsSeveral } from './plan.ts'
 import { Ticker } from './quorum-call.ts'
+import { type Components, gossipOf, reporterOf } from './remote-writes.ts'
 import { contextOf, foundOf, shownSiblings } from './results.ts'
 import { act, answerCalls, issueHere, type ServeDeps } from './serve.ts'
-import { openStorage, type Storage } from './storage.ts'
+import { openStorage } from './storage.ts'
 import { StoredRecords } from './stored-records.ts'
 import type { WriteRequest } from './strict/change.ts'
 import { LayoutWorker } from './strict/layout-worker.ts'
@@ -64,7 +65,7 @@ import type {
   Votes,
 } from './types.ts'
 import { type Version, versionOf, type Write } from './version.ts'
-import { WatchReporter } from './watch-reports.ts'
+import type { WatchReporter } from './watch-reports.ts'
 import type { Gap } from './watchers.ts'
 
 const protocol = '/potluck/records/1.0.0'
@@ -135,6 +136,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
       reporter.wake()
       catchUp.wake()
       layoutWorker.wake({ view })
+      // Warn the watchers that they have probably missed writes.
       storage.watchers.gaps.emit('likely')
     }),
   )
@@ -146,62 +148,6 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
 
   const all = { ...components, coordinator, antiEntropy, handOff, catchUp, reconfigurer, layoutWorker }
   return new Records({ ...all, strict: new StrictOperations(all), workers }, opening.move())
-}
-
-type Components = Storage & {
-  batchSigner: BatchSigner
-  peers: RecordsClient
-  batchedPuts: BatchedPuts
-  ticker: Ticker
-}
-
-function gossipOf(components: Components, coordinator: QuorumCoordinator): Gossip {
-  const { replica, audience, broadcast, membership, peers, clock, log } = components
-  // Any small request opens a connection.
-  const connect = (peer: PeerId): Promise<unknown> => peers.ask(peer, { type: 'settled' })
-  const onNews = (news: News): void => void handleGossip(components, coordinator, news)
-  return new Gossip({ replica, audience, connect, broadcast, membership, clock, log }, onNews)
-}
-
-function reporterOf(components: Components, coordinator: QuorumCoordinator): WatchReporter {
-  const { membership, audience, watchers, peers, rings, clock, random, log } = components
-  // An owner's watchers are notified by its replica.
-  const refresh = async (key: string, set: Uint8Array | null): Promise<void> => {
-    // No version is given, so the watchers are not assumed to know this write.
-    const version = ''
-    if (!rings.isOwner(partitionOf(key))) await handleGossip(components, coordinator, [key, set, version])
-  }
-
-  const reporter = new WatchReporter({ membership, audience, watchers, peers, refresh, clock, random, log })
-  watchers.onPrefixes = (prefixes) => reporter.update(prefixes)
-  return reporter
-}
-
-/** Handles a gossiped write: an owner merges it if the record is included; otherwise it only goes to the watchers. */
-async function handleGossip(
-  components: Components,
-  coordinator: QuorumCoordinator,
-  [key, set, version]: News,
-): Promise<void> {
-  const { rings, replica, watchers, verifier, log } = components
-  try {
-    if (set && rings.isOwner(partitionOf(key))) {
-      await replica.merge(key, set)
-      return
-    }
-    if (!watchers.wants(key) || watchers.knows(key, version)) return
-
-    if (set) {
-      const received = decodeSet(key, set)
-      for (const { write } of received.siblings) verifier.check(write)
-      watchers.notify(key, received)
-    } else {
-      const outcome = await coordinator.read(key, { level: undefined, isStrict: false })
-      watchers.notify(key, outcome.set)
-    }
-  } catch (error) {
-    log.debug(`could not apply the announced change of '${key}': ${sentenceOf(error)}`)
-  }
 }
 
 type OpenComponents = Components & {
@@ -250,7 +196,9 @@ export class Records implements AsyncDisposable {
     // Asking for one answer overrides a strict policy: the read is plain, and its result is marked as stale. Without a
     // policy, the option `strict` takes precedence.
     const isOneEnough = level === 'one' || level === 1
-    const allowsStale = isOneEnough && (!wantsLinearizable || hasPolicy())
+    const isStrictOnlyByOption = (): boolean => wantsLinearizable && !hasPolicy()
+    const allowsStale = isOneEnough && !isStrictOnlyByOption()
+
     let outcome: Outcome
     if (allowsStale) outcome = await plainly()
     else if (wantsLinearizable) outcome = await strictly()
@@ -289,7 +237,10 @@ export class Records implements AsyncDisposable {
   async history(key: string, options: StaleOptions = {}): Promise<Concluded<PastWrite[]>> {
     requireKey(key)
     const { layouts, rings } = this.#components
-    if (options.r !== 'one' && layouts.policyOf(key)) await this.get(key, { signal: options.signal })
+
+    // Under a strict policy, a strict read must succeed first. Its value is not needed.
+    const needsStrictRead = options.r !== 'one' && layouts.policyOf(key)
+    if (needsStrictRead) await this.get(key, { signal: options.signal })
 
     return await historyOf(this.#components, key, rings.owners(partitionOf(key)), options)
   }

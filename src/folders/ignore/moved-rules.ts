@@ -1,21 +1,11 @@
 // Recognizes a rule that was updated for a directory move, such as `/old/key` to `/new/key`. The update can reach a
 // machine before the move does, so the files of the old rule must stay ignored there (moved-paths.ts).
+
+import { directoriesOf, matcherOfRules, type Rule, rulesWithDirectory } from './directory-rules.ts'
 import { type Ignores, ignoring } from './left-out.ts'
 import type { MovedPath } from './moved-paths.ts'
-import { matcherOf } from './patterns.ts'
-import { exampleOf, type SyncthingRule, syncthingMatcher } from './syncthing.ts'
 
 export type LocalEntry = Pick<MovedPath, 'path' | 'isFolder'>
-
-/**
- * One rule as a string, so that sets can compare rules. It is a line of one of potluck's ignore files, or
- * `syncthingMark` followed by the JSON of a Syncthing rule.
- */
-type Rule = string
-const syncthingMark = '\0'
-
-/** In the result of `rulesText`, this separates potluck's own rules from Syncthing's. */
-const syncthingSeparator = '\0'
 
 /** A version of an ignore file that has lost some rules with a directory, and gained others. */
 interface Replacement {
@@ -39,10 +29,13 @@ export class MovedRules {
     this.#ignoresNow = ignoring(after)
 
     const newRules = new Set(rulesWithDirectory(after).flat())
-    if (before === undefined) this.#addReplacement(this.#ignoredBefore, newRules)
+    if (before === undefined) {
+      this.#addReplacement(this.#ignoredBefore, newRules)
+      return
+    }
 
     // Compare each file separately. While an edit is being synchronized, `before` has both of its versions.
-    for (const file of rulesWithDirectory(before ?? '')) {
+    for (const file of rulesWithDirectory(before)) {
       const oldRules = new Set(file)
       const removed = oldRules.difference(newRules)
       if (removed.size === 0) continue
@@ -70,9 +63,9 @@ export class MovedRules {
   }
 
   /**
-   * A `listed` path stays ignored because a rule matches its `origin`, another path of the same file. If that rule was
-   * updated, this returns the entry again with each origin that the new rule matches. For example, `/old/key` becoming
-   * `/new/key` turns the origin `old/key` into `new/key`.
+   * Follows an update of a rule in the list of moved paths. Each entry there stays ignored because a rule matches its
+   * `origin`, another path of the same file. If the rule `/old/key` has become `/new/key`, an entry with the origin
+   * `old/key` is returned with the origin `new/key`. Entries whose rule was not updated are left out.
    */
   originsFor(listed: readonly MovedPath[]): MovedPath[] {
     return listed.flatMap((entry) => {
@@ -111,56 +104,4 @@ export class MovedRules {
     const candidates = directories.map((directory) => [directory, ...names].join('/'))
     return candidates.filter((target) => matchesAdded(target, isFolder) && this.#ignoresNow(target, isFolder))
   }
-}
-
-/** For each file in `text`, the rules that name a directory and are not negated with `!`. */
-function rulesWithDirectory(text: string): Rule[][] {
-  const [own = '', syncthing = '[]'] = text.split(syncthingSeparator)
-
-  // An empty line separates potluck's own files.
-  const files = own.split('\n\n').map((file) => file.split('\n').filter((rule) => !rule.startsWith('!')))
-
-  // Only Syncthing's negated rules have `keepsBelow`.
-  const syncthingRules: SyncthingRule[] = JSON.parse(syncthing)
-  const notNegated = syncthingRules.filter(({ keepsBelow }) => keepsBelow === undefined)
-  files.push(notNegated.map((rule) => syncthingMark + JSON.stringify(rule)))
-
-  return files.map((rules) => rules.filter((rule) => directoriesOf(rule).length > 0))
-}
-
-function syncthingRuleIn(rule: Rule): SyncthingRule | undefined {
-  return rule.startsWith(syncthingMark) ? JSON.parse(rule.slice(syncthingMark.length)) : undefined
-}
-
-function matcherOfRules(rules: ReadonlySet<Rule>): Ignores {
-  const ownRules: string[] = []
-  const syncthingRules: SyncthingRule[] = []
-  for (const rule of rules) {
-    const syncthingRule = syncthingRuleIn(rule)
-    if (syncthingRule) syncthingRules.push(syncthingRule)
-    else ownRules.push(rule)
-  }
-
-  const matchesOwn = matcherOf([ownRules.join('\n')])
-  const matchesSyncthing = syncthingMatcher(syncthingRules)
-
-  return (path, isFolder) => matchesOwn(isFolder ? `${path}/` : path) || matchesSyncthing(path, isFolder)
-}
-
-/** The directories that a rule names: `a` and `a/b` for `/a/b/key`. A pattern gives one example that it matches. */
-function directoriesOf(rule: Rule): string[] {
-  const syncthing = syncthingRuleIn(rule)
-  const path = syncthing ? exampleOf(syncthing) : exampleOfOwn(rule)
-
-  const innerSlashes = path.matchAll(/(?<=.)\//g)
-  return Array.from(innerSlashes, ({ index }) => path.slice(0, index))
-}
-
-/** A path that a rule of potluck's own syntax matches: `a/*.key` for `/[ab]/*.key`. Wildcards match themselves. */
-function exampleOfOwn(rule: string): string {
-  // Remove a leading `/`, any leading `**/` and a trailing `/`.
-  const bare = rule.replace(/^\/?(\*\*\/)*|\/\s*$/g, '')
-
-  // Replace the escape `\x` with `x`, and the set `[ab]` with `a`.
-  return bare.replace(/\\(.)|\[(.)[^\]]*\]/g, '$1$2')
 }

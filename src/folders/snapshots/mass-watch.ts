@@ -7,27 +7,30 @@
 // 2. If the window has many losses, `#judge` measures them exactly. A move arrives as deletions first and additions
 //    later, so they remain a *suspicion* while they may be a move. Otherwise the mass change is reported, and the
 //    checkpoint is kept as a snapshot.
+//
+// A *dot* is the ID of one write to a file, and a state's *vector* says which writes the state includes. A version has
+// *ended* once its file was rewritten or deleted.
 import * as historyAdvice from '../../advice/history.ts'
 import { logged, loggedUnlessAborted } from '../../base/failures.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { hasSeen, keyOfDot } from '../map/entries.ts'
 import { includes } from '../map/join.ts'
-import type { Put } from '../map/put.ts'
 import { idOf, snapshotsOf } from '../map/snapshots.ts'
 import type { State, Vector, Version } from '../map/types.ts'
 import { isOwnWriter } from '../state/writers.ts'
-import { type Differing, filesOf } from './compare.ts'
-import { belongsTo, type Extent, extended, firstExtent, type MassSnapshot } from './extent.ts'
+import { type Extent, firstExtent, type MassSnapshot } from './extent.ts'
 import { automaticLabel } from './labels.ts'
 import { massLimits } from './limits.ts'
 import { type Checkpoint, LossWindow, type Stored } from './loss-window.ts'
-import { endedBetween, lostOf, type Measured, massThreshold, measureLoss } from './losses.ts'
+import { endedBetween, lostOf, type Measured, massThreshold } from './losses.ts'
+import { isNoMove, type Measurement, measureSince } from './mass-measurement.ts'
+import { ReportedChange } from './reported-change.ts'
 import type { MassReports } from './reports.ts'
 import type { FolderSnapshots } from './snapshots.ts'
+import { filesIn, StateQueue } from './state-queue.ts'
 import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 
-const filesIn = ({ state }: Stored): number => state.top?.files ?? 0
 const massSnapshots = (state: State): MassSnapshot[] =>
   snapshotsOf(state).filter((snapshot) => snapshot.kind === 'massChange')
 
@@ -37,26 +40,6 @@ interface Suspicion {
   moved: number
   /** This machine caused most of the losses. */
   isOwn: boolean
-}
-
-/** The files lost since a checkpoint. */
-interface Measurement {
-  loss: Measured
-  /** The paths whose earlier content was purged, with their current content. The snapshot gets that instead. */
-  purged: Put[]
-  /** The keys of the writes that had created the lost files. */
-  lost: Set<string>
-}
-
-/** A mass change that has a snapshot already, and may be continuing. */
-interface ReportedChange {
-  /** The writes that its snapshot includes. */
-  vector: Vector
-  /** Until when, by the writers' clocks, a loss belongs to this change. */
-  extent: Extent
-  /** The monotonic times at which it was reported, and at which its last loss was seen. */
-  sinceMs: number
-  lastMs: number
 }
 
 /** The circumstances of a measurement. */
@@ -77,8 +60,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   readonly #reports: MassReports
   readonly #turns = new Turns()
   readonly #window = new LossWindow()
-  /** The last examined state, followed by the states that have yet to be examined. */
-  #states: Stored[]
+  readonly #queue: StateQueue
   #isLoaded = false
   #reported: ReportedChange | undefined
   #suspicion: Suspicion | undefined
@@ -108,7 +90,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     this.#reports = parts.reports
 
     const { cid, state } = folder.state
-    this.#states = cid ? [{ cid, state }] : []
+    this.#queue = new StateQueue(cid ? { cid, state } : undefined)
     if (!folder.options.isView && !folder.options.isPaused) folder.state.onChange(() => this.#noteChange())
     parts.reports.onUndone = (stored) => {
       this.#undoneIn = stored
@@ -182,20 +164,9 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     await this.#turns.run(examine).catch(logged(this.#deps.log, 'look for mass changes'))
   }
 
-  /** Queues the new state. Of the queued states, only the latest and those that end a run of additions are kept. */
   #noteChange(): void {
     const { cid, state } = this.#folder.state
-    const now = { cid: cid!, state }
-    const states = this.#states
-
-    // With fewer than two states there is no `last`, so the examined state always stays.
-    const [before, last] = states.slice(-2)
-    if (before && last) {
-      // `last` is a peak if the number of files rose up to it and rises no further. If not, the new state replaces it.
-      const isPeak = filesIn(last) > filesIn(before) && filesIn(now) <= filesIn(last)
-      if (!isPeak || states.length > massLimits.checkpointsMax) states.pop()
-    }
-    states.push(now)
+    this.#queue.add({ cid: cid!, state })
 
     this.#changedMs = this.#deps.clock.monotonicMs()
     if (!this.#isWaiting) this.wake()
@@ -203,9 +174,9 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
 
   /** Queues the checkpoints of the previous run before the state with which the folder was opened. */
   async #load(): Promise<void> {
-    const [opened] = this.#states
+    const opened = this.#queue.first
     const kept = await this.#snapshots.local.checkpoints()
-    this.#states.unshift(...kept.filter(({ state }) => opened && includes(opened.state, state)))
+    this.#queue.prepend(kept.filter(({ state }) => opened && includes(opened.state, state)))
     this.#isLoaded = true
   }
 
@@ -217,7 +188,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
 
     this.#window.expire(clock.monotonicMs())
     if (this.#reported) {
-      const isOngoing = this.#continues(this.#reported) && (await this.#reports.hasOpen())
+      const isOngoing = this.#reported.mayContinue(clock.monotonicMs()) && (await this.#reports.hasOpen())
       if (!isOngoing) this.#reported = undefined
     }
 
@@ -225,18 +196,15 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     await this.#keepCheckpoints()
   }
 
-  /** Takes the queued states, and leaves the last one queued. After an undo, they begin with the state of the undo. */
+  /** Takes the queued states. After an undo, the earlier states and checkpoints no longer matter. */
   #takeStates(): Stored[] {
-    const undone = this.#undoneIn
-    let states = this.#states
-    if (undone) {
-      states = [undone, ...states.filter(({ state }) => includes(state, undone.state))]
+    if (this.#undoneIn) {
+      this.#queue.restartAt(this.#undoneIn)
       this.#window.checkpoints = []
       this.#undoneIn = undefined
     }
 
-    this.#states = states.slice(-1)
-    return states
+    return this.#queue.take()
   }
 
   /** Adds the losses between two states to the reported mass change if they continue it, otherwise to the window. */
@@ -255,7 +223,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     }
     const tops = { before: before.state.top, now: now.top }
     const ended = await endedBetween(this.#folder.state.nodes, tops).catch(onFailure)
-    if (this.#reported) this.#extendReported(this.#reported, ended, nowMs)
+    this.#reported?.extend(ended, nowMs)
 
     const lost = ended.filter((version) => this.#isNewLoss(version)).map(({ dot }) => dot)
     if (lost.length === 0) return
@@ -268,15 +236,6 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const earlierIds = massSnapshots(before).map(idOf)
     const added = massSnapshots(now).findLast((snapshot) => !earlierIds.includes(idOf(snapshot)))
     if (added) this.#noteReported(before.vector, firstExtent(added))
-  }
-
-  /** Prolongs the reported change if more files of its snapshot were lost without a long pause. */
-  #extendReported(reported: ReportedChange, ended: readonly Version[], nowMs: number): void {
-    const inSnapshot = ended.filter(({ dot }) => hasSeen(reported.vector, dot))
-    const lostAtMs = inSnapshot.map(({ untilMs }) => untilMs)
-    reported.extent = extended(reported.extent, lostAtMs)
-
-    if (ended.some((version) => this.#isReported(version))) reported.lastMs = nowMs
   }
 
   /** Measures the recent losses if they may be a mass change, and keeps the state before them if they are one. */
@@ -292,7 +251,8 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     // After a first measurement, wait until the next is due or the change has ended.
     const previous = this.#suspicion
     const isRepeatDue = previous !== undefined && nowMs - previous.atMs >= massLimits.measureMs
-    if (previous && !isRepeatDue && !this.#hasEnded({ isOwn: previous.isOwn, isComplete })) return
+    const isTooEarly = previous && !isRepeatDue && !this.#hasEnded({ isOwn: previous.isOwn, isComplete })
+    if (isTooEarly) return
 
     if (!previous) {
       // Record the suspicion before measuring, so that a failed measurement is retried.
@@ -300,10 +260,12 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
       await this.#refreshRemovals(signal)
     }
 
-    const measurement = await this.#measure(start, signal)
+    const isNewLoss = (version: Version): boolean => this.#isNewLoss(version)
+    const measurement = await measureSince(this.#deps, this.#folder, start, { isNewLoss, signal })
     const { loss } = measurement
     const threshold = massThreshold(filesIn(start))
-    if (lostOf(loss) - loss.restored < threshold) return this.#dropSuspicion(start, measurement)
+    const stillLostCount = lostOf(loss) - loss.restored
+    if (stillLostCount < threshold) return this.#dropSuspicion(start, measurement)
 
     const isOwn = isOwnWriter(this.#folder.options, loss.writer)
     this.#suspicion = { atMs: nowMs, moved: loss.moved, isOwn }
@@ -377,36 +339,13 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     this.#noteReported(start.state.vector, this.#reported!.extent)
   }
 
-  /** Measures the losses since a checkpoint. */
-  async #measure(start: Checkpoint, signal: AbortSignal): Promise<Measurement> {
-    const { nodes, state } = this.#folder.state
-    const purged: Put[] = []
-    const lost = new Set<string>()
-
-    // `measureLoss` asks whether each lost file counts. `version` is undefined if it has expired or was purged.
-    const collectAndCount = (version: Version | undefined, { path, now }: Differing): boolean => {
-      if (!version) {
-        if (now?.purged.length) purged.push({ names: path.split('/'), item: filesOf(now)[0]?.item })
-        return false
-      }
-      if (!this.#isNewLoss(version)) return false
-
-      if (lost.size < massLimits.lossesMax) lost.add(keyOfDot(version.dot))
-      return true
-    }
-
-    const how = { counts: collectAndCount, signal, copiedSinceMs: this.#deps.clock.nowMs() - massLimits.copiedMs }
-    const loss = await measureLoss({ ...this.#deps, nodes }, { before: start.state.top, now: state.top }, how)
-    return { loss, purged, lost }
-  }
-
   /**
    * True if an ended version counts as a new loss. Another machine's change counts only if it is recent and has not
    * been dismissed, since an older backlog may be weeks of ordinary work.
    */
   #isNewLoss(version: Version): boolean {
     const { by, untilMs } = version
-    if (!by || this.#isReported(version)) return false
+    if (!by || this.#reported?.includes(version)) return false
     if (isOwnWriter(this.#folder.options, by.writer)) return true
 
     const nowMs = this.#deps.clock.nowMs()
@@ -416,22 +355,12 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     return isNear(untilMs) && !isDismissed
   }
 
-  #isReported(version: Version): boolean {
-    const reported = this.#reported
-    return reported !== undefined && hasSeen(reported.vector, version.dot) && belongsTo(reported.extent, version)
-  }
-
   /** Makes this the reported mass change. The losses so far belong to it, so the window starts empty. */
   #noteReported(vector: Vector, extent: Extent): void {
     const nowMs = this.#deps.clock.monotonicMs()
-    this.#reported = { vector, extent, sinceMs: nowMs, lastMs: nowMs }
+    this.#reported = new ReportedChange(vector, extent, nowMs)
     this.#window.checkpoints = []
     this.#suspicion = undefined
-  }
-
-  #continues({ sinceMs, lastMs }: ReportedChange): boolean {
-    const nowMs = this.#deps.clock.monotonicMs()
-    return nowMs - lastMs < massLimits.windowMs && nowMs - sinceMs < massLimits.continuesMs
   }
 
   get #isDiskBusy(): boolean {
@@ -457,16 +386,14 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   }
 }
 
-/** An unfinished move looks like deletions alone. So rewrites rule it out, as do deletions with other content added. */
-function isNoMove({ rewritten, deleted, added }: Measured, threshold: number): boolean {
-  return rewritten + Math.min(deleted, added) >= threshold
-}
-
-/** Detects a purge, which changes rows without adding a write. */
+/** True if content was purged between two states. A purge changes the folder's entries without adding a write. */
 function isPurge(before: State, now: State): boolean {
+  // Entries also change without a write when the format (`form`) is upgraded, or when old versions expire.
   const isSameOtherwise = before.form === now.form && before.forgottenMs === now.forgottenMs && includes(before, now)
   if (!isSameOtherwise) return false
 
-  const hasOtherMap = !before.top?.names.equals(now.top?.names)
-  return hasOtherMap || before.bucket?.names.equals(now.bucket?.names) === false
+  const haveFilesChanged = !before.top?.names.equals(now.top?.names)
+  if (haveFilesChanged) return true
+
+  return before.bucket !== undefined && !before.bucket.names.equals(now.bucket?.names)
 }

@@ -35,7 +35,12 @@ const collectionPauseMaxMs = 6 * folderLimits.spaceRecheckMs
  */
 export function isHistoryToBlame({ currentBytes, historyBytes }: Sizes, space: DiskSpace): boolean {
   // A total of zero means that all disks are missing, which becoming lean would not fix.
-  return space.totalBytes > 0 && historyBytes >= Math.max(1, reserveOf(space), currentBytes / 10)
+  const hasDisk = space.totalBytes > 0
+  if (!hasDisk) return false
+
+  // The history must be as large as the disk's reserve, and as a tenth of the current files.
+  const historyBytesMin = Math.max(1, reserveOf(space), currentBytes / 10)
+  return historyBytes >= historyBytesMin
 }
 
 /** True if the folder fits with a margin, which keeps it from switching back and forth. Pure. */
@@ -96,7 +101,7 @@ export class SpaceWatch implements Worker {
       })
     }
 
-    this.#isAnyFolderWaiting = !ids.isDisjointFrom(refused)
+    this.#isAnyFolderWaiting = ids.values().some((id) => refused.has(id))
     if (this.#isAnyFolderWaiting) return { next: 'later', delayMs: times.fullDiskPollMs }
 
     const hasMadeAnyLean = this.#folders.all().some(({ options }) => options.isShort)
@@ -110,43 +115,44 @@ export class SpaceWatch implements Worker {
     return { next: 'later', delayMs: backOffMs(this.#collectionCount, waits) }
   }
 
-  /**
-   * Retries a refused folder if there is more room than before. True if it was retried, or if the folder no longer
-   * needs space.
-   */
+  /** Scans a refused folder again if it still needs space, and there is more room than before. */
   async #retryIfRoom(
     { options: { id }, disk, state }: OpenFolder,
     spareBytes: number,
     signal: AbortSignal,
-  ): Promise<boolean> {
+  ): Promise<'not needed' | 'no room' | 'retried'> {
     const { failure, missing, pending, state: diskState } = disk.status()
     const hasCaughtUp = diskState !== 'scanning' && !pending && failure === undefined && missing.files === 0
     const keepsAllInStore = state.roots.keeps === 'all'
     if (!keepsAllInStore || hasCaughtUp) {
       this.#headroom.refused.delete(id)
       this.#spareBytesAtRetry.delete(id)
-      return true
+      return 'not needed'
     }
 
     const neededBytes = this.#headroom.refused.get(id)!
     const triedBytes = this.#spareBytesAtRetry.get(id) ?? 0
     const hasMoreRoom = spareBytes >= triedBytes + limits.blockBytesMax
-    if (spareBytes < neededBytes || !hasMoreRoom) return false
+    if (spareBytes < neededBytes || !hasMoreRoom) return 'no room'
 
     this.#spareBytesAtRetry.set(id, spareBytes)
     await disk.scan({ signal })
-    return true
+    return 'retried'
   }
 
   /**
-   * First retries a folder that was refused space. If there is no room for that, or no need, it decides whether the
-   * folder must become lean, or can stop being lean.
+   * Retries a folder that was refused space. If there is no room for that, or the folder was not refused, this decides
+   * whether it must become lean, or can stop being lean.
    */
   async #check(folder: OpenFolder, signal: AbortSignal): Promise<void> {
     const { name, id, isShort: wasMadeLean } = folder.options
     const { refused } = this.#headroom
     const space = await this.#headroom.space()
-    if (refused.has(id) && (await this.#retryIfRoom(folder, spareOf(space), signal))) return
+
+    if (refused.has(id)) {
+      const outcome = await this.#retryIfRoom(folder, spareOf(space), signal)
+      if (outcome !== 'no room') return
+    }
 
     const currentBytes = folder.state.state.top?.bytes ?? 0
     // Measuring the history is costly, so skip it if not even the current files fit.

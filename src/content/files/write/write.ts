@@ -7,7 +7,7 @@
 // are written in batches (`SmallFiles`). Larger files are written block by block (`writeLarge`). Files that cannot be
 // fetched now, and files that replace existing ones, may be postponed until all others are written.
 
-import { dirname, join, resolve, sep } from 'node:path'
+import { dirname, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -36,13 +36,15 @@ import {
   setAttributes,
 } from '../system/disk.ts'
 import { attributesOf, type UnixfsNode, unixfsOf } from '../unixfs/unixfs.ts'
-import { foldsNames, hasContent, placeLink, requireOverwritable } from './already-there.ts'
+import { hasContent, placeLink, requireOverwritable } from './already-there.ts'
 import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
+import { NameChecks } from './name-checks.ts'
 import { foldedName, joinNormalized, requireEntryName } from './names.ts'
 import type { Place as FileMark, PlacedFiles } from './placed.ts'
 import { SmallFiles } from './small-files.ts'
 import { removeLeftovers, type WholeOptions } from './temporary.ts'
+import { WriteProgress } from './write-progress.ts'
 import { type HalfWritten, partialFileKey, type WholeFiles, type WrittenPieces } from './written-pieces.ts'
 
 export interface WriteOptions extends Abortable, Reporting {
@@ -55,17 +57,17 @@ export interface WriteOptions extends Abortable, Reporting {
   /** Looks up attributes that are stored outside the blocks, by the path segments below the target. */
   attributesAt?: ((names: readonly string[]) => Promise<Attributes>) | undefined
   /** Reduces the attributes that a stranger may set. `wasThere`: this run has not created the path. */
-  limitAttributes?: ((attributes: Attributes, entry: Attributed) => Attributes) | undefined
+  limitAttributes?: ((attributes: Attributes, entry: EntryFacts) => Attributes) | undefined
   /** Collects every file and link that this run writes. */
   placed?: PlacedFiles
 }
 
-interface Attributed {
+interface EntryFacts {
   isFolder: boolean
   wasThere: boolean
 }
 
-const keptFile: Attributed = { isFolder: false, wasThere: true }
+const keptFile: EntryFacts = { isFolder: false, wasThere: true }
 
 export interface Written {
   /** Absolute path of the target. */
@@ -123,12 +125,6 @@ interface Freshness {
   fresh: boolean
 }
 
-interface LongNames {
-  /** The path of the first entry whose name is too long. */
-  first: string
-  count: number
-}
-
 interface TreeWriterDeps extends WriteDeps {
   smallFiles: SmallFiles
   /** Records in batches which written files consist of which single block. Undefined without `pieces`. */
@@ -146,6 +142,8 @@ class TreeWriter implements AsyncDisposable {
   readonly #lanes: Lanes
   readonly #options: WriteOptions
   readonly #bytesInFlight = new Slots(fileIoLimits.fileBytesInFlightMax)
+  readonly #names: NameChecks
+  readonly #progress: WriteProgress
   #target = ''
   /** The partial files that can be resumed, by `partialFileKey`. */
   #partialFiles: ReadonlyMap<string, HalfWritten>
@@ -159,17 +157,6 @@ class TreeWriter implements AsyncDisposable {
   readonly #symlinks: { path: string; target: Uint8Array }[] = []
   /** Attributes of directories. They are set last, because writing into a directory changes its time. */
   readonly #folderAttributes: { path: string; attributes: Attributes }[] = []
-  /** Entries whose names are too long for this disk. They fail the run only after all else is written. */
-  #tooLong: LongNames | undefined
-
-  // The figures for progress reports and for the result.
-  #totalBytes: number | undefined
-  #sizeBytes = 0
-  #fileCount = 0
-  #keptCount = 0
-
-  /** Whether the disk treats names that differ only in case or Unicode form as one. Tested when it first matters. */
-  #foldsNames: boolean | undefined
 
   constructor(
     { reader, random, smallFiles, pieces, singleBlockRecorder }: TreeWriterDeps,
@@ -183,6 +170,8 @@ class TreeWriter implements AsyncDisposable {
     this.#random = random
     this.#lanes = lanes
     this.#options = options
+    this.#names = new NameChecks(random)
+    this.#progress = new WriteProgress(options)
     this.#singleBlockRecorder = singleBlockRecorder
     // Files are postponed only if their blocks bypass the store.
     this.#postponedLacking = pieces ? [] : undefined
@@ -213,8 +202,9 @@ class TreeWriter implements AsyncDisposable {
     // Children before parents, because a parent's mode may deny access to its contents.
     for (const { path, attributes } of this.#folderAttributes.reverse()) await setAttributes(path, attributes)
 
-    if (this.#tooLong) throw longNamesError(this.#tooLong)
-    return { path, sizeBytes: this.#sizeBytes, files: this.#fileCount, kept: this.#keptCount }
+    this.#names.requireNoneSkipped()
+    const { doneBytes, fileCount, keptCount } = this.#progress
+    return { path, sizeBytes: doneBytes, files: fileCount, kept: keptCount }
   }
 
   /** Starts writing the root's entries if it is a directory, and otherwise the root itself. */
@@ -227,10 +217,10 @@ class TreeWriter implements AsyncDisposable {
       // The target itself may be a symbolic link to a directory, because the user chose it and not the DAG.
       const fresh = await makeFolders(path)
       // The sizes in links are unverified, but good enough for reporting progress.
-      this.#totalBytes = node.links.reduce((sum, { tsize }) => sum + tsize, 0)
+      this.#progress.totalBytes = node.links.reduce((sum, { tsize }) => sum + tsize, 0)
       await this.#fillDirectory(root, path, { fresh })
     } else {
-      if (node.type === 'file') this.#totalBytes = node.sizeBytes
+      if (node.type === 'file') this.#progress.totalBytes = node.sizeBytes
       await makeFolders(dirname(path))
       await this.#removeLeftovers(dirname(path))
       await this.#writeEntry(root, node, path, { fresh: false })
@@ -307,7 +297,7 @@ class TreeWriter implements AsyncDisposable {
   }
 
   /** The mode and time to set on a path, as far as the options ask for them. */
-  async #attributesOf(block: Block | undefined, path: string, entry: Attributed): Promise<Attributes> {
+  async #attributesOf(block: Block | undefined, path: string, entry: EntryFacts): Promise<Attributes> {
     const { preserveMode, preserveMtime, attributesAt, limitAttributes } = this.#options
     if (!preserveMode && !preserveMtime) return {}
 
@@ -322,6 +312,7 @@ class TreeWriter implements AsyncDisposable {
   async #fillDirectory(directory: Block, path: string, { fresh }: Freshness): Promise<void> {
     await this.#queueFolderAttributes(directory, path, { fresh })
 
+    // Removing the leftover temporary files also lists the other names in the directory.
     const namesOnDisk = fresh ? [] : await this.#removeLeftovers(path)
     const foldedOnDisk = new Set(namesOnDisk.map(foldedName))
     const names = new Set<string>()
@@ -334,13 +325,13 @@ class TreeWriter implements AsyncDisposable {
 
       // Whether a long name fits depends on the disk, so ask the disk.
       const mayBeTooLong = Buffer.byteLength(name) > limits.nameBytesMax
-      if (mayBeTooLong && (await this.#skipIfTooLong(entryPath))) continue
+      if (mayBeTooLong && (await this.#names.skipIfTooLong(entryPath))) continue
 
       // Reject duplicate names, and names that this file system treats as equal, because one entry would be lost.
       if (names.has(name))
         throw new FilesError('DAG_INVALID', `directory ${directory.cid} has two entries ${JSON.stringify(name)}`)
       const folded = foldedName(name)
-      if (foldedNames.has(folded)) await this.#requireDistinctNames(path, name)
+      if (foldedNames.has(folded)) await this.#names.requireDistinct(path, name)
       names.add(name)
       foldedNames.add(folded)
 
@@ -358,22 +349,6 @@ class TreeWriter implements AsyncDisposable {
     const attributes = await this.#attributesOf(directory, path, { isFolder: true, wasThere: !fresh })
     const hasAttributes = attributes.mode !== undefined || attributes.mtimeMs !== undefined
     if (hasAttributes) this.#folderAttributes.push({ path, attributes })
-  }
-
-  /** Returns true if the disk rejects the entry's name, and notes that for the end of the run. */
-  async #skipIfTooLong(path: string): Promise<boolean> {
-    const statsOrErrorCode = await describe(path).catch(codeOf)
-    if (statsOrErrorCode !== 'NAME_INVALID') return false
-
-    this.#tooLong ??= { first: path, count: 0 }
-    this.#tooLong.count++
-    return true
-  }
-
-  /** For a name that differs from another only in case or Unicode form: throws if the disk treats them as one. */
-  async #requireDistinctNames(folder: string, name: string): Promise<void> {
-    this.#foldsNames ??= await foldsNames(folder, this.#random)
-    if (this.#foldsNames) throw sameNameError(join(folder, name))
   }
 
   async #fetchAndWriteEntry(entry: Entry & Freshness): Promise<void> {
@@ -427,9 +402,9 @@ class TreeWriter implements AsyncDisposable {
       } else {
         const onPlaced = (mark: FileMark | undefined) => this.#noteSmallFilePlaced(file, mark)
         await this.#smallFiles.write({ path, bytes: data, ...options, onPlaced })
-        this.#reportProgress(sizeBytes, path)
+        this.#progress.add(sizeBytes, path)
       }
-      this.#fileCount++
+      this.#progress.fileCount++
     } finally {
       giveBack?.()
     }
@@ -440,11 +415,11 @@ class TreeWriter implements AsyncDisposable {
    * its replacement is postponed.
    */
   async #keepOrPostpone({ cid, path, sizeBytes }: SizedEntry, attributes: Attributes): Promise<boolean> {
-    if (await this.#isThere(cid, path, sizeBytes)) {
+    if (await this.#hasFileAlready(cid, path, sizeBytes)) {
       await setAttributes(path, this.#options.limitAttributes?.(attributes, keptFile) ?? attributes)
-      this.#keptCount++
-      this.#reportProgress(sizeBytes, path)
-      this.#fileCount++
+      this.#progress.keptCount++
+      this.#progress.add(sizeBytes, path)
+      this.#progress.fileCount++
       return true
     }
 
@@ -469,7 +444,7 @@ class TreeWriter implements AsyncDisposable {
     let writtenBytes = 0
     const onWritten = ({ length }: Leaf) => {
       writtenBytes += length
-      this.#reportProgress(length, path)
+      this.#progress.add(length, path)
     }
 
     const deps = { reader: this.#reader, random: this.#random, pieces: this.#pieces }
@@ -484,7 +459,7 @@ class TreeWriter implements AsyncDisposable {
 
       postponed.push(file)
       // The file is counted again from its start when it is resumed.
-      this.#sizeBytes -= writtenBytes
+      this.#progress.doneBytes -= writtenBytes
       return false
     }
   }
@@ -499,7 +474,7 @@ class TreeWriter implements AsyncDisposable {
     } else {
       // If the file that was in the way has disappeared again, retry the move.
       while (!(await moveNew(temporary, path))) {
-        if (await this.#isThere(file.cid, path, file.sizeBytes)) return await remove(temporary)
+        if (await this.#hasFileAlready(file.cid, path, file.sizeBytes)) return await remove(temporary)
       }
     }
 
@@ -514,7 +489,7 @@ class TreeWriter implements AsyncDisposable {
   /**
    * True if the file is there with this content; throws TARGET_EXISTS if something else is, and may not be replaced.
    */
-  async #isThere(root: CID, path: string, sizeBytes: number): Promise<boolean> {
+  async #hasFileAlready(root: CID, path: string, sizeBytes: number): Promise<boolean> {
     const stats = await describe(path)
     if (!stats) return false
     if (await hasContent(this.#reader, { cid: root, path, sizeBytes }, stats, this.#lanes)) return true
@@ -535,42 +510,16 @@ class TreeWriter implements AsyncDisposable {
     await setAttributes(file.path, await this.#attributesOf(undefined, file.path, keptFile))
     if (!this.#pieces?.isRecorded(file)) this.#singleBlockRecorder?.add(file)
 
-    this.#keptCount++
-    this.#fileCount++
-    this.#reportProgress(file.sizeBytes, file.path)
+    this.#progress.keptCount++
+    this.#progress.fileCount++
+    this.#progress.add(file.sizeBytes, file.path)
     return true
   }
 
   async #writeSymlink(path: string, target: Uint8Array): Promise<void> {
     this.#lanes.signal.throwIfAborted()
     if (await placeLink(path, target, this.#options)) this.#notePlaced(path)
-    else this.#keptCount++
-    this.#fileCount++
+    else this.#progress.keptCount++
+    this.#progress.fileCount++
   }
-
-  #reportProgress(sizeBytes: number, path: string): void {
-    this.#sizeBytes += sizeBytes
-    this.#options.onProgress?.({
-      phase: 'writing',
-      done: this.#sizeBytes,
-      total: this.#totalBytes && Math.max(this.#totalBytes, this.#sizeBytes),
-      unit: 'bytes',
-      note: path,
-    })
-  }
-}
-
-function longNamesError({ first, count }: LongNames): FilesError {
-  const others = count > 1 ? ` and ${count - 1} more` : ''
-  return new FilesError(
-    'NAME_INVALID',
-    `cannot write '${first}'${others}: the name is too long for this disk; everything else was written`,
-  )
-}
-
-function sameNameError(path: string): FilesError {
-  return new FilesError(
-    'NAME_INVALID',
-    `'${path}' and another file have names that this disk treats as the same, such as names that differ only in case`,
-  )
 }

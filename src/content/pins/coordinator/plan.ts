@@ -1,11 +1,13 @@
-// Chooses the holders of one pin or group. Pure. The *targets* are the first members in its placement order that can
-// hold it, spread over the zones. A target that is not a holder yet is added. A holder that is no longer a target is
-// removed only when every target has a confirmed copy, unless it is full or has left, so moving never reduces the
-// copies. A coordinator that sees at most half of the voters may itself be cut off. It removes no holder, and until the
-// absent voters are past their grace period it adds only `preferred` members and the `server`.
+// Chooses the holders of one pin or group. Pure.
 //
-// A holder is *named* if the record lists it. A *sleeper* is a machine that is often off, such as a laptop. Unless
-// the machine is a storage machine or outside the zones of the `preferred` members, it is *on-site*.
+// - The *targets* are the first members in the pin's placement order that can hold it, spread over the zones.
+// - A holder is *named* if the pin's record lists it. A target that is not named yet is added.
+// - A named holder that is no longer a target is removed only when every target has a confirmed copy, so moving never
+//   reduces the copies. The exceptions are holders that are full or have left.
+// - A coordinator that sees at most half of the voters may itself be cut off. It removes no holder, and adds few.
+//
+// A *sleeper* is a machine that is often off, such as a laptop. A *preferred* member stores the content anyway, for
+// example because it has the folder open. `offSiteTest` defines *off-site*.
 
 import type { PeerId } from '../../../core/peer.ts'
 import { type Candidate, chooseHolders, isEven } from '../choose.ts'
@@ -136,8 +138,9 @@ function standInsForLagging(
   if (missing <= 0) return []
 
   const spare = ableMembers.map(({ peer }) => peer).filter((peer) => !targets.includes(peer) && !standing(peer).lags)
-  const namedFirst = spare.toSorted((a, b) => Number(named.includes(b)) - Number(named.includes(a)))
-  return namedFirst.slice(0, missing)
+  const holders = spare.filter((peer) => named.includes(peer))
+  const others = spare.filter((peer) => !named.includes(peer))
+  return [...holders, ...others].slice(0, missing)
 }
 
 /**
@@ -159,7 +162,9 @@ function homeServerOf(
   // A server normally needs the presence `always`. If only sleepers have the folder open, any non-sleeper will do.
   const preferredMembers = walk.filter(({ peer }) => preferred.includes(peer))
   const isOpenOnlyOnSleepers = preferred.length > 0 && preferredMembers.every(({ sleeps }) => sleeps)
-  const servers = awakeOnSite.filter((peer) => !preferred.includes(peer) && (isOpenOnlyOnSleepers || staysOn(peer)))
+  const notPreferred = awakeOnSite.filter((peer) => !preferred.includes(peer))
+  const servers = isOpenOnlyOnSleepers ? notPreferred : notPreferred.filter((peer) => staysOn(peer))
+
   const holderOrFirst = (peers: readonly PeerId[]) => peers.find((peer) => named.includes(peer)) ?? peers[0]
 
   const serversAmongTargets = servers.filter((peer) => targets.includes(peer))
@@ -168,7 +173,8 @@ function homeServerOf(
   // No target can be the server. Add one if several machines have the folder open, or no on-site target stays awake.
   const isOpenOnSeveral = preferred.length > 1
   const hasAwakeTarget = awakeOnSite.some((peer) => targets.includes(peer))
-  return isOpenOnSeveral || !hasAwakeTarget ? holderOrFirst(servers) : undefined
+  const needsServer = isOpenOnSeveral || !hasAwakeTarget
+  return needsServer ? holderOrFirst(servers) : undefined
 }
 
 /**
@@ -181,9 +187,9 @@ function offSiteTest({ walk, preferred = [] }: Situation): (member: Candidate) =
 }
 
 /**
- * Off-site holders (see `offSiteTest`) that keep their copies although they were not chosen. An off-site copy may be
- * replaced by another off-site copy or by the first on-site copy, but not by a further on-site copy. No more are kept
- * than `copies` - 1, or one if `copies` is 1.
+ * Off-site holders that keep their copies although they were not chosen, so that the number of off-site copies does not
+ * fall. For example, with 3 copies of which 2 are off-site, a new on-site member displaces neither of those two. At
+ * most `copies` - 1 off-site copies are protected in this way, or one if `copies` is 1.
  */
 function offSiteHoldersToKeep(
   situation: Situation,

@@ -4,39 +4,37 @@
 // - the totals of its pin records show missing copies,
 // - one of its pins was *displaced*: it would have other holders if all members were online and had room, or
 // - the members have changed.
-// Expired pins are found differently, in an index that is sorted by due time.
+// Expired pins are found differently (expiry-reader.ts). A *slice* is one batch of about `limits.rowsPerSlice` rows.
 //
 // The displaced partitions are stored, so that a restart reads nothing. Losing them only delays a move by a week.
 import { decode, encode } from '@ipld/dag-cbor'
 import { logged } from '../../../base/failures.ts'
 import { sha256Text } from '../../../core/block.ts'
-import { partitionOf } from '../../../core/keyspace.ts'
 import { limits } from '../../../core/limits.ts'
 import { viewKey } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Table } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { bitmapOf, partitionsIn } from '../comparison.ts'
-import { hasExpiredRequest, mayBeRemoved } from '../expiry.ts'
 import { pinTimes } from '../limits.ts'
-import { isTrash, isWanted, pinPrefix } from '../pin.ts'
-import { atStartMs, dueMsOf, kindsIn, mayBeDormant, type PinKind } from '../summary.ts'
+import { isWanted, pinPrefix } from '../pin.ts'
+import { dueMsOf, kindsIn, mayBeDormant, type PinKind } from '../summary.ts'
 import type { DecisionInput } from './decide.ts'
 import type { DormantDeps, DormantPins } from './dormant-pins.ts'
-import { isDisplaced, planFor } from './situation.ts'
-import { isWorthAsking, noteDecision, type TrackedPin } from './tracked-pin.ts'
+import { ExpiryReader } from './expiry-reader.ts'
+import { needsWork } from './needs-work.ts'
+import { isDisplaced } from './situation.ts'
+import { noteDecision, type TrackedPin } from './tracked-pin.ts'
 
 const placedRow = 'placed'
-/** Where the expiries begin in the index of due times. The entries before that only mark pins to load at startup. */
-const firstExpiryMs = atStartMs + 1
 
 export class DormantReview {
   readonly #deps: DormantDeps & { table: Table }
   readonly #dormant: DormantPins
   /** A hash of the cluster state for which `#displaced` holds. */
-  #placement: string | undefined
+  #clusterHash: string | undefined
   #displaced = new Set<number>()
-  /** False while `#placement` or `#displaced` has changes that are not in the table. */
+  /** False while `#clusterHash` or `#displaced` has changes that are not in the table. */
   #isStored = true
   /** The wall time at which all partitions were last queued. */
   #reviewedMs = 0
@@ -44,34 +42,30 @@ export class DormantReview {
   readonly #queue = new Set<number>()
   /** The monotonic time at which the queue is filled again. */
   #retryAtMs = Number.POSITIVE_INFINITY
-  /** The monotonic time at which reading the index last began from its head. */
-  #expiriesReadAtMs = Number.NEGATIVE_INFINITY
-  /** The cluster time of the first entry in the index that has not been handled. */
-  #nextDueMs = firstExpiryMs
-  /** The position in the index, while due entries are being read. */
-  #expiries: Iterator<{ key: string; dueMs: number }> | undefined
+  readonly #expiries: ExpiryReader
 
   constructor(deps: DormantDeps & { table: Table }, dormant: DormantPins) {
     this.#deps = deps
     this.#dormant = dormant
+    this.#expiries = new ExpiryReader(deps, dormant)
 
     const stored = deps.table.get(placedRow)
     if (!stored) return
 
-    const [placement, bitmap, reviewedMs] = decode<[string, Uint8Array, number]>(stored)
+    const [clusterHash, bitmap, reviewedMs] = decode<[string, Uint8Array, number]>(stored)
     this.#reviewedMs = reviewedMs
-    this.#placement = placement
+    this.#clusterHash = clusterHash
     this.#displaced = new Set(partitionsIn(bitmap))
   }
 
   get hasWork(): boolean {
-    return this.#queue.size + this.#dormant.claims.toAsk.size > 0 || this.#expiries !== undefined
+    return this.#queue.size + this.#dormant.claims.toAsk.size > 0 || this.#expiries.isReading
   }
 
   /** Call when a pin becomes dormant. */
   noteDormant(tracked: TrackedPin): void {
     const { pin, partition } = tracked
-    this.#nextDueMs = Math.min(this.#nextDueMs, dueMsOf(pin) ?? Number.POSITIVE_INFINITY)
+    this.#expiries.expect(dueMsOf(pin))
     this.#retryAtMs = Math.min(this.#retryAtMs, this.#deps.clock.monotonicMs() + pinTimes.holderRetryMs)
 
     // Only fully proven pins need a mark, because the summary already shows the others.
@@ -88,9 +82,9 @@ export class DormantReview {
     const nowMs = clock.monotonicMs()
     const isActive = !activity?.isIdle
 
-    const placement = this.#currentPlacement()
-    const reviewsAll = this.#needsFullReview(placement, { isActive })
-    if (reviewsAll) this.#beginFullReview(placement)
+    const clusterHash = this.#currentClusterHash()
+    const reviewsAll = this.#needsFullReview(clusterHash, { isActive })
+    if (reviewsAll) this.#beginFullReview(clusterHash)
 
     if (!this.#dormant.hasAny) return
 
@@ -98,35 +92,25 @@ export class DormantReview {
     const isRetryDue = nowMs >= this.#retryAtMs && (isActive || this.#dormant.claims.hasRefusals)
     if (reviewsAll || isChanged || isRetryDue) this.#fillQueue(nowMs)
 
-    const isRewindDue = isActive && nowMs - this.#expiriesReadAtMs >= times.pinsConfirmedMs
-    if (isChanged || isRewindDue) this.#rewindExpiries(nowMs)
+    const isRewindDue = isActive && nowMs - this.#expiries.rewoundAtMs >= times.pinsConfirmedMs
+    if (isChanged || isRewindDue) this.#expiries.rewind(nowMs)
 
     if (!this.#isStored && this.#queue.size === 0) await this.#store()
   }
 
   /** All partitions are read when the members have changed, and periodically on an active peer. */
-  #needsFullReview(placement: string, { isActive }: { isActive: boolean }): boolean {
+  #needsFullReview(clusterHash: string, { isActive }: { isActive: boolean }): boolean {
     const isOverdue = isActive && Math.abs(this.#deps.clock.nowMs() - this.#reviewedMs) >= pinTimes.reviewEveryMs
-    return placement !== this.#placement || isOverdue
-  }
-
-  /**
-   * Reads the index from its head again. Entries stay there if they could not be handled when they were due, or were in
-   * another coordinator's partition.
-   */
-  #rewindExpiries(nowMs: number): void {
-    this.#expiriesReadAtMs = nowMs
-    this.#nextDueMs = firstExpiryMs
-    this.#expiries = undefined
+    return clusterHash !== this.#clusterHash || isOverdue
   }
 
   /** Treats every partition with dormant pins as displaced until it has been read. */
-  #beginFullReview(placement: string): void {
+  #beginFullReview(clusterHash: string): void {
     const { clock, stored } = this.#deps
     const kinds = this.#dormant.hasAny ? kindsIn(stored.tally) : []
 
     this.#displaced = new Set(kinds.flatMap(({ name }) => [...stored.tally.partitionsOf(name)]))
-    this.#placement = placement
+    this.#clusterHash = clusterHash
     this.#reviewedMs = Math.round(clock.nowMs())
     this.#isStored = false
   }
@@ -136,8 +120,13 @@ export class DormantReview {
     if (!this.#dormant.hasAny) return []
 
     const { toAsk } = this.#dormant.claims
-    const found = input.mayExpire ? this.#takeExpired(input) : []
-    if (!input.mayExpire) this.#expiries = undefined
+    const found: TrackedPin[] = []
+    if (input.mayExpire) {
+      const expired = this.#expiries.takeDue(input.deadline.nowMs)
+      found.push(...expired.filter((tracked) => needsWork(tracked, input)))
+    } else {
+      this.#expiries.stop()
+    }
 
     // A partition costs one row of the slice, and each of its pins another.
     let rowCount = 0
@@ -169,6 +158,8 @@ export class DormantReview {
     const hasDoubtedHolder = ({ pin }: TrackedPin): boolean =>
       isWanted(pin) && pin.holders.some((peer) => doubtedHolders?.has(peer))
     for (const tracked of pins.filter(hasDoubtedHolder)) noteDecision(tracked, { settledAtMs: undefined }, [])
+
+    // This also removes the partition from `toAsk`.
     if (doubtedHolders) claims.noteAsked(partition)
 
     return pins.filter((tracked) => hasDoubtedHolder(tracked) || needsWork(tracked, input))
@@ -184,39 +175,7 @@ export class DormantReview {
     )
   }
 
-  #takeExpired(input: DecisionInput): TrackedPin[] {
-    const { nowMs } = input.deadline
-    if (!this.#expiries) {
-      if (nowMs < this.#nextDueMs) return []
-
-      this.#expiries = this.#deps.stored.due(this.#nextDueMs)[Symbol.iterator]()
-      this.#nextDueMs = Number.POSITIVE_INFINITY
-    }
-
-    const keys = this.#readDueKeys(this.#expiries, nowMs)
-    const pins = keys.flatMap((key) => this.#dormant.read(key) ?? [])
-    return pins.filter((tracked) => needsWork(tracked, input))
-  }
-
-  /** Reads one slice of the index. The reading ends at the first entry that is not due yet, or after the last. */
-  #readDueKeys(expiries: Iterator<{ key: string; dueMs: number }>, nowMs: number): string[] {
-    const coordinated = this.#dormant.coordinated()
-    const keys: string[] = []
-
-    for (let readCount = 0; readCount < limits.rowsPerSlice; readCount++) {
-      const entry = expiries.next()
-      if (entry.done || entry.value.dueMs > nowMs) {
-        if (!entry.done) this.#nextDueMs = Math.min(this.#nextDueMs, entry.value.dueMs)
-        this.#expiries = undefined
-        break
-      }
-
-      const { key } = entry.value
-      if (coordinated.has(partitionOf(key)) && !this.#deps.inMemory.has(key)) keys.push(key)
-    }
-    return keys
-  }
-
+  /** Queues the partitions with unfinished or displaced pins. `tally` counts the pins by kind and partition. */
   #fillQueue(nowMs: number): void {
     const { tally } = this.#deps.stored
     const coordinated = this.#dormant.coordinated()
@@ -239,7 +198,8 @@ export class DormantReview {
    * *kind* if they agree in these fields. `offloaders` are the members that asked to keep no copy themselves.
    */
   #isUnfinished({ state, copies, holders, proven, offloaders }: PinKind): boolean {
-    if (state !== 'wanted') return state === 'ending'
+    if (state === 'ending') return true
+    if (state !== 'wanted') return false
 
     const { membership, presence } = this.#deps
     const able = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !presence.isGone(peer))
@@ -248,7 +208,7 @@ export class DormantReview {
     return provenCount < holders.length || provenCount < Math.min(copies, possibleCount)
   }
 
-  #currentPlacement(): string {
+  #currentClusterHash(): string {
     const { membership, presence } = this.#deps
     const view = membership.view()
     const isLost = (peer: PeerId): boolean => presence.isGone(peer) || presence.isUnresponsive(peer, { hasCopy: true })
@@ -267,33 +227,11 @@ export class DormantReview {
 
   async #store(): Promise<void> {
     const { table, log } = this.#deps
-    const value = encode([this.#placement, bitmapOf(this.#displaced), this.#reviewedMs])
+    const value = encode([this.#clusterHash, bitmapOf(this.#displaced), this.#reviewedMs])
 
     this.#isStored = true
     await table
       .write([{ put: placedRow, value }], { isDeferred: true })
       .catch(logged(log, 'note which pins are placed'))
   }
-}
-
-/** True if the coordinator could do something for a dormant pin now. */
-function needsWork(tracked: TrackedPin, input: DecisionInput): boolean {
-  const { pin, answers, isSplit: hasConcurrentValues } = tracked
-  // `nowMs` is monotonic, whereas `deadline` has the cluster time, by which pins expire.
-  const { presence, deadline, nowMs } = input
-  if (hasConcurrentValues) return true
-  if (hasExpiredRequest(input, pin, deadline)) return input.mayExpire
-  if (isTrash(pin)) return false
-
-  // An ended pin has its holders released once none is merely offline. After that its record can be removed.
-  if (pin.pinRequests.length === 0) {
-    if (pin.holders.length === 0) return mayBeRemoved(input, pin, deadline.nowMs)
-    return pin.holders.every((peer) => presence.seesPeer(peer) || presence.isGone(peer))
-  }
-
-  // A wanted pin needs work if a holder must go, or if an online member can take or prove a copy.
-  const retriesFailedMembers = answers.values().some((answer) => isWorthAsking(answer, nowMs))
-  const { toAdd, toRemove } = planFor(input, tracked, { nowMs, isOptimistic: retriesFailedMembers })
-  const unproven = pin.holders.filter((peer) => !pin.proven?.includes(peer))
-  return toRemove.length > 0 || [...toAdd, ...unproven].some((peer) => presence.seesPeer(peer))
 }

@@ -11,26 +11,20 @@
 // only one machine should do.
 
 import type { CID } from 'multiformats/cid'
-import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { Listeners } from '../../../base/listeners.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
 import type { RingMember } from '../../../core/member.ts'
-import type { PeerId } from '../../../core/peer.ts'
-import type { Keeps, OpaqueState, ReplicatedFolder } from '../folder-set.ts'
+import type { OpaqueState, ReplicatedFolder } from '../folder-set.ts'
 import type { FolderDeps } from '../locks/announcer.ts'
-import type { GroupPin, Pin } from '../pin.ts'
-import type { Entry } from '../ports.ts'
+import { type CoverPlan, roleInCover, UncoveredPeriod } from './cover-plan.ts'
 import { type Cover, coverState } from './coverage.ts'
-import { groupLimits, groupTimes } from './limits.ts'
+import { FolderPlacement } from './folder-placement.ts'
+import { groupTimes } from './limits.ts'
 import type { LiveSet } from './live-set.ts'
-import { declareMissing, keepUnproven } from './maintenance.ts'
-import { type Role as HolderRole, roleChange, withPlacement } from './placement.ts'
-import { type Placement, sortedPeers } from './record.ts'
+import { keepUnproven } from './maintenance.ts'
+import { RecentLeanBlocks } from './recent-lean-blocks.ts'
 import { Upkeep } from './upkeep.ts'
-
-/** Whether groups are placed on a machine, by how much of the folder it stores anyway. */
-const holderRoles: Record<Keeps, HolderRole> = { all: 'preferred', files: 'excluded', nothing: 'ordinary' }
 
 /** Reasons for this machine to append blocks that it did not write in this process. */
 interface CoverFacts {
@@ -48,6 +42,8 @@ export class Grouping extends WakeableWorker {
   readonly #deps: FolderDeps
   readonly #set: LiveSet
   readonly #upkeep: Upkeep
+  readonly #placement: FolderPlacement
+  readonly #leanBlocks: RecentLeanBlocks
   /** How many states this machine had created (`state.authored`) when the state was last covered. */
   #authoredWhenCovered = 0
   /** Set while the state is not covered. */
@@ -70,8 +66,6 @@ export class Grouping extends WakeableWorker {
   #isFirstGroupingBlocked: boolean
   /** True once this process has covered a state. Until then, writes of the previous process may be ungrouped. */
   #hasCovered = false
-  /** Newly appended blocks that are only in the user's files. */
-  #recent: { key: string; entry: Entry }[] = []
   /** Why the last step failed. */
   failure: string | undefined
 
@@ -85,6 +79,8 @@ export class Grouping extends WakeableWorker {
     this.#isFirstGroupingBlocked = folder.state.roots.whole !== undefined
     this.covered = new Listeners(deps.log, 'the groups of a folder')
     this.#upkeep = new Upkeep(folder, deps, set)
+    this.#placement = new FolderPlacement(folder, deps, set, this.#upkeep)
+    this.#leanBlocks = new RecentLeanBlocks(deps, set)
 
     folder.state.onChange(() => this.wake())
     set.onChange = () => {
@@ -101,8 +97,9 @@ export class Grouping extends WakeableWorker {
     const isUpgraded = this.#deps.upgrades.pending().length === 0
     if (isUpgraded && !this.#isFirstGroupingBlocked) return true
 
-    // There is no waiting once groups exist, or if this machine does not store whole states.
-    return this.#set.records.size > 0 || this.#folder.state.roots.keeps !== 'all'
+    // The first grouping should wait. That is possible only if no groups exist and this machine stores whole states.
+    const canWait = this.#set.records.size === 0 && this.#folder.state.roots.keeps === 'all'
+    return !canWait
   }
 
   /** True once all records have been read. */
@@ -114,9 +111,10 @@ export class Grouping extends WakeableWorker {
     if (!this.isActive || !this.isLoaded) return false
     if (this.#uncovered || !this.#set.isCurrent) return false
 
-    return this.#upkeep.isSettled(this.#rank() === 0)
+    return this.#upkeep.isSettled(this.#placement.rank() === 0)
   }
 
+  /** Makes this machine group the current state as if it were its author. */
   appendNow(): void {
     this.#standsInFor = this.#folder.state.cid
     this.wake()
@@ -176,14 +174,14 @@ export class Grouping extends WakeableWorker {
     this.#isDamaged = false
 
     await this.#set.sync({ signal })
-    await this.#align(signal)
+    await this.#placement.align(signal)
   }
 
   /** Covers the state, and then maintains the groups. Returns the delay until the next step. */
   async #workAsWriter(signal: AbortSignal): Promise<number> {
     const { state } = this.#folder
 
-    await this.#dropDestroyed(signal)
+    await this.#leanBlocks.dropDestroyed(signal)
     const isRecovering = await this.#upkeep.recover(signal)
 
     // The *written* roots protect this machine's own writes from garbage collection. List them between two changes of
@@ -202,7 +200,7 @@ export class Grouping extends WakeableWorker {
       await state.roots.releaseWritten([...written.keys()])
     }
 
-    let delayMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
+    let delayMs = await this.#upkeep.step({ isKeeper: this.#placement.rank() === 0, signal })
     if (!isCovered) delayMs = Math.min(delayMs, retryMs)
     if (!this.#set.isCurrent) delayMs = Math.min(delayMs, groupTimes.adoptMs)
     return delayMs
@@ -271,7 +269,7 @@ export class Grouping extends WakeableWorker {
     const nowMs = clock.monotonicMs()
     this.#uncovered ??= new UncoveredPeriod(clock, nowMs)
     const period = this.#uncovered
-    const patienceMs = groupTimes.adoptMs * (1 + this.#rank())
+    const patienceMs = groupTimes.adoptMs * (1 + this.#placement.rank())
     const adoptAtMs = period.adoptAtMs(patienceMs)
 
     const awaitsCheckpoint = delaysGroups && this.#set.covered !== undefined
@@ -307,7 +305,7 @@ export class Grouping extends WakeableWorker {
 
   /** The options and callbacks that `coverState` needs. */
   #coverOf(cid: CID, state: OpaqueState, role: Cover['role'], signal: AbortSignal): Cover {
-    const { options, others, state: shared } = this.#folder
+    const { options, others, state: liveState } = this.#folder
     const announces = this.#folder.access === 'write' && this.#deps.hooks.locks.mayHave(state)
     const announce = (): Promise<void> =>
       this.#upkeep.locks.announce(cid, state, { isAuthor: role !== 'check', signal })
@@ -318,159 +316,10 @@ export class Grouping extends WakeableWorker {
       label: options.name,
       basis: this.#deps.hooks.basisOf(state),
       sources: others.map(({ peer }) => peer),
-      fetch: (blocks) => shared.fetchAll(blocks, { linksOf: () => [], signal }),
-      isLatest: () => shared.cid === cid,
-      placement: (holding) => this.#placement(holding, signal),
-      onReferenced: (key, entries) => {
-        const added = entries.map((entry) => ({ key, entry }))
-        this.#recent = [...this.#recent, ...added].slice(-groupLimits.recentMax)
-      },
+      fetch: (blocks) => liveState.fetchAll(blocks, { linksOf: () => [], signal }),
+      isLatest: () => liveState.cid === cid,
+      placement: (holding) => this.#placement.forNewGroup(holding, signal),
+      onReferenced: (key, entries) => this.#leanBlocks.add(key, entries),
     }
-  }
-
-  /** Chooses the machines for a new group. `holding`: those that hold some of the folder already. */
-  async #placement(holding: ReadonlySet<PeerId>, signal: AbortSignal): Promise<Placement> {
-    const { options, others, state } = this.#folder
-    const { membership, groups, hooks } = this.#deps
-
-    const machines = [{ peer: membership.self, keeps: state.roots.keeps }, ...others]
-    const withRole = (role: HolderRole): PeerId[] => {
-      const matching = machines.filter(({ keeps = 'all' }) => holderRoles[keeps] === role)
-      return sortedPeers(matching.map(({ peer }) => peer))
-    }
-    const preferred = withRole('preferred')
-    const excluded = withRole('excluded')
-
-    const setBytes = sizeOf(state.state)
-    const holders = holding.size > 0 ? holding : await this.#upkeep.legacyHolders(signal)
-    const otherCopies = Math.max(0, hooks.copies() - preferred.length)
-    const content = { setBytes, copies: otherCopies, holding: new Set(holders) }
-    const places = await groups.places({ ...content, except: [...preferred, ...excluded] }, { signal })
-
-    return { stamp: 0, series: options.id, setBytes, ...places, preferred, excluded, copies: hooks.copies() }
-  }
-
-  /**
-   * Updates the groups' placement. Each machine sets its own role. The machine of rank 0 also sets the number of
-   * copies, and the folder size that determines whether index groups get extra copies.
-   */
-  async #align(signal: AbortSignal): Promise<void> {
-    const { membership, groups, hooks } = this.#deps
-    const { roots, state } = this.#folder.state
-    const isKeeper = this.#rank() === 0 && this.#folder.access === 'write'
-    const setBytes = sizeOf(state)
-
-    const change = (pin: GroupPin): GroupPin => {
-      const { kind, placement } = pin.group
-      const hasGrown = kind === 'index' && setBytes > 1.25 * placement.setBytes + groups.bytesMax
-
-      const role = roleChange(placement, membership.self, holderRoles[roots.keeps])
-      if (!isKeeper) return withPlacement(pin, role)
-
-      return withPlacement(pin, { ...role, copies: hooks.copies(), ...(hasGrown && { setBytes }) })
-    }
-
-    for (const [key, known] of [...this.#set.records]) {
-      if (change(known) === known) continue
-
-      const changeStored = (stored: Pin | undefined): GroupPin => change((stored as GroupPin | undefined) ?? known)
-      const pin = await groups.update(key, changeStored, { signal })
-      if (pin) this.#set.note(key, pin as GroupPin)
-    }
-  }
-
-  /**
-   * In a lean folder, an edit of a file can overwrite blocks before any holder has fetched them. This declares such
-   * blocks missing, because the holders would otherwise wait for them forever.
-   */
-  async #dropDestroyed(signal: AbortSignal): Promise<void> {
-    const { local, readable } = this.#deps
-    const pending = this.#recent.filter(({ key }) => local.get(key)?.isPending)
-    const { gone = [], here = [] } = Object.groupBy(pending, ({ entry }) => (readable.has(entry.cid) ? 'here' : 'gone'))
-
-    for (const [key, blocks] of Map.groupBy(gone, ({ key }) => key)) {
-      const suspects = blocks.map(({ entry }) => entry)
-      await declareMissing(this.#set, key, { suspects, signal })
-    }
-    this.#recent = here
-  }
-
-  /** This machine's position among the online machines that sync the folder. Those that store all of it come first. */
-  #rank(): number {
-    const { membership, presence } = this.#deps
-    // Sorts the machines that keep everything ("0 …") before the others ("1 …"), and then by peer ID.
-    const order = (peer: PeerId, keeps: Keeps = 'all'): string => `${Number(keeps !== 'all')} ${peer}`
-    const own = order(membership.self, this.#folder.state.roots.keeps)
-
-    // `keeps` is absent if a machine's potluck predates groups. `grouped` is null if it has no state of a private
-    // folder in groups yet.
-    const working = this.#folder.others.filter(({ peer, keeps, trouble, grouped }) => {
-      const canGroup = keeps !== undefined && grouped !== null
-      return canGroup && !trouble && presence.awayMs(peer) === 0
-    })
-    return working.filter(({ peer, keeps }) => order(peer, keeps) < own).length
   }
 }
-
-/** What one attempt to cover a state does. All points in time are monotonic. */
-interface CoverPlan {
-  role: Cover['role']
-  /** True if this machine has changed the folder since it was last covered. */
-  hasOwnChanges: boolean
-  /** True if the latest edits were sent directly to the holders. They are grouped later, at the next *checkpoint*. */
-  awaitsCheckpoint: boolean
-  period: UncoveredPeriod
-  nowMs: number
-  /** How long the groups must be quiet before this machine adopts. It grows with the machine's rank. */
-  patienceMs: number
-  adoptAtMs: number
-  /** The least time between two appends. */
-  appendEveryMs: number
-}
-
-/** The time during which a folder's state is not covered. It determines when this machine adopts the blocks. */
-class UncoveredPeriod {
-  /** Once appending is urgent it stays so until the state is covered, so that a later commit cannot postpone it. */
-  isUrgent = false
-  readonly #clock: Clock
-  readonly #sinceMs: number
-  /** When the wait for adoption began. */
-  #quietSinceMs: number
-
-  constructor(clock: Clock, nowMs: number) {
-    this.#clock = clock
-    this.#sinceMs = nowMs
-    this.#quietSinceMs = nowMs
-  }
-
-  /** Restarts the wait, since the author may still be appending. */
-  noteGroupChange(): void {
-    this.#quietSinceMs = this.#clock.monotonicMs()
-  }
-
-  /** An author that keeps appending can postpone adoption by at most `adoptMostMs`. */
-  adoptAtMs(patienceMs: number): number {
-    const latestStartMs = this.#sinceMs + groupTimes.adoptMostMs
-    return Math.min(this.#quietSinceMs, latestStartMs) + patienceMs
-  }
-
-  /** Call after a failed adoption. Returns the wait until the next one, which grows as this period goes on. */
-  postponeAdoption(patienceMs: number): number {
-    const uncoveredMs = this.#clock.monotonicMs() - this.#sinceMs
-    const waitMs = Math.min(groupTimes.adoptMostMs, uncoveredMs / 2)
-
-    // `adoptAtMs` adds `patienceMs` to the start of the wait, so move the start back by that much.
-    const nextAdoptionMs = this.#clock.monotonicMs() + waitMs
-    this.#quietSinceMs = nextAdoptionMs - patienceMs
-    return waitMs
-  }
-}
-
-function roleInCover(facts: { mayAppend: boolean; isAdoptionDue: boolean; actsAsAuthor: boolean }): Cover['role'] {
-  if (!facts.mayAppend) return 'check'
-  if (facts.isAdoptionDue) return 'adopt'
-
-  return facts.actsAsAuthor ? 'author' : 'check'
-}
-
-const sizeOf = ({ top, bucket }: OpaqueState): number => Math.max(top?.bytes ?? 0, bucket?.bytes ?? 0)

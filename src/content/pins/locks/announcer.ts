@@ -10,30 +10,19 @@ import { eachOf } from '../../../base/parallel.ts'
 import { may } from '../../../core/rights.ts'
 import { wholeMs } from '../custody/formats.ts'
 import type { CustodyHistory } from '../custody/history.ts'
-import type { FolderHooks, OpaqueState, StateLock } from '../folder-set.ts'
+import type { FolderHooks, OpaqueState } from '../folder-set.ts'
 import { groupLimits } from '../groups/limits.ts'
 import type { LiveSet, LiveSetDeps } from '../groups/live-set.ts'
 import { withNotices } from '../groups/record.ts'
 import type { GroupPin } from '../pin.ts'
 import { isReleasableMode, type Term } from '../retention.ts'
 import { announcedRow, announcedStates, type Seen } from './formats.ts'
-import { lockTimes } from './limits.ts'
-import { inForce, longerOf, type Notice, noticeOf, outlasts, slackOf, suffices } from './notices.ts'
+import { type Announced, addTerm, LockComparison, startOf, type Terms } from './lock-comparison.ts'
+import { inForce, type Notice, noticeOf, outlasts, suffices } from './notices.ts'
 
 export type FolderDeps = LiveSetDeps & { hooks: FolderHooks; history: CustodyHistory }
 
-type Announced = ReturnType<typeof announcedStates.decode>
-type Terms = Map<Term['mode'], Term>
-
-const startOf = ({ untilMs, forMs }: Pick<Term, 'untilMs' | 'forMs'>): number => untilMs - forMs
-
-/** Keeps the longest term of each mode. */
-function addTerm(terms: Terms, term: Term): void {
-  const longest = terms.get(term.mode) ?? term
-  terms.set(term.mode, longerOf(longest, term))
-}
-
-/** For a notice whose age was not measured here. The time between its start and the lock's stands in for its age. */
+/** Whether a notice of unknown age covers a lock. The age is estimated as the time between their starts. */
 function sufficesByDates(notice: Notice, term: Term): boolean {
   const ageMs = Math.abs(startOf(term) - startOf(notice))
   return suffices(notice, ageMs, term)
@@ -68,15 +57,16 @@ export class LockAnnouncer {
     if (last?.root === root.toString()) return
 
     // If a read fails, the locks that were collected before it are still announced.
-    const terms: Terms = new Map()
+    const comparison = new LockComparison(this.#deps, this.#set, last)
     let areAllLocksRead = true
-    const mayHaveLiftedLock = await this.#compareLocks(state, last, terms, { signal }).catch((error: unknown) => {
+    const mayHaveLiftedLock = await comparison.compare(state, { signal }).catch((error: unknown) => {
       signal?.throwIfAborted()
       log.debug(`not all locks of ${root} can be read: ${sentenceOf(error)}`)
       areAllLocksRead = false
       return false
     })
 
+    const terms = comparison.newTerms
     const groups = terms.size > 0 ? [...this.#set.records] : []
     await eachOf(groups, groupLimits.writesAtOnce, async ([key, pin]) => {
       const due = [...terms.values()].filter((term) => !this.#isAnnounced(key, pin, term, isAuthor))
@@ -86,7 +76,7 @@ export class LockAnnouncer {
     if (!areAllLocksRead) return
     this.isReviewDue ||= mayHaveLiftedLock
 
-    // The stored flag `hasLost` stays set until a review finds that no releasable lock is left.
+    // `hasLost` stores that a lock may have been lifted. It stays set until a review finds no releasable lock left.
     const hasLost = mayHaveLiftedLock || last?.hasLost === true
     await this.#save({ root: `${root}`, atMs: wholeMs(clock.nowMs()), hasLost })
   }
@@ -142,96 +132,24 @@ export class LockAnnouncer {
   }
 
   /**
-   * Compares the locks of `state` with those of the last announced state. Adds the new ones to `terms`, and returns
-   * true if a releasable one may have been lifted.
-   */
-  async #compareLocks(
-    state: OpaqueState,
-    last: Announced | undefined,
-    terms: Terms,
-    options: Abortable,
-  ): Promise<boolean> {
-    const { hooks } = this.#deps
-    const existingNotices = [...this.#set.records.values()].flatMap(({ group }) => group.locks ?? [])
-    const hasReleasable = inForce(existingNotices).some(isReleasableMode)
-
-    try {
-      const before = last && (await hooks.locks.stateAt(CID.parse(last.root), options))
-      if (before) {
-        for await (const lock of hooks.locks.since(before, state, options)) addTerm(terms, lock)
-        if (!hasReleasable) return false
-
-        return await this.#hasLiftedLock(before, state, options)
-      }
-    } catch {
-      // The earlier state is unreadable, usually because it was garbage collected. Continue without it.
-      options.signal?.throwIfAborted()
-    }
-
-    // With nothing to compare with, any releasable lock may have been lifted.
-    await this.#collectAllLocks(state, { existingNotices, last }, terms, options)
-    return hasReleasable
-  }
-
-  /** True if `before` has a releasable lock that `state` lacks. */
-  async #hasLiftedLock(before: OpaqueState, state: OpaqueState, options: Abortable): Promise<boolean> {
-    // With the states swapped, this lists the locks that have gone.
-    for await (const lock of this.#deps.hooks.locks.since(state, before, options)) {
-      if (isReleasableMode(lock)) return true
-    }
-    return false
-  }
-
-  /**
-   * Adds the locks of a state to `terms`, if there is no earlier state to compare with. Skips old locks that a notice
-   * already covers, because announcing them again would restart their period.
-   */
-  async #collectAllLocks(
-    state: OpaqueState,
-    { existingNotices, last }: { existingNotices: readonly Notice[]; last: Announced | undefined },
-    terms: Terms,
-    options: Abortable,
-  ): Promise<void> {
-    const { hooks, clock } = this.#deps
-
-    const longestNotices: Terms = new Map()
-    for (const notice of existingNotices) addTerm(longestNotices, notice)
-
-    // A lock is old if it began well before both the last announcement and the present.
-    const nowMs = clock.nowMs()
-    const referenceMs = last ? Math.min(last.atMs, nowMs) : nowMs
-    const oldBeforeMs = referenceMs - lockTimes.recentMs
-
-    const isOldAndCovered = (lock: StateLock): boolean => {
-      const notice = longestNotices.get(lock.mode)
-      if (lock.mode === 'hold' || !notice) return false
-
-      const coveredUntilMs = notice.untilMs + slackOf(notice.forMs)
-      return startOf(lock) < oldBeforeMs && lock.untilMs <= coveredUntilMs
-    }
-
-    for await (const lock of hooks.locks.since(undefined, state, options)) {
-      if (!isOldAndCovered(lock)) addTerm(terms, lock)
-    }
-  }
-
-  /**
    * True if an existing notice covers the lock. An author relies only on its own notices, whose age it has measured.
    * Another machine's governance or hold notice never counts, since it may have been released.
    */
   #isAnnounced(key: string, { group }: GroupPin, term: Term, isAuthor: boolean): boolean {
-    const current = inForce(group.locks).filter(({ revision }) => revision >= group.revision)
+    const currentNotices = inForce(group.locks).filter(({ revision }) => revision >= group.revision)
 
     const own = this.#ownNotices.get(`${term.mode} ${key}`)
-    const isOwnInForce =
-      own && own.notice.revision >= group.revision && current.some((notice) => outlasts(notice, own.notice))
-    if (isOwnInForce && this.#ownNoticeSuffices(own, term)) return true
+    if (own && own.notice.revision >= group.revision) {
+      // The record must still have this notice, or a later one that locks for at least as long.
+      const isInRecord = currentNotices.some((notice) => outlasts(notice, own.notice))
+      if (isInRecord && this.#ownNoticeSuffices(own, term)) return true
+    }
 
     if (isAuthor || isReleasableMode(term)) return false
-    return current.some((notice) => sufficesByDates(notice, term))
+    return currentNotices.some((notice) => sufficesByDates(notice, term))
   }
 
-  /** Measures the notice's age generously: it includes stops and sleeps that other clocks have not confirmed yet. */
+  /** Whether this process's notice covers a lock. It assumes the greatest age that the notice can have. */
   #ownNoticeSuffices({ notice, sinceMs }: Seen, term: Term): boolean {
     const ageMs = this.#deps.passed.elapsedAtMostMs - sinceMs
     return suffices(notice, ageMs, term)
@@ -241,17 +159,17 @@ export class LockAnnouncer {
     const { groups, local, passed } = this.#deps
     const sinceMs = passed.elapsedMs
 
-    let given: Notice[] = []
+    let issued: Notice[] = []
     // Create the notices from the merged record. It may have notices that this machine has not seen, and a new notice's
     // serial must be higher than all of theirs.
     const change = (merged: GroupPin): GroupPin => {
-      given = terms.map((term) => noticeOf(term, merged.group))
-      return withNotices(merged, given)
+      issued = terms.map((term) => noticeOf(term, merged.group))
+      return withNotices(merged, issued)
     }
 
     this.#set.note(key, await groups.publish(key, pin, { ...options, change }))
-    await local.addNotices(key, given)
-    for (const notice of given) this.#ownNotices.set(`${notice.mode} ${key}`, { notice, sinceMs })
+    await local.addNotices(key, issued)
+    for (const notice of issued) this.#ownNotices.set(`${notice.mode} ${key}`, { notice, sinceMs })
   }
 
   get #lastAnnounced(): Announced | undefined {
