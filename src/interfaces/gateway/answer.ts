@@ -63,6 +63,7 @@ export async function answer(
     address: request.socket.remoteAddress ?? '',
     host: address.host,
     headers,
+    // `/ipfs/` paths need no token, so it is not checked for them.
     hasToken: contentRequest?.kind !== 'ipfs' && hasToken(request, options.token),
   }
   const refusal = refusalOf(requester, options, contentRequest?.kind ?? 'ipfs')
@@ -90,15 +91,17 @@ export async function answer(
 
 /** The URL that the client requested. X-Forwarded headers are trusted only from loopback, in an open network. */
 function addressOf({ url = '', headers, socket }: IncomingMessage, { network }: Listener): Address {
-  // A browser that uses the gateway as a proxy sends an absolute URL.
+  // A browser that uses the gateway as a proxy sends an absolute URL: `http://HOST/PATH` instead of `/PATH`.
   const [, urlHost, urlPath] = /^http:\/\/([^/?]+)(.*)$/s.exec(url) ?? []
+  const isAbsolute = urlHost !== undefined
+
   const isTrusted = network === 'open' && isThisMachine(socket.remoteAddress ?? '')
   const forwarded = (name: string) => (isTrusted ? headers[name]?.toString().split(',', 1)[0]?.trim() : undefined)
 
   return {
     protocol: forwarded('x-forwarded-proto') === 'https' ? 'https' : 'http',
     host: urlHost ?? forwarded('x-forwarded-host') ?? headers.host ?? '',
-    url: urlHost === undefined ? url : urlPath || '/',
+    url: isAbsolute ? urlPath || '/' : url,
   }
 }
 
@@ -109,7 +112,7 @@ async function serve(
   address: Address,
   { request, signal, send }: PendingRequest,
 ): Promise<void> {
-  const { kind, names, format } = asked
+  const { kind, format } = asked
   const isPublic = network === 'open'
 
   const redirect = redirectFor(asked, address)
@@ -120,9 +123,7 @@ async function serve(
     return await send(await recordReply(routing, asked, isPublic, signal))
   }
 
-  // A name of the cluster is resolved as it is. Other paths keep their `/ipfs/` or `/ipns/`.
-  const parts = kind === 'name' ? names : ['', kind, ...names]
-  const ref = parts.join('/')
+  const ref = refOf(asked)
   const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
   const isAnonymous = !hasToken(request, token)
   const options = { signal, patienceMs: gatewayTimes.patienceMs, isAnonymous }
@@ -140,6 +141,12 @@ async function serve(
     // `space` is set for content of a private folder, which browsers must not cache.
     await send(resolved.space ? unstored(reply) : reply)
   })
+}
+
+/** The reference to resolve: `NAME/PATH` for a name of the cluster, otherwise `/ipfs/CID/PATH` or `/ipns/NAME/PATH`. */
+function refOf({ kind, names }: ContentRequest): string {
+  const parts = kind === 'name' ? names : [`/${kind}`, ...names]
+  return parts.join('/')
 }
 
 /** A redirect to the content's own subdomain, or to the canonical spelling of an IPNS name, if either is needed. */
@@ -179,11 +186,10 @@ async function recordReply(
   const etag = `"${name}.${record.sequence}.ipns-record"`
   const representation = { etag, type: mediaTypes['ipns-record'], filename, disposition: 'attachment' as const }
   const freshSeconds = Math.floor(record.ttlMs / 1000)
-  // A record has no path of CIDs, so drop that header.
-  const { 'x-ipfs-roots': _none, ...headers } = headersOf(asked, { way: [] }, representation, {
-    freshSeconds,
-    isPublic,
-  })
+
+  // `way` is the list of CIDs along a path. A record has none, so drop the header that would list them.
+  const contentHeaders = headersOf(asked, { way: [] }, representation, { freshSeconds, isPublic })
+  const { 'x-ipfs-roots': _roots, ...headers } = contentHeaders
   return { status: 200, headers: { ...headers, 'content-length': record.bytes.byteLength }, body: record.bytes }
 }
 

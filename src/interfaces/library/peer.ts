@@ -24,8 +24,8 @@ export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<
   // The operations that the library implements differently from `local`, or that only the library has.
   const peer = exposeAll(local, calls, {
     addAll: (directory: AsyncIterable<MemoryEntry>, options: AddAllOptions) => local.add({ directory }, options),
-    // `isPassing` lets the store reuse a chunk's memory, which is safe because the application gets a copy of each.
-    // With 'rehashed', every block is verified, even one that was verified a moment ago.
+    // `isPassing: 'rehashed'` verifies every block, and lets the store reuse a chunk's memory afterwards. That is safe
+    // because the application gets a copy of each chunk.
     cat: (ref: string, options: CatOptions) => local.cat(ref, { ...options, isPassing: 'rehashed' }),
     dag: { put: local.dag.putValue.bind(local.dag), get: local.dag.getValue.bind(local.dag) },
     blockstore: new Blocks({ store, readable, environment, operations, needOnline, unpinned, peer: local }),
@@ -49,21 +49,22 @@ export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<
   addUndocumented(peer, local, calls)
   Object.defineProperty(peer, 'settings', { enumerable: true, get: () => structuredClone(local.settings) })
 
-  // Every exposed call fails once the peer is closed, but `stop` may be called twice, like `close`.
-  const exposedStop = peer.stop
-  const repeatableStop: Peer['stop'] = (...given) => {
-    if (calls.isClosed) return close().then(stopResult)
-    return exposedStop(...given)
-  }
-
   return Object.assign(peer, {
     identity: () => whileOpen(() => local.identity()),
     ended: local.ended,
-    stop: repeatableStop,
+    stop: repeatable(peer.stop, calls, close),
     close,
     shutDown: close,
     [Symbol.asyncDispose]: close,
   })
+}
+
+/** Every exposed call fails once the peer is closed. This wraps `stop` so that it may be called twice, like `close`. */
+function repeatable(stop: Peer['stop'], calls: Calls, close: () => Promise<void>): Peer['stop'] {
+  return (...given) => {
+    if (calls.isClosed) return close().then(stopResult)
+    return stop(...given)
+  }
 }
 
 const stopResult = (): { pid: number } => ({ pid: process.pid })
@@ -80,6 +81,7 @@ function exposeAll(local: LocalPeer, calls: Calls, overrides: Group): Peer {
     const groupPath = name.slice(0, -1)
     const methodName = name.at(-1)!
 
+    // An override replaces a whole top-level property, such as `dag`.
     const isOverridden = Object.hasOwn(overrides, name[0]!)
     const implementation = groupAt(isOverridden ? overrides : (local as unknown as Group), groupPath)
     const method: Method = (...given) => (implementation[methodName] as Method)(...given)

@@ -15,7 +15,8 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Envelopes } from '../../core/rights.ts'
 import { FolderKey, folderKeyBytes, keyIdIn, sealingBytes } from '../../core/sealed.ts'
 import { counted } from '../../core/units.ts'
-import { getsKeys, kitsAdmitted } from './kits.ts'
+import { getsKeys } from './kits.ts'
+import { admittedSince } from './late-readers.ts'
 import type { Ledger } from './ledger.ts'
 import { ledgerLimits, ledgerTimes } from './limits.ts'
 import { levelIn, readersIn, type State } from './state.ts'
@@ -145,6 +146,7 @@ export class KeyRing {
     const isBehindReaders = lackedKeys.some(([, holders]) => readers.some((reader) => holders.has(reader)))
     if (isBehindReaders) return new Set()
 
+    // No current reader has any of the lacking keys.
     return new Set(lackedKeys.map(([keyId]) => keyId))
   }
 
@@ -206,60 +208,6 @@ export function recipientsIn(state: State, folder: string): PeerId[] {
   }
 
   return [...recipients]
-}
-
-/**
- * The machines and kits that may have a key although no statement here says so: those that became readers without the
- * key's creator knowing. For example, A creates a key while B grants C access, and B then sends C that key. If C is
- * revoked before B's statement about the key arrives here, the key must still count as known to C.
- */
-function admittedSince(statements: readonly Statement[], folder: string, keyId: string): Set<PeerId> {
-  const creation = statements.find(
-    ({ content }) => content.kind === 'keys' && content.folder === folder && content.ids.includes(keyId),
-  )
-  const knownToCreator = ancestorsOf(creation, statements)
-  const readers = readersOverTime(statements, folder, knownToCreator)
-  const kits = kitsAdmitted(statements, knownToCreator, readers)
-
-  return readers.since.union(kits)
-}
-
-interface ReadersOverTime {
-  /** The folder's creator, and every machine that was ever granted access to it. */
-  ever: Set<PeerId>
-  /** The machines that were ever granted access, and have a grant or a promotion that is not among `knownIds`. */
-  since: Set<PeerId>
-}
-
-function readersOverTime(
-  statements: readonly Statement[],
-  folder: string,
-  knownIds: ReadonlySet<string>,
-): ReadersOverTime {
-  const everGranted = new Set<PeerId>()
-  const newlyGrantedOrPromoted = new Set<PeerId>()
-  for (const { id, content } of statements) {
-    const isGrant = content.kind === 'access' && content.folder === folder && ['write', 'read'].includes(content.level)
-    const isPromotion = content.kind === 'role' && ['admin', 'member'].includes(content.standing)
-
-    if (isGrant) everGranted.add(content.peer)
-    if ((isGrant || isPromotion) && !knownIds.has(id)) newlyGrantedOrPromoted.add(content.peer)
-  }
-
-  // A folder's ID is derived from the statement that created it.
-  const creations = statements.filter((statement) => folderIdOf(statement) === folder)
-  const creators = new Set(creations.map(({ author }) => author))
-  return { ever: everGranted.union(creators), since: newlyGrantedOrPromoted.intersection(everGranted) }
-}
-
-/** The IDs of the statements that `statement` builds on. In `statements`, parents come first. */
-function ancestorsOf(statement: Statement | undefined, statements: readonly Statement[]): Set<string> {
-  const ancestors = new Set(statement?.parents)
-  for (const { id, parents } of statements.toReversed()) {
-    if (!ancestors.has(id)) continue
-    for (const parent of parents) ancestors.add(parent)
-  }
-  return ancestors
 }
 
 export interface FolderKeysDeps {
@@ -372,6 +320,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
       // Recipients that lack the same keys share a statement.
       const groups = Map.groupBy(recipients, (peer) => idsOf(this.#lackedBy(peer, folder)).join())
       for (const peers of groups.values()) {
+        // Nothing is sent if no key is lacking.
         await this.#send(folder, this.#lackedBy(peers[0]!, folder), peers)
       }
     })

@@ -3,38 +3,18 @@
 // refused.
 
 import { isAbsolute } from 'node:path'
-import type { PeerEvent } from '../../api/events.ts'
-import type { FolderInfo, ListedFolder } from '../../api/folders.ts'
 import { listOperations, type Operation } from '../../api/operation.ts'
 import { operations, type Peer } from '../../api/operations.ts'
-import type { Match } from '../../api/overview.ts'
-import type { Status } from '../../api/peer.ts'
 import { abortable } from '../../base/abort.ts'
-import { codeOf } from '../../base/errors.ts'
 import { abandoned } from '../../base/failures.ts'
-import type { Log } from '../../base/log.ts'
-import { folderName } from '../../core/input/names.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
-import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { typedIdOf } from '../../folders/registry/namesakes.ts'
-import type { Grant } from '../access-keys/record.ts'
-import { covers, type Use } from '../buckets/folders.ts'
 import { NodeError } from '../home/errors.ts'
-import { version } from '../home/version.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
-import { finder, matchesInFolder } from '../operations/overview/search.ts'
-import { folderRules, type Rule, shownStatus } from './allowlist.ts'
+import { folderRules, type Rule } from './allowlist.ts'
+import { type Access, openFolder } from './device-access.ts'
 import { deviceError } from './errors.ts'
-
-type Args = Record<string, unknown>
-
-interface Access {
-  peer: LocalPeer
-  grant: Grant
-  log: Log
-  /** Aborts when the device is revoked. */
-  signal: AbortSignal
-}
+import { type Args, filteredOperations } from './filtered-operations.ts'
 
 interface Method {
   /** Where the method is in `Peer`, such as `['folders', 'read']`. */
@@ -47,17 +27,6 @@ interface NamedArguments {
   options: Args
   /** The options, and the positional arguments by their names: `{ offset: 5, name: 'photos', path: 'a.jpg' }`. */
   args: Args
-}
-
-type Handler = (access: Access, args: Args) => AsyncIterable<unknown>
-
-/** Operations that are not about one folder, with the arguments that they accept. */
-const filteredOperations: Readonly<Record<string, { args: readonly string[]; run: Handler }>> = {
-  status: { args: [], run: status },
-  events: { args: ['since'], run: events },
-  search: { args: ['words', 'most'], run: search },
-  'folder/ls': { args: ['partial'], run: list },
-  'folder/status': { args: ['name'], run: statuses },
 }
 
 const allOperations = listOperations(operations)
@@ -75,19 +44,26 @@ export function notForDevices(what: string): NodeError {
 export function devicePeer(access: Access): Peer {
   const methods: Args = {}
   for (const { name: methodPath, operation } of allOperations) {
-    let group = methods
-    for (const key of methodPath.slice(0, -1)) {
-      group[key] ??= {}
-      group = group[key] as Args
-    }
+    const group = createGroupAt(methods, methodPath.slice(0, -1))
+    const methodName = methodPath.at(-1)!
 
-    group[methodPath.at(-1)!] = (...callArgs: unknown[]) => {
+    group[methodName] = (...callArgs: unknown[]) => {
       const results = perform(access, { methodPath, operation }, callArgs)
       return operation.gives === 'one' ? Array.fromAsync(results).then(([result]) => result) : results
     }
   }
 
   return methods as unknown as Peer
+}
+
+/** The nested object at a path such as `['folders']`. Missing objects are created. */
+function createGroupAt(root: Args, path: readonly string[]): Args {
+  let group = root
+  for (const key of path) {
+    group[key] ??= {}
+    group = group[key] as Args
+  }
+  return group
 }
 
 /** Checks and runs one operation for a device. */
@@ -172,26 +148,6 @@ function requireRelative({ name: _name, ...args }: Args): void {
     throw new NodeError('REQUEST_INVALID', 'a path in a folder starts at its top, without a leading slash')
 }
 
-/** Opens a folder if the device's grant allows it. The refusal does not reveal whether the folder exists. */
-async function openFolder({ peer, grant, signal }: Access, name: unknown, use: Use): Promise<OpenFolder> {
-  const denied = new NodeError('ACCESS_DENIED', `this device has no access to a folder '${name}'`)
-
-  // Accept only a bare folder name. Operations also resolve `./name/` and a folder's directory, so they could otherwise
-  // use a different folder than the one checked here.
-  if (typeof name !== 'string' || isAbsolute(name) || folderName(name) !== name) throw denied
-
-  return await peer.served.run({ signal }, async (signal) => {
-    const folder = await peer.served.open(grant, name, 'read', { signal }).catch((error: unknown) => {
-      const revealsFolder = ['ROLE_REFUSED', 'FOLDER_EXISTS', 'FOLDER_UNKNOWN'].includes(codeOf(error) ?? '')
-      throw revealsFolder ? denied : error
-    })
-    if (use === 'read') return folder
-
-    if (grant.isReadOnly) throw new NodeError('ACCESS_DENIED', 'this device is paired read-only')
-    return await peer.served.open(grant, name, 'write', { signal })
-  })
-}
-
 /** Yields an upload's bytes, and throws as soon as `signal` aborts, even while waiting for the next ones. */
 async function* untilAborted(content: unknown, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   const pieces = (content as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]()
@@ -204,68 +160,4 @@ async function* untilAborted(content: unknown, signal: AbortSignal): AsyncGenera
   } finally {
     pieces.return?.().catch(abandoned)
   }
-}
-
-async function* status({ peer }: Access): AsyncGenerator<Pick<Status, 'name' | 'version'>> {
-  yield { name: peer.settings.name, version }
-}
-
-async function* list({ peer, grant, signal }: Access, { partial }: Args): AsyncGenerator<ListedFolder> {
-  const all = peer.folders.list({ partial: partial === true, signal })
-  for await (const { name, id, files, size, private: isPrivate } of all) {
-    const isCovered = isPrivate ? covers(grant, id!) : await peer.served.coversPlain(grant, name, { signal })
-    if (isCovered) yield { name, path: null, files, size, private: isPrivate }
-  }
-}
-
-async function* statuses(access: Access, { name }: Args): AsyncGenerator<FolderInfo> {
-  if (name !== undefined) await openFolder(access, name, 'read')
-  const all = await Array.fromAsync(access.peer.folders.status(name as string | undefined, { signal: access.signal }))
-  yield* ownStatuses(access, all)
-}
-
-function ownStatuses({ peer, grant }: Access, all: FolderInfo[]): FolderInfo[] {
-  return all.filter((folder) => peer.served.coversOpen(grant, folder)).map(shownStatus)
-}
-
-/** Yields every `status` event, as a sign of life, and a `folders` event only if the device's folders have changed. */
-async function* events(access: Access): AsyncGenerator<Pick<PeerEvent, 'id' | 'topic'> & { value: unknown }> {
-  let lastSentText = ''
-  for await (const event of access.peer.events({ signal: access.signal })) {
-    if (event.topic === 'status') {
-      for await (const value of status(access)) yield { id: '', topic: 'status', value }
-    }
-    if (event.topic !== 'folders') continue
-
-    const value = ownStatuses(access, event.value)
-    const text = JSON.stringify(value)
-    if (text !== lastSentText) yield { id: '', topic: 'folders', value }
-    lastSentText = text
-  }
-}
-
-async function* search(access: Access, { words, most = 200 }: Args): AsyncGenerator<Match> {
-  const { peer, grant } = access
-  const matches = finder(String(words))
-
-  yield* await peer.served.run(access, async (signal) => {
-    const found: Match[] = []
-    for (const name of await peer.served.names(grant, { signal })) {
-      // Only an abort fails the search. Of a folder that cannot be opened, just the name is searched.
-      const folder = await openFolder(access, name, 'read').catch(() => signal.throwIfAborted())
-      const shared = folder?.state
-      const top = shared?.state.top
-
-      if (matches(name))
-        found.push({ kind: 'folder', name, ref: name, folder: name, path: '', size: top?.bytes ?? null })
-      if (!shared || !top) continue
-
-      for await (const match of matchesInFolder(shared.reader, { name, root: top.unixfsRoot }, matches, { signal })) {
-        found.push(match)
-        if (found.length >= Number(most)) return found.slice(0, Number(most))
-      }
-    }
-
-    return found.slice(0, Number(most))
-  })
 }

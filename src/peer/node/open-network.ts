@@ -46,7 +46,7 @@ export const withheldContent: Trouble = {
 /** Throws CONFIG_INVALID if this home directory may not run in the open network. Changes nothing. */
 export async function requireMayBeOpen(deps: NetworkDeps): Promise<void> {
   const obstacle = obstacleIn(deps.store)
-  if (!obstacle || (await isAlreadyOpen(deps))) return
+  if (!obstacle || (await hasSwitchedAlready(deps))) return
 
   throw new NodeError(
     'CONFIG_INVALID',
@@ -61,6 +61,7 @@ export async function enterNetwork(deps: NetworkDeps, network: Config['network']
   const withholds = isOpen && obstacleIn(store) !== undefined
 
   if (withholds) {
+    // This throws, except for a home directory that an earlier release has already switched.
     await requireMayBeOpen(deps)
     log.warn(sentenceOfTrouble(withheldContent))
 
@@ -70,7 +71,7 @@ export async function enterNetwork(deps: NetworkDeps, network: Config['network']
 
   // Clear the DHT's rows on a switch to the open network. Both networks use the same rows, so even a hub, which has no
   // content, would otherwise pass on its cluster's CIDs.
-  const clearsDht = withholds || (isOpen && !(await wasOpen(deps)))
+  const clearsDht = withholds || (isOpen && !(await wasLastRunOpen(deps)))
   if (clearsDht) {
     for (const prefix of dhtPrefixes) await withReserve(home, () => clearTable(prefixed(store.table('libp2p'), prefix)))
   }
@@ -87,8 +88,8 @@ export async function enterNetwork(deps: NetworkDeps, network: Config['network']
 export function withFormerMembers(store: Stored, change: Change): Change {
   if (!knowsOthers(store)) return change
 
-  // One row with an arbitrary key, and the byte 1 in base64 as its value.
-  const markerRows: [string, string][] = [['any', 'AQ==']]
+  // Only the presence of a row matters, so its key and value are arbitrary.
+  const markerRows: [string, string][] = [['any', Buffer.of(1).toString('base64')]]
   return { ...change, tables: { ...change.tables, [formerMembersTable]: markerRows } }
 }
 
@@ -109,7 +110,8 @@ function obstacleIn(store: Stored): string | undefined {
 function hasHadMembers(store: Stored): boolean {
   if (knowsOthers(store) || hasRows(store.table(formerMembersTable))) return true
 
-  // Of a cluster that this machine left before 0.6.0, only the log of copies remains.
+  // Of a cluster that this machine left before 0.6.0, only the log of copies remains. It shows other members if
+  // it names more than one machine, or if this machine gave up a copy because others had proven theirs.
   const entries = store.pins.log.entries()
   const holders = entries.flatMap(({ holder, provers }) => (holder ? [holder, ...provers] : provers))
   const hasHandedOff = entries.some(({ event, reason }) => event === 'copy' && reason === 'proven')
@@ -122,6 +124,7 @@ function hasFolders(store: Stored): boolean {
   if ([openRows, closedRows, withdrawnFolders].some((rowsOf) => rowsOf(folders).length > 0)) return true
   if (locallyDefined(store.table(clusterTables.records)).length > 0) return true
 
+  // The records of private folders are stored in the members' table, below `vaultPrefix`.
   const privateDefinitions = `${vaultPrefix}records/${indexRow('folder/')}`
   if (hasRows(prefixed(store.table(clusterTables.members), privateDefinitions))) return true
 
@@ -137,15 +140,15 @@ function isFolderRoot(name: string): boolean {
 }
 
 /** Whether this home directory has run in the open network, or an earlier release has saved that setting. */
-async function isAlreadyOpen(deps: NetworkDeps): Promise<boolean> {
-  if (await wasOpen(deps)) return true
+async function hasSwitchedAlready(deps: NetworkDeps): Promise<boolean> {
+  if (await wasLastRunOpen(deps)) return true
   if (notedNetwork(deps.store)) return false
 
   return (await readSettings(deps.home)).network === 'open'
 }
 
 /** Whether the last run was in the open network, also by a flag that was not saved. */
-async function wasOpen({ home, store }: NetworkDeps): Promise<boolean> {
+async function wasLastRunOpen({ home, store }: NetworkDeps): Promise<boolean> {
   if (notedNetwork(store) === 'open') return true
 
   const identity = await home.readSecret('identity.key')

@@ -23,6 +23,8 @@ interface Write {
 
 const bucketName = 'bucket'
 const keys = ['a', 'a/b']
+/** Two of three objects are small. */
+const objectSizes = [300, 300, 35_000]
 const refusal = new Error('the precondition failed')
 const checkers = {
   durable: 'acknowledged objects are on a majority',
@@ -106,23 +108,32 @@ export class BucketWorkload implements Workload {
   }
 
   /** Writes through `peer`, and then reads the key through another member. */
-  async #write(peer: Peer, { key, expected, written = `o${++this.#writeCount}` }: Write): Promise<void> {
+  async #write(peer: Peer, write: Write): Promise<void> {
+    const { key, expected } = write
+    const written = write.written ?? this.#newValue()
+
+    // For the linearizability check, a conditional write that succeeds has `found` the value that it expected.
     const { history, random, ledger } = this.#stage
     const request: Request = { key, found: expected, written, peer: peer.name, startMs: history.nowMs, endMs: Infinity }
 
     const condition = expected === undefined ? '' : ` if it is ${expected}`
-    const send = this.#sender(peer, request, written)
-    const isDone = await this.#use(peer, `sets the object ${key} to ${written}${condition}`, 'write', send)
+    const send = this.#writingWork(peer, request, written)
+    const isDone = await this.#runOnBucket(peer, `sets the object ${key} to ${written}${condition}`, 'write', send)
 
     const others = ledger.members().filter((other) => other !== peer && other.run?.program && !other.run.clock.asleep)
     if (isDone && others.length > 0) await this.#read(pick(random, others), key)
   }
 
+  #newValue(): string {
+    this.#writeCount++
+    return `o${this.#writeCount}`
+  }
+
   /** Returns the work that sends a write to the bucket, and logs its outcome in `request`. */
-  #sender(peer: Peer, request: Request, written: string): BucketWork {
+  #writingWork(peer: Peer, request: Request, written: string): BucketWork {
     const { history, random } = this.#stage
     const { key, found: expected } = request
-    const bytes = Buffer.from(`${written} `.padEnd(pick(random, [300, 300, 35_000]), '.'))
+    const bytes = Buffer.from(`${written} `.padEnd(pick(random, objectSizes), '.'))
     const check = (current: ObjectInfo | undefined): void => {
       if (expected !== undefined && valueIn(current) !== expected) throw refusal
     }
@@ -177,7 +188,9 @@ export class BucketWorkload implements Workload {
     const majority = Math.floor(target / 2) + 1
 
     ledger.update()
-    const copies = new Set([...ledger.holdersOf(object.cid), ...ledger.losersOf(object.cid)]).size
+    const holders = ledger.holdersOf(object.cid)
+    const formerHolders = ledger.losersOf(object.cid)
+    const copies = new Set([...holders, ...formerHolders]).size
     judged.check(checkers.durable, copies >= majority, `${valueIn(object)} was acknowledged with only ${copies} copies`)
   }
 
@@ -188,7 +201,7 @@ export class BucketWorkload implements Workload {
     const what = key ? `gets the object ${key}` : 'lists the bucket'
     const keysRead = key ? [key] : keys
 
-    return this.#use(peer, what, 'read', async (bucket, { served }, options) => {
+    return this.#runOnBucket(peer, what, 'read', async (bucket, { served }, options) => {
       const query = { prefix: '', delimiter: '', after: '', limit: keys.length }
       const objects = key ? [(await bucket.head(key)) as ObjectInfo | undefined] : (await bucket.list(query)).items
       for (const readKey of keysRead) {
@@ -207,7 +220,7 @@ export class BucketWorkload implements Workload {
   }
 
   /** Opens the bucket on `peer` and runs `work`, as one operation of the history. Returns true on success. */
-  #use(peer: Peer, what: string, use: Use, work: BucketWork): Promise<boolean> {
+  #runOnBucket(peer: Peer, what: string, use: Use, work: BucketWork): Promise<boolean> {
     return this.#stage.users.run(peer, what, (program) =>
       onBucket(program, { bucket: bucketName, use }, (bucket, options) => work(bucket, program.peer, options)),
     )

@@ -14,9 +14,9 @@ import type { Components, Ports } from '../../../peer/node/assemble.ts'
 import { mayFailUnderFaults } from '../expected-failure.ts'
 import { overriding } from '../overriding.ts'
 
-/** Replaces dependencies of the pins component. */
+/** Takes the real dependencies of the pins component, and returns faulty ones. */
 type PinsBug = NonNullable<Ports['spoil']>
-type Deps = ReturnType<PinsBug>
+type PinsDeps = ReturnType<PinsBug>
 /** Modifies or wraps a peer's components. */
 type ComponentsBug = (real: Components) => Components
 
@@ -31,13 +31,20 @@ const ofPool = {
   // A holder leaves out one of several blocks that it fetches for a group, and an audit may miss that.
   'skips-a-block': (real) =>
     withSessions(real, (session) => ({
-      fetchAll: (roots, options) => session.fetchAll(roots.length > 2 ? roots.slice(1) : roots, options),
+      fetchAll(roots, options) {
+        const hasSeveral = roots.length > 2
+        return session.fetchAll(hasSeveral ? roots.slice(1) : roots, options)
+      },
     })),
   // The machine that creates a group releases all but the manifest before any holder has proven a copy.
   'drops-own-writes': (real) =>
     withEdits(real, (edit) => (`${edit.name}`.startsWith('manifest/') ? { ...edit, metadataOnly: true } : edit)),
   // The store's garbage collection roots are never removed or reduced to metadata, so no content is released.
-  'never-releases': (real) => withEdits(real, (edit) => (edit.root ? { ...edit, metadataOnly: false } : [])),
+  'never-releases': (real) =>
+    withEdits(real, (edit) => {
+      const isRemoval = !edit.root
+      return isRemoval ? undefined : { ...edit, metadataOnly: false }
+    }),
   // A holder does not count its existing copies against its capacity.
   'ignores-capacity': (real) => ({ ...real, store: overriding(real.store, { heldBytes: 0 }) }),
 } satisfies Record<string, PinsBug>
@@ -51,16 +58,17 @@ const ofPins = {
         await session.get(cid, options)
       },
     })),
-  // A coordinator receives `held` when a member responds `fetching`. The patterns are length-prefixed CBOR strings.
+  // A coordinator receives `held` when a member responds `fetching`.
   'trims-too-soon': (real) => ({
     ...real,
     async openCalls(options) {
       const calls = await real.openCalls(options)
-      const spoil = (answer: Uint8Array): Uint8Array => {
+      const falsify = (answer: Uint8Array): Uint8Array => {
         const text = Buffer.from(answer).toString('latin1')
+        // In CBOR, a short string begins with the byte 0x60 plus its length.
         return Buffer.from(text.replaceAll('\x68fetching', '\x64held'), 'latin1')
       }
-      return overriding(calls, { call: async (...given) => spoil(await calls.call(...given)) })
+      return overriding(calls, { call: async (...given) => falsify(await calls.call(...given)) })
     },
   }),
   // A partitioned coordinator considers every member alive.
@@ -174,7 +182,6 @@ const ofClaims = {
   },
 } satisfies Record<string, Partial<Bug>>
 
-export const claimBugs = Object.keys(ofClaims) as BugName[]
 export type BugName =
   | keyof typeof ofClaims
   | keyof typeof ofHistory
@@ -182,6 +189,8 @@ export type BugName =
   | keyof typeof ofPins
   | keyof typeof ofRights
   | keyof typeof ofCommits
+
+export const claimBugs = Object.keys(ofClaims) as BugName[]
 export const pinBugs = Object.keys(ofPins) as BugName[]
 export const poolBugs = Object.keys(ofPool) as BugName[]
 export const rightsBugs = Object.keys(ofRights) as BugName[]
@@ -210,18 +219,21 @@ function withWriters(state: State): State {
 }
 
 /** Overrides methods of every fetch session. */
-function withSessions(real: Deps, spoil: (session: FetchSession) => Partial<FetchSession>): Deps {
-  const session: Deps['fetcher']['session'] = (...given) => {
+function withSessions(real: PinsDeps, overridesOf: (session: FetchSession) => Partial<FetchSession>): PinsDeps {
+  const session: PinsDeps['fetcher']['session'] = (...given) => {
     const opened = real.fetcher.session(...given)
-    return overriding(opened, spoil(opened))
+    return overriding(opened, overridesOf(opened))
   }
   return { ...real, fetcher: { session } }
 }
 
-/** Rewrites every edit of the garbage collection roots. `spoil` drops an edit by returning `[]`. */
-function withEdits(real: Deps, spoil: (edit: RootEdit) => RootEdit | []): Deps {
+/** Rewrites every edit of the garbage collection roots. `rewrite` drops an edit by returning undefined. */
+function withEdits(real: PinsDeps, rewrite: (edit: RootEdit) => RootEdit | undefined): PinsDeps {
   const pins = new RootsView(real.store.pins, {})
-  pins.change = (change) => real.store.pins.change({ ...change, edits: change.edits.flatMap(spoil) })
+  pins.change = (change) => {
+    const edits = change.edits.map(rewrite).filter((edit) => edit !== undefined)
+    return real.store.pins.change({ ...change, edits })
+  }
   pins.guard = (guard) => real.store.pins.guard(guard)
   return { ...real, store: overriding(real.store, { pins }) }
 }

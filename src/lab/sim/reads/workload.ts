@@ -80,21 +80,31 @@ export class ReadsWorkload implements Workload {
     }
   }
 
-  /** Sets a new name. Reads must find it once `copies` members have it, among them a majority of its owners. */
+  /** The simulated users work from the first step until the faults end. */
+  get #areFaultsActive(): boolean {
+    return this.#stage.users.isWorking
+  }
+
+  /** Sets a new name. Reads must find it once `copies` members have it, most of them its owners. */
   async #write(peer: Peer): Promise<void> {
     const name = `n${++this.#writeCount}`
     await this.#stage.users.run(peer, `sets the name ${name}`, async ({ components, peer: { settings } }) => {
       const { acks, from } = await components.records.put(`name/${name}`, Buffer.from(name), { w: 'all' })
-      if (acks < settings.copies || from.owners.length <= acks / 2) return
+      if (acks < settings.copies) return
+
+      const isMostlyOnOwners = from.owners.length > acks / 2
+      if (!isMostlyOnOwners) return
 
       this.#names.push(name)
-      if (this.#stage.users.isWorking) this.#recentHolders.set(name, [...from.owners, ...from.standIns])
+      if (this.#areFaultsActive) this.#recentHolders.set(name, [...from.owners, ...from.standIns])
     })
   }
 
   #read(peer: Peer, { what, expected, ask }: Question, judged: Judged): Promise<boolean> {
     return this.#stage.users.call(peer, what, async (local, options) => {
       const { components } = programOf(peer)
+
+      // `#mayMiss` can change during the read, so an item is required only if it is so both before and after.
       const requiredItems = expected.filter((item) => !this.#mayMiss(components, item))
       const answer = await ask(local, options).catch((error: unknown) => {
         const claimsAbsence = describeError(error).http === 404
@@ -114,9 +124,13 @@ export class ReadsWorkload implements Workload {
    */
   #mayMiss({ records, members }: Components, name: string): boolean {
     const holders = this.#recentHolders.get(name)
-    if (!holders || !this.#stage.users.isWorking) return false
+    if (!holders || !this.#areFaultsActive) return false
 
-    return records.ownsAll() || holders.some((peer) => (members.member(peer)?.state ?? 'left') === 'left')
+    const isUnknownOrLeft = (peer: PeerId): boolean => {
+      const member = members.member(peer)
+      return !member || member.state === 'left'
+    }
+    return records.ownsAll() || holders.some(isUnknownOrLeft)
   }
 
   #questions(): Question[] {

@@ -1,6 +1,6 @@
 // Keeps reservations at a few relays while this peer cannot be dialed. A "reservation" is a relay's promise to pass
 // connections on to this peer. The worker renews each before it expires, and replaces relays that disconnect or refuse,
-// each relay with a backoff of its own. The addresses and times that a relay claims are accepted within limits.
+// each relay with a backoff of its own. reservation-request.ts makes the requests and checks the answers.
 //
 // Strangers' relays limit the data and duration of a connection. A "content relay" is one that the user has chosen and
 // that has no such limits. Relays are chosen in this order:
@@ -9,7 +9,6 @@
 // 3. Relays in the local network, if places remain. They are replaced when public ones become available.
 
 import type { Connection } from '@libp2p/interface'
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import { backOffMs, withJitter } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -18,19 +17,14 @@ import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
 import type { Random } from '../../../base/random.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
-import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
-import { bareAddress, isLocalAddress, peerOfAddress, relayOfAddress } from '../addresses.ts'
+import { isLocalAddress } from '../addresses.ts'
 import { NetError } from '../errors.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 import { remotePeerOf } from '../peer-id.ts'
-import { isWebSocket } from '../websocket/address.ts'
-import { circuitStream } from './message-stream.ts'
-import { circuitStatus, hopProtocol, hopTypes, type ReservationReply, statusName } from './messages.ts'
+import { acceptReservation, type Grant } from './reservation-request.ts'
 import type { Reservation } from './transport.ts'
-
-type Grant = ReservationReply & { isLimited?: boolean }
 
 export interface ReservationsDeps {
   /** Current reservations, by relay. Relayed connections are accepted only from these relays. */
@@ -67,7 +61,7 @@ interface Candidate {
 
 interface Refusal {
   failures: number
-  dueMs: number
+  retryAtMs: number
   why: string
 }
 
@@ -155,6 +149,7 @@ export class Reservations extends WakeableWorker {
     const { reservations, isChosen, isNeeded } = this.#deps
     const bridges = this.#deps.bridges?.() ?? []
 
+    // A bridge is always wanted, and a relay that the user has chosen only while this peer needs a relay.
     const isPreferred = ({ peer }: Candidate) => bridges.includes(peer) || (isNeeded() && isChosen?.(peer))
     const { preferred = [], others = [] } = Object.groupBy(this.#candidates(nowMs), (candidate) =>
       isPreferred(candidate) ? 'preferred' : 'others',
@@ -213,7 +208,7 @@ export class Reservations extends WakeableWorker {
     for (const [peer, { remoteAddr }] of connections) {
       if (!isRelay(peer) || reservations.has(peer)) continue
 
-      const retryMs = this.#refusals.get(peer)?.dueMs ?? 0
+      const retryMs = this.#refusals.get(peer)?.retryAtMs ?? 0
       if (retryMs <= nowMs) candidates.push({ peer, isLocal: isLocalAddress(remoteAddr), sortKey: random.unit() })
     }
 
@@ -273,116 +268,17 @@ export class Reservations extends WakeableWorker {
 
     const failures = (this.#refusals.get(relay)?.failures ?? 0) + 1
     const retry = { firstMs: networkTimes.relayRetryFirstMs, mostMs: networkTimes.relayRetryMostMs }
-    const dueMs = clock.monotonicMs() + withJitter(backOffMs(failures, retry), random)
+    const retryAtMs = clock.monotonicMs() + withJitter(backOffMs(failures, retry), random)
 
-    this.#refusals.set(relay, { failures, dueMs, why })
+    this.#refusals.set(relay, { failures, retryAtMs, why })
     this.#lastFailure = why
 
     const reservation = reservations.get(relay)
-    if (reservation) reservation.renewMs = dueMs
+    if (reservation) reservation.renewMs = retryAtMs
   }
 
   #drop(relay: PeerId): void {
     this.#deps.reservations.delete(relay)
     this.#deps.onChange()
-  }
-}
-
-/** Requests a reservation on a direct connection. Throws CIRCUIT_FAILED and what libp2p throws. */
-export async function requestReservation(connection: Connection, signal: AbortSignal): Promise<Grant> {
-  const stream = await connection.newStream([hopProtocol], { signal, maxOutboundStreams: limits.circuitsMax })
-
-  try {
-    const hop = circuitStream(stream, 'hop')
-    await hop.write({ type: hopTypes.reserve }, { signal })
-
-    const { status, reservation, limits: circuitLimits } = await hop.read({ signal })
-    if (status !== circuitStatus.ok) throw new NetError('CIRCUIT_FAILED', statusName(status), { retryable: true })
-    if (!reservation) throw new NetError('CIRCUIT_FAILED', 'it granted a reservation but sent no details')
-
-    await stream.close({ signal })
-    return { ...reservation, isLimited: circuitLimits !== undefined }
-  } catch (error) {
-    stream.abort(error as Error)
-    throw error
-  }
-}
-
-/** Checks what a relay granted. Throws CIRCUIT_FAILED if it expires too soon or names no usable address. */
-export function acceptReservation(
-  { expires, addresses, isLimited = false }: Grant,
-  {
-    relay,
-    connection,
-    clock,
-  }: { relay: PeerId; connection: Pick<Connection, 'id' | 'remoteAddr' | 'direction'>; clock: Clock },
-): Reservation {
-  const lifeMs = Math.min(expires * 1000 - clock.nowMs(), networkTimes.reservationMostMs)
-  if (lifeMs <= 0) throw new NetError('CIRCUIT_FAILED', 'its reservation has already expired; is its clock right?')
-  if (lifeMs < networkTimes.reservationLeastMs)
-    throw new NetError('CIRCUIT_FAILED', 'the reservation that it granted is too short')
-
-  const usableAddresses = relayAddresses(addresses, { relay, connection })
-  if (usableAddresses.length === 0)
-    throw new NetError('CIRCUIT_FAILED', 'it named no address at which it could be reached')
-
-  const nowMs = clock.monotonicMs()
-  // Renew halfway, which leaves time for retries if the relay is briefly unavailable.
-  const renewMs = nowMs + lifeMs / 2
-  return { relay, connection: connection.id, addresses: usableAddresses, renewMs, endMs: nowMs + lifeMs, isLimited }
-}
-
-/**
- * The relay's addresses to announce: the one that this peer dialed, and those that the relay claims. A claimed address
- * is dropped if it names another peer, leads through another relay, or is private although we reached the relay at a
- * public one. Overlong addresses are dropped too: they would make our announcements so large that others reject them.
- */
-function relayAddresses(
-  claimed: Uint8Array[],
-  { relay, connection }: { relay: PeerId; connection: Pick<Connection, 'remoteAddr' | 'direction'> },
-): Multiaddr[] {
-  const connected = multiaddr(`${bareAddress(connection.remoteAddr)}/p2p/${relay}`)
-  const isRelayLocal = isLocalAddress(connected)
-
-  const found = new Map<string, Multiaddr>()
-  if (connection.direction === 'outbound') found.set(connected.toString(), connected)
-  for (const bytes of claimed) {
-    const address = usableAddress(bytes, { relay, isRelayLocal })
-    if (address) found.set(address.toString(), address)
-  }
-
-  // The address of this connection comes first, then public ones.
-  const rank = (address: Multiaddr): number => {
-    if (address.equals(connected)) return 0
-    return isLocalAddress(address) ? 2 : 1
-  }
-  const sorted = [...found.values()].sort((a, b) => rank(a) - rank(b))
-
-  // Keep one of each kind: browsers can dial only WebSocket, and earlier potluck versions only TCP.
-  const byKind = Map.groupBy(sorted, isWebSocket)
-  const firstOfEachKind = Array.from(byKind.values(), ([first]) => first!)
-  return [...new Set([...firstOfEachKind, ...sorted])].slice(0, networkLimits.relayAddressesMax)
-}
-
-/** An address that a relay claims, with the relay's `/p2p/` tail. Undefined if it is invalid or to be dropped. */
-function usableAddress(
-  bytes: Uint8Array,
-  { relay, isRelayLocal }: { relay: PeerId; isRelayLocal: boolean },
-): Multiaddr | undefined {
-  try {
-    const address = multiaddr(bytes)
-
-    const named = peerOfAddress(address)
-    if (named !== undefined && named !== relay) return undefined
-    if (relayOfAddress(address) !== undefined) return undefined
-
-    const isTcp = address.getComponents().some(({ name }) => name === 'tcp')
-    if (!isTcp) return undefined
-    if (isLocalAddress(address) && !isRelayLocal) return undefined
-
-    const fullAddress = multiaddr(`${bareAddress(address)}/p2p/${relay}`)
-    return fullAddress.toString().length <= limits.addressCharactersMax ? fullAddress : undefined
-  } catch {
-    return undefined
   }
 }

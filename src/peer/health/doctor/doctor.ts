@@ -7,41 +7,29 @@ import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import type { WorkerStatus } from '../../../base/worker.ts'
 import type { DiskSpace } from '../../../content/store/disk-space.ts'
-import type { Member, Trouble } from '../../../core/member.ts'
+import type { Member } from '../../../core/member.ts'
 import { counted, formatSize, formatTime, givenSize } from '../../../core/units.ts'
-import type { Reach } from '../../../network/p2p/reach/verdict.ts'
 import type { Findability } from '../../../network/routing/announcer.ts'
-import type { HubState } from '../../../network/routing/hub-index.ts'
-import { publicBootstrapAddresses, publicBootstrapHint } from '../../home/bootstrap.ts'
 import { problemOfVerdict, safetyOf } from '../findings/verdict.ts'
 import { healthLimits, healthTimes } from '../limits.ts'
 import { freeText } from '../problems/list.ts'
 import type { Problem } from '../problems/problem.ts'
-import { failedCheck, passedCheck, type SafetyFacts } from '../safety.ts'
+import { failedCheck, passedCheck } from '../safety.ts'
+import { absentHubCheck, type NetworkFacts, networkChecks } from './network-checks.ts'
 
 /** The facts that are available only while a peer is running. */
-export interface OnlineFacts extends SafetyFacts {
-  reach: Reach
+export interface OnlineFacts extends NetworkFacts {
   /** How far the clocks of other peers are ahead of ours; empty if none has reported its time. */
   clocksAheadMs: readonly number[]
   members: readonly Pick<Member, 'peer' | 'state' | 'liveness' | 'zone' | 'trouble'>[]
   self: string
   membership: string
-  /** Whether this peer is in the open network. */
-  isOpen?: boolean
-  connections: number
-  /** Bootstrap addresses that do not answer. */
-  unreached: readonly string[]
-  /** The bootstrap addresses that answer, but accept no connection. */
-  refusing?: readonly string[]
   workers: readonly WorkerStatus[]
   /** How long DHT announcements are overdue; 0 if there is no peer to announce to. */
   announcedLateMs: number
   findability?: Findability
   /** An address of each hub that this peer should be connected to, and is not. */
   absentHubs?: readonly string[]
-  /** The hubs that this peer queries. */
-  hubs: readonly HubState[]
 }
 
 export interface Facts {
@@ -77,6 +65,7 @@ export function diagnose(facts: Facts): CheckResult[] {
   const failedNames = new Set(problemChecks.map(({ check }) => check))
   const checks = checksOf(facts).filter(({ check, ok }) => !ok || !failedNames.has(check))
 
+  // Without a running peer, the check that says so comes first.
   return facts.online ? [...problemChecks, ...checks] : [...checks, ...problemChecks]
 }
 
@@ -92,6 +81,7 @@ function checksOf(facts: Facts): CheckResult[] {
   if (!online) return [notRunning(facts), ...local]
 
   const absentHubs = (online.absentHubs ?? []).map((address) => absentHubCheck(address, online))
+  // Leave out the check of copies if a listed problem already says the same.
   const copies = problemOfVerdict(online, problems) ? [] : [copiesCheck(online)]
 
   return [
@@ -115,22 +105,6 @@ function diskCheck({ disk, added, home }: Facts): CheckResult {
   return passedCheck('disk', texts.join('; '))
 }
 
-function networkChecks(online: OnlineFacts, problems: readonly Problem[]): CheckResult[] {
-  const isRefused = Boolean(online.refusing?.length)
-  const checks = [reachCheck(online)]
-
-  // On a non-member, a refused secret is already listed as an `excluded` problem. Do not report it twice.
-  const isRefusalListed = !online.replicas && isRefused && problems.some(({ finding }) => finding?.cause === 'excluded')
-  if (!isRefusalListed) checks.push(online.isOpen ? openBootstrapCheck(online) : bootstrapCheck(online))
-  checks.push(...online.hubs.map(hubCheck))
-
-  // Network failures are expected on a laptop that is offline, and on a machine whose only peers are asleep.
-  const isExpected = online.isOffline || (online.isAlone && online.areOnlySleepersAway)
-  if (!isExpected || isRefused) return checks
-
-  return checks.map(({ check, message }) => passedCheck(check, message))
-}
-
 /** Copying that is under way needs no remedy, but its message must not suggest that the content is safe. */
 function copiesCheck(online: OnlineFacts): CheckResult {
   const verdict = safetyOf(online)
@@ -152,84 +126,8 @@ function zoneChecks({ offSite }: OnlineFacts): CheckResult[] {
 
 function notRunning({ home }: Facts): CheckResult {
   const message = 'no peer is running in this home directory, so only the disk was checked'
-  const flag = isAbsolute(home) ? ` (${home})` : ''
-  return failedCheck('running', `${message}${flag}`, `start one with '${commands.start()}'`)
-}
-
-export function reachCheck({ reach }: Pick<OnlineFacts, 'reach'>): CheckResult {
-  // A peer without connections passes: it may be alone on purpose, or have just started.
-  return reach.trouble
-    ? failedCheck('reachability', reach.trouble.what, reach.trouble.mend)
-    : passedCheck('reachability', reach.why)
-}
-
-/** Reports that a peer whose address came from the user or from a hub's invite accepts no connection. */
-export function outdatedSecret([address]: readonly string[]): Trouble | undefined {
-  if (address === undefined) return undefined
-  return {
-    what: `${address} answers, but does not accept this machine's connections`,
-    mend: `check its load and its log; if one of the two machines missed a change of the cluster secret, run '${commands.invite()}' on a machine of the cluster ('${commands.inviteHub()}' for a hub, and with --role for a machine that is not an admin), and '${commands.join('INVITE')}' on the machine that has the old secret`,
-  }
-}
-
-export function bootstrapCheck({
-  unreached,
-  refusing = [],
-  connections,
-}: Pick<OnlineFacts, 'unreached' | 'refusing' | 'connections'>): CheckResult {
-  const outdated = outdatedSecret(refusing)
-  if (outdated) return failedCheck('bootstrap', outdated.what, outdated.mend)
-
-  const [first, ...more] = unreached
-  if (first === undefined) {
-    const noun = connections === 1 ? 'peer' : 'peers'
-    return passedCheck('bootstrap', `connected to ${connections} ${noun}`)
-  }
-
-  const subject = more.length > 0 ? `${first} and ${more.length} more do` : `${first} does`
-  const mend =
-    connections > 0
-      ? `other peers are connected, so this is not urgent; if that machine is gone for good, remove its address from '${commands.configBootstrap()}'`
-      : `check that the machine is on and reachable; if its address has changed, run '${commands.invite()}' there, with --role if this machine is not an admin, and '${commands.join('INVITE')}' here`
-
-  return { ...failedCheck('bootstrap', `${subject} not answer`, mend), ok: connections > 0 }
-}
-
-/** The bootstrap check for the open network. It fails without connections, since the peer can then find nothing. */
-function openBootstrapCheck({ unreached, connections }: Pick<OnlineFacts, 'unreached' | 'connections'>): CheckResult {
-  // Do not list unreachable public bootstrap peers: the user cannot repair them, and one that answers is enough.
-  const ownAddresses = unreached.filter((address) => !publicBootstrapAddresses.includes(address))
-  if (connections > 0) return bootstrapCheck({ unreached: ownAddresses, connections })
-
-  const alone = 'this peer is in the open network but is connected to no peers'
-  if (ownAddresses.length < unreached.length)
-    return failedCheck(
-      'bootstrap',
-      `${alone}: the public bootstrap peers do not answer`,
-      'check that this machine can resolve DNS names and connect to TCP port 4001 on the internet',
-    )
-
-  if (ownAddresses.length === 0) return failedCheck('bootstrap', alone, publicBootstrapHint)
-  return failedCheck(
-    'bootstrap',
-    `${alone}: ${ownAddresses[0]} does not answer`,
-    `check that this address is right and its machine is on; or, ${publicBootstrapHint}`,
-  )
-}
-
-function hubCheck({ isWell, sentence, from }: HubState): CheckResult {
-  if (isWell) return passedCheck('hub', sentence)
-  const mend = from === 'config' ? `; '${commands.configHubs()}' says which hubs are asked` : ''
-  return failedCheck('hub', sentence, `searches continue without it${mend}`)
-}
-
-function absentHubCheck(address: string, { isOffline, isOpen }: OnlineFacts): CheckResult {
-  const message = `the hub ${address} is unreachable`
-  if (isOffline) return passedCheck('hub', `${message} while this machine is offline`)
-
-  const invite = isOpen ? '' : `, and has had a new invite since the last '${commands.rotateExclude()}'`
-  const forget = `if it is gone for good, run '${commands.forget(address.split('/').at(-1)!)}'`
-  return failedCheck('hub', message, `this machine dials the hub every minute; check that it runs${invite}; ${forget}`)
+  const where = isAbsolute(home) ? ` (${home})` : ''
+  return failedCheck('running', `${message}${where}`, `start one with '${commands.start()}'`)
 }
 
 export function clockCheck({ clocksAheadMs }: Pick<OnlineFacts, 'clocksAheadMs'>): CheckResult {
@@ -277,7 +175,7 @@ export function membersCheck({
   return passedCheck('members', `${summary}: ${names.join(', ')}${more}${hint}`)
 }
 
-export function capacityCheck({ disk, added = disk, storeBytes, capacity, online }: Facts): CheckResult {
+export function capacityCheck({ disk, added, storeBytes, capacity, online }: Facts): CheckResult {
   if (online && !online.replicas) return passedCheck('capacity', 'this machine offers no space to a cluster')
 
   const heldBytes = online?.replicas?.heldBytes ?? 0
@@ -288,7 +186,8 @@ export function capacityCheck({ disk, added = disk, storeBytes, capacity, online
 
   // The check passes even if the disk has less room than the capacity. A member that runs out of space reports that in
   // time, and other members take the copies.
-  const roomBytes = added.freeBytes + storeBytes
+  const dataDisks = added ?? disk
+  const roomBytes = dataDisks.freeBytes + storeBytes
   if (capacity <= roomBytes) return passedCheck('capacity', message)
   return passedCheck('capacity', `${message}; its disk has room for no more than ${formatSize(roomBytes)}`)
 }

@@ -64,7 +64,7 @@ async function relocate(deps: Deps, relocation: Relocation, options: LongOptions
   // The files are moved only into an empty place. Otherwise the user is assumed to have moved them already.
   const isMoving = (await isVacant(to)) && (await hasItsFiles(folder, options))
   await requireNoOverlap(relocation, { isMoving })
-  await requireNoParent(folder, to, join(to, basename(from)))
+  await requireNotParentOfFiles(relocation)
 
   if (isMoving) await move(deps, name, { from, to }, options)
   else await folders.relocate(name, { from, to, way: 'find' })
@@ -82,8 +82,10 @@ async function requireNoOverlap(
   { folders, folder, from, to }: Relocation,
   { isMoving }: { isMoving: boolean },
 ): Promise<void> {
+  // The empty name matches no folder, so only the paths are compared.
+  const request = { name: '', path: to, mode: 'both' } as const
   for (const open of folders.all()) {
-    if (open !== folder || isMoving) requireApart({ name: '', path: to, mode: 'both' }, open.options)
+    if (open !== folder || isMoving) requireApart(request, open.options)
   }
 
   const containsOldDirectory = from.startsWith(to + sep) && (await describe(from))
@@ -95,23 +97,26 @@ async function requireNoOverlap(
 }
 
 /**
- * Refuses `to` if it looks like the parent of the moved directory, that is, if `inner` contains more of the folder's
- * top-level names. After `mv photos /disk/`, the right path is `/disk/photos`, not `/disk`.
+ * Catches a likely mistake: after `mv photos /disk/`, the user gives `/disk` instead of `/disk/photos`. It is
+ * recognized by `/disk/photos` having more of the folder's top-level entries than `/disk` has.
  */
-async function requireNoParent({ state }: OpenFolder, to: string, inner: string): Promise<void> {
-  const countFolderNamesIn = async (path: string): Promise<number> => {
-    const names = state.state.top?.names
-    const rows = await state.nodes.rowsOf(names, await namesOrNone(path))
+async function requireNotParentOfFiles({ folder, from, to }: Relocation): Promise<void> {
+  const { state: liveState } = folder
+  const subdirectory = join(to, basename(from))
+
+  const countFolderEntriesIn = async (path: string): Promise<number> => {
+    const topLevelMap = liveState.state.top?.names
+    const rows = await liveState.nodes.rowsOf(topLevelMap, await namesOrNone(path))
     return rows.size
   }
 
-  // If the folder has an entry with the directory's own name, `inner` is probably just that entry.
-  if (await state.nodes.shownAt(state.state.top, [basename(inner)])) return
-  if ((await countFolderNamesIn(inner)) <= (await countFolderNamesIn(to))) return
+  // If the folder `photos` has an entry named `photos`, the subdirectory is probably just that entry.
+  if (await liveState.nodes.shownAt(liveState.state.top, [basename(subdirectory)])) return
+  if ((await countFolderEntriesIn(subdirectory)) <= (await countFolderEntriesIn(to))) return
 
   throw new NodeError(
     'REQUEST_INVALID',
-    `the folder's files are in '${inner}', so give that path; with '${to}', everything else in it would be shared`,
+    `the folder's files are in '${subdirectory}', so give that path; with '${to}', everything else in it would be shared`,
   )
 }
 
@@ -136,6 +141,8 @@ async function hasItsFiles({ disk, options }: OpenFolder, { signal }: LongOption
   await disk.scan({ signal }).catch((error: unknown) => {
     if (codeOf(error) !== 'FOLDER_PAUSED') throw error
   })
+
+  // `hasRoot` is true if the directory is the one that has been synchronized.
   return await disk.hasRoot!()
 }
 

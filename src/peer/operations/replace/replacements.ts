@@ -11,7 +11,6 @@ import { type StepResult, WakeableWorker, whileActive } from '../../../base/work
 import { containsBlock } from '../../../content/files/read/dag.ts'
 import { targetOf } from '../../../content/records/name-targets.ts'
 import { parseCid } from '../../../core/cid.ts'
-import type { Member } from '../../../core/member.ts'
 import { may } from '../../../core/rights.ts'
 import { counted } from '../../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -26,6 +25,7 @@ import {
   unpinContent,
 } from '../pins.ts'
 import type { KeyOptions } from '../reading.ts'
+import { awaitCopies, whyWaitingIsFutile } from './await-copies.ts'
 import { copiesNeeded, decideReplacement } from './decide.ts'
 import { PendingReplacements, type Replacement } from './pending.ts'
 
@@ -122,7 +122,7 @@ export class PinReplacements extends WakeableWorker {
 
     // An idle peer postpones the attempts that have backed off far, but not the earlier ones.
     const isDueSoon = delayMs < mostMs / 2
-    return whileActive(delayMs, { unless: isDueSoon })
+    return isDueSoon ? { next: 'later', delayMs } : whileActive(delayMs)
   }
 
   /**
@@ -134,8 +134,10 @@ export class PinReplacements extends WakeableWorker {
     const pins = clusterPins(this.#deps.pinning())
     const neededCopies = copiesNeeded(wantedCopies, this.#possibleCopies(replacement))
 
-    const obstacle = pins && whyWaitingIsFutile(members, neededCopies)
-    if (obstacle) return obstacle
+    if (pins) {
+      const obstacle = whyWaitingIsFutile(members, neededCopies)
+      if (obstacle) return obstacle
+    }
 
     const successor = CID.parse(replacement.successor)
     const offlineCount = members.filter(({ liveness, state }) => liveness === 'dead' && state === 'joined').length
@@ -160,8 +162,10 @@ export class PinReplacements extends WakeableWorker {
     const cid = CID.parse(replacement.old)
 
     const successor = await this.#statusOf(CID.parse(replacement.successor), options)
-    const old = successor && (await this.#statusOf(cid, options))
-    if (!successor || !old || cid.equals(CID.parse(replacement.successor))) return undefined
+    if (!successor) return undefined
+
+    const old = await this.#statusOf(cid, options)
+    if (!old || cid.equals(CID.parse(replacement.successor))) return undefined
 
     const maySkipTrash = !isByKey && may(ledger, members.self, 'skipTrash')
     const possibleCopies = this.#possibleCopies(replacement)
@@ -176,11 +180,14 @@ export class PinReplacements extends WakeableWorker {
 
     const pins = clusterPins(pinning)
     if (pins) {
-      // A caller with an access key lacks an admin's rights, so its unpin counts as automatic and releases no custody.
-      await pins.unpin(cid, { ...options, isFinal: decision === 'end', isAutomatic: isByKey, expected: requests })
+      // A caller with an access key (`isByKey`) lacks an admin's rights. Its unpin counts as automatic, so the holders
+      // still keep the content for a while, as their safeguard against forged removals.
+      const skipsTrash = decision === 'end'
+      await pins.unpin(cid, { ...options, isFinal: skipsTrash, isAutomatic: isByKey, expected: requests })
     } else {
       // Keep a local pin that was pinned again after the replacement began.
-      const isSamePin = requests.includes(this.#localRequest(cid) ?? '')
+      const request = this.#localRequest(cid)
+      const isSamePin = request !== undefined && requests.includes(request)
       if (isSamePin) await unpinContent(pinning, cid, options)
     }
 
@@ -222,35 +229,6 @@ export class PinReplacements extends WakeableWorker {
   #localRequest(cid: CID): string | undefined {
     return this.#deps.store.pins.get(cid)?.addedMs.toString()
   }
-}
-
-/** Waits until the successor has its copies. Returns `away` instead if they depend on a member that is offline. */
-async function awaitCopies(
-  pins: ReturnType<typeof clusterPins>,
-  successor: CID,
-  { neededCopies, offlineCount, signal }: { neededCopies: number; offlineCount: number; signal: AbortSignal },
-): Promise<'copied' | 'away'> {
-  // First wait for the copies that online members can make. Only then does the status say whether the remaining copies
-  // depend on an offline member.
-  if (offlineCount > 0) {
-    const reachableCopies = Math.max(1, neededCopies - offlineCount)
-    const status = await pins?.wait(successor, reachableCopies, { signal })
-    if (status?.cause === 'away' && status.held < neededCopies) return 'away'
-  }
-
-  await pins?.wait(successor, neededCopies, { signal })
-  return 'copied'
-}
-
-function whyWaitingIsFutile(members: readonly Member[], neededCopies: number): Obstacle | undefined {
-  const holders = members.filter(({ capacity }) => capacity > 0)
-  const onlineHolders = holders.filter(({ liveness }) => liveness === 'alive')
-  if (onlineHolders.length < neededCopies) return 'too few members are online for the copies of the new pin'
-
-  // A suspected member is still asked to coordinate and to hold pins, so a wait could only run out.
-  if (holders.some(({ liveness }) => liveness === 'suspect')) return 'a member does not answer'
-
-  return undefined
 }
 
 /** The successor is pinned by now, so a failure only postpones the replacement. */
