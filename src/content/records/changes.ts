@@ -7,6 +7,8 @@
 // 1. `#onNotified` or the listing in `#compare` finds a version.
 // 2. `#offer` puts it into `#unread`, unless the reader has already seen it.
 // 3. `take` hands it to the reader, and notes it in `#seen`.
+//
+// A found record's `context` is its version, as text.
 
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -73,7 +75,7 @@ export class Changes extends WakeableWorker {
   #lastListing = { endedMs: 0, tookMs: 0 }
   /** Wakes the reader, if it waits in `take`. */
   #onAdded = (): void => {}
-  /** Wakes the listing, if it waits in `#offerInTurn`. */
+  /** Wakes the listing, if it waits in `#offerAndWait`. */
   #onTaken = (): void => {}
 
   constructor(clock: Clock, prefix: string) {
@@ -103,12 +105,15 @@ export class Changes extends WakeableWorker {
   }
 
   #onNotified(found: Found): void {
-    // The baseline may have listed this very change before its notification arrived, and marked it as an old value.
-    // Undo that mark. If the baseline saw an even newer version, list again instead of delivering this outdated one.
     const seen = this.#seen.get(found.key)
-    if (seen && !seen.isDelivered) {
+    const isOnlyInBaseline = seen && !seen.isDelivered
+    if (isOnlyInBaseline) {
+      // The baseline may have listed this very change before its notification arrived, and taken it for an old value.
       this.#seen.delete(found.key)
-      if (isNewer(seen.version, found.context)) {
+
+      // If the baseline saw an even newer version, a listing delivers that one.
+      const isOutdated = isNewer(seen.version, found.context)
+      if (isOutdated) {
         this.#noteGap('likely')
         return
       }
@@ -125,8 +130,7 @@ export class Changes extends WakeableWorker {
     for await (const { entries, isComplete, isInconclusive } of this.#pages(signal)) {
       if (!isComplete) this.#gap ??= 'likely'
       for (const listed of entries) {
-        // Read an entry again if it may be outdated. For a key that needs linearizable ("strict") reads, only such a
-        // read can tell a valid older value from a plain write that must not count.
+        // A listed value that may be outdated is read again, because `get` applies the key's read policy.
         let found = listed
         if (listed.stale && this.#source) found = acceptPartial(await this.#source.get(listed.key, { signal }))
 
@@ -204,7 +208,7 @@ export class Changes extends WakeableWorker {
 
         // The baseline offers only the keys that changed since the watch began, so it does not wait for the reader.
         if (this.#isBaseline) this.#offer(found)
-        else await this.#offerInTurn(found, signal)
+        else await this.#offerAndWait(found, signal)
       }
     }
 
@@ -213,11 +217,10 @@ export class Changes extends WakeableWorker {
 
     // Report keys that are no longer listed as removed: their tombstone expired, or this peer has left their cluster.
     for (const [key, seen] of unlisted) {
-      const hasChangedSince = this.#seen.get(key) !== seen || this.#unread.get(key) !== undefined
-      if (hasChangedSince) continue
+      if (this.#hasChangedSince(key, seen)) continue
 
       this.#seen.delete(key)
-      if (seen.hasValue) await this.#offerInTurn(foundOf(key, emptySet), signal)
+      if (seen.hasValue) await this.#offerAndWait(foundOf(key, emptySet), signal)
     }
 
     if (!hasSilentMember) return
@@ -226,6 +229,11 @@ export class Changes extends WakeableWorker {
     throw new RecordsError('QUORUM_UNAVAILABLE', 'a member did not list its names', { retryable: true })
   }
 
+  #hasChangedSince(key: string, seen: Seen): boolean {
+    return this.#seen.get(key) !== seen || this.#unread.get(key) !== undefined
+  }
+
+  /** Lists the prefix until the source is detached. Notes in `#lastListing` how long the requests take. */
   async *#pages(signal: AbortSignal): AsyncGenerator<Page> {
     const source = this.#source
     if (!source) return
@@ -259,7 +267,7 @@ export class Changes extends WakeableWorker {
   }
 
   /** Waits for the reader after queuing a version. Otherwise the listing itself would overflow the queue. */
-  async #offerInTurn(found: Found, signal: AbortSignal): Promise<void> {
+  async #offerAndWait(found: Found, signal: AbortSignal): Promise<void> {
     const taken = Promise.withResolvers<void>()
     this.#onTaken = taken.resolve
     if (this.#offer(found)) await abortable(taken.promise, signal)
@@ -272,15 +280,19 @@ export class Changes extends WakeableWorker {
     if (!isNewer(context, latest)) return false
 
     const evicted = this.#unread.set(key, found)
-    // A change that is dropped from the full queue must be found again by a listing.
-    for (const [dropped] of evicted) {
-      if (this.#seen.get(dropped)?.isDelivered === false) this.#seen.delete(dropped)
-      this.#isBaseline = false
-      this.#noteGap('likely')
-    }
+    for (const [droppedKey] of evicted) this.#noteDropped(droppedKey)
 
     this.#onAdded()
     return true
+  }
+
+  /** A change that is dropped from the full queue must be found again by a listing. */
+  #noteDropped(key: string): void {
+    const isOnlyInBaseline = this.#seen.get(key)?.isDelivered === false
+    if (isOnlyInBaseline) this.#seen.delete(key)
+
+    this.#isBaseline = false
+    this.#noteGap('likely')
   }
 
   #markSeen({ key, context, winner }: Found, { isDelivered }: { isDelivered: boolean }): void {

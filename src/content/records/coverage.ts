@@ -23,12 +23,12 @@ import { strictTimes } from './limits.ts'
 import type { RecordsClient } from './peers.ts'
 import { type Rings, ring } from './rings.ts'
 import { coverageRow, firstRecordsRow } from './rows.ts'
-import { copies, voterId } from './strict/layout.ts'
+import { copies as copiesShape, voterId } from './strict/layout.ts'
 import type { LayoutStore } from './strict/layout-store.ts'
 import { electorateOf, recordOwners, recordOwnersIn } from './strict/voting.ts'
 import { expect as requireAnswer } from './sync.ts'
 
-const rows = message(row('coverage', { id: voterId, members: ring, copies }), { refuse: invalid })
+const rows = message(row('coverage', { id: voterId, members: ring, copies: copiesShape }), { refuse: invalid })
 
 interface CoverageDeps {
   membership: Membership
@@ -49,9 +49,12 @@ export class PartitionCoverage {
     this.#deps = deps
     const bytes = deps.clusterTable.get(coverageRow)
     const saved = bytes && rows.decode(bytes)
+
+    // The ID changes when the store is wiped or restored from a backup. It must then catch up again.
     if (saved?.id === deps.layouts.id) this.#caughtUpRing = { ...saved, view: viewOf(saved.members) }
   }
 
+  /** True if this store has caught up with the present ring. */
   get isCurrent(): boolean {
     const { rings } = this.#deps
     return this.#caughtUpRing?.view.epoch === rings.epoch && this.#caughtUpRing.copies === rings.copies
@@ -83,8 +86,8 @@ export class PartitionCoverage {
   /**
    * True if this store owns every partition, and already did when it last caught up.
    *
-   * A store that has never caught up qualifies only in a small cluster, with at most `copies` voters. Catching up needs
-   * every member, so a single absent one would otherwise keep it waiting.
+   * A store that has never caught up qualifies only in a small cluster, where at most `copies` members have both a vote
+   * and capacity. Catching up needs every member, so a single absent one would otherwise keep it waiting.
    */
   get hasAll(): boolean {
     if (this.isEmpty) return false
@@ -118,12 +121,14 @@ export class PartitionCoverage {
     if (!caughtUp || !rings.isOwner(partition)) return false
     if (this.isCurrent) return true
 
-    // If `copies` was lowered, catch up first: a quorum of the fewer owners may include none that acknowledged an
-    // earlier write.
-    const earlierOwners = ringOf(caughtUp.view).owners(partition, caughtUp.copies)
-    if (earlierOwners.length > rings.copies) return false
+    // If `copies` was lowered, catch up first. For example, 2 of 3 owners have acknowledged a write, and the only owner
+    // that remains may be the third.
+    const earlierOwnerCount = ringOf(caughtUp.view).owners(partition, caughtUp.copies).length
+    if (earlierOwnerCount > rings.copies) return false
+
     // A store that was alone knows nothing about the records of the members it has met since.
-    if (caughtUp.view.members.length === 1) return false
+    const wasAlone = caughtUp.view.members.length === 1
+    if (wasAlone) return false
 
     const views = [caughtUp.view, ...rings.earlier]
     return views.every((view) => recordOwners(view, partition, caughtUp.copies).includes(membership.self))
@@ -170,6 +175,7 @@ function newProgress(ringKey: string): Progress {
   return { ringKey, comparedOnce: new Set(), finished: new Set(), attempts: 0 }
 }
 
+/** Compares records with each member twice: at once, and again after that member's hand-off has ended. */
 export class CatchUpWorker extends WakeableWorker {
   readonly name = 'catch-up'
   readonly #deps: CatchUpDeps
@@ -210,6 +216,7 @@ export class CatchUpWorker extends WakeableWorker {
     return `${this.#deps.membership.view().epoch} ${this.#deps.rings.copies}`
   }
 
+  /** The members to compare records with. None if this peer stores nothing. */
   get #sources(): PeerId[] {
     const { membership } = this.#deps
     const stores = (membership.member(membership.self)?.capacity ?? 0) > 0

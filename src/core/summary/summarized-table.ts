@@ -4,16 +4,11 @@
 // those differences, and recounts the rows from time to time.
 //
 // The rows are divided into numbered *partitions*, and a tally has one *cell* of sums for each partition and kind of
-// row. The stored summary is kept in the same table:
-//
-//   summary/head-1          the *head*, which exists once the summary is complete
-//   summary/part/NUMBER     a *part*: an encoded tally. The sum of all parts is the whole tally.
-//   summary/due/TIME/ROW    an *entry* of the index, without a value
+// row. summary-rows.ts describes how the summary is stored: as a *head*, *parts* of the tally, and index *entries*.
 //
 // Before a summary is stored, older releases are excluded from the catalog, since they would change only the rows.
 // Callers must not have two writes of one row in flight.
 import { decode, encode } from '@ipld/dag-cbor'
-import { sameBytes } from '../../base/bytes.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
@@ -23,6 +18,18 @@ import type { Deferrable, Table, TableOperation } from '../ports.ts'
 import { rowsBelow, slicesOf } from '../rows.ts'
 import { times } from '../times.ts'
 import { counted } from '../units.ts'
+import { type Change, changeOf, isSame, tallyRow } from './change.ts'
+import {
+  duePrefix,
+  emptyValue,
+  headRow,
+  numberOfPart,
+  partPrefix,
+  partRow,
+  rowOfDue,
+  timeOfDue,
+  toSortableHex,
+} from './summary-rows.ts'
 import { type Share, Tally } from './tally.ts'
 
 export interface RowFacts {
@@ -49,41 +56,11 @@ interface SummaryDeps {
   log: Log
 }
 
-/** The effect of one write. */
-interface Change {
-  difference: Tally
-  index: TableOperation[]
-  partitions: Set<number>
-  /** The number of rows that it adds. */
-  added: number
-  /**
-   * One summarized row that it changes; absent if it changes none. After a failed write, that row shows whether the
-   * write was committed anyway.
-   */
-  witness?: { row: string; value: Uint8Array | undefined }
-}
-
 /** The operation that stores one part. */
 interface PartRow {
   put: string
   value: Uint8Array
 }
-
-/** Exists while the summary is stored, and has the wall time of the last recount. */
-const headRow = 'summary/head-1'
-const partPrefix = 'summary/part/'
-const duePrefix = 'summary/due/'
-/** Twelve hex digits sort by value, and last for 8,900 years. */
-const hexLength = 12
-const toSortableHex = (value: number): string =>
-  Math.min(Math.max(0, Math.floor(value)), 16 ** hexLength - 1)
-    .toString(16)
-    .padStart(hexLength, '0')
-const dueRow = (row: string, dueMs: number): string => `${duePrefix}${toSortableHex(dueMs)}/${row}`
-const rowOfDue = (entry: string): string => entry.slice(duePrefix.length + hexLength + 1)
-const partRow = (number: number): string => partPrefix + toSortableHex(number)
-const numberOfPart = (row: string): number => Number.parseInt(row.slice(partPrefix.length), 16)
-const emptyValue = new Uint8Array(0)
 
 /** Include this in a write that changes summarized rows in another way. The next opening then counts them. */
 export const discardSummary: TableOperation = { delete: headRow }
@@ -138,7 +115,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
   /** Like `write`, for a transaction that has other changes too. `commit` must apply `all` to the underlying table. */
   writeWith(operations: TableOperation[], commit: (all: TableOperation[]) => Promise<unknown>): Promise<void> {
-    const change = this.#changeOf(operations)
+    const change = changeOf(this.#rules, this, operations)
     const changesSummary = change.witness !== undefined
     if (!changesSummary) return commit(operations) as Promise<void>
 
@@ -153,10 +130,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
     const bounds = { ...rowsBelow(duePrefix), from: duePrefix + toSortableHex(fromMs) }
 
     for (const slice of slicesOf(this, bounds)) {
-      for (const [entry] of slice) {
-        const time = entry.slice(duePrefix.length, duePrefix.length + hexLength)
-        yield { row: rowOfDue(entry), dueMs: Number.parseInt(time, 16) }
-      }
+      for (const [entry] of slice) yield { row: rowOfDue(entry), dueMs: timeOfDue(entry) }
     }
   }
 
@@ -185,8 +159,12 @@ export class SummarizedTable extends WakeableWorker implements Table {
   get #isWorthMerging(): boolean {
     if (!this.isStored) return false
 
-    const cellsOfDifferences = this.#parts.cells - this.tally.size
-    return cellsOfDifferences > this.tally.size / 2 + limits.rowsInMemoryMax
+    return this.#surplusCells > this.tally.size / 2 + limits.rowsInMemoryMax
+  }
+
+  /** The cells that a merge would save. Several parts may have the same cell, while the tally has each only once. */
+  get #surplusCells(): number {
+    return this.#parts.cells - this.tally.size
   }
 
   #load(): void {
@@ -205,42 +183,10 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
     for (const prefix of this.#rules.prefixes) {
       for (const [row, value] of this.range(rowsBelow(prefix))) {
-        this.#tallyRow(this.tally, row, value, 1)
+        tallyRow(this.#rules, this.tally, row, value, 1)
         this.#rowCount++
       }
     }
-  }
-
-  /** Adds a row to `tally` (`sign` 1) or subtracts it (-1). Returns the key of its index entry, if it has one. */
-  #tallyRow(tally: Tally, row: string, value: Uint8Array | undefined, sign: 1 | -1): string | undefined {
-    if (!value) return undefined
-
-    const partition = this.#rules.partitionOf(row)
-    const { shares, dueMs } = this.#rules.describe(row, value)
-    for (const share of shares) tally.add(share, partition, sign)
-
-    return dueMs === undefined ? undefined : dueRow(row, dueMs)
-  }
-
-  #changeOf(operations: readonly TableOperation[]): Change {
-    const change: Change = { difference: new Tally(), index: [], partitions: new Set(), added: 0 }
-
-    for (const [row, value] of finalValuesOf(operations)) {
-      if (!this.#rules.prefixes.some((prefix) => row.startsWith(prefix))) continue
-      const before = this.get(row)
-      if (isSame(before, value)) continue
-
-      const oldEntry = this.#tallyRow(change.difference, row, before, -1)
-      const newEntry = this.#tallyRow(change.difference, row, value, 1)
-      if (oldEntry !== undefined && oldEntry !== newEntry) change.index.push({ delete: oldEntry })
-      if (newEntry !== undefined) change.index.push({ put: newEntry, value: emptyValue })
-
-      change.partitions.add(this.#rules.partitionOf(row))
-      if (before === undefined) change.added++
-      if (value === undefined) change.added--
-      change.witness = { row, value }
-    }
-    return change
   }
 
   /** Commits the caller's operations in one transaction with the rows that keep the stored summary up to date. */
@@ -294,8 +240,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
   /** Replaces the parts with their sum. The parts of writes in flight stay, since `tally` lacks them. */
   async #merge(): Promise<void> {
     const oldPartRows = this.#parts.numbers.map(partRow)
-    // The new parts have each cell only once, and so have this many fewer than the old ones.
-    const removedCells = this.#parts.cells - this.tally.size
+    const removedCells = this.#surplusCells
     const parts = this.#partsOf(this.tally)
     const head = { put: headRow, value: encode(this.#recountedMs) }
 
@@ -338,7 +283,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
 
     for (const prefix of this.#rules.prefixes) {
       for (const slice of slicesOf(table, rowsBelow(prefix))) {
-        const entries = slice.map(([row, value]) => this.#tallyRow(tally, row, value, 1))
+        const entries = slice.map(([row, value]) => tallyRow(this.#rules, tally, row, value, 1))
         const missing = entries.filter((entry) => entry !== undefined).filter((entry) => !table.get(entry))
         if (missing.length > 0) await table.write(missing.map((entry) => ({ put: entry, value: emptyValue })))
         await pause()
@@ -353,7 +298,7 @@ export class SummarizedTable extends WakeableWorker implements Table {
       if (this.#inFlight.keys().some(({ partitions }) => partitions.has(partition))) return false
 
       // The tally is discarded: only the row's current entry is needed.
-      return this.#tallyRow(new Tally(), row, this.get(row), 1) !== entry
+      return tallyRow(this.#rules, new Tally(), row, this.get(row), 1) !== entry
     }
 
     for (const slice of slicesOf(this, rowsBelow(duePrefix))) {
@@ -362,18 +307,4 @@ export class SummarizedTable extends WakeableWorker implements Table {
       await pause()
     }
   }
-}
-
-/** The value of each row after the operations; undefined for a deletion. */
-function finalValuesOf(operations: readonly TableOperation[]): Map<string, Uint8Array | undefined> {
-  const values = new Map<string, Uint8Array | undefined>()
-  for (const operation of operations) {
-    if ('put' in operation) values.set(operation.put, operation.value)
-    else values.set(operation.delete, undefined)
-  }
-  return values
-}
-
-function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
-  return a && b ? sameBytes(a, b) : a === b
 }

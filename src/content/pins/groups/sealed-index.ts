@@ -1,28 +1,27 @@
 // Maps each plaintext block of a private folder to its *names*: the CIDs of its sealed (encrypted) forms, one for each
-// key that it was sealed under. The mapping comes from the encrypted labels in the manifests, which list the blocks of
-// the folder's groups. It is copied into a table as the manifests change: one row for each plaintext block, whose value
-// is the concatenated digests of its names.
+// key that it was sealed under. sealed-names.ts stores that mapping, and this file keeps it up to date.
+//
+// The folder's blocks are replicated in groups. A group's record (a `GroupPin`) points to its *manifest*, which lists
+// the sealed blocks: `live` ones, `retired` ones that will soon be released, and `missing` ones that no machine had.
+// Each entry has an encrypted *label*, from which `plainOf` gets the plaintext CID.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
-import { sameBytes } from '../../../base/bytes.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import { chunksOf } from '../../../base/parallel.ts'
 import type { Random } from '../../../base/random.ts'
 import { Turns } from '../../../base/turns.ts'
 import { BlockIndex } from '../../../core/block-index.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import { limits } from '../../../core/limits.ts'
-import type { BlockReader, BlockStore, Table, TableOperation } from '../../../core/ports.ts'
+import type { BlockReader, BlockStore, Table } from '../../../core/ports.ts'
 import type { NamedRoots } from '../../../core/roots.ts'
-import { plainCid, sealedCid } from '../../../core/sealed.ts'
 import { type GroupPin, prefixOfSet } from '../pin.ts'
 import type { Entry } from '../ports.ts'
 import type { Groups } from './groups.ts'
-import { groupLimits } from './limits.ts'
 import { compareManifests, readManifest } from './manifest.ts'
 import { compareRevisions } from './record.ts'
+import { SealedNames } from './sealed-names.ts'
 
 export interface SealedIndexDeps {
   groups: Groups
@@ -38,11 +37,12 @@ export interface SealedIndexDeps {
  * returns the CID of such a root.
  */
 const rootPrefix = 'sealed-index/'
-const digestBytes = 32
 
 export class SealedIndex implements Disposable {
   readonly #deps: SealedIndexDeps
   readonly #id: string
+  readonly #names: SealedNames
+  /** The newest known record of each group. */
   readonly #records = new Map<string, GroupPin>()
   readonly #turns = new Turns()
   readonly #stop: () => void
@@ -52,7 +52,8 @@ export class SealedIndex implements Disposable {
   constructor(deps: SealedIndexDeps, id: string) {
     this.#deps = deps
     this.#id = id
-    this.#stop = deps.groups.watch(id, (key, pin) => this.#note(key, pin))
+    this.#names = new SealedNames(deps)
+    this.#stop = deps.groups.watch(id, (groupKey, pin) => this.#note(groupKey, pin))
   }
 
   [Symbol.dispose](): void {
@@ -61,10 +62,7 @@ export class SealedIndex implements Disposable {
 
   /** The sealed names of a block that are in the index now, oldest first. */
   known(block: CID): CID[] {
-    const value = this.#deps.table.get(rowKeyOf(block)) ?? new Uint8Array(0)
-    return Array.from({ length: value.byteLength / digestBytes }, (_, at) =>
-      sealedCid(value.slice(at * digestBytes, (at + 1) * digestBytes)),
-    )
+    return this.#names.of(block)
   }
 
   /** Like `known`, but first reads the changed manifests if any block is unknown. */
@@ -83,10 +81,10 @@ export class SealedIndex implements Disposable {
       this.#queuedRefresh = undefined
       const { groups, log } = this.#deps
 
-      for (const [key, pin] of acceptPartial(await groups.list(this.#id))) this.#note(key, pin)
-      for (const [key, pin] of [...this.#records])
-        await this.#indexGroup(key, pin).catch((error: unknown) =>
-          log.debug(`${key} was not indexed: ${sentenceOf(error)}`),
+      for (const [groupKey, pin] of acceptPartial(await groups.list(this.#id))) this.#note(groupKey, pin)
+      for (const [groupKey, pin] of [...this.#records])
+        await this.#indexGroup(groupKey, pin).catch((error: unknown) =>
+          log.debug(`${groupKey} was not indexed: ${sentenceOf(error)}`),
         )
     })
     return this.#queuedRefresh
@@ -108,9 +106,9 @@ export class SealedIndex implements Disposable {
       for (const rootName of store.pins.names(rootPrefix + prefixOfSet(this.#id))) {
         if (await isKeptIntact(rootName)) continue
 
-        const key = rootName.slice(rootPrefix.length)
-        const pin = acceptPartial(await groups.list(this.#id)).get(key)
-        if (pin) await this.#indexGroup(key, pin, { isDamaged: true })
+        const groupKey = rootName.slice(rootPrefix.length)
+        const pin = acceptPartial(await groups.list(this.#id)).get(groupKey)
+        if (pin) await this.#indexGroup(groupKey, pin, { isDamaged: true })
         isRepaired &&= await isKeptIntact(rootName)
       }
       return isRepaired
@@ -121,7 +119,7 @@ export class SealedIndex implements Disposable {
   addManifest(reader: BlockReader, root: CID, options: Abortable): Promise<void> {
     return this.#turns.run(async () => {
       const { live, retired } = await readManifest(reader, root, options)
-      await this.#indexEntries([...live, ...retired])
+      await this.#names.add([...live, ...retired])
     })
   }
 
@@ -141,7 +139,7 @@ export class SealedIndex implements Disposable {
         if (rowKeys.length === 0) return
         options.signal?.throwIfAborted()
 
-        const unusedKeys = rowKeys.filter((rowKey) => this.#isUnused(rowKey, listed))
+        const unusedKeys = rowKeys.filter((rowKey) => this.#names.isUnused(rowKey, listed))
         await table.write(unusedKeys.map((rowKey) => ({ delete: rowKey })))
         // Continue after the last row: '!' sorts before every character of base64url.
         from = `${rowKeys.at(-1)}!`
@@ -149,20 +147,14 @@ export class SealedIndex implements Disposable {
     })
   }
 
-  /** True if a row's plaintext block is not stored here, and none of its sealed names is `listed`. */
-  #isUnused(rowKey: string, listed: BlockIndex): boolean {
-    const block = plainCid(Buffer.from(rowKey, 'base64url'))
-    return !this.#deps.store.has(block) && !this.known(block).some((name) => listed.has(name))
+  #note(groupKey: string, pin: GroupPin): void {
+    const known = this.#records.get(groupKey)
+    if (!known || compareRevisions(pin, known) >= 0) this.#records.set(groupKey, pin)
   }
 
-  #note(key: string, pin: GroupPin): void {
-    const known = this.#records.get(key)
-    if (!known || compareRevisions(pin, known) >= 0) this.#records.set(key, pin)
-  }
-
-  async #indexGroup(key: string, pin: GroupPin, { isDamaged = false } = {}): Promise<void> {
+  async #indexGroup(groupKey: string, pin: GroupPin, { isDamaged = false } = {}): Promise<void> {
     const { groups, store } = this.#deps
-    const rootName = rootPrefix + key
+    const rootName = rootPrefix + groupKey
     const lastIndexed = store.pins.kept(rootName)
 
     const hasGroupEnded = pin.pinRequests.length === 0
@@ -179,15 +171,16 @@ export class SealedIndex implements Disposable {
     const difference = await groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root), { lease })
 
     if (!difference) {
-      // The writer may have gone offline before any member fetched this revision, so index the holders' revisions.
-      const { held } = await groups.heldContents(key, pin)
-      for (const { live, retired } of held) await this.#indexEntries([...live, ...retired])
+      // No member that answers has this manifest: its writer may have gone offline before anybody fetched it. Index the
+      // revisions that the holders have instead.
+      const { held } = await groups.heldContents(groupKey, pin)
+      for (const { live, retired } of held) await this.#names.add([...live, ...retired])
       return
     }
 
     // Mark the manifest as indexed only if all labels were decrypted. If a folder key has not arrived yet, the same
-    // entries are then read again later.
-    const isComplete = await this.#indexEntries([...difference.added.live, ...difference.added.retired])
+    // entries are then read again later. `metadataOnly` keeps the manifest without the data that it lists.
+    const isComplete = await this.#names.add([...difference.added.live, ...difference.added.retired])
     if (isComplete) await store.pins.keep(rootName, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })
   }
 
@@ -200,46 +193,4 @@ export class SealedIndex implements Disposable {
       () => false,
     )
   }
-
-  /** Indexes the entries. Returns false if some label could not be decrypted. */
-  async #indexEntries(entries: readonly Entry[]): Promise<boolean> {
-    const { table, plainOf } = this.#deps
-
-    let isComplete = true
-    for (const batch of chunksOf(entries, limits.tableBatchMax)) {
-      const rows = new Map<string, Uint8Array>()
-      for (const entry of batch) {
-        const block = plainOf(entry)
-        if (!block) {
-          isComplete = false
-          continue
-        }
-
-        const rowKey = rowKeyOf(block)
-        const { digest } = entry.cid.multihash
-        const storedNames = rows.get(rowKey) ?? table.get(rowKey) ?? new Uint8Array(0)
-        if (isNewName(storedNames, digest)) rows.set(rowKey, Buffer.concat([storedNames, digest]))
-      }
-
-      const writes = Array.from(rows, ([put, value]): TableOperation => ({ put, value }))
-      if (writes.length > 0) await table.write(writes, { isDeferred: true })
-    }
-    return isComplete
-  }
-}
-
-/**
- * True if a name is unknown, well-formed and within `namesMax`. Earlier names are never evicted, or a writer could hide
- * a block behind false ones.
- */
-function isNewName(storedNames: Uint8Array, digest: Uint8Array): boolean {
-  for (let at = 0; at < storedNames.byteLength; at += digestBytes) {
-    if (sameBytes(storedNames.subarray(at, at + digestBytes), digest)) return false
-  }
-
-  return digest.byteLength === digestBytes && storedNames.byteLength < groupLimits.namesMax * digestBytes
-}
-
-function rowKeyOf({ multihash }: CID): string {
-  return Buffer.from(multihash.digest).toString('base64url')
 }
