@@ -20,14 +20,15 @@ import { Block, keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, Fetcher, HeldBytes, Lease, Membership } from '../../core/ports.ts'
-import { reservedOf, reserves } from '../../core/reserves.ts'
-import type { NamedRoots, Reason, RootsChange } from '../../core/roots.ts'
+import type { NamedRoots, RootsChange } from '../../core/roots.ts'
 import { bytes, cid, count, flag, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { FoldersError } from '../errors.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { manifestsIn, type Register, registerPrefix } from './register.ts'
 import { mentions, type RegisterDeps, readRegister } from './register-record.ts'
+import { fateOf, type Staged } from './staged-fate.ts'
+import { CommitRoom } from './staging-room.ts'
 
 export const stagingProtocol = '/potluck/staging/1'
 
@@ -75,31 +76,17 @@ export interface StagingDeps extends RegisterDeps {
   /** How many more bytes of a folder this machine can store. */
   freeBytes: (id: string) => Promise<number>
   /**
-   * Makes this machine move a folder's staged commits into its groups, in place of their writer. Returns false if the
+   * Makes this machine move a folder's staged commits into its groups, in place of their author. Returns false if the
    * folder has been removed.
    */
   adopt: (id: string, register: Register, signal: AbortSignal) => Promise<boolean>
   /** Requests a garbage collection. */
   onReleased: () => void
+  /** Measures elapsed time across restarts, in a way that a jump of the wall clock cannot advance. */
   passed: Pick<PassedTime, 'expiredBeforeMs'>
   clock: Clock
   log: Log
 }
-
-interface Staged {
-  id: string
-  manifest: CID
-  /** The wall time at which the manifest was staged. */
-  atMs: number
-  /** The monotonic time at which this process first saw the manifest. */
-  sinceMs: number
-  contentBytes: number
-  /** True once the register has listed the manifest. */
-  isCommitted?: boolean
-}
-
-/** Why a manifest is released, or that it is not. */
-type Fate = Reason['kind'] | 'stays'
 
 /** All metadata of a staged manifest is encoded in the name of its root, so that staging takes one write. */
 const prefix = 'staged/'
@@ -112,13 +99,12 @@ export class Staging extends WakeableWorker implements Disposable {
   readonly #staged = new Set<Staged>()
   /** Ends the watch of a folder's register. Only members with staged manifests watch, as each is sent every commit. */
   readonly #watches = new Map<string, () => void>()
-  /** The content of the requests that are being fetched now. */
-  #incomingBytes = 0
-  #cachedRoom: { id: string; bytes: number; untilMs: number } | undefined
+  readonly #room: CommitRoom
 
   constructor(deps: StagingDeps) {
     super()
     this.#deps = deps
+    this.#room = new CommitRoom(deps, this.#staged)
 
     for (const name of deps.store.pins.names(prefix)) {
       const [atMs, contentBytes, manifest = '', ...id] = name.slice(prefix.length).split('/')
@@ -172,12 +158,12 @@ export class Staging extends WakeableWorker implements Disposable {
     const { store, fetcher, membership } = this.#deps
     const { manifests, contentBytes } = stageRequest
 
-    const roomBytes = contentBytes > 0 ? await this.#roomFor(stageRequest) : 0
-    const leftBytes = this.#usableBytes(roomBytes, stageRequest)
-    if (contentBytes > leftBytes)
-      return `the write needs ${formatSize(contentBytes - leftBytes)} more space than one machine has available for this folder`
+    const freeBytes = contentBytes > 0 ? await this.#room.freeBytesFor(stageRequest) : 0
+    const usableBytes = this.#room.usableBytes(freeBytes, stageRequest)
+    if (contentBytes > usableBytes)
+      return `the write needs ${formatSize(contentBytes - usableBytes)} more space than one machine has available for this folder`
 
-    this.#incomingBytes += contentBytes
+    this.#room.incomingBytes += contentBytes
     try {
       using lease = store.lease('staging')
       if (from !== membership.self) {
@@ -191,34 +177,8 @@ export class Staging extends WakeableWorker implements Disposable {
       await this.keep(stageRequest, writer)
       return undefined
     } finally {
-      this.#incomingBytes -= contentBytes
+      this.#room.incomingBytes -= contentBytes
     }
-  }
-
-  /** The part of the free space that a request may use: what the reserve and other staged content leave of it. */
-  #usableBytes(roomBytes: number, { mayUseReserve }: StageRequest): number {
-    const totalBytes = (this.#deps.store.heldBytes ?? 0) + roomBytes
-    const reserveBytes = mayUseReserve ? 0 : reservedOf(totalBytes, reserves.bucket)
-    return Math.max(0, roomBytes - reserveBytes - this.#takenBytes())
-  }
-
-  #takenBytes(): number {
-    return this.#staged.values().reduce((sum, staged) => sum + staged.contentBytes, this.#incomingBytes)
-  }
-
-  /** The free space for a folder. It is cached briefly, because querying the disk would delay every commit. */
-  async #roomFor({ id, contentBytes }: StageRequest): Promise<number> {
-    const last = this.#cachedRoom
-    const nowMs = this.#deps.clock.monotonicMs()
-    const isRecent = last?.id === id && nowMs < last.untilMs
-    if (isRecent) {
-      const leftBytes = last.bytes - this.#takenBytes() - contentBytes
-      if (leftBytes >= commitLimits.plentyBytes) return last.bytes
-    }
-
-    const bytes = await this.#deps.freeBytes(id)
-    this.#cachedRoom = { id, bytes, untilMs: nowMs + commitTimes.roomMs }
-    return bytes
   }
 
   /** Stores the blocks sent with a request. If none is missing, it also keeps the manifest and returns true. */
@@ -248,6 +208,7 @@ export class Staging extends WakeableWorker implements Disposable {
       await store.pins.keep(nameOf(staged), root, { writer })
       this.#watch(id)
       this.#staged.add(staged)
+      // With nothing staged, the worker has chosen its longest pause.
       if (this.#staged.size === 1) this.wake()
     }
 
@@ -256,7 +217,7 @@ export class Staging extends WakeableWorker implements Disposable {
 
   /** Marks the staged manifests that the register lists as committed. */
   noteListed(register: Register): void {
-    // The order does not affect the result. Searching from the end finds a writer's newest manifests sooner.
+    // The order does not affect the result. Searching from the end finds an author's newest manifests sooner.
     const listed = manifestsIn(register).reverse()
     this.#noteCommitted((manifest) => listed.some((other) => sameBytes(other.bytes, manifest.bytes)))
   }
@@ -296,14 +257,14 @@ export class Staging extends WakeableWorker implements Disposable {
   async #sweep(id: string, due: Staged[], signal: AbortSignal): Promise<void> {
     const { store, adopt, onReleased } = this.#deps
     // Collect these before the read: a manifest that is committed during the read may be missing from its result.
-    const committed = new Set(due.filter(({ isCommitted }) => isCommitted))
+    const listedBefore = new Set(due.filter(({ isCommitted }) => isCommitted))
     const { register } = await readRegister(this.#deps, id, { signal })
     this.noteListed(register)
 
-    // A manifest that stays listed for long is an orphan: its writer has not moved its blocks into the groups. This
+    // A manifest that stays listed for long is an orphan: its author has not moved its blocks into the groups. This
     // machine then takes over.
-    const listed = new Set(manifestsIn(register).map(String))
-    const isListed = ({ manifest }: Staged): boolean => listed.has(manifest.toString())
+    const listedNow = new Set(manifestsIn(register).map(String))
+    const isListed = ({ manifest }: Staged): boolean => listedNow.has(manifest.toString())
     const hasOrphan = due.some((staged) => isListed(staged) && this.#ageOf(staged) >= commitTimes.orphanMs)
     let isFolderRemoved = false
     if (hasOrphan) {
@@ -313,15 +274,12 @@ export class Staging extends WakeableWorker implements Disposable {
 
     const largestBytes = Math.max(...due.map(({ contentBytes }) => contentBytes))
     const slowestTransferMs = largestBytes / commitLimits.bytesPerMsMin
-    const fateOf = (staged: Staged): Fate => {
-      if (isListed(staged)) return this.#fateOfListed(staged, register, isFolderRemoved)
-      // It was listed and is not any more, so the groups have its blocks.
-      if (committed.has(staged)) return 'grouped'
-      // Its commit has failed, or is still transferring content.
-      return this.#hasExpired(staged, commitTimes.uncommittedMs + slowestTransferMs) ? 'expired' : 'stays'
-    }
+    const byFate = Object.groupBy(due, (staged) => {
+      const listing = { isListed: isListed(staged), wasListed: listedBefore.has(staged) }
+      return fateOf(this.#deps, staged, { ...listing, register, isFolderRemoved, slowestTransferMs })
+    })
 
-    const { ended = [], grouped = [], expired = [] } = Object.groupBy(due, fateOf)
+    const { ended = [], grouped = [], expired = [] } = byFate
     await store.pins.release(ended.map(nameOf), { kind: 'ended' })
     await store.pins.release(grouped.map(nameOf), { kind: 'grouped' })
     await store.pins.release(expired.map(nameOf), { kind: 'expired' })
@@ -330,25 +288,7 @@ export class Staging extends WakeableWorker implements Disposable {
     for (const staged of released) this.#staged.delete(staged)
 
     // If a manifest is not known to have been committed, its blocks may be in no group, and so may be garbage now.
-    const hasReleasedUncommitted = released.some((staged) => !committed.has(staged))
+    const hasReleasedUncommitted = released.some((staged) => !listedBefore.has(staged))
     if (hasReleasedUncommitted) onReleased()
-  }
-
-  /** A listed manifest stays until its folder is removed. That of a private folder also expires when abandoned. */
-  #fateOfListed(staged: Staged, register: Register, isFolderRemoved: boolean): Fate {
-    if (isFolderRemoved) return 'ended'
-
-    // Only the register of a plain folder has a name.
-    if (register.name !== undefined) return 'stays'
-    return this.#hasExpired(staged, commitTimes.abandonedMs) ? 'expired' : 'stays'
-  }
-
-  /**
-   * True once the period has certainly passed: by the monotonic clock or, across restarts, by `passed`. The wall clock
-   * is not enough, because a jump must not release a running commit.
-   */
-  #hasExpired({ atMs, sinceMs }: Staged, periodMs: number): boolean {
-    const { clock, passed } = this.#deps
-    return clock.monotonicMs() - sinceMs >= periodMs || atMs < passed.expiredBeforeMs(periodMs)
   }
 }

@@ -7,22 +7,20 @@
 
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
-import type { Activity } from '../../base/activity.ts'
 import type { Clock } from '../../base/clock.ts'
 import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import type { Membership } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import { folderLimits } from '../limits.ts'
 import { writerPrefix } from '../map/entries.ts'
 import type { FolderRecords, Head } from '../registry/records.ts'
-import type { Pushes } from '../replication/pushes.ts'
-import type { SharedState } from '../state/state.ts'
 import { editsIn } from '../state/writers.ts'
-import type { FolderDisk } from '../types.ts'
-import { committedHeadIntervalMs, isCrowd } from './crowd.ts'
+import { isCrowd } from './crowd.ts'
+import { HeadDelay } from './head-delay.ts'
+import { NextHead, type Reading } from './next-head.ts'
+import type { PublishedFolder } from './published-folder.ts'
 
 interface Deps {
   log: Log
@@ -31,39 +29,6 @@ interface Deps {
   machine: () => string
   onNews?: () => void
   clock: Clock
-}
-
-interface Folder {
-  readonly options: { name: string; id: string }
-  readonly state: SharedState
-  readonly activity?: Activity | undefined
-  readonly disk: FolderDisk
-  readonly completeness: { readonly isFirstScan: boolean }
-  readonly replication: {
-    head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes'>
-    readonly pushes: Pick<Pushes, 'delaysHead' | 'due' | 'checkpoint'>
-    onGrouped(listener: () => void): void
-    untilFetchable(signal: AbortSignal): Promise<void>
-  }
-  readonly others: readonly Head[]
-  /** Whether the cluster knows the folder. */
-  readonly isKnown: boolean | undefined
-  /** True if the head must be published once a day even if it has not changed. */
-  readonly needsDailyHead: boolean
-}
-
-/** What the next head would say. */
-interface Reading {
-  root: CID | undefined
-  /** What the disk lacks, and why. */
-  disk: Pick<Head, 'files' | 'bytes' | 'why' | 'trouble'>
-  /** The fields that describe this machine's copy. */
-  replica: Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes' | 'isScanning' | 'isFirstScan'>
-  /** The facts as a text, for comparison. */
-  facts: string
-  /** The states and the facts. A head is due when this changes. */
-  fingerprint: string
-  isDiskQuiet: boolean
 }
 
 /** A head that this process has published. */
@@ -75,33 +40,26 @@ interface PublishedHead extends Pick<Reading, 'facts' | 'fingerprint'> {
   atMs: number
 }
 
-/** As the start of a delay, this makes the delay expire at once. */
-const longAgoMs = Number.NEGATIVE_INFINITY
-
 export class HeadPublisher extends WakeableWorker {
   readonly name: string
   readonly #deps: Deps
-  readonly #folder: Folder
+  readonly #folder: PublishedFolder
   readonly #turns = new Turns()
   #isClosed = false
   #lastHead: PublishedHead | undefined
-  /** The latest of this machine's states that is known to be published, by this machine or another. */
-  #publishedRoot: CID | undefined
   /** The fingerprint at the last step, and the monotonic time at which it changed. Undefined before the first step. */
   #lastChange: { fingerprint: string; atMs: number } | undefined
-  /** The day number that is part of the facts. */
-  #day = 0
-  /** Since when the next head has been waiting for further changes to join it. */
-  #coalescingSinceMs: number | undefined
-  /** Since when the next head has been withheld. */
-  #withheldSinceMs: number | undefined
+  readonly #nextHead: NextHead
+  readonly #delay: HeadDelay
   readonly #stops: (() => void)[]
 
-  constructor(deps: Deps, folder: Folder) {
+  constructor(deps: Deps, folder: PublishedFolder) {
     super()
     this.name = `telling of folder ${folder.options.name}`
     this.#deps = deps
     this.#folder = folder
+    this.#nextHead = new NextHead(deps, folder)
+    this.#delay = new HeadDelay(deps, folder)
 
     folder.state.onChange(() => this.wake())
     folder.replication.onGrouped(() => this.wake())
@@ -168,11 +126,10 @@ export class HeadPublisher extends WakeableWorker {
     // (a folder opened only for reading) has no head: it never runs a step of this worker.
     const hasRunStep = this.#lastChange !== undefined
     const isFirst = hasRunStep && !this.#lastHead && state.cid !== undefined && isKnown === true
-    const isWithheld = this.#withheldSinceMs !== undefined || replication.pushes.delaysHead
+    const isWithheld = this.#delay.isWithholding || replication.pushes.delaysHead
     if (!isFirst && !isWithheld && !this.#hasGroupedNews) return
 
-    // Make the head overdue, so that any further step publishes it too.
-    this.#withheldSinceMs = longAgoMs
+    this.#delay.expireWithholding()
     const publish = (signal: AbortSignal): Promise<StepResult> =>
       abortable(this.step(signal, { isUrgent: true }), signal)
     await withDeadline(this.#deps.clock, folderLimits.publishMs, 'publishing a head', publish).catch(
@@ -184,7 +141,7 @@ export class HeadPublisher extends WakeableWorker {
   async #publish(signal: AbortSignal, isUrgent: boolean): Promise<StepResult> {
     if (this.#isClosed) return { next: 'never' }
 
-    const reading = this.#read()
+    const reading = this.#nextHead.read({ isFirst: !this.#lastHead })
     const { root, replica, facts, fingerprint } = reading
     this.#note(fingerprint)
 
@@ -197,41 +154,17 @@ export class HeadPublisher extends WakeableWorker {
     // Reveal nothing to a cluster that does not know the folder.
     if (root && fingerprint !== this.#lastHead?.fingerprint && this.#folder.isKnown) {
       const hasSameFacts = facts === this.#lastHead?.facts
-      const waitMs = isUrgent ? 0 : this.#scheduleHead(replica.grouped ?? root, hasSameFacts)
+      const timing = { hasSameFacts, publishedMs: this.#lastHead?.atMs, changedMs: this.#lastChange!.atMs }
+      const waitMs = isUrgent ? 0 : this.#delay.schedule(replica.grouped ?? root, timing)
       if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, pollMs) }
       await this.#writeHead(root, reading, signal)
     }
 
-    this.#coalescingSinceMs = undefined
-    this.#withheldSinceMs = undefined
+    this.#delay.reset()
 
     // While a state is unpublished, keep polling even if the peer is idle.
     const isUnpublished = fingerprint !== this.#lastHead?.fingerprint && root !== undefined
     return isUnpublished ? { next: 'later', delayMs: fastPollMs } : whileActive(pollMs)
-  }
-
-  #read(): Reading {
-    const root = this.#folder.state.cid
-    const diskStatus = this.#folder.disk.status()
-    const { files, bytes, why } = diskStatus.missing
-    const trouble = diskStatus.why ?? diskStatus.failure
-
-    const replica: Reading['replica'] = { ...this.#folder.replication.head() }
-    if (diskStatus.state === 'scanning') replica.isScanning = true
-    if (this.#folder.completeness.isFirstScan) replica.isFirstScan = true
-
-    // The day is part of the facts, so that a head that must be published daily counts as changed.
-    if (!this.#lastHead || this.#folder.needsDailyHead)
-      this.#day = Math.floor(this.#deps.clock.nowMs() / times.folderForgetEveryMs)
-
-    // The facts say only whether there is a grouped state, and not which one it is.
-    const { grouped, ...otherFields } = replica
-    const replicaFacts = { ...otherFields, hasGrouped: Boolean(grouped) }
-    const facts = JSON.stringify([files, bytes, why, trouble, replicaFacts, this.#day])
-
-    const fingerprint = `${root} ${grouped} ${facts}`
-    const isDiskQuiet = diskStatus.state === 'watching' && !diskStatus.isWriting
-    return { root, disk: { files, bytes, why, trouble }, replica, facts, fingerprint, isDiskQuiet }
   }
 
   async #writeHead(root: CID, { disk, replica, facts, fingerprint }: Reading, signal: AbortSignal): Promise<void> {
@@ -246,7 +179,7 @@ export class HeadPublisher extends WakeableWorker {
     await records.publishHead(options.id, { peer: membership.self, ...head }, { signal, isQuiet })
 
     this.#lastHead = { fingerprint, facts, grouped: replica.grouped, authored, atMs: clock.monotonicMs() }
-    this.#publishedRoot = replica.grouped ?? root
+    this.#delay.notePublished(replica.grouped ?? root)
   }
 
   /** Reports a change of the state or the facts to those who follow the folder's activity. */
@@ -265,57 +198,15 @@ export class HeadPublisher extends WakeableWorker {
    */
   #needsNoNotification({ keeps, grouped }: Pick<Head, 'keeps' | 'grouped'>): boolean {
     const { others, state } = this.#folder
-    if (!isCrowd(others.length) || keeps !== 'nothing' || grouped !== undefined) return false
-    if (state.authored !== this.#lastHead?.authored) return false
+    if (!isCrowd(others.length)) return false
+
+    const mayBeAwaited = keeps !== 'nothing' || grouped !== undefined
+    if (mayBeAwaited) return false
+
+    const hasOwnChanges = state.authored !== this.#lastHead?.authored
+    if (hasOwnChanges) return false
 
     const isAnnounced = others.some(({ root }) => root.equals(state.cid))
     return isAnnounced || others.every(({ peer }) => this.#deps.membership.member(peer)?.liveness === 'alive')
-  }
-
-  /** Decides how to delay the next head, starts that delay if it is not running yet, and returns the time left. */
-  #scheduleHead(root: CID, hasSameFacts: boolean): number {
-    const { others, replication } = this.#folder
-    const mayWithhold = this.#mayWithhold()
-
-    // Other machines may have the state from another head, or from a direct push (replication/pushes.ts).
-    if (others.some((head) => head.root.equals(root))) this.#publishedRoot = root
-    const isKnownToOthers = root.equals(this.#publishedRoot) || (mayWithhold && replication.pushes.delaysHead)
-
-    const nowMs = this.#deps.clock.monotonicMs()
-    if (!isKnownToOthers) return this.#delayOfNewStateMs(nowMs)
-    return mayWithhold && hasSameFacts ? this.#withhold(nowMs) : this.#coalesce(nowMs)
-  }
-
-  /** True if no other machine is too old for withheld heads, and every listing of the heads asks this machine. */
-  #mayWithhold(): boolean {
-    const { others, options } = this.#folder
-    // The heads of potluck before 0.4.0 lack `acceptsPushes`.
-    if (others.some(({ acceptsPushes }) => acceptsPushes === undefined)) return false
-
-    return this.#deps.records.listsOwnHead(options.id, this.#deps.membership.self)
-  }
-
-  /** A new state is published at once. A committed one is on a majority already, so its heads are spaced out. */
-  #delayOfNewStateMs(nowMs: number): number {
-    const { state, others } = this.#folder
-    if (!state.isCommitted || !this.#lastHead) return 0
-
-    return this.#lastHead.atMs + committedHeadIntervalMs(others.length) - nowMs
-  }
-
-  /** Withholds the head until the next checkpoint, or until the folder stops changing. Returns the time left. */
-  #withhold(nowMs: number): number {
-    this.#coalescingSinceMs = undefined
-    this.#withheldSinceMs ??= nowMs
-
-    const checkpointDueMs = this.#withheldSinceMs + folderLimits.checkpointMs
-    const quietDueMs = this.#lastChange!.atMs + folderLimits.headQuietMs
-    return Math.min(checkpointDueMs, quietDueMs) - nowMs
-  }
-
-  /** Delays the head briefly, so that further changes can join it. Returns the time left. */
-  #coalesce(nowMs: number): number {
-    this.#coalescingSinceMs ??= nowMs
-    return this.#coalescingSinceMs + folderLimits.echoMs - nowMs
   }
 }

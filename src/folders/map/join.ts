@@ -34,8 +34,8 @@ export async function joinStates(deps: JoinDeps, local: State, other: State): Pr
   const forgottenMs = Math.max(local.forgottenMs, other.forgottenMs)
   const form = Math.max(local.form, other.form) as Form
 
-  // Normally a version expires by its date alone. A caller that tracks arrivals grants new versions a full retention
-  // period, so then it expires only if both states have seen the write that ended it.
+  // Normally a version expires by its date alone. With `onArrival`, it also needs both states to have seen the write
+  // that ended it. Otherwise it is new to one of them, and has not had its retention period there.
   const mayExpire = (endedBy: Dot): boolean => {
     if (!deps.onArrival) return true
     return hasSeen(local.vector, endedBy) && hasSeen(other.vector, endedBy)
@@ -46,8 +46,8 @@ export async function joinStates(deps: JoinDeps, local: State, other: State): Pr
   const prepared = await forgetVersions(deps, upgraded, forgottenMs, mayExpire)
 
   const hasSeenMore = includes(local, other) && !includes(other, local)
-  const isAhead = hasSeenMore && oldestEndMs(prepared) >= forgottenMs
-  const joining: Joining = { ...deps, form, isAhead, forgottenMs, mayExpire, seen: new Seen() }
+  const isAhead = hasSeenMore && hasNoVersionBefore(prepared, forgottenMs)
+  const joining: Joining = { ...deps, form, isAhead, forgottenMs, mayExpire, visited: new Seen() }
 
   const join = (tree: 'top' | 'bucket'): Promise<Directory | undefined> => {
     const localSide = { directory: prepared[tree], vector: local.vector }
@@ -65,6 +65,10 @@ export async function joinStates(deps: JoinDeps, local: State, other: State): Pr
     ...joinSnapshots(local, other),
     ...(bucket && { bucket }),
   }
+}
+
+function hasNoVersionBefore(state: State, cutoffMs: number): boolean {
+  return oldestEndMs(state) >= cutoffMs
 }
 
 /**
@@ -110,8 +114,12 @@ export async function forgetVersions(
   return withBucket({ ...state, forgottenMs: beforeMs, top }, bucket)
 }
 
+interface Forgetting extends UpdateDeps, JoinDeps {
+  mayExpire: MayExpire | undefined
+}
+
 async function forgetIn(
-  deps: UpdateDeps & JoinDeps & { mayExpire: MayExpire | undefined },
+  deps: Forgetting,
   directory: Directory | undefined,
   beforeMs: number,
 ): Promise<Directory | undefined> {
@@ -122,6 +130,8 @@ async function forgetIn(
   for await (const rows of deps.nodes.groupsWhere(directory.names, hasExpired)) {
     for (const [name, row] of rows) {
       const below = row.below && (await forgetIn(deps, row.below, beforeMs))
+
+      // A version that may not expire yet stays, with `beforeMs` as its new end time. That counts as an arrival.
       const remaining = forget(row, beforeMs, deps.mayExpire)
       noteArrivals(deps, row, remaining)
       if (remaining !== row || below !== row.below) update.set(name, row, { ...remaining, below })
@@ -145,7 +155,7 @@ interface Joining extends UpdateDeps, JoinDeps {
    */
   isAhead: boolean
   /** The directories of the other state that have been visited. */
-  seen: Seen
+  visited: Seen
 }
 
 /** `other` comes from another machine and is untrusted. */
@@ -155,12 +165,12 @@ async function joinDirectories(
   other: Side,
   depth: number,
 ): Promise<Directory | undefined> {
-  const { nodes, forgottenMs, keptSinceMs, seen } = joining
+  const { nodes, forgottenMs, keptSinceMs, visited } = joining
 
   // A valid map contains each directory once, since each write has one path. Repeated ones could give exponentially
   // many paths.
   if (other.directory) {
-    const isRepeated = !seen.add(other.directory.names)
+    const isRepeated = !visited.add(other.directory.names)
     if (isRepeated || depth > folderLimits.levelsMax)
       throw invalid(`a directory appears twice in the file list, or is more than ${folderLimits.levelsMax} levels deep`)
   }
@@ -173,6 +183,7 @@ async function joinDirectories(
 
   for await (const rows of differences) {
     for (const [name, localRow = emptyRow, otherRow = emptyRow] of rows) {
+      // Both states still have all versions that ended after `keptSinceMs`.
       const joined = joinRows(
         { row: localRow, vector: local.vector },
         { row: otherRow, vector: other.vector },

@@ -1,9 +1,12 @@
 // Decides how the ignored files of this machine follow a directory that another machine has moved. Synchronized
 // directories (disk/moves/remote/followers.ts) and mounts (peer/fuse/local-moves.ts) both carry out this plan. Pure.
 //
-// A follower is an unshared entry that is ignored at its old path or at its new one. It may be the only copy, and it
-// may be a secret. So it moves only if a rule ignores the new path, that path is or becomes free, and no program can
-// miss it. Otherwise it stays, and the caller keeps it ignored (ignore/moved-paths.ts).
+// For example, `app` is renamed to `web` elsewhere, and this machine has the ignored file `app/.env`. That file is a
+// *follower*: an unshared entry that is ignored at its old path or at its new one, its *target* `web/.env`.
+//
+// A follower may be the only copy, and it may be a secret. So it moves only if a rule ignores the target, the target is
+// or becomes free, and no program is using it. Otherwise it stays, and the caller keeps it ignored
+// (ignore/moved-paths.ts).
 import { posix } from 'node:path'
 import { databaseOf } from '../disk/sqlite/journals.ts'
 import { withAncestors } from '../map/moved-directories.ts'
@@ -16,7 +19,7 @@ export interface FollowerMove {
 /** What the caller has observed about a follower. No two followers have the same path, and none contains another. */
 export interface Follower extends FollowerMove {
   isFile: boolean
-  /** A rule ignores the target. It is not enough that the target is held back for an earlier move, which may end. */
+  /** An ignore rule matches the target. A path that is only kept ignored after an earlier move does not count. */
   isTargetIgnored: boolean
   /** There is a local entry at the target, which may be another follower. */
   isTargetOccupied: boolean
@@ -50,8 +53,11 @@ export interface MovePlan extends MoveOrder {
 
 export function planMoves(followers: readonly Follower[]): MovePlan {
   const staying = new Map<string, Obstacle>()
+
+  // First the followers whose targets will never be free.
   for (const path of takenAmong(followers)) staying.set(path, 'taken')
 
+  // Then those with an obstacle of their own. Of several with the same target, only the first moves.
   const claimed = new Set<string>()
   for (const follower of followers) {
     if (staying.has(follower.path)) continue
@@ -62,7 +68,8 @@ export function planMoves(followers: readonly Follower[]): MovePlan {
     else claimed.add(follower.target)
   }
 
-  for (const path of queuedBehind(staying.keys(), followers)) {
+  // Last, those whose target is the path of a follower that stays.
+  for (const path of withWaiting(staying.keys(), followers)) {
     if (!staying.has(path)) staying.set(path, 'behind')
   }
 
@@ -126,15 +133,16 @@ function takenAmong(followers: readonly Follower[]): Set<string> {
   const taken: string[] = []
   for (const { path, target, isTargetOccupied } of followers) {
     const isOccupiedForGood = isTargetOccupied && !paths.has(target)
-    const isInsideFollower = !withAncestors([posix.dirname(target)]).isDisjointFrom(paths)
+    const directoriesAboveTarget = withAncestors([posix.dirname(target)])
+    const isInsideFollower = directoriesAboveTarget.values().some((directory) => paths.has(directory))
     if (isOccupiedForGood || isInsideFollower) taken.push(path)
   }
 
-  return queuedBehind(taken, followers)
+  return withWaiting(taken, followers)
 }
 
 /** The `stuck` paths, and those of the followers that need one of them to leave, directly or through others. */
-function queuedBehind(stuck: Iterable<string>, followers: readonly Follower[]): Set<string> {
+function withWaiting(stuck: Iterable<string>, followers: readonly Follower[]): Set<string> {
   const byTarget = Map.groupBy(followers, ({ target }) => target)
 
   // The loop also visits the paths that it adds.

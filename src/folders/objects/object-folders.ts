@@ -57,8 +57,8 @@ export class ObjectFolders implements AsyncDisposable {
     }
     const indexing: Worker = {
       name: 'indexing of buckets',
-      status: () => `${counted(this.#indexedIds().size, 'bucket has', 'buckets have')} an index`,
-      step: (signal) => this.#index(signal),
+      status: () => `${counted(this.#idsWithStoredIndex().size, 'bucket has', 'buckets have')} an index`,
+      step: (signal) => this.#updateIndexes(signal),
       onWork: (wake) => {
         this.#wake.indexing = wake
       },
@@ -93,25 +93,18 @@ export class ObjectFolders implements AsyncDisposable {
 
   /** The open folders that have been used as buckets here. */
   indexed(): OpenFolder[] {
-    const ids = this.#indexedIds()
+    const ids = this.#idsWithStoredIndex()
     return this.#deps.folders.all().filter((folder) => this.#indexes.has(folder) || ids.has(folder.options.id))
   }
 
   /** The context for Object Lock decisions: this machine's time and settings, without admin rights. */
   lockContext(): LockContext {
     const { clock, passed, lockMaxMs } = this.#deps
-    const hasPassed = ({ sinceMs, untilMs }: Span): boolean => {
-      // The clock may have jumped forward. So the last part of the period, `doubtMs` long, must also have passed by
-      // `passed`, which measures time in a way that a jump cannot advance.
-      const doubtMs = Math.max(0, Math.min(untilMs - sinceMs, bucketLimits.clockDoubtMs))
-      const lastPartStartMs = untilMs - doubtMs
-      return lastPartStartMs <= passed.expiredBeforeMs(doubtMs)
-    }
 
     return {
       nowMs: Math.max(0, Math.round(clock.nowMs())),
       maxMs: lockMaxMs(),
-      hasPassed,
+      hasPassed: (span) => hasCertainlyPassed(passed, span),
       isAdmin: false,
       bypasses: false,
     }
@@ -128,9 +121,10 @@ export class ObjectFolders implements AsyncDisposable {
     // The register of a private folder has no name.
     if (name === undefined) {
       const privateFolder = folders.private.all().find((folder) => folder.id === id)
-      if (privateFolder?.access !== 'write') return true
+      const maySettleHere = privateFolder?.access === 'write'
+      if (!maySettleHere) return true
     } else {
-      // If the folder is being made private, the conversion decides. Otherwise the answer is undefined.
+      // If the folder has been converted to a private one, the conversion knows whether it still needs the commits.
       const mustKeep = await folders.conversions.needsStaged(id, name, { signal })
       if (mustKeep !== undefined) return mustKeep
     }
@@ -189,9 +183,9 @@ export class ObjectFolders implements AsyncDisposable {
     return { next: 'now' }
   }
 
-  async #index(signal: AbortSignal): Promise<StepResult> {
+  async #updateIndexes(signal: AbortSignal): Promise<StepResult> {
     const { folders, table, roots, clock } = this.#deps
-    const ids = this.#indexedIds()
+    const ids = this.#idsWithStoredIndex()
     if (ids.size === 0 && this.indexed().length === 0) return { next: 'later', delayMs: idleMs }
 
     await sleep(clock, indexMs, signal)
@@ -207,8 +201,18 @@ export class ObjectFolders implements AsyncDisposable {
     return { next: 'later', delayMs: idleMs }
   }
 
-  #indexedIds(): Set<string> {
+  #idsWithStoredIndex(): Set<string> {
     const names = this.#deps.roots.names(indexRootPrefix)
     return new Set(names.map((name) => name.slice(indexRootPrefix.length, name.lastIndexOf('/'))))
   }
+}
+
+/**
+ * The wall clock cannot prove that a lock has ended, because it may have jumped forward. So the last `doubtMs` of the
+ * lock's period must also have elapsed according to `passed`, which a jump does not advance.
+ */
+function hasCertainlyPassed(passed: PassedTime, { sinceMs, untilMs }: Span): boolean {
+  const doubtMs = Math.max(0, Math.min(untilMs - sinceMs, bucketLimits.clockDoubtMs))
+  const lastPartStartMs = untilMs - doubtMs
+  return lastPartStartMs <= passed.expiredBeforeMs(doubtMs)
 }

@@ -55,6 +55,7 @@ export interface Place {
 }
 
 export async function placeAt(nodes: Nodes, top: Directory | undefined, names: readonly string[]): Promise<Place> {
+  // A directory's `names` is the root of the tree that has its rows.
   let directory = top
   let parent: Row | undefined
   for (const name of names.slice(0, -1)) {
@@ -67,7 +68,8 @@ export async function placeAt(nodes: Nodes, top: Directory | undefined, names: r
   const impliedRow = isDirectoryMarker ? impliedMarker(parent, row) : undefined
   if (!impliedRow) return { names, directory, row }
 
-  const impliedBy = tagOf({ entries: emptyDirectoryIn(parent), row: names.at(-2)! })
+  const directoryName = names.at(-2)!
+  const impliedBy = tagOf({ entries: emptyDirectoryIn(parent), row: directoryName })
   return { names, directory, row: impliedRow, impliedBy }
 }
 
@@ -108,7 +110,7 @@ export async function putsFor(
   if (impliedBy) {
     if (item) return [{ names, item, before: null }]
     // Deleting an implied directory marker deletes its empty directory.
-    return [{ names: names.slice(0, -1), item, before: impliedBy }]
+    return [{ names: names.slice(0, -1), item: undefined, before: impliedBy }]
   }
 
   const name = names.at(-1)!
@@ -117,12 +119,17 @@ export async function putsFor(
   if (item) return [put]
 
   // The rest handles a deletion.
-  if (conflicting.length === 0) return objectIn(name, row) ? [put] : []
+  if (conflicting.length === 0) {
+    // `current` may be a symbolic link or a conflict copy, which S3 must not delete.
+    const isObject = objectIn(name, row) !== undefined
+    return isObject ? [put] : []
+  }
 
   // Move conflict copies to their own rows first, or one would take over the name and the object would still exist.
   const conflictingTags = new Set(conflicting.map(tagOf))
-  const related = await nodes.related.shown(directory!, [name])
-  const copies = related.filter((shown) => conflictingTags.has(tagOf(shown)))
+  // A `Shown` is an item under the name that users see, which for a conflict copy is not the name of its row.
+  const visibleItems = await nodes.related.shown(directory!, [name])
+  const copies = visibleItems.filter((shown) => conflictingTags.has(tagOf(shown)))
   const moves = copies.map((copy) => putOfCopy(names.slice(0, -1), copy))
   return [...moves, put]
 }

@@ -1,6 +1,11 @@
 // Holds back the first scan of a newly opened folder until its shared state has arrived. The scan needs that state to
 // know what to ignore, and which existing files are merely out of date. A *head* announces a machine's state. The
 // `authors` of a folder's definition are the machines that shared it.
+//
+// Three limits apply, from the shortest to the longest:
+// - `firstStateMs`: if no machine has announced a state by then, the folder counts as empty.
+// - `arrivalMs`: if an announced state has not arrived by then, the folder shows as paused.
+// - `firstHeadMs`: an author that shared a non-empty directory is expected to announce its first state by then.
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import type { Worker } from '../../base/worker.ts'
@@ -44,8 +49,12 @@ export class Arrival {
    * one state is announced. Returns true if the wait is over.
    */
   afterRound({ hasState, isExpected }: { hasState: boolean; isExpected: boolean }): boolean {
-    if (hasState || (!isExpected && this.#waitedMs >= folderLimits.firstStateMs)) this.complete()
+    if (hasState || this.#countsAsEmpty(isExpected)) this.complete()
     return this.#isComplete
+  }
+
+  #countsAsEmpty(isExpected: boolean): boolean {
+    return !isExpected && this.#waitedMs >= folderLimits.firstStateMs
   }
 
   /**
@@ -109,11 +118,15 @@ export async function untilListed(
   const untilMs = clock.monotonicMs() + (origin?.hasEntries ? folderLimits.firstHeadMs : 0)
 
   for (;;) {
-    const gaps = await folder.mergeHeads(signal).catch(unlessAborted(signal))
-    const awaitsFirstHead = folder.state.root === '' && clock.monotonicMs() < untilMs && authors.some(isOnline)
-    const isScanning = gaps?.scanning.some((peer) => authors.includes(peer))
+    const merged = await folder.mergeHeads(signal).catch(unlessAborted(signal))
+
+    const hasNoState = folder.state.root === ''
+    const awaitsFirstHead = hasNoState && clock.monotonicMs() < untilMs && authors.some(isOnline)
+    const isAuthorScanning = merged?.scanning.some((peer) => authors.includes(peer))
+
+    // An author merges the heads once, but does not wait.
     if (authors.includes(folder.self)) return
-    if (!awaitsFirstHead && !isScanning) return
+    if (!awaitsFirstHead && !isAuthorScanning) return
 
     await sleep(clock, times.folderBusyMs, signal)
   }

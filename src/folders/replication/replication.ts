@@ -1,20 +1,19 @@
 // Replication of one folder: the workers that put its blocks into groups, and what is proven about their copies.
+//
+// A *group* is a list of blocks that is replicated as a unit, and a folder's groups are its `set`. `set.covered` is the
+// last state whose blocks are all in groups. A private folder's set is *sealed* (encrypted). Small edits are *pushed*
+// straight to the holders, and are added to the groups later, at a *checkpoint*.
+//
 // For members that run a potluck without groups, legacy.ts and legacy-copies.ts keep whole copies. Those are *needed*
 // while there is such a member, and are still *counted* during the migration to groups.
-// A *group* is a list of blocks that is replicated as a unit, and a folder's groups are its `set`. `set.covered` is the
-// last state whose blocks are all in groups. A private folder's set is *sealed* (encrypted).
-// Small edits are *pushed* straight to the holders, and are added to the groups later, at a *checkpoint*.
 
 import type { Replication } from '../../api/pins.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
-import { sleep } from '../../base/clock.ts'
 import { logged, loggedUnlessAborted, missingBlock } from '../../base/failures.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Worker } from '../../base/worker.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
 import { type Scans, whileScanning } from '../../content/pins/verdict.ts'
-import { times } from '../../core/times.ts'
-import { FoldersError } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
@@ -22,6 +21,7 @@ import type { Head } from '../registry/records.ts'
 import { HistoryBudget } from '../space/budget.ts'
 import { readState } from '../state/state.ts'
 import { VersionExpiry } from '../versions/expiry.ts'
+import { DiskFirst } from './disk-first.ts'
 import { hooksOf } from './hooks.ts'
 import { hasWholeCopies, legacyStatus } from './legacy.ts'
 import { LegacyCopies } from './legacy-copies.ts'
@@ -34,16 +34,12 @@ export class FolderReplication implements AsyncDisposable {
   readonly set: FolderSet
   readonly pushes: Pushes
   readonly upgrades: ReplicationDeps['pins']['pool']['upgrades']
-  /** Undefined for a view, and without write access. */
+  /** Undefined without write access, and for a view (a folder that was opened only for reading). */
   readonly expiry: VersionExpiry | undefined
   readonly #deps: ReplicationDeps
   readonly #folder: OwningFolder
   readonly #legacy: LegacyCopies
   readonly #scope = new Scope()
-  /** The monotonic time since which fetching replicas has been waiting for the disk's own fetches. */
-  #yieldingSinceMs: number | undefined
-  /** Set once the disk has begun or finished fetching its first files; see `#checkAwaitsFirstFiles`. */
-  #hadFiles = false
   /**
    * The last check of other machines' proofs. It is cached, because `isSafe` is called for many replaced files in a
    * row.
@@ -60,10 +56,11 @@ export class FolderReplication implements AsyncDisposable {
     this.pushes = new Pushes(folder, deps, this.set)
     this.pushes.due.add(() => this.set.worker.wake())
 
-    this.#legacy = new LegacyCopies(folder, deps, { set: this.set, mayFetch: (signal) => this.#waitForDisk(signal) })
+    const diskFirst = new DiskFirst(folder, deps, this.set)
+    this.#legacy = new LegacyCopies(folder, deps, { set: this.set, mayFetch: (signal) => diskFirst.wait(signal) })
     // The gate makes this machine's fetches of the folder's groups wait too.
     if (!isView && folder.access !== 'none')
-      this.#scope.use(pool.gate(id, (signal, isLarge) => this.#waitForDisk(signal, isLarge)))
+      this.#scope.use(pool.gate(id, (signal, isLarge) => diskFirst.wait(signal, isLarge)))
     this.upgrades = pool.upgrades
 
     this.expiry = folder.access === 'write' && !isView ? new VersionExpiry(folder, deps) : undefined
@@ -112,9 +109,9 @@ export class FolderReplication implements AsyncDisposable {
   }
 
   /**
-   * Copies content that no holder has proven yet into the store, since an edit destroys the content of a lean file.
-   * Skips blocks that no online machine has. Throws DISK_FULL, TIMED_OUT if the state is not grouped, and fetch
-   * errors.
+   * Copies content that no holder has proven yet into the store. Otherwise it may exist only as the user's file, which
+   * an edit would destroy. Skips blocks that no online machine has. Throws DISK_FULL, TIMED_OUT if the state is not
+   * grouped, and fetch errors.
    */
   async secureContent(signal: AbortSignal): Promise<void> {
     const { store, clock, headroom } = this.#deps
@@ -181,10 +178,13 @@ export class FolderReplication implements AsyncDisposable {
    * have withheld. Throws only if it is aborted.
    */
   async requestCheckpoint({ signal }: Abortable): Promise<void> {
-    const refresh = (signal: AbortSignal): Promise<unknown> => this.#folder.refresh(signal)
-    await withDeadline(this.#deps.clock, 1.5 * folderLimits.checkpointWaitMs, 'a checkpoint', refresh, {
-      signal,
-    }).catch(loggedUnlessAborted(this.#deps.log, 'complete a checkpoint', signal))
+    // Reading the heads is the request: a machine makes a checkpoint before its head is listed (heads/publisher.ts).
+    const readHeads = (signal: AbortSignal): Promise<unknown> => this.#folder.refresh(signal)
+    // The other machines may wait for `checkpointWaitMs` before they answer.
+    const limitMs = 1.5 * folderLimits.checkpointWaitMs
+
+    const reading = withDeadline(this.#deps.clock, limitMs, 'a checkpoint', readHeads, { signal })
+    await reading.catch(loggedUnlessAborted(this.#deps.log, 'complete a checkpoint', signal))
   }
 
   async status(options: Abortable = {}): Promise<Replication> {
@@ -230,43 +230,5 @@ export class FolderReplication implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#scope.close()
-  }
-
-  /**
-   * Waits, for at most `diskFirstMs`, until the disk has fetched its files before replicas are fetched. Users are
-   * waiting for those files. They also make up most of the missing blocks, which are then not fetched twice. Throws
-   * FOLDER_PAUSED.
-   */
-  async #waitForDisk(signal: AbortSignal, isLarge = false): Promise<void> {
-    const { clock } = this.#deps
-    const { disk, options } = this.#folder
-    if (options.isPaused)
-      throw new FoldersError(
-        'FOLDER_PAUSED',
-        `the folder '${options.name}' is paused on the machine that should fetch this copy`,
-      )
-
-    while (disk.isFetching || (isLarge && this.#checkAwaitsFirstFiles())) {
-      this.#yieldingSinceMs ??= clock.monotonicMs()
-      if (clock.monotonicMs() - this.#yieldingSinceMs >= folderLimits.diskFirstMs) return
-      await sleep(clock, times.folderDiskPollMs, signal)
-    }
-    this.#yieldingSinceMs = undefined
-  }
-
-  /**
-   * True until the disk of a private folder starts fetching. The groups are known before the state; if they were
-   * fetched first, the content would be stored twice, encrypted and as plaintext.
-   */
-  #checkAwaitsFirstFiles(): boolean {
-    const { state, options } = this.#folder
-    if (!this.set.isSealed || options.path === undefined || this.#hadFiles) return false
-
-    const hasFiles = Boolean(state.state.top?.files)
-    if (!hasFiles) return true
-
-    const isWritten = state.done === state.root
-    this.#hadFiles = isWritten || this.#folder.disk.isFetching === true
-    return !this.#hadFiles
   }
 }

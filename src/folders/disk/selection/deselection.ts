@@ -14,7 +14,7 @@ import { times } from '../../../core/times.ts'
 import { folderLimits } from '../../limits.ts'
 import type { Deselecting } from '../../types.ts'
 import { isInaccessible } from '../fs/inspector.ts'
-import { type FileIndex, type IndexEntry, parentOf } from '../index/file-index.ts'
+import { type FileIndex, type IndexChange, type IndexEntry, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
 import { Selection, type Subpaths } from './selection.ts'
@@ -24,13 +24,13 @@ export async function recordSelection(index: FileIndex, only: Subpaths): Promise
   const stored = index.selection
   const selected = new Selection(only)
   const wasOpenedBefore = index.opening !== undefined
-  const tracked = new Selection(wasOpenedBefore ? stored.tracked : only)
+  const trackedSoFar = new Selection(wasOpenedBefore ? stored.tracked : only)
 
   // Complete a `#finish` that was interrupted.
-  if (stored.hasUntrackedRows) await forgetUntracked(index, tracked)
+  if (stored.hasUntrackedRows) await forgetUntracked(index, trackedSoFar)
 
   const isChanged = JSON.stringify(stored.only) !== JSON.stringify(only)
-  const selection = { only, tracked: tracked.union(selected).subpaths, hasUntrackedRows: false }
+  const selection = { only, tracked: trackedSoFar.union(selected).subpaths, hasUntrackedRows: false }
   // 'new selection' equals no hash of ignore rules, so it forces a full comparison of the directory with the state.
   if (isChanged) await index.write([{ selection }, { rules: 'new selection' }])
   else if (stored.hasUntrackedRows) await index.write([{ selection }])
@@ -53,6 +53,11 @@ async function forgetUntracked(index: FileIndex, tracked: Selection): Promise<st
   return directories
 }
 
+/** The change of the index that queues a path for removal: the item that is wanted there is none. */
+function removalOf(path: string): IndexChange {
+  return { wanted: { path, item: undefined, tag: undefined } }
+}
+
 interface DeselectionDeps extends DiskParts {
   /** True once a full scan has ended, and no noticed change at a relevant path is waiting to be read. */
   hasReported: (isRelevant: (path: string) => boolean) => boolean
@@ -66,8 +71,8 @@ export class Deselection {
    * The root of the folder state of which other machines must have copies. That state includes every reported change of
    * a deselected file, so a further change resets this to undefined.
    */
-  #rootToProve: string | undefined
-  /** Whether the removals have been queued for the puller since `#rootToProve` was set. */
+  #rootNeedingCopies: string | undefined
+  /** Whether the removals have been queued for the puller since `#rootNeedingCopies` was set. */
   #hasQueuedRemovals = false
   #status: Deselecting = { files: 0, bytes: 0, waitingFor: 'scan' }
   /** When the files were last counted, and how long that took. */
@@ -76,8 +81,8 @@ export class Deselection {
   constructor(deps: DeselectionDeps) {
     this.#deps = deps
     deps.index.onWrite((change) => {
-      if (this.#rootToProve !== undefined && 'entry' in change && this.#isDeselectedFile(change.entry))
-        this.#rootToProve = undefined
+      if (this.#rootNeedingCopies !== undefined && 'entry' in change && this.#isDeselectedFile(change.entry))
+        this.#rootNeedingCopies = undefined
     })
   }
 
@@ -91,17 +96,20 @@ export class Deselection {
     if (!exclusions.isDeselecting) return { next: 'never' }
 
     await this.#count(signal)
+
+    // 1. Wait for the scan, and then note the state that has its results. `turns` locks out the scanner and the puller.
     if (!this.#areChangesReported()) return this.#wait('scan')
 
-    if (this.#rootToProve === undefined) {
+    if (this.#rootNeedingCopies === undefined) {
       await turns.run(async () => {
-        this.#rootToProve = state.root
+        this.#rootNeedingCopies = state.root
         this.#hasQueuedRemovals = false
       })
     }
-    const stateRoot = this.#rootToProve
+    const stateRoot = this.#rootNeedingCopies
 
-    // If the queue has run empty and files remain, they must be queued again.
+    // 2 and 3. Once that state has copies, queue the removals. If the queue has run empty and files remain, repeat
+    // this.
     if (!this.#hasPendingRemovals()) this.#hasQueuedRemovals = false
     if (!this.#hasQueuedRemovals && this.#hasFiles()) {
       const hasCopies = stateRoot !== undefined && (await state.isSafe(stateRoot))
@@ -109,6 +117,7 @@ export class Deselection {
       if (mode !== 'send') await this.#queueRemovals(stateRoot, signal)
     }
 
+    // 4. Stop tracking.
     const hasFinished = await turns.run(async () => {
       if (!this.#mayFinish(stateRoot)) return false
 
@@ -130,11 +139,11 @@ export class Deselection {
     return !this.#deps.index.queuedRemovals().next().done
   }
 
-  #mayFinish(provenRoot: string | undefined): boolean {
+  #mayFinish(stateRoot: string | undefined): boolean {
     if (!this.#areChangesReported()) return false
 
     // A send-only folder keeps its files, so it is enough that none of them has changed since the proof.
-    if (this.#deps.mode === 'send') return this.#rootToProve === provenRoot
+    if (this.#deps.mode === 'send') return this.#rootNeedingCopies === stateRoot
     return !this.#hasFiles()
   }
 
@@ -162,17 +171,19 @@ export class Deselection {
     this.#lastCount = { endedAtMs, tookMs: endedAtMs - beganMs }
   }
 
-  /** Queues the removals. Reporting a local change takes its path off the queue again, and clears `#rootToProve`. */
+  /**
+   * Queues the removals. Reporting a local change takes its path off the queue again, and clears `#rootNeedingCopies`.
+   */
   async #queueRemovals(stateRoot: string, signal: AbortSignal): Promise<void> {
     const { index, turns, onProgress } = this.#deps
     for (const group of chunksOf(this.#files(), folderLimits.editsAtOnce)) {
       signal.throwIfAborted()
       await turns.run(async () => {
-        if (this.#rootToProve !== stateRoot) return
-        const removals = group.map(({ path }) => ({ wanted: { path, item: undefined, tag: undefined } }))
+        if (this.#rootNeedingCopies !== stateRoot) return
+        const removals = group.map(({ path }) => removalOf(path))
         await index.write(removals)
       })
-      if (this.#rootToProve !== stateRoot) return
+      if (this.#rootNeedingCopies !== stateRoot) return
       onProgress()
     }
     this.#hasQueuedRemovals = true

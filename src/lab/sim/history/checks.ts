@@ -7,9 +7,8 @@
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
 import { times } from '../../../core/times.ts'
-import { hasSeen, keyOfDot, machineOf } from '../../../folders/map/entries.ts'
+import { hasSeen, keyOfDot } from '../../../folders/map/entries.ts'
 import type { Entry, Row, Version } from '../../../folders/map/types.ts'
-import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { SharedState } from '../../../folders/state/state.ts'
 import { startWallMs } from '../clock.ts'
 import { differencesOf } from '../folders/ending.ts'
@@ -17,6 +16,7 @@ import type { Judged } from '../judged.ts'
 import type { Peer } from '../peer/program.ts'
 import { pick } from '../random.ts'
 import type { SharedVersion } from './record.ts'
+import { hasNewWritesOfOthers, pickVersion, restoreTimeOf } from './restore-choice.ts'
 import type { HistoryView } from './view.ts'
 
 const finalRestores = 4
@@ -42,6 +42,7 @@ export async function rowOf({ nodes, state }: SharedState, path: string): Promis
   return row
 }
 
+/** The members at which a user works on the folder. A `holder` only stores copies. */
 function usersOf({ stage, machines }: HistoryView): Peer[] {
   return stage.ledger.members().filter(({ name }) => machines.get(name).role !== 'holder')
 }
@@ -140,13 +141,14 @@ export async function restoreAndCheck(
 
   await stage.users.call(peer, `restores ${describe(version)}`, async ({ folders }, options) => {
     const rowBefore = await rowOf(folder.state, path)
-    const { vector: vectorBefore } = folder.state.state
+    const currentVector = () => folder.state.state.vector
+    const vectorBefore = currentVector()
     const wasOwed = record.isOwed(version, view.realMs)
 
-    // Tell the log that the restore may replace the versions that are current now.
+    // Tell the log that the restore may replace the versions that are current now. `record.changes` counts such notes.
     const wasCurrent = (other: SharedVersion): boolean => isCurrentIn(rowBefore, other)
     record.changing(path, wasCurrent, view.momentAt(peer))
-    const changesAtStart = record.changes.get(path)
+    const changeCountAtStart = record.changes.get(path)
     const clockAtStartMs = view.momentAt(peer).clockMs
 
     const atMs = restoreTimeOf(version, rowBefore)
@@ -154,18 +156,18 @@ export async function restoreAndCheck(
     const failure = await restoring.then(() => undefined, sentenceOf)
 
     // The result is checked only if no other change of the path and no other machine's write came during the restore.
-    const hasOthersWrites = hasNewWritesOfOthers(peer, vectorBefore, folder.state.state.vector)
-    const isUndisturbed = changesAtStart === record.changes.get(path) && !hasOthersWrites
+    const hasOthersWrites = hasNewWritesOfOthers(peer, vectorBefore, currentVector())
+    const isUndisturbed = changeCountAtStart === record.changes.get(path) && !hasOthersWrites
 
     // Log the change again, because the restore may also have replaced versions that arrived while it ran. By the
     // machine's clock, it may have replaced them as early as its start.
-    const hasArrived = ({ dot }: SharedVersion): boolean =>
-      !hasSeen(vectorBefore, dot) && hasSeen(folder.state.state.vector, dot)
+    const hasArrived = ({ dot }: SharedVersion): boolean => !hasSeen(vectorBefore, dot) && hasSeen(currentVector(), dot)
     const moment = { ...view.momentAt(peer), clockMs: clockAtStartMs }
     record.changing(path, (other) => hasArrived(other) || wasCurrent(other), moment)
 
     const rowAfter = await rowOf(folder.state, path)
     const live = rowAfter?.live ?? []
+    // The restore may have created each of these entries as a new version.
     record.restored(path, live.length)
 
     const isExcused = failure && !isHealed
@@ -182,47 +184,4 @@ export async function restoreAndCheck(
       judged.check('a restore takes no gap for a deletion', !wasDeleted, sentence)
     }
   })
-}
-
-type Vector = SharedState['state']['vector']
-
-/** Whether `after` has seen a write that `before` had not, by a machine other than `peer`. */
-function hasNewWritesOfOthers(peer: Peer, before: Vector, after: Vector): boolean {
-  for (const [writer, count] of after) {
-    if (machineOf({ writer }) !== peer.name && !hasSeen(before, { writer, count })) return true
-  }
-  return false
-}
-
-/** Picks a version that `folder` has seen, with a bias towards the early versions of a path. */
-function pickVersion(view: HistoryView, folder: OpenFolder): SharedVersion | undefined {
-  const { record, stage } = view
-  // Choose only versions that a time identifies. For example, if a machine with a slower clock replaced a version,
-  // there may be no time at which that version was current.
-  const isTimed = (version: SharedVersion): boolean => {
-    if (version.wasRolledBack || record.hasExpired(version, view.realMs)) return false
-    return version.atMs < version.untilMs && !record.isAmbiguous(version)
-  }
-  const candidates = record.all.filter((version) => hasSeen(folder.state.state.vector, version.dot) && isTimed(version))
-  if (candidates.length === 0) return undefined
-
-  const paths = new Set(candidates.map((version) => version.path))
-  const path = pick(stage.random, [...paths])
-  const versions = candidates.filter((version) => version.path === path)
-  // The cube of a number between 0 and 1 is mostly near 0.
-  const position = stage.random.unit() ** 3
-  return versions[Math.floor(versions.length * position)]
-}
-
-/**
- * `version.atMs` was taken after the write finished, so on a slow disk it is later than the time that the folder lists
- * for the version. If another version falls between the two times, the listed time must be used.
- */
-function restoreTimeOf(version: SharedVersion, row: Row | undefined): number {
-  const entries = row ? [...row.live, ...row.past] : []
-  const listed = entries.find(({ dot }) => dot.writer === version.dot.writer && dot.count === version.dot.count)
-  const listedMs = listed?.atMs ?? version.atMs
-
-  const isOvertaken = entries.some(({ atMs }) => atMs > listedMs && atMs <= version.atMs)
-  return isOvertaken ? listedMs : version.atMs
 }

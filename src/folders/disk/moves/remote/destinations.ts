@@ -1,7 +1,7 @@
 // Finds where another machine has moved the directories of this disk. Several directories may have left one path, so
 // each is identified by the version tag that its index entry had here (map/moved-directories.ts).
 import type { FolderState, TaggedPath, Wanted } from '../../../types.ts'
-import type { FileIndex } from '../../index/file-index.ts'
+import type { FileIndex, IndexChange } from '../../index/file-index.ts'
 import type { Spellings } from '../../unicode/spellings.ts'
 import { splitTag } from '../../unicode/twin-tags.ts'
 
@@ -25,11 +25,7 @@ export class Destinations {
   constructor(deps: DestinationsDeps) {
     this.#deps = deps
 
-    deps.index.onWrite((change) => {
-      if ('wanted' in change) this.#noteQueued(change.wanted)
-      else if ('forget' in change) this.#lastTags.delete(change.forget)
-      else if ('entry' in change && change.entry.tag !== undefined) this.#lastTags.delete(change.entry.path)
-    })
+    deps.index.onWrite((change) => this.#noteIndexChange(change))
   }
 
   /**
@@ -40,18 +36,26 @@ export class Destinations {
     const { state } = this.#deps
     if (paths.length === 0) return new Map()
 
-    // Without a tag, as after a restart, the directory that left a path last is the best guess.
+    // First look up the paths alone. If several directories have left a path, this guesses the one that left last.
     const guesses = new Map(await state.locateDirectories?.(paths))
-    const departed = paths.filter((path) => guesses.get(path) !== path)
-    if (departed.length === 0) return guesses
+    const movedOrDeleted = paths.filter((path) => guesses.get(path) !== path)
+    if (movedOrDeleted.length === 0) return guesses
 
-    const exact = await this.#locateByTag(departed, (directories) => state.locateDeparted?.(directories))
+    // Then correct the guesses for the directories whose tags are known. After a restart, some may not be.
+    const exact = await this.#locateByTag(movedOrDeleted, (directories) => state.locateDeparted?.(directories))
     return new Map([...guesses, ...exact])
   }
 
   /** The present paths of those directories that were moved, and whose old paths other directories have taken. */
   locateReplaced(paths: readonly string[]): Promise<Map<string, string>> {
     return this.#locateByTag(paths, (directories) => this.#deps.state.locateReplaced?.(directories))
+  }
+
+  /** Keeps a tag from when a removal is queued until the path leaves the index or gets a tag of its own again. */
+  #noteIndexChange(change: IndexChange): void {
+    if ('wanted' in change) this.#noteQueued(change.wanted)
+    else if ('forget' in change) this.#lastTags.delete(change.forget)
+    else if ('entry' in change && change.entry.tag !== undefined) this.#lastTags.delete(change.entry.path)
   }
 
   #noteQueued({ path, item }: Wanted): void {
@@ -74,7 +78,7 @@ export class Destinations {
       const tag = index.get(localPath)?.tag ?? this.#lastTags.get(localPath)
       if (tag === undefined) continue
 
-      // The tag lists the path in each spelling that the shared state has. Use the first.
+      // One local path may stand for several spellings in the shared state, whose tags are then joined. Use the first.
       const [stored] = splitTag(localPath, tag)
       storedByLocalPath.set(localPath, stored!)
     }
