@@ -10,17 +10,16 @@
 // A block is charged at its estimated size when it is requested, and the charge is corrected when it arrives. The last
 // request may overdraw a bucket, so that any rate allows blocks of any size. A fetch that finds a bucket empty queues.
 import type { Clock } from '../../base/clock.ts'
+import { ForegroundMeter } from './foreground-meter.ts'
 import { exchangeLimits } from './limits.ts'
 import type { Throttle } from './throttle.ts'
 
 /** The minimum wait for the bucket to refill, so that blocks are requested in batches. */
 const paceEveryMs = 50
-/** The bucket's capacity: it holds at most the bytes that it gains in this time. */
-const saveMs = 1_000
+/** The background bucket holds at most the bytes that it gains in this time. */
+const backgroundCapacityMs = 1_000
 /** How often a wait is recomputed while the rate depends on foreground fetches. */
 const reviewMs = 250
-/** The time constant of the moving average of the foreground rate. */
-const meterMs = 1_000
 
 /** A token bucket: the bytes that may be requested as of `atMs`. Negative if it is overdrawn. */
 export interface Bucket {
@@ -29,11 +28,16 @@ export interface Bucket {
 }
 
 /** The bucket refilled up to `nowMs`. At an unlimited rate it has neither credit nor debt. Pure. */
-export function filled({ bytes, atMs }: Bucket, nowMs: number, bytesPerSecond: number, savedMs = saveMs): Bucket {
+export function filled(
+  { bytes, atMs }: Bucket,
+  nowMs: number,
+  bytesPerSecond: number,
+  capacityMs = backgroundCapacityMs,
+): Bucket {
   if (bytesPerSecond === Number.POSITIVE_INFINITY) return { bytes: 0, atMs: nowMs }
 
   const gained = (bytesPerSecond * (nowMs - atMs)) / 1_000
-  const capacity = (bytesPerSecond * savedMs) / 1_000
+  const capacity = (bytesPerSecond * capacityMs) / 1_000
   return { bytes: Math.min(bytes + gained, capacity), atMs: nowMs }
 }
 
@@ -42,14 +46,13 @@ type Download = Pick<Throttle, 'bytesPerSecond' | 'backlogBytes' | 'isLimited'>
 /** The token buckets and the queue that all sessions of one exchange share. */
 export class Pacing {
   readonly #clock: Clock
-  #backgroundRate: number
+  #configuredRate: number
   #backgroundBucket: Bucket
   readonly #download: Download
   #downloadBucket: Bucket = { bytes: 0, atMs: Number.NEGATIVE_INFINITY }
-  /** The bytes that foreground sessions had received at `atMs`. Older bytes count less, by exponential decay. */
-  #foreground: { bytes: number; atMs: number }
+  readonly #foreground = new ForegroundMeter()
   readonly #queue = new Set<Pace>()
-  /** The session that is being woken. It may send requests although others are queued. */
+  /** Set during a session's `wake`, from which it calls `grantOrQueue`. It may then pass the queued sessions. */
   #sessionBeingWoken: Pace | undefined
   #timer: { dueMs: number; cancel: () => void } | undefined
 
@@ -59,14 +62,13 @@ export class Pacing {
   ) {
     this.#clock = clock
     this.#download = download
-    this.#backgroundRate = bytesPerSecond ?? Number.POSITIVE_INFINITY
+    this.#configuredRate = bytesPerSecond ?? Number.POSITIVE_INFINITY
     this.#backgroundBucket = { bytes: 0, atMs: clock.monotonicMs() }
-    this.#foreground = { bytes: 0, atMs: Number.NEGATIVE_INFINITY }
   }
 
   /** Bytes per second for all background fetches together; undefined is no limit. */
   set bytesPerSecond(bytesPerSecond: number | undefined) {
-    this.#backgroundRate = bytesPerSecond ?? Number.POSITIVE_INFINITY
+    this.#configuredRate = bytesPerSecond ?? Number.POSITIVE_INFINITY
     if (this.#queue.size > 0) this.#scheduleWake()
   }
 
@@ -80,8 +82,7 @@ export class Pacing {
   }
 
   foregroundReceived(bytes: number): void {
-    const atMs = this.#clock.monotonicMs()
-    this.#foreground = { bytes: this.#recentForegroundBytes(atMs) + bytes, atMs }
+    this.#foreground.add(bytes, this.#clock.monotonicMs())
   }
 
   /** How many of these blocks a session may request now. If none, the session is queued. */
@@ -112,7 +113,10 @@ export class Pacing {
 
   /** Charges the bucket of the download limit. A negative amount is a refund. */
   spendDownload(bytes: number): void {
-    if (this.#download.isLimited) this.#refillDownload().bytes -= bytes
+    if (!this.#download.isLimited) return
+
+    this.#refillDownload()
+    this.#downloadBucket.bytes -= bytes
   }
 
   leave(pace: Pace): void {
@@ -129,7 +133,8 @@ export class Pacing {
 
     // The bytes that wait in the throttle must not exceed what it passes in `requestAheadMs`.
     const backlogBytesMax = (bytesPerSecond * exchangeLimits.requestAheadMs) / 1_000
-    return Math.min(backgroundBytes, this.#refillDownload().bytes, backlogBytesMax - backlogBytes)
+    this.#refillDownload()
+    return Math.min(backgroundBytes, this.#downloadBucket.bytes, backlogBytesMax - backlogBytes)
   }
 
   #backgroundAllowance(): number {
@@ -139,34 +144,18 @@ export class Pacing {
     return this.#backgroundBucket.bytes
   }
 
-  #refillDownload(): Bucket {
+  #refillDownload(): void {
     const nowMs = this.#clock.monotonicMs()
     const { bytesPerSecond } = this.#download
     this.#downloadBucket = filled(this.#downloadBucket, nowMs, bytesPerSecond, exchangeLimits.requestAheadMs)
-    return this.#downloadBucket
   }
 
   /** Refills the background bucket, and returns the bytes per second at which it fills now. */
   #refillBackground(): number {
     const nowMs = this.#clock.monotonicMs()
-    const bytesPerSecond = Math.min(this.#backgroundRate, this.#rateBesideForeground(nowMs))
+    const bytesPerSecond = Math.min(this.#configuredRate, this.#foreground.backgroundRate(this.#download, nowMs))
     this.#backgroundBucket = filled(this.#backgroundBucket, nowMs, bytesPerSecond)
     return bytesPerSecond
-  }
-
-  /** The background's rate while foreground fetches run: a fraction of theirs, but no less than a minimum. */
-  #rateBesideForeground(nowMs: number): number {
-    if (nowMs - this.#foreground.atMs > exchangeLimits.foregroundQuietMs) return Number.POSITIVE_INFINITY
-
-    const foregroundBytesPerSecond = (this.#recentForegroundBytes(nowMs) * 1_000) / meterMs
-    const partOfDownloadLimit = this.#download.bytesPerSecond / exchangeLimits.backgroundPartOfLimit
-    const leastBytesPerSecond = Math.min(exchangeLimits.backgroundBytesPerSecond, partOfDownloadLimit)
-    return Math.max(leastBytesPerSecond, foregroundBytesPerSecond / exchangeLimits.backgroundPart)
-  }
-
-  #recentForegroundBytes(nowMs: number): number {
-    const { bytes, atMs } = this.#foreground
-    return bytes * Math.exp((atMs - nowMs) / meterMs)
   }
 
   #scheduleWake(): void {
@@ -190,7 +179,7 @@ export class Pacing {
     // At the configured rate, wait until the bucket is no longer overdrawn.
     const debtBytes = -this.#backgroundBucket.bytes
     const untilPaidMs = Math.max(0, (debtBytes / bytesPerSecond) * 1_000) + paceEveryMs
-    if (bytesPerSecond === this.#backgroundRate) return untilPaidMs
+    if (bytesPerSecond === this.#configuredRate) return untilPaidMs
 
     // A rate that is derived from foreground fetches can change at any moment, so check again sooner.
     return Math.min(untilPaidMs, reviewMs)

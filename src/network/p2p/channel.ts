@@ -10,18 +10,17 @@ import type { Connection, Stream, StreamCloseEvent, StreamMessageEvent } from '@
 import { Uint8ArrayList } from 'uint8arraylist'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import { sentenceOf } from '../../base/errors.ts'
 import { handledElsewhere } from '../../base/failures.ts'
 import { inParts } from '../../base/frames.ts'
-import { CoreError } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
-import { formatTime } from '../../core/units.ts'
+import { brokenStreamError, connectionLost, notTaken } from './channel-errors.ts'
+import { drained, watchForStall } from './drain.ts'
 import { NetError } from './errors.ts'
 import { setWindow } from './libp2p/internals.ts'
 import { networkLimits } from './limits.ts'
+import { windowOf } from './receive-window.ts'
 
 /** A write is sent in parts. These are the initial, smallest and largest sizes of a part. */
 const partBytes = { first: 64 * 1024, least: limits.stallBytes, most: 2 * 1024 * 1024 }
@@ -30,11 +29,11 @@ const quicklyMs = 1_000
 
 const channels = new WeakMap<Stream, StreamChannel>()
 /** For each connection, its channels on which `followReader` was called. */
-const followersOf = new WeakMap<Connection | Stream, Set<StreamChannel>>()
+const applicationChannelsOf = new WeakMap<Connection | Stream, Set<StreamChannel>>()
 
 interface ChannelOptions {
   clock: Clock
-  /** Streams that follow their readers share a budget with the others of this connection. */
+  /** The applications' streams of one connection share a budget for unread data. */
   connection?: Connection
   unreadMost?: number
 }
@@ -46,6 +45,7 @@ export function unreadBytesOf(stream: Stream): number {
 
 export class StreamChannel implements Channel {
   readonly peer: PeerId
+  /** The two ends share no memory, since the bytes cross the network. */
   readonly copies = true
   readonly #stream: Stream
   readonly #connection: Connection | undefined
@@ -62,10 +62,11 @@ export class StreamChannel implements Channel {
   #onArrival: (() => void) | undefined
   /** Writes are serialized so that their bytes do not interleave. */
   #lastWrite: Promise<void> = Promise.resolve()
+  /** The calls of `write` whose `#sendAll` has not ended. */
   #writesWaiting = 0
   #isClosing = false
-  /** After `followReader`: the open channels of this connection that follow their readers. */
-  #followers: Set<StreamChannel> | undefined
+  /** Set only for an application's stream (see `followReader`): all such open channels of this connection. */
+  #applicationChannels: Set<StreamChannel> | undefined
   #receivedBytes = 0
 
   /** Attaches to the stream synchronously, so that no bytes are lost, whether they arrived earlier or arrive later. */
@@ -152,13 +153,16 @@ export class StreamChannel implements Channel {
     }
   }
 
-  /** Lifts the deadline for a stalled reader, and sizes the receive window by how much this side has read. */
+  /**
+   * Marks this as an application's stream. That lifts the deadline for a stalled reader, and sizes the receive window
+   * by how much this side has read.
+   */
   followReader(): void {
     const owner = this.#connection ?? this.#stream
-    this.#followers = followersOf.get(owner) ?? new Set()
-    followersOf.set(owner, this.#followers)
+    this.#applicationChannels = applicationChannelsOf.get(owner) ?? new Set()
+    applicationChannelsOf.set(owner, this.#applicationChannels)
 
-    if (this.#stream.status === 'open') this.#followers.add(this)
+    if (this.#stream.status === 'open') this.#applicationChannels.add(this)
   }
 
   abort(reason: Error): void {
@@ -191,9 +195,11 @@ export class StreamChannel implements Channel {
   async #waitForReader(signal: AbortSignal | undefined): Promise<void> {
     const startMs = this.#clock.monotonicMs()
 
-    const stopWatching = this.#followers ? undefined : this.#watchForStall()
+    const hasDeadline = this.#applicationChannels === undefined
+    const onStall = (): void => this.abort(notTaken())
+    const stopWatching = hasDeadline ? watchForStall(this.#stream, this.#clock, onStall) : undefined
     try {
-      while (this.#stream.writableNeedsDrain) await this.#drained(signal)
+      while (this.#stream.writableNeedsDrain) await drained(this.#stream, () => this.#failure, signal)
     } finally {
       stopWatching?.()
     }
@@ -202,25 +208,6 @@ export class StreamChannel implements Channel {
     this.#partBytes = wasQuick
       ? Math.min(this.#partBytes * 2, partBytes.most)
       : Math.max(this.#partBytes / 2, partBytes.least)
-  }
-
-  /** Aborts the channel if the reader takes almost nothing for `times.stallMs`. Returns a function that stops this. */
-  #watchForStall(): () => void {
-    let waitingBytes = this.#stream.writeBufferLength
-
-    const check = (): void => {
-      const takenBytes = waitingBytes - this.#stream.writeBufferLength
-      if (takenBytes < limits.stallBytes) {
-        this.abort(notTaken())
-        return
-      }
-
-      waitingBytes -= takenBytes
-      cancel = this.#clock.timer(times.stallMs, check)
-    }
-
-    let cancel = this.#clock.timer(times.stallMs, check)
-    return () => cancel()
   }
 
   #send(pieces: Uint8Array[]): void {
@@ -232,37 +219,6 @@ export class StreamChannel implements Channel {
     } catch (error) {
       throw this.#failure ?? brokenStreamError(error)
     }
-  }
-
-  #drained(signal: AbortSignal | undefined): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const stop = () => {
-        this.#stream.removeEventListener('drain', onDrain)
-        this.#stream.removeEventListener('close', onClose)
-        signal?.removeEventListener('abort', onAbort)
-      }
-      const onDrain = () => {
-        stop()
-        resolve()
-      }
-      const onClose = () => {
-        stop()
-        reject(this.#failure ?? connectionLost())
-      }
-      const onAbort = () => {
-        stop()
-        reject(signal?.reason)
-      }
-
-      if (this.#failure) {
-        reject(this.#failure)
-        return
-      }
-
-      this.#stream.addEventListener('drain', onDrain)
-      this.#stream.addEventListener('close', onClose)
-      signal?.addEventListener('abort', onAbort)
-    })
   }
 
   #arrival(signal: AbortSignal | undefined): Promise<void> {
@@ -299,12 +255,12 @@ export class StreamChannel implements Channel {
 
   /** After `followReader`: tells the other side how much it may send, by the current load of the connection. */
   #grantWindow(): void {
-    if (!this.#followers || this.#hasRemoteEnded) return
+    if (!this.#applicationChannels || this.#hasRemoteEnded) return
 
     const waitingBytes = (channel: StreamChannel): number => channel.#unreadBytes + channel.#stream.readBufferLength
     const windowBytes = windowOf({
-      streams: this.#followers.size,
-      allUnreadBytes: this.#followers.values().reduce((sum, channel) => sum + waitingBytes(channel), 0),
+      streams: this.#applicationChannels.size,
+      allUnreadBytes: this.#applicationChannels.values().reduce((sum, channel) => sum + waitingBytes(channel), 0),
       unreadBytes: waitingBytes(this),
       receivedBytes: this.#receivedBytes,
     })
@@ -348,7 +304,7 @@ export class StreamChannel implements Channel {
   }
 
   #onClose = ({ error }: StreamCloseEvent) => {
-    this.#followers?.delete(this)
+    this.#applicationChannels?.delete(this)
     // A close without an error is normal only if the other side had ended the stream before.
     if (error instanceof NetError) this.#fail(error)
     else if (error) this.#fail(brokenStreamError(error))
@@ -361,44 +317,4 @@ export class StreamChannel implements Channel {
     this.#gone.abort(this.#failure)
     this.#onArrival?.()
   }
-}
-
-interface WindowLoad {
-  /** The connection's streams that share the budget, and their unread bytes together. */
-  streams: number
-  allUnreadBytes: number
-  /** This stream's unread bytes, and all that it has ever received. */
-  unreadBytes: number
-  receivedBytes: number
-}
-
-/**
- * The receive window of an application's stream. The streams of one connection share a budget for unread data, because
- * a connection with too much of it is no longer read at all (libp2p/backpressure.ts). Each stream always gets enough to
- * make progress.
- */
-function windowOf(load: WindowLoad): number {
-  const { applicationUnreadBytesMax, applicationWindowBytesMin, streamWindowBytes } = networkLimits
-  const freeBytes = applicationUnreadBytesMax - load.allUnreadBytes
-  const shareBytes = Math.floor(freeBytes / Math.max(1, load.streams))
-  // A window cannot be taken back, so a stream gets a large one only once it has carried that much.
-  const wantedBytes = Math.min(streamWindowBytes, 2 * load.receivedBytes)
-
-  const leastBytes = Math.max(0, applicationWindowBytesMin - load.unreadBytes)
-  return Math.max(leastBytes, Math.min(shareBytes, wantedBytes))
-}
-
-function notTaken(): CoreError {
-  const why = `the other side has read almost no data for ${formatTime(times.stallMs)}`
-  return new CoreError('NOT_TAKEN', why, { retryable: true })
-}
-
-function connectionLost(): NetError {
-  return new NetError('STREAM_BROKEN', 'the connection closed during the transfer', { retryable: true })
-}
-
-function brokenStreamError(cause: unknown): NetError {
-  const reset = (cause as Error | undefined)?.name === 'StreamResetError'
-  const why = reset ? 'the other side dropped it' : sentenceOf(cause)
-  return new NetError('STREAM_BROKEN', `the stream broke: ${why}`, { retryable: true, cause })
 }

@@ -4,8 +4,7 @@
 // count as stalled. If the fetch fails there, it tries again in a session of its own, and later fetches get a new
 // shared session. The shared session stays open until the source is idle. Any other closes when its last fetch ends.
 //
-// A timer *ticks* while the source is in use, and a fetch fails after some ticks without data. A *patient* fetch waits
-// longer, because a machine that stores the blocks (a *holder*) was connected and may only have paused.
+// A timer *ticks* while the source is in use. It drives the timeouts of the fetches (fetch-timeouts.ts).
 import type { CID } from 'multiformats/cid'
 import { abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -13,17 +12,8 @@ import { missingBlock } from '../../base/failures.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockWriter, FetchSession, Lease } from '../../core/ports.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
-import { ExchangeError } from '../../network/exchange/errors.ts'
 import { readLimits } from '../fuse/read-limits.ts'
-
-/** A fetch of one block that is in progress. */
-export interface Wait {
-  /** Ticks since the session of this fetch last received data. */
-  quietTicks: number
-  /** Selects the longer timeout. */
-  isPatient: boolean
-  controller: AbortController
-}
+import { FetchTimeouts, type Wait, type WaitingConditions } from './fetch-timeouts.ts'
 
 export interface Request {
   signal: AbortSignal
@@ -32,13 +22,7 @@ export interface Request {
 }
 
 /** Whether a silent holder is worth waiting for. */
-export interface Patience {
-  /** A machine that may have the blocks is connected. */
-  hasHolder(): boolean
-  /** This machine has a network. */
-  isOnline(): boolean
-  beforeSleep(onSleep: () => void): () => void
-}
+export type Patience = WaitingConditions
 
 interface ActiveSession {
   session: FetchSession
@@ -54,23 +38,16 @@ export class BlockSource implements AsyncDisposable {
   readonly #lease: Lease
   /** Writes no blocks. It is only used to mark blocks as recently read. */
   readonly #writer: BlockWriter
-  /** The fetches in progress, of all requests and in all sessions. */
-  readonly #allWaits = new Set<Wait>()
+  readonly #timeouts: FetchTimeouts
   readonly #pendingCleanups = new Set<Promise<unknown>>()
   #sharedSession: ActiveSession | undefined
-  /** Ticks since any fetch received data. */
-  #ticksWithoutAnyData = 0
   /** Ticks since the last fetch ended. */
   #idleTicks = 0
   #cancelTick: (() => void) | undefined
   #isClosed = false
-  readonly #patience: Patience | undefined
-  #cancelSleepListener: (() => void) | undefined
-  /** Until then new fetches fail at once, because the machine is about to sleep. */
-  #sleepsUntilMs = 0
 
   constructor(folder: Pick<OpenFolder, 'store' | 'session'>, clock: Clock, patience?: Patience) {
-    this.#patience = patience
+    this.#timeouts = new FetchTimeouts(clock, patience)
     this.#folder = folder
     this.#clock = clock
     this.#lease = folder.store.lease('reading a mount', { isCache: true, isLasting: true })
@@ -79,11 +56,7 @@ export class BlockSource implements AsyncDisposable {
 
   /** Whether one of the request's fetches is stalled. Without a request, whether all fetches are. */
   isStalled(request?: Request): boolean {
-    if (!request) return this.#ticksWithoutAnyData >= readLimits.stalledTicks
-
-    const isWaitStalled = ({ quietTicks }: Wait): boolean =>
-      Math.max(quietTicks, this.#ticksWithoutAnyData) >= readLimits.stalledTicks
-    return request.waits.values().some(isWaitStalled)
+    return this.#timeouts.isStalled(request)
   }
 
   /** Marks a stored block as recently read. */
@@ -135,10 +108,7 @@ export class BlockSource implements AsyncDisposable {
     this.#startTicks()
 
     const { controller, detach } = linkedController(request.signal)
-    const wait = { quietTicks: 0, isPatient: this.#deservesPatience(), controller }
-    const isAboutToSleep = this.#clock.monotonicMs() < this.#sleepsUntilMs
-    if (isAboutToSleep) controller.abort(noAnswerError())
-    this.#allWaits.add(wait)
+    const wait = this.#timeouts.begin(controller)
     request.waits.add(wait)
 
     try {
@@ -151,30 +121,24 @@ export class BlockSource implements AsyncDisposable {
       return await this.#fetchAlone(cid, wait, work)
     } finally {
       detach()
-      this.#allWaits.delete(wait)
+      this.#timeouts.end(wait)
       request.waits.delete(wait)
-      if (this.#allWaits.size === 0) this.#ticksWithoutAnyData = 0
       this.#idleTicks = 0
     }
   }
 
-  /** A new fetch is patient if a holder is connected, or if another fetch is already waiting patiently for one. */
-  #deservesPatience(): boolean {
-    const isOtherWaiting = this.#allWaits.values().some((other) => other.isPatient && other.quietTicks > 0)
-    return isOtherWaiting || this.#patience?.hasHolder() === true
-  }
-
   /**
-   * Fetches in a separate session. With `wait.isPatient`, a fetch that stalled before it failed is retried, because a
-   * session gives up on an unresponsive holder before the longer timeout. A failure without a stall is final, since all
-   * holders have answered.
+   * Fetches in a separate session. A session gives up on a silent holder sooner than a patient fetch should, so such a
+   * fetch tries again in a new one. If it failed without stalling, all holders have answered, and the failure is final.
    */
   async #fetchAlone<T>(cid: CID, wait: Wait, work: (block: Block) => T): Promise<T> {
     for (;;) {
       try {
         return await this.#fetch(this.#openSession(cid), cid, wait, work)
       } catch (error) {
-        if (!wait.isPatient || wait.quietTicks < readLimits.stalledTicks) throw error
+        const hasStalled = wait.quietTicks >= readLimits.stalledTicks
+        if (!wait.isPatient || !hasStalled) throw error
+
         await sleep(this.#clock, readLimits.stalledTicks * readLimits.tickMs, wait.controller.signal)
       }
     }
@@ -193,10 +157,7 @@ export class BlockSource implements AsyncDisposable {
 
   #openSession(cid: CID): ActiveSession {
     const waits = new Set<Wait>()
-    const onMoving = (): void => {
-      this.#ticksWithoutAnyData = 0
-      for (const wait of waits) wait.quietTicks = 0
-    }
+    const onMoving = (): void => this.#timeouts.noteData(waits)
 
     const ended = new AbortController()
     return { waits, ended, session: this.#folder.session(cid, this.#lease, { onMoving, signal: ended.signal }) }
@@ -229,8 +190,8 @@ export class BlockSource implements AsyncDisposable {
 
   #tick(): void {
     this.#cancelTick = undefined
-    if (this.#allWaits.size > 0) {
-      this.#ticksWithoutAnyData++
+    if (this.#timeouts.hasFetches) {
+      this.#timeouts.tick()
     } else {
       this.#idleTicks++
       if (this.#idleTicks * readLimits.tickMs >= readLimits.idleMs) {
@@ -239,35 +200,11 @@ export class BlockSource implements AsyncDisposable {
       }
     }
 
-    for (const wait of this.#allWaits) wait.quietTicks++
-    this.#abortOverdueFetches()
     this.#cancelTick = this.#clock.timer(readLimits.tickMs, () => this.#tick())
   }
 
-  /** Spares the patient fetches until their longer timeout, as long as this machine has a network. */
-  #abortOverdueFetches(): void {
-    const overdueWaits = [...this.#allWaits].filter(({ quietTicks }) => quietTicks >= readLimits.failedTicks)
-    if (overdueWaits.length === 0) return
-
-    const mayWait = this.#patience?.isOnline()
-    for (const { isPatient, quietTicks, controller } of overdueWaits) {
-      const keepsWaiting = mayWait && isPatient && quietTicks < readLimits.patientTicks
-      if (!keepsWaiting) controller.abort(noAnswerError())
-    }
-
-    // A read that hangs would keep the machine from sleeping, so the patient fetches must fail before it does.
-    if (mayWait && overdueWaits.some(({ isPatient }) => isPatient))
-      this.#cancelSleepListener ??= this.#patience!.beforeSleep(() => this.#failBeforeSleep())
-  }
-
-  #failBeforeSleep(): void {
-    this.#sleepsUntilMs = this.#clock.monotonicMs() + readLimits.suspendMs
-    for (const { controller } of this.#allWaits) controller.abort(noAnswerError())
-  }
-
   #releaseIdleResources(): void {
-    this.#cancelSleepListener?.()
-    this.#cancelSleepListener = undefined
+    this.#timeouts.stopWatchingForSleep()
 
     if (this.#sharedSession?.waits.size === 0) this.#closeSession(this.#sharedSession)
     this.#sharedSession = undefined
@@ -286,6 +223,3 @@ export class BlockSource implements AsyncDisposable {
     this.#pendingCleanups.add(done)
   }
 }
-
-const noAnswerError = (): Error =>
-  new ExchangeError('NO_PROVIDERS', 'no machine that has its content answers', { retryable: true })

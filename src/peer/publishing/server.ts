@@ -51,7 +51,7 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
   /** By record key. */
   readonly #served = new Map<string, Served>()
   /** Copies that are hidden, but may still be fetching or announced. */
-  readonly #ending: Served[] = []
+  readonly #hidden: Served[] = []
   /** The latest known version of each record, which keeps an outdated answer from reviving a publication. */
   readonly #latestRecords = new Lru<string, Found>(versionsMax)
   #host: PublicHost | undefined
@@ -68,7 +68,8 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
 
     const { records, ledger } = deps.online.components
     this.#scope.defer(records.watch(publicationPrefix, (found) => this.#apply(found)))
-    // A gap means that the watch may have missed changes.
+    // A gap means that the watch may have missed changes. If that is likely, list at once. Otherwise only end an idle
+    // period, in which the periodic listing is paused.
     const onGap = records.onGap((gap) => {
       if (gap === 'likely') this.wake()
       else deps.activity?.note()
@@ -138,10 +139,15 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
       const key = publicationKey(cid)
       if (listedKeys.has(key)) continue
 
-      // The record is not listed. If the listing is complete, the publication has ended. If too few members answered,
-      // content that was public before a restart stays public.
-      if (!(listing instanceof Inconclusive)) this.#end(key)
-      else if (!this.#latestRecords.get(key)) this.#serve(cid)
+      const isListingComplete = !(listing instanceof Inconclusive)
+      if (isListingComplete) {
+        this.#end(key)
+        continue
+      }
+
+      // Too few members answered. Content that was public before a restart stays public until its record is seen.
+      const isRecordKnown = this.#latestRecords.get(key) !== undefined
+      if (!isRecordKnown) this.#serve(cid)
     }
   }
 
@@ -175,13 +181,13 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
     served.copy.hide()
 
     this.#served.delete(key)
-    this.#ending.push(served)
+    this.#hidden.push(served)
     this.wake()
   }
 
   /** Withdraws and releases the copies that are not served. False if one has to stay for now. */
   async #release(signal: AbortSignal): Promise<boolean> {
-    await this.#withdrawEnding()
+    await this.#withdrawHidden()
     await this.#renameUnservedRoots()
     return await this.#releaseEndedRoots(signal)
   }
@@ -191,11 +197,12 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
   }
 
   /** Withdraws the hidden copies from the DHT, except those that have been published again meanwhile. */
-  async #withdrawEnding(): Promise<void> {
-    for (const { copy, loop } of [...this.#ending]) {
+  async #withdrawHidden(): Promise<void> {
+    // A copy leaves the list only once it is withdrawn, so that the next step repeats a failed attempt.
+    for (const { copy, loop } of [...this.#hidden]) {
       await loop.stop()
       if (!this.#isServed(copy.cid)) await this.#host?.announcer.withdraw(copy.cid)
-      this.#ending.shift()
+      this.#hidden.shift()
     }
   }
 
@@ -247,7 +254,7 @@ export class PublicServer extends WakeableWorker implements AsyncDisposable {
   async #close(): Promise<void> {
     for (const key of this.#served.keys()) this.#end(key)
 
-    await Promise.all(this.#ending.map(({ loop }) => loop.stop()))
+    await Promise.all(this.#hidden.map(({ loop }) => loop.stop()))
     await this.#host?.[Symbol.asyncDispose]()
   }
 }

@@ -3,7 +3,8 @@
 //
 // `state.restore` makes one *step* for each path, with the entries that it adds (`coming`) and those that it ends
 // (`going`). It shows each step to the callback `allows`, which may refuse it. That callback is also the only way to
-// see the steps, so several functions here pass one that collects them.
+// see the steps, so several functions here pass one that collects them. A step has a *gap* if the history does not
+// show for certain what its path had at that time.
 
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -22,33 +23,21 @@ import type { ChangeOptions } from '../../../folders/ignore/protection.ts'
 import { folderLimits } from '../../../folders/limits.ts'
 import { attributesBelow } from '../../../folders/map/attributes.ts'
 import type { Nodes } from '../../../folders/map/nodes.ts'
-import { destinationsOf } from '../../../folders/map/renames.ts'
 import type { RestoreOptions, RestoreStep } from '../../../folders/map/restore.ts'
-import type { Directory, Dot, Entry, Version } from '../../../folders/map/types.ts'
+import type { Directory, Entry } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
-import { planUndo } from '../../../folders/snapshots/undo.ts'
 import { writable } from './files.ts'
 import { countWritten } from './left-out.ts'
 import { fileLimits } from './limits.ts'
+import { optionsOf, type RestoreTarget } from './restore-options.ts'
 
-export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'deletedOnly' | 'undo'> {
-  /** The path to restore, split at its slashes. Empty for the whole folder. */
-  names: string[]
-  /** Ignored with `snapshot`. */
-  atMs: number
-  snapshot?: string | undefined
-  /** With the snapshot of a mass change (such as the deletion of many files): undo only that change. */
-  affectedOnly?: boolean | undefined
+export interface RestoreRequest extends RestoreTarget {
   dryRun?: boolean | undefined
   skipUnavailable?: boolean | undefined
-  signal: AbortSignal
 }
 
 type Report = Omit<RestoredFolder, 'name' | 'path' | 'note'>
-
-/** The options of `FolderState.restore`. `kept` lists the paths that undoing a mass change leaves as they are. */
-type Restoring = RestoreOptions & ChangeOptions & { kept?: string[] }
 
 interface InPlaceDeps {
   folders: AllFolders
@@ -95,7 +84,7 @@ async function preview(folders: AllFolders, typedName: string, request: RestoreR
 
   const restoreOptions = await optionsOf(folders, handle.folder, request)
   const { report } = await plan(handle.folder, names, atMs, restoreOptions)
-  return { ...placeOf(handle.folder, names), ...report, ...keptPathsOf(restoreOptions) }
+  return { ...placeOf(handle.folder, names), ...report, ...unchangedPathsOf(restoreOptions) }
 }
 
 /** Changes the folder's state; its directory follows in the background. `topBefore` is the tree before the change. */
@@ -115,7 +104,7 @@ async function commitRestore(folders: AllFolders, folder: OpenFolder, request: R
 
   // `folder.kept` has the snapshots and the reports of mass changes. Refresh those: this restore may have undone one.
   await folder.kept.reports.current({ signal, isFresh: true })
-  return { folder, topBefore, report: { ...report, ...keptPathsOf(restoreOptions), files } }
+  return { folder, topBefore, report: { ...report, ...unchangedPathsOf(restoreOptions), files } }
 }
 
 /** Writes a removed directory again. Reopening resets the index, so missing files do not count as deleted. */
@@ -159,7 +148,7 @@ function isAllowed(step: RestoreStep, restoreOptions: RestoreOptions): boolean {
 }
 
 /** The part of a report about the paths that undoing a mass change leaves alone, because they have changed since. */
-function keptPathsOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {
+function unchangedPathsOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {
   return kept.length > 0 ? { kept: { files: kept.length, paths: truncated(kept) } } : {}
 }
 
@@ -214,80 +203,6 @@ export async function writeDirectory(
     if (codeOf(error) !== 'TARGET_EXISTS') throw error
     throw new FilesError('TARGET_EXISTS', `'${output}' has other content already; choose a new path for -o`)
   })
-}
-
-function optionsOf(folders: AllFolders, folder: OpenFolder, request: RestoreRequest): Promise<Restoring> {
-  const { snapshot } = request
-  return snapshot === undefined
-    ? optionsForTime(folders, folder, request)
-    : optionsForSnapshot(folder, snapshot, request)
-}
-
-async function optionsForSnapshot(
-  folder: OpenFolder,
-  label: string,
-  { names, affectedOnly, deletedOnly, protectsRules, signal }: RestoreRequest,
-): Promise<Restoring> {
-  const snapshot = await folder.kept.snapshots.open(label, { signal })
-  const source = snapshot.top
-  if (affectedOnly && snapshot.kind !== 'massChange')
-    throw new FoldersError('SNAPSHOT_INVALID', `the snapshot '${label}' does not belong to a mass change`)
-
-  const all = (await folder.kept.snapshots.list()).map((entry) => entry.snapshot)
-  const { nodes, state } = folder.state
-  const isUndo = affectedOnly && snapshot.kind === 'massChange'
-  const undo = isUndo ? await planUndo({ nodes, top: state.top }, snapshot, all) : undefined
-
-  // `undo.moves` maps paths in the snapshot to where they are now. After a move of `a` to `b/c`, both `b` and `b/c`
-  // can be restored even if the snapshot lacks them, but `a` cannot.
-  const path = names.join('/')
-  const isAtOrBelowPath = (other: string): boolean => other === path || other.startsWith(`${path}/`)
-  const hasMoveTarget = undo?.moves.values().some(isAtOrBelowPath)
-  if (!hasMoveTarget && undo?.moves.has(path))
-    throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${path}' has been moved; restore '${undo.moves.get(path)}' instead`)
-
-  const mustExist = names.length > 0 && !hasMoveTarget
-  if (mustExist && !(await nodes.shownAt(source, names)))
-    throw new FoldersError('FOLDER_PATH_UNKNOWN', `the snapshot '${label}' has nothing at '${path}'`)
-
-  // `undo` adds the options that limit the restore to the mass change, such as `allows`.
-  return { source, ...undo, deletedOnly, protectsRules, signal }
-}
-
-async function optionsForTime(
-  folders: AllFolders,
-  folder: OpenFolder,
-  { names, atMs, deletedOnly, undo, protectsRules, signal }: RestoreRequest,
-): Promise<Restoring> {
-  const evidence = await folders.history.evidence(folder, atMs, { signal })
-  const restoreOptions = { deletedOnly, undo, protectsRules, evidence, keepMs: folder.retention.keepMs, signal }
-  if (!deletedOnly) return restoreOptions
-
-  const renamed = await renamedSince(folder, names, atMs, restoreOptions)
-  return { ...restoreOptions, allows: ({ path }) => !renamed.has(path) }
-}
-
-/** The paths that seem to have been deleted since `atMs`, but whose files were only renamed. */
-async function renamedSince(
-  { state }: OpenFolder,
-  names: readonly string[],
-  atMs: number,
-  restoreOptions: RestoreOptions,
-): Promise<Set<string>> {
-  // Collect the files that would be restored, each with the write (`by`) that removed it from its path. Only an
-  // earlier version of a file has that field.
-  const departures: { path: string; by: Dot; atMs: number }[] = []
-  const collectDepartures = ({ path, coming }: RestoreStep): boolean => {
-    for (const { by, untilMs } of coming as Version[]) {
-      if (by) departures.push({ path, by, atMs: untilMs })
-    }
-    return true
-  }
-  await state.restore(names, atMs, { ...restoreOptions, dryRun: true, allows: collectDepartures })
-
-  // Those that have a destination were renamed.
-  const found = await destinationsOf(state.nodes, state.state.top, departures)
-  return new Set(found.keys().map(({ path }) => path))
 }
 
 /** Computes a restore without applying it. `unavailablePaths` are those whose content no reachable machine has. */
