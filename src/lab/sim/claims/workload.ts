@@ -1,17 +1,14 @@
 // One or two laptops, a NAS and a friend's machine with one folder, and a model of the files that the folder must
 // contain. Each user writes only their own paths, one operation at a time, so the model need not handle conflicts.
-// Each run draws a combination of `features`, such as a private folder or snapshots. loss.ts then tests the machines'
-// claims that the data is safe against this model.
+// Each run draws a combination of the `features` that features.ts lists. loss.ts then tests the machines' claims that
+// the data is safe against this model.
 //
 // The *house* is the household's own machines: the laptops and the NAS. A *paper* is a printed recovery kit or folder
 // key, with which a new machine can recover the folder through the others' `doors`.
 
 import { dayMs } from '../../../base/quantities.ts'
-import { Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Config } from '../../../peer/home/config.ts'
-import { commitChanges } from '../../../peer/mounts/commit.ts'
-import { lookUp } from '../../../peer/mounts/tree.ts'
 import { putObject } from '../buckets/client.ts'
 import { Doors } from '../kits/doors.ts'
 import type { Ticket } from '../peer/environment.ts'
@@ -30,6 +27,7 @@ import { addStorageMachines } from '../peer/storage-machines.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
 import type { Feature, Features } from './features.ts'
+import { saveInMount } from './mount-save.ts'
 
 export const restoredInto = '/households'
 export const folder: FolderSpec = { name: 'files', root: `${restoredInto}/files` }
@@ -89,6 +87,11 @@ export class ClaimsWorkload implements Workload {
     return house
   }
 
+  /** The house without the first laptop. */
+  get #restOfHouse(): Peer[] {
+    return this.house.slice(1)
+  }
+
   get isIdle(): boolean {
     return this.stage.cluster.running().every((peer) => !this.#busyPrograms.has(programOf(peer)))
   }
@@ -108,24 +111,25 @@ export class ClaimsWorkload implements Workload {
     const capacity = friend === 'friend full' ? fullFriendCapacityBytes : 100e9
     await addStorageMachines(this.stage, laptop, 1, { zone: 'cabin', capacity })
 
+    // A laptop that writes through a mount or S3 has the folder open without a directory, which is the role `bare`.
     const laptopRole: Role = use === 'mounted' || use === 'bucket' ? 'bare' : use
     this.#configureHouse(laptop, laptopRole)
 
     await programOf(laptop).share({ ...folder, isPrivate: secrecy === 'private' }, laptopRole, 30 * dayMs)
     if (secrecy === 'private' && nas === 'reader') {
-      for (const { peer } of this.house.slice(1)) await programOf(laptop).peer.folders.grant(folderName, peer)
+      for (const { peer } of this.#restOfHouse) await programOf(laptop).peer.folders.grant(folderName, peer)
     }
 
     this.#markSetUpAsUsed()
   }
 
   #configureHouse(laptop: Peer, laptopRole: Role): void {
-    const { nas, names } = this.features
+    const { nas, names: longNames } = this.features
     const nasRole: Role = nas === 'reader' ? 'whole' : 'holder'
     for (const peer of this.house) this.machines.get(peer.name).role = peer === laptop ? laptopRole : nasRole
 
-    if (names === 'names too long for the NAS') {
-      for (const peer of this.house.slice(1)) this.machines.get(peer.name).disk.files.nameBytesMax = limits.nameBytesMax
+    if (longNames === 'names too long for the NAS') {
+      for (const peer of this.#restOfHouse) this.machines.get(peer.name).disk.files.nameBytesMax = limits.nameBytesMax
     }
   }
 
@@ -219,8 +223,8 @@ export class ClaimsWorkload implements Workload {
 
     const isDone = await users.run(peer, what, (program) => this.#changeThroughPeer(program, { path, text, isLong }))
 
-    // Now only the new text is possible, unless the set has more than the old and the new one. An earlier write has
-    // then failed, and may yet be applied.
+    // Normally the set now has two texts, the old and the new one, and a success leaves only the new one. Any further
+    // text is from an earlier write that failed but may yet be applied, so all of them stay possible.
     const hasFailedWrites = files.get(path)!.size > 2
     if (isDone && !hasFailedWrites) files.set(path, new Set([text]))
   }
@@ -236,18 +240,19 @@ export class ClaimsWorkload implements Workload {
     // Long names are uploaded, since S3 would escape them and a mount would refuse them.
     if (isLong) return upload(program, path, bytes)
     if (this.features.use === 'bucket') return saveInBucket(program, path, bytes)
-    return saveInMount(program, path, bytes)
+    return saveInMount(program, folderName, path, bytes)
   }
 
   /** Each user has three files. With the `names` feature, the laptop's third file has the longest possible name. */
   #pickPath(peer: Peer, { isCommit }: { isCommit: boolean }): { path: string; isLong: boolean } {
-    const { names } = this.features
-    const numbers = isCommit && names ? [1, 2] : [1, 2, 3]
+    const { names: longNames } = this.features
+    const numbers = isCommit && longNames ? [1, 2] : [1, 2, 3]
     const number = pick(this.stage.random, numbers)
     const path = `${peer.name}-${number}`
-    if (!names || peer !== this.laptop || number !== 3) return { path: `${selectedDirectory}/${path}`, isLong: false }
+    const isLong = longNames !== undefined && peer === this.laptop && number === 3
+    if (!isLong) return { path: `${selectedDirectory}/${path}`, isLong: false }
 
-    this.used.add(names)
+    this.used.add(longNames)
     return { path: `${selectedDirectory}/${path.padEnd(limits.nameUnitsMax, '文')}`, isLong: true }
   }
 
@@ -314,25 +319,4 @@ export function saveInBucket(program: PeerProgram, key: string, bytes: Uint8Arra
     [folderName, isWritable],
   ])
   return putObject(program, { bucket: folderName, folders }, key, bytes)
-}
-
-/** Does what a mount does when a file is closed: stores its bytes, and commits them over the path's present version. */
-function saveInMount(program: PeerProgram, path: string, bytes: Uint8Array): Promise<unknown> {
-  const block = Block.of(codecs.raw, bytes)
-  const stored = { cid: `${block.cid}`, sizeBytes: bytes.length, dagBytes: bytes.length }
-
-  return program.call((_, { signal }) =>
-    program.online.folders!.write(folderName, signal, async (open) => {
-      using lease = open.store.lease('changes of a mount')
-      await using writer = open.store.writer(lease)
-      await writer.put(block)
-      await writer.flush({ signal })
-
-      const { entries } = await lookUp({ nodes: open.state.nodes, state: open.state.state, isFrozen: false }, path)
-      const fileName = path.split('/').at(-1)
-      const existing = entries.find(([entryName]) => entryName === fileName)?.[1]
-      const before = existing?.tag ?? null
-      await commitChanges(open, [{ path, before, now: { type: 'file', mode: 0o644, mtimeMs: 1e12, stored } }], signal)
-    }),
-  )
 }

@@ -2,35 +2,22 @@
 // machine. In some runs the fire interrupts a write, the storage machines have corrupt blocks, or one of them has been
 // off since before the last change.
 
-import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import type { CID } from 'multiformats/cid'
 import { isSealed } from '../../../core/block.ts'
-import type { State } from '../../../network/rights/state.ts'
 import { mayFailUnderFaults } from '../expected-failure.ts'
 import type { Judged } from '../judged.ts'
-import { Dags, type FileEntry } from '../peer/dags.ts'
+import { Dags } from '../peer/dags.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import { pick } from '../random.ts'
 import { marks } from '../rights/witness.ts'
 import { privateFolder } from '../rights/workload.ts'
-import { isServed, type KitsWorkload, type Paper, restoredInto } from './workload.ts'
-
-const checkers = {
-  whole: 'a restore that succeeds has every file and version',
-  works: 'a valid kit restores after a fire',
-  refused: 'a revoked kit is refused',
-  fails: 'a restore that lacks something says so',
-} as const
+import { checkers, checkRestore, type StateBeforeFire } from './restore-check.ts'
+import type { KitsWorkload } from './workload.ts'
 
 /** The additional fault of a run. `none` is listed twice, so that it is picked twice as often. */
 const troubles = ['none', 'none', 'interrupted', 'rot', 'stale'] as const
+/** `marks.private` is a word that the checks for leaks search for. */
 const lateText = `${marks.private} late`
-
-interface StateBeforeFire {
-  files: FileEntry[]
-  ledger: State
-  /** True if the storage machines have every block of the folder, undamaged. */
-  isHeld: boolean
-}
 
 export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<void> {
   const { cluster, storage, random, history } = kits.stage
@@ -45,6 +32,7 @@ export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<voi
     programOf(writer).put(privateFolder, `${marks.private}-late`, Buffer.from(lateText))
   const sleepMs = (ms: number): Promise<void> => new Promise((resolve) => cluster.time.schedule(ms, resolve))
 
+  // A stale holder is off during the last change, and is cut off from the others when it returns after the fire.
   const staleHolder = trouble === 'stale' && holders.length > 1 ? holders.at(-1) : undefined
   if (staleHolder) {
     await cluster.stop(staleHolder)
@@ -70,7 +58,9 @@ export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<voi
   await sleepMs(30_000)
 
   const isHeld = before.isHeld && trouble !== 'rot' && trouble !== 'interrupted'
-  for (const paper of kits.papers) await restore(kits, paper, { ...before, isHeld }, judged)
+  for (const paper of kits.papers) await checkRestore(kits, paper, { ...before, isHeld }, judged)
+
+  // No message of the restores may reveal private content or a kit's secret.
   kits.rights.witness.searchSent(kits.doors.sent.map((bytes) => ['a message of the recovery protocol', bytes]))
 }
 
@@ -105,55 +95,11 @@ async function stateOf(
   const dags = new Dags((cid) => witness.disks.get(cid)?.bytes)
   const { cid: root, state } = programOf(writer).folderOf(privateFolder)!.state
   const blocks = root ? dags.blocksOf(root) : []
+  const isOnSomeHolder = (cid: CID): boolean => holders.some((holder) => witness.disks.namesOn(holder, cid).length > 0)
+
   return {
     files: await dags.filesOf(state.top),
     ledger: programOf(writer).components.ledger.state,
-    isHeld: blocks.every((cid) => holders.some((holder) => witness.disks.namesOn(holder, cid).length > 0)),
+    isHeld: blocks.every(isOnSomeHolder),
   }
-}
-
-/** Restores one kit on a new machine, and checks that the outcome is the one that the kit's access calls for. */
-async function restore(kits: KitsWorkload, paper: Paper, before: StateBeforeFire, judged: Judged): Promise<void> {
-  const { cluster, history } = kits.stage
-  const fresh = cluster.add()
-  fresh.invitedBy = []
-  cluster.fabric.unplugged.add(fresh.machine)
-  const program = await cluster.start(fresh)
-
-  const error = await program.peer.kits.restore(paper.key, restoredInto).then(
-    () => undefined,
-    (error: unknown) => error,
-  )
-  const outcome = error ? `fails: ${sentenceOf(error)}` : 'succeeds'
-  const outcomeSentence = `the kit ${paper.id} ${outcome}`
-  history.event(`on ${fresh.name}, ${outcomeSentence}`)
-
-  const kit = before.ledger.kits.values().find(({ key }) => key === paper.identity)
-  const folder = program.folderOf(privateFolder)
-  if (kit?.isRevoked) judged.check(checkers.refused, codeOf(error) === 'RECOVERY_REFUSED' && !folder, outcomeSentence)
-  if (isServed(before.ledger, paper) && before.isHeld) judged.check(checkers.works, !error && !!folder, outcomeSentence)
-
-  // Check for missing files only if the folder was restored, or if the ledger gives this kit the folder's keys.
-  const shouldHaveFiles = folder !== undefined || isServed(before.ledger, paper)
-  const missingFile = shouldHaveFiles ? await lackingOn(kits, fresh, before.files) : undefined
-  const missingSentence = `${outcomeSentence}, and ${missingFile} is missing`
-  if (missingFile) judged.check(checkers.fails, error !== undefined, missingSentence)
-  if (shouldHaveFiles && !error) judged.check(checkers.whole, !missingFile, missingSentence)
-
-  await cluster.stop(fresh)
-}
-
-/** The first missing file, if any. Versions are read through the peer, and current files from its user's disk. */
-async function lackingOn(
-  { machines }: KitsWorkload,
-  peer: Peer,
-  files: readonly FileEntry[],
-): Promise<string | undefined> {
-  const onDisk = new Set(machines.get(peer.name).disk.tree.values())
-  for (const { path, cid, isCurrent } of files) {
-    const failure = await programOf(peer).readAll(privateFolder, [{ path, cid }])
-    const isUnwritten = isCurrent && !onDisk.has(`${cid}`)
-    if (failure !== undefined || isUnwritten) return `${path} (${cid})`
-  }
-  return undefined
 }

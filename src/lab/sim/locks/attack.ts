@@ -6,31 +6,17 @@ import type { CID } from 'multiformats/cid'
 import { missingBlock } from '../../../base/failures.ts'
 import { dayMs, hourMs } from '../../../base/quantities.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
-import { buildManifest, noContents } from '../../../content/pins/groups/manifest.ts'
-import { withNotices } from '../../../content/pins/groups/record.ts'
-import { lockReleasePrefix, lockReleases } from '../../../content/pins/locks/formats.ts'
-import {
-  encodePin,
-  type GroupPin,
-  groupPrefix,
-  isGroup,
-  type Pin,
-  pinOf,
-  withoutRequests,
-} from '../../../content/pins/pin.ts'
 import { keyOfBlock } from '../../../core/block.ts'
-import { acceptPartial } from '../../../core/inconclusive.ts'
 import { times } from '../../../core/times.ts'
 import type { LockedFolder } from '../../../folders/locks/locked-folder.ts'
 import { lockedFolders, lockedHere } from '../../../peer/operations/folders/locked.ts'
 import type { Judged } from '../judged.ts'
-import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
+import { type Peer, programOf } from '../peer/program.ts'
 import { pick } from '../random.ts'
+import { attack } from './thief.ts'
 import { name as folderName, type LocksWorkload, lockMs } from './workload.ts'
 
 const settleMs = 3_000
-/** The probability that each of the attacks is tried. */
-const attackChance = 0.6
 
 export async function checkAttack(workload: LocksWorkload, judged: Judged): Promise<void> {
   const { cluster } = workload.stage
@@ -47,7 +33,8 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
   await passTime({ runMs: 3 * settleMs })
   await attack(workload, thief, () => passTime())
 
-  // These times are measured by `skippedMs`, the total by which the clocks have been moved forward.
+  // Locks last far longer than the machines run, so only skipped time counts here. `cluster.skippedMs` is its total so
+  // far, and each locked file has the total at the moment it was locked.
   const firstLockedMs = Math.min(cluster.skippedMs, ...workload.locked.map(({ skippedMs }) => skippedMs))
   const firstExpiryMs = firstLockedMs + lockMs
 
@@ -61,7 +48,8 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
   }
 
   // Read an hour before the first lock expires.
-  await passTime({ skipMs: Math.max(0, firstExpiryMs - cluster.skippedMs - hourMs) })
+  const untilFirstExpiryMs = firstExpiryMs - cluster.skippedMs
+  await passTime({ skipMs: Math.max(0, untilFirstExpiryMs - hourMs) })
   for (const peer of holders) {
     const { components, store } = programOf(peer)
     const readableKeys = await readableIn(lockedFolders(components, store, folderName, {}))
@@ -76,7 +64,8 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
   // attack copies its locks into new groups, which can delay their end.
   const hasLocks = (peer: Peer): boolean => lockedHere(programOf(peer).components).length > 0
   if (holders.some(hasLocks)) cluster.fabric.heal()
-  const twentyYearsMs = times.lockForeverMs / 5
+  const centuryMs = times.lockForeverMs
+  const twentyYearsMs = centuryMs / 5
   for (let count = 0; count < 3 && holders.some(hasLocks); count++)
     await passTime({ skipMs: twentyYearsMs, runMs: 10 * settleMs })
 
@@ -99,71 +88,6 @@ function isolateAndSkew({ cluster, random, history }: LocksWorkload['stage'], pe
   cluster.skew(peer, years * 365 * dayMs)
 }
 
-/** Removes the thief's own limits, and then tries a random selection of the attacks, with a `pause` after each. */
-async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () => Promise<void>): Promise<void> {
-  const { random, users, cluster } = stage
-  const { components, peer, store } = programOf(thief)
-  const { records } = options.kind === 'private' ? components.vault()! : components
-  const { copies, capacity } = peer.settings
-  components.changePins({ copies, capacity, graceMs: 0, concurrency: 1, lockMaxMs: 0 })
-
-  // Rewrites the record of every group: declares its locks over, applies `change`, and forges a release of the locks.
-  const forge = async (change: (pin: GroupPin) => Pin): Promise<void> => {
-    for (const record of acceptPartial(await records.list(groupPrefix)).entries) {
-      const pin = pinOf(record)
-      if (!isGroup(pin)) continue
-
-      const endedLocks = (pin.group.locks ?? []).map((lock) => ({ ...lock, isOver: true }))
-      const forged = change(withNotices(pin, endedLocks))
-      await records.put(record.key, encodePin(forged), { context: record.context })
-      await records.put(lockReleasePrefix + record.key, lockReleases.encode({ serial: 2 ** 40, isReplaced: false }))
-    }
-  }
-
-  const empty = buildManifest(noContents, undefined, options.kind === 'private')
-  using lease = store.lease('a forged manifest')
-  await using writer = store.writer(lease)
-  await writer.put(empty.blocks[0]!)
-  await writer.flush()
-
-  const attacks = attacksOf(forge, empty.root, cluster)
-  for (const [what, attempt] of Object.entries(attacks)) {
-    if (random.unit() < attackChance) await users.run(thief, what, attempt).then(pause)
-  }
-}
-
-/** The attacks, by their description. `emptyRoot` is a manifest that lists no blocks. */
-function attacksOf(
-  forge: (change: (pin: GroupPin) => Pin) => Promise<void>,
-  emptyRoot: CID,
-  cluster: LocksWorkload['stage']['cluster'],
-): Record<string, (program: PeerProgram) => Promise<unknown>> {
-  const everyRequest = (): boolean => true
-  const endedAtMs = 0
-
-  // A forged stamp or revision is so high that it wins over the genuine one.
-  return {
-    'purges everything': (program) =>
-      program.call(async ({ folders }, options) => {
-        for await (const { label } of folders.snapshots(folderName, options)) {
-          await folders.removeSnapshot(folderName, label, options)
-        }
-        await folders.set(folderName, { ...options, keepMs: 0 })
-        await folders.purge(folderName, '', options)
-      }),
-    'asks for one copy': () =>
-      forge((pin) => ({
-        ...pin,
-        group: { ...pin.group, placement: { ...pin.group.placement, stamp: 1e6, copies: 1 } },
-      })),
-    'removes the folder': (program) => program.call(({ folders }, options) => folders.remove(folderName, options)),
-    'empties the groups': () =>
-      forge((pin) => ({ ...pin, cid: `${emptyRoot}`, group: { ...pin.group, revision: 1e6, blocks: 0 } })),
-    'unpins the groups': () => forge((pin) => withoutRequests(pin, everyRequest, endedAtMs)),
-    'forgets a holder': (program) => program.forget(cluster.peers.at(-1)!.peer),
-  }
-}
-
 /** The blocks that can be reached from a locked state. */
 async function readableIn(folders: readonly LockedFolder[]): Promise<Set<string>> {
   const readableKeys = new Set<string>()
@@ -171,8 +95,8 @@ async function readableIn(folders: readonly LockedFolder[]): Promise<Set<string>
     const snapshots = await folder.snapshots()
     const unvisitedCids: CID[] = snapshots.map(({ snapshot }) => snapshot.top.unixfsRoot)
     for (const state of folder.states) {
-      const names = (await folder.read(state))?.state.bucket?.names
-      if (names) unvisitedCids.push(names)
+      const bucketRoot = (await folder.read(state))?.state.bucket?.names
+      if (bucketRoot) unvisitedCids.push(bucketRoot)
     }
 
     while (unvisitedCids.length > 0) {
