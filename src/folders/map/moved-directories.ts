@@ -6,9 +6,9 @@
 // - `traceDirectories`: only the path, and it wants every directory that has ever left it.
 // Each first collects departures from the rows of the old paths, and then follows them.
 //
-// The map has one row for each name, with its current entries (`live`) and its earlier versions (`past`). A dot
-// identifies one write, and a tag lists the dots of one version. A `Departure` is the write that took a version from
-// its path, and renames.ts finds out where it led.
+// A folder has one row for each name, with its current entries (`live`) and its earlier versions (`past`, the newest
+// first). A *dot* is the ID of one write, and a *tag* identifies a version by its dots. A `Departure` is the rename or
+// deletion that took a version from its path, and `destinationsOf` finds where that version is now.
 import type { TaggedPath } from '../types.ts'
 import { isDiscarded } from './discarded-paths.ts'
 import { keyOfDot } from './entries.ts'
@@ -62,23 +62,11 @@ export async function locateDeparted(
     if (!row) continue
 
     const version = row.past.find(({ dot }) => parseTag(tag).dots.has(keyOfDot(dot)))
-    const departure = version && eventualDeparture(row, version)
+    const departure = version && departureAfterEdits(row, version)
     if (departure) departures.push({ path, ...departure })
   }
 
   return await directoryDestinations(nodes, top, departures)
-}
-
-/** The present paths of those `directories` that have been moved and replaced, by their old ones. */
-export async function locateReplaced(
-  nodes: Nodes,
-  top: Directory | undefined,
-  directories: readonly TaggedPath[],
-): Promise<Map<string, string>> {
-  const departures = await departuresOfReplaced(nodes, top, directories)
-  const targets = await targetsOfReplaced(nodes, top, departures)
-
-  return new Map(Array.from(targets, ([{ path }, to]) => [path, to]))
 }
 
 /** The old and present path of every directory that has been moved away from one of `paths`, as far as history goes. */
@@ -113,20 +101,38 @@ export async function directoryDestinations(
   return moves
 }
 
-/** The write that moved or deleted the directory with these dots, if another directory has its path now. */
+/** The present paths of those `directories` that have been moved and replaced, by their old ones. */
+export async function locateReplaced(
+  nodes: Nodes,
+  top: Directory | undefined,
+  directories: readonly TaggedPath[],
+): Promise<Map<string, string>> {
+  const departures = await departuresOfReplaced(nodes, top, directories)
+  const targets = await targetsOfReplaced(nodes, top, departures)
+
+  const presentPaths = new Map<string, string>()
+  for (const [departure, presentPath] of targets) presentPaths.set(departure.path, presentPath)
+  return presentPaths
+}
+
+/** Step 1 of `locateReplaced`, for one directory: its rename or deletion, if another directory has its path now. */
 export function departureOfReplaced(
   path: string,
   row: Row | undefined,
   dots: ReadonlySet<string>,
 ): Departure | undefined {
   const isThatDirectory = (entry: Entry): boolean => isFolderEntry(entry) && dots.has(keyOfDot(entry.dot))
-  if (!row?.live.some(isFolderEntry) || row.live.some(isThatDirectory)) return undefined
+  if (!row) return undefined
+
+  const isReplaced = row.live.some(isFolderEntry) && !row.live.some(isThatDirectory)
+  if (!isReplaced) return undefined
 
   const version = row.past.find(isThatDirectory)
-  const departure = version && eventualDeparture(row, version)
+  const departure = version && departureAfterEdits(row, version)
   return departure && { path, ...departure }
 }
 
+/** Step 1 of `locateReplaced`, for several directories. Those that have not been replaced are left out. */
 export async function departuresOfReplaced(
   nodes: Nodes,
   top: Directory | undefined,
@@ -138,8 +144,8 @@ export async function departuresOfReplaced(
 }
 
 /**
- * The new paths of replaced directories. A directory that was moved to the trash or to a backup name is left out, since
- * additions then belong in its replacement.
+ * Step 2 of `locateReplaced`: the present path for each departure. A directory that was moved to the trash or to a
+ * backup name is left out, since files that were added to it then belong in its replacement.
  */
 export async function targetsOfReplaced<T extends Departure>(
   nodes: Nodes,
@@ -178,8 +184,8 @@ export function withAncestors(paths: Iterable<string>): Set<string> {
   return all
 }
 
-/** The departure of a version that may have been edited in place before it left, as the version of an old tag may. */
-function eventualDeparture(row: Row, version: Entry): Omit<Departure, 'path'> | undefined {
+/** A tag may name a version that was edited afterwards. This skips such edits to find the rename or deletion. */
+function departureAfterEdits(row: Row, version: Entry): Omit<Departure, 'path'> | undefined {
   const lastEdit = lastOf(row, version)
   return departureOf(row, lastEdit)
 }

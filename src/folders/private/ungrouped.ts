@@ -1,7 +1,7 @@
-// The recovery of a private folder sends the blocks of its groups. This class supplies what this machine has stored
-// that may be in no group yet:
-// - its own state, which may include its last changes and small edits that it received directly;
-// - *staged* commits, whose blocks members keep until the groups have them.
+// A private folder's blocks are replicated in batches, called *groups*, and a recovery sends those groups. The newest
+// changes may be in no group yet. This class finds them, so that the recovery can send them too:
+// - this machine's own state of the folder, with its last changes and small edits that it received directly;
+// - *staged* commits, whose blocks members keep until the groups have them. A *manifest* lists such blocks.
 // It reads only the store, so it also works while the folder is paused or its disk is missing.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -32,7 +32,7 @@ export interface UngroupedDeps {
 type SealedHead = { peer: PeerId; sealed: Uint8Array }
 
 /** True if some head announces this machine's stored state as being completely in groups. */
-function isStateNamed({ id, store, sealing }: PrivateFolder, heads: readonly SealedHead[]): boolean {
+function isStateGrouped({ id, store, sealing }: PrivateFolder, heads: readonly SealedHead[]): boolean {
   const state = keptState(store.pins, id)
   if (!state) return false
 
@@ -56,10 +56,10 @@ export class Ungrouped {
   readonly #id: string
   readonly #register: Register
   /**
-   * The folder, if this machine has write access and no head names its state. A read-only machine's state is not sent,
-   * since no other machine would accept it.
+   * The folder, if this machine's state of it must be sent. Undefined if the groups have that state, or if this machine
+   * has no write access, since no other machine would then accept its state.
    */
-  readonly #writableFolder: PrivateFolder | undefined
+  readonly #folderToSend: PrivateFolder | undefined
   /** The blocks that have been sent, by their plaintext CIDs. */
   readonly #sent: BlockIndex
 
@@ -73,32 +73,33 @@ export class Ungrouped {
     this.#register = registerIn({ isAuthor }, votes.readVoted(registerPrefix + id))
 
     const writableFolder = folders.all().find((folder) => folder.id === id && folder.access === 'write')
-    if (writableFolder && !isStateNamed(writableFolder, heads)) this.#writableFolder = writableFolder
+    if (writableFolder && !isStateGrouped(writableFolder, heads)) this.#folderToSend = writableFolder
   }
 
   /** The manifests of the commits that are staged here. Like a group's manifest, each lists sealed blocks. */
   get manifests(): CID[] {
-    return manifestsIn(this.#register).filter((cid) => this.#deps.folders.deps.store.has(cid))
+    const { folders } = this.#deps
+    return manifestsIn(this.#register).filter((cid) => folders.deps.store.has(cid))
   }
 
-  /**
-   * This machine's stored state, if it has write access and no head named its state. The value may change between two
-   * reads.
-   */
+  /** This machine's stored state, if it must be sent. The value may change between two reads. */
   get state(): CID | undefined {
-    return this.#writableFolder && keptState(this.#writableFolder.store.pins, this.#id)
+    return this.#folderToSend && keptState(this.#folderToSend.store.pins, this.#id)
   }
 
   /** Notes an encrypted block that was sent, so that `sendRest` skips it. */
   noteSent(sealed: Uint8Array): void {
-    // An encrypted block begins with its label, from which the CID of its plaintext is derived.
-    const plain = this.#writableFolder?.sealing.plainOf({ label: sealed })
+    // An encrypted block begins with its label (its encrypted hash), so the whole block can stand in for the label.
+    const plain = this.#folderToSend?.sealing.plainOf({ label: sealed })
     if (plain) this.#sent.set(plain)
   }
 
-  /** Sends the blocks of `state` that are stored here and were not sent yet, encrypted under the current key. */
+  /**
+   * Sends the blocks of `state` that are stored here and were not sent yet, encrypted under the current key. `state`
+   * must have come from `this.state`.
+   */
   async sendRest(state: CID, send: (sealed: Uint8Array) => Promise<void>, options: Abortable): Promise<void> {
-    const { store: folderStore, sealing } = this.#writableFolder!
+    const { store: folderStore, sealing } = this.#folderToSend!
     const visit = async (cid: CID): Promise<void> => {
       const plain = plainCid(cid.multihash.digest)
       if (this.#sent.has(plain)) return
@@ -111,7 +112,10 @@ export class Ungrouped {
     await walkBlocks({ ...this.#deps.folders.deps, readable: folderStore.readable }, state, visit, options)
   }
 
-  /** The labels (encrypted hashes) of a state, and of each writer's last commit that is staged here. */
+  /**
+   * The labels (encrypted hashes) of `state`, and of each writer's last commit that is staged here. They tell the
+   * recovering machine which states to look for besides those that the heads announce.
+   */
   async labels(state: CID | undefined, options: Abortable): Promise<Uint8Array[]> {
     const { folders, pins } = this.#deps
     const { keys, store } = folders.deps

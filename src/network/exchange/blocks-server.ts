@@ -9,12 +9,9 @@ import type { CID } from 'multiformats/cid'
 import { abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import { handledElsewhere, missingBlock } from '../../base/failures.ts'
 import { varintBytes } from '../../base/frames.ts'
-import { matches } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
-import type { Share } from '../../core/peer-budget.ts'
 import type { Channel } from '../../core/ports.ts'
+import { Answers, sizePrefix } from './block-answers.ts'
 import {
   decodeQuestion,
   decodeRefusal,
@@ -31,17 +28,11 @@ import { Incoming } from './incoming.ts'
 import { exchangeLimits } from './limits.ts'
 import { Loans, type ServedStore } from './loans.ts'
 import type { MemoryBudgets } from './memory-budgets.ts'
+import { ReadAheadQueue } from './read-ahead-queue.ts'
 import type { Throttle } from './throttle.ts'
 
-/** Buffered answers are written to the stream when they reach this size. */
-const pieceBytes = 256 * 1024
-/** Buffered answers are also written when they reach this many pieces, however small. */
-const piecesMost = 2_048
 /** Concurrent block reads: enough to hide disk latency. */
 const concurrentReads = 8
-
-/** Memory charged for each answer in addition to its block. */
-const answerBytes = 256
 
 export interface ServingDeps {
   store: ServedStore
@@ -65,9 +56,9 @@ export interface ServingDeps {
 export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<void> {
   const { inbound, outbound } = deps.held
   const incoming = new Incoming(channel, { clock: deps.clock, budget: inbound })
-  using share = outbound.share(channel.peer)
+  using memory = outbound.share(channel.peer)
   using loans = new Loans(deps.store, channel)
-  const answers = new Answers(channel, share, loans)
+  const answers = new Answers(channel, memory, loans)
   const stream: Stream = { answers, loans, gone: channel.gone, isBulk: false, keepAliveDueMs: 0 }
 
   try {
@@ -112,6 +103,7 @@ async function answerFrame(frame: Uint8Array, deps: ServingDeps, stream: Stream)
     return await answers.add(sampleBytes, new Uint8Array(sampleBytes))
   }
 
+  // `cids` can be iterated only once, so `prepare` gets its own decoding of the frame.
   if (deps.prepare) await deps.prepare([...decodeQuestion(frame).cids])
 
   const { question, cids } = decodeQuestion(frame)
@@ -152,7 +144,7 @@ function isBulkRequest(cids: CID[], deps: ServingDeps): boolean {
  */
 async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream, referrer?: Referrer): Promise<void> {
   const { answers, loans } = stream
-  const queue = new ReadAheadQueue(deps, stream)
+  const queue = new ReadAheadQueue(deps, answers, loans)
 
   for (const cid of cids) {
     // If this peer is still receiving the block, wait for it.
@@ -160,7 +152,7 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream
     const arrival = recent?.arrival(cid)
     if (arrival) {
       await queue.sendAll()
-      await waitFor(arrival, stream, deps)
+      await waitWithKeepAlives(arrival, stream, deps)
     }
 
     const recentBytes = recent?.get(cid)
@@ -214,62 +206,8 @@ function referralFor(referrer: Referrer | undefined, cid: CID, size: number | un
   return referrer?.refer(cid, size)
 }
 
-/** The blocks of one request that are being read or wait to be sent, in order. The caller reserves their memory. */
-class ReadAheadQueue {
-  readonly #deps: ServingDeps
-  readonly #stream: Stream
-  /** `bytes` resolves to undefined for a missing block. */
-  readonly #blocks: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
-  /** How many blocks were checked for corruption. Only the first few small ones of a request are. */
-  #checkedCount = 0
-
-  constructor(deps: ServingDeps, stream: Stream) {
-    this.#deps = deps
-    this.#stream = stream
-  }
-
-  get length(): number {
-    return this.#blocks.length
-  }
-
-  addCopy(copy: Uint8Array, size: number | undefined): void {
-    this.#blocks.push({ size, bytes: Promise.resolve(copy) })
-  }
-
-  /** Starts reading a block. One that has no size, or that cannot be read for any reason, is reported as missing. */
-  addFromStore(cid: CID, size: number | undefined): void {
-    if (size === undefined) {
-      this.#blocks.push({ size, bytes: Promise.resolve(undefined) })
-      return
-    }
-
-    const bytes = this.#stream.loans.read(cid, size).catch(missingBlock)
-    this.#blocks.push({ size, bytes })
-
-    if (size <= limits.inlineBytesMax && this.#checkedCount < exchangeLimits.checkedBlocksMax) {
-      this.#checkedCount++
-      // The store itself records and reports the damage that this read finds.
-      void detectCorruption(this.#deps, cid, bytes).catch(handledElsewhere)
-    }
-  }
-
-  async sendFirst(): Promise<void> {
-    const { size, bytes: reading } = this.#blocks.shift()!
-    const bytes = await reading
-
-    // Read the length first: a copy is freed once it is sent, which leaves it empty.
-    const sentBytes = bytes?.byteLength
-    await this.#stream.answers.add(size, sizePrefix(sentBytes), bytes)
-    if (sentBytes !== undefined) this.#deps.onSent(sentBytes)
-  }
-
-  async sendAll(): Promise<void> {
-    while (this.#blocks.length > 0) await this.sendFirst()
-  }
-}
-
 /** Waits for a block that this peer is receiving, and keeps telling the client so. */
-async function waitFor(arrival: Promise<void>, stream: Stream, { clock }: ServingDeps): Promise<void> {
+async function waitWithKeepAlives(arrival: Promise<void>, stream: Stream, { clock }: ServingDeps): Promise<void> {
   const { answers, gone } = stream
   const arrived = arrival.then(() => true)
 
@@ -281,134 +219,15 @@ async function waitFor(arrival: Promise<void>, stream: Stream, { clock }: Servin
     }
     await answers.flush()
 
+    // Wait until the block arrives or the next keep-alive is due.
     const due = Promise.withResolvers<boolean>()
-    const cancel = clock.timer(Math.max(1, stream.keepAliveDueMs - clock.monotonicMs()), () => due.resolve(false))
+    const untilDueMs = Math.max(1, stream.keepAliveDueMs - clock.monotonicMs())
+    const cancel = clock.timer(untilDueMs, () => due.resolve(false))
     const hasArrived = await abortable(Promise.race([arrived, due.promise]), gone).finally(cancel)
     if (hasArrived) return
   }
 }
 
-/**
- * If a block is corrupt, triggers a verified read, which makes the store treat the block as missing. Otherwise this
- * peer would keep sending the block, and would still count as having a copy.
- */
-async function detectCorruption(
-  { store }: ServingDeps,
-  cid: CID,
-  reading: Promise<Uint8Array | undefined>,
-): Promise<void> {
-  const bytes = await reading
-  if (bytes && !matches(cid, bytes)) await store.get(cid)
-}
-
 function sizeFor({ store, mayGet }: ServingDeps, cid: CID): number | undefined {
   return mayGet?.(cid) === false ? undefined : store.sizeOf(cid)
-}
-
-/** An answer begins with the block's size plus one, or with 0 for a missing block. */
-function sizePrefix(sizeBytes: number | undefined): Uint8Array {
-  return varintBytes(sizeBytes === undefined ? 0 : sizeBytes + 1)
-}
-
-/**
- * Buffers answers for the stream. For each answer, the caller first reserves memory, and then calls `add` with the same
- * size. The memory is released once the answer is sent.
- */
-class Answers {
-  readonly #channel: Channel
-  readonly #share: Share
-  readonly #loans: Loans
-  #pieces: Uint8Array[] = []
-  #bytes = 0
-  #reservedBytes = 0
-  /** The last write. It resolves when the client has accepted the data. */
-  #writing = Promise.resolve()
-
-  constructor(channel: Channel, share: Share, loans: Loans) {
-    this.#loans = loans
-    this.#channel = channel
-    this.#share = share
-  }
-
-  /** Reserves memory for an answer with a block of this size. Returns false if the budget is used up. */
-  tryReserve(blockBytes = 0): boolean {
-    return this.#share.tryTake(blockBytes + answerBytes)
-  }
-
-  /** Like `tryReserve`, but waits. It sends the buffered answers first, since they may occupy the whole budget. */
-  async reserve(blockBytes = 0): Promise<void> {
-    if (this.tryReserve(blockBytes)) return
-
-    await this.drain()
-    await this.#share.take(blockBytes + answerBytes, { signal: this.#channel.gone })
-  }
-
-  /** Flushes, and resolves when the client has accepted all answers. */
-  async drain(): Promise<void> {
-    await this.flush()
-    await this.#writing
-  }
-
-  /** Resolves when the client has accepted the answers already written to the stream. */
-  lastWrite(): Promise<void> {
-    return this.#writing
-  }
-
-  /** Buffers an answer for which `reserve()` was called without a size. */
-  addWithoutBlock(...pieces: Uint8Array[]): Promise<void> {
-    return this.add(0, ...pieces)
-  }
-
-  /** Buffers an answer. Memory for `blockBytes` must have been reserved. */
-  async add(blockBytes: number | undefined, ...pieces: (Uint8Array | undefined)[]): Promise<void> {
-    this.#reservedBytes += (blockBytes ?? 0) + answerBytes
-    for (const piece of pieces) {
-      if (!piece) continue
-      this.#pieces.push(piece)
-      this.#bytes += piece.byteLength
-    }
-    if (this.#bytes >= pieceBytes || this.#pieces.length >= piecesMost) await this.flush()
-  }
-
-  /** Writes the buffered answers, but waits only for the previous write, so that the link is never idle. */
-  async flush(): Promise<void> {
-    if (this.#pieces.length === 0) return
-
-    const pieces = joinSmallPieces(this.#pieces)
-    const reservedBytes = this.#reservedBytes
-    this.#pieces = []
-    this.#bytes = 0
-    this.#reservedBytes = 0
-
-    const previousWrite = this.#writing
-    this.#writing = this.#channel.write(pieces).then(() => {
-      this.#share.giveBack(reservedBytes)
-      this.#loans.sent(pieces)
-    })
-    // Avoids an unhandled rejection. The next `flush`, `drain` or `lastWrite` reports the failure.
-    this.#writing.catch(handledElsewhere)
-    await previousWrite
-  }
-}
-
-/** Concatenates consecutive small pieces, because a stream has an overhead per piece. */
-function joinSmallPieces(pieces: Uint8Array[]): Uint8Array[] {
-  const result: Uint8Array[] = []
-  let run: Uint8Array[] = []
-
-  const endRun = () => {
-    if (run.length > 0) result.push(run.length === 1 ? run[0]! : Buffer.concat(run))
-    run = []
-  }
-
-  for (const piece of pieces) {
-    if (piece.byteLength <= limits.inlineBytesMax) run.push(piece)
-    else {
-      endRun()
-      result.push(piece)
-    }
-  }
-
-  endRun()
-  return result
 }

@@ -1,32 +1,45 @@
 // The durable table of the root CIDs that this peer announces to the DHT. Only their counts are kept in memory. A
 // root's *position* is its place in the DHT's keyspace, and a *region* is a range of positions with a common prefix.
-//
-// The table has these rows:
-// - `root/POSITION`: the time at which the root is due to be announced.
-// - `due/TIME/POSITION`: the number of the next attempt in one byte, then the root's key. A region's roots are due
-//   together, so finding them takes one range scan per due time.
-// - `held/POSITION`: the DHT servers that have the root's provider record. Written only if follower.ts is in use.
-// - `counts`: how many roots there are, and how many of them are waiting.
+// root-rows.ts describes the rows.
 //
 // Changes are serialized, since each reads the result of the previous one.
-import { decode, encode } from '@ipld/dag-cbor'
+import { decode } from '@ipld/dag-cbor'
 import { Turns } from '../../base/turns.ts'
 import type { Deferrable, Table, TableOperation } from '../../core/ports.ts'
 import { hexOf, hexRange, type Prefix } from './keyspace.ts'
 import { routingTimes } from './limits.ts'
+import {
+  dropRoot,
+  dueRowsBetween,
+  heldRow,
+  hexTime,
+  positionInRootRow,
+  putHolders,
+  putRoot,
+  rootOf,
+  rootRow,
+  rootRowsAfter,
+  timeInDueRow,
+} from './root-rows.ts'
 import type { Root } from './sweep.ts'
 
 const countsRow = 'counts'
 
+/** Roots that are added in one write. `done` resolves to whether any of them was new. */
+interface Batch {
+  roots: Root[]
+  done: Promise<boolean>
+}
+
 export class Roots {
-  /** Counts the calls of `update`. */
+  /** Counts the finished calls of `update`, so that follower.ts can tell whether anything was announced meanwhile. */
   updates = 0
   readonly #table: Table
   #total: number
   #waiting: number
   readonly #turns = new Turns()
   /** The batch of roots that the next write adds. More can be appended until it starts or another change is queued. */
-  #openBatch: { roots: Root[]; done: Promise<boolean> } | undefined
+  #openBatch: Batch | undefined
 
   readonly #keepsHolders: boolean
 
@@ -54,9 +67,9 @@ export class Roots {
    * are read together, so the caller should round `dueMs`.
    */
   add(key: Uint8Array, position: Uint8Array, dueMs: number): Promise<boolean> {
-    this.#openBatch ??= this.#startBatch()
-    this.#openBatch.roots.push({ key, position, dueMs, attempt: 1 })
-    return this.#openBatch.done
+    const batch = this.#openBatch ?? this.#startBatch()
+    batch.roots.push({ key, position, dueMs, attempt: 1 })
+    return batch.done
   }
 
   remove(position: Uint8Array): Promise<void> {
@@ -97,19 +110,13 @@ export class Roots {
     })
   }
 
-  /** Up to `limit` roots of a subtree that follow `position`, each with the DHT servers that have it (`holders`). */
+  /** Up to `limit` roots of a region that follow `position`, each with the DHT servers that have it (`holders`). */
   after(position: Uint8Array | undefined, prefix: Prefix, limit: number): Root[] {
-    const { from, to } = hexRange(prefix)
-    // Start at the subtree's first row, or at the first one after `position` if that is later. Appending a character
-    // gives the smallest key that follows the position's own.
-    const next = position ? `${hexOf(position)}0` : ''
-    const isNextLater = next > from
-    const start = isNextLater ? next : from
-    const rows = [...this.#table.range({ from: `root/${start}`, to: `root/${to}`, limit })]
+    const rows = [...this.#table.range({ ...rootRowsAfter(position, prefix), limit })]
 
     const roots: Root[] = []
     for (const [row] of rows) {
-      const root = this.find(Buffer.from(row.slice('root/'.length), 'hex'))
+      const root = this.find(positionInRootRow(row))
       if (!root) continue
       const held = this.#table.get(heldRow(root.position))
       roots.push({ ...root, holders: held && decode<number[]>(held) })
@@ -126,7 +133,7 @@ export class Roots {
     return undefined
   }
 
-  /** The roots of a subtree that are due, those due for longest first. */
+  /** The roots of a region that are due, those due for longest first. */
   dueWithin(prefix: Prefix, nowMs: number, most: number): Root[] {
     const roots: Root[] = []
     for (const dueMs of this.#dueTimes(nowMs)) {
@@ -158,13 +165,11 @@ export class Roots {
 
   /** The earliest due time in a span, if any. */
   #firstTime(from: number, to: number): number | undefined {
-    // 'g' follows the last hexadecimal digit.
-    const end = to === Number.POSITIVE_INFINITY ? 'g' : hexTime(to)
-    const [first] = this.#table.range({ from: `due/${hexTime(from)}`, to: `due/${end}`, limit: 1 })
+    const [first] = this.#table.range({ ...dueRowsBetween(from, to), limit: 1 })
     if (!first) return undefined
 
     const [row] = first
-    return Number.parseInt(row.slice('due/'.length, 'due/'.length + stampDigits), 16)
+    return timeInDueRow(row)
   }
 
   *#dueAt(dueMs: number, prefix: Prefix, limit: number): Generator<Root> {
@@ -175,15 +180,15 @@ export class Roots {
   }
 
   find(position: Uint8Array): Root | undefined {
-    const dueMs = this.#table.get(rootRow(position))
-    if (!dueMs) return undefined
+    const dueTimeBytes = this.#table.get(rootRow(position))
+    if (!dueTimeBytes) return undefined
 
-    const time = Buffer.from(dueMs).toString()
-    const value = this.#table.get(`due/${time}/${hexOf(position)}`)
-    return value && rootOf(Number.parseInt(time, 16), hexOf(position), value)
+    const hexDueTime = Buffer.from(dueTimeBytes).toString()
+    const value = this.#table.get(`due/${hexDueTime}/${hexOf(position)}`)
+    return value && rootOf(Number.parseInt(hexDueTime, 16), hexOf(position), value)
   }
 
-  #startBatch(): { roots: Root[]; done: Promise<boolean> } {
+  #startBatch(): Batch {
     const roots: Root[] = []
     const done = this.#inTurn(async () => {
       // The write starts now, so close the batch.
@@ -196,7 +201,10 @@ export class Roots {
       await this.#write(newRoots.flatMap(putRoot), counts, { isDeferred: true })
       return true
     })
-    return { roots, done }
+
+    // This must follow `#inTurn`, which closes whichever batch is open.
+    this.#openBatch = { roots, done }
+    return this.#openBatch
   }
 
   /** The roots that the table lacks, each position only once. */
@@ -230,45 +238,7 @@ export class Roots {
   }
 }
 
+/** `attempt` is 0 only if the last announcement succeeded. */
 function isWaiting({ attempt }: Root): boolean {
   return attempt > 0
-}
-
-// Twelve hex digits last for 8,900 years, and the fixed width makes keys sort by time.
-const stampDigits = 12
-
-function hexTime(timeMs: number): string {
-  return Math.floor(timeMs).toString(16).padStart(stampDigits, '0')
-}
-
-function rootRow(position: Uint8Array): string {
-  return `root/${hexOf(position)}`
-}
-
-function heldRow(position: Uint8Array): string {
-  return `held/${hexOf(position)}`
-}
-
-function putHolders({ position, holders }: Root): TableOperation[] {
-  return holders ? [{ put: heldRow(position), value: encode(holders) }] : []
-}
-
-function dueRow({ dueMs, position }: Root): string {
-  return `due/${hexTime(dueMs)}/${hexOf(position)}`
-}
-
-function putRoot(root: Root): TableOperation[] {
-  return [
-    { put: rootRow(root.position), value: Buffer.from(hexTime(root.dueMs)) },
-    { put: dueRow(root), value: Uint8Array.of(root.attempt, ...root.key) },
-  ]
-}
-
-function dropRoot(root: Root): TableOperation[] {
-  return [{ delete: rootRow(root.position) }, { delete: dueRow(root) }]
-}
-
-function rootOf(dueMs: number, positionHex: string, value: Uint8Array): Root {
-  const position = Uint8Array.from(Buffer.from(positionHex, 'hex'))
-  return { dueMs, position, attempt: value[0]!, key: value.slice(1) }
 }

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { measureDag, measureLaterDag } from '../../../src/content/files/read/dag.ts'
+import { measureDag } from '../../../src/content/files/read/dag.ts'
+import { measureLaterDag } from '../../../src/content/files/read/later-dag.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { putFolder, putRaw } from './dags.ts'
 

@@ -21,7 +21,7 @@ export interface DagSize {
 interface Item {
   cid: CID
   depth: number
-  /** The size of a leaf, if it is known without reading the block. `onceEach` fills it in. */
+  /** Set by `onceEach` for a leaf that it does not read because its size is known. */
   leafBytes?: number | undefined
 }
 
@@ -51,7 +51,13 @@ export function walkDagWithRepeats(
   return walk(reader, [{ cid: root, depth: 0 }], rules, options)
 }
 
-type SizingReader = BlockReader & Partial<Pick<BlockStore, 'sizeOf'>>
+/** A DAG that was measured before. */
+export interface MeasuredDag {
+  root: CID
+  dagBytes: number
+}
+
+export type SizingReader = BlockReader & Partial<Pick<BlockStore, 'sizeOf'>>
 
 /** Counts a DAG's blocks and bytes, without reading leaves whose sizes the reader knows. Throws as `walkDag` does. */
 export async function measureDag(reader: SizingReader, root: CID, options: Abortable = {}): Promise<DagSize> {
@@ -68,7 +74,7 @@ export async function measureDag(reader: SizingReader, root: CID, options: Abort
   return size
 }
 
-/** True if `part` is below `root`. The search is breadth-first, so it finds a feed's previous head at once. */
+/** True if `part` is below `root`. The search is breadth-first, so it finds a block near the root at once. */
 export async function containsBlock(reader: BlockReader, root: CID, part: CID, options: Abortable): Promise<boolean> {
   const seen = new Seen()
   const partKey = keyOf(part)
@@ -90,110 +96,7 @@ export async function containsBlock(reader: BlockReader, root: CID, part: CID, o
   return false
 }
 
-/** A DAG that was measured before. */
-export interface MeasuredDag {
-  root: CID
-  dagBytes: number
-}
-
-/**
- * An upper bound on the result of `measureDag`, for a DAG that mostly equals an earlier one. Only the nodes that differ
- * are read. It overestimates, because blocks only in the earlier DAG still count, and blocks that changed depth may
- * count twice. Throws as `walkDag` does.
- */
-export async function measureLaterDag(
-  reader: SizingReader,
-  root: CID,
-  earlier: MeasuredDag,
-  options: Abortable = {},
-): Promise<number> {
-  const comparison = new DagComparison(reader, options)
-  let earlierLevel = [earlier.root]
-  let laterLevel = [root]
-
-  // Descend both DAGs level by level. Each level has only the nodes that the other DAG lacks.
-  while (laterLevel.length > 0) {
-    await comparison.readEarlierLevel(earlierLevel)
-    laterLevel = await comparison.countLaterLevel(laterLevel)
-    earlierLevel = comparison.takeNextEarlierLevel()
-  }
-
-  return earlier.dagBytes + comparison.addedBytes
-}
-
-/** Rules for a walk that reads the given blocks without following their links. */
-const onlyGivenBlocks: WalkRules<CID, Block> = { cidOf: (cid) => cid, expand: (_cid, block) => ({ gives: [block!] }) }
-
-/** The state of `measureLaterDag`. */
-class DagComparison {
-  /** The bytes of the later DAG's blocks that were not found in the earlier one. */
-  addedBytes = 0
-  readonly #reader: SizingReader
-  readonly #options: Abortable
-  readonly #inEarlier = new Seen()
-  readonly #counted = new Seen()
-  /** The child nodes of the earlier DAG's current level, without those to which the later DAG links too. */
-  readonly #nextEarlierLevel = new Map<string, CID>()
-
-  constructor(reader: SizingReader, options: Abortable) {
-    this.#reader = reader
-    this.#options = options
-  }
-
-  /** Remembers the blocks to which these nodes of the earlier DAG link. */
-  async readEarlierLevel(level: CID[]): Promise<void> {
-    for await (const block of walk(this.#reader, level, onlyGivenBlocks, this.#options)) {
-      for (const link of linksOf(block)) {
-        const isNew = this.#inEarlier.add(link)
-        if (isNew && link.code !== codecs.raw) this.#nextEarlierLevel.set(keyOf(link), link)
-      }
-    }
-  }
-
-  /** Counts these nodes of the later DAG and their new leaves. Returns their new child nodes. */
-  async countLaterLevel(level: CID[]): Promise<CID[]> {
-    const newNodes: CID[] = []
-
-    for await (const block of walk(this.#reader, level, onlyGivenBlocks, this.#options)) {
-      this.addedBytes += block.bytes.byteLength
-      for (const link of linksOf(block)) {
-        this.#nextEarlierLevel.delete(keyOf(link))
-        if (!this.#addIfNew(link)) continue
-
-        if (link.code === codecs.raw) {
-          const leafBytes = this.#reader.sizeOf?.(link) ?? (await this.#readSizeOf(link))
-          this.addedBytes += leafBytes
-        } else {
-          newNodes.push(link)
-        }
-      }
-    }
-
-    return newNodes
-  }
-
-  takeNextEarlierLevel(): CID[] {
-    const level = [...this.#nextEarlierLevel.values()]
-    this.#nextEarlierLevel.clear()
-    return level
-  }
-
-  /** Returns false for a block that the earlier DAG has, or that was counted before. */
-  #addIfNew(link: CID): boolean {
-    if (this.#inEarlier.has(link)) return false
-
-    const isNew = this.#counted.add(link)
-    if (isNew && this.#counted.isFull) throw tooLarge()
-    return isNew
-  }
-
-  async #readSizeOf(leaf: CID): Promise<number> {
-    const { bytes } = await this.#reader.get(leaf, this.#options)
-    return bytes.byteLength
-  }
-}
-
-function tooLarge(): FilesError {
+export function tooLarge(): FilesError {
   return new FilesError('DAG_TOO_LARGE', `the DAG has more than ${limits.walkNodesMax} nodes with links`)
 }
 
@@ -222,9 +125,12 @@ function onceEach<Result>({ knownSizeOf, resultOf }: Visitor<Result>): WalkRules
       return item.leafBytes === undefined ? cid : undefined
     },
     expand({ cid, depth, leafBytes }, block) {
-      // `cidOf` leaves a duplicate without block and size. The block may also have been visited since that call.
-      const wasDuplicate = !block && leafBytes === undefined
-      if (wasDuplicate || seen.has(cid)) return {}
+      // An item has neither a block nor a size if `cidOf` skipped it as a duplicate.
+      const wasSkipped = !block && leafBytes === undefined
+      if (wasSkipped) return {}
+
+      // The walk reads ahead, so the same block may have been visited since `cidOf` was called for this item.
+      if (seen.has(cid)) return {}
 
       if (cid.code !== codecs.raw && seen.isFull) throw tooLarge()
       seen.add(cid)
@@ -263,7 +169,7 @@ export class Seen {
     return this.#nodes.size >= limits.walkNodesMax
   }
 
-  /** Remembers the block, unless the limit for its kind is reached. Returns false if it was already remembered. */
+  /** Remembers the block, unless the limit for its kind is reached. True if it was not remembered before. */
   add(cid: CID): boolean {
     if (this.has(cid)) return false
 
@@ -277,6 +183,6 @@ export class Seen {
 }
 
 // The key includes the codec, because the same bytes have links as dag-pb and none as raw.
-function keyOf(cid: CID): string {
+export function keyOf(cid: CID): string {
   return cid.code.toString(36) + textOf(cid.multihash.bytes)
 }

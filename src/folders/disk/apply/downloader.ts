@@ -2,19 +2,21 @@
 //
 // Leaves are the blocks with a file's bytes. A lean folder is kept only as files, so its leaves go straight into the
 // temporary file and never into the store. Leaves that other local files contain are read from those files.
+//
+// Both kinds of folder take the same steps: `#write` fills the temporary file, `finish` completes the storing of its
+// blocks, and `place` renames it.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { logged } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
-import { type Block, codecs } from '../../../core/block.ts'
-import type { BlockReader, BlockWriter, Using } from '../../../core/ports.ts'
-import type { FolderState, Item, Wanted } from '../../types.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import type { Item, Wanted } from '../../types.ts'
 import { ownersMode } from '../decide.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
-import type { DiskStore } from '../storage.ts'
 import { placeAndClone } from './clones.ts'
+import { LeanReader } from './lean-reader.ts'
 import type { Placer } from './placer.ts'
 
 export interface DownloaderDeps extends DiskParts {
@@ -68,6 +70,7 @@ export class Downloader {
     const fileKey = `${item.cid}`
     const failedLeaf = this.#failedLeaves.get(fileKey)
     const discardBlock = async (): Promise<void> => {}
+    // This throws if the leaf is still unavailable.
     if (failedLeaf) await reader.use(failedLeaf, discardBlock, { signal })
     this.#failedLeaves.delete(fileKey)
 
@@ -75,7 +78,8 @@ export class Downloader {
     try {
       await this.#write(wanted, item, { ...options, reader, finish })
     } finally {
-      if (reader.lacking && !isSmall(item)) this.#failedLeaves.set(fileKey, reader.lacking)
+      const unavailableLeaf = reader.lacking
+      if (unavailableLeaf && !isSmall(item)) this.#failedLeaves.set(fileKey, unavailableLeaf)
     }
   }
 
@@ -102,7 +106,7 @@ export class Downloader {
   /** Writes the temporary file from `reader`, and hands it to `finish`. */
   async #write(wanted: Wanted, item: FileItem, { reader, finish, signal, onWritten }: WriteOptions): Promise<void> {
     const { files, root, placer } = this.#deps
-    // The placer syncs small files together.
+    // A large file is flushed to the disk when it is written. Small ones are flushed together, by the placer.
     const isSynced = !isSmall(item)
     const attributes = { mode: ownersMode(item), mtimeMs: item.mtimeMs, isSynced }
 
@@ -123,62 +127,4 @@ export class Downloader {
 
 function isSmall({ sizeBytes }: FileItem): boolean {
   return sizeBytes <= defaultProfile.chunkBytes
-}
-
-/** Reads blocks from this machine or from others. It stores no leaves, and gives inner nodes to `writer`. */
-export class LeanReader implements BlockReader {
-  /** The first leaf that could not be fetched. */
-  lacking: CID | undefined
-  readonly #deps: { state: Pick<FolderState, 'reader'>; store: DiskStore }
-  readonly #writer: BlockWriter | undefined
-
-  constructor(deps: { state: Pick<FolderState, 'reader'>; store: DiskStore }, writer?: BlockWriter) {
-    this.#deps = deps
-    this.#writer = writer
-  }
-
-  async get(cid: CID, { signal }: Abortable = {}): Promise<Block> {
-    if (cid.code !== codecs.raw) {
-      const node = await this.#deps.state.reader.get(cid, { signal })
-      await this.#writer?.put(node, { signal })
-      return node
-    }
-
-    let leaf: Block | undefined
-    const keep = async (block: Block): Promise<void> => {
-      leaf = block.lasting()
-    }
-    await this.use(cid, keep, { signal })
-    return leaf!
-  }
-
-  async use(cid: CID, work: (block: Block) => Promise<void>, { signal }: Using = {}): Promise<void> {
-    const { state, store } = this.#deps
-    const local = await readLocal(store, cid, { signal })
-    if (local) return await work(local)
-
-    let hasArrived = false
-    const onBlock = (block: Block): Promise<void> => {
-      hasArrived = true
-      return work(block)
-    }
-
-    try {
-      if (state.reader.use) await state.reader.use(cid, onBlock, { signal, isKept: false })
-      else await onBlock(await state.reader.get(cid, { signal }))
-    } catch (error) {
-      if (!hasArrived && !signal?.aborted) this.lacking ??= cid
-      throw error
-    }
-  }
-}
-
-/** Reads a block from the store or a user's file; undefined if neither has it now. */
-export async function readLocal({ readable }: DiskStore, cid: CID, { signal }: Abortable): Promise<Block | undefined> {
-  if (!readable.has(cid)) return undefined
-
-  return await readable.get(cid, { signal }).catch(() => {
-    signal?.throwIfAborted()
-    return undefined
-  })
 }

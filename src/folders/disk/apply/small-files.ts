@@ -14,7 +14,7 @@ import type { Root } from '../fs/root.ts'
 import type { UserFiles } from '../fs/user-files.ts'
 import { parentOf } from '../index/file-index.ts'
 import type { DiskStore, Storage } from '../storage.ts'
-import { LeanReader, readLocal } from './downloader.ts'
+import { LeanReader, readLocal } from './lean-reader.ts'
 import type { Placer } from './placer.ts'
 
 export interface SmallFilesDeps {

@@ -14,7 +14,7 @@ import { filesInUse } from '../../../content/files/system/many-files.ts'
 import { syncTogether } from '../../../content/files/system/sync-together.ts'
 import { diskLimits } from '../limits.ts'
 
-/** The hidden directory's name. It has the form of a set-aside file's name, so no folder shares it. */
+/** The hidden directory's name. Folders never share a name of this form (see `isAsidePath`). */
 export const stagingName = `.potluck-replaced-${'0'.repeat(24)}`
 
 export class TreeCopy {
@@ -47,19 +47,15 @@ export class TreeCopy {
       changedPath = await this.#update(this.#from, this.#staging, options)
       if (changedPath === undefined) break
     }
+    if (changedPath !== undefined) throw stillWritten(changedPath)
 
-    // Once nothing changes any more, look for a file that a program still has in use.
-    for (const group of chunksOf(this.#signatures.keys(), diskLimits.originsKept)) {
-      if (changedPath !== undefined) break
-      const inUse = await filesInUse(group)
-      changedPath = inUse.values().next().value
+    // Nothing changes any more, but a program may still have a file in use.
+    const batchSize = diskLimits.originsKept
+    for (const paths of chunksOf(this.#signatures.keys(), batchSize)) {
+      const inUse = await filesInUse(paths)
+      const [pathInUse] = inUse.values()
+      if (pathInUse !== undefined) throw stillWritten(pathInUse)
     }
-
-    if (changedPath !== undefined)
-      throw new FilesError(
-        'FILE_IN_USE',
-        `a program is writing to '${changedPath}'; close it, and move the folder again`,
-      )
   }
 
   async discard(): Promise<void> {
@@ -73,10 +69,11 @@ export class TreeCopy {
       throw new FilesError('SPECIAL_FILE', `the name of '${join(from, misnamed[0])}' is not UTF-8; rename it first`)
 
     const names = new Set(entries.map(({ name }) => name).filter((name) => name !== stagingName))
-    const spellings = new Set(names.values().map((name) => name.normalize()))
 
+    // Remove the copies of deleted entries. The target disk may list a name in another Unicode form.
+    const normalizedNames = new Set(names.values().map((name) => name.normalize()))
+    const obsolete = (await namesIn(to)).filter((name) => !normalizedNames.has(name.normalize()))
     let changedPath: string | undefined
-    const obsolete = (await namesIn(to)).filter((name) => !spellings.has(name.normalize()))
     for (const name of obsolete) {
       await removeTree(join(to, name))
       changedPath = join(from, name)
@@ -129,6 +126,10 @@ export class TreeCopy {
   }
 }
 
+function stillWritten(path: string): FilesError {
+  return new FilesError('FILE_IN_USE', `a program is writing to '${path}'; close it, and move the folder again`)
+}
+
 /** Puts a completed copy in its place, and removes the originals. Can be repeated after a crash. */
 export async function finishCopy(from: string, to: string): Promise<void> {
   const staging = join(to, stagingName)
@@ -158,10 +159,7 @@ async function removeCopied(from: string, to: string): Promise<void> {
   if (!isSameKind) return
 
   if (!original.isDirectory()) {
-    // A time that is a multiple of 10 ms may have been rounded by FAT or exFAT.
-    const stepMs = copy.mtimeMs % 10 === 0 ? 2_000 : 1
-    const isSame = original.size === copy.size && Math.abs(original.mtimeMs - copy.mtimeMs) <= stepMs
-    if (isSame || original.isSymbolicLink()) await fs.unlink(from).catch(originalStays)
+    if (hasSameSizeAndTime(original, copy) || original.isSymbolicLink()) await fs.unlink(from).catch(originalStays)
     return
   }
 
@@ -172,6 +170,13 @@ async function removeCopied(from: string, to: string): Promise<void> {
   const names = await namesIn(from).catch(() => [])
   for (const name of names) await removeCopied(join(from, name), join(to, name))
   await fs.rmdir(from).catch(originalStays)
+}
+
+function hasSameSizeAndTime(original: Stats, copy: Stats): boolean {
+  // exFAT rounds times to 10 ms, and FAT to 2 s. So a copy's time that is a multiple of 10 ms may be off by 2 s.
+  const mayBeRounded = copy.mtimeMs % 10 === 0
+  const toleranceMs = mayBeRounded ? 2_000 : 1
+  return original.size === copy.size && Math.abs(original.mtimeMs - copy.mtimeMs) <= toleranceMs
 }
 
 /** Not every disk supports modes, owners and extended attributes. */

@@ -1,7 +1,9 @@
-// Keeps files ignored when their rule no longer matches them, because their directory was moved on this machine or the
-// rule was updated ahead of a move.
+// Keeps a file ignored when a move separates it from its ignore rule. Suppose that the rule `/old/key` ignores a file:
+// - If `old` is renamed to `new` here, no rule matches `new/key`.
+// - If another machine renames it and changes the rule to `/new/key`, the rule may arrive first. Until the rename
+//   follows, no rule matches `old/key`.
 //
-// ignore/keeper.ts makes the decisions, and keeps the list of such "moved paths". This module connects it to a local
+// ignore/keeper.ts lists such paths in `keeper.moved`, and they stay ignored. This module connects it to a local
 // directory and its index, which has the last known state of each path.
 
 import { codeOf } from '../../../base/errors.ts'
@@ -16,8 +18,9 @@ import type { FolderState } from '../../types.ts'
 import { pathIn } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
-import { closedIndex, type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import { closedIndex, type FileIndex, type IndexEntry } from '../index/file-index.ts'
 import type { Spellings } from '../unicode/spellings.ts'
+import { renamedDirectories } from './renamed-directories.ts'
 
 interface TreeDeps {
   files: UserFiles
@@ -37,15 +40,15 @@ interface Deps extends TreeDeps {
 export type Renamed = ReadonlyMap<string, { entry: IndexEntry }>
 
 /**
- * Loads the moved ignored paths. They are stored with `closedIndex`, to survive closing, moving or converting the
- * folder.
+ * Opens the keeper of a folder. Its data is stored beside the *closed index*, the index that the folder had when it was
+ * last closed, so that it survives closing, moving or converting the folder.
  */
 export function openKeeper({ table, index }: TreeDeps, folderId: string): IgnoreKeeper {
   const keyOf = (name: RecordName): string => ignoreRecordKey(folderId, name)
   const storage: RecordStorage = {
     read: (name) => table.get(keyOf(name)),
     write: (records) => table.write(records.map(([name, value]) => ({ put: keyOf(name), value }))),
-    // The index notes that there are records, so that their loss is noticed.
+    // A flag in the index says that the keeper has stored data. Without it, lost data would look like a new folder.
     marker: {
       get isSet() {
         return index.hasIgnoreRecords || closedIndex(table, folderId).hasIgnoreRecords
@@ -58,14 +61,16 @@ export function openKeeper({ table, index }: TreeDeps, folderId: string): Ignore
 }
 
 /**
- * Finds the rules under which the disk was last processed, when the `recorded` ones have no checksum and may be wrong.
- * The index has the hash of the right rules, so this tries the likely texts against it. Undefined if none matches.
+ * Finds the ignore rules of the last run, if their `recorded` text has no checksum (as before potluck 0.6.0) and so may
+ * be wrong. The index has the hash of the right text, so this tries likely texts against it. Undefined if none matches.
  */
 function lastRules(index: FileIndex, { recorded, present }: { recorded: string; present: string }): string | undefined {
   if (recorded === present) return recorded
 
-  // After an edit of an ignore file, the present rules include its earlier version, set off by a blank line.
-  const candidates = [recorded, present, ...present.split('\n\n')]
+  // `present` joins the ignore files of the disk and of the shared folder with blank lines. If a file was edited in
+  // only one of these places, the other still has its earlier text.
+  const presentFiles = present.split('\n\n')
+  const candidates = [recorded, present, ...presentFiles]
   return candidates.find((rules) => hashOfRules(rules) === index.rules)
 }
 
@@ -100,14 +105,14 @@ export function localTree(deps: TreeDeps, folderId: string): LocalTree {
       const entry = index.get(path) ?? closedIndex(table, folderId).get(path)
       if (isSharedEntry(entry)) return true
 
-      // Holding back a shared entry that has just been renamed would delete it on the other machines.
+      // The path may be a shared entry that has just been renamed. Ignoring it would delete it on the other machines.
       const [diskStat] = await files.statAll([root.at(path)])
       if (!diskStat || diskStat instanceof Error || !hasIdentity(diskStat)) return false
 
       sharedIdentities ??= identitiesOfShared(index)
       return sharedIdentities.has(identityOf(diskStat))
     },
-    // Where the directories that the rules name have been moved. Files there may have escaped their rule.
+    // Returns the present paths of the directories that the rules name. Files there may have escaped their rule.
     async suspects({ directories }) {
       const moves = (await deps.state.traceDirectories?.(directories)) ?? []
 
@@ -145,8 +150,8 @@ interface Search {
   directories: Map<string, string>
   /** The paths that must stay ignored although no rule matches them now. */
   newMovedPaths: MovedPath[]
-  /** The earlier moved paths that no longer have their ignored entry. */
-  vacated: Set<string>
+  /** The paths to drop from `keeper.moved`, because the ignored file is no longer there. */
+  obsoletePaths: Set<string>
 }
 
 /**
@@ -156,11 +161,12 @@ interface Search {
 export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean> {
   const { index, keeper } = deps
   const { moved } = keeper
+  // `mayApply` is false if all rules match by name alone, so that a file matches them in any directory.
   if (!moved.mayApply || renamed.size === 0) return false
 
-  const directories = await directoriesOf(deps, renamed)
-  const search: Search = { renamed, directories, newMovedPaths: [], vacated: new Set() }
-  const { newMovedPaths, vacated } = search
+  const directories = await renamedDirectories(deps, renamed)
+  const search: Search = { renamed, directories, newMovedPaths: [], obsoletePaths: new Set() }
+  const { newMovedPaths, obsoletePaths } = search
 
   // `searchUnshared` adds subdirectories to `directories`, so the loop visits them too.
   for (const [to, from] of directories) {
@@ -173,13 +179,14 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
     // Stop ignoring a path if the move has put a shared entry there in place of the ignored one.
     for (const name of names) {
       const path = pathIn(to, name)
-      if (moved.has(path) && isSharedEntry(index.get(pathIn(from, name)))) vacated.add(path)
+      const oldPath = pathIn(from, name)
+      if (moved.has(path) && isSharedEntry(index.get(oldPath))) obsoletePaths.add(path)
     }
 
     await searchUnshared(deps, { from, to, names }, search)
   }
 
-  const shouldStay = ({ path }: MovedPath): boolean => !vacated.has(path)
+  const shouldStay = ({ path }: MovedPath): boolean => !obsoletePaths.has(path)
   return await moved.update(newMovedPaths, shouldStay)
 }
 
@@ -187,7 +194,7 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
 async function searchUnshared(
   { files, root, index, keeper: { moved }, ignores }: Deps,
   { from, to, names }: { from: string; to: string; names: readonly string[] },
-  { renamed, directories, newMovedPaths, vacated }: Search,
+  { renamed, directories, newMovedPaths, obsoletePaths }: Search,
 ): Promise<void> {
   const mayBeUnshared = names.filter(
     (name) => !renamed.has(pathIn(to, name)) && index.get(pathIn(from, name))?.item.type !== 'file',
@@ -198,7 +205,7 @@ async function searchUnshared(
     const oldPath = pathIn(from, name)
     const path = pathIn(to, name)
     const isFolder = mayBeDirectory(stats[at])
-    if (moved.has(oldPath) && !(await root.has(oldPath))) vacated.add(oldPath)
+    if (moved.has(oldPath) && !(await root.has(oldPath))) obsoletePaths.add(oldPath)
 
     // `after` returns an entry for the list if the path was ignored before the move, and no rule matches it now.
     const movedPath = moved.after(oldPath, path, isFolder)
@@ -219,33 +226,4 @@ async function namesIn({ files, root, spellings }: TreeDeps, directory: string):
   } catch (error) {
     return codeOf(error) === 'NOT_FOUND_PATH' ? [] : undefined
   }
-}
-
-/** Maps renamed directories' new paths to their old ones. Without stable inodes, only their files reveal the move. */
-async function directoriesOf({ files, index, root }: Deps, renamed: Renamed): Promise<Map<string, string>> {
-  const directories = new Map<string, string>()
-  const parents = new Map<string, string>()
-  for (const [path, { entry }] of renamed) {
-    if (entry.item.type === 'folder') directories.set(path, entry.path)
-    if (nameOf(path) === nameOf(entry.path)) parents.set(parentOf(path), parentOf(entry.path))
-  }
-
-  // If `a/x` has become `b/x`, then `a` was probably renamed to `b`. The loop adds the parents of such directories to
-  // `parents` in the same way, and so visits them too.
-  for (const [to, from] of parents) {
-    if (to === '' || from === '') continue
-
-    const isKnown = directories.has(to) || index.get(to) !== undefined
-    if (isKnown) continue
-
-    // A directory whose old path still exists has not moved. A weak fingerprint is the exception, since the directory
-    // there may then be a new one.
-    const [stat] = await files.statAll([root.at(from)])
-    const hasStayed = stat && !(stat instanceof Error) && !stat.isFingerprintWeak
-    if (hasStayed) continue
-
-    directories.set(to, from)
-    if (nameOf(to) === nameOf(from)) parents.set(parentOf(to), parentOf(from))
-  }
-  return directories
 }

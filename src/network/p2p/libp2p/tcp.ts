@@ -6,7 +6,7 @@
 // for a minute after a connection has closed.
 
 import { createServer, isIP, type Socket } from 'node:net'
-import type { Connection, MultiaddrConnection, Transport, Upgrader, UpgraderOptions } from '@libp2p/interface'
+import type { Connection, Transport, Upgrader } from '@libp2p/interface'
 import { type TCPComponents, type TCPDialOptions, tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { abortable, linkedController } from '../../../base/abort.ts'
@@ -21,9 +21,7 @@ import type { Door } from '../door/door.ts'
 import { NetError } from '../errors.ts'
 import { networkLimits } from '../limits.ts'
 import { dialOver } from './internals.ts'
-import { secureOptimistically } from './optimistic-negotiation.ts'
-import { gatherReads } from './read-gathering.ts'
-import { coalesceWrites } from './write-coalescing.ts'
+import { withFewerRoundTrips, withRole, withStartReport } from './upgraders.ts'
 
 type Components = TCPComponents & { upgrader: Upgrader }
 
@@ -33,6 +31,7 @@ const ports = { first: 49_152, count: 11_848 }
 export class TcpTransport {
   readonly #random: Random
   #slowHandshakes: SlowHandshakes | undefined
+  /** Takes over the sockets of peers that lack the cluster secret. */
   readonly #door: Pick<Door, 'intercept'> | undefined
   readonly #ports = new WeakMap<Connection, number>()
   /** Limits concurrent inbound handshakes. The WebSocket transport uses the same limiter. */
@@ -92,9 +91,10 @@ export class TcpTransport {
     // Node.js destroys a socket when its signal aborts, even long after it has connected. So give it a signal that
     // follows the caller's only until the dial ends.
     const { controller, detach } = linkedController(signal)
-    const dialOptions = { signal: controller.signal, upgrader: withRole(withFewerRoundTrips(upgrader), roleNow) }
+    const punchUpgrader = withRole(withFewerRoundTrips(upgrader), roleNow)
+    const dialOptions = { signal: controller.signal, upgrader: punchUpgrader }
     try {
-      return await this.#dialFromPort(to, dialOptions, localPort)
+      return await this.#dialAndRecordPort(to, dialOptions, localPort)
     } finally {
       detach()
     }
@@ -112,23 +112,29 @@ export class TcpTransport {
     return await dialOver(this.#tcp!, socket, from, { signal, upgrader })
   }
 
+  /** The entry point for libp2p's own dials. */
   #dialKeepingSlowHandshake(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
     // A dial with an upgrader of its own only tests an address, and must not share a connection.
     const isOrdinary = options.upgrader === this.#components?.upgrader
-    if (!this.#slowHandshakes || !isOrdinary) return this.#dial(to, options)
+    if (!this.#slowHandshakes || !isOrdinary) return this.#dialFromRandomPort(to, options)
 
-    const dial = (signal: AbortSignal, onAccepted: () => void): Promise<Connection> =>
-      this.#dial(to, { ...options, signal, upgrader: withStartReport(options.upgrader, onAccepted) })
+    const dial = (signal: AbortSignal, onHandshakeStart: () => void): Promise<Connection> =>
+      this.#dialFromRandomPort(to, {
+        ...options,
+        signal,
+        upgrader: withStartReport(options.upgrader, onHandshakeStart),
+      })
     return this.#slowHandshakes.dial(to.toString(), dial, options.signal)
   }
 
-  async #dial(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
+  /** Tries a few random local ports, since one may be taken. */
+  async #dialFromRandomPort(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
     const dialOptions = { ...options, upgrader: withFewerRoundTrips(options.upgrader) }
 
     const triesMax = platform.sharesDialPorts ? networkLimits.dialPortsTried : 0
     for (let tries = 0; tries < triesMax; tries++) {
       try {
-        return await this.#dialFromPort(to, dialOptions, this.randomPort())
+        return await this.#dialAndRecordPort(to, dialOptions, this.randomPort())
       } catch (error) {
         if (!isPortTaken(error)) throw error
       }
@@ -138,7 +144,7 @@ export class TcpTransport {
     return await this.#tcp!.dial(to, dialOptions)
   }
 
-  async #dialFromPort(to: Multiaddr, options: TCPDialOptions, localPort: number): Promise<Connection> {
+  async #dialAndRecordPort(to: Multiaddr, options: TCPDialOptions, localPort: number): Promise<Connection> {
     // The transport passes unknown options on to net.connect.
     const withPort: TCPDialOptions & { localPort: number } = { ...options, localPort }
     const connection = await this.#tcp!.dial(to, withPort)
@@ -146,44 +152,6 @@ export class TcpTransport {
     this.#ports.set(connection, localPort)
     return connection
   }
-}
-
-/** An upgrader that saves a round trip of negotiation, and batches small writes and reads. */
-function withFewerRoundTrips(upgrader: Upgrader): Upgrader {
-  const upgradeInbound = (socket: MultiaddrConnection, options: UpgraderOptions) =>
-    upgrader.upgradeInbound(gatherReads(coalesceWrites(socket)), options)
-
-  const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
-    gatherReads(coalesceWrites(socket))
-    const prepared = options.initiator === false ? socket : secureOptimistically(socket, upgrader)
-    return upgrader.upgradeOutbound(prepared, options)
-  }
-
-  return Object.create(upgrader, {
-    upgradeInbound: { value: upgradeInbound },
-    upgradeOutbound: { value: upgradeOutbound },
-  })
-}
-
-/** An upgrader that reports the start of an outbound handshake. */
-function withStartReport(upgrader: Upgrader, onStart: () => void): Upgrader {
-  const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
-    onStart()
-    return upgrader.upgradeOutbound(socket, options)
-  }
-  return Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } })
-}
-
-/** An upgrader for a simultaneous open: both sides dialed, so their roles are agreed on beforehand. */
-function withRole(upgrader: Upgrader, roleNow: () => 'client' | 'server'): Upgrader {
-  const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
-    if (roleNow() === 'client') return upgrader.upgradeOutbound(socket, options)
-
-    // The direction decides whether yamux uses odd or even stream IDs.
-    socket.direction = 'inbound'
-    return upgrader.upgradeOutbound(socket, { ...options, initiator: false })
-  }
-  return Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } })
 }
 
 /** Listens on `localPort` and returns the first socket from `host`. Sockets from other hosts are closed. */

@@ -57,7 +57,9 @@ import { type MakePrivateDeps, makePrivate, requireConversionOptions } from './m
 import { folderMerge } from './merge.ts'
 import { type FolderReadsDeps, folderReads } from './reads.ts'
 import { relocateIfAsked } from './relocate.ts'
-import { folderSnapshots, requireSchedule, scheduleIfAsked, snapshotsStatusOf } from './snapshots.ts'
+import { snapshotsStatusOf } from './snapshot-info.ts'
+import { requireSchedule, scheduleIfAsked } from './snapshot-schedule.ts'
+import { folderSnapshots } from './snapshots.ts'
 import { requireBudget, spaceOf } from './space.ts'
 import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
 

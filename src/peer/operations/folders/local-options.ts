@@ -12,30 +12,25 @@ export function localOptions({
   operations,
   needFolders,
 }: FolderFilesDeps): Pick<PeerFolders, 'select' | 'pause' | 'resume'> {
-  const setPaused =
-    (isPaused: boolean): PeerFolders['pause'] =>
-    (name, options = {}) =>
-      operations.run(options, async (signal) => {
-        const folder = await needFolders().configure(name, { isPaused }, { signal })
-        return { name: folder.options.name, paused: isPaused }
-      })
+  const setPaused = (name: string, isPaused: boolean, options: Parameters<PeerFolders['pause']>[1] = {}) =>
+    operations.run(options, async (signal) => {
+      const folder = await needFolders().configure(name, { isPaused }, { signal })
+      return { name: folder.options.name, paused: isPaused }
+    })
 
   return {
     select: (name, { only, ...options } = {}) =>
       operations.run(options, (signal) => select({ needFolders }, name, { only, signal })),
-    pause: setPaused(true),
-    resume: setPaused(false),
+    pause: (name, options) => setPaused(name, true, options),
+    resume: (name, options) => setPaused(name, false, options),
   }
 }
 
 /**
  * Stores `only` as the folder's selection; without `only`, reports the stored one. In the result, `only` is null for
- * the whole folder and empty for no files. What is stored depends on whether the folder has a directory here:
+ * the whole folder and empty for no files.
  *
- *                  with a directory   without one
- *   whole folder   undefined          [wholeFolder]
- *   some paths     the paths          the paths
- *   no files       (not allowed)      undefined
+ * Storing no selection means the default: all files for a folder with a directory here, and none for one without.
  */
 async function select(
   { needFolders }: Pick<FolderFilesDeps, 'needFolders'>,
@@ -48,21 +43,21 @@ async function select(
   const paths = isChanging ? only : folder.options.only
 
   const hasNoPaths = paths === undefined || (Array.isArray(paths) && paths.length === 0)
-  if (!hasDirectory && hasNoPaths) {
+  const selectsNothing = !hasDirectory && hasNoPaths
+  if (selectsNothing) {
     if (isChanging) await needFolders().configure(name, { only: undefined }, { signal })
     return { name: folder.options.name, only: [], missing: [] }
   }
 
-  // From here on, undefined stands for the whole folder.
   const parsedPaths = paths === undefined ? undefined : readSelection(paths)
-  const selection = await selectionIn(folder, parsedPaths)
+  const { only: selectedPaths, missing } = await selectionIn(folder, parsedPaths)
 
-  if (isChanging) {
-    const storedForWholeFolder = hasDirectory ? undefined : [wholeFolder]
-    await needFolders().configure(name, { only: selection.only ?? storedForWholeFolder }, { signal })
-  }
+  // Without a directory, the whole folder is not the default, so it has to be stored explicitly.
+  const isWholeFolder = selectedPaths === undefined
+  const pathsToStore = isWholeFolder && !hasDirectory ? [wholeFolder] : selectedPaths
+  if (isChanging) await needFolders().configure(name, { only: pathsToStore }, { signal })
 
-  return { name: folder.options.name, only: selection.only ?? null, missing: selection.missing }
+  return { name: folder.options.name, only: isWholeFolder ? null : selectedPaths, missing }
 }
 
 /** Parses a list of selected paths, written with `/` or this system's separator. Throws SELECTION_INVALID. */

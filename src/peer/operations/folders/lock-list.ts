@@ -7,7 +7,7 @@ import { folderLimits } from '../../../folders/limits.ts'
 import { type LockedFolder, labelOfState } from '../../../folders/locks/locked-folder.ts'
 import type { FolderFilesDeps } from './files.ts'
 import { type LockedDeps, lockedFolders, lockedHere } from './locked.ts'
-import { shownSnapshot } from './snapshots.ts'
+import { shownSnapshot } from './snapshot-info.ts'
 
 export function folderLocks({
   operations,
