@@ -1,6 +1,7 @@
 // Makes plain folders private. An admin starts and announces a conversion; every machine that has a state of the folder
 // then does its own part when it learns of the conversion, however late.
 // The new private folder is the plain one's *successor*. An *obstacle* is what a conversion waits for.
+// In a job, `ids` are the IDs of the plain folder, and `to` is the ID of the private one.
 //
 // Each machine stores a job that goes through these stages (docs/internals/architecture.md says why they are safe):
 // 1. `preparing`, only on the admin's machine: fill the private folder and announce it.
@@ -16,18 +17,17 @@ import { runWorkers, type StepResult, WakeableWorker } from '../../base/worker.t
 import type { PeerId } from '../../core/peer.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { counted } from '../../core/units.ts'
-import { levelIn } from '../../network/rights/state.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
-import { closedRows, putClosedRow } from '../registry/closed-folders.ts'
+import { closedRows } from '../registry/closed-folders.ts'
 import type { Definition } from '../registry/definitions.ts'
 import { keptState } from '../state/roots.ts'
-import { type ConversionDeps, deleteJob, type Job, type Obstacle, storedJobs, storeJob } from './jobs.ts'
+import { type ConversionDeps, type Job, type Obstacle, storedJobs, storeJob } from './jobs.ts'
 import { conversionLimits } from './limits.ts'
-import { moveOver, openPlain } from './move.ts'
+import { openPlain } from './move.ts'
 import { PlainCopies } from './plain-copies.ts'
-import { announce, copyFirst, futureReaders } from './prepare.ts'
-import { Successor } from './successor.ts'
+import { copyFirst, futureReaders } from './prepare.ts'
+import { runStage } from './stages.ts'
 
 interface Conversion {
   job: Job
@@ -134,7 +134,8 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
 
       const folder = await plain.attach(name, options.signal)
       folder.requireRunning()
-      if (definition.rivals.length > 0 || !definition.ids.includes(folder.options.id))
+      const isNameContested = definition.rivals.length > 0 || !definition.ids.includes(folder.options.id)
+      if (isNameContested)
         throw new FoldersError('FOLDER_PAUSED', 'a folder of this name is being renamed; try again', {
           retryable: true,
         })
@@ -280,19 +281,27 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return this.#deps.private.all().some(({ id, folders }) => id === privateId && folders.get(name))
   }
 
-  /** True once `#prepare` has given the conversion up. */
+  /** True once the stage `preparing` has given the conversion up. */
   #isAbandoned(conversion: Conversion): boolean {
     return this.#all.get(conversion.job.to) !== conversion
   }
 
   /** Runs stage after stage until `isEnough` holds or a stage meets an obstacle, which is then recorded. */
   #advance(conversion: Conversion, signal: AbortSignal, isEnough: (job: Job) => boolean): Promise<void> {
+    const onAbandoned = (definition: Definition | undefined): void => {
+      unsubscribe(conversion)
+      this.#all.delete(conversion.job.to)
+      if (definition) this.#addJobsFor(definition)
+    }
+
     return conversion.turns.run(async () => {
       try {
         if (!conversion.isStored) await this.#store(conversion, conversion.job.stage)
         while (!isEnough(conversion.job) && !this.#isAbandoned(conversion)) {
           signal.throwIfAborted()
-          const next = await this.#attempt(conversion, signal)
+          const { job, copies } = conversion
+          const next = await runStage(this.#deps, { job, copies, signal, onAbandoned })
+          if (next === 'abandoned') return
           if (isObstacle(next)) {
             conversion.obstacle = next
             return
@@ -314,111 +323,5 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     conversion.job = { ...conversion.job, stage }
     conversion.isStored = true
     if (stage === 'done') unsubscribe(conversion)
-  }
-
-  /** Runs the current stage. Returns the next stage if it has completed, otherwise the obstacle. */
-  async #attempt(conversion: Conversion, signal: AbortSignal): Promise<Job['stage'] | Obstacle> {
-    const { job, copies } = conversion
-    const current = await this.#deps.private.current()
-    const target = current.find(({ id }) => id === job.to)
-
-    if (this.#isRevoked(job)) {
-      // This machine's files and its plain state stay.
-      const open = job.stage === 'preparing' ? undefined : openPlain(this.#deps, job)
-      if (open) await this.#deps.plain.close(open.options.name)
-      return 'done'
-    }
-    if (!target || target.access === 'none') return { waitingFor: 'access' }
-
-    const successor = new Successor(this.#deps, target, signal)
-    if (job.stage === 'preparing') return await this.#prepare(conversion, successor, signal)
-
-    const definition = await target.records.get(target.name, { signal })
-    if (definition?.isEnded) return await this.#end(job, successor)
-
-    if (job.stage === 'moving') {
-      await moveOver(this.#deps, job, successor)
-      return 'proving'
-    }
-
-    if (job.stage === 'proving') {
-      const obstacle = await copies.releaseOwn(successor, signal)
-      return obstacle ?? 'releasing'
-    }
-
-    // The stage is `releasing`.
-    const obstacle = await copies.releaseGroups(successor, signal)
-    return obstacle ?? (await this.#cleanUp(job, successor))
-  }
-
-  /** True if this machine's access to the private folder was revoked, as may happen while it is offline. */
-  #isRevoked({ to }: Job): boolean {
-    const { self } = this.#deps.membership
-    const { state } = this.#deps.private.deps.ledger
-    const wasReader = state.folders.get(to)?.readers.has(self) === true
-    return wasReader && levelIn(state, to, self) === 'none'
-  }
-
-  /** The last step, after the plain copies have been released. */
-  async #cleanUp(job: Job, successor: Successor): Promise<'done'> {
-    const { target } = successor
-
-    // If the user had closed the folder, close it again, but only once its copies are proven. It has no directory, so
-    // closing it earlier would lose the writes that are not in a proven group.
-    const open = target.folders.get(target.name)
-    if (job.wasClosed && open && open.options.path === undefined) {
-      const unproven = await successor.unproven()
-      if (!unproven) await target.folders.close(target.name)
-    }
-
-    // Empty the cache of recently read blocks, where mounts may have left plain blocks of the folder.
-    this.#deps.store.cache.recent.shrinkTo(0)
-    this.#deps.headroom?.collect()
-    return 'done'
-  }
-
-  /** Announces the conversion, unless that has been done or is no longer possible. */
-  async #prepare(conversion: Conversion, successor: Successor, signal: AbortSignal): Promise<'moving' | Obstacle> {
-    const { job } = conversion
-    const { target } = successor
-    const { records, plain, table } = this.#deps
-    const definition = await records.find(job.name, { signal })
-    if (definition === 'unreached') return { waitingFor: 'move' }
-    if (definition?.converted.some(({ to }) => to === job.to)) return 'moving'
-
-    const isUnchanged = definition?.ids.join() === job.ids.join()
-    if (isUnchanged && plain.guard.may('makePrivate')) {
-      const obstacle = await announce(this.#deps, successor, { job, known: definition, signal })
-      return obstacle ?? 'moving'
-    }
-
-    // Abandon the conversion: the plain folder was removed, merged or converted by somebody else, or this machine is no
-    // longer an admin.
-    if (target.folders.get(target.name)) {
-      if (plain.guard.may('removeFolder')) await target.folders.end(target.name, { signal })
-      else await target.folders.close(target.name)
-    }
-
-    await successor.dropRoots()
-    await deleteJob(table, job)
-    unsubscribe(conversion)
-    this.#all.delete(job.to)
-    if (definition) this.#addJobsFor(definition)
-
-    // Return an obstacle, so that `#advance` stops without storing the deleted job again.
-    return { waitingFor: 'move' }
-  }
-
-  /**
-   * Ends a conversion whose private folder has been removed. The plain folder goes to the trash like any removed one.
-   */
-  async #end(job: Job, successor: Successor): Promise<'done'> {
-    const { plain, table, clock } = this.#deps
-    const open = openPlain(this.#deps, job)
-    const hasEnded = true
-    if (open) await plain.close(open.options.name, { hasEnded })
-    await table.write(job.ids.map((id) => putClosedRow(clock, { id, name: job.name }, hasEnded)))
-    await successor.dropRoots()
-    return 'done'
   }
 }

@@ -7,7 +7,8 @@ import * as commands from '../../advice/commands.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { zoneNamed } from '../health/risk/subject.ts'
 import type { Online } from '../node/online.ts'
-import type { Contents, KitFolder } from './contents.ts'
+import type { Contents } from './contents.ts'
+import type { KitFolder } from './kit-folder.ts'
 
 /** The machines assumed lost with this one: its whole zone if the cluster has another, and otherwise only itself. */
 export function lostWithThis(online: Pick<Online, 'components'>): PeerId[] {

@@ -9,7 +9,7 @@ import { parseRecoveryKey } from '../../../src/folders/private/recovery-key.ts'
 import { packAddress, unpackAddress } from '../../../src/network/p2p/packed-address.ts'
 import { typedAddress } from '../../../src/network/p2p/typed-address.ts'
 import { chooseAddresses } from '../../../src/peer/kits/addresses.ts'
-import { directoriesOf } from '../../../src/peer/kits/contents.ts'
+import { directoriesOf } from '../../../src/peer/kits/directory-names.ts'
 
 const addresses = ['/ip4/192.0.2.7/tcp/4101', '/dns/nas.example.org/tcp/1', '/ip6/2001:db8::1/tcp/4101', '/later/abc']
 const random = seededRandom(1)

@@ -37,28 +37,25 @@ async function hiddenFolders(online: Online, name: string | undefined, options: 
   const hidden: HiddenFolder[] = []
   // The names of folders that were plain before they were made private, by ID. They are read when first needed.
   let convertedNames: Map<string, string> | undefined
+  const readConvertedNames = () => folders?.convertedNames(options).catch(() => unknownUnlessAborted(options))
 
   for (const [id, { readers }] of ledger.state.folders) {
     if (!isListingAll && !keys.mayHaveName(id, String(name).normalize('NFC'))) continue
 
     // Skip the folders that this machine has created or can read, and those that have been removed.
     const granted = levelIn(ledger.state, id, members.self) !== 'none'
-    const [creator] = readers.keys()
+    const [creator] = readers.keys() // A folder's first reader is the machine that created it.
     if (granted && creator === members.self) continue
 
     const definition = await definitionStateOf(components, id, options)
     const isReadable = granted && definition === 'present' && keys.nameOf(id)
     if (definition === 'removed' || isReadable) continue
 
-    // Two kinds of entries would stay in the full list forever, so only a check of one name reports them. An
-    // interrupted `folder share` leaves keys without a folder. And a folder whose writers are all gone stays in the
-    // ledger, even after it has been restored as a new folder.
     const writers = otherWritersOf(components, id)
-    const hasOnlyKeys = definition === 'absent' && !granted
-    if (isListingAll && (hasOnlyKeys || writers.length === 0)) continue
+    if (isListingAll && isLeftover({ definition, granted, writers })) continue
 
     // If the folder's name is known here, compare it exactly.
-    convertedNames ??= await folders?.convertedNames(options).catch(() => unknownUnlessAborted(options))
+    convertedNames ??= await readConvertedNames()
     const knownName = keys.nameOf(id) ?? convertedNames?.get(id)
     const hasOtherName = knownName && !isListingAll && knownName !== name.normalize('NFC')
     if (hasOtherName) continue
@@ -70,12 +67,24 @@ async function hiddenFolders(online: Online, name: string | undefined, options: 
   return hidden
 }
 
+/**
+ * True for the two kinds of ledger entries that would stay in the full list forever, and that only a check of one name
+ * reports. An interrupted `folder share` leaves keys without a folder. And a folder whose writers are all gone stays in
+ * the ledger, even after it has been restored as a new folder.
+ */
+function isLeftover(folder: { definition: DefinitionState; granted: boolean; writers: readonly string[] }): boolean {
+  const hasOnlyKeys = folder.definition === 'absent' && !folder.granted
+  return hasOnlyKeys || folder.writers.length === 0
+}
+
 /** The state of the record that defines a private folder. */
+type DefinitionState = 'present' | 'removed' | 'absent' | 'unknown'
+
 async function definitionStateOf(
   components: Online['components'],
   id: string,
   options: Abortable,
-): Promise<'present' | 'removed' | 'absent' | 'unknown'> {
+): Promise<DefinitionState> {
   const { records } = await components.openVault()
   const record = await records.get(folderPrefix + id, options).then(acceptPartial, () => unknownUnlessAborted(options))
   if (!record) return 'unknown'

@@ -1,0 +1,17 @@
+// The dependencies that the parts of `AccessKeys` share. `needMember` throws while this machine is in no cluster, so
+// each operation calls it again instead of keeping its result.
+import type { Clock } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import type { Store } from '../../content/store/open.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import type { Components } from '../node/assemble.ts'
+import type { Operations } from '../operations/in-flight.ts'
+
+export interface AccessKeysDeps {
+  operations: Operations
+  needMember: () => Components
+  needFolders: () => AllFolders
+  store: Pick<Store, 'table' | 'pins'>
+  clock: Clock
+  random: Random
+}
