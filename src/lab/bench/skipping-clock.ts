@@ -14,12 +14,9 @@ export function useSkippingClock(zeroMs: number): () => Promise<void> {
   const runScheduler = captureScheduler()
 
   return async () => {
-    const batchMs = (batchAt(clock.nowMs()) + 1) * times.batchEveryMs
-    const byMs = batchMs - clock.nowMs()
-
-    // `skip` advances the monotonic clock, the wall clock and the long timers. `jump` sets only the wall clock.
-    clock.skip(byMs)
-    clock.jump(-byMs)
+    const nextBatchNumber = batchAt(clock.nowMs()) + 1
+    const byMs = nextBatchNumber * times.batchEveryMs - clock.nowMs()
+    skipWithoutWallClock(clock, byMs)
 
     // Advance the wall clock in small steps. After one large jump, the scheduler would conclude that the machine had
     // been suspended.
@@ -29,6 +26,12 @@ export function useSkippingClock(zeroMs: number): () => Promise<void> {
       await runScheduler()
     }
   }
+}
+
+/** Advances the monotonic clock and the long timers. `skip` also advances the wall clock, which `jump` sets back. */
+function skipWithoutWallClock(clock: PeerClock, byMs: number): void {
+  clock.skip(byMs)
+  clock.jump(-byMs)
 }
 
 /** Makes `systemClock` read a simulator's clock that runs at the speed of real time. */
@@ -42,7 +45,8 @@ function replaceSystemClock(zeroMs: number): PeerClock {
     schedule: real.timer,
   }
 
-  // A `PeerClock` shows midnight of the simulator's first day, plus `time.nowMs`, plus its skew.
+  // A `PeerClock` shows midnight of the simulator's first day, plus `time.nowMs`, plus its skew. Choose the skew
+  // so that it now shows `sinceMidnightMs` after that midnight.
   const sinceMidnightMs = real.nowMs() - zeroMs
   const clock = new PeerClock(time, { skewMs: sinceMidnightMs - time.nowMs })
 
@@ -54,7 +58,10 @@ function replaceSystemClock(zeroMs: number): PeerClock {
   return clock
 }
 
-/** Returns a function that runs a step of the peer's scheduler. It does nothing until the peer has run one itself. */
+/**
+ * Returns a function that runs a step of the peer's scheduler. The scheduler does not exist yet, so this wraps the
+ * class's `step` method to learn the instance. The function does nothing until the peer has run a step itself.
+ */
 function captureScheduler(): () => ReturnType<Activities['step']> | undefined {
   const { step } = Activities.prototype
   let boundStep: typeof step | undefined

@@ -2,22 +2,18 @@
 // files, sometimes in bursts, and restore earlier versions at random times. They also append words to a replicated
 // name, which shows whether a rollback loses writes to records. No file is renamed or purged, so every version keeps
 // its path.
-//
-// A dot identifies one write, and a file's tag lists the dots of the writes that made its content.
 import { Block, codecs } from '../../../core/block.ts'
-import { hasSeen, keyOfDot } from '../../../folders/map/entries.ts'
+import { hasSeen } from '../../../folders/map/entries.ts'
 import { mapLimits } from '../../../folders/map/limits.ts'
-import { parseTag } from '../../../folders/map/tags.ts'
-import type { Dot, Vector } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { SharedState } from '../../../folders/state/state.ts'
-import type { Edit } from '../../../folders/types.ts'
 import { FolderMachines } from '../peer/machines.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { Shape, Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
-import { isCurrentIn, restoreAndCheck, rowOf } from './checks.ts'
+import { restoreAndCheck } from './checks.ts'
+import { EditObserver } from './edit-observer.ts'
 import { GrowingName } from './name.ts'
 import { type Moment, type SharedVersion, VersionRecord } from './record.ts'
 import { Snapshots } from './snapshots.ts'
@@ -25,14 +21,10 @@ import type { HistoryView } from './view.ts'
 
 const paths = ['a', 'b', 'c', 'd/a', 'd/b']
 const burst = { saves: mapLimits.versionsLast + 12, everyMs: 450 }
-
-/** What was known when a machine began to report edits, before its state applied them. */
-interface ReportStart {
-  moment: Moment
-  vector: Vector
-  /** Paths at which the folder had already replaced the version that was on this machine's disk. */
-  overtakenPaths: ReadonlySet<string>
-}
+/** Of the steps, 70% edit a file, 17% append to the name, and the rest restore a version. */
+const stepRoll = { editBelow: 0.7, appendBelow: 0.87 }
+/** The share of edits that save a file. The others delete one. */
+const saveChance = 0.8
 
 export class HistoryWorkload implements Workload, HistoryView {
   readonly stage: Stage
@@ -46,6 +38,7 @@ export class HistoryWorkload implements Workload, HistoryView {
   readonly kept = new Map<string, ReadonlySet<SharedVersion | string>>()
   readonly #shape: NonNullable<Shape['history']>
   readonly #textsByCid = new Map<string, string>()
+  readonly #observer: EditObserver
   readonly #foldersBeingDecided = new Set<OpenFolder>()
   /** The remaining saves of the burst in `saveOften`. Undefined until the burst begins. */
   #savesLeft: number | undefined
@@ -61,8 +54,15 @@ export class HistoryWorkload implements Workload, HistoryView {
     this.record = new VersionRecord(shape.keepMs)
     this.name = new GrowingName(stage)
     this.snapshots = new Snapshots(this)
+    this.#observer = new EditObserver({
+      versions: this.record,
+      snapshots: this.snapshots,
+      textsByCid: this.#textsByCid,
+      momentAt: (peer) => this.momentAt(peer),
+    })
   }
 
+  /** The true time in the simulation, including skipped periods. A machine's own clock may differ from it. */
   get realMs(): number {
     return this.stage.cluster.time.nowMs + this.stage.cluster.skippedMs
   }
@@ -96,7 +96,8 @@ export class HistoryWorkload implements Workload, HistoryView {
   }
 
   started(peer: Peer): void {
-    this.machines.get(peer.name).disk.onEdits = (state, edits) => this.#beforeEdits(peer, state as SharedState, edits)
+    this.machines.get(peer.name).disk.onEdits = (state, edits) =>
+      this.#observer.beforeEdits(peer, state as SharedState, edits)
   }
 
   observe(members: readonly Peer[]): void {
@@ -112,21 +113,21 @@ export class HistoryWorkload implements Workload, HistoryView {
   step(awake: readonly Peer[]): void {
     const { random, ledger } = this.stage
     const roll = random.unit()
-    if (roll < 0.7 || awake.length === 0) this.edit(pick(random, ledger.members()))
-    else if (roll < 0.87) void this.name.add(pick(random, awake))
+    if (roll < stepRoll.editBelow || awake.length === 0) this.edit(pick(random, ledger.members()))
+    else if (roll < stepRoll.appendBelow) void this.name.add(pick(random, awake))
     else void restoreAndCheck(this, pick(random, awake), this.stage.judged)
   }
 
   edit(peer: Peer): void {
-    const { random, history } = this.stage
+    const { random } = this.stage
     const path = pick(random, paths)
     if (!this.#mayEdit(peer)) return
 
-    if (random.unit() < 0.8) {
+    if (random.unit() < saveChance) {
       const text = this.#save(peer, path)
-      history.end(history.begin(peer.name, `writes '${text}' to ${path}`))
+      this.#log(peer, `writes '${text}' to ${path}`)
     } else if (this.machines.get(peer.name).disk.remove(path)) {
-      history.end(history.begin(peer.name, `deletes ${path}`))
+      this.#log(peer, `deletes ${path}`)
     }
   }
 
@@ -147,6 +148,12 @@ export class HistoryWorkload implements Workload, HistoryView {
     saveNext()
   }
 
+  /** Adds an operation that takes no time to the run's log of operations. */
+  #log(peer: Peer, what: string): void {
+    const { history } = this.stage
+    history.end(history.begin(peer.name, what))
+  }
+
   #mayEdit(peer: Peer): boolean {
     return this.machines.get(peer.name).role !== 'holder' && !this.snapshots.awaitsScan(peer)
   }
@@ -156,57 +163,6 @@ export class HistoryWorkload implements Workload, HistoryView {
     this.#textsByCid.set(`${Block.of(codecs.raw, Buffer.from(text)).cid}`, text)
     this.machines.get(name).disk.write(path, text, { isPrivate: false })
     return text
-  }
-
-  /**
-   * Called before a machine's state applies the edits from its disk. It logs which versions they replace, and returns
-   * the function that the disk calls afterwards, which logs the new versions.
-   */
-  async #beforeEdits(
-    peer: Peer,
-    shared: SharedState,
-    edits: readonly Edit[],
-  ): Promise<(tags: (string | undefined)[]) => void> {
-    const { vector } = shared.state
-    const moment = this.momentAt(peer)
-
-    const overtakenPaths = new Set<string>()
-    for (const { path, before: oldTag } of edits.filter(({ isSuspect }) => !isSuspect)) {
-      // The edit may end any version of this path that is current in the machine's state.
-      const row = await rowOf(shared, path)
-      this.record.changing(path, (version) => isCurrentIn(row, version), moment)
-
-      // Editing a conflict copy replaces a version that is logged under the original path, so record a change there
-      // too.
-      const copies = this.record.tagged(oldTag).filter((version) => version.path !== path)
-      for (const copy of copies) this.record.changing(copy.path, (version) => version === copy, moment)
-
-      const wasDiskCurrent = row?.live.some(({ dot }) => isInTag(dot, oldTag))
-      if (!wasDiskCurrent) overtakenPaths.add(path)
-    }
-
-    return (tags) => this.#recordApplied(peer, edits, tags, { moment, vector, overtakenPaths })
-  }
-
-  /** Records the versions that edits have created. `tags` has the new tag of each edit's file. */
-  #recordApplied(peer: Peer, edits: readonly Edit[], tags: (string | undefined)[], start: ReportStart): void {
-    const atMs = writeTimeOf(start.moment, this.momentAt(peer))
-
-    for (const [at, edit] of edits.entries()) {
-      const { path, now: item, before: oldTag } = edit
-      // Skip suspect edits, whose files are held for the user to decide. They occur here because a save looks like
-      // corruption if it coincides with the program setting the file's time.
-      if (edit.isSuspect) continue
-
-      // Deleting a file that the folder has already replaced does not change the folder.
-      const isVoidDeletion = !item && start.overtakenPaths.has(path)
-      if (!isVoidDeletion) this.snapshots.reported(peer, edit)
-
-      const [replaced] = this.record.tagged(oldTag)
-      if (item?.type !== 'file') continue
-      const text = this.#textsByCid.get(`${item.cid}`)
-      if (text) this.record.written({ path, cid: item.cid, text, atMs, replaced }, peer.name, tags[at]!, start.vector)
-    }
   }
 
   async #acceptOrRevertHeldFiles(peer: Peer, folder: OpenFolder): Promise<void> {
@@ -226,15 +182,4 @@ export class HistoryWorkload implements Workload, HistoryView {
 function hasVersion(folder: OpenFolder, { dot, cid }: SharedVersion): boolean {
   const { vector } = folder.state.state
   return hasSeen(vector, dot) && folder.store.has(cid)
-}
-
-function isInTag(dot: Dot, tag: string | undefined): boolean {
-  if (!tag) return false
-  return parseTag(tag).dots.has(keyOfDot(dot))
-}
-
-/** The time just after a write, by the machine's clock. Infinite if that clock jumped during the write. */
-function writeTimeOf(before: Moment, after: Moment): number {
-  const jumpMs = after.clockMs - before.clockMs - (after.realMs - before.realMs)
-  return Math.abs(jumpMs) < 1 ? Math.ceil(after.clockMs) : Number.POSITIVE_INFINITY
 }

@@ -13,13 +13,15 @@ import type { World } from './world.ts'
 const checker = 'wait returns only when the work is done'
 const timeoutMs = 60_000
 
+/** Calls `wait` in the public API of the program that runs on a simulated machine. */
+const callWait = (machine: Peer): Promise<Settled> => programOf(machine).peer.wait({ timeoutMs })
+
 /**
  * Checks that `wait` succeeds in a cluster that has all its copies, unless the user must act first, for example on held
  * files or revoked access.
  */
 export async function checkWaitEnds(world: World, peer: Peer, judged: Judged): Promise<void> {
-  const waiting = programOf(peer).peer.wait({ timeoutMs })
-  const failure = await waiting.then(
+  const failure = await callWait(peer).then(
     () => undefined,
     (error: UnsettledError) => error,
   )
@@ -34,7 +36,11 @@ export async function checkWaitEnds(world: World, peer: Peer, judged: Judged): P
 function excusedKindsOf({ shape, faults }: World, peer: Peer, givenKinds: readonly string[]): Set<string> {
   const folders = programOf(peer).online.folders!.all()
   const excusedKinds = new Set(['localChanges', 'revoked'])
-  if (shape.disks || givenKinds.includes('localChanges')) excusedKinds.add('unwritten')
+
+  // Accept files that could not be written if the run simulates file systems with quirks, or if the user has local
+  // changes.
+  const hasQuirkyDisks = shape.disks === true
+  if (hasQuirkyDisks || givenKinds.includes('localChanges')) excusedKinds.add('unwritten')
 
   // Accept unshareable files on a partial machine: the user may have written one before the selection excluded it.
   const isPartial = folders.some(({ options }) => options.only)
@@ -67,18 +73,17 @@ export async function checkWait(world: World, judged: Judged): Promise<void> {
 /** Calls `wait`. If it returns, compares its reported copies and the machine's directories with the disks. */
 async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): Promise<void> {
   // Ignore a failure of `wait`, which is legitimate if content is lost or members are full.
-  const waiting = programOf(peer)
-    .peer.wait({ timeoutMs })
-    .catch(() => undefined)
+  const waiting = callWait(peer).catch(() => undefined)
 
   // Start this before `wait` returns: the answer may be about any state that the folder has during the call.
   const copiesCheck = checkReportedCopies(pool, peer, waiting)
 
   const settled = await waiting
-  const directoryChecks = users.workloads.map(
-    ({ machines }) => settled && machines && checkDirectory(peer, machines, settled, judged),
-  )
-  await Promise.all([copiesCheck, ...directoryChecks])
+  const checks = [copiesCheck]
+  for (const { machines } of users.workloads) {
+    if (settled && machines) checks.push(checkDirectory(peer, machines, settled, judged))
+  }
+  await Promise.all(checks)
 }
 
 /** Compares the copies that `wait` reports with the disks. Does nothing unless the machine has the pool's folder. */
@@ -97,6 +102,8 @@ function checkReportedCopies(
     const reported = settled?.folders.find(({ name }) => name === folder.options.name)
     return { said: 'wait', copies: reported?.copies ?? 0 }
   }
+
+  // `wait` reports only on current files, so earlier versions are not checked.
   return pool.claims.ofCurrent(peer, folder, readReportedCopies)
 }
 
@@ -112,15 +119,15 @@ async function checkDirectory(peer: Peer, machines: FolderMachines, settled: Set
   // Read these before the first `await`, as they are when `wait` returns. `unreported` builds a new map of the user's
   // files that the program has never reported as shared.
   const { disk } = machines.get(peer.name)
-  const { top } = folder.state.state
+  const treeAtReturn = folder.state.state.top
   const unsharedPathsByCid = disk.unreported
 
   // Compare only if the state is still the reported one: another machine's change may have arrived since.
-  const isStillReportedState = reported.cid === `${top?.unixfsRoot}`
+  const isStillReportedState = reported.cid === `${treeAtReturn?.unixfsRoot}`
   const differences = isStillReportedState ? await differencesOf(folder, disk) : []
 
   // A file is shared if the state has its content. Without an earlier state, `contentsSince` lists all content.
-  const stateAtReturn = { ...folder.state.state, top }
+  const stateAtReturn = { ...folder.state.state, top: treeAtReturn }
   for await (const cid of contentsSince(folder.state.nodes, undefined, stateAtReturn)) {
     unsharedPathsByCid.delete(`${cid}`)
   }

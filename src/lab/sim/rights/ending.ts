@@ -3,9 +3,6 @@
 // reports exist. A ledger is a machine's copy of the signed history of roles, readers and folder keys.
 import type { CID } from 'multiformats/cid'
 import type { FolderInfo } from '../../../api/folders.ts'
-import type { Replication } from '../../../api/pins.ts'
-import { isSealed, sha256 } from '../../../core/block.ts'
-import { type FolderKey, sealedCid } from '../../../core/sealed.ts'
 import { includes } from '../../../folders/map/join.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { Judged } from '../judged.ts'
@@ -14,6 +11,7 @@ import { Dags, type FileEntry } from '../peer/dags.ts'
 import { hasDirectory } from '../peer/machines.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
+import { CopyChecks, copyCheckers, weakestBlock } from './copy-checks.ts'
 import { privateFolder, type RightsWorkload } from './workload.ts'
 
 const checkers = {
@@ -25,23 +23,22 @@ const checkers = {
   readable: 'readers can read every version',
   kept: 'no write of a writer is lost',
   stays: 'rejected edits stay on their disk',
-  copies: 'claimed copies exist',
-  verdict: 'what status calls safe is safe',
-  safe: 'the folder gets its copies',
+  ...copyCheckers,
 } as const
 
-/** A block of the folder, with the members that have a copy. */
-interface HeldBlock {
-  cid: CID
-  holders: Peer[]
-}
-
-const describe = ({ cid, holders }: HeldBlock): string => `${cid} is on [${holders.map(({ name }) => name)}]`
 // A `Peer` is a simulated machine, and its field `peer` is its PeerId. `programOf` gives the program that runs on it,
 // whose field `peer` is the public API.
 const apiOf = (peer: Peer) => programOf(peer).peer
 const ledgerOf = (peer: Peer) => programOf(peer).components.ledger
 const folderAt = (peer: Peer): OpenFolder | undefined => programOf(peer).folderOf(privateFolder)
+
+/** True if, according to the ledger of `other`, both machines have a role in the cluster. */
+function isAdmittedBy(machine: Peer, other: Peer): boolean {
+  if (other === machine) return false
+
+  const ledger = ledgerOf(other)
+  return ledger.roleOf(other.peer) !== undefined && ledger.roleOf(machine.peer) !== undefined
+}
 
 export class RightsEnding {
   readonly #judged: Judged
@@ -73,11 +70,6 @@ export class RightsEnding {
    */
   #checkLedgers(): Peer[] | undefined {
     const { peers } = this.#deps.cluster
-    const isAdmittedBy = (machine: Peer, other: Peer): boolean => {
-      if (other === machine) return false
-      const hasRole = ({ peer }: Peer): boolean => ledgerOf(other).roleOf(peer) !== undefined
-      return hasRole(other) && hasRole(machine)
-    }
     const members = peers.filter((peer) => peers.some((other) => isAdmittedBy(peer, other)))
 
     const sentence = (): string => peers.map((peer) => `${peer.name}: ${this.#viewOf(peer)}`).join('; ')
@@ -121,21 +113,26 @@ export class RightsEnding {
     for (const peer of readers) this.#checkDirectory(peer, files)
     await Promise.all(readers.map((peer) => this.#checkVersions(peer, files)))
 
-    const weakest = root && this.#weakestBlock(members, root)
+    const copyChecks = root && this.#copyChecksOf(members, root)
     const readersWithChanges = readers.filter((peer) => folderAt(peer)!.disk.status().localChanges?.length)
-    // Count the members that can hold a copy. A lean machine cannot, since it keeps the folder only as files.
-    const holderCountMax = members.filter((peer) => folderAt(peer)?.state.roots.keeps !== 'files').length
 
     for (const peer of readers) {
       const [status] = await Array.fromAsync(apiOf(peer).folders.status(privateFolder.name))
       this.#checkInStep(peer, status!, readersWithChanges)
-      if (!weakest) continue
+      if (!copyChecks) continue
 
-      const claim = this.#checkClaimedCopies(peer, status!.replication!, weakest)
-      const verdict = copiesClaimOf(await apiOf(peer).status())
-      this.#checkVerdict(peer, verdict, weakest)
-      this.#checkReplicated(status!.replication!, { claim, weakest, holderCountMax })
+      const replication = status!.replication!
+      copyChecks.checkCount(peer, replication)
+      copyChecks.checkVerdict(peer, copiesClaimOf(await apiOf(peer).status()))
+      copyChecks.checkReplicated(peer, replication)
     }
+  }
+
+  #copyChecksOf(members: readonly Peer[], root: CID): CopyChecks | undefined {
+    const weakest = weakestBlock(this.#deps.witness.disks, members, this.#dags.blocksOf(root))
+    // A lean machine cannot hold a copy, since it keeps the folder only as files.
+    const possibleHolders = members.filter((peer) => folderAt(peer)?.state.roots.keeps !== 'files')
+    return weakest && new CopyChecks(this.#judged, weakest, possibleHolders.length)
   }
 
   #checkSameState(readers: readonly Peer[]): boolean {
@@ -144,35 +141,6 @@ export class RightsEnding {
     const roots = (): string =>
       readers.map((peer) => `${peer.name} (${programOf(peer).levelOf()}): ${rootOf(peer)}`).join(', ')
     return this.#check('same', isSame, roots)
-  }
-
-  /** Checks that a machine reports no more copies than the weakest block has. Returns its report as a sentence. */
-  #checkClaimedCopies(peer: Peer, { state, copies }: Replication, weakest: HeldBlock): string {
-    const claim = `${peer.name} reports '${state}' with ${copies} copies`
-    this.#check('copies', copies <= weakest.holders.length, () => `${claim}, but ${describe(weakest)}`)
-    return claim
-  }
-
-  /** Checks that `status` calls the data safe only if every block has at least two copies. */
-  #checkVerdict(peer: Peer, { isSafe, message }: ReturnType<typeof copiesClaimOf>, weakest: HeldBlock): void {
-    const sentence = () => `${peer.name} reports '${message}', but ${describe(weakest)}`
-    this.#check('verdict', !isSafe || weakest.holders.length > 1, sentence)
-  }
-
-  /** Checks that the folder is reported as safe, unless too few members can hold a copy and all of those have one. */
-  #checkReplicated(
-    { state, wanted, why }: Replication,
-    { claim, weakest, holderCountMax }: { claim: string; weakest: HeldBlock; holderCountMax: number },
-  ): void {
-    const hasAllPossibleCopies = holderCountMax < wanted && weakest.holders.length >= holderCountMax
-    this.#check('safe', state === 'safe' || hasAllPossibleCopies, () => `${claim} (${why}); ${describe(weakest)}`)
-  }
-
-  /** The block with the fewest copies. */
-  #weakestBlock(members: readonly Peer[], root: CID): HeldBlock | undefined {
-    const keys = this.#deps.witness.disks.keys()
-    const blocks = this.#dags.blocksOf(root).map((cid) => ({ cid, holders: this.#holders(members, cid, keys) }))
-    return blocks.sort((a, b) => a.holders.length - b.holders.length)[0]
   }
 
   /** Checks that a reader reports its folder as in step, or as behind only because of users' local changes. */
@@ -219,13 +187,15 @@ export class RightsEnding {
       const { name, text, author, block } = write
       if (!write.isAcknowledged) continue
 
-      // The user may have overwritten or deleted a file before a scan saw it.
+      // The user may have overwritten or deleted a file before a scan saw it. The disk then drops its content from
+      // `owed`, the contents that the folder must keep.
       const wasNeverScanned = write.isOnDisk && !machines.get(author.name).disk.owed.has(text)
       if (wasNeverScanned || write.mayBePurged || !writers.includes(author)) continue
 
       // A replaced write may be lost if its author became read-only after making it. When a read-only machine's changes
       // are rejected, its current files survive, but their earlier versions do not.
-      if (write.isReplaced && write.wasInterrupted) continue
+      const authorBecameReadOnly = write.wasInterrupted
+      if (write.isReplaced && authorBecameReadOnly) continue
 
       const isKept = files.some(({ cid }) => cid.equals(block.cid))
       this.#check('kept', isKept, () => `${name}, written by ${author.name}, is not in the folder`)
@@ -249,22 +219,5 @@ export class RightsEnding {
     if (files.length === 0) return
     const failure = await programOf(peer).readAll(privateFolder, files)
     this.#check('readable', failure === undefined, () => `${peer.name}: ${failure}`)
-  }
-
-  /** The members that store a block's ciphertext, or store its plaintext and can encrypt it again. */
-  #holders(members: readonly Peer[], cid: CID, keys: readonly FolderKey[]): Peer[] {
-    const { disks } = this.#deps.witness
-    const plain = disks.get(cid)?.bytes
-    const sealedCids = plain ? keys.map((key) => sealedCid(sha256(key.seal(plain)))) : []
-    const canSeal = (peer: Peer): boolean =>
-      sealedCids.some((name) => programOf(peer).components.sealed.store.has(name))
-
-    return members.filter((peer) => {
-      const storedCids = disks.namesOn(peer, cid)
-      if (storedCids.some((stored) => isSealed(stored))) return true
-
-      const hasPlaintext = storedCids.length > 0
-      return hasPlaintext && canSeal(peer)
-    })
   }
 }
