@@ -58,15 +58,14 @@ export async function versionsAt(
   const found = new Map<string, VersionPeriod>()
   if (!state.bucket) return found
 
+  /** Adds at most one version of a key to `found`. */
   const searchKey = async (directory: Directory | undefined): Promise<void> => {
     for await (const period of periodsIn(nodes, state.top, directory)) {
-      const { path, entry, untilMs, isWithdrawn } = period
       // All versions of a key have the same path, so the first one decides for the key.
-      if (!isWithin(names, path)) return
+      if (!isWithin(names, period.path)) return
 
-      const endMs = isWithdrawn ? untilMs + graceMs : untilMs
-      if (entry.atMs <= atMs && atMs < endMs) {
-        found.set(path, period)
+      if (coversTime(period, atMs, graceMs)) {
+        found.set(period.path, period)
         return
       }
     }
@@ -74,7 +73,7 @@ export async function versionsAt(
 
   // If `names` is a single file with S3 versions, only its key must be searched.
   const place = names.length > 0 ? await placeAt(nodes, state.top, names) : undefined
-  const keyDirectory = await directoryOf(nodes, state, names)
+  const keyDirectory = await keyDirectoryOf(nodes, state, names)
   const isDirectory = place?.row?.below !== undefined
   if (keyDirectory && !isDirectory) {
     await searchKey(keyDirectory)
@@ -82,14 +81,19 @@ export async function versionsAt(
   }
 
   for await (const rows of nodes.groups(state.bucket.names)) {
-    for (const [, { below }] of rows) await searchKey(below)
+    for (const [, { below: versionsOfKey }] of rows) await searchKey(versionsOfKey)
   }
   return found
 }
 
+function coversTime({ entry, untilMs, isWithdrawn }: VersionPeriod, atMs: number, graceMs: number): boolean {
+  const endMs = isWithdrawn ? untilMs + graceMs : untilMs
+  return entry.atMs <= atMs && atMs < endMs
+}
+
 export async function* versionPeriodsOf(nodes: Nodes, { bucket, top }: State): AsyncGenerator<VersionPeriod> {
   for await (const rows of nodes.groups(bucket?.names)) {
-    for (const [, { below }] of rows) yield* periodsIn(nodes, top, below)
+    for (const [, { below: versionsOfKey }] of rows) yield* periodsIn(nodes, top, versionsOfKey)
   }
 }
 
@@ -99,9 +103,10 @@ export async function historyWithBucket(
   state: State,
   query: { most: number; names: readonly string[] },
 ): Promise<Change[]> {
-  const directory = await directoryOf(nodes, state, query.names)
+  const directory = await keyDirectoryOf(nodes, state, query.names)
   if (!directory) return await historyOf(nodes, state.top, query)
 
+  // The map may have no row for the file any more, and `historyOf` can throw for such a path.
   const { row } = await placeAt(nodes, state.top, query.names)
   const fromMap = row ? await historyOf(nodes, state.top, query) : []
   const listedCids = new Set(fromMap.map(({ cid }) => cid?.toString()))
@@ -125,7 +130,11 @@ export async function historyWithBucket(
 }
 
 /** The directory of the bucket tree that holds the versions of the file at `names`. */
-async function directoryOf(nodes: Nodes, { bucket }: State, names: readonly string[]): Promise<Directory | undefined> {
+async function keyDirectoryOf(
+  nodes: Nodes,
+  { bucket }: State,
+  names: readonly string[],
+): Promise<Directory | undefined> {
   const key = keyOfPath(names)
   if (!key) return undefined
 

@@ -27,11 +27,11 @@ export interface RootsOptions {
 }
 
 interface StateChange extends Pick<RootsChange, 'writer' | 'isDeferred'> {
-  /** The state that is being applied to the disk, if it has to stay. */
+  /** If set, the state that is being applied to the disk, which gets a root of its own in the same change. */
   next: CID | undefined
   /** The block from `listOf` with the change's new content. */
   written: CID | undefined
-  /** True for a local change, after which all content is here if it was before. */
+  /** True if this machine made the change, so that the change's new content is stored here. */
   isOwn: boolean
 }
 
@@ -53,14 +53,14 @@ export class StateRoots {
   readonly keeps: Keeps
   readonly #pins: NamedRoots
   readonly #names: RootNames
-  /** How much below a state its root protects. */
-  readonly #protection: { metadataOnly: boolean }
+  /** True if the root of a state protects only its metadata, and not the content of its files. */
+  readonly #metadataOnly: boolean
   #isAdapted = false
 
   constructor(pins: NamedRoots, { id, writer: writerId, keeps = 'all' }: RootsOptions) {
     this.#pins = pins
     this.keeps = keeps
-    this.#protection = { metadataOnly: this.keeps !== 'all' }
+    this.#metadataOnly = keeps !== 'all'
     // The disk's roots are named by writer, because a folder that is opened again, perhaps at another path, has written
     // nothing yet.
     this.#names = {
@@ -91,7 +91,7 @@ export class StateRoots {
   /** True if all content of the current state is stored here. */
   get isWhole(): boolean {
     const { state } = this
-    return this.keeps === 'all' && (!state || this.whole?.equals(state) === true)
+    return !this.#metadataOnly && (!state || this.whole?.equals(state) === true)
   }
 
   /** The roots that keep this machine's own writes, by name. */
@@ -104,7 +104,7 @@ export class StateRoots {
    * no content, or if this machine stores the whole folder, so that the state's root keeps the content.
    */
   listOf(contents: readonly CID[]): Block | undefined {
-    return this.keeps !== 'all' && contents.length > 0 ? Block.of(codecs.dagCbor, encodeCbor(contents)) : undefined
+    return this.#metadataOnly && contents.length > 0 ? Block.of(codecs.dagCbor, encodeCbor(contents)) : undefined
   }
 
   async keepWritten(list: CID): Promise<void> {
@@ -113,29 +113,35 @@ export class StateRoots {
 
   /** Makes `state` the folder's stored state. The option `writer` is the `BlockWriter` with the state's new blocks. */
   async keepState(state: CID, { next, written, isOwn, ...changeOptions }: StateChange): Promise<void> {
-    const isWhole = isOwn && this.isWhole
-    if (this.keeps !== 'all') await this.adapt()
+    // A machine that had all content still has it all after a change of its own.
+    const staysWhole = isOwn && this.isWhole
+    if (this.#metadataOnly) await this.adapt()
 
     const edits: RootEdit[] = []
     if (written) edits.push({ name: this.#names.writtenPrefix + written, root: written })
-    if (next) edits.push({ name: this.#names.next, root: next, ...this.#protection })
-    edits.push({ name: this.#names.state, root: state, ...this.#protection })
-    if (isWhole) edits.push({ name: this.#names.whole, root: state })
+    if (next) edits.push({ name: this.#names.next, root: next, metadataOnly: this.#metadataOnly })
+    edits.push({ name: this.#names.state, root: state, metadataOnly: this.#metadataOnly })
+    if (staysWhole) edits.push({ name: this.#names.whole, root: state })
 
     await this.#pins.change({ edits, reason: superseded, ...changeOptions })
   }
 
+  /** Records the last state whose content was all here. With undefined, releases that root instead. */
   async keepWhole(state: CID | undefined): Promise<void> {
     if (state) await this.#pins.keep(this.#names.whole, state)
     else if (this.whole) await this.#pins.release([this.#names.whole], superseded)
   }
 
   /**
-   * Records the state as applied to the disk, and releases the older one, which would retain purged content. If a crash
-   * loses this write, the whole disk is compared.
+   * Records the state as applied to the disk, and releases the `next` root, which would retain purged content. The
+   * write is deferred: if a crash loses it, the whole disk is compared.
    */
   async keepDone(state: CID): Promise<void> {
-    await this.#pins.keep(this.#names.done, state, { ...this.#protection, drops: this.#names.next, isDeferred: true })
+    await this.#pins.keep(this.#names.done, state, {
+      metadataOnly: this.#metadataOnly,
+      drops: this.#names.next,
+      isDeferred: true,
+    })
   }
 
   /**
@@ -146,14 +152,14 @@ export class StateRoots {
     const { state } = this
     if (this.#isAdapted) return
 
-    if (state && this.keeps !== 'all') {
+    if (state && this.#metadataOnly) {
       await this.#pins.keep(this.#names.writtenPrefix + state, state)
       await this.keepWhole(undefined)
     }
 
     for (const name of [this.#names.state, this.#names.next, this.#names.done]) {
       const kept = this.#pins.kept(name)
-      if (kept) await this.#pins.keep(name, kept, this.#protection)
+      if (kept) await this.#pins.keep(name, kept, { metadataOnly: this.#metadataOnly })
     }
     this.#isAdapted = true
   }

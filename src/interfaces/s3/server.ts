@@ -57,7 +57,7 @@ export async function openS3(
   }
 
   const handler: Handler = (incoming, response) => {
-    respond(deps, incoming, response).catch(() => response.destroy())
+    handleHttp(deps, incoming, response).catch(() => response.destroy())
   }
   const exposed = await openExposed(handler, { address, what: 'S3', flag: '--s3', settings, clock, log })
 
@@ -86,12 +86,12 @@ function relayedRequestServer(deps: ServerDeps): (channel: Channel) => Promise<v
   }
 }
 
-async function respond(deps: ServerDeps, incoming: IncomingMessage, response: ServerResponse): Promise<void> {
+async function handleHttp(deps: ServerDeps, incoming: IncomingMessage, response: ServerResponse): Promise<void> {
   const wire = wireOf(incoming, response)
   const gone = abortOnDisconnect(response, 'the client closed the connection')
 
   try {
-    await answer(deps, { incoming, response, wire }, gone)
+    await authenticateAndRun(deps, { incoming, response, wire }, gone)
   } catch (error) {
     if (gone.signal.aborted) return
     sendError(response, failureReply(deps, incoming.method, error))
@@ -125,12 +125,17 @@ interface Exchange {
  * Answers a CORS preflight at once. Any other request is authenticated, and then stored as a form, relayed to the
  * member that has its upload, or run here.
  */
-async function answer(deps: ServerDeps, { incoming, response, wire }: Exchange, gone: AbortController): Promise<void> {
+async function authenticateAndRun(
+  deps: ServerDeps,
+  { incoming, response, wire }: Exchange,
+  gone: AbortController,
+): Promise<void> {
   const { served, uploads, addressing, cors, clock } = deps
   const sentRequest = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders, (host) =>
     addressing.bucketOf(host),
   )
 
+  // `served.run` runs a piece of work with a signal that aborts when the client is gone.
   if (sentRequest.method === 'OPTIONS')
     return await served.run(gone, async (signal) =>
       sendReply(response, await cors.preflight(incoming, sentRequest, signal), signal),
@@ -140,18 +145,22 @@ async function answer(deps: ServerDeps, { incoming, response, wire }: Exchange, 
   if (sentRequest.headers.has('origin'))
     await served.run(gone, (signal) => cors.allow(response, sentRequest, undefined, signal))
 
-  // A POST form becomes the equivalent PUT. `claim` is the key ID and signature, not yet verified.
+  // A POST form becomes the equivalent PUT `request`, with its file as `content`. Other requests are unchanged.
+  // `claim` is the key ID and signature, not yet verified.
   const form = isForm(sentRequest) ? new Form(sentRequest, wire) : undefined
   const { claim, request, content } = form
     ? await form.read()
     : { claim: claimOf(sentRequest), request: sentRequest, content: wire }
   const caller = await authenticate(deps, incoming, claim)
+  // This throws if the peer is overloaded.
   deps.backlog.admit(response)
 
   using _revocation = deps.keys.onRevoked(caller.grant.id, () => response.destroy())
   await served.run(gone, async (signal) => {
     await addressing.requireUnambiguous(sentRequest, () => served.names(caller.grant, { signal }))
+    // Try CORS again with the caller's rights, which may reach a bucket that the first attempt could not.
     await cors.allow(response, sentRequest, caller.grant, signal)
+
     const call = new S3Call({ served, uploads, clock, wire: content, response, request, caller, signal })
     if (form) return await sendReply(response, await form.store(call, originOf(incoming)), signal)
 
@@ -175,7 +184,9 @@ async function answerAsHost(
   const grant = await keys.byId(claim.keyId)
   if (!grant)
     throw new S3Error('InvalidAccessKeyId', 'the access key does not work on the member that stores this upload')
-  const caller = { grant, region: claim.region, signatures: claim.verify(grant.secret) }
+
+  const chunkSignatures = claim.verify(grant.secret)
+  const caller = { grant, region: claim.region, signatures: chunkSignatures }
 
   using _revocation = keys.onRevoked(grant.id, () => channel.abort(new Error('the access key was revoked')))
   return await served.run({ signal: channel.gone }, async (signal) => {

@@ -9,7 +9,8 @@ import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { Discovery, type SearchContext, searchAgainMostMs } from './discovery.ts'
 import type { ExchangeError } from './errors.ts'
-import { noProvidersError, waiting } from './failure-messages.ts'
+import { waiting } from './failure-messages.ts'
+import { fetchFailure } from './fetch-failure.ts'
 import { exchangeLimits } from './limits.ts'
 import { Providers } from './providers.ts'
 import type { StallTracker } from './stall-tracker.ts'
@@ -38,13 +39,11 @@ export class Suppliers {
   #lastLoss: string | undefined
   /** Some supplier has lacked a block, so the content may be spread over several peers. */
   #hasMissed = false
-  /** True once the first search for the root has begun. */
-  #hasSearchBegun = false
   /**
-   * True once the search may be widened to other blocks and members: the first search has ended, or was still running
-   * at a `tick`.
+   * The progress of the first search for the root. It is `over` once it has ended, or was still running at a `tick`.
+   * Only then may the search be widened to other blocks and members.
    */
-  #mayWiden = false
+  #firstSearch: 'notBegun' | 'running' | 'over' = 'notBegun'
   readonly #dialedPeers = new Set<PeerId>()
   /** Set while a `#review` is scheduled. */
   #cancelReview: (() => void) | undefined
@@ -69,11 +68,11 @@ export class Suppliers {
         if (!this.#windows.has(provider.peer)) this.#providers.found(provider)
       },
       onSearch: () => {
-        this.#hasSearchBegun = true
+        if (this.#firstSearch === 'notBegun') this.#firstSearch = 'running'
         options.onProgress?.({ phase: 'looking up', done: this.size, unit: 'peers' })
       },
       onSearched: () => {
-        this.#mayWiden = true
+        this.#firstSearch = 'over'
         this.#reviewSoon()
       },
       needsMore: () => this.#needsMore(),
@@ -147,7 +146,7 @@ export class Suppliers {
     if (!this.has(window)) return
 
     this.#deps.log.debug(`stopped fetching blocks from ${peer}: ${reason}`)
-    if (this.#isProvider(window)) this.#lastLoss = `${peer}: ${reason}`
+    if (this.#isNamedOrHasDelivered(window)) this.#lastLoss = `${peer}: ${reason}`
 
     this.#remove(window)
     this.#providers.refuse(peer, reason)
@@ -160,7 +159,7 @@ export class Suppliers {
   /** Called once a second. Drops stalled suppliers, and looks for other sources of the blocks that silent ones owe. */
   tick(): void {
     const { wants, clock } = this.#deps
-    if (this.#hasSearchBegun) this.#mayWiden = true
+    if (this.#firstSearch === 'running') this.#firstSearch = 'over'
 
     for (const window of this.lines) {
       const silentMs = clock.monotonicMs() - window.lastAnswerMs
@@ -172,36 +171,20 @@ export class Suppliers {
   }
 
   waitingNote(leftMs: number): string {
-    const found = this.lines.filter((window) => this.#isProvider(window)).length
+    const found = this.lines.filter((window) => this.#isNamedOrHasDelivered(window)).length
     return waiting({ found, lost: this.#lastLoss, leftMs })
   }
 
   failure(report: FetchReport): ExchangeError {
     const { wants, root } = this.#deps
-    const providers = peersOf(this.lines.filter((window) => this.#isProvider(window)))
-
-    // Name a block that all suppliers lack, or else one that all providers among them lack, or else the root.
-    const want = wants.lackedBy(this.#windows.keys())[0] ?? wants.lackedBy(providers)[0] ?? wants.get(root)
-    const cid = want?.cid ?? root
-    const lacksBlock = want && wants.lacksAll([want])
-    const lackers = lacksBlock ? providers.filter(lacksBlock) : []
-
-    const { failed, unreached } = this.#providerFailures()
-    return noProvidersError({ cid, want, lines: providers, lackers, failed, unreached, lost: this.#lastLoss, report })
-  }
-
-  /** A sentence for each provider that has failed, and how many of them were never reached. */
-  #providerFailures(): { failed: string[]; unreached: number } {
-    const reasons = new Map([...this.#providers.failed, ...this.#providers.unreached])
-    const failed: string[] = []
-    let unreached = 0
-
-    for (const [peer, reason] of reasons) {
-      if (!this.#discovery.isProvider(peer)) continue
-      failed.push(`${peer}: ${reason}`)
-      if (this.#providers.unreached.has(peer)) unreached++
+    const peers = {
+      suppliers: [...this.#windows.keys()],
+      connectedProviders: peersOf(this.lines.filter((window) => this.#isNamedOrHasDelivered(window))),
+      dials: this.#providers,
+      isProvider: (peer: PeerId) => this.#discovery.isProvider(peer),
+      lastLoss: this.#lastLoss,
     }
-    return { failed, unreached }
+    return fetchFailure({ wants, root }, peers, report)
   }
 
   close(): void {
@@ -225,7 +208,7 @@ export class Suppliers {
     await this.#deps.connect(provider)
   }
 
-  #isProvider(window: SupplierWindow): boolean {
+  #isNamedOrHasDelivered(window: SupplierWindow): boolean {
     return window.hasDelivered || this.#discovery.isProvider(window.supplier.peer)
   }
 
@@ -252,7 +235,7 @@ export class Suppliers {
     if (wants.size === 0) return
 
     const responsiveWindows = this.lines.filter((window) => !this.isSilent(window))
-    // Where no responsive supplier has a whole run of wanted blocks, ask for the blocks of that run one by one.
+    // If each of them lacks some block of a sequence, query them about every block of that sequence from now on.
     wants.relyOn(peersOf(responsiveWindows))
     const lackedWants = this.#wantsLackedBy(responsiveWindows)
 
@@ -272,8 +255,8 @@ export class Suppliers {
 
     // A busy supplier answers queries only after it has sent the requested blocks. If it is known to have only part of
     // the content, widen the search without waiting for its answers.
-    const isSendingBlocks = ({ supplier }: SupplierWindow) => wants.outWith(supplier.peer) > 0
-    const awaitedWindows = windows.filter((window) => !window.lacks || !isSendingBlocks(window))
+    const isBusyAndPartial = ({ lacks, supplier }: SupplierWindow) => lacks && wants.outWith(supplier.peer) > 0
+    const awaitedWindows = windows.filter((window) => !isBusyAndPartial(window))
 
     const isHeldBySome = wants.heldBy(peersOf(windows))
     return wants.lackedBy(peersOf(awaitedWindows)).filter((want) => !isHeldBySome(want))
@@ -288,7 +271,7 @@ export class Suppliers {
   #searchFurther(lackedWants: readonly Want[]): void {
     const { wants, onUnavailable } = this.#deps
     if (lackedWants.length > 0) this.#discovery.hurry()
-    if (!this.#mayWiden) return
+    if (this.#firstSearch !== 'over') return
 
     // Widening may start new dials. If it does not, nobody is left to ask.
     this.#discovery.widen(lackedWants)
@@ -323,7 +306,8 @@ export class Suppliers {
   // Retries all peers: a supplier may have received a block since, and an unreachable provider may be back. Returns the
   // minimum delay before the next retry.
   #askAgain(): number {
-    const queryCount = this.#deps.wants.askAgain() * this.size
+    const resetWantCount = this.#deps.wants.askAgain()
+    const queryCount = resetWantCount * this.size
     this.#providers.clearFailures()
     this.#deps.onChange()
 

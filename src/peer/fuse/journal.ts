@@ -78,17 +78,16 @@ export class MountJournal {
       const isSynced = this.#fd !== undefined && this.#syncedLineCount === lineCountBefore
       if (isSynced) return
 
-      // A file with synced records only needs a new marker. It is rewritten if it has none, or if an append has failed.
-      let hasMarker = false
-      if (this.#mayHaveSyncedRecords) {
-        await this.#deps.staging.sync(this.#savedSources())
-        hasMarker = this.#append({ synced: lineCountBefore })
-      }
-      if (!hasMarker) return await this.#rewrite({ isDurable: true })
+      if (!this.#mayHaveSyncedRecords) return await this.#rewrite({ isDurable: true })
 
-      // Count the marker's own line as synced too, unless records were appended before it, which it does not cover.
-      const lineCountWithMarker = lineCountBefore + 1
-      const syncedLineCount = this.#lineCount === lineCountWithMarker ? lineCountWithMarker : lineCountBefore
+      // A file that has synced records only needs a new marker. More records may be appended during this `await`.
+      await this.#deps.staging.sync(this.#savedSources())
+      const hasNewRecords = this.#lineCount !== lineCountBefore
+      const isMarkerWritten = this.#append({ synced: lineCountBefore })
+      if (!isMarkerWritten) return await this.#rewrite({ isDurable: true })
+
+      // The marker does not cover new records. Without any, the whole file is synced, including the marker's own line.
+      const syncedLineCount = hasNewRecords ? lineCountBefore : this.#lineCount
       await syncPath(this.#path)
       this.#syncedLineCount = syncedLineCount
     })
@@ -112,19 +111,14 @@ export class MountJournal {
 
   /** Replaces the journal file. It is synchronous, so that nothing can change in between. */
   #replace(records: PathRecord[], { isDurable }: { isDurable: boolean }): void {
-    const { staging, boot } = this.#deps
-    const lines: Line[] = [{ version: journalVersion, boot }, ...records.map((record) => ({ records: [record] }))]
+    const header = { version: journalVersion, boot: this.#deps.boot }
+    const lines: Line[] = [header, ...records.map((record) => ({ records: [record] }))]
     if (isDurable) lines.push({ synced: lines.length })
 
     this.#close()
     try {
-      if (isDurable) staging.syncNow(this.#savedSources())
-      this.#fd = openSync(`${this.#path}.new`, 'w', 0o600)
-      appendFileSync(this.#fd, lines.map(encodeLine).join(''))
-      if (isDurable) fsyncSync(this.#fd)
-      renameSync(`${this.#path}.new`, this.#path)
-      // Without names, this syncs only the directory, and so the rename.
-      if (isDurable) staging.syncNow([])
+      if (isDurable) this.#writeFileDurably(lines)
+      else this.#writeFile(lines)
     } catch (error) {
       this.#close()
       throw error
@@ -134,6 +128,30 @@ export class MountJournal {
     this.#syncedLineCount = isDurable ? lines.length : 0
     this.#grownBytes = 0
     this.#mayHaveSyncedRecords = isDurable && records.length > 0
+  }
+
+  #writeFile(lines: readonly Line[]): void {
+    this.#beginNewFile(lines)
+    renameSync(`${this.#path}.new`, this.#path)
+  }
+
+  #writeFileDurably(lines: readonly Line[]): void {
+    const { staging } = this.#deps
+    staging.syncNow(this.#savedSources())
+
+    const fd = this.#beginNewFile(lines)
+    fsyncSync(fd)
+
+    renameSync(`${this.#path}.new`, this.#path)
+    // Without names, this syncs only the directory, and so the rename.
+    staging.syncNow([])
+  }
+
+  /** Writes the lines to a new file beside the journal, and keeps that file open for appending. */
+  #beginNewFile(lines: readonly Line[]): number {
+    this.#fd = openSync(`${this.#path}.new`, 'w', 0o600)
+    appendFileSync(this.#fd, lines.map(encodeLine).join(''))
+    return this.#fd
   }
 
   /** Returns false if the line was not written. */

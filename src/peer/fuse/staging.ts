@@ -1,7 +1,7 @@
 // The files that hold written bytes until those bytes are in the folder. The files are sparse: each byte has the offset
 // that it has in the user's file. Reads and writes are synchronous, since they go to the page cache and must not
-// interleave with changes of extents. If the home directory lacks space, a file is stored on an added disk, with a
-// symbolic link in the staging directory.
+// interleave with changes of extents. If the home directory lacks space, a file is *spilled*: it is stored on an added
+// disk, with a symbolic link in the staging directory.
 
 import {
   closeSync,
@@ -27,6 +27,11 @@ import { errno } from './errno.ts'
 import { isStaged, stagedPrefix } from './extents.ts'
 import { mountLimits } from './limits.ts'
 
+/** The unit in which `stat` counts a file's blocks. */
+const statBlockBytes = 512
+const syncsAtOnce = 4
+const removalsAtOnce = 2
+
 export interface StagedFile {
   readonly name: string
   /** Open only while the file accepts writes. */
@@ -45,11 +50,11 @@ export class StagedFiles {
   readonly #files = new Map<string, StagedFile>()
   #lastNumber = 0
   /** The bytes that `take` may still grant before it checks the disk's free space again. */
-  #reservedBytes = 0
+  #allowanceBytes = 0
   /** The number of files created since the staging directory was last synced. */
   #unsyncedNames = 0
   /** The directory on an added disk for new files. Undefined while they are created in `directory`. */
-  #addedDiskDirectory: string | undefined
+  #spillDirectory: string | undefined
 
   constructor(directory: string) {
     this.directory = directory
@@ -58,19 +63,15 @@ export class StagedFiles {
     // Take over the files of an earlier process, which may not have synced them.
     for (const name of readdirSync(directory).filter(isStaged)) {
       const { blocks = 0, size = 0 } = statSync(join(directory, name), { throwIfNoEntry: false }) ?? {}
-      this.#files.set(name, { name, fd: undefined, bytes: 512 * blocks, endBytes: size, unsyncedWrites: 1 })
+      this.#files.set(name, { name, fd: undefined, bytes: statBlockBytes * blocks, endBytes: size, unsyncedWrites: 1 })
       this.#lastNumber = Math.max(this.#lastNumber, Number(name.slice(stagedPrefix.length)) || 0)
     }
   }
 
   create(): StagedFile {
     const name = stagedPrefix + ++this.#lastNumber
-    const place = join(this.directory, name)
-
-    const spill = this.#addedDiskDirectory
-    const target = spill && join(spill, `${basename(this.directory)}-${name}`)
-    const fd = openSync(target ?? place, target ? 'w+' : 'wx+', 0o600)
-    if (target) symlinkSync(target, place)
+    const spill = this.#spillDirectory
+    const fd = spill ? this.#createSpilled(spill, name) : openSync(join(this.directory, name), 'wx+', 0o600)
 
     const file = { name, fd, bytes: 0, endBytes: 0, unsyncedWrites: 0, spill }
     this.#files.set(name, file)
@@ -78,9 +79,17 @@ export class StagedFiles {
     return file
   }
 
+  /** Creates a file on an added disk, and a link to it in the staging directory. Returns the file descriptor. */
+  #createSpilled(spillDirectory: string, name: string): number {
+    const target = join(spillDirectory, `${basename(this.directory)}-${name}`)
+    const fd = openSync(target, 'w+', 0o600)
+    symlinkSync(target, join(this.directory, name))
+    return fd
+  }
+
   /** False if staging has switched disks since the file was created, so that further writes need a new file. */
   takesWrites({ spill }: StagedFile): boolean {
-    return spill === this.#addedDiskDirectory
+    return spill === this.#spillDirectory
   }
 
   /** Hard-links or copies an immutable file into the staging directory, and returns its name there. */
@@ -98,16 +107,17 @@ export class StagedFiles {
   }
 
   /**
-   * Chooses where new files are staged: beside `blocks` (an added disk's block directory) if that exists and has more
+   * Chooses where new files are staged: beside the block directory of an added disk if that exists and has more
    * free space than the home directory, and otherwise in the home directory.
    */
-  spillTo(blocks: string | undefined): void {
-    const isBetter =
-      blocks !== undefined && existsSync(blocks) && this.space(blocks).freeBytes > this.space(this.directory).freeBytes
-    this.#addedDiskDirectory = isBetter ? `${blocks}-staging` : undefined
-    if (this.#addedDiskDirectory && !existsSync(this.#addedDiskDirectory))
-      mkdirSync(this.#addedDiskDirectory, { mode: 0o700 })
-    this.#reservedBytes = 0
+  spillTo(blockDirectory: string | undefined): void {
+    const hasMoreSpace = (path: string): boolean => this.space(path).freeBytes > this.space(this.directory).freeBytes
+    const isBetter = blockDirectory !== undefined && existsSync(blockDirectory) && hasMoreSpace(blockDirectory)
+
+    const spill = isBetter ? `${blockDirectory}-staging` : undefined
+    this.#spillDirectory = spill
+    if (spill && !existsSync(spill)) mkdirSync(spill, { mode: 0o700 })
+    this.#allowanceBytes = 0
   }
 
   /** Returns how many bytes were written. */
@@ -138,8 +148,9 @@ export class StagedFiles {
 
   /** Syncs the named files and the staging directory to disk. Calls must not overlap. */
   async sync(names: Iterable<string>): Promise<void> {
+    // Subtract from the counters instead of resetting them, because files are written and created during the sync.
     const unsyncedNames = this.#unsyncedNames
-    await eachOf(this.#unsynced(names), 4, async (file) => {
+    await eachOf(this.#unsynced(names), syncsAtOnce, async (file) => {
       const writes = file.unsyncedWrites
       await syncPath(join(this.directory, file.name))
       if (file.spill) await syncPath(file.spill)
@@ -165,7 +176,7 @@ export class StagedFiles {
 
   async removeExcept(needed: ReadonlySet<string>): Promise<void> {
     const unneeded = [...this.#files.values()].filter(({ name, fd }) => fd === undefined && !needed.has(name))
-    await eachOf(unneeded, 2, async ({ name }) => {
+    await eachOf(unneeded, removalsAtOnce, async ({ name }) => {
       // Most staged files are not links.
       const target = await readlink(join(this.directory, name)).catch(() => undefined)
       // The disk of the target may be gone, which must not block the journal.
@@ -178,27 +189,28 @@ export class StagedFiles {
   /** The disk's size and the space left for writes. Each byte counts twice, since sharing copies it into the store. */
   space(directory = this.#currentDirectory()): { totalBytes: number; freeBytes: number } {
     const { blocks, bavail, bsize } = statfsSync(directory)
-    // Subtract the reserve, and the space that the staged files will take in the store.
-    const reserveBytes = reservedOf(blocks * bsize, reserves.mount)
-    const promisedBytes = this.#files.values().reduce((sum, { bytes }) => sum + bytes, reserveBytes)
+    const totalBytes = blocks * bsize
+    const reserveBytes = reservedOf(totalBytes, reserves.mount)
+    // The files that are staged already will need this much more in the store.
+    const stagedBytes = this.#files.values().reduce((sum, { bytes }) => sum + bytes, 0)
 
-    const unpromisedBytes = bavail * bsize - promisedBytes
-    return { totalBytes: blocks * bsize, freeBytes: Math.max(0, Math.floor(unpromisedBytes / 2)) }
+    const usableBytes = bavail * bsize - reserveBytes - stagedBytes
+    return { totalBytes, freeBytes: Math.max(0, Math.floor(usableBytes / 2)) }
   }
 
   #currentDirectory(): string {
-    return this.#addedDiskDirectory && existsSync(this.#addedDiskDirectory) ? this.#addedDiskDirectory : this.directory
+    return this.#spillDirectory && existsSync(this.#spillDirectory) ? this.#spillDirectory : this.directory
   }
 
   /** Reserves space for a write. Returns false if the disk has too little. */
   take(bytes: number): boolean {
-    if (this.#reservedBytes < bytes) {
-      if (this.#addedDiskDirectory && !existsSync(this.#addedDiskDirectory)) this.#addedDiskDirectory = undefined
-      this.#reservedBytes = Math.min(this.space().freeBytes, bytes + mountLimits.uncheckedBytesMax)
+    if (this.#allowanceBytes < bytes) {
+      if (this.#spillDirectory && !existsSync(this.#spillDirectory)) this.#spillDirectory = undefined
+      this.#allowanceBytes = Math.min(this.space().freeBytes, bytes + mountLimits.uncheckedBytesMax)
     }
-    if (this.#reservedBytes < bytes) return false
+    if (this.#allowanceBytes < bytes) return false
 
-    this.#reservedBytes -= bytes
+    this.#allowanceBytes -= bytes
     return true
   }
 

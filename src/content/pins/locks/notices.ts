@@ -54,21 +54,25 @@ export function joinNotices(a: Notice, b: Notice): Notice {
  * periods, and each notice replaces the previous one.
  */
 export function noticeOf(term: Term, group: { revision: number; locks?: readonly Notice[] | undefined }): Notice {
-  // The unit of rounding is a power of two, and at most a sixteenth of the slack.
-  const unitMostMs = Math.max(1, slackOf(term.forMs) / 16)
-  const unitMs = 2 ** Math.floor(Math.log2(unitMostMs))
-  const roundedMs = Math.ceil(term.forMs / unitMs) * unitMs
-
-  const forMs = Math.min(times.lockForeverMs, roundedMs)
+  const forMs = Math.min(times.lockForeverMs, roundedPeriodMs(term.forMs))
   const serial = Math.min(Number.MAX_SAFE_INTEGER, lastSerial(group.locks) + 1)
   return { mode: term.mode, forMs, untilMs: term.untilMs, serial, revision: group.revision, isOver: false }
 }
 
+/** Rounds a period up to a whole number of units. The unit is a power of two, and at most a sixteenth of the slack. */
+function roundedPeriodMs(forMs: number): number {
+  const unitMs = powerOfTwoUpTo(Math.max(1, slackOf(forMs) / 16))
+  return Math.ceil(forMs / unitMs) * unitMs
+}
+
+/** For example, 64 for 100. */
+const powerOfTwoUpTo = (limit: number): number => 2 ** Math.floor(Math.log2(limit))
+
 /** True if a notice that holders got `ageMs` ago also covers the lock `wanted`, which begins now. */
 export function suffices(existing: Term, ageMs: number, wanted: Term): boolean {
-  const slackMs = slackOf(existing.forMs)
-  const coversPeriod = ageMs + wanted.forMs <= existing.forMs + slackMs
-  const coversDate = wanted.untilMs <= existing.untilMs + slackMs
+  const existingSlackMs = slackOf(existing.forMs)
+  const coversPeriod = ageMs + wanted.forMs <= existing.forMs + existingSlackMs
+  const coversDate = wanted.untilMs <= existing.untilMs + existingSlackMs
 
   // Even a notice with a much longer period must be recent, because a holder's setting `lock.max` may have shortened
   // it.
@@ -95,7 +99,7 @@ export function inherited(all: readonly Notice[] | undefined, nowMs: number): No
 
 export function hasNewNotice(after: readonly Notice[] | undefined, before: readonly Notice[] = []): boolean {
   const knownIds = before.map(idOfNotice)
-  return inForce(after).some((given) => !knownIds.includes(idOfNotice(given)))
+  return inForce(after).some((candidate) => !knownIds.includes(idOfNotice(candidate)))
 }
 
 /**
@@ -106,7 +110,7 @@ export function mergeNotices(a: readonly Notice[] = [], b: readonly Notice[] = [
   const byId = Map.groupBy([...a, ...b], idOfNotice)
   const all = Array.from(byId.values(), (same) => ({ ...same[0]!, isOver: same.some(({ isOver }) => isOver) }))
 
-  return lockModes.flatMap((mode) => withinLimit(all.filter((given) => given.mode === mode)))
+  return lockModes.flatMap((mode) => withinLimit(all.filter((candidate) => candidate.mode === mode)))
 }
 
 /**
@@ -114,17 +118,23 @@ export function mergeNotices(a: readonly Notice[] = [], b: readonly Notice[] = [
  * that differ least.
  */
 function withinLimit(all: readonly Notice[]): Notice[] {
-  const isOutlasted = (given: Notice): boolean => all.some((other) => other !== given && outlasts(other, given))
-  const remaining = all.filter((given) => !isOutlasted(given)).sort(compareNotices)
+  const isOutlasted = (candidate: Notice): boolean =>
+    all.some((other) => other !== candidate && outlasts(other, candidate))
+  const remaining = all.filter((candidate) => !isOutlasted(candidate)).sort(compareNotices)
   if (remaining.length <= lockLimits.noticesMax) return remaining
 
   const overAt = remaining.findIndex(({ isOver }) => isOver)
   if (overAt >= 0) return withinLimit(remaining.toSpliced(overAt, 1))
 
-  const distances = remaining.slice(1).map((next, at) => distanceMs(remaining[at]!, next))
-  const closestAt = distances.indexOf(Math.min(...distances))
-  const joined = joinNotices(remaining[closestAt]!, remaining[closestAt + 1]!)
-  return withinLimit(remaining.toSpliced(closestAt, 2, joined))
+  return withinLimit(joinClosestNeighbors(remaining))
+}
+
+function joinClosestNeighbors(sorted: readonly Notice[]): Notice[] {
+  const distancesToNext = sorted.slice(1).map((next, at) => distanceMs(sorted[at]!, next))
+  const closestAt = distancesToNext.indexOf(Math.min(...distancesToNext))
+
+  const joined = joinNotices(sorted[closestAt]!, sorted[closestAt + 1]!)
+  return sorted.toSpliced(closestAt, 2, joined)
 }
 
 function compareNotices(a: Notice, b: Notice): number {

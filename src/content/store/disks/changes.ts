@@ -14,21 +14,17 @@ import { handledElsewhere } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
 import type { Reporting } from '../../../core/progress.ts'
-import { formatSize } from '../../../core/units.ts'
-import type { FileName } from '../block-files.ts'
-import type { Listed } from '../catalog.ts'
-import { spareOf } from '../disk-space.ts'
 import { StoreError } from '../errors.ts'
-import { tagOf } from '../file-ids.ts'
-import { storeLimits, storeTimes } from '../limits.ts'
-import { inBatches, type MoveDeps, move } from '../rewrite.ts'
+import { storeTimes } from '../limits.ts'
+import { inBatches, type MoveDeps } from '../rewrite.ts'
 import { tidyClones } from '../tidy-clones.ts'
 import { adoptOrphans } from '../verify.ts'
-import { type Arrival, addDisk, refused, withOffers, withoutRemoval } from './adding.ts'
+import { type Arrival, addDisk, refused, withoutRemoval } from './adding.ts'
 import type { StoreDisk } from './disk.ts'
+import { blocksOn, moveBatch } from './disk-blocks.ts'
 import { type Disks, stateWords } from './disks.ts'
-import type { DiskHost, Registry } from './host.ts'
-import { totalOf } from './shares.ts'
+import type { DiskHost } from './host.ts'
+import { isStaying, registryWithout, requireRoom } from './removal-rules.ts'
 
 export interface ChangesDeps extends MoveDeps {
   disks: Disks
@@ -49,7 +45,7 @@ export interface Removed {
   lostBytes: number
 }
 
-interface Removal {
+interface RunningRemoval {
   disk: StoreDisk
   done: Promise<Removed>
   /** The callers that wait for the removal and receive its progress. */
@@ -59,7 +55,7 @@ interface Removal {
 export class DiskChanges {
   readonly #deps: ChangesDeps
   #lastChange: Promise<unknown> = Promise.resolve()
-  #removal: Removal | undefined
+  #running: RunningRemoval | undefined
 
   constructor(deps: ChangesDeps) {
     this.#deps = deps
@@ -81,6 +77,8 @@ export class DiskChanges {
     const { catalog, files, disks, alone, signal } = this.#deps
     const before = catalog.counts.blocks
     await alone(() => adoptOrphans({ catalog, files }, { signal }, files.list(only)))
+
+    // Announce new blocks in the same way as those of a disk that has come back.
     if (catalog.counts.blocks > before) disks.outages.emit({ isBack: true })
   }
 
@@ -103,14 +101,14 @@ export class DiskChanges {
       const { disks } = this.#deps
       const { removing } = disks.registry
       const disk = removing === undefined ? undefined : disks.byTag(removing)
-      if (disk?.isReadable && !this.#removal) this.#start(disk)
+      if (disk?.isReadable && !this.#running) this.#start(disk)
     })
   }
 
   /** Waits for running changes to stop. The signal in the dependencies must have aborted first. */
   async ended(): Promise<void> {
     await this.#lastChange
-    await this.#removal?.done.catch(handledElsewhere)
+    await this.#running?.done.catch(handledElsewhere)
   }
 
   /** Runs `work` after all changes that were requested earlier. */
@@ -123,22 +121,22 @@ export class DiskChanges {
     return done
   }
 
-  async #beginRemoval(path: string, options: { lost?: boolean | undefined }): Promise<Removal> {
+  async #beginRemoval(path: string, options: { lost?: boolean | undefined }): Promise<RunningRemoval> {
     const { disks } = this.#deps
     const disk = await this.#find(path)
-    if (this.#removal?.disk === disk) return this.#removal
+    if (this.#running?.disk === disk) return this.#running
 
     if (!disk.isReadable) {
       const removed = await this.#giveUp(disk, options)
       return { disk, done: Promise.resolve(removed), listeners: new Set() }
     }
 
-    if (this.#removal) throw refused(`${this.#removal.disk.place.path} is being removed; wait until that is done`)
-    this.#requireRoom(disk)
+    if (this.#running) throw refused(`${this.#running.disk.place.path} is being removed; wait until that is done`)
+    requireRoom(disks, disk)
 
     await disks.change((registry) => {
       // The home directory leaves the registry at once, so that it takes no new blocks. Other disks leave when empty.
-      const remaining = disk === disks.home ? this.#registryWithout(disk, registry) : registry
+      const remaining = disk === disks.home ? registryWithout(disks, disk, registry) : registry
       return { ...remaining, removing: disk.place.tag }
     })
     return this.#start(disk)
@@ -155,40 +153,11 @@ export class DiskChanges {
     if (!disk)
       throw new StoreError('DISK_UNKNOWN', `${given} is not one of potluck's disks on this machine; ${diskAdvice.list}`)
 
-    const isOnlyPlace = disk === disks.home && disks.all().length === 1 && !disks.areUsed
+    const hasOtherDisks = disks.all().length !== 1 || disks.areUsed
+    const isOnlyPlace = disk === disks.home && !hasOtherDisks
     if (isOnlyPlace)
       throw refused(`potluck's home directory is the only place where this machine stores data; ${diskAdvice.addFirst}`)
     return disk
-  }
-
-  /**
-   * True if the disk's blocks stay in place although it is being removed. That happens when it is the home directory
-   * and no other disk is left.
-   */
-  #isStaying(disk: StoreDisk): boolean {
-    const disksAfterRemoval = this.#deps.disks.assigned(disk.place.tag)
-    return disksAfterRemoval.includes(disk)
-  }
-
-  #requireRoom(disk: StoreDisk): void {
-    const { disks } = this.#deps
-    const writableAfterRemoval = disks.writable(disk.place.tag)
-    const remainingSpace = totalOf(disks.shares(writableAfterRemoval))
-    const spareBytes = spareOf(remainingSpace)
-    const needBytes = disks.usedBytes(disk)
-    if (needBytes <= spareBytes || this.#isStaying(disk)) return
-
-    throw new StoreError(
-      'STORE_FULL',
-      `${disk.place.path} was not removed: its blocks need ${formatSize(needBytes)}, and the remaining disks have room for ${formatSize(spareBytes)}; ${diskAdvice.makeRoomForRemoval}`,
-    )
-  }
-
-  /** The registry after a disk's removal, with the space that the other disks offer computed again. */
-  #registryWithout({ place: { tag } }: StoreDisk, registry: Registry): Registry {
-    const disks = registry.disks.filter((record) => record.tag !== tag)
-    const remaining = withoutRemoval({ ...registry, disks }, tag)
-    return withOffers(this.#deps.disks, remaining)
   }
 
   /** Removes an unreadable disk and records its blocks as lost. Its files stay, so it can be added again with them. */
@@ -201,40 +170,41 @@ export class DiskChanges {
         `${path} is ${stateWords[disk.state]}, so nothing can be moved from it; ${diskAdvice.reconnectOrAbandon(path)}`,
       )
 
-    for await (const blocks of this.#blocksOn(disk)) {
+    for await (const blocks of blocksOn(this.#deps, disk)) {
       await catalog.change(() => {
         for (const { key } of blocks) {
-          // Skip readable blocks: the disk may have come back meanwhile, or a block may have been rebuilt.
-          if (!catalog.has(key)) catalog.lose(key)
+          // The disk may have come back meanwhile, or the block may have been rebuilt.
+          const isReadable = catalog.has(key)
+          if (!isReadable) catalog.lose(key)
         }
       })
     }
 
     if (disks.usedBytes(disk) > 0) throw refused(`${path} has come back; run this again to move its blocks`)
-    await disks.change((registry) => this.#registryWithout(disk, registry))
+    await disks.change((registry) => registryWithout(disks, disk, registry))
     return { path, movedBytes: 0, lostBytes }
   }
 
   /** Empties a disk in the background. An unexpected error cancels the removal, but a shutdown or refusal does not. */
-  #start(disk: StoreDisk): Removal {
+  #start(disk: StoreDisk): RunningRemoval {
     const { disks, log, signal } = this.#deps
     const listeners = new Set<Reporting>()
     const { path, tag } = disk.place
 
-    const done = this.#empty(disk, listeners)
-      .catch(async (error: unknown) => {
-        if (signal.aborted || codeOf(error) === 'DISK_REFUSED') throw error
-        log.warn(`the disk ${path} was not removed: ${sentenceOf(error)}`)
-        await disks.change((registry) => withoutRemoval(registry, tag))
-        throw error
-      })
-      .finally(() => {
-        this.#removal = undefined
-      })
+    const cancelIfUnexpected = async (error: unknown): Promise<never> => {
+      if (signal.aborted || codeOf(error) === 'DISK_REFUSED') throw error
+      log.warn(`the disk ${path} was not removed: ${sentenceOf(error)}`)
+      await disks.change((registry) => withoutRemoval(registry, tag))
+      throw error
+    }
+    const markEnded = (): void => {
+      this.#running = undefined
+    }
 
+    const done = this.#empty(disk, listeners).catch(cancelIfUnexpected).finally(markEnded)
     done.catch(handledElsewhere)
-    this.#removal = { disk, done, listeners }
-    return this.#removal
+    this.#running = { disk, done, listeners }
+    return this.#running
   }
 
   async #empty(disk: StoreDisk, listeners: ReadonlySet<Reporting>): Promise<Removed> {
@@ -245,7 +215,7 @@ export class DiskChanges {
     // First adopt the files that the catalog does not list, so that they are moved too. One may be a block's only copy.
     await this.adoptFiles(disk)
 
-    while (!this.#isStaying(disk) && hasBlocks()) {
+    while (!isStaying(disks, disk) && hasBlocks()) {
       await this.#moveListedBlocks(disk, removed, listeners)
 
       // Wait for writers that chose this disk before the removal began.
@@ -264,28 +234,15 @@ export class DiskChanges {
     const { disks, alone } = this.#deps
     this.#requireRemoving(disk)
 
-    for await (const blocks of this.#blocksOn(disk)) {
+    for await (const blocks of blocksOn(this.#deps, disk)) {
       for (const batch of inBatches(blocks)) {
         this.#requireRemoving(disk)
-        if (this.#isStaying(disk)) break
+        if (isStaying(disks, disk)) break
 
-        await alone(() => this.#moveBatch(batch, removed))
+        await alone(() => moveBatch(this.#deps, batch, removed))
         reportProgress(listeners, { movedBytes: removed.movedBytes, leftBytes: disks.usedBytes(disk) })
       }
     }
-  }
-
-  /** Moves blocks to other disks, deletes their old files, and adds their sizes to `removed`. */
-  async #moveBatch(batch: readonly Listed[], removed: Removed): Promise<void> {
-    const { catalog, files } = this.#deps
-    // `has` is false for a block on an absent disk. `listed` still finds such a block, but not one that was lost.
-    const present = batch.filter(({ key }) => catalog.has(key))
-    const moved = await move(this.#deps, present)
-    await files.remove(ownFilesOf(moved))
-
-    const lost = present.filter(({ key }) => !catalog.listed(key))
-    removed.movedBytes += bytesOf(moved)
-    removed.lostBytes += bytesOf(lost)
   }
 
   async #drop(disk: StoreDisk, { lostBytes }: Removed): Promise<void> {
@@ -296,7 +253,7 @@ export class DiskChanges {
         this.#requireRemoving(disk)
         if (disk !== disks.home && disks.usedBytes(disk) > 0)
           throw refused(`${disk.place.path} received new blocks while it was being removed; try again`)
-        return this.#registryWithout(disk, registry)
+        return registryWithout(disks, disk, registry)
       }),
     )
 
@@ -315,29 +272,6 @@ export class DiskChanges {
     if (disks.registry.removing !== place.tag) throw refused(`${place.path} was added again, which cancels its removal`)
     if (!isReadable) throw refused(`${place.path} is ${stateWords[state]}; its removal continues when it is back`)
   }
-
-  /** The blocks on a disk in batches. */
-  async *#blocksOn({ place: { tag } }: StoreDisk): AsyncGenerator<Listed[]> {
-    const { catalog, signal } = this.#deps
-    let blocksOnDisk: Listed[] = []
-    let after: Uint8Array | undefined
-
-    while (catalog.bytesOn(tag) > 0) {
-      signal.throwIfAborted()
-      const batch = catalog.entries(after, storeLimits.collectBatchBlocks)
-      if (batch.length === 0) break
-      after = batch.at(-1)!.key
-
-      blocksOnDisk.push(...batch.filter(({ entry }) => 'fileId' in entry && tagOf(entry.fileId) === tag))
-      if (blocksOnDisk.length >= storeLimits.collectBatchBlocks) {
-        yield blocksOnDisk
-        blocksOnDisk = []
-      }
-      await catalog.pause()
-    }
-
-    if (blocksOnDisk.length > 0) yield blocksOnDisk
-  }
 }
 
 function reportProgress(
@@ -346,17 +280,4 @@ function reportProgress(
 ): void {
   const total = movedBytes + leftBytes
   for (const { onProgress } of listeners) onProgress?.({ phase: 'copying', done: movedBytes, total, unit: 'bytes' })
-}
-
-/** The files of those blocks that have one to themselves. */
-function ownFilesOf(blocks: readonly Listed[]): FileName[] {
-  const names: FileName[] = []
-  for (const { key, entry } of blocks) {
-    if (entry.kind === 'file') names.push({ key, fileId: entry.fileId })
-  }
-  return names
-}
-
-function bytesOf(blocks: readonly Listed[]): number {
-  return blocks.reduce((sum, { entry }) => sum + entry.sizeBytes, 0)
 }

@@ -12,28 +12,19 @@ import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { chunksOf } from '../../../base/parallel.ts'
-import { readFile } from '../../../content/files/read/read.ts'
-import type { BlockStore } from '../../../core/ports.ts'
 import { folderLimits } from '../../limits.ts'
 import { tagOf } from '../../map/tags.ts'
-import type { FolderState, Item, Wanted } from '../../types.ts'
+import type { Item, Wanted } from '../../types.ts'
 import { isSameContent } from '../decide.ts'
 import type { Inspected } from '../fs/inspector.ts'
-import type { Root } from '../fs/root.ts'
-import type { FileStat, UserFiles } from '../fs/user-files.ts'
-import { type FileIndex, type IndexChange, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import type { FileStat } from '../fs/user-files.ts'
+import { type IndexChange, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { toBeRead } from './bit-rot.ts'
+import { isTruncatedOrZeroed, type RemnantDeps, wasDamagedAfterIndexing, wasDamagedBeforeIndexing } from './remnants.ts'
+import { hasOnlyZeroedOrWritten } from './sectors.ts'
 
-const zeroSector = Buffer.alloc(512)
-const sectorsPerRead = 2_048
-
-interface CrashDamageDeps {
-  files: UserFiles
-  index: FileIndex
-  root: Root
-  state: Pick<FolderState, 'reader'>
-  store: Pick<BlockStore, 'has'>
+interface CrashDamageDeps extends RemnantDeps {
   clock: Clock
 }
 
@@ -126,18 +117,22 @@ export class CrashDamage {
 
       const changes: IndexChange[] = []
       for (const [at, entry] of doubted.entries()) {
-        const { path, item, tag } = entry
-        const isLost = !stats[at] && (await this.#isLost(path, entry.receivedAtMs!))
-        if (isLost) {
-          changes.push({ forget: path })
-          if (tag !== undefined && !index.wanted(path)) changes.push({ wanted: { path, item, tag } })
-        } else if (item.type === 'file' && entry.stat.device !== intactDevice) {
-          changes.push({ entry: { ...entry, stat: toBeRead(entry.stat, stats[at]) } })
-        }
+        const isLost = !stats[at] && (await this.#isLost(entry.path, entry.receivedAtMs!))
+        const mayBeDamaged = entry.item.type === 'file' && entry.stat.device !== intactDevice
+
+        if (isLost) changes.push(...this.#queueAgain(entry))
+        else if (mayBeDamaged) changes.push({ entry: { ...entry, stat: toBeRead(entry.stat, stats[at]) } })
       }
 
       if (changes.length > 0) await index.write(changes)
     }
+  }
+
+  /** The index changes that forget a lost entry, and have it written again. */
+  #queueAgain({ path, item, tag }: IndexEntry): IndexChange[] {
+    const changes: IndexChange[] = [{ forget: path }]
+    if (tag !== undefined && !this.#deps.index.wanted(path)) changes.push({ wanted: { path, item, tag } })
+    return changes
   }
 
   /**
@@ -171,12 +166,15 @@ export class CrashDamage {
     if (!foundItem || !diskStat) return undefined
 
     // Case 1: a received file was indexed, and damaged afterwards.
-    let isDamaged =
-      entry?.receivedAtMs !== undefined && (await this.#wasDamagedAfterIndexing(inspected, entry, foundItem))
+    let isDamaged = false
+    if (entry?.receivedAtMs !== undefined) {
+      const doubt = { isInDoubt: this.#isInDoubt(entry), hasCrashed: this.#hasCrashed }
+      isDamaged = await wasDamagedAfterIndexing(this.#deps, inspected, entry, foundItem, doubt)
+    }
 
     // Case 2: a queued (`wanted`) file was put in place, and the crash came before it was indexed.
     if (!isDamaged && wanted?.item && !isSameContent(wanted.item, foundItem))
-      isDamaged = await this.#wasDamagedBeforeIndexing(inspected, wanted)
+      isDamaged = await wasDamagedBeforeIndexing(this.#deps, inspected, wanted)
 
     if (!isDamaged) return undefined
 
@@ -188,60 +186,8 @@ export class CrashDamage {
   }
 
   /** True if a received file still has its indexed modification time, but is truncated or all zeros. */
-  async isRemnantOf({ path, item, stat, receivedAtMs }: IndexEntry, diskStat: FileStat): Promise<boolean> {
-    if (receivedAtMs === undefined || item.type !== 'file' || diskStat.mtimeMs !== stat.mtimeMs) return false
-
-    const place = this.#deps.root.at(path)
-    const isTruncated = diskStat.sizeBytes < item.sizeBytes
-    if (isTruncated) return await this.#isPartlyIntact(place, item.cid)
-    if (diskStat.sizeBytes !== item.sizeBytes) return false
-
-    // An unreadable file is not taken for a remnant, so it is not replaced.
-    const sectors = await this.#sectorKinds(place).catch(() => undefined)
-    return sectors !== undefined && !sectors.hasData
-  }
-
-  /** True if a received file differs from its index entry because of a crash, judging by its size, time and content. */
-  async #wasDamagedAfterIndexing(
-    { path, diskStat, volume }: Inspected,
-    entry: IndexEntry,
-    foundItem: Item | undefined,
-  ): Promise<boolean> {
-    const { item } = entry
-    const isInDoubt = this.#isInDoubt(entry)
-    if (!diskStat || item.type !== 'file' || foundItem?.type !== 'file') return false
-    if (foundItem.cid.equals(item.cid)) return false
-
-    // After a crash, a recently received file that is now empty counts as damaged whatever its time, because a file
-    // system check may update the time of a file that it truncates.
-    if (isInDoubt && foundItem.sizeBytes === 0 && this.#hasCrashed) return true
-    if (foundItem.sizeBytes > item.sizeBytes) return false
-
-    if (!timeRulesOutEdit(entry, diskStat, volume.timeStepMs, isInDoubt)) return false
-    if (foundItem.sizeBytes === 0) return true
-
-    // A partly zeroed file of full length counts as damaged only if it is in doubt (`#isInDoubt`). Otherwise, a few
-    // zeroed sectors are more likely a write through a memory map.
-    const allowsIntact = isInDoubt || foundItem.sizeBytes < item.sizeBytes
-    return await this.#hasContentOfRemnant(path, diskStat, item, { allowsIntact })
-  }
-
-  /** True for the remnant of a file that was placed but not indexed before a crash. It has the wanted time. */
-  async #wasDamagedBeforeIndexing({ path, diskStat, volume }: Inspected, { item }: Wanted): Promise<boolean> {
-    if (item?.type !== 'file' || diskStat?.kind !== 'file' || diskStat.sizeBytes > item.sizeBytes) return false
-
-    // A file is put in place only once its content is in the store, except in a lean folder.
-    const mayHaveArrived = this.#isLean || this.#deps.store.has(item.cid)
-    const hasOtherTime = Math.abs(diskStat.mtimeMs - item.mtimeMs) >= volume.timeStepMs
-    if (hasOtherTime || !mayHaveArrived) return false
-
-    if (diskStat.sizeBytes === 0) return true
-    return await this.#hasContentOfRemnant(path, diskStat, item, { allowsIntact: true })
-  }
-
-  /** A lean folder is kept only as files, without a copy of their content in the store. */
-  get #isLean(): boolean {
-    return this.#deps.index.leanBytes !== undefined
+  isRemnantOf(entry: IndexEntry, diskStat: FileStat): Promise<boolean> {
+    return isTruncatedOrZeroed(this.#deps, entry, diskStat)
   }
 
   #isInDoubt({ receivedAtMs }: IndexEntry): boolean {
@@ -265,102 +211,8 @@ export class CrashDamage {
     return stat.mtimeMs <= receivedAtMs && !looksLikeFat
   }
 
-  /**
-   * Like `isRemnant`, for a file that is known to differ from the `written` content. A lean folder would have to fetch
-   * that content to compare with it, so it first tries to decide by the file's zeroed sectors alone.
-   */
-  async #hasContentOfRemnant(
-    path: string,
-    diskStat: FileStat,
-    written: { cid: CID; sizeBytes: number },
-    { allowsIntact }: { allowsIntact: boolean },
-  ): Promise<boolean> {
-    const place = this.#deps.root.at(path)
-    if (!this.#isLean) return await this.isRemnant(place, written.cid, allowsIntact)
-
-    const sectors = await this.#sectorKinds(place)
-    if (!sectors.hasData) return true
-    if (!allowsIntact) return false
-
-    const looksComplete = !sectors.hasZeroed && diskStat.sizeBytes === written.sizeBytes
-    if (looksComplete) return false
-
-    return await this.#isPartlyIntact(place, written.cid)
-  }
-
-  /**
-   * True if each sector is zeros or what was written there. If the two cannot be compared, the file counts as edited:
-   * that loses nothing and blocks no other change.
-   */
-  #isPartlyIntact(place: string, written: CID): Promise<boolean> {
-    const allowsIntact = true
-    return this.isRemnant(place, written, allowsIntact).catch(() => false)
-  }
-
-  /** Whether a file has a sector of only zeros, and whether it has any other sector. */
-  async #sectorKinds(place: string): Promise<{ hasZeroed: boolean; hasData: boolean }> {
-    await using file = await this.#deps.files.open(place)
-    let hasZeroed = false
-    let hasData = false
-
-    // Stop early once both kinds have been seen.
-    let offset = 0
-    while (!(hasZeroed && hasData)) {
-      const bytes = await file.read(offset, sectorsPerRead * zeroSector.byteLength)
-      if (bytes.byteLength === 0) break
-
-      for (let at = 0; at < bytes.byteLength; at += zeroSector.byteLength) {
-        const sector = bytes.subarray(at, at + zeroSector.byteLength)
-        if (sector.every((byte) => byte === 0)) hasZeroed = true
-        else hasData = true
-      }
-      offset += bytes.byteLength
-    }
-
-    return { hasZeroed, hasData }
-  }
-
   /** True if each sector of the file is zeros or, with `allowsIntact`, what was written there. */
-  async isRemnant(place: string, written: CID, allowsIntact: boolean): Promise<boolean> {
-    const { files, state } = this.#deps
-    await using file = await files.open(place)
-
-    let offset = 0
-    for await (const piece of readFile(state.reader, written)) {
-      const bytes = await file.read(offset, piece.byteLength)
-      const intactBytes = allowsIntact ? piece : undefined
-      if (!isZeroedOrIntact(bytes, intactBytes)) return false
-
-      if (bytes.byteLength < piece.byteLength) break
-      offset += piece.byteLength
-    }
-    return true
+  isRemnant(place: string, written: CID, allowsIntact: boolean): Promise<boolean> {
+    return hasOnlyZeroedOrWritten(this.#deps, place, written, allowsIntact)
   }
-}
-
-/** True if the modification time of a received file shows that nobody has edited it since. */
-function timeRulesOutEdit(entry: IndexEntry, diskStat: FileStat, timeStepMs: number, isInDoubt: boolean): boolean {
-  const { stat, receivedAtMs = 0 } = entry
-  const hasIndexedTime = diskStat.mtimeMs === stat.mtimeMs
-  if (isInDoubt) return hasIndexedTime || diskStat.mtimeMs <= receivedAtMs
-
-  // An unchanged time rules out an edit only if any edit would have changed it. The disk's clock advances in ticks of
-  // `timeStepMs` (2 s on FAT), so the tick of the file's time must have been over when the file was received.
-  const endOfTickMs = diskStat.mtimeMs + timeStepMs - 1
-  const wouldShowEdit = endOfTickMs <= receivedAtMs
-  return hasIndexedTime && wouldShowEdit
-}
-
-/** True if each sector of `bytes` is zeros, or equals the same sector of `written`, if that is given. */
-function isZeroedOrIntact(bytes: Uint8Array, written: Uint8Array | undefined): boolean {
-  for (let at = 0; at < bytes.byteLength; at += zeroSector.byteLength) {
-    const sector = bytes.subarray(at, at + zeroSector.byteLength)
-    if (startsWith(zeroSector, sector)) continue
-    if (!written || !startsWith(written.subarray(at), sector)) return false
-  }
-  return true
-}
-
-function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
-  return Buffer.compare(prefix, bytes.subarray(0, prefix.byteLength)) === 0
 }

@@ -20,6 +20,12 @@ import { checkpointed, indexWal, walHeaderBytes } from './wal.ts'
  */
 const snapshotLock = new Turns()
 
+/**
+ * A log cannot belong to its database if it claims more than this many times the pages that both files hold. Some
+ * excess is normal, because free pages may be in neither file.
+ */
+const claimedPagesFactorMax = 1_000
+
 /** The journals beside a database. */
 export interface Journals {
   paths: readonly string[]
@@ -78,18 +84,21 @@ export class Databases {
       if (!diskStat || diskStat instanceof Error || !(await this.isJournal(path))) continue
 
       const database = databaseOf(path)!
-      const earlier = journalsByDatabase.get(database) ?? noJournals
+      const journals = journalsByDatabase.get(database) ?? { ...noJournals }
+      journalsByDatabase.set(database, journals)
 
-      const isWalWithContent = path.endsWith('-wal') && diskStat.sizeBytes > walHeaderBytes
-      const mayHaveLocalCommits = isWalWithContent && !this.#isForeign(path, diskStat)
-      const wal = mayHaveLocalCommits ? diskStat : earlier.wal
-
-      // `-journal` is the last of a database's `journalPaths`, so no later path overwrites this result.
-      const isHot = path.endsWith('-journal') && isHotJournal(await this.#header(root.at(path)))
-      journalsByDatabase.set(database, { paths: [...earlier.paths, path], wal, isHot })
+      journals.paths = [...journals.paths, path]
+      if (this.#mayHaveLocalCommits(path, diskStat)) journals.wal = diskStat
+      if (path.endsWith('-journal')) journals.isHot = isHotJournal(await this.#header(root.at(path)))
     }
 
     return journalsByDatabase
+  }
+
+  /** True for a write-ahead log that may hold commits made on this machine. */
+  #mayHaveLocalCommits(path: string, diskStat: FileStat): boolean {
+    const isLogWithContent = path.endsWith('-wal') && diskStat.sizeBytes > walHeaderBytes
+    return isLogWithContent && !this.#isForeign(path, diskStat)
   }
 
   /**
@@ -126,8 +135,9 @@ export class Databases {
     const { files, root } = this.#deps
     const fullPath = root.at(path)
 
-    const snapshot =
-      stat.journal === undefined ? undefined : await snapshotLock.run(() => this.#snapshot(run, fullPath, stat))
+    // `withJournal` sets `stat.journal` for a database that has a write-ahead log.
+    const hasLog = stat.journal !== undefined
+    const snapshot = hasLog ? await snapshotLock.run(() => this.#snapshot(run, fullPath, stat)) : undefined
     const part = snapshot ?? (await files.add(run, fullPath))
     if (!hasDatabaseSize(stat)) return part
 
@@ -144,16 +154,15 @@ export class Databases {
     await using wal = await files.open(`${fullPath}-wal`)
 
     const header = await wal.read(0, walHeaderBytes)
-    const index = await indexWal(wal, header)
-    if (!index) return undefined
+    const walIndex = await indexWal(wal, header)
+    if (!walIndex) return undefined
 
-    // Reject a log that claims far more pages than both files hold, since it cannot belong to this database. Some
-    // excess is normal, because free pages may be in neither file.
-    if (index.pages > 1_000 * (sizeBytes / index.pageBytes + index.offsets.size))
+    const storedPages = sizeBytes / walIndex.pageBytes + walIndex.offsets.size
+    if (walIndex.pages > claimedPagesFactorMax * storedPages)
       throw new FilesError('DISK_FAILED', `'${fullPath}-wal' does not belong to its database`)
 
     const layout = new FileLayout(run.profile)
-    for await (const chunk of checkpointed({ database, wal }, index, run.profile.chunkBytes)) {
+    for await (const chunk of checkpointed({ database, wal }, walIndex, run.profile.chunkBytes)) {
       // The chunk combines two files, so it has no offset of its own in either. 0 is a placeholder.
       const leaf = await run.putLeaf(chunk, 0, fullPath)
       await run.putAll(layout.add(leaf))
@@ -162,9 +171,9 @@ export class Databases {
     // SQLite changes the log's header before it overwrites frames, so an equal header proves a consistent read.
     if (Buffer.compare(header, await wal.read(0, walHeaderBytes)) !== 0) throw changedWhileRead(fullPath)
 
-    const { root, done } = layout.finish()
-    await run.putAll(done)
-    return root
+    const finished = layout.finish()
+    await run.putAll(finished.done)
+    return finished.root
   }
 
   /**
