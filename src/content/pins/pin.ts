@@ -16,60 +16,18 @@
 
 import { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
-import { Lru } from '../../base/lru.ts'
 import { otherVersionOf, parseCid } from '../../core/cid.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
-import { count, flag, list, maybe, message, peerId, row, type Shape, type TypeOf, text } from '../../core/shapes.ts'
+import { count, flag, list, maybe, message, row, type Shape, type TypeOf, text } from '../../core/shapes.ts'
 import { PinsError } from './errors.ts'
 import { compareRevisions, type Group, group, groupSet, laterSet, mergeGroups } from './groups/record.ts'
 import { pinLimits } from './limits.ts'
+import { commonProofs, mergeLabels, mergeSeries, newestOf, uniqueById } from './merge-fields.ts'
+import { cid, copies, peer } from './pin-fields.ts'
 import type { PinRecord, Series } from './ports.ts'
-
-/** Caches for decoding: records are read often, and the same peer IDs and CIDs recur in very many of them. */
-const peers = new Lru<PeerId, PeerId>(limits.membersMax)
-const cids = new Lru<string, true>(pinLimits.cidsKnown)
-
-/** Interns peer IDs, so that all pins that name a member share one string. */
-const peer: Shape<PeerId> = {
-  pack: peerId.pack,
-  read(value, refuse) {
-    const known = peers.peek(value as PeerId)
-    if (known) return known
-
-    const peer = peerId.read(value, refuse)
-    peers.set(peer, peer)
-    return peer
-  },
-}
-
-const cidText = text('CID', limits.cidCharactersMax)
-const cid: Shape<string> = {
-  pack: cidText.pack,
-  read(value, refuse) {
-    const text = cidText.read(value, refuse)
-    if (cids.peek(text)) return text
-
-    try {
-      CID.parse(text)
-      cids.set(text, true)
-      return text
-    } catch {
-      throw refuse('a bad CID')
-    }
-  },
-}
-
-const atMostCopies = count('number of copies', limits.copiesMax)
-const copies: Shape<number> = {
-  pack: atMostCopies.pack,
-  read(value, refuse) {
-    if (value === 0) throw refuse('a bad number of copies')
-    return atMostCopies.read(value, refuse)
-  },
-}
 
 export const cutLabel = (name: string): string => name.slice(0, limits.pinLabelCharactersMax).toWellFormed()
 
@@ -201,9 +159,9 @@ export const unpinnedPrefix = 'unpinned/'
 export const registeredRow = 'registered'
 
 /**
- * The prefix of the records of published content. It is below `release/`, where every version of potluck that has roles
- * lets only admins write. Under a new prefix, older members would accept any member's record, and newer members would
- * then refuse their listings.
+ * The prefix of the records of published content. Only admins may write them, and every version of potluck with roles
+ * enforces that below `release/`. A new prefix would not do: older members would accept any member's record there, and
+ * newer members would then refuse the listings of those older ones.
  */
 export const publicationPrefix = 'release/public/'
 export const publicationKey = (cid: CID): string => publicationPrefix + cid.toV1().toString()
@@ -219,6 +177,7 @@ export function isClusterPin(table: Table, root: CID): boolean {
 export function pinnedCidOf({ cid, group }: Pin): string | undefined {
   if (!group) return cid
 
+  // Only the groups of a finished pin have a `set`. Their `subject` is the pin's root.
   return group.set ? group.subject : undefined
 }
 
@@ -307,11 +266,6 @@ function mergeContents(a: Pin, b: Pin): Pick<Pin, 'cid' | 'sizeBytes' | 'proven'
   }
 }
 
-function commonProofs(a: Pin['proven'], b: Pin['proven']): Pin['proven'] {
-  if (!a || !b) return a ?? b
-  return a.filter((peer) => b.includes(peer))
-}
-
 /**
  * Two values of one pin may name its content as CIDv0 and as CIDv1. A request whose ID states no version takes it from
  * the record's CID, so if only one value has such requests, its CID wins.
@@ -321,37 +275,16 @@ function mergeCids(a: Pin, b: Pin): string {
 
   const reliesOnCid = ({ pinRequests, ended }: Pin): boolean =>
     [...pinRequests, ...ended].some(({ id }) => !statedVersion.test(id))
-  if (reliesOnCid(a) === reliesOnCid(b)) return [a.cid, b.cid].sort()[0]!
-  return reliesOnCid(a) ? a.cid : b.cid
-}
+  if (reliesOnCid(a) && !reliesOnCid(b)) return a.cid
+  if (reliesOnCid(b) && !reliesOnCid(a)) return b.cid
 
-/** A label with a name wins over one without; otherwise the later label wins. */
-function mergeLabels(a: Label | undefined, b: Label | undefined): Label | undefined {
-  if (!a || !b) return a ?? b
-
-  const isNamedA = a.name !== undefined
-  const isNamedB = b.name !== undefined
-  if (isNamedA !== isNamedB) return isNamedA ? a : b
-  if (a.atMs !== b.atMs) return a.atMs > b.atMs ? a : b
-
-  // Break a tie in the same way on every member.
-  const nameA = a.name ?? ''
-  const nameB = b.name ?? ''
-  if (nameA !== nameB) return nameA > nameB ? a : b
-  return a.by >= b.by ? a : b
+  // Break the tie in the same way on every member.
+  return [a.cid, b.cid].sort()[0]!
 }
 
 /** Merges a new label into the pin. */
 export function withLabel(pin: Pin, label: Label): Pin {
   return { ...pin, label: mergeLabels(pin.label, label) }
-}
-
-function mergeSeries(a: Series | undefined, b: Series | undefined): Series | undefined {
-  if (!a || !b) return a ?? b
-
-  const name = [a.name, b.name].sort()[0]!
-  const others = [...new Set([...a.others, ...b.others])].sort()
-  return { name, others }
 }
 
 /** True for a pin of a folder's state, in a cluster without groups. Any other series is named by its first CID. */
@@ -495,6 +428,7 @@ export function copiesOf(pin: Pick<Pin, 'pinRequests' | 'group'>): number {
 /** The members that are not chosen as holders, unless no other member can take over the last copy. */
 export function offloadersOf(pin: Pick<Pin, 'pinRequests' | 'series' | 'group'>): ReadonlySet<PeerId> {
   const offloading = effectiveRequests(pin).filter(({ offload }) => offload)
+  // The members in `series.others` have the content anyway.
   const seriesOthers = pin.series?.others ?? []
   const excluded = pin.group?.placement.excluded ?? []
 
@@ -521,17 +455,6 @@ export function firstEndOf({ pinRequests }: Pick<Pin, 'pinRequests'>): number {
     if (expiresMs !== undefined) firstMs = Math.min(firstMs, expiresMs)
   }
   return firstMs
-}
-
-/** Sorted by ID. Of several items with one ID, the last one stays. */
-function uniqueById<T extends { id: string }>(items: readonly T[]): T[] {
-  const byId = new Map(items.map((item) => [item.id, item]))
-  return [...byId.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
-}
-
-function newestOf(ended: EndedRequest[]): EndedRequest[] {
-  const byAge = ended.toSorted((a, b) => b.atMs - a.atMs || (a.id < b.id ? -1 : 1))
-  return byAge.slice(0, pinLimits.endedRequestsMax)
 }
 
 /** True if the record has this pin request, ended or not. */

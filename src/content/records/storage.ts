@@ -1,4 +1,5 @@
 // Opens the parts of the records component that keep state on this peer. records.ts adds those that use the network.
+// A *strict* operation is one that a majority of voters agrees on.
 
 import { sentenceOf } from '../../base/errors.ts'
 import { logged } from '../../base/failures.ts'
@@ -35,7 +36,8 @@ export async function openStorage(opening: Scope, deps: RecordsDeps, options: Re
   const { membership, signer, clock, random, log, rules = realRules, clusterTable = deps.table } = deps
 
   // The local records: their table, their owners (`rings`), the counter that numbers writes (`dots`), and the replica.
-  const summarized = await SummarizedTable.open(deps, { ...summaryRules(deps.facts), storedFrom: options.rowsInMemory })
+  const summaryOptions = { ...summaryRules(deps.facts), storedFrom: options.rowsInMemory }
+  const summarized = await SummarizedTable.open(deps, summaryOptions)
   const table = new GroupCommitTable(summarized)
   const rings = await Rings.open({ membership, table, rules }, { copies })
   const dots = await Dots.open({ table, random, rules, clock })
@@ -44,7 +46,7 @@ export async function openStorage(opening: Scope, deps: RecordsDeps, options: Re
   opening.defer(() => dots.close().catch(warnOfUnsavedDots))
 
   const verifier = new Verifier(signer, deps.permits)
-  // The records that the caller has summarized, which share a prefix, keep no earlier values.
+  // Records whose keys begin with this prefix keep no earlier values.
   const withoutHistory = deps.facts?.prefix
   const replica = new Replica({ table, tally: summarized.tally, withoutHistory, dots, rings, rules, verifier, clock })
   const acceptor = new Acceptor({ table, replica, verifier })
@@ -63,28 +65,21 @@ export async function openStorage(opening: Scope, deps: RecordsDeps, options: Re
   )
   opening.defer(() => layouts.close())
 
-  // A new store must compare its records with every other owner. If there is none, this marks it as complete.
+  // A new store is incomplete until it has compared its records with every other owner. Report a comparison with
+  // nobody, which completes the store if there is no other owner.
   await readiness.compared(undefined)
 
-  // Which partitions this store has received. A store from a version without layouts has not tracked that, and counts
-  // as having them all unless records are still moving from an earlier ring.
+  // Which partitions this store has received.
   const coverage = new PartitionCoverage({ membership, clusterTable, rings, layouts, formation })
-  if (layouts.isUpgrade && rings.earlier.length === 0) await coverage.markCurrent()
+
+  // Older versions of potluck did not track that. At the first start after an upgrade, assume that the store has all
+  // its partitions, unless records are still moving to new owners.
+  const hasAllAfterUpgrade = layouts.isUpgrade && rings.earlier.length === 0
+  if (hasAllAfterUpgrade) await coverage.markCurrent()
 
   const registers = new Registers({ membership, table, layouts, replica, rings, coverage, verifier })
 
-  // Listeners to the replica.
-  const watchers = new Watchers({ log, rules })
-  // If a policy makes a key strict, watchers see only versions that include a strict write.
-  watchers.isHidden = (key, set) => layouts.policyOf(key) !== undefined && !hasStrictWrite(set)
-  const followers = new Followers({ replica, log })
-  replica.onChange = (key, set, before) => {
-    deps.activity?.note()
-    acceptor.noticed(key, set)
-    watchers.notify(key, set)
-    followers.notify(key, set, before)
-  }
-  replica.onGone = (key) => followers.notify(key, emptySet)
+  const { watchers, followers } = listenToReplica(deps, { replica, acceptor, layouts, rules, log })
 
   const listingHooks: ServeDeps['listingHooks'] = new Map()
   const labels = new MachineLabels()
@@ -114,6 +109,30 @@ export async function openStorage(opening: Scope, deps: RecordsDeps, options: Re
     silence,
     formation,
   }
+}
+
+interface ListenedParts extends Required<Pick<RecordsDeps, 'rules' | 'log'>> {
+  replica: Replica
+  acceptor: Acceptor
+  layouts: LayoutStore
+}
+
+/** Creates the watchers and followers, and passes the replica's changes on to them and to the acceptor. */
+function listenToReplica(deps: RecordsDeps, { replica, acceptor, layouts, rules, log }: ListenedParts) {
+  const watchers = new Watchers({ log, rules })
+  // If a policy makes a key strict, watchers see only versions that include a strict write.
+  watchers.isHidden = (key, set) => layouts.policyOf(key) !== undefined && !hasStrictWrite(set)
+
+  const followers = new Followers({ replica, log })
+  replica.onChange = (key, set, before) => {
+    deps.activity?.note()
+    acceptor.noticed(key, set)
+    watchers.notify(key, set)
+    followers.notify(key, set, before)
+  }
+  replica.onGone = (key) => followers.notify(key, emptySet)
+
+  return { watchers, followers }
 }
 
 function hasStrictWrite({ siblings }: SiblingSet): boolean {

@@ -34,15 +34,7 @@ import { Aliases } from './aliases.ts'
 import { type BlockFiles, cloneName, DiskFiles, type DiskFilesDeps, makeBlocksDirectory } from './block-files.ts'
 import { Cache } from './cache.ts'
 import { Catalog, type Listed } from './catalog.ts'
-import {
-  type CollectDeps,
-  type Collected,
-  type CollectOptions,
-  collect,
-  jointCount,
-  markAll,
-  measureUnpinned,
-} from './collect.ts'
+import { type CollectDeps, type Collected, type CollectOptions, collect, jointCount } from './collect.ts'
 import { DiskChanges } from './disks/changes.ts'
 import { Disks } from './disks/disks.ts'
 import type { DiskHost } from './disks/host.ts'
@@ -56,6 +48,7 @@ import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
 import { storeTimes } from './limits.ts'
 import { LooseBlocks, type LooseSize } from './loose-blocks.ts'
+import { markAll, measureUnpinned } from './mark-only.ts'
 import type { Marking } from './marking.ts'
 import { PassingReader } from './passing.ts'
 import { ReadableBlocks } from './readable.ts'

@@ -33,9 +33,9 @@ import { Arrivals, type Awaiting, type Listener } from './arrivals.ts'
 import type { SearchContext } from './discovery.ts'
 import { ExchangeError } from './errors.ts'
 import { fetchDags } from './fetch-dags.ts'
-import { exchangeLimits } from './limits.ts'
 import { readLocalBlock } from './local.ts'
 import type { Pace, Pacing } from './pacing.ts'
+import { RequestSender } from './request-sender.ts'
 import { type Kept, type Sibling, type Siblings, Unflushed } from './siblings.ts'
 import { StallTracker } from './stall-tracker.ts'
 import type { Helped, Presence, Supplier, SupplierEvents } from './supplier.ts'
@@ -57,11 +57,6 @@ export interface SessionDeps extends Omit<SearchContext, 'root' | 'wants' | 'sig
 const checkEveryMs = 1_000
 /** After this long without progress, the fetch reports that it is waiting. */
 const quietMs = 2_000
-/**
- * The most blocks to request from an idle supplier although a busy one has already been asked for them. Any more would
- * mostly arrive twice.
- */
-const stealBlocks = 2
 
 export class Session implements FetchSession {
   readonly #deps: SessionDeps
@@ -77,7 +72,7 @@ export class Session implements FetchSession {
   /** The search for providers. Undefined until the first block has to be requested. */
   #searching: Promise<void> | undefined
   #cancelCheck: (() => void) | undefined
-  #isDispatchScheduled = false
+  readonly #requests: RequestSender
   readonly #stalls: StallTracker
   readonly #pace: Pace
   readonly #tally = new FetchTally()
@@ -90,9 +85,9 @@ export class Session implements FetchSession {
     isMoving: () => this.#stalls.withoutProgressMs <= quietMs,
     take: async (block, from) => {
       if (this.#wants.received(block.cid)) await this.#acceptBlock(block, from)
-      this.#dispatch()
+      this.#requests.schedule()
     },
-    wake: () => this.#dispatch(),
+    wake: () => this.#requests.schedule(),
   }
 
   constructor(deps: SessionDeps, root: CID, options: FetchOptions) {
@@ -113,12 +108,21 @@ export class Session implements FetchSession {
         signal: controller.signal,
         connect: (provider) => this.#connect(provider),
         onClosed: (window) => this.#closeSupplier(window),
-        onChange: () => this.#dispatch(),
+        onChange: () => this.#requests.schedule(),
         onUnavailable: (cid) => this.#arrivals.lacking(cid),
       },
       options,
     )
-    this.#pace = deps.pacing.pace({ background: options.background ?? false, wake: () => this.#sendAllRequests() })
+    this.#pace = deps.pacing.pace({ background: options.background ?? false, wake: () => this.#requests.sendToAll() })
+    this.#requests = new RequestSender(deps, {
+      wants: this.#wants,
+      suppliers: this.#suppliers,
+      stalls: this.#stalls,
+      pace: this.#pace,
+      asSibling: this.#asSibling,
+      signal: controller.signal,
+      isBackground: options.background ?? false,
+    })
   }
 
   report(): FetchReport {
@@ -152,7 +156,8 @@ export class Session implements FetchSession {
     const begin = (block: Block) => {
       if (isSkipped || signal?.aborted) return
       block.memory?.hold()
-      resolve(work(block).finally(() => block.memory?.release()))
+      const working = work(block).finally(() => block.memory?.release())
+      resolve(working)
     }
 
     this.want(cid, begin, { urgent: true, isKept, onLacking: skipsLacking ? skip : undefined })
@@ -246,128 +251,14 @@ export class Session implements FetchSession {
       this.#watch()
     }
 
-    this.#dispatch()
-  }
-
-  // Schedules requests for the queued wants. Wants are added in bursts, so sending is deferred to a microtask, which
-  // combines a burst into one request per supplier.
-  #dispatch(): void {
-    if (this.#isDispatchScheduled) return
-    this.#isDispatchScheduled = true
-    queueMicrotask(() => {
-      this.#isDispatchScheduled = false
-      this.#sendAllRequests()
-    })
-  }
-
-  #sendAllRequests(): void {
-    for (const window of this.#suppliers.lines) this.#sendRequests(window)
-  }
-
-  #sendRequests(window: SupplierWindow): void {
-    if (this.#wants.size === 0 || this.#stop.signal.aborted || !this.#suppliers.has(window)) return
-    if (this.#suppliers.isSilent(window)) return
-
-    const { peer } = window.supplier
-    // A supplier that has no request or query to answer is not late, so its silence is measured from now.
-    if (this.#wants.owedBy(peer) === 0) window.lastAnswerMs = this.#deps.clock.monotonicMs()
-
-    // Under a download limit, ask for a block's size before requesting it. An estimate can be off by a factor of 1,000,
-    // and requested blocks arrive at the full speed of the link.
-    const { isDownloadLimited } = this.#deps.pacing
-    this.#wants.needsSizes = isDownloadLimited
-    if (isDownloadLimited) this.#suppliers.track(window)
-
-    // Ask which blocks the supplier has before requesting any. It answers in order, so blocks would delay the replies.
-    const queries = this.#wants.queries(peer)
-    if (queries.length > 0) window.supplier.query?.(queries)
-
-    if (this.#wants.mayHaveAny(peer)) this.#requestBlocks(window, isDownloadLimited)
-  }
-
-  /** Requests as many blocks as the supplier's window and the rate limit allow. */
-  #requestBlocks(window: SupplierWindow, isDownloadLimited: boolean): void {
-    const { peer } = window.supplier
-    const outstanding = this.#wants.outWith(peer)
-    const isIdle = outstanding === 0
-    const busySupplierCount = this.#wants.busySuppliers + (isIdle ? 1 : 0)
-
-    // Both limits are numbers of blocks.
-    const windowLimit = window.room(outstanding, busySupplierCount)
-    if (windowLimit === 0) return
-    const paceLimit = this.#pace.most(windowLimit, window.guessBytes)
-    if (paceLimit === 0) return
-
-    const assigned = this.#assignBlocks(window, { windowLimit, paceLimit, isDownloadLimited })
-    const notRequestedElsewhere = this.#leaveToSiblings(peer, assigned)
-
-    // An idle supplier for which nothing is left may help with the blocks that others still owe, unless it is
-    // doubtful: it has unanswered requests, and has never delivered.
-    const maySteal = assigned.length === 0 && isIdle && !window.isDoubtful
-    const cids = maySteal ? this.#steal(window, paceLimit) : notRequestedElsewhere
-    if (cids.length === 0) return
-
-    const sizeOf = isDownloadLimited ? (cid: CID) => this.#wants.get(cid)?.sizeBytes : undefined
-    this.#pace.spend(window.ask(cids, sizeOf))
-  }
-
-  /**
-   * Assigns queued wants to a supplier. `paceLimit` assumes blocks of the estimated size, so where the real sizes are
-   * known, it is converted to bytes.
-   */
-  #assignBlocks(
-    window: SupplierWindow,
-    allowed: { windowLimit: number; paceLimit: number; isDownloadLimited: boolean },
-  ): CID[] {
-    const { windowLimit, paceLimit, isDownloadLimited } = allowed
-    const { peer } = window.supplier
-
-    const knowsSizes = isDownloadLimited && window.supplier.query
-    if (knowsSizes) return this.#wants.assign(peer, windowLimit, paceLimit * window.guessBytes)
-    return this.#wants.assign(peer, paceLimit)
-  }
-
-  /** Waits for the blocks that another fetch has already requested. Returns the rest. */
-  #leaveToSiblings(peer: PeerId, assigned: CID[]): CID[] {
-    const { coming = [], own = [] } = Object.groupBy(assigned, (cid) =>
-      this.#deps.siblings.isComing(cid, this.#asSibling) ? 'coming' : 'own',
-    )
-
-    for (const cid of coming) this.#wants.await(peer, cid)
-    if (coming.length > 0) this.#dispatch()
-    return own
-  }
-
-  /** Picks up to `most` blocks to request from an idle supplier although they are already outstanding at others. */
-  #steal(idle: SupplierWindow, most: number): CID[] {
-    const { isTotal: isAllStalled, moreAskers, withoutBlockMs } = this.#stalls
-
-    // While other suppliers deliver, a block requested only from silent ones counts as not requested.
-    const silent = isAllStalled ? new Set<PeerId>() : this.#silentPeers()
-
-    // Under a download limit, do not duplicate requests while data is arriving. The second copy of a block would only
-    // take bandwidth from the first.
-    const isLimited = this.#deps.pacing.isDownloadLimited && !isAllStalled
-
-    // A background fetch duplicates requests only once no block has arrived for `askMoreMs`. A repair consists of many
-    // short fetches, and would otherwise receive the last blocks of each twice. The same delay applies to a supplier
-    // that is often late, or a series of files from equally fast suppliers would cause the same waste.
-    const mayWait = (this.#options.background || idle.isOftenLate) && withoutBlockMs < exchangeLimits.askMoreMs
-
-    // A block is normally requested from at most two suppliers. `moreAskers` raises that limit during a stall.
-    const duplicatesMax = isLimited || mayWait ? 0 : Math.min(stealBlocks, most)
-    return this.#wants.steal(idle.supplier.peer, { most, few: duplicatesMax, moreAskers, silent })
-  }
-
-  #silentPeers(): Set<PeerId> {
-    const silentWindows = this.#suppliers.lines.filter((window) => this.#suppliers.isSilent(window))
-    return new Set(silentWindows.map(({ supplier }) => supplier.peer))
+    this.#requests.schedule()
   }
 
   /** Counts part of an answer as progress, so that a large block on a slow link does not look like a stall. */
   #onBytes(window: SupplierWindow, bytes: number): void {
     if (this.#wants.outWith(window.supplier.peer) > 0) this.#pace.received(bytes)
 
+    // Bytes are implausible if more have arrived since the last block than can be outstanding.
     const isPlausible = this.#stalls.countBytes(bytes, this.#suppliers.size)
     if (isPlausible && bytes > 0) this.#options.onMoving?.()
 
@@ -411,7 +302,7 @@ export class Session implements FetchSession {
     const isFirst = this.#wants.received(cid)
     window.received(bytes.byteLength, { isFirst })
     if (isFirst) await Promise.all([...this.#deps.siblings.share(block, from), this.#acceptBlock(block, from)])
-    this.#sendRequests(window)
+    this.#requests.sendTo(window)
   }
 
   #onMissing(window: SupplierWindow, cid: CID): void {
@@ -420,7 +311,7 @@ export class Session implements FetchSession {
     this.#wants.missing(peer, cid)
     this.#suppliers.missed(window, cid)
     this.#deps.siblings.missed(cid)
-    this.#dispatch()
+    this.#requests.schedule()
   }
 
   #onCorrupt(window: SupplierWindow, cid: CID, reason: string): void {
@@ -441,7 +332,7 @@ export class Session implements FetchSession {
       this.#wants.presence(window.supplier.peer, sizeBytes)
       if (sizeBytes === undefined) this.#suppliers.missed(window, cid)
     }
-    this.#dispatch()
+    this.#requests.schedule()
   }
 
   /** Stores a verified block if anybody needs it stored, and passes it to its listeners. */
@@ -483,7 +374,7 @@ export class Session implements FetchSession {
 
     window = new SupplierWindow(supplier, this.#deps.clock.monotonicMs())
     this.#suppliers.add(window)
-    this.#sendRequests(window)
+    this.#requests.sendTo(window)
   }
 
   // Once a second, drops stalled suppliers and fails the fetch if it has made no progress for too long.

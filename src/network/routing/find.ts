@@ -6,16 +6,16 @@
 import type { CID } from 'multiformats/cid'
 import { type Abortable, linkedController } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
-import { sentenceOf } from '../../base/errors.ts'
 import { waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { withoutPeerId } from '../../core/address.ts'
 import { limits } from '../../core/limits.ts'
-import type { FoundVia, PeerId, PeerInfo, Provider } from '../../core/peer.ts'
+import type { PeerId, PeerInfo, Provider } from '../../core/peer.ts'
 import type { BlockStore, Dht, FindProviders, Network, Searching } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import type { HubIndex } from './hub-index.ts'
 import { routingTimes } from './limits.ts'
+import { SearchResults } from './search-results.ts'
 
 export interface SearchDeps {
   self: PeerId
@@ -52,8 +52,8 @@ export function providerSearch(deps: SearchDeps): FindProviders {
       for await (const provider of search(deps, cid, controller.signal, skips)) {
         yield provider
 
-        // Holders from the cluster's records do not count toward `providersMax`. Content split into groups may have
-        // more holders than that, and a fetch needs all of them.
+        // Holders from the cluster's records ('ring') do not count toward `providersMax`. Content split into groups may
+        // have more holders than that, and a fetch needs all of them.
         if (provider.via === 'ring') continue
         // Count distinct peers, so that duplicates from several sources do not use up the limit.
         peers.add(provider.peer)
@@ -78,7 +78,7 @@ async function* search(
   signal: AbortSignal,
   skips: Searching['skips'],
 ): AsyncGenerator<Provider> {
-  const results = new Results(deps, cid, signal, skips)
+  const results = new SearchResults(deps, cid, signal, skips)
   // If this peer is still joining the DHT, this resolves once it has joined.
   const joining = deps.dht.joining?.({ signal })
   signal.addEventListener('abort', () => results.wake(), { once: true })
@@ -101,62 +101,8 @@ async function* search(
     while (results.queue.length > 0) yield results.queue.shift()!
     if (results.openSources === 0) return
 
-    await results.changed.promise
-    results.changed = Promise.withResolvers()
-  }
-}
-
-/** Merges the providers that the sources of one search name. */
-class Results {
-  /** Providers that have not been yielded yet. */
-  readonly queue: Provider[] = []
-  openSources = 0
-  hasFound = false
-  /** Resolves when a provider arrives or a source ends. The reader then replaces it. */
-  changed = Promise.withResolvers<void>()
-  readonly #log: Log
-  readonly #cid: CID
-  readonly #signal: AbortSignal
-  readonly #skips: Searching['skips']
-  readonly #isNew: (provider: Provider) => boolean
-
-  constructor({ self, log }: SearchDeps, cid: CID, signal: AbortSignal, skips: Searching['skips']) {
-    this.#log = log
-    this.#cid = cid
-    this.#signal = signal
-    this.#skips = skips
-    this.#isNew = newProviderFilter(self)
-  }
-
-  wake(): void {
-    this.changed.resolve()
-  }
-
-  /** Queues the new providers of one source, which is started once `after` resolves. Never rejects. */
-  async collect(via: FoundVia, source: () => AsyncIterable<PeerInfo>, after?: Promise<void>): Promise<void> {
-    const countMax = via === 'ring' ? limits.membersMax : limits.providersMax
-    let count = 0
-    this.openSources++
-
-    try {
-      if (after) await after
-      for await (const { peer, addresses } of source()) {
-        if (this.#signal.aborted || count === countMax) break
-        const provider: Provider = { peer, addresses: addresses.slice(0, limits.addressesPerPeerMax), via }
-        if (this.#skips?.(peer) || !this.#isNew(provider)) continue
-
-        count++
-        this.queue.push(provider)
-        this.hasFound = true
-        this.wake()
-      }
-    } catch (error) {
-      if (!this.#signal.aborted)
-        this.#log.debug(`the search for providers of ${this.#cid} failed at the source '${via}': ${sentenceOf(error)}`)
-    }
-
-    this.openSources--
-    this.wake()
+    await results.changed
+    results.resetChanged()
   }
 }
 
@@ -164,29 +110,14 @@ class Results {
 async function* askHubs(deps: SearchDeps, cid: CID, isFoundElsewhere: Promise<boolean>, signal: AbortSignal) {
   const { controller, detach } = linkedController(signal)
   const headStart = sleep(deps.clock, routingTimes.hubHeadStartMs, controller.signal).catch(waitCancelled)
-  // If the other sources end with a result, the whole head start is still waited for.
-  const nothingFound = isFoundElsewhere.then((isFound) => (isFound ? headStart : undefined))
-  await Promise.race([headStart, nothingFound])
+  const earlyStart = isFoundElsewhere.then((isFound) => {
+    // With a provider found, there is no reason to start early.
+    if (isFound) return headStart
+    return undefined
+  })
+  await Promise.race([headStart, earlyStart])
 
   detach()
   controller.abort()
   if (!signal.aborted && deps.hubs) yield* deps.hubs.providers(cid, { signal })
-}
-
-/** A filter that passes each provider once per source, and once more if it first came without addresses. */
-function newProviderFilter(self: PeerId): (provider: Provider) => boolean {
-  // The sources and peers that have passed, and whether each had addresses.
-  const passed = new Map<string, { hadAddresses: boolean }>()
-
-  return ({ peer, addresses, via }) => {
-    if (peer === self) return false
-
-    const key = `${via} ${peer}`
-    const earlier = passed.get(key)
-    const hasAddresses = addresses.length > 0
-    const isNews = !earlier || (hasAddresses && !earlier.hadAddresses)
-
-    if (isNews) passed.set(key, { hadAddresses: hasAddresses })
-    return isNews
-  }
 }

@@ -6,30 +6,32 @@
 // A manifest has three sections: the `live` blocks, `retired` ones that are about to be released, and `missing` ones
 // that no machine had. An *append* adds blocks to a group, and a *rewrite* may also remove some. coverage.ts decides
 // what to append, and maintenance.ts what to rewrite. In a private folder the blocks are *sealed* (encrypted).
+//
+// A `pin` here is the record of a group. `deps.groups` reads and writes those records in the cluster, and `deps.local`
+// has the revision of each group whose manifest is stored on this machine.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import { sentenceOf } from '../../../base/errors.ts'
-import { logged, loggedUnlessAborted, missingBlock, useFallback } from '../../../base/failures.ts'
+import { logged, missingBlock, useFallback } from '../../../base/failures.ts'
 import { keyOfBlock } from '../../../core/block.ts'
 import { acceptPartial, Inconclusive } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Lease } from '../../../core/ports.ts'
 import type { Kind } from '../../../core/walk.ts'
 import type { StoredSet } from '../folder-set.ts'
-import { cutLabel, type GroupPin, mergePins, prefixOfSet } from '../pin.ts'
+import { type GroupPin, mergePins, prefixOfSet } from '../pin.ts'
 import type { Entry, Sealing } from '../ports.ts'
 import { byHolders } from '../safety/deletion.ts'
 import type { GroupState } from '../verdict.ts'
-import { groupLimits } from './limits.ts'
-import { LiveIndex, openBasis, plainEntries } from './live-index.ts'
+import { fitInto, hasNewPlacement, hasShrunk, recordAfterAppend, recordAfterRewrite, sizeIn } from './group-changes.ts'
+import { LiveIndex, openBasis } from './live-index.ts'
 import {
   appendToManifest,
   type Built,
   basisOf,
   buildManifest,
-  bytesOf,
   type Contents,
   compareManifests,
   type Difference,
@@ -37,6 +39,7 @@ import {
   readManifest,
 } from './manifest.ts'
 import { compareRevisions, type Placement } from './record.ts'
+import { sealKnown } from './seal-known.ts'
 import type { SetBuilderDeps } from './set-builder.ts'
 import { newGroup, Tails } from './tails.ts'
 
@@ -59,14 +62,6 @@ export interface Append extends Abortable {
 interface Appended {
   key: string
   count: number
-}
-
-/** What one append adds to a group. */
-interface Addition {
-  section: 'live' | 'missing'
-  count: number
-  /** The size of the group after the append. */
-  sizeBytes: number
 }
 
 export const coveredRow = (id: string): string => `covered/${id}`
@@ -143,14 +138,17 @@ export class LiveSet implements StoredSet {
       if (!this.deps.local.get(key)) return false
 
       const pin = this.records.get(key)
-      const hasEnded = pin === undefined
-      return hasEnded || pin.group.rewrites > 0
+      if (pin === undefined) return true // The group has ended.
+
+      const isLastChangeRewrite = pin.group.rewrites > 0
+      return isLastChangeRewrite
     })
   }
 
   /** Merges a group's record into `records`, and marks the group as stale if its manifest must be read or dropped. */
   note(key: string, received: GroupPin, isNewVersion = false): void {
     const previous = this.records.get(key)
+    // `mergePins` would unite the two lists of holders, so take the list from the received record.
     const pin = (previous ? { ...mergePins(previous, received), holders: received.holders } : received) as GroupPin
 
     // A group ends when no request to keep it is left.
@@ -326,33 +324,13 @@ export class LiveSet implements StoredSet {
     const manifest = tail ? CID.parse(before.cid) : undefined
     const added = { [section]: taken, basis, isSealed: this.isSealed }
     const built = await appendToManifest(store, manifest, added, { signal })
-    const pin = this.#recordAfterAppend(before, built.root, addition, how)
+    const pin = recordAfterAppend(this.deps, before, built.root, addition, how)
 
     await this.#storeManifest(key, pin, built, { isAppend: true, signal })
     this.#tails.appended(kind, key)
     this.#index.add(key, { ...noContents, [section]: taken })
     await this.#publish(key, pin, signal)
     return { key, count: addition.count }
-  }
-
-  #recordAfterAppend(before: GroupPin, manifest: CID, { section, count, sizeBytes }: Addition, how: Append): GroupPin {
-    const { time, self, sealing } = this.deps
-
-    const group = {
-      ...before.group,
-      revision: before.group.revision + 1,
-      rewrites: 0,
-      blocks: before.group.blocks + count,
-      missing: before.group.missing + (section === 'missing' ? count : 0),
-      subject: how.subject?.toString() ?? before.group.subject,
-    }
-    const label = {
-      name: sealing ? undefined : cutLabel(how.label),
-      by: self,
-      atMs: Math.max(0, Math.round(time.nowMs())),
-    }
-
-    return { ...before, cid: manifest.toString(), sizeBytes, proven: [], label, group }
   }
 
   /**
@@ -366,13 +344,13 @@ export class LiveSet implements StoredSet {
       const localPin = local.get(key)?.pin
       if (pin?.group.kind !== kind) continue
 
+      // Repeat an append of as many blocks as the record has gained. It was the same one if the CIDs are equal.
       const count = pin.group.blocks - (localPin?.group.blocks ?? 0)
       if (count <= 0 || count > entries.length) continue
 
       const added = { ...noContents, live: entries.slice(0, count), basis, isSealed: this.isSealed }
-      const built = await appendToManifest(store, localPin && CID.parse(localPin.cid), added, { signal }).catch(
-        useFallback,
-      )
+      const localManifest = localPin && CID.parse(localPin.cid)
+      const built = await appendToManifest(store, localManifest, added, { signal }).catch(useFallback)
       if (!built?.root.equals(CID.parse(pin.cid))) continue
 
       using lease = store.lease('manifest')
@@ -421,32 +399,13 @@ export class LiveSet implements StoredSet {
     const difference = await this.#compareWithLocal(key, read, signal)
     if (!difference) return false
 
-    await this.#sealKnown(difference.added.live, { signal })
+    await sealKnown(this.deps, difference.added.live, { signal })
 
     // If another machine has appended to this machine's group, it is using a copy of this home directory. This machine
     // then stops appending to the group.
     const isMine = localGroup?.isMine === true && pin.group.revision === localGroup.pin.group.revision
     await this.#apply(key, difference, { isChecked: false, save: () => local.set(key, pin, { isMine }) })
     return true
-  }
-
-  /**
-   * Encrypts new blocks whose plaintext is already here, from a pushed edit or because this machine computed the
-   * directories. Holders then do not depend on the author for the ciphertext.
-   */
-  async #sealKnown(added: readonly Entry[], options: Abortable): Promise<void> {
-    const { sealing, readable, store } = this.deps
-    if (!sealing || bytesOf(added) > groupLimits.resealedBytesMax) return
-
-    const lacking = added.filter(({ cid }) => !readable.has(cid))
-    const storedPlaintext = plainEntries(this.deps, lacking)?.filter(({ cid }) => store.has(cid))
-
-    if (!storedPlaintext?.length) return
-
-    // Only log a failure, as when the current key is missing. Holders then fetch the ciphertext as usual.
-    await sealing
-      .seal(storedPlaintext, options)
-      .catch(loggedUnlessAborted(this.deps.log, 'encrypt local blocks for a group', options.signal))
   }
 
   /**
@@ -472,6 +431,7 @@ export class LiveSet implements StoredSet {
       if (contents) throw error
     }
 
+    // The local manifest is missing or unreadable.
     await this.invalidate()
     return await compare(undefined)
   }
@@ -571,55 +531,4 @@ export class LiveSet implements StoredSet {
     const published = await publishing.finally(() => this.#publishing.delete(key))
     this.note(key, published)
   }
-}
-
-/** True if the rule for choosing the group's holders has changed. */
-function hasNewPlacement(pin: GroupPin, previous: GroupPin | undefined): boolean {
-  return pin.group.placement.stamp !== previous?.group.placement.stamp
-}
-
-/** True if a change has removed live or missing blocks. A move from `live` to `missing` is not a removal. */
-function hasShrunk({ added, removed }: Difference): boolean {
-  if (removed.missing.length > 0) return true
-
-  const nowMissing = new Set(added.missing.map(({ cid }) => keyOfBlock(cid)))
-  return removed.live.some(({ cid }) => !nowMissing.has(keyOfBlock(cid)))
-}
-
-/** Only live blocks count toward the size of a group. */
-function sizeIn(section: Addition['section'], { sizeBytes }: Entry): number {
-  return section === 'live' ? sizeBytes : 0
-}
-
-/** Takes as many of the entries as fit into the group. The first is taken whatever its size. */
-function fitInto(pin: GroupPin, section: Addition['section'], entries: readonly Entry[], bytesMax: number): Addition {
-  const countMax = Math.min(entries.length, groupLimits.blocksMax - pin.group.blocks)
-
-  let count = 0
-  let sizeBytes = pin.sizeBytes
-  while (count < countMax) {
-    const entryBytes = sizeIn(section, entries[count]!)
-    if (count > 0 && sizeBytes + entryBytes > bytesMax) break
-
-    sizeBytes += entryBytes
-    count++
-  }
-
-  return { section, count, sizeBytes }
-}
-
-function recordAfterRewrite(before: GroupPin, manifest: CID, { live, retired, missing }: Contents): GroupPin {
-  const counts = {
-    blocks: live.length + retired.length + missing.length,
-    missing: missing.length,
-    retired: retired.length,
-  }
-
-  // The record names a folder state as its subject only while that state's root is a live block.
-  const subjectKey = before.group.subject && keyOfBlock(CID.parse(before.group.subject))
-  const keepsSubject = subjectKey && live.some(({ cid }) => keyOfBlock(cid) === subjectKey)
-  const subject = keepsSubject ? before.group.subject : undefined
-
-  const group = { ...before.group, ...counts, subject, rewrites: before.group.rewrites + 1 }
-  return { ...before, cid: manifest.toString(), sizeBytes: bytesOf(live), proven: [], group }
 }
