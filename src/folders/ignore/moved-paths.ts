@@ -18,10 +18,12 @@ const movedPath = row('ignored path', {
   isFolder: flag,
 })
 /**
- * A `path` that stays ignored because a rule matches `origin`, another path of the same file. With the rule
- * `/old/key`, moving `old` to `new` gives the path `new/key` with the origin `old/key`. Conversely, if the rule already
- * says `/new/key` and the file has not been moved yet, the path `old/key` has the origin `new/key` (moved-rules.ts).
- * A path may be listed with several origins.
+ * A `path` that stays ignored because a rule matches `origin`, another path of the same file. A path may be listed with
+ * several origins. An entry arises in two ways when the directory `old` becomes `new`:
+ *
+ *                                            rule       path      origin
+ *   The directory moves first                /old/key   new/key   old/key
+ *   The rule changes first (moved-rules.ts)  /new/key   old/key   new/key
  */
 export type MovedPath = TypeOf<typeof movedPath>
 const movedPaths = message(list('list of ignored paths', movedPath, unlimited), { refuse: invalid })
@@ -31,8 +33,8 @@ export class MovedPaths {
   readonly #turns = new Turns()
   #byPath: ReadonlyMap<string, readonly MovedPath[]>
   #ignores = ignoring('')
-  #negates = negating('')
-  /** False if the rules match by name alone, so that no move can escape them. */
+  #matchesNegation = negationMatcher('')
+  /** Whether a move can take a path out of a rule. False if all rules match by name alone, such as `*.tmp`. */
   mayApply = false
 
   /** True if the saved list could not be decoded. */
@@ -42,7 +44,7 @@ export class MovedPaths {
   constructor(saved: Uint8Array | undefined, save: (bytes: Uint8Array) => Promise<void>) {
     this.#save = save
 
-    const savedPaths = saved ? decoded(movedPaths, saved).at(0) : []
+    const savedPaths = decodeSaved(saved)
     this.wasDamaged = savedPaths === undefined
     this.#byPath = byPath(savedPaths ?? [])
   }
@@ -66,19 +68,17 @@ export class MovedPaths {
     return false
   }
 
-  /**
-   * Sets new rules (see `rulesText`), and drops the paths that are no longer ignored. A path that a rule matches stays
-   * listed, since that rule may yet be changed to match its origin.
-   */
+  /** Sets new rules, as `rulesText` (left-out.ts) serializes them, and drops the paths that are no longer ignored. */
   async setRules(rules: string): Promise<void> {
     this.#ignores = ignoring(rules)
-    this.#negates = negating(rules)
+    this.#matchesNegation = negationMatcher(rules)
 
     // A rule names a directory if something follows a slash.
     const namesDirectory = /\/./.test(rules)
     const hasSyncthingRules = rules.includes(syncthingSeparator)
     this.mayApply = namesDirectory || hasSyncthingRules
 
+    // Keep an entry even if a rule now matches its own path. It is needed again if that rule changes to its origin.
     const isStillIgnored = ({ path, isFolder }: MovedPath): boolean =>
       this.#ignores(path, isFolder) || this.#originOf(path) !== undefined
     await this.update([], isStillIgnored)
@@ -120,9 +120,17 @@ export class MovedPaths {
     if (!hasEscapedRule || isNeverShared(origin)) return false
 
     // The user releases the path by naming it in a `!` pattern.
-    const isReleased = this.#negates(path, isFolder) && !this.#negates(origin, isFolder)
+    const isReleased = this.#matchesNegation(path, isFolder) && !this.#matchesNegation(origin, isFolder)
     return !isReleased
   }
+}
+
+/** Empty if nothing was saved, and undefined if the bytes are damaged. */
+function decodeSaved(saved: Uint8Array | undefined): readonly MovedPath[] | undefined {
+  if (!saved) return []
+
+  const [paths] = decoded(movedPaths, saved)
+  return paths
 }
 
 const byPath = (all: readonly MovedPath[]): Map<string, MovedPath[]> => Map.groupBy(all, ({ path }) => path)
@@ -133,7 +141,7 @@ function withoutDuplicates(all: readonly MovedPath[]): MovedPath[] {
 }
 
 /** Matches what the `!` patterns of potluck's own ignore files name, except `!*`, which is meant for system files. */
-function negating(rules: string): Ignores {
+function negationMatcher(rules: string): Ignores {
   const [ownRules = ''] = rules.split(syncthingSeparator)
   const lines = ownRules.split('\n')
   const negations = lines.filter((line) => line.startsWith('!') && line !== '!*')

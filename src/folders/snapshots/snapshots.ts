@@ -3,13 +3,14 @@
 //
 // A *shared* snapshot is an entry in the folder's state, so every machine has it. It is removed by adding its ID to a
 // replicated record, the *removals*. A *local* snapshot exists only on this machine.
-import * as historyAdvice from '../../advice/history.ts'
+//
+// `top` is the root directory of a state or snapshot, and `form` is the revision of its format. A `dot` identifies one
+// write, by its writer and that writer's count of writes.
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { loggedUnlessAborted } from '../../base/failures.ts'
 import type { BlockWriter } from '../../core/ports.ts'
 import { equalRights, requireRight } from '../../core/rights.ts'
-import { counted, describeDuration } from '../../core/units.ts'
 import { FoldersError } from '../errors.ts'
 import { isInForce, lockOf, untilText } from '../locks/state-locks.ts'
 import { fetchMap } from '../map/fetch.ts'
@@ -19,10 +20,11 @@ import { addSnapshotEntry, idOf, snapshotsOf, withoutEntries, withoutVersions } 
 import type { Dot, Loss, Snapshot, State } from '../map/types.ts'
 import { hasOtherContent } from './compare.ts'
 import { automaticLabel, findListed, type Listed, listed, parseLabel } from './labels.ts'
-import { massLimits, snapshotLimits } from './limits.ts'
+import { massLimits } from './limits.ts'
 import { LocalRoots } from './local.ts'
 import { Removals } from './removals.ts'
 import { type Counts, duePeriods, periods, scheduleOf, schedulesOf } from './schedule.ts'
+import { requireLockable, requireRestorable, requireTakeable } from './take-checks.ts'
 import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 
 /** A snapshot as `list` returns it. `isLocal`: only this machine keeps it. */
@@ -102,7 +104,7 @@ export class FolderSnapshots {
   /** Throws SNAPSHOT_INVALID, SNAPSHOT_EXISTS, LOCK_INVALID, UPGRADE_NEEDED, VERSION_UNAVAILABLE and DISK_FULL. */
   async take(typed: string, { lockedUntilMs, ...options }: Signaled & Pick<Snapshot, 'lockedUntilMs'>): Promise<Kept> {
     const label = parseLabel(typed)
-    if (lockedUntilMs !== undefined) this.#requireLockable(lockedUntilMs)
+    if (lockedUntilMs !== undefined) requireLockable(this.#deps, lockedUntilMs)
 
     await this.refresh(options)
     requireTakeable(this.#current, label)
@@ -110,7 +112,7 @@ export class FolderSnapshots {
     // store, where an edit cannot destroy it.
     await this.#folder.state.requireForm3('taking a snapshot', options)
     await this.#folder.replication.secureContent(options.signal)
-    await this.#requireRestorable(options)
+    await requireRestorable(this.#folder, options)
 
     await this.#folder.state.update(async ({ nodes }, state, author) => {
       requireTakeable(state, label)
@@ -157,8 +159,8 @@ export class FolderSnapshots {
   }
 
   /**
-   * Snapshots the state before a mass change, on all machines if possible. The puts in `purged` replace the content
-   * that has been purged since.
+   * Keeps `before`, the state before many files were deleted or rewritten, as a snapshot. It is shared if possible, and
+   * local otherwise. The puts in `purged` are applied first, so that the snapshot does not bring purged content back.
    */
   async keepBefore(
     before: State,
@@ -244,7 +246,7 @@ export class FolderSnapshots {
   ): Promise<void> {
     await this.refresh(options)
     const present = this.schedule ?? { monthly: 0, yearly: 0 }
-    const replaced = schedulesOf(this.#current)
+    const oldEntries = schedulesOf(this.#current)
     const next = { monthly: wanted.monthly ?? present.monthly, yearly: wanted.yearly ?? present.yearly }
 
     const isUnchanged = periods.every((period) => next[period] === present[period])
@@ -260,18 +262,18 @@ export class FolderSnapshots {
     )
     if (!isLower) return
 
-    // Publish the new schedule first. A machine that saw only the removal would fall back to any lower entry that it
-    // has.
+    // The highest counts among all schedule entries apply, so a lower schedule needs the old entries removed. Publish
+    // the new entry first, or another machine could see only the removal, and keep too few snapshots.
     await publish()
-    await this.removals.add(replaced.map(idOf), options)
+    await this.removals.add(oldEntries.map(idOf), options)
     await this.#applyRemovals(options)
   }
 
   /**
-   * The names of the snapshots that have content at or below a path which the folder no longer has there. Snapshots
+   * The names of the snapshots that have content at or below `path` which the folder no longer has there. Snapshots
    * that cannot be read are included too.
    */
-  async holding(names: readonly string[], options: Abortable): Promise<string[]> {
+  async holding(path: readonly string[], options: Abortable): Promise<string[]> {
     const { nodes, state } = this.#folder.state
     const found: string[] = []
     const assumeContent = (): boolean => {
@@ -281,7 +283,7 @@ export class FolderSnapshots {
 
     for (const { name } of await this.list()) {
       const mayHaveContent = await this.open(name, options)
-        .then(({ top }) => hasOtherContent(nodes, { before: top, now: state.top }, names))
+        .then(({ top }) => hasOtherContent(nodes, { before: top, now: state.top }, path))
         .catch(assumeContent)
       if (mayHaveContent) found.push(name)
     }
@@ -293,8 +295,10 @@ export class FolderSnapshots {
   }
 
   async #applyRemovals(options: Abortable): Promise<void> {
-    const hasRemoved = this.#current !== this.#storedState
-    if (hasRemoved) await this.#folder.state.update(async (_, state) => this.withoutRemoved(state), options)
+    // `withoutRemoved` returns the same object if it has nothing to remove.
+    if (this.#current === this.#storedState) return
+
+    await this.#folder.state.update(async (_, state) => this.withoutRemoved(state), options)
   }
 
   /** Upgrades the state to the form that can hold snapshots. False if a member's potluck is too old for that. */
@@ -308,15 +312,6 @@ export class FolderSnapshots {
     }
   }
 
-  /** Throws if some file is lost. Content that an offline machine may have does not count as lost. */
-  async #requireRestorable(options: Abortable): Promise<void> {
-    const { lost } = await this.#folder.replication.status(options)
-    if (!lost?.files || lost.away.length > 0) return
-
-    const why = `no snapshot was taken, because no machine has the content of ${counted(lost.files, 'file')}, such as ${JSON.stringify(lost.paths[0])}; add them again from a backup, or delete them`
-    throw new FoldersError('VERSION_UNAVAILABLE', why)
-  }
-
   async #secureContentOrWarn({ signal }: Signaled): Promise<void> {
     await this.#folder.replication.secureContent(signal).catch((error: unknown) => {
       signal.throwIfAborted()
@@ -325,38 +320,9 @@ export class FolderSnapshots {
     })
   }
 
-  #requireLockable(untilMs: number): void {
-    const forMs = untilMs - this.#deps.clock.nowMs()
-    const { maxMs } = this.#deps.pins.pool.locks
-
-    if (!Number.isSafeInteger(untilMs) || forMs <= 0)
-      throw new FoldersError('LOCK_INVALID', 'a lock must end at a time in the future')
-    if (forMs > maxMs)
-      throw new FoldersError(
-        'LOCK_INVALID',
-        `this machine accepts locks of at most ${describeDuration(maxMs)}; ${historyAdvice.raiseLockLimit}`,
-      )
-  }
-
   #requireRight(action: 'removeSnapshot' | 'lowerSchedule'): void {
     requireRight(this.#deps.rights ?? equalRights, this.#deps.membership.self, action)
   }
-}
-
-/** Checks that a named snapshot of `state` can be taken. Throws SNAPSHOT_EXISTS and SNAPSHOT_INVALID. */
-function requireTakeable(state: State, label: string): void {
-  const named = listed(snapshotsOf(state)).filter(({ snapshot }) => snapshot.kind === 'named')
-  if (named.some(({ snapshot }) => snapshot.label === label))
-    throw new FoldersError('SNAPSHOT_EXISTS', `there is a snapshot '${label}' already; choose another label`)
-
-  if (named.length >= snapshotLimits.namedMax)
-    throw new FoldersError(
-      'SNAPSHOT_INVALID',
-      `a folder can have at most ${snapshotLimits.namedMax} named snapshots; remove one first`,
-    )
-
-  if (!state.top?.files)
-    throw new FoldersError('SNAPSHOT_INVALID', 'no snapshot was taken, because the folder has no files to keep')
 }
 
 export const isMassChange = ({ snapshot }: Listed): boolean => snapshot.kind === 'massChange'

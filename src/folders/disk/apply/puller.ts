@@ -20,32 +20,22 @@ import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { logged } from '../../../base/failures.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { platform } from '../../../base/platform.ts'
-import { discardingWriter } from '../../../content/files/add/add.ts'
-import { AddRun } from '../../../content/files/add/add-file.ts'
-import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { requirePath } from '../../../content/files/write/names.ts'
 import { folderLimits } from '../../limits.ts'
 import { longNamesIn } from '../../map/names.ts'
-import type { Changes, DiskStatus, Wanted } from '../../types.ts'
-import { ownersMode, stepTo } from '../decide.ts'
+import type { DiskStatus, Wanted } from '../../types.ts'
 import { type Inspected, inUse, isInaccessible } from '../fs/inspector.ts'
-import type { FileStat } from '../fs/user-files.ts'
-import { PathSet } from '../holds/path-set.ts'
-import { type IndexChange, parentOf, versionOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
-import { DepartedParents, type DepartedParentsDeps } from '../moves/remote/departed-parents.ts'
-import { DirectoryMoves, type DirectoryMovesDeps } from '../moves/remote/directory-moves.ts'
+import { DepartedParents } from '../moves/remote/departed-parents.ts'
+import { DirectoryMoves } from '../moves/remote/directory-moves.ts'
 import { ReusedPaths } from '../moves/remote/reused-paths.ts'
-import type { Asides } from './asides.ts'
-import { Downloader, type DownloaderDeps } from './downloader.ts'
+import { Enqueuer } from './enqueuer.ts'
 import { Parents } from './parents.ts'
+import { PathPuller } from './path-puller.ts'
 import { nameTaken } from './placer.ts'
 import { Postponed } from './postponed.ts'
+import type { PullerDeps } from './puller-deps.ts'
 import { isSmall, pullSmallFiles, type SmallWanted } from './small-files.ts'
-
-export interface PullerDeps extends DownloaderDeps, DirectoryMovesDeps, DepartedParentsDeps {
-  setAside: Asides
-}
 
 /** A pull that has begun, of one path or of a batch of small files. */
 interface UnderWay {
@@ -78,7 +68,8 @@ export class Puller implements AsyncDisposable {
   readonly #parents: Parents
   /** Holds back changes below a directory that the user has moved, until a scan has found where. */
   readonly #departed: DepartedParents
-  readonly #downloader: Downloader
+  readonly #enqueuer: Enqueuer
+  readonly #pathPuller: PathPuller
   /** Moves ignored files along with a remotely moved directory whose old path another directory has taken. */
   readonly #reusedPaths: ReusedPaths
   readonly directoryMoves: DirectoryMoves
@@ -90,7 +81,8 @@ export class Puller implements AsyncDisposable {
     this.#postponed = new Postponed(deps.clock, (path) => deps.index.wanted(path) !== undefined)
     this.#parents = new Parents(deps)
     this.#departed = new DepartedParents(deps)
-    this.#downloader = new Downloader(deps)
+    this.#enqueuer = new Enqueuer(deps, (path) => this.#supersede(path))
+    this.#pathPuller = new PathPuller(deps, { parents: this.#parents, postponed: this.#postponed })
     this.#reusedPaths = new ReusedPaths({ ...deps, parents: this.#parents })
     this.directoryMoves = new DirectoryMoves(deps)
 
@@ -147,82 +139,9 @@ export class Puller implements AsyncDisposable {
   /** Adds the changes of the shared state to the queue. */
   async enqueueChanges({ signal }: Abortable = {}): Promise<void> {
     await this.#deps.turns.run(async () => {
-      await this.#enqueue({ signal })
+      await this.#enqueuer.enqueue({ signal })
       await this.#departed.check({ signal })
     })
-  }
-
-  async #enqueue({ signal }: Abortable): Promise<void> {
-    const { state, index, exclusions } = this.#deps
-    const enters = (directory: string): boolean => exclusions.selected.has(directory)
-
-    // If another machine has renamed a selected path, `followFolder` selects the new path too and returns true. The
-    // listing depends on the selection, so it must then be repeated.
-    let listed: Changes
-    do {
-      listed = state.changes({ signal, isAll: exclusions.areNew, enters })
-    } while (await this.#deps.selectionMoves.followFolder())
-
-    // `root` identifies the current shared state, and is empty if there is none. `state.done` is the last root queued.
-    const { root, isAll, wanted: all } = listed
-    if (root === '' || (root === state.done && !isAll)) return await exclusions.settled()
-
-    // Check once whether the queue is empty. It usually is, and then no lookup is needed for each path.
-    const hasWanted = index.hasWanted
-    const incoming = isAll ? withRemovals(this.#deps, all, { signal }) : all
-    let changes: IndexChange[] = []
-    for await (const wanted of incoming) {
-      const queued = hasWanted ? index.wanted(wanted.path) : undefined
-      const isQueueChanged = this.#collectIndexChanges(wanted, queued, changes)
-      if (!isQueueChanged) continue
-
-      this.#supersede(wanted.path)
-      if (changes.length >= folderLimits.editsAtOnce) {
-        await index.write(changes)
-        changes = []
-      }
-    }
-
-    if (changes.length > 0) {
-      // If all changes replace files, the write need not be durable yet. Before an old file is set aside, the placer
-      // writes to the index durably, which commits these changes too.
-      const isDeferred = changes.every((change) => this.#replacesContent(change))
-      await index.write(changes, { isDeferred })
-    }
-    await state.written(root)
-    await exclusions.settled()
-  }
-
-  /**
-   * Appends to `changes` what one remote change requires of the index: `{ wanted }` queues it, and `{ done }` removes
-   * the path's `queued` change. Returns true if it has appended one of these two.
-   */
-  #collectIndexChanges(wanted: Wanted, queued: Wanted | undefined, changes: IndexChange[]): boolean {
-    const { index, exclusions } = this.#deps
-    const { path, item, tag } = wanted
-    const isSelected = exclusions.selected.has(path)
-
-    // The removal of a deselected file stays queued.
-    const isRemovalQueued = queued !== undefined && !queued.item
-    if (isRemovalQueued && !isSelected && index.get(path)) return false
-
-    const isExcluded = !isSelected || exclusions.matchesRule(path, item?.type === 'folder')
-    if (!isExcluded) {
-      const entry = index.get(path)
-      const isUpToDate = item ? entry?.tag === tag : !entry
-      if (!isUpToDate) {
-        changes.push({ wanted })
-        return true
-      }
-
-      // Index the shared mode, so that a later edit does not spread the mode that this disk happens to show.
-      if (entry && item && versionOf(entry) !== versionOf(wanted)) changes.push({ entry: { ...entry, item } })
-    }
-
-    // The path is excluded or up to date, so an earlier change that is still queued is obsolete.
-    if (!queued) return false
-    changes.push({ done: path })
-    return true
   }
 
   /** Abandons the attempts to write an older version of a path. */
@@ -232,14 +151,6 @@ export class Puller implements AsyncDisposable {
     const underWay = this.#underWay.get(path)
     if (underWay?.isBatched) underWay.isOutdated = true
     else underWay?.stop.abort(new Error('there is a newer version'))
-  }
-
-  /** True if a change queues new content for an existing file, in a folder that synchronizes in both directions. */
-  #replacesContent(change: IndexChange): boolean {
-    if (!('wanted' in change)) return false
-    const { item } = change.wanted
-    const old = this.#deps.index.get(change.wanted.path)?.item
-    return this.#deps.mode === 'both' && item?.type === 'file' && old?.type === 'file' && !old.cid.equals(item.cid)
   }
 
   /** Starts the work that is due. Returns the delay until the next retry, or undefined if there is none. */
@@ -384,6 +295,8 @@ export class Puller implements AsyncDisposable {
       const hasTidied = await leftovers.tidy((path) => this.#parents.need(path))
       if (hasTidied || leftovers.isDue) return true
     }
+
+    // Check again, since the steps above have waited.
     if (this.#isIdle) await this.#parents.release()
 
     const needsSpace = this.#needsSpace
@@ -522,79 +435,10 @@ export class Puller implements AsyncDisposable {
       if (needsAnotherRound) this.#deps.onFree()
     }
 
-    const ended = this.#pull(wanted, stop.signal, onWritten).then(onPulled, onFailed).finally(onEnded)
+    const ended = this.#pathPuller.pull(wanted, stop.signal, onWritten).then(onPulled, onFailed).finally(onEnded)
 
     this.#underWay.set(path, { stop, ended, isBatched: false, isOutdated: false })
     return ended
-  }
-
-  /** Applies one change, with the content from a set-aside file or a download if it needs any. */
-  async #pull(wanted: Wanted, signal: AbortSignal, onWritten: () => void): Promise<void> {
-    const { files, root, index, state, mode, held, onChanged } = this.#deps
-    const { path, item } = wanted
-
-    // A held path awaits the user's decision. `admit` throws, unless this change equals its content and ends the hold.
-    if (held.has(path)) await held.admit(wanted).then(() => onChanged(path))
-
-    const entry = index.get(path)
-    // Skip the `stat` for an unindexed path, except in receive mode. Such a path is nearly always vacant, and the
-    // placer checks it anyway.
-    const diskStat = entry || mode === 'receive' ? await files.stat(root.at(path)) : undefined
-    // Assume here that a database's write-ahead log is unchanged. The placer checks it later.
-    const stat = diskStat && { ...diskStat, journal: entry?.stat.journal }
-
-    // The step is 'put' for a vacant path, 'replace' for an unchanged older version, and 'scan' for a local change.
-    const step = item && stepTo(wanted, entry, stat)
-    const needsBytes = step === 'put' || step === 'replace'
-
-    if (item?.type === 'file' && needsBytes) {
-      const isReused = await this.#reuseSetAside(wanted, { mode: ownersMode(item) }, onWritten)
-      if (isReused) return
-    }
-
-    // In receive mode, no scan will share a locally changed file. Unless it already has the wanted content, download
-    // the wanted version anyway; the placer renames the local file out of the way.
-    const isInTheWay = step === 'scan' && mode === 'receive' && !(await this.#indexIfIdentical(wanted, diskStat))
-    if (item && (needsBytes || isInTheWay)) {
-      await this.#parents.need(parentOf(path))
-      if (item.type === 'link') await state.fetchDag(item.cid, { signal })
-      if (item.type === 'file')
-        return await this.#downloader.receive(wanted, item, { signal, onWritten, isRetry: this.#postponed.has(path) })
-    }
-
-    // No file has to be downloaded for this change, such as a removal, a directory, a link or a new mode.
-    await this.#deps.placer.place(wanted)
-  }
-
-  /** If a local file already has the wanted content, indexes it and returns true. */
-  async #indexIfIdentical({ path, item, tag }: Wanted, diskStat: FileStat | undefined): Promise<boolean> {
-    const { files, root, index, turns, storage } = this.#deps
-    if (item?.type !== 'file' || diskStat?.kind !== 'file' || diskStat.sizeBytes !== item.sizeBytes) return false
-
-    const run = new AddRun(discardingWriter, { profile: defaultProfile })
-    const { cid } = await files.add(run, root.at(path))
-    if (!cid.equals(item.cid)) return false
-
-    await storage.record([storage.at(path, item)])
-    await turns.run(() => index.write([{ entry: { path, tag, item, stat: diskStat, isMount: false } }]))
-    return true
-  }
-
-  /**
-   * Tries to move a set-aside file to the wanted path instead of downloading it, and returns true on success. This
-   * applies remote renames, which arrive as a deletion and a new file.
-   */
-  #reuseSetAside(wanted: Wanted, attributes: { mode: number }, onWritten: () => void): Promise<boolean> {
-    const { setAside, files, placer } = this.#deps
-    return setAside.reuse(wanted, async (path, aside) => {
-      await this.#parents.need(parentOf(wanted.path))
-      await files.setAttributes(path, attributes)
-      onWritten()
-      // A file cannot be renamed across file systems; it is then written normally.
-      return await placer
-        .place(wanted, { path, isSynced: true, aside })
-        .catch((error: unknown) => (codeOf(error) === 'DISK_FAILED' ? false : Promise.reject(error)))
-    })
   }
 
   #postpone(path: string, error: unknown): void {
@@ -619,23 +463,5 @@ class SmallBatch {
 
   get isFull(): boolean {
     return this.files.length >= diskLimits.smallTogether || this.#bytes >= diskLimits.smallTogetherBytes
-  }
-}
-
-/** Yields a full listing, and then a removal for each indexed or queued path that it lacks. */
-async function* withRemovals(
-  { index, clock }: PullerDeps,
-  all: AsyncIterable<Wanted>,
-  options: Abortable,
-): AsyncGenerator<Wanted> {
-  const listed = new PathSet()
-  const breaks = new Breaks(clock)
-  for await (const wanted of all) {
-    yield wanted
-    listed.add(wanted.path)
-  }
-  for (const path of index.paths()) {
-    await breaks.due(options)
-    if (!listed.has(path)) yield { path, item: undefined, tag: undefined }
   }
 }

@@ -13,15 +13,16 @@ import type { Clock } from '../../../base/clock.ts'
 import type { Turns } from '../../../base/turns.ts'
 import { evictedBy, evictedSize, stubBytesMax } from '../../../content/files/system/placeholders.ts'
 import type { Warning } from '../../types.ts'
-import { isSameItem } from '../decide.ts'
 import type { Inspected } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
-import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import { type FileIndex, nameOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { type Reports, ScanFindings } from '../reports.ts'
 import type { Storage } from '../storage.ts'
 import type { Exclusions } from './exclusions.ts'
+import { type Clue, type KnownPaths, type Stub, StubMatcher } from './stub-matcher.ts'
+import { entriesAtStubs } from './stub-moves.ts'
 
 interface StubsDeps {
   files: UserFiles
@@ -32,31 +33,6 @@ interface StubsDeps {
   storage: Storage
   clock: Clock
   turns: Turns
-}
-
-/**
- * A stub matches a missing file by name or size only within this time after it was first seen, since names such as
- * IMG_0001.jpg repeat.
- */
-const recentMs = 600_000
-
-/** What identifies an evicted file without its inode: its size in bytes, or its name if the stub gives no size. */
-type Clue = number | string
-
-interface Stub extends Pick<FileStat, 'inode' | 'changedMs'> {
-  /** When it was first seen. */
-  atMs: number
-  /** Undefined if an earlier run has seen the stub. */
-  clue: Clue | undefined
-}
-
-/** The stubs of unindexed files, by what may connect them to a missing path. The latest of each name or clue wins. */
-interface StubLookup {
-  byInode: ReadonlyMap<Stub['inode'], Stub>
-  byName: ReadonlyMap<string, Stub>
-  byClue: ReadonlyMap<Stub['clue'], Stub>
-  /** Stubs that were first seen after this time are recent (`recentMs`). */
-  recentSinceMs: number
 }
 
 export class Stubs {
@@ -84,8 +60,8 @@ export class Stubs {
     }
 
     deps.index.onWrite((change) => {
-      if ('entry' in change) this.#unlink(change.entry.path)
-      else if ('forget' in change) this.#unlink(change.forget)
+      if ('entry' in change) this.#forgetPath(change.entry.path)
+      else if ('forget' in change) this.#forgetPath(change.forget)
     })
   }
 
@@ -130,7 +106,7 @@ export class Stubs {
     }
 
     if (index.get(path)) {
-      this.#link(path, diskStat)
+      this.#rememberInode(path, diskStat)
       return
     }
 
@@ -155,67 +131,23 @@ export class Stubs {
   withoutMoved(changed: Inspected[]): Inspected[] {
     if (this.unindexed.size === 0 || changed.every(({ diskStat }) => diskStat)) return changed
 
-    const lookup = this.#lookup()
-    return changed.filter((inspected) => {
-      const stub = inspected.diskStat ? undefined : this.#stubFor(inspected, lookup)
-      if (!stub) return true
-
-      this.#withheldDeletions.add(inspected.path)
-      if (inspected.entry) this.#link(inspected.path, stub)
-      return false
-    })
+    const matcher = new StubMatcher(this.unindexed.entries(), this.#knownPaths, this.#deps.clock)
+    const remaining: Inspected[] = []
+    for (const inspected of changed) {
+      const stub = inspected.diskStat ? undefined : matcher.stubFor(inspected)
+      if (stub) this.#withholdDeletion(inspected, stub)
+      else remaining.push(inspected)
+    }
+    return remaining
   }
 
-  #lookup(): StubLookup {
-    const byInode = new Map<Stub['inode'], Stub>()
-    const byName = new Map<string, Stub>()
-    const byClue = new Map<Stub['clue'], Stub>()
-
-    for (const [path, stub] of this.unindexed.entries()) {
-      if (stub.inode !== undefined) byInode.set(stub.inode, stub)
-      byName.set(nameOf(path), stub)
-      byClue.set(stub.clue, stub)
-    }
-
-    return { byInode, byName, byClue, recentSinceMs: this.#deps.clock.monotonicMs() - recentMs }
+  #withholdDeletion({ path, entry }: Inspected, stub: Stub): void {
+    this.#withheldDeletions.add(path)
+    if (entry) this.#rememberInode(path, stub)
   }
 
-  /** The stub that a missing path may have become. */
-  #stubFor(inspected: Inspected, lookup: StubLookup): Stub | undefined {
-    const { path } = inspected
-
-    // Check the ancestors too: a macOS package is a directory that is evicted whole.
-    for (let ancestor = path; ancestor !== ''; ancestor = parentOf(ancestor)) {
-      const stub = lookup.byInode.get(this.#stubInodes.get(ancestor))
-      if (stub) return stub
-    }
-
-    const wasWithheld = this.#withheldDeletions.has(path)
-    const candidates = this.#similarStubs(inspected, lookup)
-    return candidates.find((stub) => wasWithheld || stub.atMs > lookup.recentSinceMs)
-  }
-
-  /** The stubs that match a missing path by name or size, which is weaker evidence than an inode. */
-  #similarStubs({ path, parent, entry }: Inspected, lookup: StubLookup): Stub[] {
-    const candidates: Stub[] = []
-
-    // Match by name if the path's directory is gone too, or the path is known to have had a stub.
-    if (!parent || this.#withheldDeletions.has(path) || this.#stubInodes.has(path)) {
-      for (const name of path.split('/')) {
-        const stub = lookup.byName.get(name)
-        if (stub) candidates.push(stub)
-      }
-    }
-
-    // Also match by size or name: if the file was evicted and moved between two scans, its stub's inode is unknown.
-    if (entry?.stat.kind === 'file') {
-      for (const clue of [entry.stat.sizeBytes, nameOf(path)]) {
-        const stub = lookup.byClue.get(clue)
-        if (stub && stub.changedMs > entry.stat.changedMs) candidates.push(stub)
-      }
-    }
-
-    return candidates
+  get #knownPaths(): KnownPaths {
+    return { stubInodes: this.#stubInodes, withheldDeletions: this.#withheldDeletions }
   }
 
   /**
@@ -233,14 +165,14 @@ export class Stubs {
         if (inode !== undefined) pathByInode.set(inode, path)
       }
 
-      const movedEntries = this.#movedEntries(pathByInode)
+      const movedEntries = entriesAtStubs(index, { ...this.#knownPaths, pathByInode })
       if (movedEntries.size === 0) return
 
       // Index each file at its new path, and take that path off the queue (`done`), so that nothing is written there.
       await index.write([...movedEntries.values()].flatMap((entry) => [{ entry }, { done: entry.path }]))
       for (const [inode, path] of pathByInode) {
         if (!movedEntries.has(path)) continue
-        this.#link(path, { inode })
+        this.#rememberInode(path, { inode })
         this.unindexed.delete(path)
         reports.problems.delete(path)
       }
@@ -248,54 +180,20 @@ export class Stubs {
     })
   }
 
-  /** The new entries of withheld paths that have moved to their stubs, by new path. Each needs an indexed parent. */
-  #movedEntries(pathByInode: ReadonlyMap<Stub['inode'], string>): Map<string, IndexEntry> {
-    const movedEntries = new Map<string, IndexEntry>()
-    // Sorted, so that a directory comes before its contents.
-    for (const path of [...this.#withheldDeletions].sort()) {
-      const entry = this.#movedEntry(path, pathByInode)
-      if (!entry) continue
-
-      const parent = parentOf(entry.path)
-      if (movedEntries.has(parent) || this.#deps.index.get(parent)) movedEntries.set(entry.path, entry)
-    }
-    return movedEntries
-  }
-
-  /** The new entry of a path that is queued for removal, if the same item is queued where its stub is. */
-  #movedEntry(from: string, pathByInode: ReadonlyMap<Stub['inode'], string>): IndexEntry | undefined {
-    const { index } = this.#deps
-    const entry = index.get(from)
-    const removal = index.wanted(from)
-    const inode = this.#stubInodes.get(from)
-    const isRemovalQueued = removal !== undefined && !removal.item
-    if (!entry || !isRemovalQueued || !pathByInode.has(inode)) return undefined
-
-    // What iCloud evicted may be a package that contains `from`. If `a.pages` has moved to `docs/a.pages`, then
-    // `a.pages/data` is at `docs/a.pages/data`.
-    let evictedRoot = from
-    while (this.#stubInodes.get(parentOf(evictedRoot)) === inode) evictedRoot = parentOf(evictedRoot)
-    const pathInPackage = from.slice(evictedRoot.length)
-    const path = pathByInode.get(inode) + pathInPackage
-
-    const { item, tag } = index.wanted(path) ?? {}
-    if (!item || !isSameItem(entry.item, item) || index.get(path)) return undefined
-    return { ...entry, path, tag }
-  }
-
-  #link(path: string, { inode }: Pick<Stub, 'inode'>): void {
+  #rememberInode(path: string, { inode }: Pick<Stub, 'inode'>): void {
     if (this.#stubInodes.get(path) !== inode) this.#unsaved.add(path)
     this.#stubInodes.set(path, inode)
   }
 
-  #unlink(path: string): void {
+  #forgetPath(path: string): void {
     if (this.#stubInodes.delete(path)) this.#unsaved.add(path)
     this.#withheldDeletions.delete(path)
   }
 
   async #clueOf(stubPath: string, { changedMs }: FileStat): Promise<Clue | undefined> {
     const { files, root } = this.#deps
-    if (changedMs <= this.#latestMs.atStart) return undefined
+    const wasSeenByEarlierRun = changedMs <= this.#latestMs.atStart
+    if (wasSeenByEarlierRun) return undefined
 
     // If the size cannot be read, the name serves as the clue.
     const sizeBytes = await files.read(root.at(stubPath), stubBytesMax).then(evictedSize, () => undefined)
