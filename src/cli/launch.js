@@ -20,8 +20,9 @@ const hasHeapFlag = /--max[-_]semi[-_]space[-_]size/.test(`${process.execArgv} $
 
 // The second is the size of the thread pool. A peer needs a larger pool because a hanging disk blocks some of the
 // threads (see src/base/disk-calls.ts). Services and the single executable pass the heap flag, but may not set this.
-// A size that is set already wins, so the two environments differ only if a peer starts without one.
-const restartEnv = startsPeer ? { UV_THREADPOOL_SIZE: '16', ...process.env } : process.env
+const peerDefaults = { UV_THREADPOOL_SIZE: '16' }
+const restartEnv = startsPeer ? { ...peerDefaults, ...process.env } : process.env
+// True if a peer starts without a pool size, so that only a restart would apply the default.
 const lacksThreads = restartEnv.UV_THREADPOOL_SIZE !== process.env.UV_THREADPOOL_SIZE
 
 // The arguments of the second start.
@@ -59,11 +60,28 @@ async function runInThisProcess() {
   await main(keepCompiled)
 }
 
-/** True for `potluck start`, but not for `potluck service start`, unless `service` is the value of `--home`. */
+/**
+ * Whether to replace this process with one that has the heap flag and the larger thread pool. Only long-running
+ * commands are worth a second start.
+ */
+function needsRestart() {
+  const isConfigured = hasHeapFlag && !lacksThreads
+  if (isConfigured || isWindows || !process.execve) return false
+
+  // `execve` keeps only the standard streams open, so an IPC channel or `<(command)` would be lost.
+  if (hasParentChannel || process.argv.some((arg) => /\/fd\/\d+/.test(arg))) return false
+
+  return startsPeer || process.argv.includes('bench')
+}
+
+/** True for `potluck start`. */
 function hasStartCommand(args) {
   return args.some((arg, at) => {
-    const followsService = args[at - 1] === 'service' && args[at - 2] !== '--home'
-    return arg === 'start' && !followsService
+    if (arg !== 'start') return false
+    if (args[at - 1] !== 'service') return true
+
+    // `service start` is another command. But in `--home service start`, `service` is the name of a directory.
+    return args[at - 2] === '--home'
   })
 }
 
@@ -148,20 +166,6 @@ async function load(cacheDirectory) {
   // A peer has a separate cache, so that other commands do not read compiled code that only a peer needs.
   const cache = cacheDirectory && `${cacheDirectory}/${startsPeer ? 'peer' : 'command'}`
   return runJoined(fileURLToPath(new URL(bundle, root)), cache)
-}
-
-/**
- * Whether to replace this process with one that has the heap flag and the larger thread pool. Only long-running
- * commands are worth a second start.
- */
-function needsRestart() {
-  const isConfigured = hasHeapFlag && !lacksThreads
-  if (isConfigured || isWindows || !process.execve) return false
-
-  // `execve` keeps only the standard streams open, so an IPC channel or `<(command)` would be lost.
-  if (hasParentChannel || process.argv.some((arg) => /\/fd\/\d+/.test(arg))) return false
-
-  return startsPeer || process.argv.includes('bench')
 }
 
 /** The path of the module to run, relative to the package root. */

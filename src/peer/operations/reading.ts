@@ -4,7 +4,6 @@
 
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
-import * as ticketAdvice from '../../advice/tickets.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -13,7 +12,6 @@ import { PinsError } from '../../content/pins/errors.ts'
 import { pinKey, pinOf, pinPrefix } from '../../content/pins/pin.ts'
 import { type Block, isPrivateBlock } from '../../core/block.ts'
 import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
-import { hasInvite, ticketStart } from '../../core/input/pasted-message.ts'
 import type { BlockStore, FetchOptions } from '../../core/ports.ts'
 import type { Ref } from '../../core/ref.ts'
 import type { Space } from '../../folders/private/private-folder.ts'
@@ -22,9 +20,18 @@ import { dnslinksIn } from '../home/dnslinks.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 import { type Content, contentOf } from './content.ts'
+import { FolderLookup } from './folder-lookup.ts'
 import type { Operations } from './in-flight.ts'
-import { localResolvers, resolversOf } from './names.ts'
-import { type MatchedRef, type NameResolvers, resolveRef } from './refs.ts'
+import {
+  cacheOnlyReads,
+  type LookupLimits,
+  type ResolveOptions,
+  refusePrivateBlock,
+  refuseSecrets,
+  resolveOptionsFor,
+  revealingOperations,
+} from './read-rules.ts'
+import { type MatchedRef, resolveRef } from './refs.ts'
 
 export interface ReadingDeps {
   readable: BlockStore
@@ -32,15 +39,6 @@ export interface ReadingDeps {
   config: () => Pick<Config, 'dnslinks'>
   online: () => Online | undefined
 }
-
-/**
- * Operations that use each block as it arrives, so that fetched blocks need only be cached. For other operations, the
- * lease keeps stored blocks until the operation ends.
- */
-const passingReads = new Set(['cat', 'ls', 'gateway', 'link download'])
-
-/** Operations that would reveal a CID to other machines, and so are refused for content of private folders. */
-const revealingOperations = new Set(['pin add', 'pin rm', 'pin restore', 'status'])
 
 export interface Resolved extends MatchedRef {
   /** The private folder that contains the content, if any. */
@@ -52,44 +50,9 @@ export interface KeyOptions {
   isByKey?: boolean | undefined
 }
 
-export interface ReadOptions extends LongOptions, KeyOptions, Pick<FetchOptions, 'patienceMs'> {
-  /** A CID is not looked up in private folders. Set for callers that are not authenticated. */
-  isAnonymous?: boolean | undefined
-  /** No other machine is asked. */
-  offline?: boolean | undefined
+export interface ReadOptions extends LongOptions, KeyOptions, LookupLimits, Pick<FetchOptions, 'patienceMs'> {
   /** The resolved REF, if the caller already has it. */
   resolved?: Resolved
-  /** Restricts what the names in the REF can resolve to. */
-  restrict?: ((namers: NameResolvers) => NameResolvers) | undefined
-}
-
-interface ResolveOptions extends Abortable, Pick<ReadOptions, 'isAnonymous' | 'isByKey' | 'offline' | 'restrict'> {
-  /** The result is used for a pin or a link, so a match is refused if an offline member may have a better one. */
-  isLasting?: boolean
-}
-
-function refusePrivateBlock(cid: CID): CID {
-  if (isPrivateBlock(cid)) throw new NodeError('ACCESS_DENIED', 'private folders are not available through this API')
-  return cid
-}
-
-/** Refuses a ticket or an invite as a REF, because a lookup would show its secret to other machines. */
-function refuseSecrets(ref: string): void {
-  if (ref.search(ticketStart) >= 0) throw new NodeError('REQUEST_INVALID', ticketAdvice.onlyForGet)
-  if (hasInvite(ref)) throw new NodeError('REQUEST_INVALID', ticketAdvice.notATicket)
-}
-
-/** How an operation, named by `reason`, resolves its REF. */
-function resolveOptionsFor(reason: string, options: ReadOptions): ResolveOptions {
-  const { signal, offline, isByKey, restrict, isAnonymous } = options
-  const revealsCid = revealingOperations.has(reason)
-  const isLasting = revealsCid || reason === 'link'
-
-  // In an operation on an existing pin, a CID means that pin, even if a private folder has the same file.
-  const isAboutPin = revealsCid && reason !== 'pin add'
-  const skipsPrivateFolders = isAnonymous || isAboutPin
-
-  return { signal, offline, isLasting, isByKey, restrict, isAnonymous: skipsPrivateFolders }
 }
 
 export class Reading {
@@ -135,6 +98,7 @@ export class Reading {
     const resolved = await resolveRef(ref, resolvers && { ...resolvers, isHere }, { signal, dnslinks: this.dnslinks })
     if (isByKey) refusePrivateBlock(resolved.root)
 
+    // Find the private folder that has the content, if there is one.
     if (lookup.hasFound(resolved.root)) return { ...resolved, space: lookup.space }
     if (isAnonymous || this.#store.has(resolved.root)) return resolved
 
@@ -230,7 +194,8 @@ export class Reading {
     const pin = record && pinOf(record)
     const sources = pin ? [...pin.holders, ...pin.pinRequests.map(({ by }) => by)] : []
     const hasSilentSource = sources.some((peer) => unreached.includes(peer))
-    if (!(listing instanceof Inconclusive) && !hasSilentSource) return undefined
+    const mayExist = listing instanceof Inconclusive || hasSilentSource
+    if (!mayExist) return undefined
 
     const why = `${unreached.length} of the members did not answer, and may have the content: ${failure}`
     return new PinsError('PINS_UNREACHED', why, { retryable: true })
@@ -252,7 +217,7 @@ export class Reading {
       )
 
     const store = space?.store.readable ?? this.#store
-    const isPassing = passingReads.has(reason)
+    const isPassing = cacheOnlyReads.has(reason)
     const lease = store.lease(`${reason} ${ref}`, { isCache: isPassing })
     const deps = { store, online: this.#online(), offline, isPassing, fetcher: space?.fetcher }
     const content = contentOf(deps, { root, lease, signal, onProgress, patienceMs })
@@ -266,51 +231,5 @@ export class Reading {
         await content[Symbol.asyncDispose]()
       },
     }
-  }
-}
-
-/**
- * Resolves folder names for one REF. A resolver returns only a root CID, so this class remembers which folder the root
- * came from, for the caller to ask afterwards.
- */
-class FolderLookup {
-  #found: Resolved | undefined
-  /** All folders, including the private ones. Undefined for a caller that may not see private folders. */
-  readonly #allFolders: Online['folders']
-
-  constructor(allFolders: Online['folders']) {
-    this.#allFolders = allFolders
-  }
-
-  /** True if `root` is the root of the folder that was found by its name. */
-  hasFound(root: CID): boolean {
-    return this.#found?.root === root
-  }
-
-  /** Set if the folder that was found is private. */
-  get space(): Space | undefined {
-    return this.#found?.space
-  }
-
-  resolvers(online: Online, { offline }: Pick<ReadOptions, 'offline'>): NameResolvers {
-    const { components } = online
-    if (offline) return localResolvers(components, this.#localUnixfsRoot)
-    if (this.#allFolders) return resolversOf(components, { unixfsRoot: this.#unixfsRoot })
-
-    return resolversOf(components, online.folders?.plain)
-  }
-
-  readonly #unixfsRoot = async (name: string, options: Abortable = {}): Promise<CID | undefined> => {
-    const root = await this.#allFolders?.unixfsRoot(name, options)
-    if (root) this.#found = { root, path: [], space: await this.#allFolders?.privateOf(name, options) }
-
-    return root
-  }
-
-  readonly #localUnixfsRoot = async (name: string): Promise<CID | undefined> => {
-    const local = this.#allFolders?.localUnixfsRoot(name)
-    if (local) this.#found = { ...local, path: [] }
-
-    return local?.root
   }
 }

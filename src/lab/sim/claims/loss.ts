@@ -1,6 +1,9 @@
 // Tests a machine's claim (here, an assurance to the user) that the data would survive the loss of some machines.
 // Destroys those machines, restores with only the means that a user would have, and compares the result with what the
 // users wrote.
+//
+// The *house* is the household's own machines, and the *friend* has a storage machine elsewhere. A *paper* is a printed
+// recovery kit or folder key. A file's `texts` are the contents that it may have.
 
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -10,6 +13,7 @@ import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'
 import { destroyedTexts, lacksOnlyDestroyed } from './destroyed.ts'
 import { pairsOf } from './features.ts'
+import { moveToTrash, trashAndRestore } from './trash.ts'
 import { type ClaimsWorkload, type Expected, folder, restoredInto } from './workload.ts'
 
 export const claimKinds = ['risk home', 'risk', 'status', 'kit check'] as const
@@ -44,14 +48,30 @@ export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: Cl
   return await asking.catch(() => false)
 }
 
+interface ClaimScope {
+  /** The machines whose loss is claimed to be safe. */
+  lostPeers: Peer[]
+  /** The machines whose users' files must survive. */
+  authors: Peer[]
+  /** Whether the snapshots must survive too. */
+  hasSnapshots: boolean
+}
+
+function scopeOf({ house }: ClaimsWorkload, claimant: Peer, kind: ClaimKind): ClaimScope {
+  if (kind === 'kit check') return { lostPeers: house, authors: [claimant], hasSnapshots: false }
+  if (kind === 'risk home') return { lostPeers: house, authors: house, hasSnapshots: true }
+  return { lostPeers: [claimant], authors: house, hasSnapshots: true }
+}
+
 /** Destroys the machines that the claim is about, and checks that all files can be read afterwards. */
 export async function testClaim(world: World, claims: ClaimsWorkload, claimant: Peer, kind: ClaimKind): Promise<void> {
   const { cluster, history, judged } = world
   const runUntilDone = <T>(work: Promise<T>): Promise<T> => cluster.time.until(work, 600_000)
 
-  const lostPeers = kind === 'risk home' || kind === 'kit check' ? claims.house : [claimant]
-  const files = claims.expected(kind === 'kit check' ? [claimant] : claims.house)
+  const { lostPeers, authors, hasSnapshots } = scopeOf(claims, claimant, kind)
+  const files = claims.expected(authors)
   const destroyed = destroyedTexts(claims, claimant)
+
   // A surviving machine of the house that can read the folder, if there is one.
   const reader = claims.house.find((peer) => !lostPeers.includes(peer) && canRead(claims, claimant, peer))
   const lostNames = lostPeers.map((peer) => peer.name).join(' and ')
@@ -78,15 +98,16 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
     restoring = restore(claims, survivor, { isInTrash })
   }
 
-  const failure = await runUntilDone(failureOf(restoring))
+  const restoreError = await runUntilDone(failureOf(restoring))
   const settleMs = reader ? 30_000 : 0
   await cluster.time.run(settleMs)
 
   // A failure is excused if the restore lacks only content that earlier faults have destroyed.
-  const isAcceptable = failure === undefined || (await runUntilDone(lacksOnlyDestroyed(survivor, failure, destroyed)))
-  const hasSnapshots = kind !== 'kit check'
+  const isRestored =
+    restoreError === undefined || (await runUntilDone(lacksOnlyDestroyed(survivor, restoreError, destroyed)))
+
   const findDefect = () => lackingOn(claims, survivor, files, { hasSnapshots }).catch(sentenceOf)
-  const defect = isAcceptable ? await runUntilDone(findDefect()) : failure
+  const defect = isRestored ? await runUntilDone(findDefect()) : restoreError
   judged.check(checkerOf(kind), !defect, `on ${survivor.name}: ${defect}`)
 
   // Count each pair of features that this run has tested together.
@@ -124,32 +145,7 @@ export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer
   return features.secrecy !== 'private'
 }
 
-/**
- * Moves the folder to the trash. Returns false if that fails, for example because of a lock. Only a recovery kit can
- * restore from the trash, so this returns false at once if the last printed key is not a kit.
- */
-async function moveToTrash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<boolean> {
-  if (claims.papers.at(-1)?.kind !== 'kit') return false
-
-  const removing = users.call(peer, 'removes the folder', ({ folders }, options) =>
-    folders.remove(folder.name, options),
-  )
-  const isRemoved = await cluster.time.until(removing, 600_000)
-
-  await cluster.time.run(3_000)
-  claims.used.add('trash')
-  return isRemoved
-}
-
-async function trashAndRestore({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<void> {
-  const roundTrip = users.run(peer, 'removes the folder and restores it from the trash', async ({ peer: local }) => {
-    claims.used.add('trash')
-    await local.folders.remove(folder.name)
-    await local.pinRestore(folder.name)
-  })
-  await cluster.time.until(roundTrip, 600_000)
-}
-
+/** Starts a machine that belongs to no cluster: it has no invite, and is unplugged from the simulated network. */
 export async function newMachine({ cluster }: World): Promise<Peer> {
   const fresh = cluster.add()
   fresh.invitedBy = []

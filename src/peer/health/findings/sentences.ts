@@ -8,13 +8,19 @@ import { endings } from '../../access-keys/record.ts'
 import { stagedIn } from '../../mounts/text.ts'
 import type { SafetyFacts } from '../safety.ts'
 import type { Cause, Finding, Lapse } from './causes.ts'
-import { pinsIn } from './shortages.ts'
-
-export interface Context {
-  facts: SafetyFacts
-  /** All findings, if the sentence should also count related ones. Empty if it should describe only its own. */
-  findings: readonly Finding[]
-}
+import {
+  allFolders,
+  awaitedPrefix,
+  type Context,
+  foldersSubject,
+  isSummary,
+  keylessFolders,
+  lostPlace,
+  newContentIn,
+  offSiteSuffix,
+  othersAloneSuffix,
+  withSameCause,
+} from './phrases.ts'
 
 export const unmetText = 'this machine has not reached its cluster yet, and knows nothing about the copies there'
 export const lostCatalogText =
@@ -37,10 +43,7 @@ const lapseTexts: Record<Lapse['how'], string> = {
 
 const aloneText = 'on this machine alone, and would be lost if its disk failed'
 
-/** True if a sentence speaks for all related findings, and false if it describes only its own. */
-const isSummary = ({ findings }: Context): boolean => findings.length > 0
-
-/** The sentence for each cause. causes.ts has the details that each finding carries. */
+/** The sentence for each cause. causes.ts explains each cause, and has the details that its findings carry. */
 const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => string } = {
   excluded: ({ trouble }) => trouble.what,
   unmet: () => unmetText,
@@ -49,6 +52,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   unopened: ({ folder, why }) => `the folder ${folder} cannot be opened: ${why}`,
   failing: ({ folder, why }) => `in the folder ${folder} ${why}`,
   onlyStorage: ({ folder }) => `the folder ${folder} is ${aloneText}`,
+
   // This machine's copy does not count, because the folder is lean or partial here, or has no directory.
   sparse({ folder, copies: { copies, hasDirectory } }) {
     const amount = copies === 0 ? 'no proven copy' : 'only one proven copy'
@@ -57,29 +61,35 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
 
     return `${text}: the files on this machine do not count, because editing a file here overwrites its only local copy`
   },
+
   onlyMachine({ folder }, context) {
     const subject = isSummary(context) ? allFolders(context.facts) : `the folder ${folder} is`
     return `${subject} ${aloneText}${othersAloneSuffix(context)}`
   },
+
   uncounted({ folder }, { facts }) {
     const when = facts.isStorerAway
       ? 'while other machines are offline'
       : 'until the machines have exchanged information about it'
     return `the copies of the folder ${folder} cannot be counted ${when}`
   },
+
   blocked: ({ folder, copies: { why } }) =>
     `the folder ${folder} has fewer copies than wanted, and no more can be made for now (${why})`,
   single: (finding, context) => `${foldersSubject(finding, context)} ${aloneText}${othersAloneSuffix(context)}`,
+
   pinsShort(_, context) {
     const { waiting, isStorage, isOnlyPrivateShort } = context.facts
     const noun = isStorage || isOnlyPrivateShort ? 'private folder' : 'pin'
     return awaitedPrefix(context) + waitingText(waiting!, noun)
   },
+
   pinsSingle({ count }, context) {
     const noun = context.facts.isStorage ? 'private folder' : 'pin'
     const subject = counted(count, `${noun} is`, `${noun}s are`)
     return `${awaitedPrefix(context)}${subject} on one machine alone, and would be lost if its disk failed`
   },
+
   offSiteEnded: ({ lapse: { name, site, how } }) =>
     `nothing has an off-site copy any more: ${name}, in zone '${site}', ${lapseTexts[how]}`,
   stuck: ({ mount }) => stagedIn(mount),
@@ -89,25 +99,19 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
       : 'the always-on machines cannot be reached, so some copies will be made later',
   asleep: ({ folder, lost }) =>
     `${counted(lost.files, 'file')} in ${folder} can be read when ${lost.away.join(' or ')} is online again`,
-  offSite({ lack }, { findings }) {
-    let more = 0
-    for (const other of findings) {
-      if ('lack' in other && other.lack !== lack) more += other.lack.count
-    }
-    if (more === 0) return lack.message
-
-    const noun = more === 1 ? 'folder or pin has' : 'folders or pins have'
-    return `${lack.message}; ${more} more ${noun} no up-to-date off-site copy`
-  },
+  offSite: (finding, context) => finding.lack.message + offSiteSuffix(finding, context),
   hidden: () => 'so many machines are offline that the copies of some pins and folders cannot be checked',
   doubt: ({ doubt }) => doubts[doubt],
   staged: ({ mount }) => stagedIn(mount),
+
   sleepers(_, { facts }) {
-    const atRisk = facts.folders.filter(({ is: state }) => state === 'alone' || state === 'awaited')
+    const atRisk = facts.folders.filter((folder) => folder.is === 'alone' || folder.is === 'awaited')
     const subject = atRisk.length > 0 ? newContentIn(atRisk.map(({ name }) => name)) : 'some content'
     return `${subject} is on one machine alone until another machine is online`
   },
+
   unconnected: () => 'new content is on this machine alone until another machine is online',
+
   copying(finding, context) {
     if (finding.copies.awaitsKeys)
       return `${finding.folder} was made private, and changes stay here until its keys arrive; if they do not, run '${commands.folderGrant()}' on a machine that can read the folder`
@@ -117,10 +121,12 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
     const activity = isAnyBeingCopied ? 'copied to other machines' : 'checked for changes'
     return `${foldersSubject(finding, context)} being ${activity}`
   },
+
   awaited(finding, context) {
     const names = withSameCause(finding, context).map(({ folder }) => folder)
     return `${newContentIn(names)} is on this machine alone until another machine is online`
   },
+
   pinsCopying: () => 'some pins or folders are being copied',
   offSitePending: ({ lack }) => lack.message,
   revoked: ({ folder }) => `changes to ${folder} stay on this disk, since this machine has lost its access`,
@@ -135,6 +141,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   recent: ({ folder }) => `the latest changes in ${folder} have no copies yet`,
   lock: () => incompleteLockText,
   keyEnded: ({ key }) => `the access key ${key.name} has stopped working: ${endings[key.why]}`,
+
   kitOutdated: (finding, context) =>
     `no recovery kit for ${keylessFolders(finding, context)} has the current address of a machine whose copy would survive the loss of ${lostPlace(finding)}`,
   keyUnprinted: (finding, context) =>
@@ -188,65 +195,4 @@ const countedIfAny = (count: number, noun: string): string => (count > 0 ? count
 /** For example `2 pins and 1 folder`, or `2 pins` if there are no folders. */
 function pinsAndFolders(pins: number, folders: number): string {
   return [countedIfAny(pins, 'pin'), countedIfAny(folders, 'folder')].filter(Boolean).join(' and ')
-}
-
-type KeyFinding = Finding<'kitOutdated' | 'keyUnprinted'>
-
-const lostPlace = ({ loss, reader }: KeyFinding): string =>
-  loss === 'zone' ? 'this house' : (reader?.name ?? 'this machine')
-
-/**
- * Describes the folders that the same loss would make unreadable, naming up to three: `docs, photos and 2 other private
- * folders`.
- */
-function keylessFolders(finding: KeyFinding, context: Context): string {
-  const hasSameLoss = (other: KeyFinding): boolean => finding.loss === 'zone' || lostPlace(other) === lostPlace(finding)
-  const all = withSameCause(finding, context).filter(hasSameLoss)
-
-  const names = all.flatMap(({ folder }) => folder ?? []).slice(0, 3)
-  const unnamed = all.length - names.length
-  if (unnamed > 0) {
-    const noun = names.length > 0 ? 'other private folder' : 'private folder'
-    names.push(counted(unnamed, noun))
-  }
-
-  const allButLast = names.slice(0, -1).join(', ')
-  return [allButLast, names.at(-1)].filter(Boolean).join(' and ')
-}
-
-const newContentIn = (names: readonly string[]): string => `new content in ${names.slice(0, 3).join(', ')}`
-
-/** The finding, followed by the others with its cause. */
-function withSameCause<F extends Finding>(finding: F, { findings }: Context): F[] {
-  const others = findings.filter((other): other is F => other !== finding && other.cause === finding.cause)
-  return [finding, ...others]
-}
-
-/** The subject and verb for the folders that have this finding's cause: `the folders docs and 2 more are`. */
-function foldersSubject(finding: Finding, context: Context): string {
-  const more = withSameCause(finding, context).length - 1
-  return more > 0 ? `the folders ${finding.folder} and ${more} more are` : `the folder ${finding.folder} is`
-}
-
-function allFolders({ folders }: SafetyFacts): string {
-  if (folders.length === 1) return `the folder ${folders[0]!.name} is`
-  if (folders.length === 2) return 'both folders are'
-  return `all ${folders.length} folders are`
-}
-
-/** A prefix that names the folders whose new content waits for another machine; empty if there are none. */
-function awaitedPrefix({ findings }: Context): string {
-  const names = findings.filter((finding) => finding.cause === 'awaited').map(({ folder }) => folder)
-  return names.length > 0 ? `${newContentIn(names)} is on this machine alone, and ` : ''
-}
-
-/** A suffix that counts the pins, and the folders not open here, that also have only one copy. */
-function othersAloneSuffix(context: Context): string {
-  if (!isSummary(context)) return ''
-
-  const single = context.facts.waiting?.reasons.filter(({ copies }) => copies === 1) ?? []
-  const count = pinsIn(single)
-  if (count === 0) return ''
-
-  return `; ${counted(count, 'other folder or pin has', 'other folders or pins have')} only one copy too`
 }

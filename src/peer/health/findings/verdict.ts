@@ -8,8 +8,9 @@ import type { Problem } from '../problems/problem.ts'
 import type { SafetyFacts } from '../safety.ts'
 import { causes, type Finding, levelOf } from './causes.ts'
 import { findingsOf } from './list.ts'
+import type { Context } from './phrases.ts'
 import { adviceFor } from './remedies.ts'
-import { type Context, safeText, sentenceOfFinding } from './sentences.ts'
+import { safeText, sentenceOfFinding } from './sentences.ts'
 
 const notesMax = 3
 

@@ -2,7 +2,7 @@
 // coordinators know about the copies. decide.ts evaluates it. A coordinator is the member that audits the copies of a
 // pin or group of blocks. The `targets` are the machines that are assumed to be lost; `silent` members did not answer.
 
-import { isGroup, isWanted, type Pin, pinOf } from '../../../content/pins/pin.ts'
+import { type GroupPin, isGroup, isWanted, type Pin, pinOf } from '../../../content/pins/pin.ts'
 import type { Pool } from '../../../content/pins/pool.ts'
 import type { GroupState } from '../../../content/pins/verdict.ts'
 import { isAwaitingCopy } from '../../../content/pins/verdict.ts'
@@ -29,9 +29,12 @@ export interface ListedRecord extends Found {
   copies: readonly RecordCopy[]
 }
 
+/** List options: one owner's answer is enough (`r`), and the result says which members store each record. */
+const withCopies = { r: 'one', withCopies: true } as const
+
 /** Lists the records under `prefix` from all members, and adds members that do not answer to `check.silent`. */
 export async function* recordsBelow(records: Records, prefix: string, check: Check): AsyncGenerator<ListedRecord> {
-  for await (const listing of pagesBelow(records, prefix, { r: 'one', withCopies: true, signal: check.signal })) {
+  for await (const listing of pagesBelow(records, prefix, { ...withCopies, signal: check.signal })) {
     const page = acceptPartial(listing)
     for (const peer of page.unreached) check.silent.add(peer)
 
@@ -39,7 +42,7 @@ export async function* recordsBelow(records: Records, prefix: string, check: Che
       const listed = { ...found, copies: page.copies?.get(found.key) ?? [] }
 
       // Give the record some time to reach a surviving machine.
-      const { patience: retryUntil } = check
+      const retryUntil = check.patience
       if (retryUntil && !isCopied(listed, check)) await retryUntil(() => refreshCopies(records, listed, check))
       yield listed
     }
@@ -52,7 +55,7 @@ function isCopied({ copies }: ListedRecord, check: Check): boolean {
 
 /** Lists a record again and updates `listed.copies`. True if the record now survives the assumed loss. */
 async function refreshCopies(records: Records, listed: ListedRecord, check: Check): Promise<boolean> {
-  const listing = await records.list(listed.key, { r: 'one', withCopies: true, limit: 1, signal: check.signal })
+  const listing = await records.list(listed.key, { ...withCopies, limit: 1, signal: check.signal })
   listed.copies = acceptPartial(listing).copies?.get(listed.key) ?? listed.copies
 
   return isCopied(listed, check)
@@ -70,18 +73,20 @@ export async function statesOf(
   pinsByKey: Iterable<readonly [key: string, pin: Pin | undefined]>,
   { patience: retryUntil = noPatience, self, signal }: Check,
 ): Promise<GroupState[]> {
-  // The keys to ask about. A group comes with its record, and a whole pin without.
-  const awaitedGroups = new Map(Array.from(pinsByKey, ([key, pin]) => [key, isGroup(pin) ? pin : undefined]))
+  // The keys that still need a report. `groups.states` takes the known record of a group, and none for a whole pin.
+  const toAsk = new Map<string, GroupPin | undefined>()
+  for (const [key, pin] of pinsByKey) toAsk.set(key, isGroup(pin) ? pin : undefined)
+
   const states = new Map<string, GroupState>()
 
   // Ask again, for a limited time, about the groups whose copy is still on its way. Empty groups need no copy.
   await retryUntil(async () => {
-    for (const state of await groups.states(awaitedGroups, { signal })) {
+    for (const state of await groups.states(toAsk, { signal })) {
       states.set(state.key, state)
       const isEmpty = state.pin?.group?.blocks === 0
-      if (isEmpty || !isAwaitingCopy(state, self)) awaitedGroups.delete(state.key)
+      if (isEmpty || !isAwaitingCopy(state, self)) toAsk.delete(state.key)
     }
-    return awaitedGroups.size === 0
+    return toAsk.size === 0
   })
 
   return [...states.values()]
@@ -101,22 +106,29 @@ export function exposureOfState(
   check: Check,
   { keepers = [], involved = [] }: UnrecordedCopies = {},
 ): Exposure {
-  const { group, label, holders: recordedHolders = [], pinRequests = [] }: Partial<Pin> = pin ?? {}
-  if (group?.blocks === 0) return { level: levels.proven, obstacles: [] }
-
-  const { preferred = [], excluded = [] } = group?.placement ?? {}
-  const writers = pinRequests.filter(({ offload }) => !offload).map(({ by }) => by)
-  // The label of a group names the machine that wrote it.
-  if (group && label) writers.push(label.by)
+  if (pin?.group?.blocks === 0) return { level: levels.proven, obstacles: [] }
 
   const evidence = {
     holders: report?.holders.filter(({ peer }) => check.isMember(peer)),
     isBehind,
     keepers: keepers.filter(check.isMember),
     // Content without a surviving copy is at risk if a lost machine may have any of it, so name all that might.
-    involved: [...involved, ...recordedHolders, ...writers, ...preferred, ...excluded],
+    involved: [...involved, ...machinesNamedIn(pin)],
   }
   return exposureOfCopies(evidence, check)
+}
+
+/** The machines that a record names as its holders or writers, or in the placement of its group. */
+function machinesNamedIn(pin: Pin | undefined): PeerId[] {
+  if (!pin) return []
+  const { group, label, holders = [], pinRequests = [] } = pin
+
+  const writers = pinRequests.filter(({ offload }) => !offload).map(({ by }) => by)
+  // The label of a group names the machine that wrote it.
+  if (group && label) writers.push(label.by)
+
+  const { preferred = [], excluded = [] } = group?.placement ?? {}
+  return [...holders, ...writers, ...preferred, ...excluded]
 }
 
 /** The members that would survive the assumed loss, answer now, and have a proven copy of a group. */

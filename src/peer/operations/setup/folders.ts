@@ -91,8 +91,8 @@ async function openIfKnown(
   const folderAtPath = folders.find((folder) => folder.path === path)
   if (folderAtPath) {
     // If this is a plain folder and another folder has the same name, the user may mean the other one.
-    const sharesItsName = folderAtPath.name === name && namesakes.length > 1
-    if (folderAtPath.private || !sharesItsName) return { outcome: 'present' }
+    const isAmbiguous = !folderAtPath.private && folderAtPath.name === name && namesakes.length > 1
+    if (!isAmbiguous) return { outcome: 'present' }
   }
 
   // This machine may have the folder on a disk that is missing. The folder then opens when the disk is back.
@@ -114,11 +114,12 @@ async function shareNew(
   { path, name, hidden }: { path: string; name: string; hidden: readonly HiddenFolder[] },
   { questions, signal }: Options,
 ): Promise<SetupChange> {
-  // The user must confirm a possible duplicate, with one exception: there is no terminal, the directory has files, and
-  // the hidden names are encrypted, so that only their lengths were found to match.
-  const hasTerminal = questions !== undefined
-  const isCertainMatch = hidden.some((folder) => folder.name)
-  const isExempt = !hasTerminal && !isCertainMatch && !(await isEmpty(path))
+  // A hidden folder's name is unknown if it is encrypted. Then only the lengths of the names were found to match.
+  const isOnlyLengthMatch = hidden.every((folder) => !folder.name)
+  const isUnattended = questions === undefined
+
+  // The user must confirm a possible duplicate. But a weak match does not stop an unattended setup from sharing files.
+  const isExempt = isUnattended && isOnlyLengthMatch && !(await isEmpty(path))
   const needsConfirmation = hidden.length > 0 && !isExempt
   if (needsConfirmation) {
     // A missing directory cannot be shared, so do not ask about it.
@@ -127,7 +128,8 @@ async function shareNew(
     if (!isConfirmed) throw notShared(path, possibleNamesake(name, hidden))
   }
 
-  await requireDirectory(path, false)
+  const mayBeMissing = false
+  await requireDirectory(path, mayBeMissing)
 
   // Options that are off are passed as undefined. `yes` tells the peer that the user has confirmed.
   const yes = needsConfirmation || undefined
